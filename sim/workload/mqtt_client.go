@@ -144,7 +144,11 @@ func (k *mqttClient) connect() bool {
 func (k *mqttClient) publish() {
 	var topic string
 	var qos byte
-	for i := range 1 + k.rng.IntN(3) {
+	messages := 1 + k.rng.IntN(3)
+	if k.oneIn(25) { // a pipeline that needs several batches in flight
+		messages = 30
+	}
+	for i := range messages {
 		if i == 0 || k.oneIn(4) {
 			topic = pick(k.rng, "plant/a/heat", "plant/a/heat", "plant/a", "plant/b/heat", "jobs/new", deniedPath+"a/key")
 			qos = pick[byte](k.rng, 0, 1, 1, 2, 2)

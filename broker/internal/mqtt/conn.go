@@ -96,6 +96,7 @@ func (s *Server) serve(accepted *frontend.Conn) {
 	c := &conn{Conn: accepted, s: s, index: -1, discardWill: true, unwatch: func() {}}
 	c.transport.c, c.in.c, c.out.c, c.feed.c, c.saver.c = c, c, c, c, c
 	c.steps.c, c.feed.retained.c = c, c
+	c.in.bytesMax = int64(forward.Window(s.deps.Gateway.Memory.Size()))
 	c.mu.Init(s.h)
 	c.changed.Init(s.h, &c.mu)
 	c.OnDrain(func(host.Time) { c.end(errShuttingDown) })
@@ -266,7 +267,7 @@ func (c *conn) readBody(h mqttproto.Header, limit int) (body []byte, charge int6
 		return nil, 0, mqttproto.Errorf(mqttproto.TooLarge, "the packet has %d bytes, and the limit is %d", h.Size(), limit)
 	}
 	memory, t := c.requests, &c.transport
-	charge = memory.Charge(int64(messageBytes + h.Length))
+	charge = memory.Charge(int64(inboundBytes + h.Length))
 	if h.Length > readBufferMax {
 		hold := c.RequestHold(c.client, c.NewPeer(transfer.Patience))
 		defer hold.Release()
@@ -408,14 +409,28 @@ func (c *conn) close(cause error) {
 	if !c.discardWill && c.willTopic != "" {
 		c.discardWill = !mayPublishWill(c.client, c.willTopic)
 	}
-	c.saver.disconnect(c.feed.detach(accepted))
+	c.leaveSession(accepted)
+	_ = c.Close()
+}
+
+// leaveSession is the last step of a connection, which the client's next connection waits for.
+func (c *conn) leaveSession(accepted bool) {
+	progress := c.feed.detach(accepted)
+	if c.saver.stopRegistering != nil { // it has nothing to save, so the next connection need not wait for the write
+		c.markClosed()
+		c.saver.stopRegistering()
+	}
+	c.saver.disconnect(progress)
 	c.reserve(-int(c.stateBytes.Load()))
 	c.s.remove(c)
+	c.markClosed()
+}
+
+func (c *conn) markClosed() {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.closed = true
 	c.changed.Broadcast()
-	c.mu.Unlock()
-	_ = c.Close()
 }
 
 func (c *conn) isSettled() bool {

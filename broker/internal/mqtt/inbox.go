@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -13,18 +14,22 @@ import (
 )
 
 const (
-	// receiveMax is the Receive Maximum of MQTT 5: how many QoS 2 messages a client may leave unreleased.
-	receiveMax = 1024
-	// pendingMax and pendingBytesMax bound a connection's messages that are not stored yet. Reading pauses there.
-	pendingMax      = 4096
-	pendingBytesMax = 4 << 20
-	aliasesMax      = 64
+	// receiveMax is the Receive Maximum of MQTT 5, which is as many as there are packet identifiers. A lower one would
+	// let a client publish only so many messages for each write of the WAL.
+	receiveMax = math.MaxUint16
+	// inboundBytes is the memory of a message that is being stored, besides its packet.
+	inboundBytes = 512
+	// The identifiers of unreleased QoS 2 messages take receivedBytes each. They are charged in steps of receivedStep,
+	// of which the first is part of the connection.
+	receivedBytes, receivedStep = 8, 1024
+	aliasesMax                  = 64
 )
 
 // inbox stores what a client publishes, and acknowledges it in order. c.mu guards it.
 type inbox struct {
-	c     *conn
-	chain forward.Chain
+	c        *conn
+	chain    forward.Chain
+	bytesMax int64 // see forward.Window
 
 	pending []*inbound // not acknowledged yet
 	bytes   int64      // of pending
@@ -32,7 +37,9 @@ type inbox struct {
 	// that a subscriber who is too late for the message finds it, and no later message may overtake.
 	staged   []*inbound
 	received map[uint16]struct{} // identifiers of QoS 2 messages, until PUBREL
-	failed   bool                // a message was neither stored nor refused, so no later one is acknowledged
+	// receivedCharged is for how many identifiers beyond receivedStep the connection has reserved client memory.
+	receivedCharged int
+	failed          bool // a message was neither stored nor refused, so no later one is acknowledged
 
 	aliases map[uint16]string // used by the reading task only
 
@@ -59,7 +66,21 @@ func (in *inbox) resume(received []uint16) {
 	}
 }
 
-func (in *inbox) full() bool { return len(in.pending) >= pendingMax || in.bytes >= pendingBytesMax }
+// full reports whether reading must pause until some messages are stored.
+func (in *inbox) full() bool { return in.bytes >= in.bytesMax }
+
+// mayReceive reports whether there is memory for the identifier of another QoS 2 message.
+func (in *inbox) mayReceive() bool {
+	if len(in.received) < receivedStep+in.receivedCharged {
+		return true
+	}
+	if !in.c.mayReserve(receivedStep * receivedBytes) {
+		return false
+	}
+	in.c.reserve(receivedStep * receivedBytes)
+	in.receivedCharged += receivedStep
+	return true
+}
 
 // pendingTopics takes c.mu.
 func (in *inbox) pendingTopics() (topics []string) {
@@ -90,7 +111,7 @@ func (in *inbox) read(h mqttproto.Header) error {
 	c.client.Charge(quota.Produce, float64(size+len(p.Topic)))
 	// An alias or many properties make a message much larger than its packet. To wait for the rest while holding a part
 	// could deadlock.
-	if needed := memory.Charge(int64(sizeOf(&p.Message, c.clientID))); err == nil && needed > charge+messageBytes {
+	if needed := memory.Charge(int64(sizeOf(&p.Message, c.clientID))); err == nil && needed > charge {
 		memory.Release(charge)
 		charge = needed
 		if err := memory.Acquire(c.Scope, charge); err != nil {
@@ -179,8 +200,9 @@ func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 		refusal = nil
 	case refusal != nil && !in.canRefuse(m, refusal):
 		return refusal
-	case p.QoS == 2 && c.encoder.Version == mqttproto.V5 && len(in.received) >= receiveMax:
-		return mqttproto.Errorf(mqttproto.ReceiveMaxExceeded, "more than %d QoS 2 messages await PUBREL", receiveMax)
+	case p.QoS == 2 && !in.mayReceive():
+		return mqttproto.Errorf(mqttproto.QuotaExceeded,
+			"%d QoS 2 messages await PUBREL, and the broker's client memory is full", len(in.received))
 	}
 	in.pending = append(in.pending, m)
 	in.bytes += charge

@@ -136,6 +136,10 @@ func (k *keeper) forward(sc *host.Scope) error {
 	case err != nil:
 		return err
 	}
+	if err == nil { // a later owner would repeat the batch without effect, so its clients need not wait for the record
+		k.p.Locked(func() { k.p.appended = k.p.store.Leaving() })
+		k.p.forwarded.fire()
+	}
 	window.Enter(k.s.h, window.MQTTForwarded)
 	return k.log(sc, &mqttsession.Command{Kind: mqttsession.Forwarded, Batch: sealed})
 }

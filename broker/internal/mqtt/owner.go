@@ -123,7 +123,7 @@ func (o *owner) isLive(b mqttsession.Broker) (live bool) {
 func (o *owner) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &sessionPartition{
 		s: o.s, account: o.s.deps.Coordinators.Account(coordinator.SessionState), tickets: map[string]ticket{},
-		lastTicket: uint64(r.Epoch) << 40, index: r.Index,
+		lastTicket: uint64(r.Epoch) << 40, index: r.Index, connecting: map[string]loggingConnect{},
 	}
 	windows := coordinator.Windows{Decided: window.MQTTDecided, Durable: window.MQTTDurable}
 	p.Init(o.s.deps.Gateway.Supervisor, r, "broker.mqtt.sessions", windows, p)
@@ -171,6 +171,8 @@ type sessionPartition struct {
 	logging    int // bytes of the commands that are not durable yet
 	tickets    map[string]ticket
 	lastTicket uint64
+	connecting map[string]loggingConnect // by client
+	appended   map[string]int            // by client, the messages of the sealed batch once that is in its topic
 	stopKeeper func()
 }
 
@@ -179,6 +181,15 @@ type ticket struct {
 	holder mqttsession.Holder
 	number uint64
 	at     host.Time
+	// provisional means that its connection may be serving already.
+	provisional bool
+}
+
+// loggingConnect is the latest Connect of a client that is not durable yet.
+type loggingConnect struct {
+	holder mqttsession.Holder
+	// lasting means that it, or an earlier one that is not durable either, has a will or a persistent session.
+	lasting bool
 }
 
 // Restore implements replica.Machine.
@@ -223,6 +234,12 @@ func (p *sessionPartition) Persisted(_ struct{}, token uint64, record []byte) {
 	p.account.Set(p.store.Memory() + p.logging)
 	p.Reply(token, result.Encode())
 	p.changed.fire()
+	if c.Kind == mqttsession.Connect && p.connecting[c.Client].holder == c.Holder {
+		delete(p.connecting, c.Client)
+	}
+	if c.Kind == mqttsession.Forwarded || c.Kind == mqttsession.Seal {
+		p.appended = nil
+	}
 	if c.Kind == mqttsession.Forwarded {
 		p.forwarded.fire()
 	}
@@ -252,21 +269,49 @@ func (p *sessionPartition) DurableState() []byte { return p.store.Snapshot() }
 func (p *sessionPartition) prepare(c *mqttsession.Command) ([]byte, error) {
 	var result mqttsession.Result
 	alone := !p.s.deps.Member.Failover()
+	mayBeProvisional := c.Clean && p.s.deps.Member.HasLevel(metadata.LevelSafeguards)
 	err := p.Do(func() {
-		stored := p.store.Session(c.Client)
+		previous := p.latestHolder(c.Client)
 		delete(p.tickets, c.Client)
-		if alone && c.Clean && stored == nil && !p.store.HasUnsent(c.Client) {
+		if alone && c.Clean && p.store.Session(c.Client) == nil && !p.store.HasUnsent(c.Client) {
 			result.Verdict = mqttsession.Unlogged // the only broker sees every takeover itself
 			return
 		}
-		if stored != nil && stored.Holder != c.Holder {
-			result.Previous = stored.Holder
+		if previous != c.Holder {
+			result.Previous = previous
+		}
+		provisional := mayBeProvisional && !p.hasLastingState(c.Client)
+		if provisional {
+			result.Verdict = mqttsession.Provisional
 		}
 		p.lastTicket++
 		result.Ticket = p.lastTicket
-		p.tickets[c.Client] = ticket{holder: c.Holder, number: p.lastTicket, at: p.s.h.Now()}
+		p.tickets[c.Client] = ticket{holder: c.Holder, number: p.lastTicket, at: p.s.h.Now(), provisional: provisional}
 	})
 	return result.Encode(), err
+}
+
+// latestHolder returns the newest connection that may be serving a client, or the zero value. The runtime's mutex is
+// held.
+func (p *sessionPartition) latestHolder(client string) mqttsession.Holder {
+	if t := p.tickets[client]; t.provisional {
+		return t.holder
+	}
+	if logging, found := p.connecting[client]; found && !logging.lasting {
+		return logging.holder
+	}
+	if stored := p.store.Session(client); stored != nil {
+		return stored.Holder
+	}
+	return mqttsession.Holder{}
+}
+
+// hasLastingState reports whether a client has a persistent session, a will or unsent messages. Its next CONNACK must
+// wait until those are durably dealt with. The runtime's mutex is held.
+func (p *sessionPartition) hasLastingState(client string) bool {
+	stored := p.store.Session(client)
+	return stored != nil && (stored.Expiry > 0 || stored.Will != nil) ||
+		p.connecting[client].lasting || p.store.HasUnsent(client)
 }
 
 // submit logs a connection's command, and returns its encoded result.
@@ -283,6 +328,10 @@ func (p *sessionPartition) submit(sc *host.Scope, c *mqttsession.Command) ([]byt
 		if refusal := p.admit(c, len(record), stateMax); refusal.Verdict != mqttsession.Done {
 			p.Reply(token, refusal.Encode())
 			return
+		}
+		if c.Kind == mqttsession.Connect {
+			lasting := p.connecting[c.Client].lasting || c.Expiry > 0 || c.Will != nil
+			p.connecting[c.Client] = loggingConnect{holder: c.Holder, lasting: lasting}
 		}
 		p.append(token, record)
 	})
@@ -343,11 +392,11 @@ func (p *sessionPartition) roomFor(c *mqttsession.Command, stateMax int) int {
 	return min(room, snapshot)
 }
 
-// awaitOutbox waits until the outbox has no message of a client.
+// awaitOutbox waits until all of a client's messages in the outbox are in their topic.
 func (p *sessionPartition) awaitOutbox(sc *host.Scope, client string) error {
 	for {
 		seen, unsent := p.forwarded.count(), false
-		if err := p.Do(func() { unsent = p.store.HasUnsent(client) }); err != nil || !unsent {
+		if err := p.Do(func() { unsent = p.store.Unsent(client) > p.appended[client] }); err != nil || !unsent {
 			return err
 		}
 		if err := p.forwarded.wait(sc, seen, 0); err != nil {

@@ -29,6 +29,8 @@ type saver struct {
 	c *conn
 	// claimed says that a Connect may have been logged. The reading task alone uses it.
 	claimed bool
+	// stopRegistering is nil unless the connection was accepted provisionally. The reading task alone uses it.
+	stopRegistering func()
 
 	queue    []*update // not sent yet
 	issued   uint64    // sequence of the newest update
@@ -81,11 +83,9 @@ func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqtts
 	if err := s.deps.Admin.EnsureInternalTopic(sc, SessionTopic); err != nil {
 		return mqttsession.Result{}, err
 	}
-	prepared, err := s.owner.call(sc, &mqttsession.Command{
-		Kind: mqttsession.Prepare, Client: c.sessionKey, Holder: c.holder,
-		Clean: !c.persistent && command.Will == nil,
-	})
-	if err != nil || prepared.Verdict != mqttsession.Done {
+	prepared, err := sv.prepare(sc, command)
+	provisional := prepared.Verdict == mqttsession.Provisional
+	if err != nil || prepared.Verdict != mqttsession.Done && !provisional {
 		return prepared, err
 	}
 	if s.evict(sc, c.sessionKey, prepared.Previous) != nil {
@@ -97,7 +97,19 @@ func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqtts
 	}
 	window.Enter(s.h, window.MQTTPrepared)
 	command.Sequence, sv.claimed = prepared.Ticket, true
+	if provisional {
+		sv.registerLater(*command, prepared.Previous)
+		return mqttsession.Result{}, nil
+	}
 	return s.owner.call(sc, command)
+}
+
+// prepare asks the session's owner for the ticket of a Connect.
+func (sv *saver) prepare(sc *host.Scope, connect *mqttsession.Command) (mqttsession.Result, error) {
+	return sv.c.s.owner.call(sc, &mqttsession.Command{
+		Kind: mqttsession.Prepare, Client: connect.Client, Holder: connect.Holder,
+		Clean: !sv.c.persistent && connect.Will == nil,
+	})
 }
 
 // next returns the update that takes a further change of so many bytes, and sees to it that it is sent. It will carry

@@ -16,6 +16,9 @@ import (
 const (
 	// roundStepsMax bounds for how long deliveries pause.
 	roundStepsMax = 256
+	// queuedStepsMax and queuedBytesMax bound the packets behind one that waits. Reading pauses there. A PUBLISH leaves
+	// the sequencer before its write begins, so they do not limit the rate of publishing.
+	queuedStepsMax, queuedBytesMax = 4096, 4 << 20
 	// sharesAtOnce bounds the tasks of one connection.
 	sharesAtOnce = 64
 )
@@ -40,7 +43,7 @@ type step struct {
 	bytes     int64  // for a PUBLISH, its request memory
 }
 
-func (q *sequencer) full() bool { return len(q.steps) >= pendingMax || q.bytes >= pendingBytesMax }
+func (q *sequencer) full() bool { return len(q.steps) >= queuedStepsMax || q.bytes >= queuedBytesMax }
 
 // add takes c.mu.
 func (q *sequencer) add(s step) {

@@ -56,7 +56,7 @@ func (c *conn) changeSubscriptions(t mqttproto.Type, body []byte) error {
 		return err
 	}
 	// They hold no request memory, so together they may be only as large as one.
-	c.steps.add(step{subscribe: r, bytes: int64(len(body)) * pendingBytesMax / requestBytesMax})
+	c.steps.add(step{subscribe: r, bytes: int64(len(body)) * queuedBytesMax / requestBytesMax})
 	return nil
 }
 

@@ -41,30 +41,29 @@ type Code byte
 
 // The reason codes in use.
 const (
-	Success            Code = 0x00
-	NoSubscription     Code = 0x11
-	Malformed          Code = 0x81
-	ProtocolError      Code = 0x82
-	Unsupported        Code = 0x83
-	BadVersion         Code = 0x84
-	BadClientID        Code = 0x85
-	BadCredentials     Code = 0x86
-	NotAuthorized      Code = 0x87
-	Unavailable        Code = 0x88
-	Busy               Code = 0x89
-	ShuttingDown       Code = 0x8b
-	BadAuthMethod      Code = 0x8c
-	KeepAliveTimeout   Code = 0x8d
-	TakenOver          Code = 0x8e
-	BadFilter          Code = 0x8f
-	BadTopic           Code = 0x90
-	UnknownPacketID    Code = 0x92
-	ReceiveMaxExceeded Code = 0x93
-	BadTopicAlias      Code = 0x94
-	TooLarge           Code = 0x95
-	QuotaExceeded      Code = 0x97
-	Administrative     Code = 0x98
-	ConnectTimeMax     Code = 0xa0
+	Success          Code = 0x00
+	NoSubscription   Code = 0x11
+	Malformed        Code = 0x81
+	ProtocolError    Code = 0x82
+	Unsupported      Code = 0x83
+	BadVersion       Code = 0x84
+	BadClientID      Code = 0x85
+	BadCredentials   Code = 0x86
+	NotAuthorized    Code = 0x87
+	Unavailable      Code = 0x88
+	Busy             Code = 0x89
+	ShuttingDown     Code = 0x8b
+	BadAuthMethod    Code = 0x8c
+	KeepAliveTimeout Code = 0x8d
+	TakenOver        Code = 0x8e
+	BadFilter        Code = 0x8f
+	BadTopic         Code = 0x90
+	UnknownPacketID  Code = 0x92
+	BadTopicAlias    Code = 0x94
+	TooLarge         Code = 0x95
+	QuotaExceeded    Code = 0x97
+	Administrative   Code = 0x98
+	ConnectTimeMax   Code = 0xa0
 )
 
 // Failed reports whether the code is an error.

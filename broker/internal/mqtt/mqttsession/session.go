@@ -186,6 +186,9 @@ const (
 	Full             // there is no room for what the command adds
 	NoTicket         // the Connect has to be prepared again
 	Unlogged         // the connection needs no stored session
+	// Provisional responds to a Prepare whose Connect will neither store nor end anything that outlasts a connection.
+	// The client may be accepted before that Connect is durable. It needs feature level 8.
+	Provisional
 )
 
 // Result is the response to a command.

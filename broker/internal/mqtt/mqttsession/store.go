@@ -378,6 +378,23 @@ func (st *Store) OutboxBytes() int { return st.outboxBytes }
 // HasUnsent reports whether the outbox has a message of that client.
 func (st *Store) HasUnsent(client string) bool { return st.unsent[client] > 0 }
 
+// Unsent returns how many messages of a client the outbox has.
+func (st *Store) Unsent(client string) int { return st.unsent[client] }
+
+// Leaving returns how many messages of each client will leave the outbox with the sealed batch.
+func (st *Store) Leaving() map[string]int {
+	if st.sealed == nil || st.sealed.Retained {
+		return nil
+	}
+	counts := map[string]int{}
+	for i := range st.outbox {
+		if o := &st.outbox[i]; st.sealed.has(o) {
+			counts[o.Client]++
+		}
+	}
+	return counts
+}
+
 // Brokers returns the brokers whose connections hold sessions.
 func (st *Store) Brokers() []Broker {
 	return slices.SortedFunc(maps.Keys(st.held), func(a, b Broker) int {
