@@ -27,6 +27,8 @@ type Conn struct {
 	// When Accepting ends, the client is told to make further calls elsewhere. Those in progress go on.
 	Accepting *host.Scope
 	Idle      time.Duration // closes the connection once it has had no call for so long
+	// Calls is how many calls the client may have in progress. It queues further ones. 0 is the transport's default.
+	Calls int
 	// Handle runs in a task for each call. Its scope has the client's deadline, and ends if the client cancels.
 	Handle func(*host.Scope, Stream) Status
 	// Refuse gets the connection of another protocol from its first byte, for a limited time, before Serve returns.

@@ -3,6 +3,7 @@ package delivery
 import (
 	"errors"
 	"math"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
@@ -32,11 +33,16 @@ const QueueEpochsMax = 16
 type Queues struct {
 	s        *Service
 	calls    host.Semaphore
+	sending  atomic.Int32   // commands that have one of calls, or wait for it
 	creating host.Semaphore // see submitWithinLimit
 }
 
 // Queues returns the access to the state of queue groups.
 func (s *Service) Queues() *Queues { return &s.queues }
+
+// Congested reports whether half of the broker's room for commands is in use. Writers should then gather more changes
+// in fewer writes, so that none has to wait for room.
+func (q *Queues) Congested() bool { return q.sending.Load() >= queueCallsMax/2 }
 
 // HasState reports whether any group or queue may have state.
 func (q *Queues) HasState(sc *host.Scope) (bool, error) { return q.s.HasState(sc) }
@@ -92,6 +98,8 @@ func (q *Queues) sendEncoded(sc *host.Scope, g QueueGroup, encode func() []byte)
 
 func (q *Queues) attempt(sc *host.Scope, g QueueGroup, request []byte) (queueResult, error) {
 	s := q.s
+	q.sending.Add(1)
+	defer q.sending.Add(-1)
 	if err := q.calls.Acquire(sc, 1); err != nil {
 		return queueResult{}, err
 	}

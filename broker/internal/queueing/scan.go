@@ -22,6 +22,9 @@ const (
 	behindBytes = 32 << 10
 	// unstoredMax is how many changes that nobody waits for may gather before they are written.
 	unstoredMax = 1024
+	// A partition's dead letters and delayed messages that are on their way may take one in movingPart of the memory for
+	// queues, up to movingBytesMax. A move takes two writes, so this decides how many move in a second.
+	movingPart, movingBytesMax = 8, 16 << 20
 )
 
 // policy is what a search needs to know of its queue.
@@ -268,6 +271,7 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (*missingRec
 	u.noteArrivals(scan.End)
 	u.d.Trim(logStart)
 	scan.Crowded = u.writer.Crowded() || !u.memory.Fits(0)
+	scan.MovingBytes = int(min(u.memory.Limit()/movingPart, movingBytesMax))
 	scan.Unconfirmed, scan.AwaitedSince = u.unconfirmed(), u.d.Holds.Demand().Since
 	inspect := func(offset int64) (queue.Record, bool) { return u.inspect(s.policy, offset, now) }
 	missing, more := u.d.Advance(scan, inspect, now)

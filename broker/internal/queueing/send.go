@@ -17,6 +17,8 @@ import (
 )
 
 const (
+	// SendMax is how many messages one Send takes. They share their writes, which those of several calls in a row cannot.
+	SendMax = 10_000
 	// fifoBatchBytes ends a batch for a FIFO queue, unless its first message alone is larger.
 	fifoBatchBytes = 1 << 20
 	// callsAtOnce bounds the partitions or queues that one call addresses at a time.
@@ -27,23 +29,79 @@ var errBehindFailure = replica.Explain(forward.ErrUnavailable, "an earlier messa
 
 // Send stores messages in order, and returns an outcome for each. After an error none was stored.
 func (s *Service) Send(sc *host.Scope, name string, messages []Message) ([]Sent, error) {
-	if len(messages) > BatchMax {
-		return nil, invalid("a batch has at most %d messages", BatchMax)
+	t, err := s.prepareSend(sc, name, messages)
+	if err != nil {
+		return nil, err
+	}
+	plan := s.planSend(t, queueOf(t), messages)
+	s.carryOut(sc, plan)
+	return s.resendIfReplaced(sc, name, plan)
+}
+
+// StartSend is Send with a callback, which must not block. It does not wait for messages that go straight to one
+// partition, and reports whether that is so. Otherwise it has called done when it returns.
+func (s *Service) StartSend(sc *host.Scope, name string, messages []Message, done func([]Sent, error)) (later bool) {
+	t, err := s.prepareSend(sc, name, messages)
+	if err != nil {
+		done(nil, err)
+		return false
+	}
+	plan := s.planSend(t, queueOf(t), messages)
+	if plan.fifo || len(plan.delayed) > 0 || len(plan.byPartition) != 1 {
+		s.carryOut(sc, plan)
+		done(s.resendIfReplaced(sc, name, plan))
+		return false
+	}
+	to := forward.Partition{Topic: t.ID, Index: slices.Sorted(maps.Keys(plan.byPartition))[0]}
+	out := plan.byPartition[to.Index]
+	stored := func(i int, offset int64, err error) {
+		out.results[i].Offset = offset
+		out.results[i].Err = translate(err)
+		if i < len(out.results)-1 {
+			return
+		}
+		s.countSent(to, out)
+		if err == nil {
+			done(plan.results, nil)
+			return
+		}
+		s.h.Go(sc, "broker.queue.resend", func(sc *host.Scope) { done(s.resendIfReplaced(sc, name, plan)) })
+	}
+	s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: out.records, Chain: &forward.Chain{}, Done: stored})
+	return true
+}
+
+func (s *Service) prepareSend(sc *host.Scope, name string, messages []Message) (*replica.Topic, error) {
+	if len(messages) > SendMax {
+		return nil, invalid("a batch has at most %d messages", SendMax)
 	}
 	t, err := s.find(sc, name)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.prepareForPriorities(sc, t, messages); err != nil {
-		return nil, err
-	}
-	results := s.send(sc, t, queueOf(t), messages)
+	return t, s.prepareForPriorities(sc, t, messages)
+}
+
+// resendIfReplaced returns the outcomes of a plan that has been carried out. If it has failed only because its queue
+// was created anew, the messages go to the new one.
+func (s *Service) resendIfReplaced(sc *host.Scope, name string, plan *sendPlan) ([]Sent, error) {
+	results := plan.results
 	mayBeStored := func(m Sent) bool { return m.Err == nil || errors.Is(m.Err, replica.ErrUnknownOutcome) }
 	lost := slices.IndexFunc(results, func(m Sent) bool { return errors.Is(m.Err, ErrNotFound) })
-	if lost >= 0 && !slices.ContainsFunc(results, mayBeStored) && s.replaced(sc, t, results[lost].Err) {
-		return s.Send(sc, name, messages)
+	if lost >= 0 && !slices.ContainsFunc(results, mayBeStored) && s.replaced(sc, plan.topic, results[lost].Err) {
+		return s.Send(sc, name, plan.messages)
 	}
 	return results, nil
+}
+
+// sendPlan says where the messages of one call go.
+type sendPlan struct {
+	topic       *replica.Topic
+	fifo        bool
+	messages    []Message
+	results     []Sent
+	byPartition map[int32]*outgoing
+	delayed     []int // the indexes of those that wait in the delay topic
 }
 
 // outgoing is the messages of one call for one partition.
@@ -53,6 +111,12 @@ type outgoing struct {
 }
 
 func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, messages []Message) []Sent {
+	plan := s.planSend(t, q, messages)
+	s.carryOut(sc, plan)
+	return plan.results
+}
+
+func (s *Service) planSend(t *replica.Topic, q *topicconfig.Queue, messages []Message) *sendPlan {
 	results := make([]Sent, len(messages))
 	byPartition := map[int32]*outgoing{}
 	var delayed []int // for a plain topic
@@ -82,13 +146,19 @@ func (s *Service) send(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, m
 		out.records, out.results = append(out.records, record), append(out.results, sent)
 		sent.Err = errBehindFailure // until it is tried
 	}
-	partitions := slices.Sorted(maps.Keys(byPartition))
+	return &sendPlan{
+		topic: t, fifo: q.FIFO, messages: messages, results: results, byPartition: byPartition, delayed: delayed,
+	}
+}
+
+func (s *Service) carryOut(sc *host.Scope, plan *sendPlan) {
+	t := plan.topic
+	partitions := slices.Sorted(maps.Keys(plan.byPartition))
 	_ = fanout.Each(sc, s.h, len(partitions), callsAtOnce, func(sc *host.Scope, i int) error {
-		s.sendTo(sc, forward.Partition{Topic: t.ID, Index: partitions[i]}, q.FIFO, byPartition[partitions[i]])
+		s.sendTo(sc, forward.Partition{Topic: t.ID, Index: partitions[i]}, plan.fifo, plan.byPartition[partitions[i]])
 		return nil
 	})
-	s.sendDelayed(sc, t, delayed, messages, results)
-	return results
+	s.sendDelayed(sc, t, plan.delayed, plan.messages, plan.results)
 }
 
 func checkMessage(q *topicconfig.Queue, m *Message) error {
@@ -146,6 +216,11 @@ func (s *Service) sendTo(sc *host.Scope, to forward.Partition, fifo bool, out *o
 			out.results[i].Offset, out.results[i].Err = p.Offset, translate(p.Err)
 		}
 	}
+	s.countSent(to, out)
+}
+
+// countSent gives the stored messages their ids.
+func (s *Service) countSent(to forward.Partition, out *outgoing) {
 	for _, sent := range out.results {
 		if sent.Err == nil {
 			sent.ID = idAt(to, sent.Offset)

@@ -15,6 +15,8 @@ const (
 	// writesMax bounds a unit's writes in flight. They are spread over the time that one takes, so that a call finds room
 	// for its own, and joins the next WAL write.
 	writesMax = 24
+	// congestedWritesMax replaces it while many busy queues share the broker's room for writes.
+	congestedWritesMax = 2
 	// Below writeSpacingMin smaller writes cost more than they gain, and writeSpacingMax forgets an outage.
 	writeSpacingMin, writeSpacingMax = time.Millisecond, 10 * time.Millisecond
 )
@@ -88,6 +90,9 @@ func (u *unit) write(sc *host.Scope) {
 	depth := 1
 	if u.hasDeliveryLevel() {
 		depth = writesMax
+	}
+	if u.deps.State.Congested() {
+		depth = min(depth, congestedWritesMax)
 	}
 	number, send := u.beginWrite(sc, depth)
 	if send == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
@@ -114,10 +115,25 @@ type call struct {
 	outbound *transfer.Hold // of the response of a pull; nil for other calls
 	badField error          // see number
 
+	// Guarded by c.mu.
+	share    clientmem.Share
+	charged  int64 // to share, from enter to leave
+	detached bool  // it has no task any more
+
 	// From inOrder to run:
 	queue   *groupQueue
 	commits *commits
 	back    *sendBack
+}
+
+// errFinishesItself is what an operation returns if it calls finish, now or later.
+var errFinishesItself = errors.New("the call finishes itself")
+
+// run is the task of a call.
+func (k *call) run() {
+	if err := k.op.run(k); !errors.Is(err, errFinishesItself) {
+		k.finish(err)
+	}
 }
 
 // finish responds, and gives back all that the call holds.

@@ -30,10 +30,15 @@ const (
 	// smallBytes is what a call holds without request memory, and callBytes adds the stack of its task.
 	smallBytes = 8 << 10
 	callBytes  = smallBytes + 8<<10
+	// detachedBytes is what a send holds without its task, besides its header and its messages.
+	detachedBytes = 2 << 10
+	// headerGrowth is how many times its size a header takes while its send is being stored.
+	headerGrowth = 4
 	// callsAdmitted pulls of a connection need no room in the client memory, nor do as many other calls.
 	callsAdmitted = 8
-	// Reading pauses at callsMax calls other than pulls.
-	callsMax = 1024
+	// Calls other than pulls leave one in pullsPart of the memory for calls. Beyond that reading pauses, whereas a pull
+	// would be refused.
+	pullsPart = 4
 )
 
 var errHungUp = errors.New("the connection has ended")
@@ -44,7 +49,7 @@ func (c *conn) readAll() {
 	c.sender = c.nc.NewPeer(transfer.Patience)
 	in, loginBy := bufio.NewReaderSize(c.nc, readBytes), c.h.Now().Add(access.LoginTimeout)
 	for {
-		c.await(c.polls, func() bool { return c.out.bytes < outputBytesMax && c.others < callsMax })
+		c.await(c.polls, func() bool { return c.out.bytes < outputBytesMax })
 		deadline := c.h.Now().Add(min(silenceMax, c.s.Topics.AppliedSettings().Duration(clustersettings.ConnectionIdle)))
 		if c.nc.Client() == nil && c.nc.Listener.Security.RequiresLogin() {
 			deadline = loginBy
@@ -80,7 +85,7 @@ func (c *conn) readRequest(in *bufio.Reader) error {
 	err = admission{k}.admit(in, prefix.HeaderBytes)
 	c.nc.CountRequest()
 	if err == nil {
-		c.h.Go(k.sc, "remoting.call", func(*host.Scope) { k.finish(k.op.run(k)) })
+		c.h.Go(k.sc, "remoting.call", func(*host.Scope) { k.run() })
 		return nil
 	}
 	k.finish(err)
@@ -237,19 +242,49 @@ func (k admission) enter(bytes int64) error {
 	share := k.s.Memory.Share(clientmem.Calls, 0).For(frontend.OwnersOf(k.client, ""))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for *inProgress >= callsAdmitted && !share.Fits(bytes) {
+	fits := func() bool {
+		if k.op.polls {
+			return share.Fits(bytes)
+		}
+		return share.FitsLeaving(pullsPart, bytes)
+	}
+	for *inProgress >= callsAdmitted && !fits() {
 		if k.op.polls || c.changed.Wait(c.polls, 0) != nil {
 			return errBusy
 		}
 	}
 	*inProgress++
 	share.Add(bytes)
+	k.share = share
+	k.charged = bytes
 	k.leave = func() {
-		share.Add(-bytes)
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		share.Add(-k.charged)
+		k.charged = 0
 		*inProgress--
+		if k.detached {
+			c.detached--
+		}
 		c.changed.Broadcast()
 	}
 	return nil
+}
+
+// detach gives back the memory of a call's task, which is about to end although the call goes on. payloadBytes beyond
+// smallBytes are in request memory.
+func (k *call) detach(payloadBytes int64) {
+	c := k.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k.charged == 0 { // it has finished already
+		return
+	}
+	headerBytes := k.charged - callBytes
+	left := min(k.charged, detachedBytes+headerGrowth*headerBytes+min(payloadBytes, smallBytes))
+	k.share.Add(left - k.charged)
+	k.charged = left
+	k.detached = true
+	c.detached++
+	c.changed.Broadcast()
 }

@@ -3,7 +3,6 @@ package remoting
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,10 +13,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/replica"
 )
 
 const (
-	batchMax = 10_000
+	batchMax = queueing.SendMax
 	// messageBytes is the memory of a decoded message. Its properties take up to propertyGrowth times their size.
 	messageBytes, propertyGrowth = 512, 24
 )
@@ -108,7 +108,21 @@ func (k *call) send() error {
 	if half {
 		return k.prepare(topic, to.Index, messages[0])
 	}
-	return k.store(topic, messages...)
+	return k.startStoring(topic, t, messages)
+}
+
+// startStoring is store without the wait. A send that has no task needs a fraction of the memory, so a producer can
+// have that many more in flight during a write.
+func (k *call) startStoring(topic string, t *replica.Topic, messages []bus.Message) error {
+	bytes := 0
+	for i := range messages {
+		bytes += messageBytes + messageBody.growth*len(messages[i].Body)
+	}
+	done := func(results []bus.Sent, err error) { k.finish(k.respondToSend(topic, t, results, err)) }
+	if k.s.Bus.Authorized(k.client).StartSend(k.sc, weirName(topic), messages, done) {
+		k.detach(int64(bytes))
+	}
+	return errFinishesItself
 }
 
 // sentMessages decodes the one message or the batch of a send.
@@ -204,28 +218,31 @@ func (k *call) store(topic string, messages ...bus.Message) error {
 	if err != nil {
 		return err
 	}
+	results, err := k.s.Bus.Authorized(k.client).Send(k.sc, weirName(topic), messages)
+	return k.respondToSend(topic, t, results, err)
+}
+
+// respondToSend takes the results of a bus.Client.Send.
+func (k *call) respondToSend(topic string, t *replica.Topic, results []bus.Sent, err error) error {
 	var ids []string
-	for part := range slices.Chunk(messages, queueing.BatchMax) {
-		results, err := k.s.Bus.Authorized(k.client).Send(k.sc, weirName(topic), part)
-		for _, sent := range results {
-			if sent.Err != nil {
-				err = cmp.Or(err, sent.Err)
-				continue
-			}
-			at := position{partition: sent.Partition, offset: max(sent.Offset, 0)} // a delayed message has none yet
-			if ids == nil {
-				k.response.Fields = wire.Fields{"queueId": decimal(at.partition), "queueOffset": decimal(at.offset)}
-			}
-			positions := k.s.numberingOf(topic, forward.Partition{Topic: t.ID, Index: at.partition})
-			ids = append(ids, wire.MessageID(k.c.storeHost, positions.of(at.offset)))
-			k.c.nc.Counters.MessagesIn.Add(1)
+	for _, sent := range results {
+		if sent.Err != nil {
+			err = cmp.Or(err, sent.Err)
+			continue
 		}
-		if err != nil && len(ids) > 0 {
-			return refuse(codeOf(err), "only %d of the batch's %d messages were stored: %s", len(ids), len(messages), err)
+		at := position{partition: sent.Partition, offset: max(sent.Offset, 0)} // a delayed message has none yet
+		if ids == nil {
+			k.response.Fields = wire.Fields{"queueId": decimal(at.partition), "queueOffset": decimal(at.offset)}
 		}
-		if err != nil {
-			return err
-		}
+		positions := k.s.numberingOf(topic, forward.Partition{Topic: t.ID, Index: at.partition})
+		ids = append(ids, wire.MessageID(k.c.storeHost, positions.of(at.offset)))
+		k.c.nc.Counters.MessagesIn.Add(1)
+	}
+	if err != nil && len(ids) > 0 {
+		return refuse(codeOf(err), "only %d of the batch's %d messages were stored: %s", len(ids), len(results), err)
+	}
+	if err != nil {
+		return err
 	}
 	k.response.Fields["msgId"] = strings.Join(ids, ",")
 	return nil

@@ -132,6 +132,7 @@ type conn struct {
 	// The deadlines of the socket. Once endBy is set, reading is over and writing may go on until then.
 	readBy, writeBy, endBy host.Time
 	pulls, others          int // calls in progress
+	detached               int // those of others that have no task, and so do not end with their scope
 	state                  charge
 	groups                 map[string]*consumer // by stored name
 	producers              map[string]func()    // by producer group; each ends the checks of transactions
@@ -179,7 +180,8 @@ func (s *Server) serve(nc *frontend.Conn, address string) {
 		_ = s.Gateway.Supervisor.AwaitDraining(sc, 0) // a broker that stops waits for this connection
 		endCalls()
 	})
-	c.await(nil, func() bool { return c.pulls+c.others == 0 })
+	c.await(calls, func() bool { return c.pulls+c.others == 0 })
+	c.await(nil, func() bool { return c.pulls+c.others == c.detached })
 	c.leaveAll()
 }
 

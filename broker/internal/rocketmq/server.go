@@ -101,7 +101,15 @@ func (s *Server) serve(nc *frontend.Conn) {
 	idle := min(s.topics.AppliedSettings().Duration(clustersettings.ConnectionIdle), idleMax)
 	_ = s.cfg.GRPC.Serve(s.h, &grpcwire.Conn{ // however it ends, only its client cares
 		Conn: nc, Scope: nc.Scope, Accepting: accepting, Idle: idle, Handle: c.handle, Refuse: c.refuseStranger,
+		Calls: s.callsPerConnection(),
 	})
+}
+
+// callsPerConnection returns as many calls as fill half of the memory for calls. A client queues those beyond its limit,
+// whereas the broker has to refuse those beyond its memory.
+func (s *Server) callsPerConnection() int {
+	const fewest, most = 1024, 1 << 16
+	return int(min(max(s.calls.Limit()/2/callBytes, fewest), most))
 }
 
 // awaitLogin closes a connection on which no signature has been verified in time.

@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// callsMax bounds the calls in progress on a connection. Clients queue further ones.
-	callsMax = 1024
 	// headerBytesMax holds the headers of a call. A signed one has about 600 bytes.
 	headerBytesMax = 8 << 10
 	// The windows bound what a client has sent and no call has read. One call that waits for memory fills only a part.
@@ -41,7 +39,7 @@ func (Transport) Serve(h host.Host, c *grpcwire.Conn) error {
 		Handler: handler{h, c}, Protocols: &http.Protocols{}, IdleTimeout: c.Idle, MaxHeaderBytes: headerBytesMax,
 		ErrorLog: log.New(io.Discard, "", 0), // anyone on the network could fill the log
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: callsMax, MaxReadFrameSize: frameBytesMax, SendPingTimeout: pingAfter,
+			MaxConcurrentStreams: c.Calls, MaxReadFrameSize: frameBytesMax, SendPingTimeout: pingAfter,
 			PingTimeout: pingTimeout, MaxReceiveBufferPerConnection: connWindow, MaxReceiveBufferPerStream: callWindow,
 		},
 	}

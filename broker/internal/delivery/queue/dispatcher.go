@@ -297,7 +297,7 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 	if !invariant.Holds(moving, invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "offset %d ends a move that it has not begun", offset)
 	}
-	d.movingBytes -= r.Size
+	d.movingBytes -= moveBytes + r.Size
 	delete(d.moving, offset)
 	switch lease, open := d.lease(offset); {
 	case !open:

@@ -131,7 +131,7 @@ func (p *parking) next() (offset int64, found bool) {
 	if p.due.size > 0 {
 		return p.due.from(0)
 	}
-	if n := len(p.attempts); n < attemptsMin || n < movingMax && p.attemptBytes < movingBytesMax {
+	if n := len(p.attempts); n < attemptsMin || n < attemptsMax && p.attemptBytes < attemptBytesMax {
 		return p.fresh.from(0)
 	}
 	return 0, false

@@ -38,7 +38,7 @@ func (m *parkingModel) scan(t *rapid.T, s *Scan) []Entry {
 
 // publish appends expired records, and a live one that a consumer must get at once and then gives up.
 func (m *parkingModel) publish(t *rapid.T) {
-	size := rapid.SampledFrom([]int{1, movingBytesMax / 4}).Draw(t, "size")
+	size := rapid.SampledFrom([]int{1, attemptBytesMax / 4}).Draw(t, "size")
 	for i := range rapid.Int64Range(0, 20).Draw(t, "expired") {
 		m.dead[int64(len(m.log))] = Expired
 		m.log = append(m.log, Record{Size: size, Weight: i, Expires: 1})

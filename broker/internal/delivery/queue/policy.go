@@ -9,8 +9,10 @@ const (
 	// With Policy.Crowded, a queue still gets so many entries in all, and so many for delays.
 	crowdedEntries, crowdedDelayRuns = 4096, 32
 
-	movingMax      = 1000
-	movingBytesMax = 1 << 20
+	// moveBytes is the memory of a move besides its record, and movingBytesMin the least that Policy.MovingBytes counts as.
+	moveBytes, movingBytesMin = 512, 1 << 20
+	// attemptsMax and attemptBytesMax bound the parked dead letters that are tried again and again.
+	attemptsMax, attemptBytesMax = 1000, 1 << 20
 )
 
 // Rules are the choices in which queue services differ. With the zero value a record keeps its place, batches follow
@@ -48,6 +50,7 @@ type Policy struct {
 	MoveDelayed   bool  // there is a place for delayed records to wait
 	MoveEagerly   bool  // delayed records go there however few they are; for simulations
 	Crowded       bool  // memory is short
+	MovingBytes   int   // the memory for records on their way to another partition
 
 	// These exclude FIFO.
 	Prioritized bool    // records go by Record.Priority

@@ -374,7 +374,7 @@ func (d *Dispatcher) hasExpired(s *Scan, e Entry, r Record, now int64) bool {
 }
 
 func (d *Dispatcher) canMove(s *Scan) bool {
-	return len(d.moving) == 0 || !s.Crowded && len(d.moving) < movingMax && d.movingBytes < movingBytesMax
+	return len(d.moving) == 0 || !s.Crowded && d.movingBytes < max(s.MovingBytes, movingBytesMin)
 }
 
 func (d *Dispatcher) move(s *Scan, m Move, r Record) {
@@ -386,7 +386,7 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 		d.moving = map[int64]Record{}
 	}
 	d.moving[m.Offset] = r
-	d.movingBytes += r.Size
+	d.movingBytes += moveBytes + r.Size
 	d.extend(m.Offset + 1)
 	s.Moves = append(s.Moves, m)
 }

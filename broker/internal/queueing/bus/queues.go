@@ -215,18 +215,38 @@ func (c Client) DeleteGroup(sc *host.Scope, q Queue) error {
 // stored. After ErrUnknownOutcome for a message, its memory must not be reused.
 func (c Client) Send(sc *host.Scope, name string, messages []Message) ([]Sent, error) {
 	name = c.stored(name)
-	if err := c.begin(sc, "Send", acl.Write, queueing.Resource(name)); err != nil {
+	if err := c.beginSend(sc, name, messages); err != nil {
 		return nil, err
 	}
+	return c.hideSent(c.service.Send(sc, name, messages))
+}
+
+// StartSend is to Send what queueing.Service.StartSend is to its Send.
+func (c Client) StartSend(sc *host.Scope, name string, messages []Message, done func([]Sent, error)) (later bool) {
+	name = c.stored(name)
+	if err := c.beginSend(sc, name, messages); err != nil {
+		done(nil, err)
+		return false
+	}
+	return c.service.StartSend(sc, name, messages, func(results []Sent, err error) { done(c.hideSent(results, err)) })
+}
+
+func (c Client) beginSend(sc *host.Scope, stored string, messages []Message) error {
+	if err := c.begin(sc, "Send", acl.Write, queueing.Resource(stored)); err != nil {
+		return err
+	}
 	if err := c.beginWrite(sc); err != nil {
-		return nil, err
+		return err
 	}
 	bytes := 0
 	for _, m := range messages {
 		bytes += sizeOf(m.Key, m.Body, m.Headers)
 	}
 	c.charge(quota.Produce, bytes)
-	results, err := c.service.Send(sc, name, messages)
+	return nil
+}
+
+func (c Client) hideSent(results []Sent, err error) ([]Sent, error) {
 	for i := range results {
 		results[i].Err = c.hide(results[i].Err)
 	}
