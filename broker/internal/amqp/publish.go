@@ -174,7 +174,7 @@ func (ch *channel) store(a *arriving) error {
 	if a.mandatory && !a.route.ReachesQueue() { // as in RabbitMQ's plugin, that includes a delayed message
 		ch.sendReturn(a)
 	}
-	c.locked(func() { c.unstored.add(a.route.QueueIDs()) })
+	c.locked(func() { c.unstored.add(a.route.Targets().Queues()) })
 	routes.Publish(a.route, &a.message, atOnce, queueing.Outcomes{Copy: c.copyEnded, Message: p.done})
 	if a.route.Queues() == 0 {
 		p.done(nil)

@@ -105,8 +105,8 @@ func (s *Server) serve(nc *frontend.Conn) {
 	})
 }
 
-// callsPerConnection returns as many calls as fill half of the memory for calls. A client queues those beyond its limit,
-// whereas the broker has to refuse those beyond its memory.
+// callsPerConnection returns as many calls as fill half of the memory for calls. A client queues those beyond its
+// limit, whereas the broker has to refuse those beyond its memory.
 func (s *Server) callsPerConnection() int {
 	const fewest, most = 1024, 1 << 16
 	return int(min(max(s.calls.Limit()/2/callBytes, fewest), most))

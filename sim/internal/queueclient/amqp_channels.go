@@ -29,7 +29,8 @@ type unconfirmed struct {
 }
 
 // PublishUnconfirmed publishes on channels that it opens and closes in turn, and closes the connection. Another
-// connection then requires the messages to be in order, and after a clean close to be complete. No fault excuses either.
+// connection then requires the messages to be in order, and after a clean close to be complete. No fault excuses
+// either.
 func (c *AMQPClient) PublishUnconfirmed() {
 	c.requests++
 	t := &trial{queue: fmt.Sprint("a-unconfirmed-", c.requests), began: c.now(), AMQPClient: c}

@@ -9,7 +9,7 @@ const (
 	// With Policy.Crowded, a queue still gets so many entries in all, and so many for delays.
 	crowdedEntries, crowdedDelayRuns = 4096, 32
 
-	// moveBytes is the memory of a move besides its record, and movingBytesMin the least that Policy.MovingBytes counts as.
+	// moveBytes is the memory of a move besides its record, and movingBytesMin the least Policy.MovingBytes.
 	moveBytes, movingBytesMin = 512, 1 << 20
 	// attemptsMax and attemptBytesMax bound the parked dead letters that are tried again and again.
 	attemptsMax, attemptBytesMax = 1000, 1 << 20

@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 // defaultExchange is the ACL resource of the exchange "", which reaches every queue.
@@ -173,8 +172,8 @@ func (r Route) ReachesQueue() bool { return r.queues.ReachQueue() }
 // Queues returns the number of copies.
 func (r Route) Queues() int { return r.queues.Len() }
 
-// QueueIDs is queueing.Targets.Queues.
-func (r Route) QueueIDs() []metadata.UUID { return r.queues.Queues() }
+// Targets returns where the copies go.
+func (r Route) Targets() queueing.Targets { return r.queues }
 
 // Route is queueing.Routes.Route. It needs Write on the exchange or, if that is "", on the queue of each key.
 func (r Routes) Route(exchange string, m *Message) (route Route, err error) {
