@@ -193,9 +193,15 @@ func (t *targetsTable) fullSpeed(producers int) func(context.Context, string) (o
 		object, objectErr := t.measureLoad(ctx, label+", object WAL", lapped)
 		volume, volumeErr := t.measureLoad(ctx, label+", volume WAL", lapped,
 			"--wal", "volume", "--wal-size", fmt.Sprint(walBytes>>20, "MiB"))
+		if err := errors.Join(objectErr, volumeErr); err != nil {
+			return outcome{}, err
+		}
+		if volume.PublishRate == 0 {
+			return outcome{}, errors.New("the volume WAL acknowledged nothing in the window; raise -window")
+		}
 		ratio := object.PublishRate / volume.PublishRate
 		text := fmt.Sprintf("%.2f ×: %.0f and %.0f MB/s", ratio,
 			object.PublishRate*float64(l.Size)/1e6, volume.PublishRate*float64(l.Size)/1e6)
-		return outcome{text, ratio >= 0.8}, errors.Join(objectErr, volumeErr)
+		return outcome{text, ratio >= 0.8}, nil
 	}
 }
