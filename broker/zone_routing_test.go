@@ -89,6 +89,27 @@ func TestAZonedClientIsGivenItsEntryAndAFallback(t *testing.T) {
 	})
 }
 
+func TestAClientsZoneIsMatchedAgainstTheRacks(t *testing.T) {
+	r := newZonedCluster(t, 1)
+	listedTo := func(clientID string) (addresses map[int32]string) {
+		r.do(r.broker(1), func(c *wire) {
+			c.clientID = clientID
+			addresses = listedAddresses(c)
+		})
+		return addresses
+	}
+	unmatched := &r.broker(1).b.Counters().UnmatchedZones
+	assert.Equal(t, "b2:9702", listedTo("app,zone=b-StreamThread-1-producer")[1])
+	assert.Zero(t, unmatched.Load())
+	assert.Equal(t, map[int32]string{1: "b1:9092", 2: "b2:9092"}, listedTo("app,zone=bb"))
+	assert.EqualValues(t, 1, unmatched.Load())
+
+	r.kill(r.broker(2))
+	r.pass(3 * clusterLease)
+	assert.Equal(t, map[int32]string{1: "b1:9092", 1_000_000_001: "b1:9700"}, listedTo("app,zone=b-admin"))
+	assert.EqualValues(t, 1, unmatched.Load(), "a zone whose brokers are gone is no mistake")
+}
+
 func TestACoordinatorKeepsItsAddressWhenRoutesChange(t *testing.T) {
 	r := newZonedCluster(t, 0)
 	find := func(c *wire) *kmsg.FindCoordinatorResponse {

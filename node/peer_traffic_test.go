@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"maps"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -14,16 +13,18 @@ import (
 
 func TestClientBytesCountForTheirZone(t *testing.T) {
 	const size, framing = 50_000, 500
-	everywhere := zone.Subnets{{Zone: "a", Prefix: netip.MustParsePrefix("0.0.0.0/0")}}
 	for name, tc := range map[string]struct {
 		id, rack, want string
 		subnets        zone.Subnets
 	}{
-		"nothing":           {want: "unknown"},
-		"id":                {id: "app,zone=a", want: "same"},
-		"rack":              {rack: "b", want: "other"},
-		"id before rack":    {id: "zone=a", rack: "b", want: "same"},
-		"id before subnets": {id: "zone=without-brokers", subnets: everywhere, want: "other"},
+		"nothing":          {want: "unknown"},
+		"id":               {id: "app,zone=a", want: "same"},
+		"rack":             {rack: "a", want: "same"},
+		"mistaken rack":    {rack: "b", want: "unknown"},
+		"zone of clients":  {rack: "b", subnets: zone.Subnets{{Zone: "b"}}, want: "other"},
+		"id before rack":   {id: "zone=a", rack: "b", want: "same"},
+		"id with a suffix": {id: "app,zone=a-StreamThread-1-producer", want: "same"},
+		"mistaken id":      {id: "zone=without-brokers", want: "unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCrowd(t, 1, 1)

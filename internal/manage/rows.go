@@ -16,6 +16,9 @@ type Connection struct {
 	Client   string `json:"client"` // the name that it gives itself
 	Zone     string `json:"zone"`   // empty if unknown
 	Since    int64  `json:"since"`
+
+	// UnmatchedZone is a zone in the client's name, rack or subnet that is no broker's rack.
+	UnmatchedZone string `json:"unmatchedZone,omitempty"`
 }
 
 // Key orders connections by broker, and then by age.

@@ -40,6 +40,8 @@ type Conn struct {
 	rack        atomic.Pointer[string] // see SetRack
 	subnetZone  string
 
+	unmatchedReported atomic.Bool // see reportUnmatchedZone
+
 	in, out                   atomic.Int64 // bytes
 	collectedIn, collectedOut int64        // the part that zoneMeter has; guarded by Gateway.mu
 }

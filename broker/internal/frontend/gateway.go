@@ -86,6 +86,7 @@ type Gateway struct {
 	limits   connLimits
 	refusals stats.LogLimiter
 
+	unmatched loggedNames // zones of clients that are no broker's rack
 	accepting atomic.Bool
 	suspended atomic.Bool // changes under mu, so that either add or Suspend marks a connection
 
@@ -253,7 +254,8 @@ func (g *Gateway) admitAs(c *Conn, s *socket) {
 
 // add reports whether the connection is suspended from its start.
 func (g *Gateway) add(c *Conn) (suspended bool) {
-	c.subnetZone = g.subnets.Locate("", c.description.Address)
+	c.subnetZone = g.subnets.Locate(c.description.Address)
+	c.reportUnmatchedZone()
 	g.counters.Connections.Add(1)
 	c.Counters.Connections.Add(1)
 	g.mu.Lock()

@@ -29,6 +29,7 @@ func (c *Conn) SetName(name string) {
 	if old := c.name.Load(); old == nil || old.text != name {
 		text := strings.Clone(name)
 		c.name.Store(&clientName{text, zone.FromClientID(text)})
+		c.reportUnmatchedZone()
 	}
 }
 

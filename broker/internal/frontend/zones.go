@@ -2,17 +2,40 @@ package frontend
 
 import (
 	"cmp"
+	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/internal/zone"
 )
 
-// Zone returns the zone that the client's name or address gives, or "". Any task may call it.
-func (c *Conn) Zone() string {
+// unmatchedLoggedMax bounds the names that a broker remembers having logged. Clients choose them.
+const unmatchedLoggedMax = 100
+
+// Location resolves what the client has said of its zone against the brokers' current racks. Any task may call it.
+func (c *Conn) Location() zone.Location {
+	clues := zone.Clues{Subnet: c.subnetZone}
 	if name := c.name.Load(); name != nil {
-		return cmp.Or(name.zone, c.subnetZone)
+		clues.Named = name.zone
 	}
-	return c.subnetZone
+	if rack := c.rack.Load(); rack != nil {
+		clues.Rack = *rack
+	}
+	if clues == (zone.Clues{}) {
+		return zone.Location{}
+	}
+	return c.gateway.knownZones().Resolve(clues)
+}
+
+// Zone returns the zone that the client's name or address gives, or "".
+func (c *Conn) Zone() string { return c.Location().Zone }
+
+// RackOrZone returns the rack that a client has sent, unless no broker has it and the client's zone is known.
+func (c *Conn) RackOrZone(rack string) string {
+	if known := c.gateway.knownZones(); len(known.Racks) == 0 || known.IsRack(rack) {
+		return rack
+	}
+	return cmp.Or(c.Zone(), rack)
 }
 
 // SetRack records the rack in a client's request. An empty one changes nothing, because heartbeats send it only once.
@@ -20,16 +43,46 @@ func (c *Conn) SetRack(rack string) {
 	rack = rack[:min(len(rack), nameBytesMax)]
 	if old := c.rack.Load(); rack != "" && (old == nil || *old != rack) {
 		c.rack.Store(new(strings.Clone(rack)))
+		c.reportUnmatchedZone()
 	}
 }
 
-// MeteredZone is Zone, or else the client's rack. Routing cannot use the rack, which only some of a client's
-// connections send.
-func (c *Conn) MeteredZone() string {
-	if rack := c.rack.Load(); rack != nil {
-		return cmp.Or(c.Zone(), *rack)
+func (g *Gateway) knownZones() zone.Known {
+	return zone.Known{Racks: g.topics.Racks(), Subnets: g.subnets}
+}
+
+// reportUnmatchedZone counts the connection once if it has a zone that is no broker's rack, and logs each such name once.
+func (c *Conn) reportUnmatchedZone() {
+	l, g := c.Location(), c.gateway
+	if l.Unmatched == "" || c.isInternal() || c.unmatchedReported.Swap(true) {
+		return
 	}
-	return c.Zone()
+	g.counters.UnmatchedZones.Add(1)
+	if g.unmatched.add(l.Unmatched) {
+		g.h.Log().Warn("a client's zone matches no broker's rack; correct zone= in its client id, its client.rack or "+
+			"--zone-subnets", "name", l.Unmatched, "racks", strings.Join(g.topics.Racks(), ","), "zone_used", l.Metered,
+			"client", c.description.Address)
+	}
+}
+
+// loggedNames is a bounded set. It takes no lock, because front ends name connections while they hold their own.
+type loggedNames struct{ names atomic.Pointer[[]string] }
+
+// add reports whether name is new and there was room for it.
+func (l *loggedNames) add(name string) bool {
+	for {
+		var names []string
+		old := l.names.Load()
+		if old != nil {
+			names = *old
+		}
+		if len(names) == unmatchedLoggedMax || slices.Contains(names, name) {
+			return false
+		}
+		if l.names.CompareAndSwap(old, new(append(slices.Clone(names), name))) {
+			return true
+		}
+	}
 }
 
 // zoneMeter sums the bytes of connections by zone. They count by themselves and are collected on demand, so that reads
@@ -43,7 +96,7 @@ func (m *zoneMeter) part(of *zone.Split[zone.Clients], c *Conn) *zone.Clients {
 	if c.Tunneled {
 		return &of.Same // what crosses zones for it counts as traffic between nodes
 	}
-	return of.Between(m.own, c.MeteredZone())
+	return of.Between(m.own, c.Location().Metered)
 }
 
 // collect adds what the connection has carried since the last call. The caller holds Gateway.mu.

@@ -128,5 +128,8 @@ func memberRack(c *call, rack *string, epoch int32) string {
 	if rack == nil && epoch == group.JoinEpoch {
 		return c.conn.client.Zone()
 	}
-	return deref(rack)
+	if deref(rack) == "" {
+		return ""
+	}
+	return c.conn.client.RackOrZone(*rack)
 }

@@ -35,7 +35,7 @@ func (c *call) localConnections() manage.Page[manage.Connection] {
 		case c.Tenant != "" && c.Tenant != row.Tenant, c.User != "" && c.User != row.User:
 		case c.Protocol != "" && !strings.EqualFold(c.Protocol, row.Protocol):
 		case c.mayOnConnection(row, acl.Describe, acl.Describe):
-			pager.Add(row, row.ID, row.Client, row.Address, row.User, row.Tenant, row.Zone)
+			pager.Add(row, row.ID, row.Client, row.Address, row.User, row.Tenant, row.Zone, row.UnmatchedZone)
 		}
 	}
 	return pager.Page()
@@ -43,9 +43,11 @@ func (c *call) localConnections() manage.Page[manage.Connection] {
 
 func (m *Manager) describe(conn *frontend.Conn) manage.Connection {
 	d, self := conn.Describe(), m.deps.Member
+	location := conn.Location()
 	row := manage.Connection{
 		ID: fmt.Sprintf("%d-%d-%d", self.NodeID, self.Epoch, d.Number), Broker: self.NodeID, Protocol: d.Protocol,
-		Address: d.Address, Client: d.Name, Since: d.Since.UnixMilli(), Zone: conn.MeteredZone(),
+		Address: d.Address, Client: d.Name, Since: d.Since.UnixMilli(),
+		Zone: location.Metered, UnmatchedZone: location.Unmatched,
 	}
 	if client := conn.Client(); client != nil {
 		row.User, row.Tenant = client.User(), client.Namespace.Name()

@@ -46,6 +46,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	mgr.meta.Read(func(s *metadata.State) {
 		index, _ = s.Index()
 		mgr.topics.entities.Store(s.Entities().Version())
+		mgr.topics.noteRacks(s)
 		shape = s.Shape()
 		reconfigured = mgr.adoptSettings(s)
 		if reconfigured {

@@ -24,6 +24,7 @@ type Topics struct {
 	counters  *stats.Counters
 	entities  atomic.Uint64 // version of the entity table
 	cluster   atomic.Pointer[clustersettings.Effective]
+	racks     atomic.Pointer[[]string] // see Racks
 	activity  activity
 	reserved  []InternalTopic // constant once the broker starts
 

@@ -23,6 +23,7 @@ type Counters struct {
 	Merge         merge.Counters
 
 	ConnectionsMoved atomic.Int64 // ended to relieve this broker
+	UnmatchedZones   atomic.Int64 // connections with a zone that was no broker's rack
 
 	TrimmedRecords  atomic.Int64 // offsets removed by retention and DeleteRecords
 	RetentionErrors atomic.Int64

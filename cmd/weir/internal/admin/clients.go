@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"cmp"
+
 	"fmt"
 	"strings"
 
@@ -19,7 +21,8 @@ func connectionList(conn *cli.ClientOptions) *cobra.Command {
 	cmd := listCommand(conn, r, "List the connections to all brokers",
 		"ID\tBROKER\tPROTOCOL\tADDRESS\tUSER\tTENANT\tSINCE\tZONE\tCLIENT", func(c manage.Connection) cells {
 			return cells{
-				c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), c.Zone, c.Client,
+				c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), zoneCell(c),
+				c.Client,
 			}
 		})
 	cmd.Flags().StringVar(&r.Protocol, "protocol", "",
@@ -27,6 +30,14 @@ func connectionList(conn *cli.ClientOptions) *cobra.Command {
 	cmd.Flags().StringVar(&r.User, "of-user", "", "list only the connections of this `user`")
 	cmd.Flags().StringVar(&r.Tenant, "tenant", "", "list only the connections of this `tenant`")
 	return cmd
+}
+
+// zoneCell shows a client's zone, and any that it has named in vain.
+func zoneCell(c manage.Connection) string {
+	if c.UnmatchedZone == "" {
+		return c.Zone
+	}
+	return cmp.Or(c.Zone, "unknown") + " (no broker in " + c.UnmatchedZone + ")"
 }
 
 func connectionClose(conn *cli.ClientOptions) *cobra.Command {

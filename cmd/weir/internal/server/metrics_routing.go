@@ -9,6 +9,8 @@ var (
 	metricRelayRequests  = counter("zone_routing_requests_total", "Object store requests for relay objects.", "op")
 	metricRelayFallbacks = counter("zone_routing_fallbacks_total",
 		"Times that records were sent directly because their relay object was late, missing or corrupt.")
+	metricUnmatchedZones = counter("zone_unmatched_connections_total",
+		"Client connections whose client id, client.rack or subnet named a zone that is no broker's rack.")
 )
 
 func collectRouting(n *node.Node, emit emitFunc) {
@@ -19,4 +21,5 @@ func collectRouting(n *node.Node, emit emitFunc) {
 	emit(metricRelayRequests, float64(c.Puts.Load()), "put")
 	emit(metricRelayRequests, float64(c.Gets.Load()), "get")
 	emit(metricRelayFallbacks, float64(c.Fallbacks.Load()))
+	emit(metricUnmatchedZones, float64(n.Broker().Counters().UnmatchedZones.Load()))
 }
