@@ -19,7 +19,8 @@ type Change struct {
 	Membership *Membership // shared with the Store, which never changes it in place
 }
 
-// Observe has Apply call fn for each change, in order. fn must not change the store.
+// Observe has Apply call fn for each change, in order. fn also gets each repeated commit, which has a later commit time
+// than the stored one (see [Coordinator.AllowRepeats]). fn must not change the store.
 func (s *Store) Observe(fn func(Change)) { s.observer = fn }
 
 func (s *Store) notify(c Change) {

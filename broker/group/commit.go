@@ -40,6 +40,9 @@ func (g *machine) onCommit(e Commit) {
 		g.reply(e.Token, CommitResult{kinds})
 		return
 	}
+	if g.commitRepeated(e.Token, kinds, good) {
+		return
+	}
 	record := encodeOffsets(g.id, good)
 	if len(record) > g.cfg.MaxRecordBytes {
 		g.reply(e.Token, CommitResult{fill(kinds, RecordTooLarge)})
@@ -47,6 +50,7 @@ func (g *machine) onCommit(e Commit) {
 	}
 	g.persist(record, all, func() { g.reply(e.Token, CommitResult{kinds}) },
 		func() { g.reply(e.Token, CommitResult{fill(kinds, NotCoordinator)}) })
+	g.trackCommit(good)
 }
 
 func fill(kinds []Kind, k Kind) []Kind {

@@ -25,7 +25,9 @@ type Coordinator struct {
 	leaderless      bool  // see AllowLeaderless
 	firstGeneration int32 // see SkipGenerations
 	storesEpochs    bool  // see AllowAssignmentEpochs
+	skipsRepeats    bool  // see AllowRepeats
 	began           host.Time
+	beganWall       int64 // Unix milliseconds
 }
 
 // NewCoordinator takes the partition's groups over, with the store at the end of its log, which it then
@@ -34,6 +36,7 @@ func NewCoordinator(now Now, cfg Config, store *Store, out []Effect) (*Coordinat
 	c := &Coordinator{cfg: cfg, store: store, groups: map[string]*machine{}, records: map[string][][]byte{}}
 	c.room = room{cfg: &c.cfg, store: store, freeForNew: math.MaxInt, freeForGrowth: math.MaxInt}
 	c.catalog, c.racks, c.began = &Catalog{}, unknownRacks{}, now.Time
+	c.beganWall = now.Wall
 	for _, id := range store.Groups() {
 		if m := store.groups[id].membership; m != nil && len(m.Members) > 0 {
 			probe.Hit(probe.GroupRevived)

@@ -30,7 +30,8 @@
 //  2. Append the record of every [Persist] to the partition's log, in order, and Step [Persisted] once
 //     the acknowledgement condition holds. If an append fails: Stop, reload from the log.
 //  3. Step [Tick] at the time a [SetTimer] names. Early, late and repeated ticks are harmless.
-//  4. Send each [Reply]. Before answering with committed offsets or a description, check fence and lease.
+//  4. Send each [Reply]. Before answering with committed offsets, a description or a [RepeatResult], check fence
+//     and lease.
 //  5. Say in the log what a [Full] says.
 //
 // # Invariants
@@ -45,6 +46,7 @@
 //  6. A Store after records r1…rn equals Restore of any snapshot taken between, and the rest applied.
 //  7. In a consumer group a partition has at most one owner, both live and after any prefix of the records.
 //  8. Every pending offset belongs to a transaction whose marker is still to come.
+//  9. No offset expires before its retention has passed since its last commit, whether or not that wrote a record.
 //
 // # Concurrency
 //

@@ -33,7 +33,7 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 			emptySince = s.streams.Updated()
 		}
 		old := s.parts(func(p Part) bool {
-			o, _ := s.offsets.get(p)
+			o := c.lastCommit(s, p)
 			due := hasExpiry(o) && o.Expires <= now.Wall || !hasExpiry(o) && max(o.Committed, emptySince) <= horizon
 			return due && len(s.pending[p]) == 0
 		})

@@ -46,6 +46,8 @@ type machine struct {
 	pending []pending // records asked for and not durable yet, oldest first
 	out     []Effect  // of the Step under way
 	now     Now
+
+	commits commitsInFlight // those of pending that commit offsets outside transactions
 }
 
 // promise is a member id that a client may join with until it expires.
@@ -61,7 +63,12 @@ type pending struct {
 	costs int    // bytes of memory until then
 	then  func() // may be nil
 	abort func() // answers instead when the coordinator stops; may be nil
+
+	waiters []waiter // see afterPending
 }
+
+// waiter is something that depends on a record which is already in flight.
+type waiter struct{ then, abort func() }
 
 func newMachine(id string, c *Coordinator) *machine {
 	return &machine{
@@ -129,10 +136,19 @@ func (g *machine) reply(t Token, r Result) { g.out = append(g.out, Reply{t, r}) 
 func (g *machine) persist(record []byte, grows int, then, abort func()) {
 	*g.ids++
 	g.out = append(g.out, Persist{g.id, *g.ids, record})
-	p := pending{*g.ids, grows, len(record) + recordCost, then, abort}
+	p := pending{*g.ids, grows, len(record) + recordCost, then, abort, nil}
 	g.pending = append(g.pending, p)
 	g.room.waiting += p.grows
 	g.room.queued += p.costs
+}
+
+// afterPending runs then once the records in flight are durable, or abort if they never will be. There must be such a
+// record. bytes is the memory that the two functions hold meanwhile.
+func (g *machine) afterPending(bytes int, then, abort func()) {
+	last := &g.pending[len(g.pending)-1]
+	last.waiters = append(last.waiters, waiter{then, abort})
+	last.costs += bytes
+	g.room.queued += bytes
 }
 
 func (g *machine) onPersisted(e Persisted) {
@@ -146,6 +162,9 @@ func (g *machine) onPersisted(e Persisted) {
 	if p.then != nil {
 		p.then()
 	}
+	for _, w := range p.waiters {
+		w.then()
+	}
 }
 
 // stop answers everything that waits: the coordinator is leaving.
@@ -154,6 +173,9 @@ func (g *machine) stop(out []Effect) []Effect {
 	for _, p := range g.pending {
 		if p.abort != nil {
 			p.abort()
+		}
+		for _, w := range p.waiters {
+			w.abort()
 		}
 	}
 	g.pending = nil

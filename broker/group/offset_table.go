@@ -20,6 +20,8 @@ type partitionOffset struct {
 	partition, leaderEpoch     int32
 	offset, committed, expires int64
 	metadata                   string
+	// repeatedAfter is the milliseconds from committed to the latest repeated commit. No record or snapshot has it.
+	repeatedAfter int32
 }
 
 func (t offsetTable) findTopic(p Part) (int, bool) {
@@ -54,6 +56,13 @@ func (t offsetTable) get(p Part) (Offset, bool) {
 	return t[i].at(j), true
 }
 
+// entry returns the element of a partition that has an offset.
+func (t offsetTable) entry(p Part) *partitionOffset {
+	i, _ := t.findTopic(p)
+	j, _ := t[i].find(p.Partition)
+	return &t[i].partitions[j]
+}
+
 // put stores o, and returns the offset that it replaces.
 func (t *offsetTable) put(o Offset) (old Offset, replaced bool) {
 	i, found := t.findTopic(o.Part())
@@ -61,7 +70,7 @@ func (t *offsetTable) put(o Offset) (old Offset, replaced bool) {
 		*t = slices.Insert(*t, i, topicOffsets{name: o.Topic, id: o.TopicID})
 	}
 	topic := &(*t)[i]
-	x := partitionOffset{o.Partition, o.LeaderEpoch, o.Offset, o.Committed, o.Expires, o.Metadata}
+	x := partitionOffset{o.Partition, o.LeaderEpoch, o.Offset, o.Committed, o.Expires, o.Metadata, 0}
 	j, found := topic.find(o.Partition)
 	if !found {
 		topic.partitions = slices.Insert(topic.partitions, j, x)

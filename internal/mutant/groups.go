@@ -12,6 +12,11 @@ const (
 	UpgradeDropsAssignment ID = "upgrade-drops-assignment"
 	GrowthUnassigned       ID = "growth-unassigned"
 	AssignmentEpochIgnored ID = "assignment-epoch-ignored"
+
+	RepeatUnconfirmed   ID = "repeat-unconfirmed"
+	RepeatBeforeDurable ID = "repeat-before-durable"
+	RepeatExpiresEarly  ID = "repeat-expires-early"
+	RepeatLostInMove    ID = "repeat-lost-in-move"
 )
 
 func consumerGroups() []Bug {
@@ -25,5 +30,9 @@ func consumerGroups() []Bug {
 		{UpgradeDropsAssignment, "broker/group", "KIP-848", "an upgrade forgets what the classic members own"},
 		{GrowthUnassigned, "broker/group", "KIP-848", "a group does not notice partitions added to its topics"},
 		{AssignmentEpochIgnored, "broker/group", "KIP-1251", "a commit needs the member's newest epoch"},
+		{RepeatUnconfirmed, "broker/internal/groupcoord", "rule 28", "a former coordinator accepts a repeated commit"},
+		{RepeatBeforeDurable, "broker/group", "rule 29", "a repeated commit succeeds before its original is durable"},
+		{RepeatExpiresEarly, "broker/group", "rule 29", "a repeated commit does not delay its offset's expiry"},
+		{RepeatLostInMove, "broker/group", "rule 29", "a new coordinator expires offsets by their stored commit time"},
 	}
 }

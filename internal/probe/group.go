@@ -10,6 +10,7 @@ var (
 	GroupPromiseExpired   = define("group.a promised member id expired")
 	GroupUnknownMember    = define("group.a commit of nobody's member was refused")
 	GroupCommitBetween    = define("group.a commit came between join and assignment")
+	GroupCommitRepeated   = define("group.a repeated commit needed no record")
 	GroupExtended         = define("group.the first join phase was extended")
 	GroupLeaderGone       = define("group.the leader was removed and another took over")
 	GroupRejoined         = define("group.a member rejoined and kept its generation")

@@ -135,7 +135,7 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.ForwardSequenced, window.ForwardAppended},
 			reachable: withFeature(queueFeature(), amqpFeature(), mqttFeature(), usageFeature(), interopFeature())},
 		{windows: []window.ID{window.GroupDecided, window.GroupDurable},
-			reachable: withFeature(streamsGroupFeature(), offsetsTopicFeature())},
+			reachable: withFeature(streamsGroupFeature(), offsetsTopicFeature(), repeatedCommitsFeature())},
 	}
 }
 

@@ -61,6 +61,7 @@ func init() {
 		amqpFeature(),
 		interopFeature(), // after access control
 		greedFeature(),
+		repeatedCommitsFeature(),
 	}
 }
 

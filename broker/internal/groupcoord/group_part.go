@@ -101,30 +101,47 @@ func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Ev
 }
 
 // submit is the first half of ask: the event has happened when it returns.
-func (g *groupPart) submit(id string, ev func(group.Token) group.Event) *host.Future[group.Result] {
+func (g *groupPart) submit(id string, ev func(group.Token) group.Event) submission {
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
 	}
 	maxState, elastic, timeouts := g.gs.maxState(), g.gs.member.HasLevel(metadata.LevelElastic), g.gs.timeouts()
 	storeEpochs := g.gs.member.HasLevel(metadata.LevelRecovery)
+	skipRepeats := g.gs.member.HasLevel(metadata.LevelSafeguards)
 	g.gs.member.Meta.Read(g.gs.racks.follow)
-	return g.Submit(func(token uint64) {
+	reply := g.Submit(func(token uint64) {
 		if elastic {
 			g.coord.AllowLeaderless()
 		}
 		if storeEpochs {
 			g.coord.AllowAssignmentEpochs()
 		}
+		if skipRepeats {
+			g.coord.AllowRepeats()
+		}
 		g.coord.RaiseMaxState(maxState)
 		g.coord.SetTimeouts(timeouts)
 		g.useCurrentTopics()
 		g.step(id, ev(group.Token(token)))
 	})
+	return submission{reply, g.gs.ownership.number()}
+}
+
+// submission is a request between submit and await.
+type submission struct {
+	reply  *host.Future[group.Result]
+	number uint64 // see ownership
 }
 
 // await is the second half of ask.
-func (g *groupPart) await(sc *host.Scope, reply *host.Future[group.Result]) (group.Result, error) {
-	res, err := reply.Wait(sc, 0)
+func (g *groupPart) await(sc *host.Scope, s submission) (group.Result, error) {
+	res, err := s.reply.Wait(sc, 0)
+	if repeat, ok := res.(group.RepeatResult); ok {
+		if !g.gs.ownership.confirm(sc, s.number) {
+			return nil, coordinator.ErrNotCoordinator
+		}
+		return repeat.CommitResult, nil
+	}
 	if err == nil && !durableAnswer(res) && !g.gs.storage.CanServeReads() {
 		probe.Hit(probe.BrokerGroupUnvouched)
 		return nil, coordinator.ErrNotCoordinator

@@ -31,6 +31,8 @@ type Groups struct {
 	memory  *coordinator.Memory
 	racks   leaderRacks
 
+	ownership ownership
+
 	catalogMu host.Mutex // taken after a partition's mutex and before that of the topics
 	catalog   *group.Catalog
 }
@@ -41,6 +43,7 @@ func NewGroups(
 	memory *coordinator.Memory,
 ) *Groups {
 	gs := &Groups{h: sup.Host, sup: sup, member: member, storage: store, topics: topics, memory: memory}
+	gs.ownership.storage = store
 	gs.racks.mu.Init(gs.h)
 	gs.catalogMu.Init(gs.h)
 	gs.catalog = group.NewCatalog(nil, nil)

@@ -122,7 +122,7 @@ func (gs *Groups) Offsets(
 		return nil, nil, coordinator.ErrLoading
 	}
 	err = g.Do(func() { offsets, unstable = g.coord.Store().Offsets(id), g.coord.Store().Unstable(id) })
-	if err != nil || !gs.storage.HoldsFence(sc) {
+	if err != nil || !gs.storage.ConfirmOwnership(sc) {
 		return nil, nil, coordinator.ErrNotCoordinator
 	}
 	return gs.counting(offsets), slices.DeleteFunc(unstable, func(p group.Part) bool {

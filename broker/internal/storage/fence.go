@@ -4,6 +4,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/metadata"
 )
 
 // HoldsFence reports whether this broker holds its WAL's fence and its lease now. A linearizable answer that does
@@ -20,6 +21,25 @@ func (own *Storage) HoldsFence(sc *host.Scope) bool {
 		return false
 	}
 	return own.member.HoldsLease()
+}
+
+// ConfirmOwnership gives the guarantee of HoldsFence for requests that idle clients repeat, without a store request
+// for each. In a cluster, no other broker can take over this broker's partitions until the controllers have fenced its
+// epoch (rule 7), so a linearizable read of the metadata is proof too. Unlike the lease, it depends on no clock.
+func (own *Storage) ConfirmOwnership(sc *host.Scope) bool {
+	member := own.member
+	if !own.cfg.ObjectWAL || !member.Failover() {
+		return own.HoldsFence(sc)
+	}
+	if !member.HoldsLease() {
+		return false
+	}
+	if _, err := member.SyncUntil(sc, own.h.Now().Add(session.CatchUpMax)); err != nil {
+		return own.HoldsFence(sc) // the controllers may be electing a leader
+	}
+	var live bool
+	member.Meta.Read(func(s *metadata.State) { live = s.Live(member.NodeID, member.Epoch) })
+	return live && own.Log.Err() == nil
 }
 
 // CanServeReads is HoldsFence for responses that may be stale for a bounded time. Checking the fence of an object WAL

@@ -244,6 +244,28 @@ func TestAReaderAtAnyPaceEndsWithTheLatestValues(t *testing.T) {
 	})
 }
 
+func TestRepeatedCommitsKeepTheirTimesWhenCompacted(t *testing.T) {
+	store := group.NewStore()
+	c, _ := group.NewCoordinator(group.Now{}, group.DefaultConfig(), store, nil)
+	c.AllowRepeats()
+	l := New(store, Opening{}, Limits{})
+	store.Observe(func(change group.Change) { l.Apply(change, 0) })
+	commit := func(id string, wall int64) {
+		now := group.Now{Wall: wall}
+		ev := group.Commit{Generation: -1, Offsets: []group.Offset{{Topic: "t", Offset: 5, Expires: wall + 60_000}}}
+		if p, writes := c.Step(now, id, ev, nil)[0].(group.Persist); writes {
+			require.EqualValues(t, 1000, wall, "only the first commit is stored")
+			c.Step(now, id, group.Persisted{ID: p.ID}, nil)
+		}
+	}
+	commit("idle", 1000)
+	commit("idle", 6000)
+	recent := l.Read(1, 1<<20)[0]
+	require.Equal(t, group.Offset{Topic: "t", Offset: 5, Committed: 6000, Expires: 66_000}, recent.change.Offset)
+	commit("other", 1000)
+	require.Equal(t, recent, l.Read(0, 1<<20)[0])
+}
+
 func TestTombstonesExpireAndAreBounded(t *testing.T) {
 	r := newRig(t, Limits{Tombstones: 10 << 10})
 	r.commit("kept", "t", 1, 0, 1)

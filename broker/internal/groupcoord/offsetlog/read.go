@@ -93,7 +93,8 @@ func (l *Log) record(e entry) Record {
 	default:
 		c.Kind = group.OffsetCommitted
 		part := group.Part{Topic: e.topic.name, TopicID: e.topic.id, Partition: e.slot.partition}
-		c.Offset, _ = l.store.Offset(c.Group, part)
+		stored, _ := l.store.Offset(c.Group, part)
+		c.Offset = stored.RepeatedAt(e.slot.timestamp) // the store does not show the times of repeated commits
 	}
 	return Record{Offset: e.slot.offset, Timestamp: e.slot.timestamp, change: c}
 }

@@ -1,0 +1,32 @@
+package groupcoord
+
+import (
+	"sync/atomic"
+
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/host"
+)
+
+// ownership lets one check of rule 28 vouch for all requests that were submitted before it began. A connection awaits
+// its pipelined commits one by one, so a check for each would limit it to one commit per round trip.
+type ownership struct {
+	storage   *storage.Storage
+	submitted atomic.Uint64 // the number of the latest request
+	confirmed atomic.Uint64 // requests up to this number need no further check
+}
+
+// number returns the number of a request that a coordinator has just handled.
+func (o *ownership) number() uint64 { return o.submitted.Add(1) }
+
+// confirm reports whether this broker still owned its partitions after the request with that number.
+func (o *ownership) confirm(sc *host.Scope, request uint64) bool {
+	if request <= o.confirmed.Load() {
+		return true
+	}
+	covered := o.submitted.Load()
+	if !o.storage.ConfirmOwnership(sc) {
+		return false
+	}
+	o.confirmed.Store(covered) // a slower check may lower it, which costs only another check
+	return true
+}

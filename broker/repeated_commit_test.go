@@ -1,0 +1,81 @@
+package broker_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
+)
+
+// newCommittingCluster has one broker on the object WAL. commit returns the error code for the offset 42 of a group.
+func newCommittingCluster(t *testing.T, level metadata.Level) (r *cluster, commit func(c *wire, group string) int16) {
+	r = newCluster(t, 0)
+	m := r.add()
+	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+		c.ObjectWAL = true
+		c.Collect.First = time.Hour
+		return s
+	}
+	r.begin(m)
+	r.serves(m)
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error { return r.up.Upgrade(sc, level) }))
+	var topic [16]byte
+	r.do(m, func(c *wire) { topic = c.topic(wireTopic, 1) })
+	r.coordinator("g")
+	return r, func(c *wire, group string) int16 {
+		req := commitOf(10, group, "", -1, 42, "")
+		req.Topics[0].TopicID = topic
+		return ask[*kmsg.OffsetCommitResponse](c, req).Topics[0].Partitions[0].ErrorCode
+	}
+}
+
+func TestIdleGroupsMakeNoStoreRequest(t *testing.T) {
+	for level, free := range map[metadata.Level]bool{metadata.LevelSafeguards: true, metadata.LevelDelivery: false} {
+		r, commit := newCommittingCluster(t, level)
+		r.do(r.broker(1), func(c *wire) {
+			repeatFor := func(d time.Duration) {
+				for end := c.h.Now().Add(d); c.h.Now() < end; c.idle(5 * time.Second) {
+					for i := range 25 {
+						group := fmt.Sprint("g", i)
+						assert.Zero(t, commit(c, group))
+						offset, _, _ := c.offsetOf(7, group, [16]byte{})
+						assert.EqualValues(t, 42, offset)
+					}
+				}
+			}
+			repeatFor(time.Second)
+			c.idle(time.Minute) // for the upload of the first commits, and the deletion of their WAL objects
+			before := r.w.StoreCounts()
+			repeatFor(15 * time.Second)
+			after := r.w.StoreCounts()
+			assert.Equal(t, free, before == after, "at level %d: %+v, then %+v", level, before, after)
+		})
+	}
+}
+
+func TestPipelinedRepeatsShareTheirOwnershipCheck(t *testing.T) {
+	r, commit := newCommittingCluster(t, metadata.LevelSafeguards)
+	m, checks := r.broker(1), 0
+	r.do(m, func(c *wire) {
+		assert.Zero(t, commit(c, "g"))
+		m.onSync = func() { checks++ }
+		const repeats = 100
+		for range repeats {
+			c.send(commitOf(8, "g", "", -1, 42, ""))
+		}
+		for range repeats {
+			resp, err := c.receive()
+			c.must(err)
+			assert.Zero(t, resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+		}
+	})
+	assert.Less(t, checks, 10)
+}
