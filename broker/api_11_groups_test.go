@@ -345,6 +345,7 @@ func TestCommitsThatWaitForTheLogAreBounded(t *testing.T) {
 		for range 80 {
 			x := c.another()
 			defer x.close()
+			commit.Topics[0].Partitions[0].Offset++ // an unchanged commit needs no record
 			x.send(commit)
 			waiting = append(waiting, x)
 		}

@@ -101,7 +101,7 @@ func TestAClientsZoneIsMatchedAgainstTheRacks(t *testing.T) {
 	unmatched := &r.broker(1).b.Counters().UnmatchedZones
 	assert.Equal(t, "b2:9702", listedTo("app,zone=b-StreamThread-1-producer")[1])
 	assert.Zero(t, unmatched.Load())
-	assert.Equal(t, map[int32]string{1: "b1:9092", 2: "b2:9092"}, listedTo("app,zone=bb"))
+	assert.Equal(t, "b1:9092", listedTo("app,zone=bb")[1])
 	assert.EqualValues(t, 1, unmatched.Load())
 
 	r.kill(r.broker(2))

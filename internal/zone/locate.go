@@ -75,9 +75,10 @@ type Clues struct {
 // Location is what follows from Clues.
 type Location struct {
 	// Zone is that of the client's name or address, or "". Routing cannot use client.rack, which only some of a client's
-	// connections send.
+	// connections send. A name that is no known zone comes last: it gets no route, but brokers may yet start there, and
+	// its clients should have their fallbacks by then.
 	Zone string
-	// Metered is Zone, or else the client's rack if that is a known zone.
+	// Metered is the first known zone of the client's name, its address and its rack, or "".
 	Metered string
 	// Unmatched is the first clue that is no broker's rack, or "".
 	Unmatched string
@@ -101,6 +102,7 @@ func (k Known) Resolve(c Clues) Location {
 	if l.Zone == "" && (k.IsRack(c.Rack) || k.Subnets.Has(c.Rack)) {
 		l.Metered = c.Rack
 	}
+	l.Zone = cmp.Or(l.Zone, c.Named)
 	for _, name := range []string{cmp.Or(named, c.Named), c.Subnet, c.Rack} {
 		if name != "" && !k.IsRack(name) {
 			l.Unmatched = name

@@ -35,7 +35,7 @@ func (c *Conn) RackOrZone(rack string) string {
 	if known := c.gateway.knownZones(); len(known.Racks) == 0 || known.IsRack(rack) {
 		return rack
 	}
-	return cmp.Or(c.Zone(), rack)
+	return cmp.Or(c.Location().Metered, rack)
 }
 
 // SetRack records the rack in a client's request. An empty one changes nothing, because heartbeats send it only once.
