@@ -355,3 +355,19 @@ func TestStatisticsAreRetainedAndSentWhenTheyChange(t *testing.T) {
 		sub.expect("$SYS/broker/load/connections/15min=0.20 q0 #0 retained")
 	})
 }
+
+func TestAnIdleSharedSubscriptionWritesRarelyAndLasts(t *testing.T) {
+	r := newRig(t, nil)
+	r.do(func(u *user) {
+		member := u.connect(reader)
+		member.subscribe("$share/g/door", 0)
+		u.sleep(3 * time.Minute)
+		before := r.w.StoreCounts().Puts
+		u.sleep(2 * time.Minute)
+		assert.Equal(t, before, r.w.StoreCounts().Puts)
+		u.sleep(10 * time.Minute) // beyond the first renewal
+		member.disconnect()
+		u.connect(hello{}).store(0, "door", "owed")
+		u.resume(reader).expect("door=owed q0 #0")
+	})
+}

@@ -20,8 +20,11 @@ import (
 
 const (
 	filterKind = "mqtt"
-	// shareRenewal is how often the queue group is renewed.
+	// shareRenewal is how often a share checks whether its queue group needs renewing.
 	shareRenewal = 10 * time.Second
+	// shareHeadroom is how much further than needed a renewal extends the group. Each renewal is a write, which on an
+	// object WAL costs a PUT and an upload, so an idle share makes only one in this time.
+	shareHeadroom = 10 * time.Minute
 	// shareLinger is how long a queue group outlives the sessions of its members. It outlasts a failover, during which
 	// nobody can renew it.
 	shareLinger = time.Minute
@@ -167,20 +170,31 @@ func (sh *share) currentMembers() []*subscription {
 	return slices.Clone(sh.members)
 }
 
-// renew extends the life of the queue group, or creates it again.
-func (sh *share) renew(sc *host.Scope) error {
+// renew extends the life of the queue group, or creates it again, unless it is known to last long enough. It returns
+// the new value of lastsUntil, which is on the wall clock and may be zero.
+func (sh *share) renew(sc *host.Scope, lastsUntil time.Time) (time.Time, error) {
 	members := sh.currentMembers()
 	if len(members) == 0 {
-		return nil
+		return lastsUntil, nil
 	}
 	longest := slices.MaxFunc(members, func(a, b *subscription) int { return cmp.Compare(a.expiry, b.expiry) })
-	return sh.s.createShare(sc, sh.queue, longest.expiry)
+	keep := time.Duration(longest.expiry)*time.Second + shareLinger
+	needed := sh.s.h.Wall().Add(keep)
+	if !needed.After(lastsUntil) {
+		return lastsUntil, nil
+	}
+	if err := sh.s.deps.Bus.Authorized(nil).CreateGroup(sc, sh.queue, keep+shareHeadroom); err != nil {
+		return lastsUntil, err
+	}
+	return needed.Add(shareHeadroom), nil
 }
 
 func (sh *share) keepGroup(sc *host.Scope) {
+	var lastsUntil time.Time
 	for more := true; more; more = sh.s.h.Sleep(sc, shareRenewal) == nil {
 		sh.reportRevoked()
-		err := sh.renew(sc)
+		var err error
+		lastsUntil, err = sh.renew(sc, lastsUntil)
 		failing.MQTTDelivery.For(sh.queue.Group).Report(sh.s.h.Log(), err)
 		if err != nil && sc.Err() == nil {
 			sh.s.warn("failed to renew a shared MQTT subscription", "error", err)
@@ -198,7 +212,7 @@ func (sh *share) consume(sc *host.Scope) {
 			return
 		}
 		if errors.Is(err, bus.ErrNotFound) {
-			err = sh.renew(sc)
+			_, err = sh.renew(sc, time.Time{})
 		}
 		if delays.Wait(sc, s.h) == nil && err != nil {
 			s.warn("failed to receive messages for a shared MQTT subscription; retrying", "error", err)
