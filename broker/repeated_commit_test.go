@@ -79,3 +79,15 @@ func TestPipelinedRepeatsShareTheirOwnershipCheck(t *testing.T) {
 	})
 	assert.Less(t, checks, 10)
 }
+
+func TestACoordinatorThatMayBeReplacedAcceptsNoRepeatedCommit(t *testing.T) {
+	r, commit := newCommittingCluster(t, metadata.LevelSafeguards)
+	m := r.broker(1)
+	r.do(m, func(c *wire) {
+		assert.Zero(t, commit(c, "g"))
+		assert.Zero(t, commit(c, "g"))
+		r.control.Kill()
+		c.idle(2 * clusterLease)
+		assert.EqualValues(t, 16, commit(c, "g"), "NOT_COORDINATOR")
+	})
+}

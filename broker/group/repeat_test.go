@@ -97,6 +97,20 @@ func TestARepeatThatWaitsFailsWithItsOriginal(t *testing.T) {
 	require.Equal(t, []Effect{refusal, refusal}, w.c.Stop(nil))
 }
 
+func TestARepeatedOffsetOutlivesItsCoordinator(t *testing.T) {
+	a := &asker{t: t, now: Now{1, 1}}
+	a.begin(NewStore())
+	a.c.AllowRepeats()
+	a.step("g", simpleCommit(5))
+	a.now.Wall += (30 * time.Minute).Milliseconds()
+	a.step("g", simpleCommit(5))
+	restored, err := Restore(a.c.Store().Snapshot())
+	require.NoError(t, err)
+	a.begin(restored)
+	require.Equal(t, []string{"t"}, a.topicsAfter(7*day+29*time.Minute))
+	require.Empty(t, a.topicsAfter(7*day+30*time.Minute))
+}
+
 // TestARepeatedOffsetExpiresOnTime compares the expiry with Kafka's, which stores every commit. It may be late only
 // after a restart, and by less than a repeatPeriod.
 func TestARepeatedOffsetExpiresOnTime(t *testing.T) {

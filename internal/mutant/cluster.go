@@ -16,7 +16,6 @@ var inCluster = []ID{
 	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, StorelessKeepsLease, UnreachableKeepsLease,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
-	RepeatUnconfirmed,
 }
 
 // InCluster tells whether it takes a world of several nodes to find the bug.

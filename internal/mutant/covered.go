@@ -39,6 +39,7 @@ func Covered() []Guarded {
 	list = append(list, coveredOutages()...)
 	list = append(list, coveredQueueGroups()...)
 	list = append(list, coveredMetering()...)
+	list = append(list, coveredRepeats()...)
 	for _, by := range []struct {
 		in, test string
 		bugs     []Bug

@@ -30,9 +30,18 @@ func consumerGroups() []Bug {
 		{UpgradeDropsAssignment, "broker/group", "KIP-848", "an upgrade forgets what the classic members own"},
 		{GrowthUnassigned, "broker/group", "KIP-848", "a group does not notice partitions added to its topics"},
 		{AssignmentEpochIgnored, "broker/group", "KIP-1251", "a commit needs the member's newest epoch"},
-		{RepeatUnconfirmed, "broker/internal/groupcoord", "rule 28", "a former coordinator accepts a repeated commit"},
 		{RepeatBeforeDurable, "broker/group", "rule 29", "a repeated commit succeeds before its original is durable"},
 		{RepeatExpiresEarly, "broker/group", "rule 29", "a repeated commit does not delay its offset's expiry"},
-		{RepeatLostInMove, "broker/group", "rule 29", "a new coordinator expires offsets by their stored commit time"},
+	}
+}
+
+// coveredRepeats need a request to reach a replaced coordinator before it has noticed, or an expiry right after a
+// takeover. Seeds attempt both, but seldom hit that moment.
+func coveredRepeats() []Guarded {
+	return []Guarded{
+		{Bug{RepeatUnconfirmed, "broker/internal/groupcoord", "rule 28", "a former coordinator accepts a repeated commit"},
+			"broker", "TestACoordinatorThatMayBeReplacedAcceptsNoRepeatedCommit"},
+		{Bug{RepeatLostInMove, "broker/group", "rule 29", "a new coordinator expires offsets by their stored commit time"},
+			"broker/group", "TestARepeatedOffsetOutlivesItsCoordinator"},
 	}
 }

@@ -149,7 +149,8 @@ func (m *groupConsumer) heartbeat(a *actor, sc *host.Scope, rng *rand.Rand, epoc
 	if epoch == 0 {
 		call.Request = check.MemberJoin
 	}
-	// A token in the rack id lets the simulated disk tell whether the member's record is durable.
+	// A token in the rack id lets the simulated disk tell whether the member's record is durable. A client with a zone
+	// cannot use that, because the broker stores its zone in place of a rack that no broker has.
 	var token check.Value
 	var rack *string
 	if full && (epoch == 0 || rng.IntN(4) == 0) {
@@ -162,7 +163,7 @@ func (m *groupConsumer) heartbeat(a *actor, sc *host.Scope, rng *rand.Rand, epoc
 	} else {
 		m.sendHeartbeat(a, sc, &call, full, rack)
 	}
-	if call.Code == 0 && token != 0 && a.c.durable.at(token) == 0 {
+	if call.Code == 0 && token != 0 && a.wire.zone == nil && a.c.durable.at(token) == 0 {
 		a.c.fail(oracleAcked, "%s was given epoch %d before its record was durable", m.ID, call.NewEpoch)
 	}
 	return call
