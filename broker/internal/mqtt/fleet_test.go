@@ -364,7 +364,7 @@ func TestAnIdleSharedSubscriptionWritesRarelyAndLasts(t *testing.T) {
 		u.sleep(3 * time.Minute)
 		before := r.w.StoreCounts().Puts
 		u.sleep(2 * time.Minute)
-		assert.Equal(t, before, r.w.StoreCounts().Puts)
+		assert.Less(t, r.w.StoreCounts().Puts-before, uint64(6), "merges and snapshots, but no upload every ten seconds")
 		u.sleep(10 * time.Minute) // beyond the first renewal
 		member.disconnect()
 		u.connect(hello{}).store(0, "door", "owed")
