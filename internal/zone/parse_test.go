@@ -74,7 +74,7 @@ func FuzzParse(f *testing.F) {
 		require.Equal(t, table, again)
 		for _, subnet := range table {
 			require.Equal(t, subnet.Zone, FromClientID("app,zone="+subnet.Zone))
-			require.True(t, table.Has(table.Locate("", netip.AddrPortFrom(subnet.Prefix.Addr(), 1).String())))
+			require.True(t, table.Has(table.Locate(netip.AddrPortFrom(subnet.Prefix.Addr(), 1).String())))
 		}
 		ports, err := ParsePorts(text)
 		if err != nil {

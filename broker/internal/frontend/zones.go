@@ -51,7 +51,7 @@ func (g *Gateway) knownZones() zone.Known {
 	return zone.Known{Racks: g.topics.Racks(), Subnets: g.subnets}
 }
 
-// reportUnmatchedZone counts the connection once if it has a zone that is no broker's rack, and logs each such name once.
+// reportUnmatchedZone counts a connection whose zone is no broker's rack, and logs each such name once.
 func (c *Conn) reportUnmatchedZone() {
 	l, g := c.Location(), c.gateway
 	if l.Unmatched == "" || c.isInternal() || c.unmatchedReported.Swap(true) {

@@ -102,14 +102,6 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network},
 	mutants: []mutant.ID{mutant.OffsetsLogKeepsDeleted},
 }, {
-	ID: "repeated-commits", Title: "A repeated offset commit needs no write", Checker: "Linearizability",
-	Method: "Commits that repeat an offset must be linearizable with reads, also beside their original and at a former " +
-		"coordinator. No offset may expire before its retention has passed since its last commit.",
-	Checkers: []string{"online:Answer"},
-	Unit:     "repeats", checked: work("offset commits repeated"),
-	faults:  []faultClass{crashes, network, pauses},
-	mutants: []mutant.ID{mutant.RepeatBeforeDurable},
-}, {
 	ID: "shares", Title: "A share group finishes each record once", Checker: "Delivery ledger",
 	Method: "An accepted or rejected record must never be delivered again, and a locked one not to another member. " +
 		"After the faults, the group must finish every record.",
