@@ -119,17 +119,17 @@ func TestAMQPMethodsWaitForNoUnrelatedWrite(t *testing.T) {
 	})
 }
 
-func TestAWorkerWaitsForNoAcknowledgement(t *testing.T) {
+func TestAWorkerWaitsOnlyForCommittedAcknowledgements(t *testing.T) {
 	onObjectWAL(t, func(c *wire) {
 		k := rabbit{c.amqp()}
 		k.fill(wireTopic, "first", "second", "third", "fourth")
 		k.post(amqpMethod{ID: amqpwire.BasicAck, Tag: k.hold(wireTopic)})
 		k.reopenChannel()
 		k.call(amqpMethod{ID: amqpwire.TxSelect})
-		c.expectNoWrite("a commit of an acknowledgement", func() {
-			k.post(amqpMethod{ID: amqpwire.BasicAck, Tag: k.hold(wireTopic)})
-			k.call(amqpMethod{ID: amqpwire.TxCommit})
-		})
+		k.post(amqpMethod{ID: amqpwire.BasicAck, Tag: k.hold(wireTopic)})
+		began := c.h.Now()
+		k.call(amqpMethod{ID: amqpwire.TxCommit})
+		assert.GreaterOrEqual(c.t, c.h.Now().Sub(began), 30*time.Millisecond, "a commit promises the write")
 		k.reopenChannel()
 		k.call(amqpMethod{ID: amqpwire.BasicQos, Prefetch: 2})
 		k.call(amqpMethod{ID: amqpwire.BasicConsume, Queue: wireTopic, Consumer: "c"})

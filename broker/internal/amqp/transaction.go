@@ -72,7 +72,7 @@ func (ch *channel) storePostponed() error {
 }
 
 // commit stores the messages before the acknowledgements, so that a failure in between loses no input (rule 87).
-// As in RabbitMQ, its reply waits for the messages to be durable, but only for the acknowledgements to take effect.
+// Its reply promises that both are durable.
 func (ch *channel) commit(m *wire.Method) error {
 	if !ch.transactional {
 		return errNotTransactional
@@ -95,7 +95,7 @@ func (ch *channel) commit(m *wire.Method) error {
 			ch.settle(ch.window.list, v, v)
 		}
 	})
-	return ch.reply(m, wire.Method{ID: wire.TxCommitOK}, ackFailure(ch.held.AwaitApplied(ch.c.Scope)))
+	return ch.reply(m, wire.Method{ID: wire.TxCommitOK}, ackFailure(ch.held.Flush(ch.c.Scope)))
 }
 
 func (ch *channel) rollBack(m *wire.Method) error {

@@ -237,7 +237,7 @@ func (c *AMQPClient) ack(queue string, list []held) bool {
 			Outcome: check.Unknown, Call: c.now(), Return: check.NoReturn})
 	}
 	ack := wire.Method{ID: wire.BasicAck, Tag: list[len(list)-1].tag, Multiple: len(list) > 1}
-	if !c.post(ack) || !c.commitAcks() {
+	if !c.post(ack) || !c.commit() {
 		return false
 	}
 	for i := range list {

@@ -233,15 +233,12 @@ func (c *AMQPClient) sync() bool {
 	return c.call(wire.Method{ID: wire.ChannelFlow, Active: true}) != nil
 }
 
-// commit is sync for messages, and also ends a transaction.
+// commit is sync, and also ends a transaction.
 func (c *AMQPClient) commit() bool {
 	if c.tx {
 		return c.call(wire.Method{ID: wire.TxCommit}) != nil
 	}
 	return c.sync()
 }
-
-// commitAcks is commit for acknowledgements, whose durability the end of a transaction does not promise.
-func (c *AMQPClient) commitAcks() bool { return c.commit() && (!c.tx || c.sync()) }
 
 func (c *AMQPClient) pause(d time.Duration) { _ = c.Host.Sleep(c.Scope, d) } // the next call fails too
