@@ -40,7 +40,7 @@ type bucketWorld struct {
 	store *stallingStore
 }
 
-func newBucketWorld(t *testing.T, memory int64, shapes ...func(*node.Config)) bucketWorld {
+func newBucketWorld(t *testing.T, memory int64) bucketWorld {
 	each := sim.Latency{Min: 12 * time.Millisecond, Max: 18 * time.Millisecond} // there and back
 	w := sim.New(sim.Config{Seed: 1, Store: sim.StoreConfig{Latency: each}})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
@@ -50,10 +50,8 @@ func newBucketWorld(t *testing.T, memory int64, shapes ...func(*node.Config)) bu
 		cfg := node.Default(memory)
 		cfg.Listen, cfg.Store = wireAddr, r.store
 		cfg.ObjectWAL, cfg.ScaleMemory = true, true
+		cfg.WALLinger = 100 * time.Millisecond // a budget of ten PUTs a second, as on a server
 		cfg.SlabBytes, cfg.MetaBytes = int(memory/16), 4<<20
-		for _, shape := range shapes {
-			shape(&cfg)
-		}
 		r.node, r.ended = node.Start(sc, h, cfg)
 		_ = h.Sleep(sc, time.Hour)
 	})
@@ -195,5 +193,33 @@ func TestPipelinedOffsetCommitsShareWritesAndKeepTheirOrder(t *testing.T) {
 		assert.Less(t, c.h.Now().Sub(began), 400*time.Millisecond)
 		offset, _, _ := c.offsetOf(7, "g", id)
 		assert.EqualValues(t, commits, offset)
+	})
+}
+
+func TestPipelinedRequestsJoinTheirTransactionInOneWrite(t *testing.T) {
+	r := newBucketWorld(t, 32<<20)
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 4)
+		s := newTxnSession("payments")
+		s.find(c)
+		s.start(c)
+		writes := r.node.Broker().Log().Stats().Frames
+		sent := []struct{ partition, sequence int32 }{{0, 0}, {1, 0}, {0, 1}, {2, 0}, {3, 0}}
+		for _, b := range sent {
+			o := batch.Options{ProducerID: s.id, ProducerEpoch: s.epoch, BaseSequence: b.sequence, Transactional: true}
+			req := produceOf(batchOf(o, "v"))
+			req.Version, req.TransactionID = 12, &s.name
+			req.Topics[0].Partitions[0].Partition = b.partition
+			c.send(req)
+		}
+		c.send(produceOf(batchOf(batch.Plain(), "behind them")))
+		for _, offset := range []int64{0, 0, 1, 0, 0, 2} {
+			resp, err := c.receive()
+			c.must(err)
+			got := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+			c.expect(got.ErrorCode == 0 && got.BaseOffset == offset, "the batch is at offset %d: %+v", offset, got)
+		}
+		assert.LessOrEqual(t, r.node.Broker().Log().Stats().Frames-writes, uint64(3))
+		assert.Zero(t, s.end(c, 5, true))
 	})
 }

@@ -2,6 +2,8 @@ package probe
 
 // Points of package broker.
 var (
+	BrokerEnrollmentsOverlapped = define("broker.two produce requests waited for the transaction coordinator together")
+
 	BrokerDuplicateWaits    = define("broker.a duplicate waited for its original")
 	BrokerDuplicateLost     = define("broker.a duplicate lost its original's outcome")
 	BrokerAppendUnknown     = define("broker.an append ended without outcome")

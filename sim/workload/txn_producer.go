@@ -111,10 +111,7 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 		x.record().Input = input
 	}
 
-	ok := true
-	for _, b := range op.Batches {
-		ok = ok && x.write(sc, b)
-	}
+	ok := x.writeAll(sc, op.Batches)
 	ok = ok && (input == nil || x.sendOffset(sc, input))
 	if ok && input != nil {
 		x.holdForBackup(sc)
@@ -227,13 +224,53 @@ func (x *transaction) write(sc *host.Scope, b Batch) bool {
 	}
 	req := x.buildProduce(b)
 	x.sent = append(x.sent, req)
+	return x.confirmWrite(sc, req, len(x.record().Writes)-1)
+}
+
+// writeAll stops at the first failure. In every other transaction of version 2 it pipelines the requests, so that their
+// enrollments overlap. It then repeats them one by one, as a client does that has lost the responses.
+func (x *transaction) writeAll(sc *host.Scope, batches []Batch) bool {
+	if !x.client.TxnV2 || x.index%2 == 0 || len(batches) < 2 || len(batches) > inFlightMax {
+		return !slices.ContainsFunc(batches, func(b Batch) bool { return !x.write(sc, b) })
+	}
+	var requests []*kmsg.ProduceRequest
+	for _, b := range batches {
+		req := x.buildProduce(b)
+		requests = append(requests, req)
+		x.sent = append(x.sent, req)
+	}
+	x.pipeline(sc, requests)
+	for i, req := range requests {
+		if !x.confirmWrite(sc, req, i) {
+			return false
+		}
+	}
+	return true
+}
+
+// pipeline sends all requests before it reads a response. After an error the connection is closed.
+func (x *transaction) pipeline(sc *host.Scope, requests []*kmsg.ProduceRequest) {
+	for _, req := range requests {
+		if x.wire.send(sc, req) != nil {
+			return
+		}
+	}
+	for _, req := range requests {
+		if _, err := x.wire.receive(sc, req); err != nil {
+			return
+		}
+	}
+}
+
+// confirmWrite sends the request of one of the transaction's writes, and records its offset.
+func (x *transaction) confirmWrite(sc *host.Scope, req *kmsg.ProduceRequest, write int) bool {
 	result, ok := x.request(sc, req)
 	if ok {
-		w := &x.record().Writes[len(x.record().Writes)-1]
+		w := &x.record().Writes[write]
 		w.Return = x.now()
 		w.Offset = result.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
 		x.c.answerer = x.wire.line.broker()
-		x.c.acked(&check.Op{Partition: p, Offset: w.Offset, Values: w.Values})
+		x.c.acked(&check.Op{Partition: w.Partition, Offset: w.Offset, Values: w.Values})
 	}
 	return ok
 }

@@ -51,7 +51,7 @@ type produceCall struct {
 
 	// The WAL refers to this state until the appends complete. With acks=0, a timeout or a closed connection, that is
 	// after the call has ended, so the last of the references releases the call's overhead.
-	references atomic.Int32 // the call, and each submitted append that has not completed
+	references atomic.Int32 // the call, its enrolling task, and each submitted append that has not completed
 	pipeline   *frontend.Pipeline
 	memory     *frontend.RequestMemory
 	overhead   int64
@@ -92,6 +92,14 @@ type produceItem struct {
 
 func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	req := c.req.(*kmsg.ProduceRequest)
+	defer clear(req.Topics) // they point into a read buffer, which a waiting request must not keep alive
+	earlier := &c.conn.enrollments
+	overlaps := earlier.mayOverlap(c)
+	if !overlaps {
+		if err := earlier.await(sc); err != nil {
+			return err
+		}
+	}
 	timeout := min(max(time.Duration(req.TimeoutMillis)*time.Millisecond, produceTimeoutMin), produceTimeoutMax)
 	p := &produceCall{acks: req.Acks, until: s.h.Now().Add(timeout)}
 	p.mu.Init(s.h)
@@ -104,15 +112,27 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 		p.pending += len(req.Topics[i].Partitions)
 	}
 	opening := p.shape(s, sc, c)
+	if overlaps && !opening && (earlier.pending() || p.needsEnrollment()) {
+		earlier.start(s, sc, c)
+		return nil
+	}
+	if err := earlier.await(sc); err != nil {
+		p.abandon()
+		return err
+	}
 	p.submit(s, sc, c)
 	if opening {
 		p.appendLate(s, sc, c)
 	}
-	clear(req.Topics) // they point into a read buffer, which a waiting request must not keep alive
+	p.endBeginning()
+	return nil
+}
+
+// endBeginning follows the last submit. From then on the items' outcomes complete the request.
+func (p *produceCall) endBeginning() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lessLocked()
-	return nil
 }
 
 // submit appends the batches that are prepared.
@@ -148,6 +168,13 @@ func (p *produceCall) preparedItems(yield func(*produceItem) bool) {
 
 // dropReference reports whether it has dropped the last one.
 func (p *produceCall) dropReference() bool { return p.references.Add(-1) == 0 }
+
+// release drops a reference other than the call's.
+func (p *produceCall) release() {
+	if p.dropReference() {
+		p.pipeline.Release(p.memory, p.overhead)
+	}
+}
 
 // lessLocked takes one off what the answer waits for; p.mu is held.
 func (p *produceCall) lessLocked() {
@@ -344,8 +371,8 @@ func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code,
 // Complete implements replica.Completion. The last outcome completes the request.
 func (it *produceItem) Complete(at replica.Appended, err error) {
 	it.recordOutcome(at, err)
-	if p := it.call; it.submitted && p.dropReference() {
-		p.pipeline.Release(p.memory, p.overhead)
+	if it.submitted {
+		it.call.release()
 	}
 }
 

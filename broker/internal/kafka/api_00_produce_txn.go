@@ -35,7 +35,7 @@ func isTransactional(records []byte) bool {
 }
 
 // enroll asks the coordinator about the prepared batches that would open a transaction, and fails those that it does
-// not confirm. It runs in the connection's reader task, so no later request overtakes them.
+// not confirm. No later request overtakes them; see enrollments.
 func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, version int16) {
 	var items []*produceItem
 	var list []replica.Enrollment

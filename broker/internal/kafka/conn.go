@@ -40,6 +40,8 @@ type conn struct {
 	openedAt  host.Time
 	rerouteAt host.Time // reader task only; see checkRoute
 
+	enrollments enrollments // reader task only
+
 	arriving *transfer.Hold // reader task only; nil until a request exceeds the read buffer
 	credit   int            // reader task only; about the largest of its recent such requests
 

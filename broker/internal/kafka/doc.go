@@ -5,5 +5,6 @@
 // Each API is one file, api_NN_name.go, and one row in versions.go.
 //
 // A connection has a reader task, which decodes requests and submits appends. While responses are pending it also has
-// a responder task, which runs the handlers and writes the responses in request order.
+// a responder task, which runs the handlers and writes the responses in request order. A Produce request that adds
+// partitions to a transaction has a task of its own; see enrollments.
 package kafka

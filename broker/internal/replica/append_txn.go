@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
@@ -22,6 +24,9 @@ func (a *Append) Enrollment() (e Enrollment, needed bool) {
 func (a *Append) Permit(e Enrollment, ordinal int64) {
 	a.permit.Granted, a.permit.Ordinal, a.permit.FromZero = true, ordinal, e.Add
 }
+
+// Detach copies the prepared batch, so that the caller may reuse its buffer before Submit.
+func (a *Append) Detach() { a.data = slices.Clone(a.data) }
 
 // Defer notes that the prepared batch is not appended now, so that later batches cannot overtake its retry.
 func (a *Append) Defer() {
