@@ -231,6 +231,9 @@ func (b *Broker) Start(sc *host.Scope) error {
 	if b.cfg.ClientMemory.Bytes > 0 {
 		b.sup.Go("broker.memory", b.coverClientMemory)
 	}
+	if b.cfg.ObjectWAL {
+		b.sup.Go("broker.budget", b.watchWALBudget)
+	}
 	b.partitions.Start(b.cfg.Collect.Every)
 	return nil
 }

@@ -139,3 +139,11 @@ func (b *Broker) ShedClients(sc *host.Scope, until host.Time) { b.gateway.Shed(s
 
 // Endpoints returns the bound listeners of all protocols, Kafka's first. Call it after Start.
 func (b *Broker) Endpoints() []Endpoint { return b.gateway.Endpoints() }
+
+// HeldBack reports for each protocol how many clients are held back, and why. Call it after Start.
+func (b *Broker) HeldBack() []*HeldBack { return b.gateway.HeldBack() }
+
+func (b *Broker) watchWALBudget(sc *host.Scope) error {
+	b.gateway.WatchWALBudget(sc, b.Log().Stats)
+	return nil
+}

@@ -17,6 +17,8 @@ type (
 	Security = frontend.Security
 	// Endpoint is a bound listener.
 	Endpoint = frontend.Endpoint
+	// HeldBack counts the clients of one protocol that are held back.
+	HeldBack = frontend.HeldBack
 	// Zones says how a broker treats the zones of its clients.
 	Zones = zone.Config
 	// ZoneRouting configures zone routing.

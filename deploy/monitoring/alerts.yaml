@@ -149,6 +149,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it admits"
           runbook: Add brokers, or raise whichever limits it of max.connections, the open file limit and --memory.
+      - alert: WeirConnectionsNotRead
+        expr: >-
+          sum by (job, instance) (weir_connections_held_back{cause="unread"}) > 0
+          unless sum by (job, instance) (rate(weir_quota_throttle_seconds_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} leaves {{ $value }} connections unread for most of the time"
+          runbook: Their clients wait longer than request latency shows. weir connection list --held-back names them. Check the WAL and the object store, then raise --memory or add brokers.
       - alert: WeirListenerErrors
         expr: >-
           rate(weir_listener_errors_total[5m]) > 1

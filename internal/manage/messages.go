@@ -20,7 +20,7 @@ type Op string
 
 // The operations. Each comment lists the fields that it uses. Listings also use Search, After and Limit.
 const (
-	ListConnections Op = "connections" // Protocol, User, Tenant
+	ListConnections Op = "connections" // Protocol, User, Tenant, HeldBack
 	ListSessions    Op = "sessions"    // Name, State, Tenant
 	ListQueues      Op = "queues"
 	ListExchanges   Op = "exchanges"
@@ -54,6 +54,7 @@ type Request struct {
 	User     string `json:"user,omitempty"`
 	Protocol string `json:"protocol,omitempty"`
 	State    State  `json:"state,omitempty"`
+	HeldBack bool   `json:"heldBack,omitempty"`
 
 	Search string `json:"search,omitempty"` // part of a name, in any case
 	After  string `json:"after,omitempty"`  // Page.Next of the previous page

@@ -19,6 +19,15 @@ type Connection struct {
 
 	// UnmatchedZone is a zone in the client's name, rack or subnet that is no broker's rack.
 	UnmatchedZone string `json:"unmatchedZone,omitempty"`
+
+	Software string `json:"software,omitempty"` // the library and version that a Kafka client reports
+	// HeldBack is what has limited the client's publishes in the last seconds, if anything: "client" for its own window,
+	// "budget" for that window while the WAL waits for its request budget, or "unread" if the broker does not read.
+	HeldBack string `json:"heldBack,omitempty"`
+	Window   int    `json:"window,omitempty"` // the publishes in flight at which the client stops
+	Advice   string `json:"advice,omitempty"` // what to change, if it is held back
+	// UnreadSeconds is for how long the broker has not read it, in total. Protocols over HTTP have none.
+	UnreadSeconds *float64 `json:"unreadSeconds,omitempty"`
 }
 
 // Key orders connections by broker, and then by age.

@@ -141,7 +141,9 @@ var brokerArrows = map[string]arrow{
 		"internal/usage", "metadata",
 	}},
 
+	"broker/internal/frontend/holdback": {level: 47, may: []string{"host"}},
 	"broker/internal/frontend": {level: 48, may: []string{
+		"broker/internal/frontend/holdback", "wal",
 		"broker/internal/access", "broker/internal/access/sasl", "broker/internal/clientmem",
 		"broker/internal/frontend/metering", "broker/internal/replica", "broker/internal/stats",
 		"broker/internal/supervisor", "host", "internal/config/clustersettings", "internal/elastic/load",

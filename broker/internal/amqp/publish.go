@@ -213,6 +213,7 @@ func (ch *channel) admit(bytes int) (*publication, error) {
 	ch.storing++
 	if ch.confirming {
 		p.number = ch.confirms.add()
+		c.Flow.Published()
 	}
 	return p, nil
 }
@@ -227,6 +228,9 @@ func (p *publication) done(err error) {
 func (p *publication) complete(err error) {
 	ch, c := p.ch, p.ch.c
 	p.end()
+	if p.number != 0 {
+		c.Flow.Acknowledged(1)
+	}
 	result := stored
 	full := errors.Is(err, queueing.ErrFull)
 	switch {

@@ -67,7 +67,7 @@ func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 
 // Listen implements frontend.Frontend.
 func (s *Server) Listen() error {
-	protocol := frontend.Protocol{Name: "AMQP", ConnBytes: connBytes, Serve: s.serve}
+	protocol := frontend.Protocol{Name: "AMQP", ConnBytes: connBytes, Serve: s.serve, ReadsContinuously: true}
 	for _, l := range s.listeners.AMQP {
 		if _, err := s.deps.Gateway.Bind(protocol, l, "--amqp-listen"); err != nil {
 			return err

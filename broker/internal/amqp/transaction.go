@@ -78,9 +78,14 @@ func (ch *channel) commit(m *wire.Method) error {
 		return errNotTransactional
 	}
 	defer ch.discard()
+	if len(ch.postponed) > 0 {
+		ch.c.Flow.Published()
+		defer ch.c.Flow.Acknowledged(1)
+	}
 	if err := ch.storePostponed(); err != nil {
 		return err
 	}
+	ch.c.Flow.EndPause()
 	if err := ch.flushMessages(ch.c.Scope); err != nil {
 		return err
 	}

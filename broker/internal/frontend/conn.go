@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/frontend/holdback"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/host"
 )
@@ -20,6 +21,8 @@ type Conn struct {
 	// Tunneled is set if the client is connected to an entry broker in its own zone, which relays its frames.
 	Tunneled bool
 	Pipeline Pipeline
+	// Flow finds out whether the client is held back. The front end tells it of publishes and acknowledgements.
+	Flow holdback.Tracker
 
 	gateway *Gateway
 	id      uint64 // in the order of arrival
@@ -30,14 +33,17 @@ type Conn struct {
 	onDrain atomic.Pointer[func(until host.Time)]
 	client  atomic.Pointer[access.Client] // see Admit
 
+	readsContinuously bool // see Protocol
+
 	followsMetadata bool // see Protocol
 	shed            atomic.Bool
 	suspended       atomic.Bool
 	onSuspend       hook
 
-	description Description // without its Name
+	description Description // without its Name and Software
 	name        atomic.Pointer[clientName]
 	rack        atomic.Pointer[string] // see SetRack
+	software    atomic.Pointer[string] // see SetSoftware
 	subnetZone  string
 
 	unmatchedReported atomic.Bool // see reportUnmatchedZone
@@ -123,10 +129,18 @@ func (c *Conn) transferred() int64 { return c.in.Load() + c.out.Load() }
 
 // Read implements host.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+	n, err := c.ReadUncounted(p)
 	c.Counters.BytesIn.Add(int64(n))
 	c.Received(0, n)
 	return n, err
+}
+
+// ReadUncounted is Read for a front end that calls Received itself.
+func (c *Conn) ReadUncounted(p []byte) (int, error) {
+	if c.readsContinuously {
+		return c.Flow.Read(c.Conn, p)
+	}
+	return c.Conn.Read(p)
 }
 
 // Write implements host.Conn.

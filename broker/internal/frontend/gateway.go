@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/clientmem"
+	"github.com/weirmq/weir/broker/internal/frontend/holdback"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -52,6 +53,9 @@ type Protocol struct {
 	// StaysWhileAccepted is set if clients may keep to a broker for as long as their dials succeed. Its port is then
 	// closed while the Gateway is suspended.
 	StaysWhileAccepted bool
+	// ReadsContinuously is set if a connection's reader returns to Read without waiting for responses. The time between
+	// its reads then counts as time for which the client is held up.
+	ReadsContinuously bool
 }
 
 // Config is the part of broker.Config that front ends share.
@@ -87,6 +91,9 @@ type Gateway struct {
 	refusals stats.LogLimiter
 
 	unmatched loggedNames // zones of clients that are no broker's rack
+
+	budget atomic.Pointer[holdback.Budget] // see WatchWALBudget
+
 	accepting atomic.Bool
 	suspended atomic.Bool // changes under mu, so that either add or Suspend marks a connection
 
@@ -97,6 +104,8 @@ type Gateway struct {
 	lastID   uint64
 	zones    zoneMeter
 	idle     host.Cond // signaled when conns becomes empty
+
+	closedUnread map[string]time.Duration // for how long the closed connections of each protocol were not read
 }
 
 // socket is a bound listener.
@@ -126,6 +135,7 @@ func NewGateway(
 		Supervisor: sup, Access: control, h: sup.Host, topics: topics, counters: counters, conns: map[uint64]*Conn{},
 		refusals: stats.LogLimiter{Lines: 10, Interval: time.Second}, bound: cfg.Bound, Transfers: cfg.Transfers,
 		byTenant: map[tenant.Namespace]int64{}, Meter: cfg.Meter, subnets: cfg.Subnets, zones: zoneMeter{own: cfg.Rack},
+		closedUnread: map[string]time.Duration{},
 	}
 	g.mu.Init(g.h)
 	g.idle.Init(g.h, &g.mu)
@@ -236,6 +246,8 @@ func (g *Gateway) admitAs(c *Conn, s *socket) {
 	}
 	c.gateway = g
 	c.Pipeline.init(g.h)
+	c.Flow.Init(g.h)
+	c.readsContinuously = s.protocol.ReadsContinuously
 	c.Listener, c.Counters, c.role = &s.Listener, &s.counters, s.role
 	c.metered, c.followsMetadata = !s.protocol.MetersRequests, s.protocol.FollowsMetadata
 	c.Scope, c.cancel = g.Supervisor.Root.Child(0) // not the task's, which may end before the last response has left
@@ -275,6 +287,7 @@ func (g *Gateway) remove(c *Conn) {
 	}
 	delete(g.conns, c.id)
 	g.zones.collect(c)
+	g.closedUnread[c.description.Protocol] += c.Flow.Report(holdback.Budget{}).UnreadTotal
 	g.countForTenant(c.Client(), -1)
 	g.counters.Connections.Add(-1)
 	c.Counters.Connections.Add(-1)

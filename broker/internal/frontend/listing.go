@@ -17,6 +17,7 @@ type Description struct {
 	Protocol string
 	Address  string
 	Name     string // see SetName
+	Software string // see SetSoftware
 	Since    time.Time
 }
 
@@ -39,6 +40,9 @@ func (c *Conn) Describe() Description {
 	d.Number = c.id
 	if name := c.name.Load(); name != nil {
 		d.Name = name.text
+	}
+	if software := c.software.Load(); software != nil {
+		d.Software = *software
 	}
 	return d
 }

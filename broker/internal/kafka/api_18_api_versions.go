@@ -28,6 +28,9 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	default:
 		s.fillAPIVersions(resp)
 		addFeatures(s, resp)
+		if named && c.conn != nil {
+			c.conn.client.SetSoftware(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
+		}
 	}
 	return encode(c, resp), nil
 }

@@ -107,7 +107,7 @@ func (s *Server) serve(client *frontend.Conn) {
 func (c *conn) open() {
 	c.mu.Init(c.srv.h)
 	c.answers.mu.Init(c.srv.h)
-	c.in.init(c.srv.h, c.nc, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
+	c.in.init(c.srv.h, requestSocket{c.client}, &c.srv.buffers, c.arm, c.disarm, c.extendIdle)
 	c.boundReads(c.srv.h.Now() + c.idleMax())
 	if c.tunnel != nil {
 		c.tunnel.OnReset(c.client.Cancel)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
@@ -38,6 +39,11 @@ const (
 
 // errIdle ends a connection without a warning.
 var errIdle = errors.New("broker: connection is idle")
+
+// requestSocket is the client's socket as the intake reads it. The bytes are counted for each request instead.
+type requestSocket struct{ *frontend.Conn }
+
+func (s requestSocket) Read(p []byte) (int, error) { return s.ReadUncounted(p) }
 
 // intake is what a connection reads through: a small buffer of its own while it is quiet, a larger one lent
 // by the broker while it sends more than fits, so that a small request costs one read or less.
@@ -315,6 +321,9 @@ func (c *conn) admit(key int16, frame []byte, needsCopy bool) error {
 	if err := c.begin(call, body); err != nil {
 		call.releaseMemory()
 		return err
+	}
+	if call.awaitsAcknowledgement() {
+		c.client.Flow.Published()
 	}
 	c.enqueue(call)
 	return nil

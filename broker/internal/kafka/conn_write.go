@@ -103,6 +103,9 @@ func (c *call) ready() bool {
 	return c.done || c.produce != nil && (c.produce.acks == 0 || c.produce.done.Done())
 }
 
+// awaitsAcknowledgement reports whether the call is a Produce request that gets a response.
+func (c *call) awaitsAcknowledgement() bool { return c.produce != nil && c.produce.acks != 0 }
+
 // answer finishes one call and writes its reply, or keeps it for the next write; false means that the
 // connection is lost.
 func (c *conn) answer(call *call) bool {
@@ -206,6 +209,13 @@ func (c *conn) flush(bufs [][]byte) bool {
 	if len(o.calls) == 0 && len(bufs) == 0 {
 		return true
 	}
+	acknowledged := 0
+	for _, call := range o.calls {
+		if call.awaitsAcknowledgement() {
+			acknowledged++
+		}
+	}
+	c.client.Flow.Acknowledged(acknowledged)
 	ok := true
 	now := c.srv.h.Now()
 	if len(o.joined) > 0 || len(bufs) > 0 {

@@ -16,7 +16,9 @@ const connBytes = 8 << 10
 // Listen implements frontend.Frontend. It also tells the member what to advertise.
 func (s *Server) Listen() error {
 	cfg := s.cfg.Listeners
-	protocol := frontend.Protocol{Name: "Kafka", ConnBytes: connBytes, Serve: s.serve, FollowsMetadata: true}
+	protocol := frontend.Protocol{
+		Name: "Kafka", ConnBytes: connBytes, Serve: s.serve, FollowsMetadata: true, ReadsContinuously: true,
+	}
 	first := frontend.Listener{Name: cfg.Name, Listen: s.cfg.Listen, Security: cfg.Security}
 	var bound []session.Listener
 	flag := "--listen"

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
@@ -14,6 +15,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
 )
 
 var protocols = []string{"kafka", "mqtt", "amqp", "amqp-management", "sqs", "mns", "rocketmq", "remoting"}
@@ -22,6 +24,10 @@ func (c *call) connections(sc *host.Scope) (none manage.Page[manage.Connection],
 	if c.Protocol != "" && !slices.Contains(protocols, strings.ToLower(c.Protocol)) {
 		return none, manage.Errorf(manage.Invalid,
 			"unknown protocol %.40q: expected one of %s", c.Protocol, strings.Join(protocols, ", "))
+	}
+	if c.HeldBack && !c.m.deps.Member.HasLevel(metadata.LevelSafeguards) { // an older broker would ignore the filter
+		return none, manage.Errorf(manage.NeedsUpgrade, "%s",
+			session.NeedsLevel("listing only held-back clients", metadata.LevelSafeguards))
 	}
 	pager := manage.NewPager[manage.Connection](&c.Request)
 	warnings := gather(sc, c, pager.Merge)
@@ -34,6 +40,7 @@ func (c *call) localConnections() manage.Page[manage.Connection] {
 		switch row := c.m.describe(conn); {
 		case c.Tenant != "" && c.Tenant != row.Tenant, c.User != "" && c.User != row.User:
 		case c.Protocol != "" && !strings.EqualFold(c.Protocol, row.Protocol):
+		case c.HeldBack && row.HeldBack == "":
 		case c.mayOnConnection(row, acl.Describe, acl.Describe):
 			pager.Add(row, row.ID, row.Client, row.Address, row.User, row.Tenant, row.Zone, row.UnmatchedZone)
 		}
@@ -48,6 +55,14 @@ func (m *Manager) describe(conn *frontend.Conn) manage.Connection {
 		ID: fmt.Sprintf("%d-%d-%d", self.NodeID, self.Epoch, d.Number), Broker: self.NodeID, Protocol: d.Protocol,
 		Address: d.Address, Client: d.Name, Since: d.Since.UnixMilli(),
 		Zone: location.Metered, UnmatchedZone: location.Unmatched,
+	}
+	report, advice := conn.HeldBack()
+	row.Software = d.Software
+	row.HeldBack = string(report.Cause)
+	row.Window = report.Window
+	row.Advice = advice
+	if conn.ReadsContinuously() {
+		row.UnreadSeconds = new(report.UnreadTotal.Round(time.Millisecond).Seconds())
 	}
 	if client := conn.Client(); client != nil {
 		row.User, row.Tenant = client.User(), client.Namespace.Name()

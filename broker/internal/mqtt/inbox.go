@@ -206,6 +206,9 @@ func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	}
 	in.pending = append(in.pending, m)
 	in.bytes += charge
+	if m.qos > 0 {
+		c.Flow.Published()
+	}
 	if repeated || refusal != nil {
 		in.complete(m, refusal)
 		return nil
@@ -352,6 +355,7 @@ func (in *inbox) acknowledge(m *inbound) {
 	if in.failed || m.qos == 0 {
 		return
 	}
+	c.Flow.Acknowledged(1)
 	ack := mqttproto.Ack{Type: mqttproto.TypePuback, ID: m.id}
 	if m.qos == 2 {
 		ack.Type = mqttproto.TypePubrec
@@ -392,6 +396,7 @@ func (in *inbox) release(id uint16) {
 		u := c.saver.next(0)
 		u.changes.Release = append(u.changes.Release, id)
 		response.after = u.sequence
+		c.Flow.Published() // the message stays in the client's window for a second write
 	}
 	c.out.enqueue(response)
 }

@@ -240,6 +240,9 @@ func (s *sender) beginNext(filter *deliveryFilter) bool {
 
 func (s *sender) encode(w *write, p outgoing, filter *deliveryFilter) {
 	c, m := s.c, p.delivery.message
+	if p.ack.Type == mqttproto.TypePubcomp && p.after != 0 {
+		c.Flow.Acknowledged(1)
+	}
 	if p.suback != nil {
 		w.packets = append(w.packets, p.suback...)
 		return

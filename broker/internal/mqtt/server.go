@@ -125,7 +125,7 @@ func (s *Server) Register(server *rpc.Server) {
 
 // Listen implements frontend.Frontend.
 func (s *Server) Listen() error {
-	protocol := frontend.Protocol{Name: "MQTT", ConnBytes: connBytes, Serve: s.serve}
+	protocol := frontend.Protocol{Name: "MQTT", ConnBytes: connBytes, Serve: s.serve, ReadsContinuously: true}
 	for _, l := range s.listeners {
 		if _, err := s.deps.Gateway.Bind(protocol, l, "--mqtt-listen"); err != nil {
 			return err

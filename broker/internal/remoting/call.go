@@ -115,6 +115,8 @@ type call struct {
 	outbound *transfer.Hold // of the response of a pull; nil for other calls
 	badField error          // see number
 
+	published bool // it is a send that the connection's Flow counts as in flight
+
 	// Guarded by c.mu.
 	share    clientmem.Share
 	charged  int64 // to share, from enter to leave
@@ -138,6 +140,9 @@ func (k *call) run() {
 
 // finish responds, and gives back all that the call holds.
 func (k *call) finish(err error) {
+	if k.published {
+		k.c.nc.Flow.Acknowledged(1)
+	}
 	response := &k.response
 	if err != nil {
 		response = k.failure(err)

@@ -81,6 +81,10 @@ func (k *call) send() error {
 	if err := k.awaitQuota(quota.Produce); err != nil {
 		return err
 	}
+	if k.request.Flags&wire.IsOneWay == 0 {
+		k.c.nc.Flow.Published()
+		k.published = true
+	}
 	messages, err := k.sentMessages()
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func (s *Server) Listen() error {
 		}
 		var address string
 		// The Java client takes another name server only if it has no connection to this one, which it keeps dialling.
-		served := frontend.Protocol{Name: "Remoting", ConnBytes: connBytes, StaysWhileAccepted: true}
+		served := frontend.Protocol{Name: "Remoting", ConnBytes: connBytes, StaysWhileAccepted: true, ReadsContinuously: true}
 		served.Serve = func(nc *frontend.Conn) { s.serve(nc, address) }
 		bound, err := s.Gateway.Bind(served, l, "--remoting-listen")
 		if err != nil {

@@ -38,6 +38,8 @@ func (k *call) sendMessage(r *pb.SendMessageRequest) (proto.Message, error) {
 			return nil, err
 		}
 	}
+	k.nc.Flow.Published()
+	defer k.nc.Flow.Acknowledged(1)
 	// Not the call's scope: the messages are in memory until they are stored, even if their client has given up.
 	sc, cancel := k.gateway.Supervisor.Root.Child(k.h.Now().Add(callMax))
 	defer cancel()

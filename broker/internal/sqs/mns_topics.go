@@ -280,6 +280,8 @@ func publish(m *mnsCall) (*httpwire.Response, error) {
 	if err := m.holdFor(min(copied, bus.CopiesAtOnce)*len(m.body) + len(x.Bindings)*subscriptionBytes); err != nil {
 		return nil, err
 	}
+	m.nc.Flow.Published()
+	defer m.nc.Flow.Acknowledged(1)
 	record := published.record()
 	err = m.queues.Publish(m.sc, m.name, func(b *bus.Binding) (bus.Message, bool) {
 		if !matches(b) {

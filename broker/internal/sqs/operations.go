@@ -170,6 +170,8 @@ func (k *call) send(q *bus.Info, messages []message) ([]bus.Sent, error) {
 	if len(records) == 0 {
 		return outcomes, nil
 	}
+	k.nc.Flow.Published()
+	defer k.nc.Flow.Acknowledged(1)
 	sent, err := k.queues.Send(k.sc, q.Name, records)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,13 +19,9 @@ func connectionCommand() *cobra.Command {
 
 func connectionList(conn *cli.ClientOptions) *cobra.Command {
 	r := &manage.Request{Op: manage.ListConnections}
-	cmd := listCommand(conn, r, "List the connections to all brokers",
-		"ID\tBROKER\tPROTOCOL\tADDRESS\tUSER\tTENANT\tSINCE\tZONE\tCLIENT", func(c manage.Connection) cells {
-			return cells{
-				c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), zoneCell(c),
-				c.Client,
-			}
-		})
+	cmd := listCommandWith(conn, r, "List the connections to all brokers", connectionsText)
+	cmd.Flags().BoolVar(&r.HeldBack, "held-back", false,
+		"list only clients that wait for their own window, the WAL's request budget or the broker")
 	cmd.Flags().StringVar(&r.Protocol, "protocol", "",
 		"list only kafka, mqtt, amqp, amqp-management, sqs, mns, rocketmq or remoting")
 	cmd.Flags().StringVar(&r.User, "of-user", "", "list only the connections of this `user`")
@@ -38,6 +35,51 @@ func zoneCell(c manage.Connection) string {
 		return c.Zone
 	}
 	return cmp.Or(c.Zone, "unknown") + " (no broker in " + c.UnmatchedZone + ")"
+}
+
+func connectionsText(rows []manage.Connection) func(io.Writer) error {
+	const header = "ID\tBROKER\tPROTOCOL\tADDRESS\tUSER\tTENANT\tSINCE\tZONE\tHELD BACK\tUNREAD\tCLIENT"
+	table := tableOf(header, rows, func(c manage.Connection) cells {
+		unread := ""
+		if c.UnreadSeconds != nil {
+			unread = fmt.Sprintf("%.1fs", *c.UnreadSeconds)
+		}
+		return cells{
+			c.ID, cli.Decimal(c.Broker), c.Protocol, c.Address, c.User, c.Tenant, formatMillis(c.Since), zoneCell(c),
+			c.HeldBack, unread, c.Client,
+		}
+	})
+	return func(w io.Writer) error {
+		if err := table(w); err != nil {
+			return err
+		}
+		_, err := io.WriteString(w, adviceText(rows))
+		return err
+	}
+}
+
+// adviceText has a paragraph for each distinct advice, because the clients of one application get the same.
+func adviceText(rows []manage.Connection) string {
+	var advices []string
+	ids := map[string][]string{}
+	for _, c := range rows {
+		if c.Advice == "" {
+			continue
+		}
+		if ids[c.Advice] == nil {
+			advices = append(advices, c.Advice)
+		}
+		ids[c.Advice] = append(ids[c.Advice], c.ID)
+	}
+	var text strings.Builder
+	for _, advice := range advices {
+		subject := ids[advice][0] + " is"
+		if others := len(ids[advice]) - 1; others > 0 {
+			subject = fmt.Sprintf("%s and %d more are", ids[advice][0], others)
+		}
+		fmt.Fprintf(&text, "\n%s\n", cli.Printable(subject+" held back. "+advice))
+	}
+	return text.String()
 }
 
 func connectionClose(conn *cli.ClientOptions) *cobra.Command {

@@ -59,6 +59,13 @@ func (c cells) Cells() []string {
 func listCommand[R manage.Row](
 	conn *cli.ClientOptions, r *manage.Request, short, header string, format func(R) cells,
 ) *cobra.Command {
+	return listCommandWith(conn, r, short, func(rows []R) func(io.Writer) error { return tableOf(header, rows, format) })
+}
+
+// listCommandWith is listCommand for a text that is more than a table.
+func listCommandWith[R manage.Row](
+	conn *cli.ClientOptions, r *manage.Request, short string, text func([]R) func(io.Writer) error,
+) *cobra.Command {
 	cmd := cli.WithJSON(&cobra.Command{Use: "list", Short: short, Args: cobra.NoArgs})
 	cmd.Flags().StringVar(&r.Search, "search", "", "list only rows with this `text` in a name, in any case")
 	cmd.Flags().IntVar(&r.Limit, "limit", 1000, "most rows to list; 0 lists all")
@@ -67,7 +74,7 @@ func listCommand[R manage.Row](
 		if err != nil {
 			return fmt.Errorf("list %s: %w", r.Op, err)
 		}
-		if err := cli.PrintResult(cmd, all.Rows, tableOf(header, all.Rows, format)); err != nil {
+		if err := cli.PrintResult(cmd, all.Rows, text(all.Rows)); err != nil {
 			return err
 		}
 		if all.Next != "" {

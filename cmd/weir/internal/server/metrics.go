@@ -146,6 +146,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	collectReads(n.Broker().Engine().Stats(), emit)
 	collectUploads(n.Broker(), emit)
 	collectListeners(n.Broker().Endpoints(), emit)
+	collectHeldBack(n.Broker().HeldBack(), emit)
 }
 
 // collectCluster tells what the node is in its cluster; a server by itself leads it.

@@ -16,7 +16,22 @@ var (
 		"protocol", "listener", "direction")
 	metricListenerMessages = counter("listener_messages_total", "Messages of the protocols besides Kafka's, in and out.",
 		"protocol", "listener", "direction")
+	metricHeldBack = gauge("connections_held_back",
+		"Publishers that wait for their own window (client), the WAL's request budget (budget) or the broker (unread).",
+		"protocol", "cause")
+	metricUnread = counter("connections_unread_seconds_total",
+		"Time for which connections were not read. Requests that wait meanwhile are in no latency metric.", "protocol")
 )
+
+func collectHeldBack(sums []*broker.HeldBack, emit func(metric, float64, ...string)) {
+	for _, sum := range sums {
+		protocol := strings.ToLower(sum.Protocol)
+		emit(metricUnread, sum.Unread.Seconds(), protocol)
+		for cause, connections := range sum.Connections {
+			emit(metricHeldBack, float64(connections), protocol, cause)
+		}
+	}
+}
 
 // collectListeners reports the traffic of each listener. Kafka's requests have metrics of their own, by API.
 func collectListeners(endpoints []broker.Endpoint, emit func(metric, float64, ...string)) {

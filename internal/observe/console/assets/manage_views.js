@@ -1,5 +1,5 @@
 // Connections, MQTT sessions, exchanges and a tenant's usage, and the actions on queues.
-import {badge, bytes, count, dateTime, el, meter, number, plural, text} from './format.js';
+import {badge, bytes, count, dateTime, el, meter, number, plural, seconds, text} from './format.js';
 import {button, dialog, field, input} from './forms.js';
 import {post, table} from './table.js';
 
@@ -43,6 +43,8 @@ const filters = (list, {subscriptions}) =>
   text(list.join(', ') + (subscriptions > list.length ? ` and ${count(subscriptions - list.length)} more` : ''));
 const yes = value => text(value ? 'yes' : '');
 const amount = (value, row) => (row.bytes ? bytes : count)(value);
+const causes = {client: 'Its own window', budget: 'The WAL budget', unread: 'The broker'};
+const heldBack = cause => text(causes[cause] ?? cause);
 const tenant = ['tenant', 'Tenant', text];
 
 export const exchangeTables = () => [
@@ -58,10 +60,14 @@ export const exchangeTables = () => [
 
 export const manageViews = {
   clients: {title: 'Clients', parts: () => [
+    table('user/connections', 'Held-back clients', [
+      ['client', 'Client id', text, 'wrap'], ['protocol', 'Protocol', text], ['address', 'Address', text],
+      ['heldBack', 'Held back by', heldBack], ['advice', 'What to change', text, 'wrap'],
+    ], {id: 'held-back', filter: {heldBack: true}, size: 5, empty: 'No client that you can see is held back.'}),
     table('user/connections', 'Connections', [
       ['client', 'Client id', text, 'wrap'], ['protocol', 'Protocol', text], ['address', 'Address', text],
-      ['zone', 'Zone', text, 'wrap'], ['user', 'User', text, 'wrap'], tenant, ['broker', 'Broker', text],
-      ['since', 'Since', dateTime], number('id', '', disconnectButton),
+      ['zone', 'Zone', text], ['user', 'User', text, 'wrap'], tenant, ['broker', 'Broker', text],
+      ['since', 'Since', dateTime], number('unreadSeconds', 'Not read for', seconds), number('id', '', disconnectButton),
     ], {size: 15, choice: ['protocol', 'Kafka', 'MQTT', 'AMQP', 'SQS', 'MNS', 'RocketMQ'], empty: 'You can see no connections.'}),
     table('user/sessions', 'MQTT sessions', [
       ['client', 'Client id', text, 'wrap'], tenant, ['state', 'State', badge], ['broker', 'Broker', text],

@@ -79,8 +79,11 @@ function replace(body, rows) {
 // A column is [field, heading, formatter, CSS class]. A sort key that starts with "-" is descending. A column of the class
 // "fixed" cannot be sorted. absent replaces the text of a 404, and denied is called after a 403.
 // Without sort, the route has one order and pages by cursor, or with whole is one page. choice is a filter and its values.
-export function table(route, title, columns, {sort, filter = {}, empty, absent, denied, choice, whole, size = 50, actions = []}) {
-  const id = route.replace('user/', ''), state = key => currentRoute().params.get(`${id}.${key}`);
+// id names the table's state in the URL, and must differ between the tables of a page.
+export function table(route, title, columns, {
+  id = route.replace('user/', ''), sort, filter = {}, empty, absent, denied, choice, whole, size = 50, actions = [],
+}) {
+  const state = key => currentRoute().params.get(`${id}.${key}`);
   const order = () => columns.some(([field]) => field === state('sort')?.replace(/^-/, '')) ? state('sort') : sort;
   const search = el('input', {type: 'search', placeholder: 'Search', 'aria-label': `Search ${title}`, maxlength: 200});
   const total = el('small'), body = el('tbody'), message = el('p', {class: 'empty'}, 'Loading…');

@@ -47,5 +47,6 @@ func (q *request) listing() (manage.Request, error) {
 	return manage.Request{
 		Name: get("name"), Tenant: get("tenant"), User: get("user"), Protocol: get("protocol"),
 		State: manage.State(get("state")), Search: get("q"), After: get("after"), Limit: size,
+		HeldBack: get("heldBack") == "true",
 	}, nil
 }

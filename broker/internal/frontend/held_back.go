@@ -1,0 +1,94 @@
+package frontend
+
+import (
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/frontend/holdback"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/wal"
+)
+
+const (
+	// budgetSampleEvery is as long as the period over which a connection is judged.
+	budgetSampleEvery = 5 * time.Second
+	softwareBytesMax  = 128
+)
+
+// SetSoftware records the library and version that the client reports. Any task may call it.
+func (c *Conn) SetSoftware(software string) {
+	c.software.Store(new(strings.Clone(software[:min(len(software), softwareBytesMax)])))
+}
+
+// HeldBack reports what limits the client's publishes, and what to change. Any task may call it.
+func (c *Conn) HeldBack() (report holdback.Report, advice string) {
+	budget := c.gateway.walBudget()
+	report = c.Flow.Report(budget)
+	d := c.Describe()
+	client := holdback.Client{Protocol: d.Protocol, Software: d.Software, Name: d.Name}
+	return report, holdback.Advise(report, client, budget)
+}
+
+// ReadsContinuously is Protocol.ReadsContinuously.
+func (c *Conn) ReadsContinuously() bool { return c.readsContinuously }
+
+// WatchWALBudget samples the request budget of an object WAL until sc ends, so that HeldBack can tell whether
+// acknowledgements wait for it.
+func (g *Gateway) WatchWALBudget(sc *host.Scope, stats func() wal.Stats) {
+	before := stats()
+	for g.h.Sleep(sc, budgetSampleEvery) == nil {
+		after := stats()
+		waited := after.BudgetWait - before.BudgetWait
+		share := waited.Seconds() / budgetSampleEvery.Seconds()
+		g.budget.Store(&holdback.Budget{PutsPerSecond: after.Budget, WaitShare: share})
+		before = after
+	}
+}
+
+func (g *Gateway) walBudget() holdback.Budget {
+	if budget := g.budget.Load(); budget != nil {
+		return *budget
+	}
+	return holdback.Budget{}
+}
+
+// HeldBack sums up the connections of one protocol.
+type HeldBack struct {
+	Protocol string
+	// Connections counts the open ones that are held back, by cause. It has every cause.
+	Connections map[string]int
+	// Unread is the time for which connections were not read, including closed ones and pauses that are going on.
+	Unread time.Duration
+}
+
+// HeldBack returns a sum for each protocol that has a listener, in the order in which they were bound.
+func (g *Gateway) HeldBack() (sums []*HeldBack) {
+	budget := g.walBudget()
+	g.mu.Lock() // so that a connection that closes counts exactly once
+	defer g.mu.Unlock()
+	byProtocol := map[string]*HeldBack{}
+	for _, s := range g.sockets {
+		name := s.protocol.Name
+		if byProtocol[name] != nil {
+			continue
+		}
+		sum := &HeldBack{Protocol: name, Connections: map[string]int{}, Unread: g.closedUnread[name]}
+		for _, cause := range holdback.Causes {
+			sum.Connections[string(cause)] = 0
+		}
+		byProtocol[name] = sum
+		sums = append(sums, sum)
+	}
+	for _, c := range g.openConnsLocked() {
+		sum := byProtocol[c.description.Protocol]
+		if sum == nil {
+			continue
+		}
+		report := c.Flow.Report(budget)
+		sum.Unread += report.UnreadTotal
+		if report.Cause != holdback.None {
+			sum.Connections[string(report.Cause)]++
+		}
+	}
+	return sums
+}

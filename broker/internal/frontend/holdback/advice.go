@@ -1,0 +1,90 @@
+package holdback
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// usdPerMonth is the price of one PUT a second in Amazon S3's us-east-1. A test compares it with the built-in table.
+const usdPerMonth = 13.14
+
+// Client is what the broker knows of the program behind a connection.
+type Client struct {
+	Protocol string
+	Software string // as the client reports it, or empty
+	Name     string // its client id, whose default often names the library
+}
+
+// kafkaCures are in the order in which they are tried. A client's software or else its name contains the marker.
+var kafkaCures = []struct{ marker, cure string }{
+	{"apache-kafka-java", "Raise batch.size and linger.ms, and do not wait for each send(). " +
+		"With idempotence, max.in.flight.requests.per.connection cannot exceed 5."},
+	{"rdkafka", librdkafkaCure},
+	{"confluent-kafka", librdkafkaCure},
+	{"kgo", "Use Produce instead of ProduceSync, and raise ProducerLinger and ProducerBatchMaxBytes. " +
+		"Without idempotence, raise MaxProduceRequestsInflightPerBroker."},
+	{"sarama", "Use an AsyncProducer or SendMessages, and raise Producer.Flush.Frequency and Net.MaxOpenRequests."},
+	{"kafka-go", "Pass many messages to each WriteMessages or set Async, and raise BatchSize and BatchBytes."},
+	{"kafkajs", "Pass many messages to each send(), or call it again without awaiting the result. " +
+		"Leave maxInFlightRequests unset."},
+}
+
+const librdkafkaCure = "Raise linger.ms, and do not flush after each record. Each request carries one partition, so " +
+	"raise sticky.partitioning.linger.ms for records without a key. enable.idempotence limits max.in.flight to 5."
+
+// cures are by protocol.
+var cures = map[string]string{
+	"Kafka": "Send without waiting for each record, and raise the client's batch.size, linger.ms and " +
+		"max.in.flight.requests.per.connection.",
+	"MQTT": "Publish without waiting for each acknowledgement, and raise the client's in-flight limit, " +
+		"such as Paho's setMaxInflight or max_inflight_messages_set.",
+	"AMQP": "Handle publisher confirms asynchronously, or publish more messages before each wait for confirms " +
+		"and each commit.",
+	"SQS":      "Use SendMessageBatch, and send from more threads.",
+	"MNS":      "Use BatchSendMessage, and send from more threads.",
+	"RocketMQ": "Use sendAsync, or send from more threads.",
+	"Remoting": "Send with a callback, in batches, or from more threads.",
+}
+
+func (c Client) cure() string {
+	if c.Protocol != "Kafka" {
+		return cures[c.Protocol]
+	}
+	for _, text := range []string{c.Software, c.Name} {
+		for _, known := range kafkaCures {
+			if strings.Contains(strings.ToLower(text), known.marker) {
+				return known.cure
+			}
+		}
+	}
+	return cures[c.Protocol]
+}
+
+// Advise says in whole sentences why a client is held back and what to change, or nothing if it is not. The text
+// contains nothing that the client has sent.
+func Advise(r Report, client Client, budget Budget) string {
+	switch r.Cause {
+	case ClientWindow:
+		return describeWindow(r.Window) + " " + client.cure()
+	case WALBudget:
+		return fmt.Sprintf("%s Acknowledgements wait for the WAL's budget of %s PUTs a second. %s "+
+			"Or raise weir.wal.budget: %s would cost up to %.0f USD a month more for each broker, at the prices of S3 in "+
+			"us-east-1.", describeWindow(r.Window), formatRate(budget.PutsPerSecond), client.cure(),
+			formatRate(2*budget.PutsPerSecond), budget.PutsPerSecond*usdPerMonth)
+	case Unread:
+		return "The broker does not read this connection for most of the time, so requests wait in the client. " +
+			"Check the client's quotas, and whether the WAL or the object store is slow. Otherwise raise --memory, " +
+			"or spread the load over more connections and brokers."
+	}
+	return ""
+}
+
+func describeWindow(window int) string {
+	if window == 1 {
+		return "The client waits for each acknowledgement before it sends more."
+	}
+	return fmt.Sprintf("The client stops sending at %d unacknowledged requests or messages.", window)
+}
+
+func formatRate(perSecond float64) string { return strconv.FormatFloat(perSecond, 'f', -1, 64) }
