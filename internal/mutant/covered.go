@@ -22,6 +22,8 @@ func Covered() []Guarded {
 			"TestAnAcknowledgementThatWaitedReadsTheFenceAgain"},
 		{Bug{RecoveryStale, "broker", "rule 7", "metadata is not read again after the fence word"}, "broker",
 			"TestARecoveryGoesByItsOrder"},
+		{Bug{PipelineNotResumed, "broker", "request memory", "a connection at its memory limit is never read again"},
+			"broker", "TestADeepPipelineStaysWithinItsRequestMemory"},
 		{Bug{RefusedByZombie, "broker", "rule 28", "a possibly stale leader rejects a producer sequence"},
 			"broker", "TestAGapIsNotToldByABrokerThatHasLostItsFence"},
 		{Bug{TrimBeforeFence, "broker", "rule 20", "an object WAL is scanned from a trim position read before fencing"},

@@ -31,7 +31,6 @@ func stalls() []Bug {
 		{QueueWaiterNotWoken, inQueueing, "rule 77", "a long poll ends only at its timeout"},
 		{QueueIdleLeaseStays, inQueueing, "rule 77", "a lease ends only with the queue's next write"},
 		{QueueKeysPartlyLoaded, inQueue, "rule 77", "a new leader blocks only the first FIFO group of a leased batch"},
-		{PipelineNotResumed, "broker/internal/frontend", "request memory", "a connection at its limit is never read again"},
 		{LeaderDisowns, "broker/internal/kafka", "Kafka errors", "a leader refuses some produces with NOT_LEADER"},
 		{ProducerFencedEarly, "broker/internal/txncoord/txn", "Kafka errors", "some commits are refused before any timeout"},
 		{MemberEvictedEarly, "broker/group", "Kafka groups", "a member that keeps its heartbeats is told that it is unknown"},
