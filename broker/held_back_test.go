@@ -93,6 +93,20 @@ func TestAConnectionThatIsNotReadIsReportedMeanwhile(t *testing.T) {
 	})
 }
 
+func TestAnAMQPClientThatWaitsForRepliesIsNotUnread(t *testing.T) {
+	objectWALServer(t).do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		k := rabbit{c.amqp()}
+		c.repeatUntilJudged(func() {
+			k.publishBody("", wireTopic, "body")
+			k.call(amqpMethod{ID: amqpwire.ChannelFlow, Active: true})
+		})
+		for _, row := range c.heldBack() {
+			assert.NotEqual(t, "unread", row.HeldBack)
+		}
+	})
+}
+
 func TestASynchronousPublisherOfEveryProtocolIsNamed(t *testing.T) {
 	for _, test := range []struct {
 		name, cure string

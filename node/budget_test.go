@@ -50,3 +50,14 @@ func TestTheBudgetIsNotAlteredWhileOlderBrokersWouldIgnoreIt(t *testing.T) {
 	require.ErrorIs(t, err, kerr.UnsupportedVersion)
 	c.requireSetting(budgetSetting, "auto")
 }
+
+func TestAStandaloneServerOnAVolumeRefusesABudget(t *testing.T) {
+	c := newCrowd(t, 1, 1)
+	p := c.list[0]
+	p.cfg.ClusterListen = ""
+	p.cfg.ObjectWAL = false
+	c.boot(p)
+	c.until(time.Minute, "the node has started", func() bool { return p.node != nil })
+	err := c.client(p, func(k *client) error { return k.setDefault(budgetSetting, "25") })
+	require.ErrorIs(t, err, kerr.InvalidRequest)
+}

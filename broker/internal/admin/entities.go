@@ -113,6 +113,10 @@ func (a *Admin) AlterBrokerConfig(sc *host.Scope, c BrokerConfigChange, validate
 	if c.sets(budget) && !a.member.HasLevel(metadata.LevelSafeguards) { // an older broker would ignore it
 		return replica.Explain(ErrLevel, session.NeedsLevel(budget, metadata.LevelSafeguards))
 	}
+	if c.sets(budget) && !a.member.MayHaveObjectWALs() {
+		return replica.Explain(ErrInvalid, budget+" applies only to the object WAL, and this server has a volume WAL; "+
+			"restart it with --wal object first")
+	}
 	var next clustersettings.Dynamic
 	static := &a.topics.Settings().Static
 	return a.AlterEntities(sc, func(table *metadata.Entities) (_ []*metadatapb.Entity, err error) {

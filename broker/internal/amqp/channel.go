@@ -92,6 +92,7 @@ func (ch *channel) serveFrame(f wire.Frame) error {
 
 // close serves channel.close and channel.close-ok.
 func (ch *channel) close(m *wire.Method) error {
+	ch.c.Flow.EndPause()
 	if err := ch.stop(); err != nil {
 		return err
 	}
@@ -193,10 +194,11 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	if serve == nil {
 		return wire.Errorf(wire.CommandInvalid, "unexpected method on channel %d", ch.id)
 	}
-	if err := ch.awaitEarlier(ch.c.Scope, m.ID); err != nil {
+	if err := ch.c.client.AwaitQuota(ch.c.Scope, quota.Request); err != nil {
 		return err
 	}
-	if err := ch.c.client.AwaitQuota(ch.c.Scope, quota.Request); err != nil {
+	ch.c.Flow.EndPause() // the client waits for the reply, so the broker is not leaving it unread
+	if err := ch.awaitEarlier(ch.c.Scope, m.ID); err != nil {
 		return err
 	}
 	if err := ch.c.refreshHost(); err != nil {

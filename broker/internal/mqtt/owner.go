@@ -270,6 +270,10 @@ func (p *sessionPartition) prepare(c *mqttsession.Command) ([]byte, error) {
 	var result mqttsession.Result
 	alone := !p.s.deps.Member.Failover()
 	mayBeProvisional := c.Clean && p.s.deps.Member.HasLevel(metadata.LevelSafeguards)
+	// No write confirms a provisional verdict, and without a lease a successor may hold a lasting session by now.
+	if mayBeProvisional && !alone && !p.s.deps.Storage.CanServeReads() {
+		return nil, coordinator.ErrNotCoordinator
+	}
 	err := p.Do(func() {
 		previous := p.latestHolder(c.Client)
 		delete(p.tickets, c.Client)

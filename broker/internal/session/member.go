@@ -132,6 +132,9 @@ func (m *Member) proven() bool {
 	return !m.Failover() || same && (!ring || !m.cfg.ObjectWAL)
 }
 
+// MayHaveObjectWALs reports whether this broker, or any other of its cluster, may write an object WAL.
+func (m *Member) MayHaveObjectWALs() bool { return m.cfg.ObjectWAL || m.Failover() }
+
 // Apply gets body applied, and takes a refusal for an error.
 func (m *Member) Apply(sc *host.Scope, doing string, body any) (*metadatapb.Result, error) {
 	res, err := m.ProposeWithRetry(sc, doing, body)

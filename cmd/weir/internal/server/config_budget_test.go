@@ -41,7 +41,7 @@ func TestOnlyAStoreWithRequestFeesHasADefaultBudget(t *testing.T) {
 func TestBudgetsWithoutEffectAreRefused(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--wal-budget=25": "applies only with --wal object",
-		"--wal=object --wal-budget=25 --wal-linger=1s": "remove --wal-linger",
+		"--wal=object --wal-budget=25 --wal-linger=100ms": "remove --wal-linger",
 		"--prices=eur": "--prices: reading the price table",
 	} {
 		_, err := settings(t, "", strings.Fields(flags)...)

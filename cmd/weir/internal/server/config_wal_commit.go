@@ -71,7 +71,7 @@ func (s *walCommitSettings) validate(c *serverConfig) error {
 	if budget != clustersettings.BudgetAuto && c.WAL != WALOfObjects && c.ClusterListen == "" {
 		return ErrBudgetOnVolume
 	}
-	if budget != clustersettings.BudgetAuto && c.WALLinger != DefaultLinger {
+	if budget != clustersettings.BudgetAuto && s.lingerGiven {
 		return ErrBudgetAndLinger
 	}
 	return s.CheckLinger(c.WAL, c.WALLinger)

@@ -115,6 +115,9 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 	if err := errors.Join(c.validate(), c.validateZones(cmd.Flags())); err != nil {
 		return err
 	}
+	if c.WALBudget != 0 && cmd.Flags().Changed("wal-linger") {
+		return server.ErrBudgetAndLinger
+	}
 	prices, pricesErr := c.load()
 	workload, err := costfile.LoadWorkload(args[0])
 	if err := errors.Join(pricesErr, err); err != nil {

@@ -44,8 +44,6 @@ func (c *estimateFlags) validateWAL() error {
 		return fmt.Errorf("--wal-budget %q: %w", c.walBudget, err)
 	case c.WALBudget != 0 && !c.ObjectWAL:
 		return server.ErrBudgetOnVolume
-	case c.WALBudget != 0 && c.WALLinger != server.DefaultLinger:
-		return server.ErrBudgetAndLinger
 	}
 	return c.walCommit.CheckLinger(c.wal, c.WALLinger)
 }
