@@ -15,7 +15,7 @@ var serverFlagGroups = []struct{ title, patterns string }{
 	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help"},
 	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
 		"gossip-listen gossip-advertise max-feature-level"},
-	{"Zones", "zone-* kubernetes-node"},
+	{"Zones and prices", "zone-* kubernetes-node prices"},
 	{"Listeners and other protocols", "listener listener-name *-listen amqp-*"},
 	{"Client security", "tls-* sasl-* access-key-file encrypted-at-rest acls acl-*"},
 	{"Cluster and HTTP security", "cluster-tls-* gossip-key* http-*"},
