@@ -11,11 +11,12 @@ const produceKey = 0 // of the Kafka API
 
 // ConsoleReport returns the load, high watermarks and groups of a started broker. It does no I/O.
 func (b *Broker) ConsoleReport() *console.BrokerReport {
-	c, w := &b.counters, b.Log().Stats()
+	c := &b.counters
+	walUsed, walCapacity := b.WALUsage()
 	r := &console.BrokerReport{
 		ObjectWAL: b.cfg.ObjectWAL, Connections: c.Connections.Load(),
 		BytesIn: c.ProduceBytes.Load(), BytesOut: c.FetchBytes.Load() + int64(b.ClientLoad().Out), Egress: b.Egress(),
-		Pending: int64(b.Engine().Stats().PendingBytes), WALUsed: float64(w.Used) / max(1, float64(w.Capacity)),
+		Pending: int64(b.Engine().Stats().PendingBytes), WALUsed: float64(walUsed) / max(1, float64(walCapacity)),
 		Produce:   console.NewHistogram(c.RequestLatency[produceKey].Cumulative()),
 		WALCommit: console.NewHistogram(c.WALCommitLatency.Cumulative()),
 	}

@@ -15,8 +15,8 @@ type ClientMemory = clientmem.Config
 // coverEvery is how long the WAL's slabs may lag behind the growth of client state.
 const coverEvery = time.Second
 
-// coverClientMemory keeps as many slabs out of use as client state and transfers need beyond the pool's own memory, and
-// updates its gauges.
+// coverClientMemory keeps as many slabs out of use as client state, transfers and the read-back of object WALs need
+// beyond the pool's own memory, and updates its gauges.
 func (b *Broker) coverClientMemory(sc *host.Scope) error {
 	loan := clientmem.NewLoan(b.cfg.ClientMemory, b.cfg.Slabs)
 	producers := b.clients.Share(clientmem.Producers, b.cfg.ProducerMemory)
@@ -26,7 +26,7 @@ func (b *Broker) coverClientMemory(sc *host.Scope) error {
 		b.gateway.EndCrowdingWaits()
 		used := b.clients.Used()
 		before := loan.Bytes()
-		loan.Cover(loan.Need(used) + b.transfers.Used())
+		loan.Cover(loan.Need(used) + b.transfers.Used() + b.storage.ReadBackBytes())
 		switch {
 		case loan.Bytes() > before:
 			probe.Hit(probe.BrokerSlabBorrowed)

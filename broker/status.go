@@ -66,3 +66,7 @@ func (b *Broker) AnswerMemory() AnswerMemory { return AnswerMemory(b.server.Answ
 
 // Bandwidth returns the node's bandwidth limiter.
 func (b *Broker) Bandwidth() *bandwidth.Limiter { return b.storage.Bandwidth() }
+
+// WALUsage returns the bytes that the WAL of a started broker holds, and the bytes at which it is full. The capacity of
+// an object WAL varies with the size of its objects.
+func (b *Broker) WALUsage() (used, capacity int64) { return b.storage.WALUsage() }

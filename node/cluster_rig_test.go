@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
 )
@@ -28,6 +29,7 @@ type crowd struct {
 	clients *sim.Machine
 	list    []*peer
 	cloud   *sim.Cloud // whose volumes the nodes use; nil: every machine has every volume
+	wrap    func(host.Host, objectstore.Store) objectstore.Store
 }
 
 // peer is one node of a crowd.
@@ -47,9 +49,17 @@ func (p *peer) addr() string { return p.m.Name() + ":7" }
 // newCrowd makes n nodes that are down. The first forms the cluster.
 func newCrowd(t *testing.T, seed uint64, n int) *crowd {
 	t.Helper()
+	return newCrowdIn(t, sim.Config{Seed: seed}, n)
+}
+
+// newCrowdIn is newCrowd in a world of the given configuration.
+func newCrowdIn(t *testing.T, cfg sim.Config, n int) *crowd {
+	t.Helper()
 	c := &crowd{t: t, onSend: func(_, _ string, _ []byte) {}}
-	hooks := sim.Hooks{OnSend: func(from, to string, p []byte) { c.onSend(from, to, p) }}
-	w := sim.New(sim.Config{Seed: seed, Net: sim.NetConfig{DialWait: time.Second}, Log: logTo, Hooks: hooks})
+	cfg.Hooks = sim.Hooks{OnSend: func(from, to string, p []byte) { c.onSend(from, to, p) }}
+	cfg.Net.DialWait = time.Second
+	cfg.Log = logTo
+	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	c.w, c.clients = w, w.Machine("clients")
 	c.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) })
@@ -89,6 +99,9 @@ func (c *crowd) boot(p *peer) {
 	p.m.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := p.cfg
 		cfg.Store = c.w.Store(h)
+		if c.wrap != nil {
+			cfg.Store = c.wrap(h, cfg.Store)
+		}
 		if p.stores != (stores{}) {
 			p.stores.apply(c.w, h, &cfg)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -34,6 +35,7 @@ type rig struct {
 	node    *node.Node
 	ended   error // why the node did not start, or ended by itself
 	change  func(*node.Config)
+	wrap    func(host.Host, objectstore.Store) objectstore.Store
 }
 
 func newRig(t *testing.T, cfg sim.Config) *rig {
@@ -54,6 +56,9 @@ func (r *rig) config(h host.Host) node.Config {
 			Every: 700 * time.Millisecond, Grace: time.Second, Sweep: 6 * time.Second, First: 4 * time.Second,
 		},
 		UploadAge: 400 * time.Millisecond, UploadBytes: 128 << 10, ObjectBytes: 512 << 10,
+	}
+	if r.wrap != nil {
+		c.Store = r.wrap(h, c.Store)
 	}
 	if r.change != nil {
 		r.change(&c)

@@ -164,7 +164,7 @@ func (w *appendDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 		invariant.Fail(invariant.StateAtStart, "stream %d epoch %d: append before its state is durable", r.st.id, r.epoch)
 	}
 	w.base, w.end = m.Base, m.Base+int64(m.Count)
-	w.slab = e.hold(r, at.Slab)
+	w.slab = e.hold(r, at)
 	if !r.st.gone {
 		r.entries = append(r.entries, entry{base: m.Base, count: m.Count, maxTs: m.MaxTimestamp, at: at})
 		if w.split != nil {
@@ -273,7 +273,7 @@ func (d *stateDraft) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 	r.state = wal.Extent{Off: at.Off, Len: at.Len, Frame: at.Frame, FrameOff: at.FrameOff}
 	if !r.st.gone {
 		r.stateDue = true
-		e.ring.add(at.Frame, 0, e.h.Now())
+		e.ring.addState(at.Frame, e.h.Now())
 		e.idle.add(r)
 	}
 	e.newest = at.Frame

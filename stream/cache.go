@@ -12,11 +12,14 @@ type cacheSlab struct {
 	slab      *wal.Slab
 	undurable int         // entries in it that are not durable yet
 	ranges    []*rangeLog // that have entries in it
+
+	firstFrame wal.Position // of those entries
 }
 
-// hold notes that an entry of r was placed in slab and holds the slab if it is new here. The caller holds
+// hold notes that an entry of r was placed at an extent and holds its slab if it is new here. The caller holds
 // e.mu and is in wal.Draft.Place.
-func (e *Engine) hold(r *rangeLog, slab *wal.Slab) *cacheSlab {
+func (e *Engine) hold(r *rangeLog, at wal.Extent) *cacheSlab {
+	slab := at.Slab
 	var cs *cacheSlab
 	if r.slab != nil && r.slab.slab == slab {
 		cs = r.slab
@@ -28,7 +31,7 @@ func (e *Engine) hold(r *rangeLog, slab *wal.Slab) *cacheSlab {
 		}
 		if cs == nil {
 			slab.Hold(wal.HolderCache)
-			cs = &cacheSlab{slab: slab}
+			cs = &cacheSlab{slab: slab, firstFrame: at.Frame}
 			e.slabs = append(e.slabs, cs)
 		}
 		cs.ranges = append(cs.ranges, r)

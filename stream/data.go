@@ -40,7 +40,7 @@ func (e *Engine) withEntry(sc *host.Scope, r *rangeLog, en *entry, hold *slabRun
 		fn(hold.slab.Bytes(en.at.Off, en.at.Len))
 		return nil
 	}
-	if !e.awaitsRead(r) {
+	if !e.readsAlone(r, en) {
 		if p := hold.back.bytes(sc, e, en); p != nil {
 			fn(p)
 			return nil
@@ -57,11 +57,12 @@ func (e *Engine) withEntry(sc *host.Scope, r *rangeLog, en *entry, hold *slabRun
 	return nil
 }
 
-// awaitsRead reports whether an entry that r owes was unreadable. Only a read of that entry alone settles this.
-func (e *Engine) awaitsRead(r *rangeLog) bool {
+// readsAlone reports whether en is read without its neighbours: because the log has it in memory, or because an entry
+// that r owes was unreadable. Only a read of that entry alone settles this.
+func (e *Engine) readsAlone(r *rangeLog, en *entry) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return r.unreadFrom != 0 && r.unread >= r.discharged
+	return e.window.holds(en.at.Frame) || r.unreadFrom != 0 && r.unread >= r.discharged
 }
 
 // miss notes that an upload cannot have an entry of r, if that is what err says, which it returns.

@@ -18,6 +18,7 @@ type Engine struct {
 	h         host.Host
 	cfg       Config
 	log       Log
+	remote    remoteLog    // log, if it is one
 	ringBytes wal.Position // the log's capacity
 	maxEntry  int
 	store     objectstore.Store
@@ -34,6 +35,7 @@ type Engine struct {
 	cold      host.Semaphore // bytes of Config.ColdBytes
 	lent      host.Semaphore // bytes of reads for other brokers, whose own wait for these: a quarter as many
 	answers   host.Semaphore // bytes that cold reads hold which wait for their clients: half as many
+	spans     host.Semaphore // bytes of the buffers of concurrent reads from a remote log: a quarter as many
 
 	mu      host.Mutex // guards everything below
 	work    host.Cond  // stream.upload waits for something to do
@@ -45,6 +47,7 @@ type Engine struct {
 	// statesDueBelow is a position below which opening states are uploaded at once; see Engine.keep.
 	statesDueBelow wal.Position
 	ring           ring
+	window         logWindow
 	slabs          []*cacheSlab // oldest first
 	damaged        []wal.Damage // by position; pins the log while a hole is not quarantined
 	entries        int          // in the index
@@ -80,6 +83,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.ringBytes, e.trimmed = wal.Position(log.Stats().Capacity), log.Trimmed()
 	e.newest, e.planned, e.looked = log.End(), e.trimmed, e.trimmed
 	e.maxEntry = largestEntry(log)
+	e.remote, _ = log.(remoteLog)
 	e.mu.Init(h)
 	e.states.init(h)
 	e.work.Init(h, &e.mu)
@@ -93,6 +97,7 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.cold.Init(h, cfg.ColdBytes)
 	e.lent.Init(h, cfg.ColdBytes/4)
 	e.answers.Init(h, cfg.ColdBytes/2)
+	e.spans.Init(h, cfg.ColdBytes/4)
 	e.objects = newObjectCache(h, &cfg, store)
 	e.objects.catalog, _ = cat.(DamageCatalog)
 	return e
@@ -297,7 +302,7 @@ func (e *Engine) dischargeState(r *rangeLog) {
 	if r.stateDue {
 		r.stateDue = false
 		e.idle.remove(r)
-		e.ring.discharge(r.state.Frame, 1, 0)
+		e.ring.dischargeState(r.state.Frame)
 	}
 }
 

@@ -95,26 +95,24 @@ func (u *pipeline) ready(what scope) bool {
 
 // depth is how many PUTs may overlap. The caller must hold Engine.mu.
 func (u *pipeline) depth() int {
-	if limit := u.e.cfg.maxPending(); limit > 0 && u.e.pending > limit {
-		return 1 // the records are read back from an object WAL, whose cache has room for one plan
-	}
-	return u.limit.puts
+	return min(u.limit.puts, u.plansInWindow())
 }
 
 // usualBytes is the size of an object under sustained writes. The caller must hold Engine.mu.
 func (u *pipeline) usualBytes() int64 {
-	return min(u.e.cfg.UploadBytes, u.e.cfg.ObjectBytes, u.limit.objectBytes())
+	return min(u.e.cfg.UploadBytes, u.e.cfg.ObjectBytes, u.limit.objectBytes(), u.e.windowPlanBytes())
 }
 
 // objectBytes bounds one plan, so that a backlog is spread over all PUTs. The caller must hold Engine.mu.
 func (u *pipeline) objectBytes() int64 {
 	most, usual := u.e.cfg.ObjectBytes, u.usualBytes()
 	share := min(most/int64(u.limit.puts), u.limit.objectBytes())
-	return min(most, max(usual+usual/4, share))
+	return min(most, max(usual+usual/4, share), u.e.windowPlanBytes())
 }
 
 // add makes a plan, queues it and starts its PUT.
 func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
+	u.e.moveWindow(sc) // more may have been evicted since the upload began
 	p, err := u.e.makePlan(sc, what)
 	if p == nil {
 		return false, err

@@ -91,12 +91,27 @@ func (e *Engine) choose(what scope) ([]part, error) {
 	if parts := e.chooseSealed(size); len(parts) > 0 {
 		return parts, nil // what others read here goes first (rule 27)
 	}
+	if what == takeData && e.statesBlockTrim((*frameRef).hadRecords) {
+		probe.Hit(probe.StreamStatesAlong)
+		what = takeStates
+	}
 	if what == takeStates {
 		e.idle.offer(e)
 	}
 	e.planned = e.newest
-	cut := e.ring.cut(e.uploads.bytes, size)
-	var parts []part
+	cut, withheld := e.ring.cut(e.uploads.bytes, size), e.withheldFrame()
+	parts := e.chooseBelow(min(cut, withheld), what, size)
+	if len(parts) == 0 && withheld < cut {
+		parts = e.chooseBelow(cut, what, size)
+	}
+	parts, left := e.readable(parts)
+	sortParts(parts)
+	return parts, left
+}
+
+// chooseBelow picks the entries in frames below cut that no plan has, and about size bytes of large states. The caller
+// holds e.mu.
+func (e *Engine) chooseBelow(cut wal.Position, what scope, size int64) (parts []part) {
 	data, states := false, int64(0)
 	for n, r := range e.owing {
 		if len(parts) == partsMax {
@@ -127,9 +142,7 @@ func (e *Engine) choose(what scope) ([]part, error) {
 	if len(parts) > 0 && !data {
 		probe.Hit(probe.StreamCheckpointAlone)
 	}
-	parts, left := e.readable(parts)
-	sortParts(parts)
-	return parts, left
+	return parts
 }
 
 // errWaits says that an object is without ranges that could not be read a moment ago.

@@ -404,6 +404,9 @@ func (e *Engine) fromLog(sc *host.Scope, c *cursor, run loggedRun) (bool, error)
 	if err := c.budget(sc, e); err != nil {
 		return false, err
 	}
+	if e.remote != nil && e.fromRemoteLog(sc, c, run) {
+		return true, nil
+	}
 	for rest := run.entries; len(rest) > 0; {
 		at, n := neighbours(rest)
 		p := make([]byte, at.Len)

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -17,6 +18,8 @@ const (
 	readBackGap = 32 << 10
 	// readBackEntryCost is what a window keeps for each entry besides its bytes.
 	readBackEntryCost = 32
+	// remoteReadsAtOnce is how many reads of a remote log one task has in flight.
+	remoteReadsAtOnce = 64
 )
 
 // contiguousLog is a Log whose ReadAt may continue past the end of a frame into the next ones.
@@ -50,7 +53,7 @@ func readBackOf(parts []part) readBack {
 // bytes returns the bytes of an evicted entry until the next call, or nil if it has to be read alone. Only that read
 // decides whether the entry is damaged.
 func (b *readBack) bytes(sc *host.Scope, e *Engine, en *entry) []byte {
-	if en.split || en.at.Len > readBackEntryMax {
+	if !e.readsTogether(en) {
 		return nil
 	}
 	i := slices.IndexFunc(b.window, func(w windowEntry) bool { return w.en == en })
@@ -64,6 +67,12 @@ func (b *readBack) bytes(sc *host.Scope, e *Engine, en *entry) []byte {
 		return b.data[w.off : w.off+en.at.Len]
 	}
 	return nil
+}
+
+// readsTogether reports whether en may be part of a window. A remote log reads the entries of a window concurrently, so
+// larger ones gain from it too.
+func (e *Engine) readsTogether(en *entry) bool {
+	return !en.split && (en.at.Len <= readBackEntryMax || e.remote != nil && en.at.Len <= maxLogRead)
 }
 
 // choose starts a window at first, and fills it with the evicted entries that follow.
@@ -80,7 +89,7 @@ func (b *readBack) choose(e *Engine, first *entry) {
 			room -= readBackEntryCost // also of a skipped entry, which bounds the scan
 			// The upload's entries are copies once the index has grown, and eviction does not update those.
 			indexed := run.r.at(en.base)
-			if (indexed == nil || indexed.at.Slab == nil) && !en.split && en.at.Len <= readBackEntryMax {
+			if (indexed == nil || indexed.at.Slab == nil) && e.readsTogether(en) {
 				b.window = append(b.window, windowEntry{en: en, off: size})
 				size += en.at.Len
 				room -= int64(en.at.Len)
@@ -107,11 +116,34 @@ func (b *readBack) seek(en *entry) int {
 	return 0
 }
 
+// logSpan is one read of the log, and the entries of a window that it covers.
+type logSpan struct {
+	at      wal.Extent
+	entries []*windowEntry
+}
+
 // load reads the window. It passes over damage, and gives up at any other error.
 func (b *readBack) load(sc *host.Scope, e *Engine) {
 	if len(b.window) == 1 {
 		return
 	}
+	log, ok := e.log.(contiguousLog)
+	spans := b.spans(ok && log.ReadsAcrossFrames())
+	if e.remote != nil {
+		b.readConcurrently(sc, e, spans)
+		return
+	}
+	var buf []byte
+	for _, s := range spans {
+		buf = slices.Grow(buf[:0], int(s.at.Len))[:s.at.Len]
+		if b.read(sc, e, s, buf) != nil {
+			return
+		}
+	}
+}
+
+// spans returns the reads that cover the window, in the order of the log.
+func (b *readBack) spans(acrossFrames bool) (spans []logSpan) {
 	order := make([]*windowEntry, len(b.window))
 	for i := range b.window {
 		order[i] = &b.window[i]
@@ -119,24 +151,41 @@ func (b *readBack) load(sc *host.Scope, e *Engine) {
 	slices.SortFunc(order, func(x, y *windowEntry) int {
 		return cmp.Or(cmp.Compare(x.en.at.Frame, y.en.at.Frame), cmp.Compare(x.en.at.FrameOff, y.en.at.FrameOff))
 	})
-	log, ok := e.log.(contiguousLog)
-	acrossFrames := ok && log.ReadsAcrossFrames()
-	var buf []byte
 	for len(order) > 0 {
 		at, n := span(order, acrossFrames)
-		buf = slices.Grow(buf[:0], int(at.Len))[:at.Len]
-		err := e.readSpan(sc, at, buf)
-		if err != nil && !errors.Is(err, wal.ErrDamage) {
-			return
-		}
-		for i := 0; i < n && err == nil; i++ {
-			w := order[i]
-			from := w.en.place().Position() - at.Position()
-			copy(b.data[w.off:w.off+w.en.at.Len], buf[from:])
-			w.loaded = true
-		}
+		spans = append(spans, logSpan{at, order[:n]})
 		order = order[n:]
 	}
+	return spans
+}
+
+// readConcurrently is load for a remote log. An entry that it leaves unloaded is read alone, which reports the error.
+func (b *readBack) readConcurrently(sc *host.Scope, e *Engine, spans []logSpan) {
+	_ = fanout.Each(sc, e.h, len(spans), remoteReadsAtOnce, func(sc *host.Scope, i int) error {
+		memory := min(int64(spans[i].at.Len), e.cfg.ColdBytes/4)
+		if err := e.spans.Acquire(sc, memory); err != nil {
+			return err
+		}
+		defer e.spans.Release(memory)
+		return b.read(sc, e, spans[i], make([]byte, spans[i].at.Len))
+	})
+}
+
+// read loads the entries of s through buf. Damage leaves them unloaded, and is no error.
+func (b *readBack) read(sc *host.Scope, e *Engine, s logSpan, buf []byte) error {
+	err := e.readSpan(sc, s.at, buf)
+	if errors.Is(err, wal.ErrDamage) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, w := range s.entries {
+		from := w.en.place().Position() - s.at.Position()
+		copy(b.data[w.off:w.off+w.en.at.Len], buf[from:])
+		w.loaded = true
+	}
+	return nil
 }
 
 // span returns the extent that one read takes for the first n entries of order.

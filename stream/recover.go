@@ -173,7 +173,7 @@ func (e *Engine) keep(s *scan, f *wal.Found) {
 			e.statesDueBelow = f.Frame + 1
 		}
 		r.state, r.stated, r.stateDue = f.Extent, true, true
-		e.ring.add(f.Frame, 0, 0)
+		e.ring.addState(f.Frame, 0)
 		e.idle.add(r)
 	} else {
 		r.entries = append(r.entries, entry{base: f.Base, count: f.Count, maxTs: f.MaxTimestamp, at: f.Extent})

@@ -22,6 +22,30 @@ type frameRef struct {
 	owed  uint32    // entries not discharged
 	bytes uint32    // of data entries among them that can be uploaded
 	at    host.Time // when its first entry was placed; 0 for one found by recovery
+
+	size   uint32 // of all data entries that were counted, also the discharged ones
+	states int32  // opening states among the entries that are not discharged
+}
+
+func (f *frameRef) recovered() bool  { return f.at == 0 }
+func (f *frameRef) hadRecords() bool { return f.size > 0 }
+func (f *frameRef) uploaded() bool   { return f.size > 0 && f.bytes == 0 }
+
+// live returns the frames from the first one with anything owed on.
+func (g *ring) live() []frameRef { return g.frames[g.head:] }
+
+// addState is add for an opening state.
+func (g *ring) addState(pos wal.Position, at host.Time) {
+	g.add(pos, 0, at)
+	g.frames[len(g.frames)-1].states++
+}
+
+// dischargeState is discharge for an opening state.
+func (g *ring) dischargeState(pos wal.Position) {
+	if f := g.find(pos); f != nil {
+		f.states--
+	}
+	g.discharge(pos, 1, 0)
 }
 
 // add counts an entry of the frame at pos, which is the last one or a new one.
@@ -29,13 +53,14 @@ func (g *ring) add(pos wal.Position, bytes uint32, at host.Time) {
 	if n := len(g.frames); n > g.head && g.frames[n-1].pos == pos {
 		g.frames[n-1].owed++
 		g.frames[n-1].bytes += bytes
+		g.frames[n-1].size += bytes
 		return
 	}
 	if g.head > 1024 && g.head > len(g.frames)/2 {
 		g.frames = g.frames[:copy(g.frames, g.frames[g.head:])]
 		g.head = 0
 	}
-	g.frames = append(g.frames, frameRef{pos: pos, owed: 1, bytes: bytes, at: at})
+	g.frames = append(g.frames, frameRef{pos: pos, owed: 1, bytes: bytes, at: at, size: bytes})
 }
 
 func comparePos(f frameRef, pos wal.Position) int { return cmp.Compare(f.pos, pos) }

@@ -86,6 +86,9 @@ func (e *Engine) await(sc *host.Scope) (scope, error) {
 		if slices.ContainsFunc(e.owing, (*rangeLog).blocksAppends) || e.idle.durableBelow(e.statesDueBelow) {
 			return takeStates, nil
 		}
+		if e.statesBlockTrim((*frameRef).uploaded) {
+			return takeStates, nil
+		}
 		wake, due := e.due(e.h.Now())
 		if due {
 			return takeData, nil
@@ -165,6 +168,7 @@ func (e *Engine) upload(sc *host.Scope, what scope) (bool, error) {
 	if err := e.uploads.fenced(); err != nil {
 		return false, err
 	}
+	e.moveWindow(sc)
 	untold := e.markHoles(sc)
 	if errors.Is(untold, ErrFenced) {
 		return false, e.fatal(untold)

@@ -6,7 +6,7 @@ import "slices"
 var inCluster = []ID{
 	WipedFounderForms, StorageRecordedByAll, HoldsForgotten,
 	RecovererWrites, ScanBeforeFence, SealsOnlyFound, ReleaseWrongWAL, EndBelowCommitted, SealInFlight, SealNotFinal,
-	ProducersStay, StateBeforeEnd,
+	ProducersStay, StateBeforeEnd, LoadNotAwaited,
 	TunnelReorders, RelayUnchecked, RelayNotResent, RelayNeverDeleted, RelayHoldsLogins, FetchesSentDirectly,
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,
 	TerminatesUndrained, NodeIDKept, UpgradeUnconfirmed, UpgradeSkipsAbsent, DecisionForgotten,

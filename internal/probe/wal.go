@@ -64,3 +64,11 @@ var (
 	WalReadTrimmed  = define("wal.read of a trimmed position")
 	WalReadDamaged  = define("wal.read found a changed block")
 )
+
+// Points of package objectwal.
+var (
+	ObjectWALPastListing = define("objectwal.scan finds objects that the listing lacks")
+	ObjectWALScanWaits   = define("objectwal.scan waits for memory to read ahead")
+	ObjectWALReadAhead   = define("objectwal.object is loaded ahead of its upload")
+	ObjectWALCacheFull   = define("objectwal.backlog exceeds the cache")
+)

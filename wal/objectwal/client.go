@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )
@@ -24,6 +25,9 @@ const (
 	readTries = 5
 	// readPiece is how much of an object is read at a time, in bytes.
 	readPiece = 1 << 20
+	// readsAtOnce is how many GETs of a log's objects run at the same time; more wait. Those that have timed out are
+	// repeated slowReadsAtOnce at a time: on a slow link they would share the bandwidth, and all time out again.
+	readsAtOnce, slowReadsAtOnce = 64, 4
 	// removeAtOnce is how many objects one attempt deletes. Close waits for that attempt.
 	removeAtOnce = 64
 )
@@ -34,6 +38,7 @@ type client struct {
 	store objectstore.Store
 	bound time.Duration // of one call; 0 = none
 	log   wal.UUID
+	reads *host.Semaphore // bounds the concurrent GETs; nil = no bound
 }
 
 // once makes one call within its bound.
@@ -78,15 +83,50 @@ func (c *client) again(sc *host.Scope, t *tries, err error) error {
 // get fills dst from off of the object at key. ErrNotFound and ErrRange are answers; everything else that may pass is
 // asked for again.
 func (c *client) get(sc *host.Scope, key string, off int, dst []byte) error {
+	weight := int64(1)
 	for t := (tries{}); ; {
-		err := c.once(sc, func(sc *host.Scope) error { return c.store.GetRange(sc, key, int64(off), dst) })
+		err := c.getOnce(sc, weight, key, off, dst)
 		if err == nil || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrRange) {
 			return err
+		}
+		if errors.Is(err, host.ErrTimeout) {
+			weight = readsAtOnce / slowReadsAtOnce
 		}
 		if err := c.again(sc, &t, err); err != nil {
 			return fmt.Errorf("objectwal: read %s in %s: %w", key, c.store.Name(), err)
 		}
 	}
+}
+
+// getOnce makes one attempt, which counts as weight concurrent GETs.
+func (c *client) getOnce(sc *host.Scope, weight int64, key string, off int, dst []byte) error {
+	if c.reads != nil {
+		if err := c.reads.Acquire(sc, weight); err != nil {
+			return err
+		}
+		defer c.reads.Release(weight)
+	}
+	return c.once(sc, func(sc *host.Scope) error { return c.store.GetRange(sc, key, int64(off), dst) })
+}
+
+// pieceReader fills dst from off of an object.
+type pieceReader func(sc *host.Scope, off int, dst []byte) error
+
+// inPieces fills dst from off of an object with concurrent calls of read, which end at multiples of readPiece.
+func (c *client) inPieces(sc *host.Scope, off int, dst []byte, read pieceReader) error {
+	if len(dst) == 0 {
+		return nil
+	}
+	if sc == nil { // tasks could have no deadline
+		return read(sc, off, dst)
+	}
+	first, end := off/readPiece, off+len(dst)
+	pieces := (end-1)/readPiece - first + 1
+	return fanout.Each(sc, c.h, pieces, pieces, func(sc *host.Scope, i int) error {
+		from := max(off, (first+i)*readPiece)
+		to := min(end, (first+i+1)*readPiece)
+		return read(sc, from, dst[from-off:to-off])
+	})
 }
 
 // head tells the size of the object at key. ErrNotFound is an answer.
@@ -169,7 +209,12 @@ func (c *client) header(sc *host.Scope, sequence uint64) (header, error) {
 	if err := c.get(sc, Key(c.log, sequence), 0, b[:]); err != nil {
 		return header{}, err
 	}
-	h, err := decodeHeader(b[:])
+	return c.decodeOwn(b[:], sequence)
+}
+
+// decodeOwn decodes the header that b begins with, which must be that of a sequence of this log.
+func (c *client) decodeOwn(b []byte, sequence uint64) (header, error) {
+	h, err := decodeHeader(b[:headerSize])
 	if err == nil && (h.wal != c.log || h.sequence != sequence) {
 		err = errNotOurs
 	}

@@ -199,7 +199,7 @@ func (l *Log) advance(b *batch) {
 	}
 	l.flight = append(l.flight[:0], l.flight[1:]...)
 	l.durable = b.sequence + 1
-	l.objects = append(l.objects, object{place: b.head.place, sums: b.sums, crc: b.head.crc})
+	l.objects = append(l.objects, object{length: b.head.length, place: b.head.place, sums: b.sums, crc: b.head.crc})
 	l.stats.Frames++
 	l.stats.Bytes += uint64(b.size)
 }

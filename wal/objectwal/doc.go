@@ -41,6 +41,7 @@
 // # Concurrency
 //
 // All exported methods may be called from any task. Tasks in the scope given to Create: "objectwal.commit", which alone
-// seals, acknowledges and ends the log; "objectwal.put", one for each object in flight; "objectwal.delete". Lock
-// order: Log.mu, the slab pool's, the line's; none is held across a call to the store or a callback but Draft.Place.
+// seals, acknowledges and ends the log; "objectwal.put", one for each object in flight; "objectwal.delete".
+// ReadAhead starts "objectwal.load" for each object that it loads. Lock order: Log.mu, the slab pool's, the line's;
+// none is held across a call to the store or a callback but Draft.Place.
 package objectwal

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -16,8 +17,10 @@ type ReadConfig struct {
 	Store   objectstore.Store
 	Attempt time.Duration // as Config.Attempt
 	Heads   int           // as wal.Config.Heads
-	Keep    int64         // as Config.Keep
-	Ahead   int           // how many objects are read at the same time [32]
+	Keep    int64         // as Config.Keep; the scan reads ahead within it, or within 64 MiB if it is 0
+	Ahead   int           // how many objects are read at the same time [64]
+
+	ReadMemory *atomic.Int64 // as Config.ReadMemory
 }
 
 // Expect is what metadata says of a log that is to be ended, read after its holder was fenced.
@@ -37,8 +40,8 @@ type Expect struct {
 // Fence ends a log for its holder, whoever and wherever that is, and reads it (PROTOCOL rule 20): from the trim on it
 // asks for each sequence, and at the first one that is not there it puts a tombstone; if that is refused, a put of the
 // holder's was faster, and it goes on behind. From the tombstone on nothing can be acknowledged any more, and before it
-// nothing is missing. It asks for keys and never lists them. It may be repeated, by anybody, at any time, with the same
-// result but for what was not acknowledged.
+// nothing is missing. It asks for each key; a listing only says what to read ahead. It may be repeated, by anybody, at
+// any time, with the same result but for what was not acknowledged.
 //
 // The log that it returns can be read by position and closed, and takes no appends. Bytes that cannot be given back are
 // in Recovery.Damage; a store that does not answer is asked again until sc ends.
@@ -48,17 +51,23 @@ func Fence(sc *host.Scope, h host.Host, cfg ReadConfig, want Expect) (*Log, *wal
 	}
 	l := &Log{h: h, store: cfg.Store, foreign: true, err: wal.ErrReadOnly, id: wal.Identity{WAL: want.WAL}}
 	if cfg.Ahead == 0 {
-		cfg.Ahead = 32
+		cfg.Ahead = readsAtOnce
 	}
 	l.cfg.Attempt, l.cfg.Keep = cfg.Attempt, cfg.Keep
+	l.cfg.ReadMemory = cfg.ReadMemory
 	l.init()
 	for i := range l.done {
 		l.done[i].Complete(struct{}{}, nil) // it has no tasks
 	}
-	w := &walk{client: l.hedgedClient(), l: l, heads: cfg.Heads, window: cfg.Ahead, want: want, at: sequenceOf(want.Trim)}
+	w := &walk{client: l.hedgedClient(), l: l, heads: cfg.Heads, want: want, at: sequenceOf(want.Trim)}
+	w.reads = &l.reads
 	w.rec.Start = Position(w.at)
 	l.trim, l.durable = w.at, w.at
-	if err := w.run(sc); err != nil {
+	w.ahead = newPrefetcher(sc, w.client, l, w.at, cfg.Ahead)
+	err := w.run(sc)
+	w.ahead.close()
+	if err != nil {
+		l.shut() // empties the cache
 		return nil, nil, fmt.Errorf("objectwal: seal %s at sequence %d: %w", l.Name(), w.at, err)
 	}
 	w.rec.End = Position(l.durable)
@@ -76,9 +85,8 @@ type walk struct {
 	want  Expect
 	rec   wal.Recovery
 
-	window int                 // objects to read ahead at a time
-	ahead  map[uint64]*fetched // whole objects that were read ahead
-	tried  uint64              // sequences below were
+	ahead   *prefetcher
+	fetched *fetched // the object at at, if it was read ahead
 
 	at    uint64 // the sequence it has come to
 	last  header // of the whole object before it
@@ -93,9 +101,6 @@ type walk struct {
 func (w *walk) run(sc *host.Scope) error {
 	const behind = "the object was acknowledged, but "
 	for evidence := sequenceOf(w.want.Durable + span - 1); ; {
-		if err := w.readAhead(sc); err != nil {
-			return err
-		}
 		h, why, err := w.look(sc)
 		switch {
 		case err != nil:
@@ -151,8 +156,12 @@ const shownPage = 1000
 
 // look reads the header of the object at w.at: nil if there is none, with why if it is there and damaged.
 func (w *walk) look(sc *host.Scope) (h *header, why, err error) {
-	if f := w.ahead[w.at]; f != nil {
-		return &f.h, nil, nil
+	w.fetched, err = w.ahead.take(sc, w.at)
+	if err != nil {
+		return nil, nil, err
+	}
+	if w.fetched != nil {
+		return &w.fetched.h, nil, nil
 	}
 	for n := 1; ; n++ {
 		got, err := w.header(sc, w.at)
@@ -246,12 +255,12 @@ func (w *walk) id(h *header) {
 
 // read fills w.buf with the object at w.at.
 func (w *walk) read(sc *host.Scope, h *header) (err error) {
-	if f := w.ahead[w.at]; f != nil {
-		w.buf = f.bytes
-		delete(w.ahead, w.at)
+	if w.fetched != nil {
+		w.buf = w.fetched.bytes
+		w.fetched = nil // another try reads it again
 		return nil
 	}
-	w.buf, err = w.object(sc, w.at, h)
+	w.buf, err = w.object(sc, w.at, int(h.length))
 	return err
 }
 
@@ -291,7 +300,7 @@ func (w *walk) accept(h *header, entries []placed, sums []uint32, bad []int, lis
 	} else {
 		w.rec.Frames++
 	}
-	w.pass(object{place: h.place, sums: sums, crc: h.crc, spoilt: len(bad) > 0})
+	w.pass(object{length: h.length, place: h.place, sums: sums, crc: h.crc, spoilt: len(bad) > 0})
 	if len(bad) == 0 {
 		w.l.keepObject(h.sequence, w.buf[:h.place])
 	}

@@ -2,6 +2,7 @@ package objectwal
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -47,6 +48,8 @@ type Config struct {
 	Attempt time.Duration
 	// Keep bounds the memory, in bytes, for objects that are read back because their slabs are used otherwise [none].
 	Keep int64
+	// ReadMemory counts the bytes of that memory that are in use. Several logs may share it. It may be nil.
+	ReadMemory *atomic.Int64
 	// Lease is asked before drafts hear that they are durable: as wal.Config.Lease. The fence needs no second look,
 	// for it is the put that won.
 	Lease func(sc *host.Scope) (parked bool, err error)
@@ -91,9 +94,10 @@ func (c *Config) setDefaults() error {
 
 // object is what a log keeps of an object that is durable and not trimmed.
 type object struct {
-	place uint32
-	sums  []uint32 // of its blocks; nil if it is lost
-	crc   uint32   // of its header
+	length uint32
+	place  uint32
+	sums   []uint32 // of its blocks; nil if it is lost
+	crc    uint32   // of its header
 	// spoilt tells that some of its blocks cannot be read, so that it is not read as a whole.
 	spoilt bool
 }
@@ -154,13 +158,10 @@ func Create(sc *host.Scope, h host.Host, cfg Config, id wal.Identity) (*Log, err
 	return l, nil
 }
 
-// readsAtOnce is how many reads by position run at the same time; more wait.
-const readsAtOnce = 4
-
 func (l *Log) init() {
 	l.mu.Init(l.h)
 	l.hedged = hedge.New(l.h, l.store)
-	l.kept = keep{map[uint64][]byte{}, l.cfg.Keep}
+	l.kept = keep{map[uint64]*keptObject{}, l.cfg.Keep}
 	for i := range l.lines {
 		l.lines[i].Init(l.h)
 	}
@@ -309,6 +310,7 @@ func (l *Log) shut() bool {
 		return false
 	}
 	l.closing = true
+	l.dropKept(l.durable)
 	l.poke(l.commitP)
 	l.poke(l.deleteP)
 	for i := range l.lines {

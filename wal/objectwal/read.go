@@ -22,44 +22,44 @@ func (l *Log) ReadAt(sc *host.Scope, at wal.Extent, dst []byte) error {
 	if at.CopyTo(dst) {
 		return nil
 	}
-	if err := l.reads.Acquire(sc, 1); err != nil {
-		return err
-	}
-	defer l.reads.Release(1)
 	if p := l.recall(sc, sequenceOf(at.Frame)); p != nil {
 		copy(dst, p[at.FrameOff:])
 		return nil
 	}
-	for off := int(at.FrameOff); len(dst) > 0; {
-		n, err := l.readPiece(sc, sequenceOf(at.Frame), off, dst)
-		if err != nil {
-			return err
-		}
-		dst, off = dst[n:], off+n
-	}
-	return nil
+	return l.readRange(sc, sequenceOf(at.Frame), int(at.FrameOff), dst)
 }
 
-// readPiece fills a first part of dst with what is at off in the object of a sequence, reading whole blocks.
-func (l *Log) readPiece(sc *host.Scope, sequence uint64, off int, dst []byte) (int, error) {
-	first := off / wal.BlockSize
-	last := (off + min(len(dst), readPiece) - 1) / wal.BlockSize
+// readRange fills dst from off of the object of a sequence, with verified bytes from the store.
+func (l *Log) readRange(sc *host.Scope, sequence uint64, off int, dst []byte) error {
 	c := l.client()
+	c.reads = &l.reads
+	return c.inPieces(sc, off, dst, func(sc *host.Scope, off int, dst []byte) error {
+		return l.readPiece(sc, c, sequence, off, dst)
+	})
+}
+
+// readPiece fills dst with what is at off in the object of a sequence, reading whole blocks.
+func (l *Log) readPiece(sc *host.Scope, c *client, sequence uint64, off int, dst []byte) error {
+	first := off / wal.BlockSize
+	last := (off + len(dst) - 1) / wal.BlockSize
 	for n := 1; ; n++ {
 		o, err := l.object(sequence)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		if last >= len(o.sums) {
-			return 0, c.damageError(sequence, off, "no data remains of the object")
+			return c.damageError(sequence, off, "no data remains of the object")
 		}
 		from, _ := block(first, int(o.place))
 		_, to := block(last, int(o.place))
-		buf := make([]byte, to-from)
+		buf, aligned := dst, to-from == len(dst)
+		if !aligned {
+			buf = make([]byte, to-from)
+		}
 		err = c.get(sc, Key(l.id.WAL, sequence), from, buf)
 		gone := errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrRange)
 		if err != nil && !gone {
-			return 0, err
+			return err
 		}
 		bad := -1
 		for i := first; err == nil && i <= last && bad < 0; i++ {
@@ -70,15 +70,18 @@ func (l *Log) readPiece(sc *host.Scope, sequence uint64, off int, dst []byte) (i
 		}
 		switch {
 		case err == nil && bad < 0:
-			return copy(dst, buf[off-from:]), nil
+			if !aligned {
+				copy(dst, buf[off-from:])
+			}
+			return nil
 		case n < readTries:
 			if err := c.h.Sleep(sc, firstPause); err != nil {
-				return 0, err
+				return err
 			}
 		case gone:
-			return 0, l.lost(c, sequence, off, "the object is missing or truncated")
+			return l.lost(c, sequence, off, "the object is missing or truncated")
 		default:
-			return 0, l.lost(c, sequence, bad, "block does not match its checksum")
+			return l.lost(c, sequence, bad, "block does not match its checksum")
 		}
 	}
 }

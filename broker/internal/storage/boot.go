@@ -226,7 +226,7 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	cfg := own.cfg.Stream
 	if _, objects := w.log.(*objectLog); objects && cfg.ColdBytes > 0 { // what an upload reads back must fit what is kept
 		cfg.ObjectBytes = min(cfg.ObjectBytes, cfg.ColdBytes/2)
-		cfg.MaxPendingBytes = int64(own.cfg.Slabs.Slabs()) * int64(own.cfg.Slabs.SlabBytes()) / 4 * 3
+		cfg.MaxPendingBytes = own.maxPendingBytes()
 		cfg.UploadBytes = min(cfg.UploadBytes, cfg.ObjectBytes, cfg.MaxPendingBytes/4)
 	}
 	cfg.SlabPoolBytes = int64(own.cfg.Slabs.Slabs()) * int64(own.cfg.Slabs.SlabBytes())

@@ -27,7 +27,7 @@ func (own *Storage) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery,
 	log, err := objectwal.Create(own.sup.Root, own.h, objectwal.Config{
 		Store: deniedPuts{own.traffic.wal}, Slabs: own.cfg.Slabs, Linger: own.cfg.WALLinger, Keep: own.cfg.Stream.ColdBytes,
 		Lease: own.member.LeaseCheck(), Dead: own.walDied, Parallel: objectWALPuts, Committed: own.observer.walCommitted,
-		Hint: evidence.record, Commit: own.cfg.WALCommit, Budget: own.cfg.WALBudget,
+		Hint: evidence.record, Commit: own.cfg.WALCommit, Budget: own.cfg.WALBudget, ReadMemory: &own.readBack,
 	}, wal.Identity{Cluster: wal.UUID(own.member.ClusterID), WAL: own.WALID, Broker: own.member.NodeID,
 		BrokerEpoch: own.member.Epoch,
 		Generation:  w.Generation})

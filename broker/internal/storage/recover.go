@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -188,7 +189,8 @@ type recovery struct {
 	fence *wal.Fence
 	held  *heldWAL // nil until the scan is over
 
-	atStartup bool // a standalone broker is recovering its own WAL and does not serve yet
+	atStartup  bool  // a standalone broker is recovering its own WAL and does not serve yet
+	cacheBytes int64 // the memory for the objects of an object WAL
 }
 
 // run recovers the WAL until it is released, or somebody else's, or the broker ends. It reports false for one that is
@@ -361,7 +363,7 @@ func (r *recovery) lookAgain() error {
 func (r *recovery) serveFrom(log Log) {
 	held := &heldWAL{id: wal.UUID(r.w.ID), gen: r.w.Generation, log: log}
 	held.catalog = r.rc.storage.newCatalog(held.id, held.gen)
-	held.engine = stream.NewEngine(r.rc.h, r.rc.recoveredConfig(held), log, r.rc.storage.traffic.streams, held.catalog)
+	held.engine = stream.NewEngine(r.rc.h, r.streamConfig(held), log, r.rc.storage.traffic.streams, held.catalog)
 	r.held = held
 }
 
@@ -392,9 +394,10 @@ func (r *recovery) scan(sc *host.Scope, name string) (*wal.Recovery, error) {
 	return rec, nil
 }
 
-// recoveredConfig is that of the broker's own engine, with less memory: what is recovered is in the log and read by
+// streamConfig is that of the broker's own engine, with less memory: what is recovered is in the log and read by
 // position.
-func (rc *recoverer) recoveredConfig(held *heldWAL) stream.Config {
+func (r *recovery) streamConfig(held *heldWAL) stream.Config {
+	rc := r.rc
 	cfg := rc.storage.streamConfig(held)
 	cfg.Fatal = func(err error) { // a fence ends only the recovery
 		if _, cloned := errors.AsType[*objectstore.ConflictError](err); cloned {
@@ -406,13 +409,20 @@ func (rc *recoverer) recoveredConfig(held *heldWAL) stream.Config {
 		cfg.ColdBytes = rc.recoveredCold()
 		if _, objects := held.log.(*objectLog); objects {
 			cfg.ObjectBytes = min(cfg.ObjectBytes, cfg.ColdBytes/2)
-			cfg.MaxPendingBytes = cfg.ColdBytes // none of it is in the slabs
+			cfg.MaxPendingBytes = r.cacheBytes // none of it is in the slabs
 			cfg.LentSlabBytes = nil
 			cfg.UseHeadroom = true // releasing the WAL frees as much, and a standalone broker cannot start before
+			if r.atStartup {
+				cfg.UploadConcurrency = cmp.Or(cfg.UploadConcurrency, startupUploads)
+			}
 		}
 	}
 	return cfg
 }
+
+// startupUploads is how many uploads a standalone broker begins with. It serves nobody until the last one is committed,
+// so it has no reason to raise their number gradually.
+const startupUploads = 16
 
 // recoveredCold bounds what is read back at a time of one recovered WAL.
 func (rc *recoverer) recoveredCold() int64 { return max(rc.cfg.Stream.ColdBytes/2, recoveredCache) }
@@ -468,7 +478,10 @@ func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := objectwal.ReadConfig{Store: store, Heads: batch.MarkerSize, Keep: rc.recoveredCold()}
+	r.cacheBytes = r.cacheShare()
+	cfg := objectwal.ReadConfig{
+		Store: store, Heads: batch.MarkerSize, Keep: r.cacheBytes, ReadMemory: &rc.storage.readBack,
+	}
 	durable, complete := evidenceOf(rc.h.Disk(), r.w, rc.storage.lastRun)
 	log, rec, err := objectwal.Fence(sc, rc.h, cfg,
 		objectwal.Expect{WAL: wal.UUID(r.w.ID), Trim: wal.Position(r.w.Trim), Durable: durable, Complete: complete,

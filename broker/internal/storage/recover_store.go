@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,21 @@ func (r *recovery) walStore(sc *host.Scope) (store objectstore.Store, err error)
 		return nil, err
 	}
 	return t.limiter.SplitStore(store, bandwidth.Tail, bandwidth.Upload), nil
+}
+
+// cacheShare returns the memory in which this recovery scans an object WAL and reads it back. A broker that serves
+// divides an eighth of its memory among its recoveries. One that does not serve yet can spare a quarter, because its
+// requests and caches hold nothing.
+func (r *recovery) cacheShare() int64 {
+	sixteenth := cmp.Or(r.rc.cfg.Stream.ColdBytes, recoveredCache)
+	if host.Buggify(r.rc.h, "broker.recover.small-cache") { // simulated backlogs seldom exceed the usual size
+		sixteenth /= 64
+	}
+	if r.atStartup {
+		return 4 * sixteenth
+	}
+	wals := slices.DeleteFunc(r.rc.toRecover(), func(w metadata.WAL) bool { return !w.OfObjects() })
+	return 2 * sixteenth / int64(max(len(wals), 1))
 }
 
 // passOn assigns a WAL whose store this broker lacks to a broker that writes to that store, or else to the WAL's

@@ -59,7 +59,9 @@ type Streams interface {
 type Storage struct {
 	Handovers *Handovers
 	Scrubber  *scrub.Scrubber
-	Repairs   Repairs
+
+	readBack atomic.Int64 // see ReadBackBytes
+	Repairs  Repairs
 
 	// Set by Open.
 	Log        Log

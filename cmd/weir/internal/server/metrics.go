@@ -62,7 +62,8 @@ var (
 	metricWALBudgetWait = counter("wal_budget_wait_seconds_total", "Time for which WAL objects waited for the budget.")
 	metricWALHedges     = counter("wal_hedged_puts_total", "Extra PUTs that the object WAL sent for slow ones.")
 	metricWALUsed       = gauge("wal_used_bytes", "WAL bytes in use.")
-	metricWALCapacity   = gauge("wal_capacity_bytes", "WAL capacity in bytes.")
+	metricWALCapacity   = gauge("wal_capacity_bytes",
+		"WAL capacity in bytes. For an object WAL, the bytes at which it is full with objects of the current size.")
 	metricPending       = gauge("upload_pending_bytes", "Record bytes in the WAL that are pending upload.")
 	metricStoreCalls    = counter("store_calls_total", "Object store calls, by operation.", "op")
 	metricStoreErrors   = counter("store_errors_total", "Object store calls that failed, by operation.", "op")
@@ -181,8 +182,9 @@ func (c *nodeCollector) collectStorage(n *node.Node, emit func(metric, float64, 
 	emit(metricWALTokens, w.Tokens)
 	emit(metricWALBudgetWait, w.BudgetWait.Seconds())
 	emit(metricWALHedges, float64(w.Hedges))
-	emit(metricWALUsed, float64(w.Used))
-	emit(metricWALCapacity, float64(w.Capacity))
+	used, capacity := n.Broker().WALUsage()
+	emit(metricWALUsed, float64(used))
+	emit(metricWALCapacity, float64(capacity))
 	emit(metricPending, float64(n.Broker().Engine().Stats().PendingBytes))
 	for _, t := range n.Store().Totals() {
 		op := t.Op.String()
