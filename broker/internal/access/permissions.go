@@ -100,6 +100,14 @@ func (p Permissions) MayOnAny(op acl.Operation, t acl.ResourceType) bool {
 	return p.Unrestricted() || !p.revoked && (p.full || p.acls.AllowsAny(p.client, op, t))
 }
 
+// DenialUnder is acl.Authorizer.DenialUnder for the client.
+func (p Permissions) DenialUnder(op acl.Operation, prefix string, except ...string) *acl.Binding {
+	if p.Unrestricted() {
+		return nil
+	}
+	return p.acls.DenialUnder(p.client, op, prefix, except...)
+}
+
 // MayReadFilter reports false if the client may read none of the MQTT topics that a filter matches. It takes the
 // filter as a resource. With wildcards it may also report true for such a client.
 func (p Permissions) MayReadFilter(filter string) bool {

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Operations is a set with one bit for each Operation, as in the authorized-operations fields of responses.
@@ -177,6 +179,32 @@ func (a *Authorizer) MayAllowUnder(c Client, op Operation, t ResourceType, prefi
 		return slices.ContainsFunc(a.allowed[principal], within) ||
 			slices.ContainsFunc(a.templates.byPrincipal[principal], overlaps)
 	})
+}
+
+// DenialUnder returns an ACL that denies c an operation on some topic resource whose name begins with prefix, or nil.
+// It passes over those whose pattern begins with one of except after its tenant's prefix. It reads every ACL.
+func (a *Authorizer) DenialUnder(c Client, op Operation, prefix string, except ...string) *Binding {
+	for i := range a.bindings {
+		b := &a.bindings[i]
+		if b.Type != Topic || b.Principal != c.Principal && b.Principal != WildcardPrincipal {
+			continue
+		}
+		name := tenant.Of(b.Name).Strip(b.Name)
+		excepted := slices.ContainsFunc(except, func(kind string) bool { return strings.HasPrefix(name, kind) })
+		g := grantOf(b)
+		if g.deny.Has(op) && g.appliesTo(c.Host) && b.overlaps(prefix) && !excepted {
+			return b
+		}
+	}
+	return nil
+}
+
+// overlaps reports whether p matches some name that begins with prefix.
+func (p Pattern) overlaps(prefix string) bool {
+	if p.Kind == Prefixed {
+		return strings.HasPrefix(p.Name, prefix) || strings.HasPrefix(prefix, p.Name)
+	}
+	return strings.HasPrefix(p.Name, prefix) || p.Name == Wildcard
 }
 
 // decision accumulates the ACLs that apply to a client.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
@@ -47,7 +48,32 @@ func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
 	if route.Exchange == "" && route.ReplaceKey && route.Key != "" {
 		resource = queueing.Resource(names.Add(route.Key))
 	}
-	return c.authorize("DeclareQueue", acl.Write, resource)
+	if err := c.authorize("DeclareQueue", acl.Write, resource); err != nil {
+		return err
+	}
+	if route.Exchange == "" && !route.ReplaceKey {
+		return c.authorizeAnyQueue(names)
+	}
+	return nil
+}
+
+// authorizeAnyQueue refuses a client that is denied Write on some queue of a namespace. Dead letters that keep their
+// routing keys can name any of them, and are not checked one by one.
+func (c Client) authorizeAnyQueue(names tenant.Namespace) error {
+	if c.authorized {
+		return nil
+	}
+	const anyQueue = "q"
+	typed := strings.TrimSuffix(c.service.NamesOf(names.Add(anyQueue)).Typed, anyQueue)
+	rights := c.client.Permissions()
+	for _, prefix := range []string{string(names), typed} { // ACLs may use either name of a virtual host
+		if denial := rights.DenialUnder(acl.Write, prefix, queueing.ExchangePrefix, acl.MQTTPrefix); denial != nil {
+			rights.LogDenial("DeclareQueue", acl.Write, acl.Topic, denial.Name)
+			return replica.Explain(ErrDenied, "the user is denied Write on some queues, which dead letters could reach "+
+				"through the default exchange; set x-dead-letter-routing-key, or use another exchange")
+		}
+	}
+	return nil
 }
 
 // Declare creates an exchange unless it exists. One with another Routing is returned with ErrConflict. It needs Create,
