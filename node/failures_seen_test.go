@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/node"
@@ -29,6 +31,13 @@ func (s *pickyStore) Delete(sc *host.Scope, key string) error {
 		return errPolicy
 	}
 	return s.Store.Delete(sc, key)
+}
+
+func (s *pickyStore) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
+	if s.denied == "read WAL" && strings.HasPrefix(key, "wal/") {
+		return errPolicy
+	}
+	return s.Store.GetRange(sc, key, off, dst)
 }
 
 func (s *pickyStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
@@ -77,6 +86,30 @@ func TestHealthNamesTheTasksThatABucketPolicyBreaks(t *testing.T) {
 			require.Empty(t, c.health(p).Problems)
 		})
 	}
+}
+
+func TestHealthNamesARecoveryThatCannotResume(t *testing.T) {
+	r := newLossRig(newTableRig(t, 1, 1, true, broker.Merge{}))
+	r.upload(6)
+	putBack := r.remove(r.keysWith("0" + lossValue(5))...)
+	r.append(0, batch.None, tableRecord{value: "pending"})
+	p, store := r.list[0], &pickyStore{}
+	r.kill(p)
+	p.m.Boot(func(h host.Host, sc *host.Scope) {
+		store.Store = r.w.Store(h)
+		cfg := p.cfg
+		cfg.Store = store
+		p.node, p.ended = node.Start(sc, h, cfg)
+		_ = h.Sleep(sc, time.Hour)
+	})
+	r.until(time.Minute, "the node serves", r.serve)
+	r.await(health.DataLoss)
+	store.denied = "read WAL"
+	putBack()
+	r.pass(5 * time.Minute) // two attempts, each of which retries its denied requests
+	require.Contains(t, r.health(p).FailingTasks, "wal_recovery")
+	store.denied = ""
+	r.await("")
 }
 
 func TestTheLogTellsTheStoryOfAnElectionAndAFailover(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/queueing"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/transfer"
@@ -345,8 +344,8 @@ func (c *conn) cleanUp(channels []*channel) (err error) {
 	}
 	err = cmp.Or(err, c.flush(c.s.root()))
 	if c.owns {
-		failure := c.bus.Disown(c.s.root(), c.owner)
-		c.owns = failure != nil && !errors.Is(failure, bus.ErrLimit)
+		retry, failure := disown(c.s.root(), c.s.h, c.bus, c.owner)
+		c.owns = retry
 		err = cmp.Or(err, failure)
 	}
 	return err

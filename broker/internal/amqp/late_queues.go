@@ -2,11 +2,13 @@ package amqp
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/failing"
 )
 
 const (
@@ -82,8 +84,24 @@ func (l *lateQueues) keepNewest(owners []endedOwner) []endedOwner {
 // settle deletes the owner's queue if it has appeared, and reports whether the wait for it is over.
 func (l *lateQueues) settle(sc *host.Scope, o endedOwner) bool {
 	if !o.bus.Routes().HasQueues(o.owner) {
+		deletionTask(o.owner).Report(l.h.Log(), nil) // an attempt that timed out may have deleted it
 		return l.h.Now() > o.until
 	}
-	err := o.bus.Disown(sc, o.owner)
-	return err == nil || errors.Is(err, bus.ErrLimit)
+	retry, _ := disown(sc, l.h, o.bus, o.owner)
+	return !retry
+}
+
+// disown deletes the exclusive queues of an owner, and reports whether the caller must try again.
+func disown(sc *host.Scope, h host.Host, client bus.Client, owner bus.Owner) (retry bool, _ error) {
+	err := client.Disown(sc, owner)
+	if err == nil || errors.Is(err, bus.ErrLimit) {
+		deletionTask(owner).Report(h.Log(), nil)
+		return false, err
+	}
+	deletionTask(owner).Report(h.Log(), err)
+	return true, err
+}
+
+func deletionTask(owner bus.Owner) failing.Task {
+	return failing.ExclusiveQueue.For(fmt.Sprint("connection ", owner.Session))
 }

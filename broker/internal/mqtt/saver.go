@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -246,6 +247,8 @@ func (sv *saver) disconnect(progress *mqttsession.Progress) {
 	if c.finalExpiry > 0 {
 		command.Progress = progress
 	}
+	task := failing.MQTTSessions.For("disconnect of " + c.sessionKey)
+	defer task.Report(s.h.Log(), nil)
 	for delays := retryDelays(); ; {
 		result, err := s.owner.call(s.root(), command)
 		if err == nil && result.Verdict != mqttsession.Full {
@@ -253,7 +256,9 @@ func (sv *saver) disconnect(progress *mqttsession.Progress) {
 		}
 		if err == nil {
 			command.Progress = nil // it exceeds an entry of the WAL
+			err = errSessionsFull
 		}
+		task.Report(s.h.Log(), err)
 		if s.deps.Gateway.Supervisor.Draining() || delays.Wait(s.root(), s.h) != nil {
 			return
 		}

@@ -5,12 +5,16 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )
 
 // reopenEvery is how often the partitions that lack an object are considered for another try.
 const reopenEvery = time.Second
+
+// resumeAttemptMax is how long an attempt to resume a recovery may take, with the retries of its store requests.
+const resumeAttemptMax = 5 * time.Minute
 
 // reopenRepaired opens the partitions that could not be opened for lack of an object that is back, or was given up.
 func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
@@ -35,7 +39,9 @@ func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
 	if len(waiting) == 0 {
 		return nil
 	}
-	if err := mgr.storage.Repairs.ResumeRecovery(sc); err != nil {
+	err := mgr.storage.Repairs.ResumeRecovery(sc)
+	failing.WALRecovery.For("an earlier run").Every(resumeAttemptMax).Report(mgr.h.Log(), err)
+	if err != nil {
 		mgr.h.Log().Warn("failed to resume the recovery of an earlier WAL; retrying", "error", err)
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -83,9 +84,13 @@ func (g *group) wakePolls(key delivery.Key) {
 // run sends one command at a time, with whatever has become pending during the previous one.
 func (g *group) run(sc *host.Scope) {
 	h, delays := g.s.h, delivery.RetryDelays()
+	task := failing.ShareState.For(g.id)
+	defer task.Report(h.Log(), nil)
 	for sweepAt := h.Now().Add(sweepInterval); sc.Err() == nil; {
 		if batch := g.awaitPending(sc, sweepAt); len(batch) > 0 {
-			if err := g.flush(sc, batch); err == nil {
+			err := g.flush(sc, batch)
+			task.Report(h.Log(), err)
+			if err == nil {
 				delays.Reset()
 			} else if delay := delays.Next(); h.Sleep(sc, delay) == nil && delay == delays.Max {
 				g.warn("share group state is unavailable; retrying", err)

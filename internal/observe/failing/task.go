@@ -23,6 +23,7 @@ var (
 	Balancer       = define("balancer", "load stays uneven")
 	Collector      = define("collector", "deleted records stay in the object store")
 	Compaction     = define("compaction", "compacted topics grow")
+	ExclusiveQueue = define("exclusive_queue_delete", "exclusive queues outlast their AMQP connections")
 	Forget         = define("forget", "dead brokers and their WALs stay in the metadata")
 	Gossip         = define("gossip", "the node runs without gossip")
 	HTTPToken      = define("http_token_reload", "the previous HTTP token stays in use")
@@ -44,6 +45,7 @@ var (
 	Retention      = define("retention", "topics outgrow their retention")
 	Scrub          = define("scrub", "lost and corrupt objects may go unnoticed")
 	Settings       = define("settings", "changed flags do not reach the cluster settings")
+	ShareState     = define("share_state", "the consumers of a share group get no records")
 	TLSReload      = define("tls_reload", "the previous certificate stays in use, and may expire")
 	TopicDelete    = define("topic_delete", "a deleted topic keeps its name and its data")
 	Traces         = define("trace_export", "spans are dropped")
@@ -56,10 +58,10 @@ var (
 
 // Tasks lists every task.
 var Tasks = []Task{
-	Accept, Autoscaler, Backup, BackupPrune, Balancer, Collector, Compaction, Forget, Gossip, HTTPToken, InternalTrim,
-	Journal, JournalCompact, Merge, Metering, Move, MQTTDelivery, MQTTSessions, Notices, OAuthKeys, OrphanSweep,
-	Quarantine, QueueTrim, QueueUpkeep, RelayDelete, Retention, Scrub, Settings, TLSReload, TopicDelete, Traces,
-	WALDelete, WALHint, WALRecovery, WALRemove, ZoneRoutes,
+	Accept, Autoscaler, Backup, BackupPrune, Balancer, Collector, Compaction, ExclusiveQueue, Forget, Gossip, HTTPToken,
+	InternalTrim, Journal, JournalCompact, Merge, Metering, Move, MQTTDelivery, MQTTSessions, Notices, OAuthKeys,
+	OrphanSweep, Quarantine, QueueTrim, QueueUpkeep, RelayDelete, Retention, Scrub, Settings, ShareState, TLSReload,
+	TopicDelete, Traces, WALDelete, WALHint, WALRecovery, WALRemove, ZoneRoutes,
 }
 
 func define(name, consequence string) Task { return Task{Name: name, Consequence: consequence} }
