@@ -154,15 +154,20 @@ func TestTheDeadLetterStrategyHasPreconditions(t *testing.T) {
 	})
 }
 
+// declareAsEarlierRelease stores what version 0.4.0 kept of parksForDLX.
+func (q *queues) declareAsEarlierRelease(name string) {
+	q.declare(name, func(s *bus.Settings) {
+		s.Attributes = map[string]string{queueing.AMQPType: "quorum"}
+		s.TTL = 500 * time.Millisecond
+		s.DeadRoute = bus.DeadRoute{Enabled: true, Exchange: "dlx"}
+		s.Discipline.Overflow = queueing.RejectPublish
+	})
+}
+
 func TestAQueueOfAnEarlierReleaseAdoptsTheStrategyWhenItIsDeclaredAgain(t *testing.T) {
 	for _, level := range []metadata.Level{metadata.LevelRecovery, metadata.LevelDelivery, metadata.LevelNewest} {
 		q := newRabbits(t, 1, level)
-		q.declare("old", func(s *bus.Settings) {
-			s.Attributes = map[string]string{queueing.AMQPType: "quorum"}
-			s.TTL = 500 * time.Millisecond
-			s.DeadRoute = bus.DeadRoute{Enabled: true, Exchange: "dlx"}
-			s.Discipline.Overflow = queueing.RejectPublish
-		})
+		q.declareAsEarlierRelease("old")
 		q.asRabbit(func(k rabbit) {
 			k.declare("old", parksForDLX)
 			k.declare("old", expiresToDLX) // as the earlier release allowed

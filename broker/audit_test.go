@@ -116,3 +116,15 @@ func TestChangesOverKafkaAreLogged(t *testing.T) {
 		s.assertLogged("USERS", "ResetOffset g", "DeleteGroup g")
 	})
 }
+
+func TestAdoptingADeadLetterStrategyIsLogged(t *testing.T) {
+	g := newGuardedTopic(t)
+	g.declareAsEarlierRelease("old")
+	g.changes = nil
+	g.play(func(s scene) {
+		k := rabbit{s.annOnAMQP()}
+		k.declare("old", parksForDLX)
+		k.declare("old", parksForDLX)
+		s.assertLogged("AMQP", "AlterQueue old")
+	})
+}

@@ -47,7 +47,10 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 		return Info{}, false, c.hide(c.dryRun.DeclareQueue(sc, name, s))
 	}
 	info, created, err := c.service.Declare(sc, name, s)
-	if created || err != nil {
+	switch {
+	case info.AdoptsParking(&s): // info is from before the change
+		c.logChange("AlterQueue", name, "dead-letter strategy "+queueing.AtLeastOnce, err)
+	case created || err != nil:
 		c.logChange("CreateQueue", name, describeSettings(s), err)
 	}
 	return c.visibleInfo(info), created, c.hide(err)
