@@ -89,7 +89,9 @@ func (c *serverConfig) usesAlready(sc *host.Scope, store objectstore.Store, role
 	if err != nil || hasWAL || standalone {
 		return hasWAL, err
 	}
-	return hasRecords(sc, store) // a cluster whose brokers have all left may have no WAL
+	// An object WAL that was trimmed to its end has no key until its tombstone is written, and the store's copy of the
+	// metadata may be out of date. So a cluster that has only used volumes cannot be told from one that has crashed.
+	return hasRecords(sc, store)
 }
 
 // hasRecords looks for an uploaded object. Their keys begin with a hexadecimal hash, so most of them sort
