@@ -205,3 +205,25 @@ func TestThrottledMQTTSubscribersHoldUpNoNeighbour(t *testing.T) {
 		assert.Less(t, operator.secondsOf(func() { operator.topic(wireTopic, 1) }), 1.0)
 	})
 }
+
+func TestClientsThatLeaveLargeMetadataUnreadAreDisconnected(t *testing.T) {
+	var names []string // invalid, so the response only repeats them
+	for _, n := range numbered(20) {
+		names = append(names, n+strings.Repeat("x", 30<<10))
+	}
+	large := metadataOf(12, false, names...)
+	onSmallestServer(t, func(dial func(string) *wire) {
+		neighbour := dial("9092")
+		stalled := []*wire{dial("9092"), dial("9092")} // their responses exceed the outbound budget of 1 MiB
+		for _, c := range stalled {
+			c.send(large)
+		}
+		neighbour.idle(3 * time.Second)
+		assert.Len(t, ask[*kmsg.MetadataResponse](neighbour, large).Topics, len(names))
+		neighbour.idle(time.Second)
+		for _, c := range stalled {
+			_, err := c.receive()
+			assert.Error(t, err)
+		}
+	})
+}

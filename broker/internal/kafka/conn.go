@@ -45,8 +45,8 @@ type conn struct {
 	arriving *transfer.Hold // reader task only; nil until a request exceeds the read buffer
 	credit   int            // reader task only; about the largest of its recent such requests
 
-	receiver *transfer.Peer // responder only; nil until a Fetch needs copied
-	copied   *transfer.Hold // responder only; see fetchCall.admitBatch
+	receiver *transfer.Peer // responder only; nil until a response needs copied
+	copied   *transfer.Hold // responder only; see fetchCall.admitBatch and answer
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	in       intake            // reader task only

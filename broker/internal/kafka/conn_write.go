@@ -20,6 +20,8 @@ const (
 	joinedCallsMax = 128
 	// startedCommitBytesMax keeps one connection far below the records that a group coordinator lets wait for the WAL.
 	startedCommitBytesMax = 1 << 20
+	// unchargedMax is up to which size a response counts as part of its connection.
+	unchargedMax = 64 << 10
 )
 
 // outlet gathers answers that are ready one after the other, so that they leave in one write.
@@ -125,6 +127,12 @@ func (c *conn) answer(call *call) bool {
 	if r.release != nil {
 		defer r.release()
 	}
+	if size := r.size(); size > unchargedMax && !call.admitsItsResponse() {
+		// It exists already, so waiting would free nothing. Counting it gets a client that does not read disconnected.
+		hold := call.copyHold()
+		hold.Force(size)
+		defer hold.Release()
+	}
 	c.out.calls = append(c.out.calls, call)
 	if r.release != nil || !r.small() || call.hasRecords {
 		return c.flush(r.bufs)
@@ -138,6 +146,9 @@ func (c *conn) answer(call *call) bool {
 	}
 	return true
 }
+
+// admitsItsResponse reports whether the handler has taken memory for the response before building it.
+func (c *call) admitsItsResponse() bool { return c.key == keyFetch || c.key == int16(kmsg.ShareFetch) }
 
 // finish runs the call's handler, unless it has run already, and waits for its reply.
 func (c *conn) finish(call *call) (reply, error) {
