@@ -9,7 +9,16 @@ import (
 	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
-const steadyWarmUp, steadyLength = 5 * time.Second, 15 * time.Second
+const steadyLength = 15 * time.Second
+
+// steadyWarmUp returns how long the load runs before it is measured. An object WAL must first spend the tokens that it
+// has saved while the cluster formed, or the run would show a lower latency and more PUTs than a sustained load has.
+func (o *Options) steadyWarmUp() time.Duration {
+	if o.ObjectWAL {
+		return 25 * time.Second
+	}
+	return 5 * time.Second
+}
 
 // Steady is a second, short simulation of the same cluster, at the period's mean rate and with batches of their real
 // size. It measures what a few large records cannot show: latency, and the requests that timers pace. A broker that
@@ -28,7 +37,7 @@ type Steady struct {
 func runSteady(o Options) (*Steady, error) {
 	s := &Steady{Rate: o.Workload.Bytes(o.From, o.To) / (o.To - o.From).Seconds()}
 	o.Workload.Rates = []cost.RatePoint{{Messages: s.Rate / float64(o.Workload.MessageSize)}}
-	o.To, o.ByteScale = o.From+steadyWarmUp+steadyLength, byteScaleFine
+	o.To, o.ByteScale = o.From+o.steadyWarmUp()+steadyLength, byteScaleFine
 	r := newRun(&o)
 	r.cluster.fleet.SetUnavailable(true) // which keeps the fleet as it is
 	err := r.w.Do(r.w.Machine("clients"), func(h host.Host, sc *host.Scope) error { return s.drive(r, h, sc) })
@@ -40,12 +49,13 @@ func (s *Steady) drive(r *run, h host.Host, sc *host.Scope) error {
 		return err
 	}
 	c, history := r.cluster, r.history
-	r.w.After(host.Time(steadyWarmUp), func() {
+	warmUp := r.o.steadyWarmUp()
+	r.w.After(host.Time(warmUp), func() {
 		history.waits, history.lags = nil, nil
 		c.store.takeReaders()
 		c.store.relay, c.store.wal, c.network.crossed = cost.Requests{}, cost.Requests{}, cost.CrossZone{}
 	})
-	r.w.After(host.Time(steadyWarmUp+steadyLength), func() {
+	r.w.After(host.Time(warmUp+steadyLength), func() {
 		s.Brokers = len(c.brokers())
 		s.Readers = c.store.takeReaders() / float64(max(1, s.Brokers))
 		each := 1 / (float64(max(1, s.Brokers)) * steadyLength.Seconds())

@@ -40,8 +40,9 @@ type entryArrival struct {
 func (r *rounds) arrive(entryEpoch int64, now host.Time) (end, nextBy host.Time) {
 	if now >= r.end {
 		r.began = now
-		// An entry that had nothing for the last tick is not waited for.
-		busySince := now.Add(-r.interval * 3 / 2)
+		// An entry is waited for even after a few empty ticks. If its object came after the round had ended, it would take a
+		// second token for this tick, and some later round would have to wait a whole interval for lack of that token.
+		busySince := now.Add(-pauseTicks * r.interval)
 		r.entries = slices.DeleteFunc(r.entries, func(e entryArrival) bool { return e.at < busySince })
 	}
 	r.entries = slices.DeleteFunc(r.entries, func(e entryArrival) bool { return e.epoch == entryEpoch })

@@ -25,8 +25,9 @@ func TestARoundEndsWithTheLastBusyEntry(t *testing.T) {
 		{"the order does not matter", b, 320, 400},
 		{"a full object of the same entry completes nothing", b, 330, 400},
 		{"a late entry does not extend the round", a, 395, 400},
-		{"b is waited for once", a, 480, 560},
-		{"and not after a tick without it", a, 640, 650},
+		{"b is waited for", a, 480, 560},
+		{"also after some ticks without it", a, 1600, 1680},
+		{"but not after ten", a, 2080, 2090},
 	} {
 		end, nextBy := r.arrive(step.entry, at(step.arrives))
 		require.Equal(t, at(step.end), end, step.why)
