@@ -64,7 +64,7 @@ func shareFeature() *feature {
 		topics: []string{JobsTopic, JobsTopic, "__share_group_state"},
 		work: []string{
 			check.WorkShareFinished, check.WorkShareRedeliveries, check.WorkShareExhausted, check.WorkShareRenewed,
-			check.WorkShareRefused, check.WorkShareAdded, check.WorkShareOffsets, WorkShareResets,
+			check.WorkShareRefused, check.WorkShareAdded, check.WorkShareOffsets,
 		},
 		drawClients: drawShareClients, drawOp: (*drawer).shareOp, start: newShareRun,
 	}

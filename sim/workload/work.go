@@ -29,7 +29,8 @@ func RequiredWork(cluster bool) []string {
 		names = append(names, zoneWork()...)
 	} else {
 		// Few cluster seeds stop a metered broker cleanly, so TestARollingRestartLosesNoUsage covers that there.
-		names = append(names, WorkEmptyStarts, WorkTakeovers, workLightServed, WorkStopsBilled)
+		// Few reset a share group either; the node's tests of a reset's fencing run on clusters.
+		names = append(names, WorkEmptyStarts, WorkTakeovers, workLightServed, WorkStopsBilled, WorkShareResets)
 	}
 	for _, f := range allFeatures {
 		names = append(names, f.work...)
