@@ -158,7 +158,7 @@ func TestAKillKeepsMessagesAndEndsExclusiveQueues(t *testing.T) {
 	c.publish("amq.topic", "job.a", "done", "kept")
 	check(t, c.get("jobs").Ack(false))
 	equal(t, "1", c.ready("jobs"))
-	check(t, c.Close()) // which waits until the acknowledgement is durable
+	check(t, c.Flow(true)) // which waits until the acknowledgement is durable
 	s.Kill()
 	s.StartAgain()
 	eventually(t, "the exclusive queue is gone", func() bool {
