@@ -100,7 +100,8 @@ func (s *schedule) skipTo(end time.Duration, missed func(at time.Duration, recor
 	for s.second < end.Seconds() {
 		from, step := s.second, min(scheduleStep, end.Seconds()-s.second)
 		s.second = min(from+scheduleStep, end.Seconds())
-		if s.owed -= s.rate.At(from) * s.share * step; s.owed <= 0 {
+		s.owed -= s.rate.At(from) * s.share * step
+		if s.owed <= 0 {
 			records := math.Floor(-s.owed) + 1
 			s.owed += records
 			missed(seconds(from+step/2), int64(records))
