@@ -4,7 +4,10 @@ package crashtest
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"strings"
 	"sync"
@@ -14,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const floodRecord = 32 << 10
@@ -79,4 +83,48 @@ func TestRSSStaysWithinMemory(t *testing.T) {
 			require.Less(t, s.peakResidentMiB(), tc.mib)
 		})
 	}
+}
+
+// TestABurstOfLargeResponsesStaysWithinMemory has 150 clients describe 20,000 partitions and 1,000 groups at once.
+func TestABurstOfLargeResponsesStaysWithinMemory(t *testing.T) {
+	const memoryMiB, topics, partitions, clients = 256, 20, 1000, 150
+	s := newServer(t, "--memory", fmt.Sprint(memoryMiB, "MiB"))
+	s.start()
+	for i := range topics {
+		createTopic(t, s, fmt.Sprint("wide-", i), partitions)
+	}
+	configs := kmsg.NewPtrDescribeConfigsRequest()
+	for i := range 1000 {
+		configs.Resources = append(configs.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: fmt.Sprint("group-", i),
+		})
+	}
+	configs.IncludeDocumentation = true
+	configs.Version = 4
+	for _, request := range []kmsg.Request{&kmsg.MetadataRequest{Version: 12}, configs} {
+		frame := kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)
+		var burst sync.WaitGroup
+		for range clients {
+			conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.kafka)
+			require.NoError(t, err)
+			burst.Go(func() { assert.NoError(t, exchangeOnce(conn, frame)) })
+		}
+		burst.Wait()
+		t.Logf("peak RSS %d MiB after %s", s.peakResidentMiB(), kmsg.NameForKey(request.Key()))
+		require.Less(t, s.peakResidentMiB(), memoryMiB)
+	}
+}
+
+// exchangeOnce sends a request, discards the response and closes the connection.
+func exchangeOnce(conn net.Conn, frame []byte) error {
+	defer conn.Close()
+	if _, err := conn.Write(frame); err != nil {
+		return err
+	}
+	var size int32
+	if err := binary.Read(conn, binary.BigEndian, &size); err != nil {
+		return err
+	}
+	_, err := io.CopyN(io.Discard, conn, int64(size))
+	return err
 }

@@ -266,6 +266,15 @@ func (s *Store) Offsets(group string) []Offset {
 	return g.sorted()
 }
 
+// OffsetCount returns the length of Offsets without copying them.
+func (s *Store) OffsetCount(group string) int {
+	g := s.groups[group]
+	if g == nil {
+		return 0
+	}
+	return g.offsets.count()
+}
+
 func (g *stored) sorted() []Offset {
 	out := slices.AppendSeq(make([]Offset, 0, g.offsets.count()), g.offsets.all)
 	slices.SortFunc(out, func(a, b Offset) int { return compareParts(a.Part(), b.Part()) })

@@ -131,6 +131,14 @@ func (gs *Groups) Offsets(
 	}), nil
 }
 
+// OffsetCount returns how many offsets Offsets would copy, or 0 if this broker does not coordinate the group.
+func (gs *Groups) OffsetCount(id string) (count int) {
+	if g, err := gs.coordinatorOf(id); err == nil {
+		g.Locked(func() { count = g.coord.Store().OffsetCount(id) })
+	}
+	return count
+}
+
 // counting keeps those of a group's offsets that were committed for topics that are there now, one a partition. offsets
 // are sorted as group.Store gives them.
 func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {

@@ -28,30 +28,12 @@ import (
 // v8 authorized operations; v10 topic ids; v13 top-level error code.
 func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
-	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	resp.ClusterID = kmsg.StringPtr(s.Member.ClusterID.Base64())
-	live, sender := s.brokersFor(c), permissionsOf(s, c)
-	resp.ControllerID = session.ControllerID(live)
-	for _, n := range slices.Concat(live, fallbacksFor(s, c)) {
-		broker := kmsg.NewMetadataResponseBroker()
-		broker.NodeID, broker.Host, broker.Port, broker.Rack = n.ID, n.Host, n.Port, n.Rack
-		resp.Brokers = append(resp.Brokers, broker)
-	}
-
+	sender := permissionsOf(s, c)
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
-		sets := new(replicaSetsFor(s, c, live))
-		for _, t := range s.Topics.All() {
-			if !t.Deleting && sender.may(acl.Describe, acl.Topic, t.Name) {
-				resp.Topics = append(resp.Topics, describeTopic(sets, t))
-			}
-		}
-		return encode(c, withOperations(sender, req, resp)), nil
+		return describeAllTopics(s, c, sender)
 	}
 	autoCreate := s.Admin.AutoCreates()
-	topics := topicDescriber{
-		s: s, sender: sender, sets: replicaSetsFor(s, c, live),
-		create: autoCreate && (c.version < 4 || req.AllowAutoTopicCreation),
-	}
+	topics := topicFinder{s: s, sender: sender, create: autoCreate && (c.version < 4 || req.AllowAutoTopicCreation)}
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	for i := range req.Topics {
@@ -63,32 +45,99 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if topics.create {
 		topics.created = autoCreateTopics(sc, sender, req.Topics)
 	}
+	found, bytes := make([]foundTopic, len(req.Topics)), 0
 	for i := range req.Topics {
-		resp.Topics = append(resp.Topics, topics.describe(sc, &req.Topics[i]))
+		found[i] = topics.find(sc, &req.Topics[i])
+		bytes += found[i].responseBytes()
+	}
+	if err := c.reserve(bytes); err != nil {
+		return reply{}, err
+	}
+	resp, sets := newMetadataResponse(s, c)
+	for _, t := range found {
+		resp.Topics = append(resp.Topics, t.describe(&sets))
 	}
 	return encode(c, withOperations(sender, req, resp)), nil
 }
 
-// topicDescriber describes the topics of one request, and catches up with the controllers at most once.
-type topicDescriber struct {
+func describeAllTopics(s *Server, c *call, sender permissions) (reply, error) {
+	isVisible := func(t *replica.Topic) bool { return !t.Deleting && sender.may(acl.Describe, acl.Topic, t.Name) }
+	bytes := 0
+	for _, t := range s.Topics.All() {
+		if isVisible(t) {
+			bytes += topicsBytes(t)
+		}
+	}
+	if err := c.reserve(bytes); err != nil {
+		return reply{}, err
+	}
+	resp, sets := newMetadataResponse(s, c)
+	for _, t := range s.Topics.All() { // as they are after the wait
+		if isVisible(t) {
+			resp.Topics = append(resp.Topics, describeTopic(&sets, t))
+		}
+	}
+	return encode(c, withOperations(sender, c.req.(*kmsg.MetadataRequest), resp)), nil
+}
+
+// newMetadataResponse returns a response with the brokers, and the replica sets that go with them.
+func newMetadataResponse(s *Server, c *call) (*kmsg.MetadataResponse, replicaSets) {
+	resp := c.req.ResponseKind().(*kmsg.MetadataResponse)
+	resp.ClusterID = kmsg.StringPtr(s.Member.ClusterID.Base64())
+	live := s.brokersFor(c)
+	resp.ControllerID = session.ControllerID(live)
+	for _, n := range slices.Concat(live, fallbacksFor(s, c)) {
+		broker := kmsg.NewMetadataResponseBroker()
+		broker.NodeID, broker.Host, broker.Port, broker.Rack = n.ID, n.Host, n.Port, n.Rack
+		resp.Brokers = append(resp.Brokers, broker)
+	}
+	return resp, replicaSetsFor(s, c, live)
+}
+
+// foundTopic is a requested topic, or the error that stands for it.
+type foundTopic struct {
+	want  *kmsg.MetadataRequestTopic
+	topic *replica.Topic // nil with an error
+	code  Code
+}
+
+func (f foundTopic) responseBytes() int {
+	if f.topic == nil {
+		return entryBytes + responseCopies*len(deref(f.want.Topic))
+	}
+	return topicsBytes(f.topic)
+}
+
+func (f foundTopic) describe(sets *replicaSets) kmsg.MetadataResponseTopic {
+	if f.topic != nil {
+		return describeTopic(sets, f.topic)
+	}
+	resp := kmsg.NewMetadataResponseTopic()
+	resp.Topic = f.want.Topic
+	resp.TopicID = f.want.TopicID
+	resp.ErrorCode = int16(f.code)
+	return resp
+}
+
+// topicFinder finds the topics of one request, and catches up with the controllers at most once.
+type topicFinder struct {
 	s           *Server
 	sender      permissions
-	sets        replicaSets
 	create      bool
 	created     admin.AutoCreated
 	asked, late bool
 }
 
-func (d *topicDescriber) describe(sc *host.Scope, want *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
-	t := d.metadataTopic(want)
-	if unknownTopic(t.ErrorCode) && !d.asked { // here: it may have been created through another broker
+func (d *topicFinder) find(sc *host.Scope, want *kmsg.MetadataRequestTopic) foundTopic {
+	t, code := d.metadataTopic(want)
+	if unknownTopic(int16(code)) && !d.asked { // here: it may have been created through another broker
 		d.asked, d.late = true, d.s.Topics.CatchUp(sc) != nil
-		t = d.metadataTopic(want)
+		t, code = d.metadataTopic(want)
 	}
-	if unknownTopic(t.ErrorCode) && d.late {
-		t.ErrorCode = int16(codeLeaderNotAvailable)
+	if unknownTopic(int16(code)) && d.late {
+		code = codeLeaderNotAvailable
 	}
-	return t
+	return foundTopic{want, t, code}
 }
 
 // withOperations adds the authorized operations that req asks for.
@@ -109,8 +158,8 @@ func unknownTopic(code int16) bool {
 	return code == int16(codeUnknownTopicOrPartition) || code == int16(codeUnknownTopicID)
 }
 
-// metadataTopic answers for one requested topic, creating it if allowed.
-func (d *topicDescriber) metadataTopic(want *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+// metadataTopic finds one requested topic, creating it if allowed.
+func (d *topicFinder) metadataTopic(want *kmsg.MetadataRequestTopic) (*replica.Topic, Code) {
 	s, byID := d.s, want.Topic == nil
 	var name string
 	if !byID {
@@ -120,8 +169,11 @@ func (d *topicDescriber) metadataTopic(want *kmsg.MetadataRequestTopic) kmsg.Met
 	if code == codeUnknownTopicOrPartition && d.create {
 		t, code = d.autoCreate(name)
 	}
+	if t != nil && t.Deleting {
+		return nil, codeUnknownTopicOrPartition
+	}
 	if t != nil {
-		return describeTopic(&d.sets, t)
+		return t, codeNone
 	}
 	if code == codeUnknownTopicOrPartition {
 		if _, soon := s.Topics.PendingID(name); soon {
@@ -129,18 +181,15 @@ func (d *topicDescriber) metadataTopic(want *kmsg.MetadataRequestTopic) kmsg.Met
 			code = codeLeaderNotAvailable
 		}
 	}
-	resp := kmsg.NewMetadataResponseTopic()
-	resp.Topic, resp.TopicID = want.Topic, want.TopicID
 	if !byID && code == codeUnknownTopicOrPartition && admin.CheckTopicName(name) != nil {
 		code = codeInvalidTopic
 	}
-	resp.ErrorCode = int16(code)
-	return resp
+	return nil, code
 }
 
 // autoCreate needs Create on the cluster or on the topic. Before a denial, which clients treat as final, it makes sure
 // that the topic has not just been created through another broker.
-func (d *topicDescriber) autoCreate(name string) (*replica.Topic, Code) {
+func (d *topicFinder) autoCreate(name string) (*replica.Topic, Code) {
 	if mayCreate(d.sender, name) {
 		created, err := d.created.Topic(name)
 		return created, codeOf(err)
@@ -154,10 +203,6 @@ func (d *topicDescriber) autoCreate(name string) (*replica.Topic, Code) {
 func describeTopic(sets *replicaSets, t *replica.Topic) kmsg.MetadataResponseTopic {
 	resp := kmsg.NewMetadataResponseTopic()
 	resp.Topic, resp.TopicID, resp.IsInternal = kmsg.StringPtr(t.Name), t.ID, t.Internal
-	if t.Deleting {
-		resp.ErrorCode = int16(codeUnknownTopicOrPartition)
-		return resp
-	}
 	resp.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {
 		ref := &t.Partitions[i]

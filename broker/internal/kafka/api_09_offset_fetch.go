@@ -27,9 +27,19 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if c.version >= 8 {
 		req.Groups = once(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, s.fetchGroupOffsets(sc, req, &req.Groups[i], stale))
+			if err := c.reserve(s.Groups.OffsetCount(req.Groups[i].Group) * entryBytes); err != nil {
+				return reply{}, err
+			}
+			out := s.fetchGroupOffsets(sc, req, &req.Groups[i], stale)
+			if err := reserveFor(c, &out); err != nil {
+				return reply{}, err
+			}
+			resp.Groups = append(resp.Groups, out)
 		}
 		return encode(c, resp), nil
+	}
+	if err := c.reserve(s.Groups.OffsetCount(req.Group) * entryBytes); err != nil {
+		return reply{}, err
 	}
 	read, code := s.readOffsets(sc, req.Group, req.RequireStable, stale)
 	resp.ErrorCode = int16(code)
@@ -55,6 +65,9 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	if err := reserveFor(c, resp); err != nil {
+		return reply{}, err
 	}
 	return encode(c, resp), nil
 }

@@ -38,6 +38,9 @@ func handleJoinGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 		}
 		resp.Members = append(resp.Members, jm)
 	}
+	if err := reserveFor(c, resp); err != nil {
+		return reply{}, err
+	}
 	return encode(c, resp), nil
 }
 

@@ -32,5 +32,8 @@ func handleSyncGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if r.ProtocolType != "" {
 		resp.ProtocolType, resp.Protocol = kmsg.StringPtr(r.ProtocolType), kmsg.StringPtr(r.Protocol)
 	}
+	if err := reserveFor(c, resp); err != nil {
+		return reply{}, err
+	}
 	return encode(c, resp), nil
 }

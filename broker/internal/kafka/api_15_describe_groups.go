@@ -21,13 +21,23 @@ func handleDescribeGroups(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	for _, id := range once(req.Groups, func(id *string) string { return *id }) {
-		g := s.describeGroup(id, c.version)
-		if req.IncludeAuthorizedOperations && g.ErrorCode == int16(codeNone) {
-			g.AuthorizedOperations = groupOperations
+		g, err := buildReserved(c, func() kmsg.DescribeGroupsResponseGroup {
+			return describeClassicGroup(s, req, id)
+		})
+		if err != nil {
+			return reply{}, err
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
 	return encode(c, resp), nil
+}
+
+func describeClassicGroup(s *Server, req *kmsg.DescribeGroupsRequest, id string) kmsg.DescribeGroupsResponseGroup {
+	g := s.describeGroup(id, req.Version)
+	if req.IncludeAuthorizedOperations && g.ErrorCode == int16(codeNone) {
+		g.AuthorizedOperations = groupOperations
+	}
+	return g
 }
 
 func (s *Server) describeGroup(id string, version int16) kmsg.DescribeGroupsResponseGroup {

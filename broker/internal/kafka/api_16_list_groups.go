@@ -21,9 +21,12 @@ func handleListGroups(s *Server, _ *host.Scope, c *call) (reply, error) {
 	if c.onFallback() {
 		return encode(c, resp), nil
 	}
-	listed, err := s.Groups.List()
-	resp.ErrorCode = int16(codeOf(err))
-	for _, l := range listed {
+	listed, err := listReserved(c, s.Groups.List)
+	if err != nil {
+		return reply{}, err
+	}
+	resp.ErrorCode = int16(listed.code)
+	for _, l := range listed.entries {
 		if len(req.StatesFilter) > 0 && !containsFold(req.StatesFilter, l.State.String()) ||
 			len(req.TypesFilter) > 0 && !containsFold(req.TypesFilter, string(l.Type)) {
 			continue

@@ -30,6 +30,9 @@ func handleDescribeACLs(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode, resp.ErrorMessage = int16(codeInvalidRequest), new(err.Error())
 		return encode(c, resp), nil
 	}
+	if err := c.reserve(len(acls) * 2 * entryBytes); err != nil {
+		return reply{}, err
+	}
 	var last acl.Pattern
 	for _, b := range acls {
 		if !filter.Matches(&b) {

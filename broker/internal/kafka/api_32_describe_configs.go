@@ -62,6 +62,9 @@ func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 				r.Configs = append(r.Configs, e.response(req.IncludeSynonyms, req.IncludeDocumentation))
 			}
 		}
+		if err := reserveFor(c, &r); err != nil {
+			return reply{}, err
+		}
 		resp.Resources = append(resp.Resources, r)
 	}
 	return encode(c, resp), nil

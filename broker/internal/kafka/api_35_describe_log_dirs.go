@@ -33,7 +33,11 @@ func handleDescribeLogDirs(s *Server, _ *host.Scope, c *call) (reply, error) {
 		dir.IsCordoned = self.Draining
 	})
 	sets := replicaSetsFor(s, c, s.brokersFor(c))
-	for _, t := range s.Topics.All() {
+	topics := s.Topics.All()
+	if err := c.reserve(topicsBytes(topics...)); err != nil {
+		return reply{}, err
+	}
+	for _, t := range topics {
 		out := kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name}
 		for n := range int32(len(t.Partitions)) {
 			if (req.Topics == nil || asked[partitionRef{t.Name, n}]) && sets.includes(t, n, addressedID(s, c)) {

@@ -34,7 +34,11 @@ func handleElectLeaders(s *Server, _ *host.Scope, c *call) (reply, error) {
 	}
 	live := s.brokersFor(c)
 	if req.Topics == nil {
-		for _, t := range s.Topics.All() {
+		topics := s.Topics.All()
+		if err := c.reserve(topicsBytes(topics...)); err != nil {
+			return reply{}, err
+		}
+		for _, t := range topics {
 			out := kmsg.NewElectLeadersResponseTopic()
 			out.Topic = t.Name
 			for n := range t.Partitions {

@@ -22,7 +22,14 @@ func handleListReassignments(s *Server, sc *host.Scope, c *call) (reply, error) 
 		return encode(c, resp), nil
 	}
 	sets := replicaSetsFor(s, c, s.brokersFor(c))
-	for _, m := range s.Admin.Moves() {
+	moves, err := buildReserved(c, s.Admin.Moves)
+	if err != nil {
+		return reply{}, err
+	}
+	if err := c.reserve(len(moves) * entryBytes); err != nil {
+		return reply{}, err
+	}
+	for _, m := range moves {
 		topic := s.Topics.ByID(m.Topic)
 		if topic == nil || !topic.Has(m.Partition) || !asksFor(req.Topics, m.TopicName, m.Partition) {
 			continue

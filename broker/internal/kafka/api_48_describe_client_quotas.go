@@ -24,6 +24,9 @@ func handleDescribeClientQuotas(s *Server, sc *host.Scope, c *call) (reply, erro
 	_ = s.Topics.CatchUp(sc)                                  // without a quorum, the local metadata will do
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null is for errors
 	table := s.access.Quotas.Table()
+	if err := c.reserve(len(table.Entities) * 2 * entryBytes); err != nil {
+		return reply{}, err
+	}
 	for _, e := range table.Entities {
 		if filter.matches(e, req.Strict) {
 			resp.Entries = append(resp.Entries, describedQuota(e, table.Rates[e]))

@@ -33,6 +33,9 @@ func handleDescribeUserScramCredentials(s *Server, sc *host.Scope, c *call) (rep
 	if len(names) == 0 {
 		s.Member.Meta.Read(func(state *metadata.State) { names = state.Entities().Names(sasl.UserKind) })
 	}
+	if err := c.reserve(len(names) * 2 * entryBytes); err != nil {
+		return reply{}, err
+	}
 	_, wantsKeys := accessKeyTag(&req.UnknownTags)
 	for _, name := range names {
 		r := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}

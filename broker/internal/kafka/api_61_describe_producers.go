@@ -12,6 +12,9 @@ import (
 // describedProducersMax bounds the producers in one response, beyond its last partition.
 const describedProducersMax = 1 << 20
 
+var errTooManyProducers = replica.Explain(replica.ErrPolicy,
+	"the response would list too many producers; describe fewer partitions at a time")
+
 // DescribeProducers (key 61), v0.
 //
 // Behavior: the producers that each partition's leader remembers, with the first offset of an open transaction. A
@@ -28,13 +31,18 @@ func handleDescribeProducers(s *Server, sc *host.Scope, c *call) (reply, error) 
 				continue
 			}
 			seen[ref] = true
-			list, err := []partition.Producer(nil), replica.Explain(replica.ErrPolicy,
-				"the response would list too many producers; describe fewer partitions at a time")
-			if room > 0 {
-				list, err = s.producersOf(sc, ref, c.received.Add(replica.ArrivalWait))
+			p, err := buildReserved(c, func() kmsg.DescribeProducersResponseTopicPartition {
+				if room <= 0 {
+					return describedProducers(n, nil, errTooManyProducers)
+				}
+				list, err := s.producersOf(sc, ref, c.received.Add(replica.ArrivalWait))
+				return describedProducers(n, list, err)
+			})
+			if err != nil {
+				return reply{}, err
 			}
-			room -= len(list)
-			out.Partitions = append(out.Partitions, describedProducers(n, list, err))
+			room -= len(p.ActiveProducers)
+			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -15,19 +15,29 @@ func handleDescribeTransactions(s *Server, _ *host.Scope, c *call) (reply, error
 	req := c.req.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	for _, id := range once(req.TransactionalIDs, func(id *string) string { return *id }) {
-		r := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
-		switch e, err := s.Transactions.Describe(id); {
-		case err != nil:
-			r.ErrorCode = int16(codeOf(err))
-		case e == nil:
-			r.ErrorCode = int16(codeTransactionalIDNotFound)
-		default:
-			r.State, r.TimeoutMillis, r.StartTimestamp = e.Status.String(), e.TimeoutMs, e.StartMs
-			r.ProducerID, r.ProducerEpoch, r.Topics = e.Producer.ID, e.Producer.Epoch, transactionTopics(s, e.Partitions)
+		r, err := buildReserved(c, func() kmsg.DescribeTransactionsResponseTransactionState {
+			return describeTransaction(s, id)
+		})
+		if err != nil {
+			return reply{}, err
 		}
 		resp.TransactionStates = append(resp.TransactionStates, r)
 	}
 	return encode(c, resp), nil
+}
+
+func describeTransaction(s *Server, id string) kmsg.DescribeTransactionsResponseTransactionState {
+	r := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
+	switch e, err := s.Transactions.Describe(id); {
+	case err != nil:
+		r.ErrorCode = int16(codeOf(err))
+	case e == nil:
+		r.ErrorCode = int16(codeTransactionalIDNotFound)
+	default:
+		r.State, r.TimeoutMillis, r.StartTimestamp = e.Status.String(), e.TimeoutMs, e.StartMs
+		r.ProducerID, r.ProducerEpoch, r.Topics = e.Producer.ID, e.Producer.Epoch, transactionTopics(s, e.Partitions)
+	}
+	return r
 }
 
 // transactionTopics groups sorted partitions by topic.

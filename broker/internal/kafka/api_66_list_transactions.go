@@ -37,10 +37,13 @@ func handleListTransactions(s *Server, _ *host.Scope, c *call) (reply, error) {
 		return encode(c, resp), nil
 	}
 	slices.Sort(req.ProducerIDFilters)
-	list, err := s.Transactions.List()
-	resp.ErrorCode = int16(codeOf(err))
+	list, err := listReserved(c, s.Transactions.List)
+	if err != nil {
+		return reply{}, err
+	}
+	resp.ErrorCode = int16(list.code)
 	now := s.h.Wall().UnixMilli()
-	for _, e := range list {
+	for _, e := range list.entries {
 		_, wanted := slices.BinarySearch(req.ProducerIDFilters, e.Producer.ID)
 		switch {
 		case len(req.ProducerIDFilters) > 0 && !wanted:

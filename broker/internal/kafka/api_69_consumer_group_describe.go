@@ -17,28 +17,40 @@ func handleConsumerGroupDescribe(s *Server, _ *host.Scope, c *call) (reply, erro
 	req := c.req.(*kmsg.ConsumerGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	for _, id := range once(req.Groups, func(id *string) string { return *id }) {
-		out := kmsg.NewConsumerGroupDescribeResponseGroup()
-		out.Group = id
-		switch d, found, err := s.Groups.DescribeConsumer(id); {
-		case id == "":
-			out.ErrorCode = int16(codeInvalidGroupID)
-		case err != nil:
-			out.ErrorCode = int16(codeOf(err))
-		case !found:
-			out.ErrorCode = int16(codeGroupIDNotFound)
-			out.ErrorMessage = kmsg.StringPtr("group " + id + " does not exist or is not a consumer group")
-		default:
-			out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Assignor
-			for i := range d.Members {
-				out.Members = append(out.Members, describedConsumer(&d.Members[i]))
-			}
-			if req.IncludeAuthorizedOperations {
-				out.AuthorizedOperations = groupOperations
-			}
+		out, err := buildReserved(c, func() kmsg.ConsumerGroupDescribeResponseGroup {
+			return describeConsumerGroup(s, req, id)
+		})
+		if err != nil {
+			return reply{}, err
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	return encode(c, resp), nil
+}
+
+func describeConsumerGroup(
+	s *Server, req *kmsg.ConsumerGroupDescribeRequest, id string,
+) kmsg.ConsumerGroupDescribeResponseGroup {
+	out := kmsg.NewConsumerGroupDescribeResponseGroup()
+	out.Group = id
+	switch d, found, err := s.Groups.DescribeConsumer(id); {
+	case id == "":
+		out.ErrorCode = int16(codeInvalidGroupID)
+	case err != nil:
+		out.ErrorCode = int16(codeOf(err))
+	case !found:
+		out.ErrorCode = int16(codeGroupIDNotFound)
+		out.ErrorMessage = kmsg.StringPtr("group " + id + " does not exist or is not a consumer group")
+	default:
+		out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Assignor
+		for i := range d.Members {
+			out.Members = append(out.Members, describedConsumer(&d.Members[i]))
+		}
+		if req.IncludeAuthorizedOperations {
+			out.AuthorizedOperations = groupOperations
+		}
+	}
+	return out
 }
 
 func describedConsumer(m *group.DescribedConsumer) kmsg.ConsumerGroupDescribeResponseGroupMember {

@@ -33,9 +33,19 @@ func handleListConfigResources(s *Server, sc *host.Scope, c *call) (reply, error
 	defer cancel()
 	_ = s.Topics.CatchUp(sc) // without a controller quorum, list what this broker knows
 	kinds = once(kinds, func(kind *int8) int8 { return *kind })
+	list, err := listReserved(c, func() ([]kmsg.ListConfigResourcesResponseConfigResource, error) {
+		return listConfigResources(s, c, kinds), nil
+	})
+	if err != nil {
+		return reply{}, err
+	}
+	resp.ConfigResources = list.entries
+	return encode(c, resp), nil
+}
+
+func listConfigResources(s *Server, c *call, kinds []int8) (list []kmsg.ListConfigResourcesResponseConfigResource) {
 	add := func(kind int8, name string) {
-		resp.ConfigResources = append(resp.ConfigResources,
-			kmsg.ListConfigResourcesResponseConfigResource{Name: name, Type: kind})
+		list = append(list, kmsg.ListConfigResourcesResponseConfigResource{Name: name, Type: kind})
 	}
 	for _, kind := range kinds {
 		switch kind {
@@ -57,5 +67,5 @@ func handleListConfigResources(s *Server, sc *host.Scope, c *call) (reply, error
 			}
 		}
 	}
-	return encode(c, resp), nil
+	return list
 }

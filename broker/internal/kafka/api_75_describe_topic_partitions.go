@@ -35,14 +35,19 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 		}
 	}
 	if all {
-		for _, t := range s.Topics.All() {
+		topics := s.Topics.All()
+		if err := c.reserve(len(topics) * nameListBytes); err != nil {
+			return reply{}, err
+		}
+		for _, t := range topics {
 			names = append(names, t.Name)
 		}
 	}
 	slices.Sort(names)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	topics := topicDescriber{s: s, sender: sender, sets: replicaSetsFor(s, c, s.brokersFor(c))}
+	topics := topicFinder{s: s, sender: sender}
+	sets := replicaSetsFor(s, c, s.brokersFor(c))
 	room := min(max(int(req.ResponsePartitionLimit), 1), s.Topics.Settings().Int(clustersettings.PartitionsPerPage))
 	for _, name := range slices.Compact(names) {
 		if name < from.Topic || all && (s.Topics.Live(name) == nil || !sender.may(acl.Describe, acl.Topic, name)) {
@@ -52,7 +57,11 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			break
 		}
-		t := topics.describe(sc, &kmsg.MetadataRequestTopic{Topic: &name})
+		found := topics.find(sc, &kmsg.MetadataRequestTopic{Topic: &name})
+		if err := c.reserve(found.responseBytes()); err != nil {
+			return reply{}, err
+		}
+		t := found.describe(&sets)
 		if name == from.Topic {
 			t.Partitions = t.Partitions[min(int(from.Partition), len(t.Partitions)):]
 		}

@@ -24,28 +24,40 @@ func handleStreamsGroupDescribe(s *Server, _ *host.Scope, c *call) (reply, error
 	req := c.req.(*kmsg.StreamsGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
 	for _, id := range once(req.Groups, func(id *string) string { return *id }) {
-		out := kmsg.NewStreamsGroupDescribeResponseGroup()
-		out.Group = id
-		switch d, found, err := s.Groups.DescribeStreams(id); {
-		case id == "":
-			out.ErrorCode = int16(codeInvalidGroupID)
-		case err != nil:
-			out.ErrorCode = int16(codeOf(err))
-		case !found:
-			out.ErrorCode = int16(codeGroupIDNotFound)
-			out.ErrorMessage = new("group " + id + " does not exist or is not a streams group")
-		default:
-			fillStreamsGroup(&out, &d)
-			if req.IncludeAuthorizedOperations {
-				out.AuthorizedOperations = groupOperations
-			}
-			if req.IncludeTopologyDescription {
-				out.TopologyDescriptionStatus = descriptionNotStored
-			}
+		out, err := buildReserved(c, func() kmsg.StreamsGroupDescribeResponseGroup {
+			return describeStreamsGroup(s, req, id)
+		})
+		if err != nil {
+			return reply{}, err
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	return encode(c, resp), nil
+}
+
+func describeStreamsGroup(
+	s *Server, req *kmsg.StreamsGroupDescribeRequest, id string,
+) kmsg.StreamsGroupDescribeResponseGroup {
+	out := kmsg.NewStreamsGroupDescribeResponseGroup()
+	out.Group = id
+	switch d, found, err := s.Groups.DescribeStreams(id); {
+	case id == "":
+		out.ErrorCode = int16(codeInvalidGroupID)
+	case err != nil:
+		out.ErrorCode = int16(codeOf(err))
+	case !found:
+		out.ErrorCode = int16(codeGroupIDNotFound)
+		out.ErrorMessage = new("group " + id + " does not exist or is not a streams group")
+	default:
+		fillStreamsGroup(&out, &d)
+		if req.IncludeAuthorizedOperations {
+			out.AuthorizedOperations = groupOperations
+		}
+		if req.IncludeTopologyDescription {
+			out.TopologyDescriptionStatus = descriptionNotStored
+		}
+	}
+	return out
 }
 
 func fillStreamsGroup(out *kmsg.StreamsGroupDescribeResponseGroup, d *group.StreamsDescription) {

@@ -28,23 +28,35 @@ func handleDescribeShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply,
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
 	for _, g := range once(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID }) {
-		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
-		var offsets []share.Offset
-		err := errShareLevel
-		if s.Member.HasLevel(metadata.LevelTransactions) {
-			offsets, err = s.Shares.Offsets(sc, g.GroupID, c.version >= 1)
-		}
-		switch {
-		case err != nil:
-			out.ErrorCode, out.ErrorMessage = shareError(err)
-		case g.Topics == nil:
-			out.Topics = s.allShareOffsets(offsets)
-		default:
-			out.Topics = s.selectShareOffsets(offsets, g.Topics)
+		out, err := buildReserved(c, func() kmsg.DescribeShareGroupOffsetsResponseGroup {
+			return describeShareOffsets(s, sc, &g, c.version >= 1)
+		})
+		if err != nil {
+			return reply{}, err
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	return encode(c, resp), nil
+}
+
+func describeShareOffsets(
+	s *Server, sc *host.Scope, g *kmsg.DescribeShareGroupOffsetsRequestGroup, withLag bool,
+) kmsg.DescribeShareGroupOffsetsResponseGroup {
+	out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
+	var offsets []share.Offset
+	err := errShareLevel
+	if s.Member.HasLevel(metadata.LevelTransactions) {
+		offsets, err = s.Shares.Offsets(sc, g.GroupID, withLag)
+	}
+	switch {
+	case err != nil:
+		out.ErrorCode, out.ErrorMessage = shareError(err)
+	case g.Topics == nil:
+		out.Topics = s.allShareOffsets(offsets)
+	default:
+		out.Topics = s.selectShareOffsets(offsets, g.Topics)
+	}
+	return out
 }
 
 func describeShareOffset(o share.Offset) shareOffsetsPartition {

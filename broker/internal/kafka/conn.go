@@ -46,7 +46,8 @@ type conn struct {
 	credit   int            // reader task only; about the largest of its recent such requests
 
 	receiver *transfer.Peer // responder only; nil until a response needs copied
-	copied   *transfer.Hold // responder only; see fetchCall.admitBatch and answer
+	copied   *transfer.Hold // responder only; see fetchCall.admitBatch and call.reserve
+	reserved int            // responder only; for the response that is being built
 
 	answered atomic.Bool       // a responder has the connection, or who ends it; the fields of out are its own
 	in       intake            // reader task only

@@ -20,8 +20,6 @@ const (
 	joinedCallsMax = 128
 	// startedCommitBytesMax keeps one connection far below the records that a group coordinator lets wait for the WAL.
 	startedCommitBytesMax = 1 << 20
-	// unchargedMax is up to which size a response counts as part of its connection.
-	unchargedMax = 64 << 10
 )
 
 // outlet gathers answers that are ready one after the other, so that they leave in one write.
@@ -116,6 +114,9 @@ func (c *conn) answer(call *call) bool {
 		defer c.client.Pipeline.JoiningSince.Store(0)
 	}
 	r, err := c.finishMetered(call)
+	if call.chargeResponse(r.size()) {
+		defer c.copied.Release()
+	}
 	if err != nil {
 		if errors.Is(err, errHangUp) {
 			c.srv.h.Log().Warn("client connection closed", "client", c.nc.Peer().Addr, "error", err)
@@ -126,12 +127,6 @@ func (c *conn) answer(call *call) bool {
 	}
 	if r.release != nil {
 		defer r.release()
-	}
-	if size := r.size(); size > unchargedMax && !call.admitsItsResponse() {
-		// It exists already, so waiting would free nothing. Counting it gets a client that does not read disconnected.
-		hold := call.copyHold()
-		hold.Force(size)
-		defer hold.Release()
 	}
 	c.out.calls = append(c.out.calls, call)
 	if r.release != nil || !r.small() || call.hasRecords {
@@ -146,9 +141,6 @@ func (c *conn) answer(call *call) bool {
 	}
 	return true
 }
-
-// admitsItsResponse reports whether the handler has taken memory for the response before building it.
-func (c *call) admitsItsResponse() bool { return c.key == keyFetch || c.key == int16(kmsg.ShareFetch) }
 
 // finish runs the call's handler, unless it has run already, and waits for its reply.
 func (c *conn) finish(call *call) (reply, error) {

@@ -11,6 +11,8 @@ import (
 const (
 	requestOverhead = 768
 	elementOverhead = 384 // for each topic, partition or other element of a list
+	// exemptOverheadMax is what a request other than Fetch may take as part of its connection: about 2,700 elements.
+	exemptOverheadMax = 1 << 20
 )
 
 // awaitRoom waits until the connection may have a further request of so many bytes in progress.
@@ -37,7 +39,8 @@ func (c *call) acquireMemory(size, elements int) error {
 	overhead := requestOverhead + elements*elementOverhead
 	// One request counts as part of its connection, or idle long polls would fill the request memory. A Produce
 	// request does not, because its state can outlive its response.
-	if c.key != int16(kmsg.Produce) && conn.client.Pipeline.Empty() {
+	isExempt := c.key == keyFetch || c.key != int16(kmsg.Produce) && overhead <= exemptOverheadMax
+	if isExempt && conn.client.Pipeline.Empty() {
 		overhead = 0
 	}
 	memory := conn.srv.requestMemory.For(c.identity)
