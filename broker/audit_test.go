@@ -6,12 +6,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
 )
 
 // assertLogged takes "REQUEST NAME" for each change since the last call, all of which ann has made at one listener.
@@ -127,4 +131,27 @@ func TestAdoptingADeadLetterStrategyIsLogged(t *testing.T) {
 		k.declare("old", parksForDLX)
 		s.assertLogged("AMQP", "AlterQueue old")
 	})
+}
+
+func TestReconnectingADeadLetterQueueIsLogged(t *testing.T) {
+	g := newGuarded(t, metadata.LevelNewest)
+	withDeadLetters := func(s *bus.Settings) { s.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1} }
+	g.declare("dead", nil)
+	g.declare(wireTopic, withDeadLetters)
+	g.remove("dead")
+	g.declare("dead", nil)
+	g.do(g.via, func(c *wire) { c.rule("allow ann TOPIC *") })
+	g.user = "ann"
+	g.changes = nil
+	for range 2 { // a repetition changes nothing
+		require.False(t, get(g.queues, func(c bus.Client, sc *host.Scope) (bool, error) {
+			settings := bus.DefaultSettings()
+			withDeadLetters(&settings)
+			_, created, err := c.Declare(sc, wireTopic, settings)
+			return created, err
+		}))
+	}
+	if assert.Len(t, g.changes, 1) {
+		assert.Subset(t, g.changes[0], map[string]string{"request": "AlterQueue", "name": wireTopic})
+	}
 }

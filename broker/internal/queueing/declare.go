@@ -215,11 +215,22 @@ func sameStorage(x, y *topicconfig.Queue) bool {
 	return x.Delay == y.Delay && x.TTL == y.TTL && x.MaxBytes == y.MaxBytes && x.FIFO == y.FIFO
 }
 
-// Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
+// Effect is the change that a declaration has made, or has tried to make.
+type Effect uint8
+
+// The effects of a declaration.
+const (
+	NoEffect Effect = iota
+	Created
+	AdoptedParking
+	ReconnectedDeadLetters
+)
+
+// Declare creates a queue, and reports what it did. If the name is taken it returns what exists: with ErrConflict
 // if that is a plain topic or has other settings.
-func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, created bool, _ error) {
+func (s *Service) Declare(sc *host.Scope, name string, set Settings) (Info, Effect, error) {
 	if err := checkNewQueue(s, name, &set); err != nil {
-		return Info{}, false, err
+		return Info{}, NoEffect, err
 	}
 	topic := TopicName(name)
 	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
@@ -228,23 +239,25 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (_ Info, cr
 		switch info, err := s.Describe(sc, name); {
 		case errors.Is(err, ErrNotFound):
 		case err != nil:
-			return Info{}, false, err
+			return Info{}, NoEffect, err
 		case info.Plain:
-			return info, false, replica.Explain(ErrConflict, fmt.Sprintf("%s exists as a Kafka topic", topic))
+			return info, NoEffect, replica.Explain(ErrConflict, fmt.Sprintf("%s exists as a Kafka topic", topic))
 		case info.AdoptsParking(&set):
-			return info, false, adoptParking(sc, s, &info)
+			return info, AdoptedParking, adoptParking(sc, s, &info)
 		case !sameSettings(info.Settings, set):
-			return info, false, replica.Explain(ErrConflict, fmt.Sprintf("the queue %q exists with other settings", name))
+			return info, NoEffect, replica.Explain(ErrConflict, fmt.Sprintf("the queue %q exists with other settings", name))
+		case s.reachesDeadLetters(name, set.DeadLetter.Queue):
+			return info, NoEffect, nil
 		default:
-			return info, false, s.reconnectDeadLetters(sc, name, set.DeadLetter.Queue, set.Grantor)
+			return info, ReconnectedDeadLetters, s.reconnectDeadLetters(sc, name, set.DeadLetter.Queue, set.Grantor)
 		}
 		t, err := s.create(sc, name, set)
 		if err == nil {
 			warnOfIdleStrategy(s.h, name, &set)
-			return describe(t.Name, t.ID, t.Configs), true, nil
+			return describe(t.Name, t.ID, t.Configs), Created, nil
 		}
 		if !errors.Is(err, admin.ErrTopicExists) {
-			return Info{}, false, translate(err)
+			return Info{}, NoEffect, translate(err)
 		}
 	}
 }
@@ -256,12 +269,14 @@ func checkNewQueue(s *Service, name string, set *Settings) error {
 	return cmp.Or(checkName("queue", name), set.check(name))
 }
 
+// reachesDeadLetters is false if a queue's dead-letter queue was deleted and created anew.
+func (s *Service) reachesDeadLetters(name, deadLetters string) bool {
+	source, target := s.deps.Topics.Live(TopicName(name)), s.deps.Topics.Live(TopicName(deadLetters))
+	return source == nil || target == nil || slices.Equal(queueOf(source).DeadLetterID, target.ID[:])
+}
+
 // reconnectDeadLetters makes a repeated declaration reach a dead-letter queue that was deleted and created anew.
 func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string, by Grantor) error {
-	source, target := s.deps.Topics.Live(TopicName(name)), s.deps.Topics.Live(TopicName(deadLetters))
-	if source == nil || target == nil || slices.Equal(queueOf(source).DeadLetterID, target.ID[:]) {
-		return nil
-	}
 	grant := func(set *Settings) error {
 		set.Grantor = by
 		return nil

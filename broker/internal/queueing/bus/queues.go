@@ -46,9 +46,12 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	if c.dryRun != nil {
 		return Info{}, false, c.hide(c.dryRun.DeclareQueue(sc, name, s))
 	}
-	info, created, err := c.service.Declare(sc, name, s)
+	info, effect, err := c.service.Declare(sc, name, s)
+	created = effect == queueing.Created
 	switch {
-	case info.AdoptsParking(&s): // info is from before the change
+	case effect == queueing.ReconnectedDeadLetters:
+		c.logChange("AlterQueue", name, "connect to the new dead-letter queue "+s.DeadLetter.Queue, err)
+	case effect == queueing.AdoptedParking:
 		c.logChange("AlterQueue", name, "dead-letter strategy "+queueing.AtLeastOnce, err)
 	case created || err != nil:
 		c.logChange("CreateQueue", name, describeSettings(s), err)
