@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -146,6 +147,7 @@ type Broker struct {
 
 // New returns a broker that Start brings up.
 func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store) *Broker {
+	cfg.Collect.Every = cmp.Or(cfg.Collect.Every, defaultCollectEvery)
 	b := &Broker{h: h, cfg: cfg, store: store, sup: supervisor.New(h)}
 	b.clients = clientmem.NewPool(cfg.ClientMemory.Size(cfg.Slabs))
 	b.counters.ProducerStateLimit.Store(cfg.ProducerMemory)

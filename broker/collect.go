@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/collector"
 	"github.com/weirmq/weir/host"
 )
@@ -11,6 +13,9 @@ import (
 
 // Collect says how often the collector works.
 type Collect = collector.Config
+
+// defaultCollectEvery stands in for a zero Collect.Every, with which the broker's periodic tasks would never rest.
+const defaultCollectEvery = 5 * time.Second
 
 // collect runs until the scope ends.
 func (b *Broker) collect(sc *host.Scope) error {

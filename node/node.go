@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -84,6 +85,7 @@ var ErrInUse = errors.New("node: the data is in use by another weir process")
 // Start brings a node up and returns when it serves. The node outlives the caller's scope: it runs until
 // Stop or its own failure. After an error the process should end; nothing that was there is lost.
 func Start(sc *host.Scope, h host.Host, cfg Config) (*Node, error) {
+	cfg.Collect.Every = cmp.Or(cfg.Collect.Every, Default(cfg.Memory).Collect.Every)
 	n := &Node{h: h, cfg: cfg}
 	n.consoleMemory.init(h, cfg.transitShare())
 	if cfg.Waits == nil {
