@@ -139,8 +139,35 @@ func TestNoCommitPassesAFailedSendBack(t *testing.T) {
 	}
 }
 
-func TestAFailedSendBackDoesNotMoveALaterOffsetBack(t *testing.T) {
+func TestAFailedSendBackOutlastsItsBroker(t *testing.T) {
 	r := rocketCluster(t, metadata.LevelNewest)
+	r.do(r.broker(1), func(c *wire) {
+		k := c.remoter(r.broker(1), "a")
+		m := k.sendAndPull(wireTopic, "job")
+		k.call(105, 0, "", "topic="+retryTopic)
+		k.call(105, 0, "", "topic="+deadTopic)
+		c.setRetryTopic("cleanup.policy", "compact")
+		k.sendBack(m, noResponse, "maxReconsumeTimes=3")
+	})
+	for _, m := range r.members {
+		r.kill(m)
+		r.revive(m)
+	}
+	r.do(r.broker(2), func(c *wire) {
+		c.idle(10 * time.Second)
+		k := c.remoter(r.broker(2), "a")
+		assert.Contains(t, k.call(15, 29, "", "commitOffset=1").Remark, "stays at offset 0")
+		assert.Contains(t, c.remoter(r.broker(1), "a").call(15, 29, "", "commitOffset=1").Remark, "stays at offset 0")
+		c.setRetryTopic("cleanup.policy", "delete")
+		k.call(15, 0, "", "commitOffset=1")
+		assert.Equal(t, "1", k.storedOffset())
+		c.idle(3 * time.Second)
+		k.pullAll(retryTopic, "job")
+	})
+}
+
+func TestAFailedSendBackDoesNotMoveALaterOffsetBack(t *testing.T) {
+	r := rocketCluster(t, metadata.LevelDelivery) // where another broker's commit can pass it
 	r.do(r.broker(1), func(c *wire) {
 		k := c.remoter(r.broker(1), "a")
 		m := k.sendAndPull(wireTopic, "job")

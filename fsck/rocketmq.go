@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,8 +17,10 @@ import (
 const (
 	halfTopic, halfHeader = "__half", "weir.half"
 
-	remotingMark, remotingClientMax = "weir.remoting:", 255
+	remotingMark, remotingClientMax = "weir.remoting", 255
 )
+
+var remotingRetries = regexp.MustCompile(`^(\d+/-?\d+/\d+,)*(\d+/-?\d+/\d+|\d+\+)$`)
 
 var rocketMQNumbers = []string{"weir.rocketmq.born", "weir.rocketmq.flag", "weir.rocketmq.retries"}
 
@@ -93,6 +96,10 @@ func decodeHalfHeader(value []byte) error {
 
 // isBadRemotingOffset tells such an offset by its expiry too, because a Kafka client may commit any metadata.
 func isBadRemotingOffset(note string, expires int64) bool {
-	lockOwner, marked := strings.CutPrefix(note, remotingMark)
-	return expires == math.MaxInt64 && marked && len(lockOwner) > remotingClientMax
+	head, lockOwner, complete := strings.Cut(note, ":")
+	retries, listed := strings.CutPrefix(head, remotingMark+"+")
+	if expires != math.MaxInt64 || !complete || head != remotingMark && !listed {
+		return false
+	}
+	return len(lockOwner) > remotingClientMax || listed && !remotingRetries.MatchString(retries)
 }

@@ -38,12 +38,15 @@ func TestRemotingOffsetsAreDecoded(t *testing.T) {
 	record := dump(t, "../broker/group/testdata/records-remoting.hex")
 	_, err := decodeGroupEntry(record)
 	require.NoError(t, err)
-	overlong := remotingMark + strings.Repeat("x", 256)
-	record = bytes.Replace(record, []byte("\x0e"+remotingMark), []byte("\x8e\x02"+overlong), 1)
+	overlong := remotingMark + ":" + strings.Repeat("x", 256)
+	record = bytes.Replace(record, []byte("\x0e"+remotingMark+":"), []byte("\x8e\x02"+overlong), 1)
 	binary.BigEndian.PutUint32(record[4:], uint32(len(record)-groupHead-4))
 	_, err = decodeGroupEntry(signed(record, len(record), binary.BigEndian))
 	require.ErrorContains(t, err, "cannot be read")
 	require.False(t, isBadRemotingOffset(overlong, math.MaxInt64-1), "of a Kafka client")
+	for retries, bad := range map[string]bool{"5/0/16": false, "5/-1/3,7+": false, "7+": false, "": true, "5/0": true} {
+		require.Equal(t, bad, isBadRemotingOffset(remotingMark+"+"+retries+":owner", math.MaxInt64), retries)
+	}
 }
 
 func FuzzHalf(f *testing.F) {

@@ -8,8 +8,9 @@ const (
 	RemotingCommitLost    ID = "remoting-commit-lost"
 	RemotingAlwaysCommits ID = "remoting-always-commits"
 
-	RemotingRetryNeedsTopic ID = "remoting-retry-needs-topic"
-	RemotingRetryForgotten  ID = "remoting-retry-forgotten"
+	RemotingRetryNeedsTopic  ID = "remoting-retry-needs-topic"
+	RemotingRetryForgotten   ID = "remoting-retry-forgotten"
+	RemotingRetryOverwritten ID = "remoting-retry-overwritten"
 )
 
 func remoting() []Bug {
@@ -21,6 +22,7 @@ func remoting() []Bug {
 		{RemotingRetryForgotten, inRemoting, "rule 83", "the broker forgets a send-back that has failed"},
 		{RemotingAlwaysCommits, inRemoting, "rule 84", "a remoting producer's rollback commits its message"},
 		{RemotingLockShared, inRoster, "rule 83", "a queue that one consumer has locked is granted to another"},
+		{RemotingRetryOverwritten, inRoster, "rule 83", "a commit drops the failed retries that another broker has stored"},
 		{RemotingCommitLost, inRoster, "rule 83", "a commit that changes only the offset is taken for a repetition"},
 	}
 }

@@ -66,7 +66,8 @@ type operation struct {
 	run     func(*call) error
 	body    bodyKind
 	polls   bool
-	failed  func(*call) // follows any error, even one of admission; may be nil
+	// failed follows any error, even one of admission, and may be nil. If it fails too, the client gets no response.
+	failed func(*call) error
 	// failsSilently is for requests whose errors clients misread, whereas they retry after a timeout. Those of RocketMQ 4
 	// take a failed query for "no offset", and skip their backlog. Older Go clients take a refused send-back for done.
 	failsSilently bool
@@ -147,10 +148,10 @@ func (k *call) finish(err error) {
 	if err != nil {
 		response = k.failure(err)
 	}
-	if err != nil && k.op.failed != nil {
-		k.op.failed(k)
-	}
 	_, isAnswered := errors.AsType[answeredError](err)
+	if err != nil && k.op.failed != nil && k.op.failed(k) != nil {
+		isAnswered = false
+	}
 	if (err == nil || isAnswered || !k.op.failsSilently) && k.request.Flags&(wire.IsOneWay|wire.IsResponse) == 0 {
 		response.Encoding, response.ID, response.Flags = k.request.Encoding, k.request.ID, wire.IsResponse
 		k.c.sendHeld(response, k.outbound)

@@ -14,9 +14,11 @@
 //	send_back.go      finding the message that a consumer returns
 //	retry.go          storing retries and dead letters
 //	retry_pending.go  the retries that are not stored yet, which hold commits back
+//	retry_list.go     the failed ones as they are stored beside a group's offset
 //	pull.go           reading
 //	consumers.go      heartbeats, members and locks
-//	offsets.go        the offsets of groups and of queues
+//	offsets.go        queries for the offsets of groups and of queues
+//	commit.go         storing the offsets of groups
 //
 // A connection has a task that reads, one that writes, and one for each request in progress. Responses go out in any
 // order. The package keeps no durable state, so any broker serves any request.

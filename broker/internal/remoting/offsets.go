@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -15,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
-	"github.com/weirmq/weir/broker/internal/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fieldcodec"
@@ -35,15 +32,6 @@ type groupQueue struct {
 }
 
 func (q *groupQueue) name() queueName { return queueName{q.group.name, q.topic, q.partition.Index} }
-
-// commits are offsets that are stored in one write.
-type commits struct {
-	offsets map[forward.Partition]int64
-
-	// consumer.committing guards these:
-	held map[forward.Partition]int64 // what was stored instead, because of pending retries
-	err  error
-}
 
 func comparePartitions(a, b forward.Partition) int {
 	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
@@ -110,82 +98,6 @@ func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, 
 	return err
 }
 
-// prepareCommit runs in the reading task, so that a later offset replaces an earlier one.
-func (k *call) prepareCommit() error {
-	offset := k.number("commitOffset")
-	if err := cmp.Or(k.badField, k.openQueue()); err != nil {
-		return err
-	}
-	if err := k.refuseMix(); err != nil {
-		return err
-	}
-	k.c.mu.Lock()
-	defer k.c.mu.Unlock()
-	g := k.queue.group
-	if g.commits == nil {
-		g.commits = &commits{offsets: map[forward.Partition]int64{}, held: map[forward.Partition]int64{}}
-	}
-	g.commits.offsets[k.queue.partition] = offset
-	k.commits = g.commits
-	return nil
-}
-
-func (k *call) commit() error {
-	k.repeatRetries()
-	if err := k.c.store(k.sc, k.queue.group); err != nil {
-		return err
-	}
-	// For RefuseGRPCGroup. A pull consumer has no other use for it, and the next commit tries again.
-	_, _ = k.groupTopic(retryPrefix + k.request.Fields["consumerGroup"])
-	if offset, held := k.commits.held[k.queue.partition]; held && k.commits.err == nil {
-		return refuse(codeInvalid, "the group %s stays at offset %d of queue %d of %s, because the retry of that message "+
-			"is not stored yet; a later commit moves on", k.queue.group.name, offset, k.queue.partition.Index, k.queue.topic)
-	}
-	return k.commits.err
-}
-
-// flush is store for a group that the connection may not be using.
-func (c *conn) flush(sc *host.Scope, group string) error {
-	c.mu.Lock()
-	g := c.groups[group]
-	c.mu.Unlock()
-	if g == nil {
-		return nil
-	}
-	return c.store(sc, g)
-}
-
-// store returns nil once each of a consumer's earlier commits has its outcome.
-func (c *conn) store(sc *host.Scope, g *consumer) error {
-	if err := g.committing.Acquire(sc, 1); err != nil {
-		return err
-	}
-	defer g.committing.Release(1)
-	c.mu.Lock()
-	pending := g.commits
-	g.commits = nil
-	c.mu.Unlock()
-	if pending == nil {
-		return nil
-	}
-	pending.err = c.s.Roster.Commit(sc, g.name, c.limitCommits(g, pending))
-	return nil
-}
-
-// limitCommits returns the offsets to store, none of which passes a pending retry.
-func (c *conn) limitCommits(g *consumer, pending *commits) (offsets []roster.Position) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, p := range slices.SortedFunc(maps.Keys(pending.offsets), comparePartitions) {
-		offset := c.s.retries.limit(g.queues[p].name(), pending.offsets[p], c.h.Now())
-		if offset < pending.offsets[p] {
-			pending.held[p] = offset
-		}
-		offsets = append(offsets, roster.Position{Queue: p, Offset: offset})
-	}
-	return offsets
-}
-
 func (k *call) respondWithOffset(offset int64, err error) error {
 	k.response.Fields = wire.Fields{"offset": decimal(offset)}
 	return err
@@ -200,10 +112,11 @@ func (k *call) committedOffset() error {
 	if err := k.c.flush(k.sc, group); err != nil {
 		return err
 	}
-	offset, err := k.s.Roster.Offset(k.sc, group, k.queue.partition)
+	stored, err := k.s.Roster.Progress(k.sc, group, k.queue.partition)
 	if err == nil {
-		k.s.retries.noteStored(k.queue.name(), offset)
+		k.c.takeOver(k.queue.name(), stored)
 	}
+	offset := stored.Offset
 	if err == nil && offset < 0 && isTrue(cmp.Or(k.request.Fields["setZeroIfNotFound"], "true")) {
 		offset, err = k.s.initialOffset(k.sc, k.queue.partition)
 	}

@@ -15,8 +15,8 @@ const (
 	pendingMax = 4096
 	// pendingBytes is the memory of a retry, with names of the greatest length.
 	pendingBytes = 1 << 10
-	// pendingIdleMax ends a retry whose queue the group no longer commits at this broker. A running client commits every
-	// 5 s, and one that starts anew reads the message again.
+	// pendingIdleMax ends this broker's copy of a retry whose queue the group no longer commits here. A running client
+	// commits every 5 s, and one that starts anew reads the message again.
 	pendingIdleMax = time.Hour
 )
 
@@ -38,9 +38,10 @@ type retry struct {
 	memory       clientmem.Share
 
 	// pendingRetries guards these:
-	state  retryState
-	usedAt host.Time
-	passed bool // the stored offset is beyond the message already
+	state     retryState
+	usedAt    host.Time
+	passed    bool // the stored offset is beyond the message already
+	hasFailed bool // at least once, so it belongs in the stored list
 }
 
 type retryState uint8
@@ -62,11 +63,12 @@ const (
 type pendingRetries struct {
 	mu      host.Mutex
 	groups  map[string][]*retry // each in the order of the latest attempts
+	lists   map[queueName]storedList
 	sweptAt host.Time
 }
 
 func newPendingRetries(h host.Host) *pendingRetries {
-	p := &pendingRetries{groups: map[string][]*retry{}}
+	p := &pendingRetries{groups: map[string][]*retry{}, lists: map[queueName]storedList{}}
 	p.mu.Init(h)
 	return p
 }
@@ -115,10 +117,16 @@ func (p *pendingRetries) failed(r *retry) {
 	}
 	invariant.Check(r.state == retryRunning, invariant.DeliveryTransition, "a retry fails in state %d", r.state)
 	r.state = retryFailed
+	r.hasFailed = true
 	p.remove(group, func(other *retry) bool { return r.isRepeatedBy(other) && other.state == retryFailed })
+	p.keepFailed(r)
+}
+
+// keepFailed adds a failed retry, or lets the queue's overflow stand for it.
+func (p *pendingRetries) keepFailed(r *retry) {
 	hasMemory := r.memory.Fits(pendingBytes)
 	switch {
-	case hasMemory && len(p.groups[group]) < pendingMax:
+	case hasMemory && len(p.groups[r.queue.group]) < pendingMax:
 		p.add(r)
 	case hasMemory || r.pulled: // a queue that was pulled has passed the memory's limit once, so these are bounded
 		p.overflow(r)
@@ -133,7 +141,9 @@ func (p *pendingRetries) overflow(r *retry) {
 			return
 		}
 	}
-	p.add(&retry{queue: r.queue, offset: r.offset, memory: r.memory, state: retryOverflowed, usedAt: r.usedAt})
+	p.add(&retry{
+		queue: r.queue, offset: r.offset, memory: r.memory, state: retryOverflowed, usedAt: r.usedAt, hasFailed: true,
+	})
 }
 
 // next returns the failed retry of a queue that has waited longest, or nil. It is running again.
@@ -159,6 +169,7 @@ func (p *pendingRetries) limit(q queueName, offset int64, now host.Time) int64 {
 			r.usedAt = now
 		}
 	}
+	p.rememberList(q, p.lists[q].text, now)
 	p.sweep(now)
 	return offset
 }
@@ -189,8 +200,15 @@ func (p *pendingRetries) sweep(now host.Time) {
 	}
 	p.sweptAt = now
 	for _, group := range slices.Sorted(maps.Keys(p.groups)) {
-		p.remove(group, func(r *retry) bool { return r.state != retryRunning && now.Sub(r.usedAt) > pendingIdleMax })
+		p.remove(group, func(r *retry) bool {
+			expired := r.state != retryRunning && now.Sub(r.usedAt) > pendingIdleMax
+			if expired {
+				delete(p.lists, r.queue) // or the next write would drop the retry from the stored list too
+			}
+			return expired
+		})
 	}
+	maps.DeleteFunc(p.lists, func(_ queueName, l storedList) bool { return now.Sub(l.usedAt) > pendingIdleMax })
 }
 
 func (p *pendingRetries) add(r *retry) {

@@ -30,7 +30,7 @@ func TestTheFormsOfPositionsAreGoldenAndDistinct(t *testing.T) {
 func TestPendingRetriesHoldCommitsWithinTheirMemory(t *testing.T) {
 	const poolBytes, end = 8 * pendingBytes, 30
 	rapid.Check(t, func(t *rapid.T) {
-		pool, p := clientmem.NewPool(poolBytes), &pendingRetries{groups: map[string][]*retry{}}
+		pool, p := clientmem.NewPool(poolBytes), emptyRetries()
 		q, owed := queueName{group: "g"}, map[int64]bool{}
 		for _, offset := range rapid.SliceOfN(rapid.Int64Range(0, end-1), 40, 40).Draw(t, "offsets") {
 			r := &retry{queue: q, offset: offset, pulled: true, memory: pool.Share(clientmem.Subscriptions, 0)}

@@ -21,7 +21,8 @@ type sendBack struct {
 	group    string // as the client names it
 	position int64
 	asked    retry    // without its queue and offset
-	retries  []*retry // that are pending and have yet to be tried; several if the position is ambiguous
+	retries  []*retry // that are pending; several if the position is ambiguous
+	tried    bool     // each of them has its outcome
 }
 
 // prepareSendBack runs in the reading task, so that the retry is pending before the connection's next commit.
@@ -64,24 +65,38 @@ func (k *call) sendBack() error {
 			failure = err
 		}
 	}
-	b.retries = nil
+	b.tried = true
 	if copied {
 		return failure
 	}
 	return cmp.Or(failure, absence)
 }
 
-// sendBackFailed leaves the message to the group's next commit, even if the request was refused before it ran.
-func (k *call) sendBackFailed() {
+// sendBackFailed leaves the message to the group's next commit, even if the request was refused before it ran. It
+// returns an error if only this broker knows of that.
+func (k *call) sendBackFailed() error {
 	if k.back == nil && k.c.nc.Client() != nil {
 		_ = k.prepareSendBack() // the call has its error
 	}
 	if k.back == nil {
-		return
+		return nil
 	}
+	if !k.back.tried {
+		for _, r := range k.back.retries {
+			k.s.retries.failed(r)
+		}
+	}
+	k.release()
+	// The call's own scope may be what has ended, and some clients close the connection after a timeout.
+	sc, cancel := k.s.Gateway.Supervisor.Root.Child(k.c.h.Now().Add(waitMax))
+	defer cancel()
 	for _, r := range k.back.retries {
-		k.s.retries.failed(r)
+		if err := k.c.recordFailures(sc, r.queue); err != nil {
+			k.c.warn("failed to record a send-back that has failed; only this broker knows of it", err)
+			return err
+		}
 	}
+	return nil
 }
 
 // beginRetries finds the queue of the message without I/O. Another user's commit may store the copy, so the client

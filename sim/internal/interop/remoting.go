@@ -264,7 +264,10 @@ func (c puller) sendBack(queue int, d queueclient.RemotingMessage) bool {
 	default:
 		return f.IsResponse()
 	}
-	return c.as.remoting.KeepsRemoting() // only this broker knows of a malformed request
+	if c.oneIn(2) { // the commit goes to a broker that may not have seen a failure
+		c.as.remoting.Move()
+	}
+	return c.heartbeat(queue)
 }
 
 // hasDeadLetters asks whether their topic exists, which a send-back that was never confirmed may have created.

@@ -31,7 +31,7 @@ type RemotingFrame struct {
 
 // Remoting sends a request whose fields are names and values in turn. The codes from 19 to 22 count as success.
 func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...any) (RemotingFrame, Reply) {
-	if !c.KeepsRemoting() {
+	if !c.keepsRemoting() {
 		c.Close()
 	}
 	if !c.connect(RemotingPort) {
@@ -68,8 +68,8 @@ func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...a
 	return f, c.reply(unknown)
 }
 
-// KeepsRemoting reports whether a request would now use the connection of the last.
-func (c *Client) KeepsRemoting() bool {
+// keepsRemoting reports whether a request would now use the connection of the last.
+func (c *Client) keepsRemoting() bool {
 	brokers := c.w.Brokers()
 	idle := time.Duration(c.w.Now()-c.sentAt) > 30*time.Second // a real client would have sent a heartbeat
 	return c.conn != nil && !idle && c.addr == brokers[c.broker%len(brokers)]+":"+c.Login.port(RemotingPort)

@@ -32,6 +32,9 @@ func (c *Client) reply(r result) Reply { return Reply{r.Outcome, r.code, r.text,
 // Roam sometimes takes the client to another broker.
 func (c *Client) Roam() { c.roam() }
 
+// Move makes the next request go to the next broker.
+func (c *Client) Move() { c.broker++ }
+
 // SQS performs an action, and returns the body of its response. wait is the long poll.
 func (c *Client) SQS(action string, body []byte, wait time.Duration) ([]byte, Reply) {
 	body, res := c.exchange(SQSPort, sqsRequest(action), body, wait)

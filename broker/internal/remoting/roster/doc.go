@@ -5,4 +5,5 @@
 //	links.go     a broker's own members, which it reports for as long as it has any
 //	members.go   the coordinator's list of members, which is only in memory
 //	offsets.go   offsets and locks, which are the Kafka group's committed offsets and their metadata
+//	note.go      the text of that metadata
 package roster

@@ -44,7 +44,8 @@ type groupState struct {
 	reports map[int32]report
 	changed host.Cond
 
-	// writers has one unit for a commit and all for a change of locks, because each rewrites what the other has stored.
+	// writers has one unit for a commit and all for a change of locks or of failed retries, because each rewrites what
+	// the other has stored.
 	writers host.Semaphore
 	locks   map[forward.Partition]lock // those that differ from what the previous coordinator has stored
 	// doubtful is set once a write has failed. It may yet take effect, so no later one is skipped as needless.

@@ -3,7 +3,6 @@ package roster
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/weirmq/weir/broker/group"
@@ -18,8 +17,6 @@ const (
 	lockTime   = time.Minute
 	writersMax = 1 << 16
 
-	// mark begins the metadata of an offset. The client that has locked the queue follows, if there is one.
-	mark         = "weir.remoting:"
 	neverExpires = math.MaxInt64
 )
 
@@ -43,48 +40,56 @@ func (s *Service) stored(sc *host.Scope, r *request) ([]group.Offset, error) {
 	return offsets, nil
 }
 
-func (s *Service) serveFetch(sc *host.Scope, r *request) ([]Position, error) {
+func (s *Service) serveFetch(sc *host.Scope, r *request) (out response, _ error) {
 	if len(r.positions) != 1 {
-		return nil, errMalformed
+		return out, errMalformed
 	}
 	offsets, err := s.stored(sc, r)
 	wanted := r.positions[0].Queue
 	for _, o := range offsets {
-		if r.op == opFetch && queueOf(&o) == wanted ||
-			r.op == opFetchTopic && o.TopicID == wanted.Topic && o.Offset >= 0 && strings.HasPrefix(o.Metadata, mark) {
-			return []Position{{queueOf(&o), o.Offset}}, nil
+		n, marked := parseNote(o.Metadata)
+		at := Position{queueOf(&o), o.Offset}
+		if r.op == opFetchTopic && o.TopicID == wanted.Topic && o.Offset >= 0 && marked {
+			return response{positions: []Position{at}}, nil
+		}
+		if r.op == opFetch && at.Queue == wanted {
+			out.positions = []Position{at}
+			if n.retries != "" {
+				out.unknown = []Progress{{at, n.retries}}
+			}
+			return out, nil
 		}
 	}
-	return nil, err
+	return out, err
 }
 
-// serveChange commits, locks or unlocks, and returns the positions to which that applied.
-func (s *Service) serveChange(sc *host.Scope, r *request) ([]Position, error) {
+// serveChange commits, changes failed retries, locks or unlocks. It returns the positions to which that applied.
+func (s *Service) serveChange(sc *host.Scope, r *request) (response, error) {
 	g, err := s.stateOf(r.group)
 	if err != nil {
-		return nil, err
+		return response{}, err
 	}
 	units := int64(writersMax)
-	if r.op == opCommit {
+	if r.op == opCommit && len(r.changes) == 0 {
 		units = 1
 	}
 	if err := g.writers.Acquire(sc, units); err != nil {
-		return nil, notCoordinator(err)
+		return response{}, notCoordinator(err)
 	}
 	defer g.writers.Release(units)
 	offsets, err := s.stored(sc, r)
 	if err != nil {
-		return nil, err
+		return response{}, err
 	}
 	if current, _ := s.stateOf(r.group); current != g { // the group has left this broker, and may have come back
-		return nil, replica.ErrNotLeader
+		return response{}, replica.ErrNotLeader
 	}
-	applied, writes := s.decide(g, r, s.complete(offsets, r.positions))
+	out, writes := s.decide(g, r, s.complete(offsets, r.positions))
 	err = s.withinLimit(r.group, func() error { return s.write(sc, r.group, writes) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g.doubtful = g.doubtful || err != nil
-	return applied, err
+	return out, err
 }
 
 // complete indexes the offsets, and adds -1 for each of the positions that has none, unless its topic is gone.
@@ -104,32 +109,43 @@ func (s *Service) complete(offsets []group.Offset, positions []Position) map[for
 // decide leaves out needless writes, because idle clients repeat their commits every 5 s.
 func (s *Service) decide(
 	g *groupState, r *request, stored map[forward.Partition]group.Offset,
-) (applied []Position, writes []group.Offset) {
+) (out response, writes []group.Offset) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	changes := map[forward.Partition]RetryChange{}
+	for _, change := range r.changes {
+		changes[change.Queue] = change
+	}
+	locking := r.op == opLock || r.op == opUnlock
 	for _, p := range r.positions {
 		old, exists := stored[p.Queue]
-		if !exists || r.op != opCommit && !g.changeLock(&old, r, s.h.Now()) {
+		if !exists || locking && !g.changeLock(&old, r, s.h.Now()) {
 			continue
 		}
+		n, _ := parseNote(old.Metadata)
+		if !locking && !n.changeRetries(changes[p.Queue]) {
+			out.unknown = append(out.unknown, Progress{Position{p.Queue, old.Offset}, n.retries})
+			continue
+		}
+		n.lockOwner = g.lockOf(&old).client
 		o := old
-		o.Metadata, o.Expires, o.LeaderEpoch = mark+g.lockOf(&old).client, neverExpires, -1
+		o.Metadata, o.Expires, o.LeaderEpoch = n.String(), neverExpires, -1
 		if r.op == opCommit {
 			o.Offset = p.Offset
 		}
-		applied = append(applied, p)
+		out.positions = append(out.positions, p)
 		if o != old || g.doubtful {
 			writes = append(writes, o)
 		}
 	}
-	return applied, writes
+	return out, writes
 }
 
 // lockOf assumes that the previous coordinator renewed a stored lock at its last moment.
 func (g *groupState) lockOf(o *group.Offset) lock {
 	l, known := g.locks[queueOf(o)]
-	if client, marked := strings.CutPrefix(o.Metadata, mark); !known && marked {
-		return lock{client, g.tenure.Since.Add(lockTime)}
+	if n, marked := parseNote(o.Metadata); !known && marked {
+		return lock{n.lockOwner, g.tenure.Since.Add(lockTime)}
 	}
 	return l
 }
@@ -177,11 +193,12 @@ func (s *Service) PrepareReset(sc *host.Scope, id string, offsets []group.Offset
 	stored, _, err := s.deps.Groups.Offsets(sc, id, false)
 	marked := map[string]bool{}
 	for _, o := range stored {
-		marked[o.Topic] = marked[o.Topic] || strings.HasPrefix(o.Metadata, mark)
+		_, isRemoting := parseNote(o.Metadata)
+		marked[o.Topic] = marked[o.Topic] || isRemoting
 	}
 	for i := range offsets {
 		if marked[offsets[i].Topic] {
-			offsets[i].Metadata, offsets[i].Expires = mark, neverExpires
+			offsets[i].Metadata, offsets[i].Expires = note{}.String(), neverExpires
 		}
 	}
 	return group.OK, err

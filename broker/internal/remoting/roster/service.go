@@ -2,6 +2,7 @@ package roster
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
@@ -66,6 +67,18 @@ type Position struct {
 	Offset int64
 }
 
+// Progress is all that is stored about a group's reading of a queue.
+type Progress struct {
+	Position
+	Retries string // that have failed, in a text without colons that only the caller interprets
+}
+
+// RetryChange replaces the failed retries of a queue. It needs feature level 8.
+type RetryChange struct {
+	Queue    forward.Partition
+	From, To string
+}
+
 type operation uint8
 
 const (
@@ -75,6 +88,7 @@ const (
 	opCommit
 	opLock
 	opUnlock
+	opChangeRetries
 )
 
 type request struct {
@@ -82,6 +96,7 @@ type request struct {
 	group     string
 	client    string
 	positions []Position
+	changes   []RetryChange // a position without one is expected to have no failed retries
 
 	// Of opReport, which waits while the members have the known digest.
 	broker int32
@@ -93,17 +108,34 @@ type request struct {
 type response struct {
 	members   []string
 	positions []Position
+	unknown   []Progress // of the queues whose failed retries are not those that the request expects
+}
+
+func codeQueue(c *fieldcodec.Coder, q *forward.Partition) {
+	c.Fixed(q.Topic[:])
+	fieldcodec.Number(c, &q.Index)
 }
 
 func codePosition(c *fieldcodec.Coder, p *Position) {
-	c.Fixed(p.Queue.Topic[:])
-	fieldcodec.Number(c, &p.Queue.Index)
+	codeQueue(c, &p.Queue)
 	fieldcodec.Number(c, &p.Offset)
+}
+
+func codeRetryChange(c *fieldcodec.Coder, change *RetryChange) {
+	codeQueue(c, &change.Queue)
+	c.String(&change.From)
+	c.String(&change.To)
+	c.Require(!strings.Contains(change.To, ":"))
+}
+
+func codeProgress(c *fieldcodec.Coder, p *Progress) {
+	codePosition(c, &p.Position)
+	c.String(&p.Retries)
 }
 
 func (r *request) code(c *fieldcodec.Coder) *fieldcodec.Coder {
 	fieldcodec.Number(c, &r.op)
-	c.Require(r.op <= opUnlock)
+	c.Require(r.op <= opChangeRetries)
 	c.String(&r.group)
 	c.String(&r.client)
 	fieldcodec.List(c, &r.positions, codePosition)
@@ -113,12 +145,19 @@ func (r *request) code(c *fieldcodec.Coder) *fieldcodec.Coder {
 	fieldcodec.List(c, &r.report.members, (*fieldcodec.Coder).String)
 	fieldcodec.Number(c, &r.known)
 	fieldcodec.Number(c, &r.wait)
+	if c.Extension(new(len(r.changes) > 0)) {
+		fieldcodec.List(c, &r.changes, codeRetryChange)
+		c.Require(len(r.changes) > 0)
+	}
 	return c
 }
 
 func (r *response) code(c *fieldcodec.Coder) *fieldcodec.Coder {
 	fieldcodec.List(c, &r.members, (*fieldcodec.Coder).String)
 	fieldcodec.List(c, &r.positions, codePosition)
+	if c.Extension(new(len(r.unknown) > 0)) {
+		fieldcodec.List(c, &r.unknown, codeProgress)
+	}
 	return c
 }
 
@@ -132,7 +171,7 @@ func (s *Service) call(sc *host.Scope, r *request) (got response, _ error) {
 		To: forward.Partition{Topic: t.ID, Index: s.deps.Groups.PartitionOf(r.group)}, Endpoint: s.endpoint,
 		Body: r.code(fieldcodec.NewEncoder(nil)).Encoded(), Wait: r.wait,
 		// An attempt that arrived after its confirmed retry could undo a later commit or lock.
-		Idempotent: r.op != opCommit && r.op != opUnlock,
+		Idempotent: r.op != opCommit && r.op != opUnlock && r.op != opChangeRetries,
 	})
 	if err == nil && !got.code(fieldcodec.NewDecoder(body)).Complete() {
 		err = errMalformed
@@ -150,9 +189,9 @@ func (s *Service) serve(sc *host.Scope, body []byte) (_ []byte, err error) {
 	case opReport:
 		out.members, err = s.serveReport(sc, &r)
 	case opFetch, opFetchTopic:
-		out.positions, err = s.serveFetch(sc, &r)
+		out, err = s.serveFetch(sc, &r)
 	default:
-		out.positions, err = s.serveChange(sc, &r)
+		out, err = s.serveChange(sc, &r)
 	}
 	return out.code(fieldcodec.NewEncoder(nil)).Encoded(), err
 }
@@ -173,13 +212,16 @@ func (s *Service) withinLimit(group string, create func() error) error {
 	return err
 }
 
-// Offset returns a group's committed offset, or -1.
-func (s *Service) Offset(sc *host.Scope, group string, queue forward.Partition) (int64, error) {
+// Progress returns what a group has stored about a queue. The offset is -1 if it has committed none.
+func (s *Service) Progress(sc *host.Scope, group string, queue forward.Partition) (Progress, error) {
 	got, err := s.call(sc, &request{op: opFetch, group: group, positions: []Position{{Queue: queue}}})
-	if err != nil || len(got.positions) == 0 {
-		return -1, err
+	switch {
+	case err != nil || len(got.positions) == 0:
+		return Progress{Position: Position{queue, -1}}, err
+	case len(got.unknown) > 0:
+		return got.unknown[0], nil
 	}
-	return got.positions[0].Offset, nil
+	return Progress{Position: got.positions[0]}, nil
 }
 
 // Reads reports whether remoting clients have committed offsets of a group in a topic.
@@ -189,10 +231,21 @@ func (s *Service) Reads(sc *host.Scope, group string, t *replica.Topic) (bool, e
 	return len(got.positions) > 0, err
 }
 
-// Commit returns once the offsets are durable. They never expire.
-func (s *Service) Commit(sc *host.Scope, group string, offsets []Position) error {
-	_, err := s.call(sc, &request{op: opCommit, group: group, positions: offsets})
-	return err
+// Commit returns once the offsets are durable. They never expire. It leaves out, and returns as conflicts, the queues
+// whose failed retries are not those that the changes expect.
+func (s *Service) Commit(
+	sc *host.Scope, group string, offsets []Position, changes []RetryChange,
+) (conflicts []Progress, _ error) {
+	got, err := s.call(sc, &request{op: opCommit, group: group, positions: offsets, changes: changes})
+	return got.unknown, err
+}
+
+// ChangeRetries is Commit for the failed retries alone.
+func (s *Service) ChangeRetries(sc *host.Scope, group string, change RetryChange) (conflicts []Progress, _ error) {
+	got, err := s.call(sc, &request{
+		op: opChangeRetries, group: group, positions: []Position{{Queue: change.Queue}}, changes: []RetryChange{change},
+	})
+	return got.unknown, err
 }
 
 // Lock returns those of the queues that no other client gets for lockTime, unless this one unlocks them.

@@ -1,0 +1,184 @@
+package remoting
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// listAttemptsMax bounds the writes that meet a list of retries which another broker or connection has just changed.
+const listAttemptsMax = 4
+
+var errListContended = refuse(codeBusy, "other consumers keep changing the group's failed retries; try again")
+
+// commits are offsets that are stored in one write.
+type commits struct {
+	offsets map[forward.Partition]int64
+
+	// consumer.committing guards these:
+	held map[forward.Partition]int64 // what was stored instead, because of pending retries
+	err  error
+}
+
+// prepareCommit runs in the reading task, so that a later offset replaces an earlier one.
+func (k *call) prepareCommit() error {
+	offset := k.number("commitOffset")
+	if err := cmp.Or(k.badField, k.openQueue()); err != nil {
+		return err
+	}
+	if err := k.refuseMix(); err != nil {
+		return err
+	}
+	k.c.mu.Lock()
+	defer k.c.mu.Unlock()
+	g := k.queue.group
+	if g.commits == nil {
+		g.commits = &commits{offsets: map[forward.Partition]int64{}, held: map[forward.Partition]int64{}}
+	}
+	g.commits.offsets[k.queue.partition] = offset
+	k.commits = g.commits
+	return nil
+}
+
+func (k *call) commit() error {
+	k.repeatRetries()
+	if err := k.c.store(k.sc, k.queue.group); err != nil {
+		return err
+	}
+	// For RefuseGRPCGroup. A pull consumer has no other use for it, and the next commit tries again.
+	_, _ = k.groupTopic(retryPrefix + k.request.Fields["consumerGroup"])
+	if offset, held := k.commits.held[k.queue.partition]; held && k.commits.err == nil {
+		return refuse(codeInvalid, "the group %s stays at offset %d of queue %d of %s, because the retry of that message "+
+			"is not stored yet; a later commit moves on", k.queue.group.name, offset, k.queue.partition.Index, k.queue.topic)
+	}
+	return k.commits.err
+}
+
+// flush is store for a group that the connection may not be using.
+func (c *conn) flush(sc *host.Scope, group string) error {
+	c.mu.Lock()
+	g := c.groups[group]
+	c.mu.Unlock()
+	if g == nil {
+		return nil
+	}
+	return c.store(sc, g)
+}
+
+// store returns nil once each of a consumer's earlier commits has its outcome.
+func (c *conn) store(sc *host.Scope, g *consumer) error {
+	if err := g.committing.Acquire(sc, 1); err != nil {
+		return err
+	}
+	defer g.committing.Release(1)
+	c.mu.Lock()
+	pending := g.commits
+	g.commits = nil
+	c.mu.Unlock()
+	if pending == nil {
+		return nil
+	}
+	pending.err = c.writeCommits(sc, g, pending)
+	return nil
+}
+
+// writeCommits stores the offsets. Where the coordinator has failed retries that this broker did not know of, it takes
+// them over, and limits the offset anew.
+func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error {
+	names := c.queueNames(g, pending)
+	queues := slices.SortedFunc(maps.Keys(names), comparePartitions)
+	for range listAttemptsMax {
+		var offsets []roster.Position
+		var changes []roster.RetryChange
+		for _, p := range queues {
+			// The list comes first. If a retry is adopted in between, the limit has it and the write meets a conflict.
+			if change := c.listChange(names[p], p); change.From != "" || change.To != "" {
+				changes = append(changes, change)
+			}
+			offsets = append(offsets, roster.Position{Queue: p, Offset: c.limitCommit(names[p], p, pending)})
+		}
+		conflicts, err := c.s.Roster.Commit(sc, g.name, offsets, changes)
+		if err != nil {
+			return err
+		}
+		for _, change := range changes {
+			if !slices.ContainsFunc(conflicts, func(stored roster.Progress) bool { return stored.Queue == change.Queue }) {
+				c.s.retries.listWritten(names[change.Queue], change.To, c.h.Now())
+			}
+		}
+		if len(conflicts) == 0 {
+			return nil
+		}
+		queues = nil
+		for _, stored := range conflicts {
+			c.takeOver(names[stored.Queue], stored)
+			queues = append(queues, stored.Queue)
+		}
+	}
+	return errListContended
+}
+
+func (c *conn) queueNames(g *consumer, pending *commits) map[forward.Partition]queueName {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := make(map[forward.Partition]queueName, len(pending.offsets))
+	for _, p := range slices.SortedFunc(maps.Keys(pending.offsets), comparePartitions) {
+		names[p] = g.queues[p].name()
+	}
+	return names
+}
+
+// limitCommit returns the offset to store, which passes no pending retry.
+func (c *conn) limitCommit(q queueName, p forward.Partition, pending *commits) int64 {
+	offset := c.s.retries.limit(q, pending.offsets[p], c.h.Now())
+	if offset < pending.offsets[p] {
+		pending.held[p] = offset
+	} else {
+		delete(pending.held, p)
+	}
+	return offset
+}
+
+// listChange changes nothing below the feature level that has such lists.
+func (c *conn) listChange(q queueName, p forward.Partition) roster.RetryChange {
+	if !c.s.Member.HasLevel(metadata.LevelSafeguards) {
+		return roster.RetryChange{}
+	}
+	return c.s.retries.listChange(q, p)
+}
+
+// takeOver brings the pending retries of a queue up to date with what the coordinator has stored.
+func (c *conn) takeOver(q queueName, stored roster.Progress) {
+	c.s.retries.adopt(q, stored.Retries, c.state.share, c.h.Now())
+	c.s.retries.noteStored(q, stored.Offset)
+}
+
+// recordFailures stores the failed retries of a queue without waiting for its next commit, which may go to another
+// broker.
+func (c *conn) recordFailures(sc *host.Scope, q queueName) error {
+	t := c.s.Topics.Live(q.topic)
+	if t == nil || !t.Has(q.partition) {
+		return nil
+	}
+	for range listAttemptsMax {
+		change := c.listChange(q, forward.Partition{Topic: t.ID, Index: q.partition})
+		if change.To == "" {
+			return nil
+		}
+		conflicts, err := c.s.Roster.ChangeRetries(sc, q.group, change)
+		if err != nil {
+			return err
+		}
+		if len(conflicts) == 0 {
+			c.s.retries.listWritten(q, change.To, c.h.Now())
+			return nil
+		}
+		c.takeOver(q, conflicts[0])
+	}
+	return errListContended
+}
