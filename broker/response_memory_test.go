@@ -38,6 +38,9 @@ func TestLargeKafkaResponsesWaitForMemory(t *testing.T) {
 			configs.Resources = append(configs.Resources,
 				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name})
 		}
+		trial := createOf(time.Minute, numbered(30)...)
+		trial.ValidateOnly = true
+		trial.Version = 6 // the next has random topic ids
 		commit := commitOf(8, "wide", "", -1, 1, "")
 		for n := range int32(partitions) {
 			commit.Topics[0].Partitions = append(commit.Topics[0].Partitions,
@@ -57,6 +60,7 @@ func TestLargeKafkaResponsesWaitForMemory(t *testing.T) {
 			&kmsg.DescribeLogDirsRequest{Version: 4},
 			&kmsg.ElectLeadersRequest{Version: 2},
 			configs,
+			trial,
 			&kmsg.ListGroupsRequest{Version: 4},
 			&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{"joined"}},
 			&kmsg.OffsetFetchRequest{Version: 7, Group: "wide"},

@@ -24,7 +24,7 @@ type Pipeline struct {
 	// WritingSince is the host.Time at which the write in progress began, and 0 between writes. The front end sets it.
 	WritingSince atomic.Int64
 	// The front end also sets these, for Gateway.EndCrowdingWaits.
-	JoiningSince atomic.Int64 // a host.Time; 0 unless the next response waits for a rebalance
+	JoiningSince atomic.Int64 // a host.Time; 0 unless the next response waits for a rebalance, or for memory
 	Polling      atomic.Bool  // the next response waits for records
 	WakePoll     func()       // makes a long poll call Conn.MustEndPoll again; set before Polling
 

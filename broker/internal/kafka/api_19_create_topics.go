@@ -51,9 +51,15 @@ func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 			resp.Topics[i], overrides[i] = s.createRequested(sc, c.identity, want, req.ValidateOnly)
 		}
 	})
+	if err := c.reserve(len(topics) * echoedSettingsBytes); err != nil {
+		return reply{}, err
+	}
 	echoSettings(resp.Topics, overrides, topicDefaults(s))
 	return encode(c, resp), nil
 }
+
+// echoedSettingsBytes is the memory that the settings of one topic take in a response.
+const echoedSettingsBytes = 4 << 10
 
 // echoSettings lists the settings of each created topic. A list costs more than the rest of a creation, so consecutive
 // topics with the same overrides share one.

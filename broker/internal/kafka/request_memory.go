@@ -11,7 +11,7 @@ import (
 const (
 	requestOverhead = 768
 	elementOverhead = 384 // for each topic, partition or other element of a list
-	// exemptOverheadMax is what a request other than Fetch may take as part of its connection: about 2,700 elements.
+	// exemptOverheadMax is what a request other than a fetch may take as part of its connection: about 2,700 elements.
 	exemptOverheadMax = 1 << 20
 )
 
@@ -39,9 +39,8 @@ func (c *call) acquireMemory(size, elements int) error {
 	overhead := requestOverhead + elements*elementOverhead
 	// One request counts as part of its connection, or idle long polls would fill the request memory. A Produce
 	// request does not, because its state can outlive its response.
-	isExempt := c.key == keyFetch || c.key != int16(kmsg.Produce) && overhead <= exemptOverheadMax
-	if isExempt && conn.client.Pipeline.Empty() {
-		overhead = 0
+	if c.key != int16(kmsg.Produce) && conn.client.Pipeline.Empty() {
+		overhead = c.loneOverhead(size, overhead)
 	}
 	memory := conn.srv.requestMemory.For(c.identity)
 	charge := memory.Charge(int64(size + overhead))
@@ -53,6 +52,17 @@ func (c *call) acquireMemory(size, elements int) error {
 	c.overhead = charge - c.bytes
 	return nil
 }
+
+// loneOverhead returns what is charged of the overhead of a request that is alone on its connection. Such a request may
+// use the reserve of the request memory, so many elements must not get it more of that than many bytes would.
+func (c *call) loneOverhead(size, overhead int) int {
+	if c.isFetch() || overhead <= exemptOverheadMax {
+		return 0
+	}
+	return min(overhead, max(requestBytesMax-size, 0))
+}
+
+func (c *call) isFetch() bool { return c.key == keyFetch || c.key == int16(kmsg.ShareFetch) }
 
 // releaseMemory ends the call's charge. The overhead of a Produce request stays while the WAL refers to its state.
 func (c *call) releaseMemory() {

@@ -25,22 +25,26 @@ const (
 	entryBytes = 256
 	// nameListBytes is for a name in a list that grows by doubling.
 	nameListBytes = 32
-	// unknownTotal is the size to which a response may grow when it is built piece by piece. It keeps those that wait
-	// for more out of the room for small transfers.
+	// unknownTotal is the size to which a large response may grow when it is built piece by piece. It keeps those
+	// that wait for more out of the room for small transfers.
 	unknownTotal = math.MaxInt32
 )
 
 // reserve waits until the response may take so many more bytes. If it fails, the connection ends.
 func (c *call) reserve(bytes int) error {
 	conn := c.conn
-	total := unknownTotal
-	if conn.reserved == 0 {
-		total = bytes
-	}
+	isGrowing := conn.reserved > 0
 	conn.reserved += bytes
 	if conn.reserved <= unchargedMax {
 		return nil
 	}
+	total := conn.reserved
+	if isGrowing && int64(total) > conn.srv.gateway.Transfers.Outbound.Small() {
+		total = unknownTotal
+	}
+	// The request keeps its request memory meanwhile, as one that waits for a rebalance does.
+	conn.client.Pipeline.JoiningSince.Store(int64(conn.srv.h.Now()))
+	defer conn.client.Pipeline.JoiningSince.Store(0)
 	if c.copyHold().Resize(conn.sc, conn.srv.h.Now().Add(reserveWaitMax), conn.reserved, total) == nil {
 		return nil
 	}
@@ -138,7 +142,7 @@ func heapBytes(v reflect.Value) (bytes int) {
 func (c *call) chargeResponse(size int) bool {
 	reserved := c.conn.reserved
 	c.conn.reserved = 0
-	if c.key == keyFetch || c.key == int16(kmsg.ShareFetch) || max(size, reserved) <= unchargedMax {
+	if c.isFetch() || max(size, reserved) <= unchargedMax {
 		return false
 	}
 	// A response that only repeats a large request was not reserved. It exists already, so waiting would free nothing,
