@@ -23,7 +23,8 @@ import (
 	"github.com/weirmq/weir/internal/harness/loadgen"
 )
 
-var heldMessages = flag.Int("held", 1_000_000, "how many messages BenchmarkDeliveryHeld holds")
+// With the object WAL, --memory 1GiB has room for about 930,000 unacknowledged deliveries.
+var heldMessages = flag.Int("held", 800_000, "how many messages BenchmarkDeliveryHeld holds")
 
 const (
 	benchQueue = "bench"
