@@ -66,8 +66,8 @@ type operation struct {
 	run     func(*call) error
 	body    bodyKind
 	polls   bool
-	// failed follows any error, even one of admission, and may be nil. If it fails too, the client gets no response.
-	failed func(*call) error
+	// failed follows any error, even one of admission, and may be nil. It can withdraw the response to an answeredError.
+	failed func(k *call, isAnswered bool) (mayAnswer bool)
 	// failsSilently is for requests whose errors clients misread, whereas they retry after a timeout. Those of RocketMQ 4
 	// take a failed query for "no offset", and skip their backlog. Older Go clients take a refused send-back for done.
 	failsSilently bool
@@ -149,8 +149,8 @@ func (k *call) finish(err error) {
 		response = k.failure(err)
 	}
 	_, isAnswered := errors.AsType[answeredError](err)
-	if err != nil && k.op.failed != nil && k.op.failed(k) != nil {
-		isAnswered = false
+	if err != nil && k.op.failed != nil {
+		isAnswered = k.op.failed(k, isAnswered)
 	}
 	if (err == nil || isAnswered || !k.op.failsSilently) && k.request.Flags&(wire.IsOneWay|wire.IsResponse) == 0 {
 		response.Encoding, response.ID, response.Flags = k.request.Encoding, k.request.ID, wire.IsResponse

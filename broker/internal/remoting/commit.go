@@ -97,7 +97,7 @@ func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error
 		var changes []roster.RetryChange
 		for _, p := range queues {
 			// The list comes first. If a retry is adopted in between, the limit has it and the write meets a conflict.
-			if change := c.listChange(names[p], p); change.From != "" || change.To != "" {
+			if change, _ := c.listChange(names[p], p); change.From != "" || change.To != "" {
 				changes = append(changes, change)
 			}
 			offsets = append(offsets, roster.Position{Queue: p, Offset: c.limitCommit(names[p], p, pending)})
@@ -145,40 +145,15 @@ func (c *conn) limitCommit(q queueName, p forward.Partition, pending *commits) i
 }
 
 // listChange changes nothing below the feature level that has such lists.
-func (c *conn) listChange(q queueName, p forward.Partition) roster.RetryChange {
+func (c *conn) listChange(q queueName, p forward.Partition) (change roster.RetryChange, isStored bool) {
 	if !c.s.Member.HasLevel(metadata.LevelSafeguards) {
-		return roster.RetryChange{}
+		return change, true
 	}
-	return c.s.retries.listChange(q, p)
+	change, isStored = c.s.retries.listChange(q, c.h.Now())
+	change.Queue = p
+	return change, isStored
 }
 
-// takeOver brings the pending retries of a queue up to date with what the coordinator has stored.
 func (c *conn) takeOver(q queueName, stored roster.Progress) {
-	c.s.retries.adopt(q, stored.Retries, c.state.share, c.h.Now())
-	c.s.retries.noteStored(q, stored.Offset)
-}
-
-// recordFailures stores the failed retries of a queue without waiting for its next commit, which may go to another
-// broker.
-func (c *conn) recordFailures(sc *host.Scope, q queueName) error {
-	t := c.s.Topics.Live(q.topic)
-	if t == nil || !t.Has(q.partition) {
-		return nil
-	}
-	for range listAttemptsMax {
-		change := c.listChange(q, forward.Partition{Topic: t.ID, Index: q.partition})
-		if change.To == "" {
-			return nil
-		}
-		conflicts, err := c.s.Roster.ChangeRetries(sc, q.group, change)
-		if err != nil {
-			return err
-		}
-		if len(conflicts) == 0 {
-			c.s.retries.listWritten(q, change.To, c.h.Now())
-			return nil
-		}
-		c.takeOver(q, conflicts[0])
-	}
-	return errListContended
+	c.s.retries.takeOver(q, stored, c.state.share, c.h.Now())
 }

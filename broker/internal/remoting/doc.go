@@ -15,6 +15,7 @@
 //	retry.go          storing retries and dead letters
 //	retry_pending.go  the retries that are not stored yet, which hold commits back
 //	retry_list.go     the failed ones as they are stored beside a group's offset
+//	retry_record.go   storing that list as soon as a send-back has failed
 //	pull.go           reading
 //	consumers.go      heartbeats, members and locks
 //	offsets.go        queries for the offsets of groups and of queues

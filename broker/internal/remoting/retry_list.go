@@ -2,6 +2,7 @@ package remoting
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"math"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/remoting/roster"
 	"github.com/weirmq/weir/host"
 )
@@ -17,26 +17,44 @@ import (
 // The failed retries of a queue are stored beside the group's offset, so that they outlast the broker that saw them
 // fail. A broker replaces the stored list only if it has taken over all of it. docs/format/rocketmq.md has the text.
 
-// listedMax keeps a list within the default offset.metadata.max.bytes of 4,096.
-const listedMax = 100
+const (
+	// listedMax keeps a list within the default offset.metadata.max.bytes of 4,096.
+	listedMax = 100
+	// offeredMax is more than the writes of a queue's list that are in progress, or whose outcome is unknown.
+	offeredMax = 16
+)
 
-// storedList is the list that a queue had when this broker last read or wrote it.
+// storedList is what this broker knows of the list of a queue.
 type storedList struct {
-	text   string
-	usedAt host.Time
+	text    string     // when this broker last read or wrote it
+	offered [][32]byte // the digests of the latest lists that this broker has tried to write
+	usedAt  host.Time
 }
 
-// listChange returns what a write of the queue's offset must do to the stored list.
-func (p *pendingRetries) listChange(q queueName, partition forward.Partition) roster.RetryChange {
+// listChange returns what a write of the queue's offset must do to the stored list. isStored reports that the list
+// has all failures already.
+func (p *pendingRetries) listChange(q queueName, now host.Time) (change roster.RetryChange, isStored bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var failed []*retry
+	isStored = true
 	for _, r := range p.groups[q.group] {
-		if r.queue == q && r.hasFailed {
+		if r.queue == q && r.hasFailed && !r.passed {
 			failed = append(failed, r)
+			isStored = isStored && r.listed
 		}
 	}
-	return roster.RetryChange{Queue: partition, From: p.lists[q].text, To: formatRetries(failed)}
+	list := p.lists[q]
+	change = roster.RetryChange{From: list.text, To: formatRetries(failed)}
+	if change.From == "" && change.To == "" {
+		return change, true
+	}
+	if digest := sha256.Sum256([]byte(change.To)); change.To != "" && !slices.Contains(list.offered, digest) {
+		list.offered = append(list.offered[max(len(list.offered)+1-offeredMax, 0):], digest)
+	}
+	list.usedAt = now
+	p.lists[q] = list
+	return change, isStored
 }
 
 // listWritten notes that the coordinator has stored a list from listChange.
@@ -47,22 +65,55 @@ func (p *pendingRetries) listWritten(q queueName, text string, now host.Time) {
 }
 
 func (p *pendingRetries) rememberList(q queueName, text string, now host.Time) {
-	if text == "" {
+	entries, hasFailures := parseRetries(text), false
+	for _, r := range p.groups[q.group] {
+		if r.queue == q && r.hasFailed {
+			hasFailures = true
+			r.listed = r.listed || r.isAmong(entries)
+		}
+	}
+	if text == "" && !hasFailures {
 		delete(p.lists, q)
 	} else {
-		p.lists[q] = storedList{text, now}
+		p.lists[q] = storedList{text: text, offered: p.lists[q].offered, usedAt: now}
 	}
 }
 
-// adopt takes over the retries of a list that the coordinator has returned, unless this broker knows it already.
-func (p *pendingRetries) adopt(q queueName, text string, memory clientmem.Share, now host.Time) {
+// isAmong reports whether the entries of a list stand for a retry.
+func (r *retry) isAmong(entries []*retry) bool {
+	return slices.ContainsFunc(entries, func(entry *retry) bool {
+		if entry.state == retryOverflowed {
+			return entry.offset <= r.offset
+		}
+		return entry.offset == r.offset && r.state != retryOverflowed
+	})
+}
+
+// takeOver brings the retries of a queue up to date with what the coordinator has stored. It is one step, so that no
+// commit is limited by a retry that the stored offset has passed.
+func (p *pendingRetries) takeOver(q queueName, stored roster.Progress, memory clientmem.Share, now host.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if text == p.lists[q].text {
-		return
+	known := p.lists[q]
+	// A list of this broker's own has nothing new, and its last entry would hold the offset for retries that are known.
+	if stored.Retries != known.text && !slices.Contains(known.offered, sha256.Sum256([]byte(stored.Retries))) {
+		p.adopt(q, parseRetries(stored.Retries), memory, now)
 	}
-	p.rememberList(q, text, now)
-	for _, r := range parseRetries(text) {
+	p.rememberList(q, stored.Retries, now)
+	p.notePassed(q, stored.Offset)
+}
+
+// adopt adds the entries of another's list. A retry that has left the list was finished there, or ended by a reset.
+func (p *pendingRetries) adopt(q queueName, entries []*retry, memory clientmem.Share, now host.Time) {
+	p.remove(q.group, func(r *retry) bool {
+		hasLeft := r.queue == q && r.listed && r.state != retryRunning && !r.isAmong(entries)
+		if hasLeft {
+			// The list may be older than this broker's last write, which must then bring the retry back.
+			delete(p.lists, q)
+		}
+		return hasLeft
+	})
+	for _, r := range entries {
 		r.queue = q
 		r.memory = memory
 		r.usedAt = now

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
 )
 
 func emptyRetries() *pendingRetries {
@@ -34,10 +34,12 @@ func TestAnotherBrokerHoldsBackEveryFailedRetry(t *testing.T) {
 			first.failed(r)
 			owed[offset] = true
 		}
-		list := first.listChange(q, forward.Partition{}).To
+		offer, _ := first.listChange(q, 0)
+		list := offer.To
 		require.Less(t, len(list), metadataBytesMax)
-		second.adopt(q, list, memory, 0)
-		change := second.listChange(q, forward.Partition{})
+		second.takeOver(q, roster.Progress{Retries: list}, memory, 0)
+		change, isStored := second.listChange(q, 0)
+		require.True(t, isStored)
 		require.Equal(t, list, change.From)
 		require.Equal(t, list, change.To)
 		for r := second.next(q); r != nil; r = second.next(q) {
@@ -50,8 +52,43 @@ func TestAnotherBrokerHoldsBackEveryFailedRetry(t *testing.T) {
 			require.GreaterOrEqual(t, offset, limit)
 		}
 		second.reread(q, limit)
-		require.Empty(t, second.listChange(q, forward.Partition{}).To)
+		change, _ = second.listChange(q, 0)
+		require.Empty(t, change.To)
 	})
+}
+
+// manyFailures returns retries that have more failures in one queue than a list can name, and that list.
+func manyFailures(q queueName, memory clientmem.Share) (*pendingRetries, string) {
+	p := emptyRetries()
+	for offset := range int64(2 * listedMax) {
+		r := &retry{queue: q, offset: offset, pulled: true, memory: memory}
+		p.begin(r, 0)
+		p.failed(r)
+	}
+	change, _ := p.listChange(q, 0)
+	return p, change.To
+}
+
+func TestABrokersOwnListDoesNotHoldItsCommits(t *testing.T) {
+	q, memory := queueName{group: "g"}, clientmem.NewPool(1<<20).Share(clientmem.Subscriptions, 0)
+	p, list := manyFailures(q, memory)
+	p.takeOver(q, roster.Progress{Retries: list}, memory, 0) // the response to its write was lost
+	for r := p.next(q); r != nil; r = p.next(q) {
+		p.stored(r)
+	}
+	require.EqualValues(t, 1000, p.limit(q, 1000, 0))
+}
+
+func TestAResetEndsTheListedRetriesOnly(t *testing.T) {
+	q, memory := queueName{group: "g"}, clientmem.NewPool(1<<20).Share(clientmem.Subscriptions, 0)
+	p, list := manyFailures(q, memory)
+	p.listWritten(q, list, 0)
+	later := &retry{queue: q, offset: 7, pulled: true, memory: memory}
+	p.begin(later, 0)
+	p.failed(later)
+	p.takeOver(q, roster.Progress{}, memory, 0)
+	require.Same(t, later, p.next(q))
+	require.Nil(t, p.next(q))
 }
 
 func FuzzListOfRetries(f *testing.F) {
@@ -61,4 +98,13 @@ func FuzzListOfRetries(f *testing.F) {
 		list := formatRetries(parseRetries(text))
 		require.Equal(t, list, formatRetries(parseRetries(list)))
 	})
+}
+
+func TestALateResponseWithAnOlderListLosesNoRetry(t *testing.T) {
+	q, memory := queueName{group: "g"}, clientmem.NewPool(1<<20).Share(clientmem.Subscriptions, 0)
+	p, list := manyFailures(q, memory)
+	p.listWritten(q, list, 0)
+	p.takeOver(q, roster.Progress{Retries: "500/0/16"}, memory, 0)
+	p.takeOver(q, roster.Progress{Retries: list}, memory, 0) // the conflict of its next commit
+	require.Zero(t, p.limit(q, 1000, 0))
 }

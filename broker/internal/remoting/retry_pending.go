@@ -42,6 +42,7 @@ type retry struct {
 	usedAt    host.Time
 	passed    bool // the stored offset is beyond the message already
 	hasFailed bool // at least once, so it belongs in the stored list
+	listed    bool // the stored list has been seen to have it
 }
 
 type retryState uint8
@@ -138,6 +139,7 @@ func (p *pendingRetries) overflow(r *retry) {
 	for _, other := range p.groups[r.queue.group] {
 		if other.queue == r.queue && other.state == retryOverflowed {
 			other.offset = min(other.offset, r.offset)
+			other.listed = false
 			return
 		}
 	}
@@ -169,16 +171,13 @@ func (p *pendingRetries) limit(q queueName, offset int64, now host.Time) int64 {
 			r.usedAt = now
 		}
 	}
-	p.rememberList(q, p.lists[q].text, now)
 	p.sweep(now)
 	return offset
 }
 
-// noteStored takes the group's stored offset, which a reset or a commit at another broker may have moved past a
+// notePassed takes the group's stored offset, which a reset or a commit at another broker may have moved past a
 // retry. Commits still try to store that retry until it expires, but it must not move the offset back.
-func (p *pendingRetries) noteStored(q queueName, offset int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (p *pendingRetries) notePassed(q queueName, offset int64) {
 	p.remove(q.group, func(r *retry) bool { return r.queue == q && r.state == retryOverflowed && r.offset < offset })
 	for _, r := range p.groups[q.group] {
 		if r.queue == q && r.offset < offset {

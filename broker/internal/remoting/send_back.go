@@ -72,14 +72,14 @@ func (k *call) sendBack() error {
 	return cmp.Or(failure, absence)
 }
 
-// sendBackFailed leaves the message to the group's next commit, even if the request was refused before it ran. It
-// returns an error if only this broker knows of that.
-func (k *call) sendBackFailed() error {
+// sendBackFailed leaves the message to the group's next commit, even if the request was refused before it ran. The
+// client may take a response for success, so it gets one only after the failure is stored.
+func (k *call) sendBackFailed(isAnswered bool) (mayAnswer bool) {
 	if k.back == nil && k.c.nc.Client() != nil {
 		_ = k.prepareSendBack() // the call has its error
 	}
 	if k.back == nil {
-		return nil
+		return isAnswered
 	}
 	if !k.back.tried {
 		for _, r := range k.back.retries {
@@ -87,16 +87,14 @@ func (k *call) sendBackFailed() error {
 		}
 	}
 	k.release()
-	// The call's own scope may be what has ended, and some clients close the connection after a timeout.
-	sc, cancel := k.s.Gateway.Supervisor.Root.Child(k.c.h.Now().Add(waitMax))
-	defer cancel()
 	for _, r := range k.back.retries {
-		if err := k.c.recordFailures(sc, r.queue); err != nil {
-			k.c.warn("failed to record a send-back that has failed; only this broker knows of it", err)
-			return err
+		if !isAnswered {
+			k.c.recordFailuresLater(r.queue)
+		} else if k.c.recordFailures(r.queue) != nil {
+			return false
 		}
 	}
-	return nil
+	return isAnswered
 }
 
 // beginRetries finds the queue of the message without I/O. Another user's commit may store the copy, so the client

@@ -137,6 +137,8 @@ type conn struct {
 	groups                 map[string]*consumer // by stored name
 	producers              map[string]func()    // by producer group; each ends the checks of transactions
 	subscribed             host.Cond            // a heartbeat has arrived
+	unrecorded             []queueName          // see recordFailuresLater
+	recording              bool
 }
 
 // charge is what a connection holds of the memory for clients' state.
