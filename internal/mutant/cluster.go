@@ -14,6 +14,7 @@ var inCluster = []ID{
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
 	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, StorelessKeepsLease, UnreachableKeepsLease,
+	RemotingRetryOverwritten,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 }
