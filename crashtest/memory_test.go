@@ -117,7 +117,7 @@ func TestABurstOfLargeResponsesStaysWithinMemory(t *testing.T) {
 
 // exchangeOnce sends a request, discards the response and closes the connection.
 func exchangeOnce(conn net.Conn, frame []byte) error {
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	if _, err := conn.Write(frame); err != nil {
 		return err
 	}

@@ -90,13 +90,15 @@ type listing[T any] struct {
 	code    Code
 }
 
-// listReserved is buildReserved for a listing, which must not wait. Listings are copied one at a time, because many
-// tasks could otherwise each have most of one.
+// listReserved is buildReserved for a listing. Listings are copied one at a time, because many tasks could
+// otherwise each have most of one.
 func listReserved[T any](c *call, list func() ([]T, error)) (listing[T], error) {
 	turn := &c.conn.srv.listingTurn
 	return buildReserved(c, func() listing[T] {
-		turn.Lock()
-		defer turn.Unlock()
+		if err := turn.Acquire(c.conn.sc, 1); err != nil {
+			return listing[T]{code: codeOf(err)}
+		}
+		defer turn.Release(1)
 		entries, err := list()
 		return listing[T]{entries, codeOf(err)}
 	})

@@ -64,7 +64,7 @@ type Server struct {
 	buffers       buffers
 	responders    responders
 	copies        copyMemory
-	listingTurn   host.Mutex // see listReserved
+	listingTurn   host.Semaphore // see listReserved
 	fetchSessions sessionCache
 	groupLimit    groupLimit
 }
@@ -82,7 +82,7 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 	s.buffers.memory = cfg.ClientMemory.Share(clientmem.ReadBuffers, memory/4)
 	s.producer.Init(s.Member)
 	s.responders.init(h)
-	s.listingTurn.Init(h)
+	s.listingTurn.Init(h, 1)
 	s.groupLimit.init(h)
 	sessionsMax := func() int { return s.Topics.AppliedSettings().Int(clustersettings.FetchSessions) }
 	s.fetchSessions.init(h, sessionsMax, int(memory/memoryPerSessionPartition))
