@@ -14,10 +14,16 @@ func (r *run) watchLeases(call sim.Call) {
 		return
 	}
 	n := r.named(call.Machine)
-	if n == nil || !n.Controller || n.up == nil {
+	if n == nil || !n.Controller {
 		return
 	}
 	now := r.w.Now()
+	if n.up == nil { // its controller may lead already, but cannot be asked until the whole node has started
+		if n.drifted() {
+			r.misled = now
+		}
+		return
+	}
 	if leads, _ := n.up.Controller().Leads(); leads && n.drifted() {
 		r.misled = now
 	}
