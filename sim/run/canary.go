@@ -14,8 +14,9 @@ import (
 const (
 	// oracleCanary reports a checker that accepted a falsified history, or never had one to judge.
 	oracleCanary = "canary"
-	// canarySeedsMax leaves a feature that one seed in five exercises a chance of one in a million to be missed.
-	canarySeedsMax = 64
+	// canarySeedsMax leaves a feature that one seed in thirty exercises a chance of less than one in 10,000 to be
+	// missed. The rarest is a tenant's bill that must be exact. The search ends once it has found every feature.
+	canarySeedsMax = 300
 )
 
 // WithCanary returns what runs a seed and then lies: one acknowledged produce of its history is given another offset,
