@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -85,6 +86,14 @@ func TestBytesThatCrossZonesAreCountedOnce(t *testing.T) {
 	m := c.during(func() { c.roundTrip("events", "zone=a") })
 	near("Kafka in its zone", m.clients("same"), roundTripBytes/3)
 	near("Kafka across zones", m.clients("other"), roundTripBytes*2/3)
+
+	// A node learns the racks of its peers periodically, and until then counts their bytes as unknown.
+	eventually(t, "the racks of all peers", func() error {
+		if heartbeats := c.during(func() { time.Sleep(time.Second) }); heartbeats.nodes("unknown") > 0 {
+			return fmt.Errorf("%.0f bytes went to an unknown zone", heartbeats.nodes("unknown"))
+		}
+		return nil
+	})
 
 	// One partition stores the MQTT topic, so two of the three brokers forward to another zone.
 	const messages, size = 10, 500_000
