@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -24,6 +25,10 @@ const (
 type queueName struct {
 	group, topic string
 	partition    int32
+}
+
+func compareQueueNames(a, b queueName) int {
+	return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 }
 
 // retry is a message that a consumer has sent back, and whose copy is not durable yet.
@@ -207,7 +212,11 @@ func (p *pendingRetries) sweep(now host.Time) {
 			return expired
 		})
 	}
-	maps.DeleteFunc(p.lists, func(_ queueName, l storedList) bool { return now.Sub(l.usedAt) > pendingIdleMax })
+	for _, q := range slices.SortedFunc(maps.Keys(p.lists), compareQueueNames) {
+		if now.Sub(p.lists[q].usedAt) > pendingIdleMax {
+			delete(p.lists, q)
+		}
+	}
 }
 
 func (p *pendingRetries) add(r *retry) {
