@@ -199,7 +199,9 @@ func TestAWriteThatFailsAfterItsChannelHasClosedEndsTheConnection(t *testing.T) 
 				work(k, k.hold(wireTopic))
 				k.call(amqpMethod{ID: amqpwire.ChannelClose})
 				q.w.Block(leader, q.via.m.Name())
-				k.post(amqpMethod{ID: amqpwire.ConnectionClose})
+				if name != "a message" { // there the failure alone must end the connection, and not the timeout of its close
+					k.post(amqpMethod{ID: amqpwire.ConnectionClose})
+				}
 				assert.Equal(t, amqpwire.InternalError, k.await(amqpwire.ConnectionClose).Code)
 			})
 		})
