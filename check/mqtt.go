@@ -204,14 +204,17 @@ func (c *mqttChecker) checkRepeats(s *mqttSession) {
 		connection int
 		value      Value
 	}
-	times, faults := map[arrival]int{}, QueueHistory{Interruptions: c.Interruptions}
+	times := map[arrival]int{}
 	for _, d := range s.deliveries {
 		p, key := c.published[d.Value], arrival{d.Connection, d.Value}
 		if p == nil || d.Retained {
 			continue
 		}
 		times[key]++
-		if times[key] == 1 || times[key] <= c.copiesMax(p) || s.shares(d.Topic) && faults.interrupted(p.Call, d.At) {
+		if times[key] == 1 || times[key] <= c.copiesMax(p) {
+			continue
+		}
+		if s.shares(d.Topic) && interrupted(c.Interruptions, c.Connections[d.Connection].Broker, p.Call, d.At) {
 			continue
 		}
 		c.report(MQTTDuplicated, s.client, "got %s %d times on connection %d", d.Value, times[key], d.Connection)

@@ -114,7 +114,7 @@ func (m *queueMessage) unrecognizedRetries(until int64) (n int) {
 			continue
 		}
 		for _, f := range m.h.Interruptions {
-			if f.Until >= s.Call && f.From <= end {
+			if f.concerns(m.queue.Name, s.Call, end) {
 				n++
 			}
 		}
@@ -122,8 +122,8 @@ func (m *queueMessage) unrecognizedRetries(until int64) (n int) {
 	return n
 }
 
-// checkCopies checks each stored copy by itself. An interruption may duplicate a message that a broker moves, because
-// it is delayed or a dead letter, and such copies cannot be told apart.
+// checkCopies checks each stored copy by itself. An interruption of its queue may duplicate a message that a broker
+// moves, because it is delayed or a dead letter, and such copies cannot be told apart.
 func (m *queueMessage) checkCopies(v *Verdict) {
 	var ids []string
 	for _, l := range m.leases {
@@ -150,14 +150,14 @@ func (m *queueMessage) checkCopies(v *Verdict) {
 			}
 		}
 		sent, first := m.sends[0], slices.Concat(own, dead)[0]
-		if sent.Delay > 0 && m.h.interrupted(sent.Call, first.Return) {
+		if sent.Delay > 0 && interrupted(m.h.Interruptions, m.queue.Name, sent.Call, first.Return) {
 			continue
 		}
 		m.checkOneCopy(own, v)
 		for _, l := range own {
 			m.checkDeadLetters(l, dead, v)
 		}
-		if len(dead) > 0 && !m.h.interrupted(sent.Call, dead[0].Return) {
+		if len(dead) > 0 && !interrupted(m.h.Interruptions, m.queue.Name, sent.Call, dead[0].Return) {
 			m.checkOneCopy(dead, v)
 		}
 	}

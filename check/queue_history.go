@@ -14,8 +14,8 @@ type QueueHistory struct {
 	Clears     []QueueClear    `json:"clears,omitempty"`
 	// Clocks has every period in which some broker's wall clock was wrong.
 	Clocks []ClockError `json:"clocks,omitempty"`
-	// Interruptions has the faults that may duplicate a delayed message or a dead letter. It is nil in the histories of
-	// older releases, where all of those may be duplicated.
+	// Interruptions has, for each queue, the faults that may duplicate its delayed messages and dead letters. It is nil
+	// in the histories of older releases, where all of those may be duplicated.
 	Interruptions []QueueInterruption `json:"interruptions,omitzero"`
 	// DrainedAt, unless 0, is when consumers had deleted every message that they could get after the faults.
 	DrainedAt int64 `json:"drained_at,omitempty"`
@@ -86,19 +86,26 @@ type ClockError struct {
 	Behind int64 `json:"behind"`
 }
 
-// QueueInterruption is a fault that can make a broker copy a message to another topic twice, such as a crash or a move.
+// QueueInterruption is a period in which a process that held some messages was lost, or a call that carried them can
+// have had an unknown outcome. A broker may then copy such a message to another topic twice.
 type QueueInterruption struct {
 	Fault   string `json:"fault"`
 	Machine string `json:"machine,omitempty"` // "" is all of them
 	From    int64  `json:"from"`
 	Until   int64  `json:"until"`
+	// Of limits it to the messages of one queue or, in an MQTTHistory, to the connections at one broker address.
+	Of string `json:"of,omitempty"`
 }
 
-// interrupted reports whether a fault can have repeated the copying of a message, which began after from and whose
+func (f QueueInterruption) concerns(of string, from, until int64) bool {
+	return (f.Of == "" || f.Of == of) && f.Until >= from && f.From <= until
+}
+
+// interrupted reports whether a broker can have repeated the copying of a message, which began after from and whose
 // first copy was delivered at a time.
-func (h *QueueHistory) interrupted(from, delivered int64) bool {
-	return h.Interruptions == nil || slices.ContainsFunc(h.Interruptions, func(f QueueInterruption) bool {
-		return f.Until >= from && f.From <= delivered+queueMoveEnds
+func interrupted(all []QueueInterruption, of string, from, delivered int64) bool {
+	return all == nil || slices.ContainsFunc(all, func(f QueueInterruption) bool {
+		return f.concerns(of, from, delivered+queueMoveEnds)
 	})
 }
 

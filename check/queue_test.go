@@ -150,6 +150,11 @@ func TestQueueSends(t *testing.T) {
 		copyOf(s, 4, "fifo")
 	}
 	delay := func(s *queueScript, by float64) { s.send(3, "q", OK, 2).Delay = seconds(by) }
+	twice := func(s *queueScript, interrupted string) {
+		s.Interruptions = []QueueInterruption{{Fault: "crash", From: seconds(4), Until: seconds(4), Of: interrupted}}
+		delay(s, 2)
+		s.receive(5, "q", 1, 2, 2)
+	}
 	runQueueCases(t, []queueCase{
 		{"never sent", Phantom, func(s *queueScript) { s.receive(4, "q", 1, 2) }},
 		{"refused", Resurrected, func(s *queueScript) { s.send(3, "q", Failed, 2); s.receive(4, "q", 1, 2) }},
@@ -162,6 +167,9 @@ func TestQueueSends(t *testing.T) {
 		{"a failover to a clock within it", QueueDuplicated, func(s *queueScript) { failOver(s, 2, 200) }},
 		{"that clock after a failover", QueueDuplicated, func(s *queueScript) { failOver(s, 0.5, 400) }},
 		{"delayed, twice", "", func(s *queueScript) { delay(s, 2); s.receive(5, "q", 1, 2, 2) }},
+		{"twice after its queue was interrupted", "", func(s *queueScript) { twice(s, "q") }},
+		{"twice after another was", QueueDuplicated, func(s *queueScript) { twice(s, "fifo") }},
+		{"twice after an interruption in an older history", "", func(s *queueScript) { twice(s, "") }},
 		{"early", QueueEarly, func(s *queueScript) { delay(s, 2); s.receive(4.9, "q", 1, 2) }},
 		{"lost", QueueLost, func(s *queueScript) { s.send(3, "q", OK, 2); s.drain(20) }},
 		{"lost after a delivery", QueueLost, func(s *queueScript) {

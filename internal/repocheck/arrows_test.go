@@ -241,8 +241,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 	"sim/internal/story":      {level: 60, may: []string{"check", "host"}},
 	"sim/internal/backlog":    {level: 60, may: []string{"host", "stream", "wal"}},
-	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host", "sim/internal/faultlog"}},
-	"sim/internal/faultlog":   {level: 58, may: []string{"fault", "host"}},
+	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host"}},
+	"sim/internal/faultlog":   {level: 58, may: []string{"check", "fault", "host", "metadata"}},
 
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.
 	"localcluster": {level: 65, may: []string{

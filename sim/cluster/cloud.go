@@ -70,7 +70,7 @@ func (r *run) detached(m *sim.Machine, volume string) {
 		return
 	}
 	if n := r.on(m); n != nil && r.writes(m, volume) {
-		r.excuses.Begin(faultlog.DiskError, "detach of "+volume, n.Name, r.w.Now())
+		r.faultLog.Begin(faultlog.DiskError, "detach of "+volume, n.Name, r.w.Now())
 		if r.w.Running() != m { // who leaves deletes its own
 			r.counts.Stolen++
 		}

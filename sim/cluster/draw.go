@@ -34,9 +34,6 @@ func Draw(seed uint64) workload.Settings {
 	s.DrawHungPuts(seed)
 	drawCloud(workload.Stream(seed, "cloud", 0), s.Cluster)
 	s.Rates, s.Nemesis = nil, nil
-	if drawQuiet(seed, &s) {
-		return s
-	}
 	drawCoreFaults(seed, &s)
 	drawZoneStrike(workload.Stream(seed, "zone strike", 0), &s)
 	drawFeatures(seed, &s)
@@ -94,7 +91,6 @@ func drawCoreFaults(seed uint64, s *workload.Settings) {
 		s.DrawRates(rng)
 		s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
 	}
-	drawNotice(workload.Stream(seed, "notice", 0), s)
 }
 
 // Plain returns the settings of three nodes with both roles, one client of each kind, and nothing that goes wrong.

@@ -191,8 +191,7 @@ func (r *run) stopAll() error {
 		}
 		n.ended = true
 		stopping++
-		// A broker that stops while it recovers a WAL cannot deregister, and is fenced.
-		r.excuses.Begin(faultlog.Stopping, "stop", n.Name, r.w.Now())
+		r.faultLog.Begin(faultlog.Down, "stop", n.Name, r.w.Now())
 		n.m.Host().Go(nil, "supervisor.stop", func(sc *host.Scope) {
 			if err := n.up.Stop(sc); err != nil {
 				n.say(fmt.Errorf("stop: %w", err))

@@ -26,7 +26,7 @@ type checkedProvider struct {
 // then drains again on SIGTERM. So may it during a stall of the caller that ends with this call.
 func (p checkedProvider) Terminate(sc *host.Scope, instance string) error {
 	r := p.caller.r
-	stalled := r.excuses.Has(faultlog.Pause, p.caller.Name, r.w.Now())
+	stalled := r.faultLog.Has(faultlog.Pause, p.caller.Name, r.w.Now())
 	if up := p.caller.up; up != nil && !stalled {
 		up.Controller().Read(func(s *metadata.State) {
 			if why := stillNeeded(s, instance); why != "" {

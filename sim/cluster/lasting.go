@@ -146,7 +146,6 @@ func (p *lastingPhase) block(cuts []cut) {
 
 func (p *lastingPhase) unblock(c cut) {
 	p.r.w.Unblock(c.from, c.to)
-	p.r.excuses.EndLink(c.from, c.to, p.Now())
 }
 
 // raiseFirewalls is repeated, because the autoscaler adds nodes.

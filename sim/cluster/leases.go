@@ -1,38 +1,32 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // watchLeases holds every lease against the metadata of a controller that is about to send something: nobody can have
 // heard of a fence yet that it has applied last. A broker that holds the lease of a fenced epoch is what the rules of
-// leases are there against, whatever else would stop it. Clocks that run badly no lease promises to survive: those of a
-// broker, and those of who led while it ran.
+// leases are there against, whatever else would stop it. It also records the leaders of partitions.
 func (r *run) watchLeases(call sim.Call) {
 	if call.Op != sim.OpSend || r.closing {
 		return
 	}
 	n := r.named(call.Machine)
-	if n == nil || !n.Controller {
+	if n == nil || !n.Controller || n.up == nil {
 		return
 	}
-	now := r.w.Now()
-	if n.up == nil { // its controller may lead already, but cannot be asked until the whole node has started
-		if n.drifted() {
-			r.misled = now
-		}
-		return
-	}
-	if leads, _ := n.up.Controller().Leads(); leads && n.drifted() {
-		r.misled = now
-	}
-	n.up.Controller().Read(r.leasesNested)
-	n.up.Controller().Read(r.excuses.observe)
+	n.up.Controller().Read(func(s *metadata.State) {
+		r.leasesNested(s)
+		r.faultLog.Observe(s, r.w.Now(), r.machineOf)
+	})
 }
 
-// watchEpoch notices a broker that has registered again in its process. It runs before each of the node's sends, so
-// before any client can have logged in to the new broker.
+// watchEpoch notices a broker that has lost its lease, or has registered again in its process. It runs before each of
+// the node's sends, so before any client can have logged in to the new broker.
 func (r *run) watchEpoch(call sim.Call) {
 	if call.Op != sim.OpSend || r.closing {
 		return
@@ -41,22 +35,31 @@ func (r *run) watchEpoch(call sim.Call) {
 	if n == nil || !n.Broker || n.up == nil {
 		return
 	}
-	epoch, _ := n.up.Lease()
+	epoch, leased := n.up.Lease()
 	if n.epoch != 0 && n.epoch != epoch {
 		r.counts.Fenced++
-		r.excuses.rejoined(n)
 		r.crowd.Rejoined(n.Name)
 	}
-	n.epoch = epoch
+	switch {
+	case n.leased && !leased:
+		r.faultLog.Begin(faultlog.Fenced, "lost lease", n.Name, r.w.Now())
+	case !n.leased && leased:
+		r.faultLog.End(faultlog.Fenced, n.Name, r.w.Now())
+	}
+	n.epoch, n.leased = epoch, leased
 }
 
 // toleratedDrift, in parts per million, is what the margin between a lease and its fence allows for.
 const toleratedDrift = 1_000
 
-// drifted reports whether the node's monotonic clock has run badly during a lease that may still be held. At half
-// speed, one lasts twice as long.
-func (n *node) drifted() bool {
-	return n.m.ClockError(n.r.w.Now().Add(-3*n.r.set.Cluster.Lease)).Drift > toleratedDrift
+// driftLeases is for how many leases a drifting clock can matter. At half speed a lease lasts twice as long, and a new
+// leader waits for those that its predecessor has granted.
+const driftLeases = 5
+
+// clockDrifted reports whether the monotonic clock of any node has just run so badly that leases promise nothing.
+func (r *run) clockDrifted() bool {
+	since := r.w.Now().Add(-driftLeases * r.set.Cluster.Lease)
+	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.m.ClockError(since).Drift > toleratedDrift })
 }
 
 func (r *run) leasesNested(s *metadata.State) {
@@ -72,9 +75,8 @@ func (r *run) leasesNested(s *metadata.State) {
 		if b, known := s.Broker(n.ID); !known || b.Epoch < epoch || b.Deregistered {
 			continue
 		}
-		misled := r.misled > 0 && r.w.Now().Sub(r.misled) <= 2*r.set.Cluster.Lease
 		switch {
-		case !misled && !n.drifted():
+		case !r.clockDrifted():
 			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return
 		case n.ObjectWAL: // it has no fence word, so only the lease guards its reads

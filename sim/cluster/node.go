@@ -39,6 +39,7 @@ type node struct {
 	held     bool  // this incarnation cannot go above the feature level at which the cluster began
 	drained  bool  // an operator asked to drain this incarnation
 	epoch    int64 // of this incarnation's broker, when it was last seen
+	leased   bool  // that broker held its lease then
 	back     time.Duration
 	zombie   *workload.Strike // to come at the next commit
 	synced   bool             // … of which the fence word was read
@@ -78,7 +79,7 @@ func (n *node) boot() {
 	if n.m.Alive() || n.r.closing || n.doomed() {
 		return
 	}
-	n.ended, n.drained, n.epoch = false, false, 0
+	n.ended, n.drained, n.epoch, n.leased = false, false, 0, false
 	workload.NoteBoot(n.r.crowd, n.m)
 	n.bootedAt, n.held = n.r.w.Now(), n.startsHeld()
 	if n.r.set.Tiny {
@@ -114,14 +115,14 @@ func (n *node) say(err error) {
 var errStoreRefused = errors.New("the store failed its test")
 
 // mayEnd reports whether an exit has a cause. The node's disk failed; a fault made its store fail the test of a start;
-// it needs a feature level that the cluster lacks; it was drained and then fenced; or a recent fault kept the previous
-// holder of its id from being fenced in time. An outage or a lost lease is none.
+// it needs a feature level that the cluster lacks; it was drained and then fenced; or it has new disks, and the
+// previous holder of its id is not fenced yet. An outage or a lost lease is none.
 func (n *node) mayEnd(err error) bool {
 	switch {
 	case n.diskFailed():
 		return true
 	case errors.Is(err, errStoreRefused):
-		return n.r.excuses.Has(faultlog.Store|faultlog.StoreLie, n.Name, n.bootedAt)
+		return n.r.faultLog.Has(faultlog.Store|faultlog.StoreLie, n.Name, n.bootedAt)
 	case errors.Is(err, real.ErrNoAssignment):
 		return !n.r.upgradedBefore(n.bootedAt)
 	case errors.Is(err, real.ErrLevelRaised):
@@ -129,13 +130,12 @@ func (n *node) mayEnd(err error) bool {
 	case errors.Is(err, real.ErrRetired):
 		return n.drained || n.instance != nil // the autoscaler drains its own instances
 	}
-	_, cutOff := n.r.excuses.lostLease(n)
-	return cutOff && n.blank && errors.Is(err, real.ErrNodeTaken)
+	return n.blank && errors.Is(err, real.ErrNodeTaken)
 }
 
 // diskFailed reports whether a disk of the running process has had a fault that may end it.
 func (n *node) diskFailed() bool {
-	return n.r.excuses.Has(faultlog.DiskError, n.Name, faultlog.Ongoing)
+	return n.r.faultLog.Has(faultlog.DiskError, n.Name, faultlog.Ongoing)
 }
 
 func (n *node) serve(h host.Host, sc *host.Scope) error {
@@ -170,14 +170,23 @@ func (n *node) stop(back time.Duration) {
 
 // leave ends the node in order, within a time: then its machine goes.
 func (n *node) leave(takes, back time.Duration) {
-	fair := n.fair(takes)
 	n.end(takes, back, func(sc *host.Scope, up *real.Node) error {
 		err := up.Leave(sc, takes*3/4)
-		if fair() && sc.Err() == nil {
-			n.leavesNothing()
+		if n.Broker && sc.Err() == nil && !n.holdsOpenWAL() {
+			n.r.counts.Left++
 		}
 		return err
 	})
+}
+
+// holdsOpenWAL reports whether another broker would have to recover a WAL if the node's machine went now.
+func (n *node) holdsOpenWAL() (holds bool) {
+	n.r.newest(func(s *metadata.State) {
+		holds = slices.ContainsFunc(s.WALs(), func(w metadata.WAL) bool {
+			return w.Held && w.Holder == n.ID && w.State == metadatapb.WalState_WAL_STATE_OPEN
+		})
+	})
+	return holds
 }
 
 func (n *node) end(takes, back time.Duration, fn func(*host.Scope, *real.Node) error) {
@@ -221,7 +230,6 @@ func (r *run) onKill(m *sim.Machine) {
 func (n *node) lost() bool { return n.gone || n.leaving || n.planned && n.back == 0 }
 
 func (n *node) died() {
-	n.r.excuses.Begin(faultlog.Down, "restart", n.Name, n.r.w.Now())
 	if n.killed != "" && n.last.Machine == n.Name {
 		n.r.crashes = append(n.r.crashes, n.last.Place()+" "+n.killed)
 	}
@@ -367,6 +375,16 @@ func (r *run) on(m *sim.Machine) *node {
 		}
 	}
 	return nil
+}
+
+// machineOf returns the newest machine with a node id, or "".
+func (r *run) machineOf(broker int32) string {
+	for _, n := range slices.Backward(r.nodes) {
+		if n.ID == broker {
+			return n.Name
+		}
+	}
+	return ""
 }
 
 // takenAway tells whether metadata has taken a WAL, by the name of its file, from the broker that made it.

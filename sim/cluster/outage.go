@@ -17,7 +17,7 @@ func drawOutage(rng *rand.Rand, s *workload.Settings) {
 	}
 	s.DrawOutage(rng, oneIn)
 	if s.Outage.Length > 0 {
-		s.Disk.Sync.Tail, s.Disk.Sync.Worst = 0, 0 // a slow sync would excuse a lost epoch
+		s.Disk.Sync.Tail, s.Disk.Sync.Worst = 0, 0 // a slow sync can cost a broker its epoch
 	}
 	if s.Outage.Length == 0 && len(names(c, func(n *workload.ClusterNode) bool { return n.Controller })) >= 3 {
 		s.DrawOutage(rng, 12)

@@ -9,11 +9,10 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// drawRelayFaults adds faults that hit only relay objects. Those of the whole store would excuse much more.
+// drawRelayFaults adds faults that hit only relay objects.
 func drawRelayFaults(rng *rand.Rand, s *workload.Settings) {
 	x := s.Cluster.Routing
 	if x == nil {
@@ -30,12 +29,11 @@ func drawRelayFaults(rng *rand.Rand, s *workload.Settings) {
 // relayStore is a broker's store, with the faults of relay objects.
 type relayStore struct {
 	objectstore.Store
-	x       *routing
-	h       host.Host
-	machine string
+	x *routing
+	h host.Host
 }
 
-// hits decides whether a fault hits a request, and records it.
+// hits decides whether a fault hits a request, and counts it.
 func (s relayStore) hits(kind workload.RelayFaultKind, key string) bool {
 	x, r := s.x, s.x.r
 	if !strings.HasPrefix(key, workload.RelayPrefix) {
@@ -51,7 +49,6 @@ func (s relayStore) hits(kind workload.RelayFaultKind, key string) bool {
 	}
 	x.faultyAt = now
 	r.work.Add(kind.Work(), 1)
-	r.excuses.Add(faultlog.Fault{Kind: faultlog.Relay, Name: kind.Work(), Machine: s.machine, From: now, Until: now})
 	return true
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -96,7 +95,7 @@ func (d *routingDrill) stalled() *resident.App {
 
 // moveSlack is the delay from a move since some time: the new leader's link has to find out that relay objects fail.
 func (d *routingDrill) moveSlack(since host.Time) time.Duration {
-	if d.r.routing.forced == "" || d.r.excuses.Last("", faultlog.Move, nil).Until < since {
+	if d.r.routing.forced == "" || d.r.faultLog.LeaderChangedAt() < since {
 		return 0
 	}
 	return tunnelSlack

@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// No node fails while the clients work, so little is excused.
 func TestRoutingSurvivesRelayFaultsAndALostZone(t *testing.T) {
 	s := cluster.Plain()
 	s.Duration = 8 * time.Second

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -42,9 +43,8 @@ type run struct {
 	closing   bool     // the world ends
 	rests     bool     // every node has stopped in order
 	outgoing  []uint64 // members that are to be taken out of the quorum
-	excuses   excuses
+	faultLog  *faultlog.Log
 	clusterID string     // of the first node that started
-	misled    host.Time  // when somebody led last whose clock ran badly
 	cutOff    bool       // the lasting cuts have begun
 	residents int        // applications that were served in spite of them
 	work      check.Work // of the checks of zones
@@ -64,7 +64,7 @@ func Replay(p workload.Plan, o workload.Options) *workload.Result {
 func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	r := &run{crowd: workload.NewCrowd(p), plan: p, set: &p.Settings, replay: replay, promises: newPromises()}
 	r.holders.init(r)
-	r.excuses.init(r)
+	r.faultLog = workload.FaultLog(r.crowd)
 	r.ledger = r.crowd.NewLedger()
 	s := r.set
 	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
@@ -88,7 +88,7 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 		Acked: r.acked, State: r.state, Ending: r.ending, Metadata: r.newest,
 	})
 	if r.routing != nil {
-		workload.UseZones(r.crowd, r.routing.machineOf)
+		workload.UseZones(r.crowd, r.machineOf)
 	}
 	return r
 }
@@ -141,8 +141,6 @@ func (r *run) Schedule() {
 	r.planStrikes()
 	r.planAudits()
 	r.planFleetEvents()
-	r.watchRecoveries()
-	r.w.After(alarmPoll, alarmWatch{r}.poll)
 	r.mistakes.Audit = r.audit
 	r.mistakes.Begin(r.crowd, r.ledger, servers...)
 }

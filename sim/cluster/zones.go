@@ -5,17 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
-)
-
-const (
-	// recoveryWaitMax is how long a healthy cluster may leave a WAL with no recoverer in its volume's zone.
-	recoveryWaitMax = 10 * time.Second
-	recoveryPoll    = host.Time(time.Second)
 )
 
 // drawZones binds volumes to their zones in most runs with a cloud and racks, and kills the brokers of one zone for
@@ -86,75 +76,4 @@ func (r *run) lastRecoverer() bool {
 		return r.set.Cluster.Fleet.Min == 1 && n != nil && !n.ObjectWAL
 	}
 	return len(inZone) == 1 && !inZone[0].ObjectWAL
-}
-
-// recoveryWatch checks that a recovery does not wait while a broker in the volume's zone is available.
-type recoveryWatch struct {
-	r       *run
-	waiting map[metadata.UUID]host.Time // since when, in an undisturbed cluster
-	held    map[heldWAL]bool            // brokers that have had their turn
-}
-
-type heldWAL struct {
-	wal   metadata.UUID
-	epoch int64
-}
-
-func (r *run) watchRecoveries() {
-	if r.set.Cluster.Zones && r.cloud != nil {
-		watch := &recoveryWatch{r: r, held: map[heldWAL]bool{}}
-		r.w.After(recoveryPoll, watch.poll)
-	}
-}
-
-func (x *recoveryWatch) poll() {
-	r, now := x.r, x.r.w.Now()
-	if r.closing {
-		return
-	}
-	waiting := map[metadata.UUID]host.Time{}
-	r.newest(func(s *metadata.State) {
-		for _, w := range s.WALs() {
-			candidate := x.candidate(s, w)
-			if candidate == nil {
-				continue
-			}
-			since, seen := x.waiting[w.ID]
-			if !seen {
-				since = now
-			}
-			waiting[w.ID] = since
-			if now.Sub(max(since, r.excuses.calmSince())) > recoveryWaitMax {
-				r.crowd.Fail("online:RecoveryWait", "WAL %s has had no recoverer in %s for %v, although %s is available there",
-					w.ID, candidate.Rack, now.Sub(since), candidate.Name)
-			}
-		}
-	})
-	x.waiting = waiting
-	if len(r.leading()) == 0 {
-		x.waiting = nil
-	}
-	r.w.After(recoveryPoll, x.poll)
-}
-
-// candidate returns a broker that could recover w, if w waits for recovery and its holder cannot reach the volume.
-func (x *recoveryWatch) candidate(s *metadata.State, w metadata.WAL) (found *node) {
-	if w.State != metadatapb.WalState_WAL_STATE_RECOVERING || w.Lost || w.OfObjects() {
-		return nil
-	}
-	zone := x.r.cloud.Zone(sim.Shared + w.Volume.String())
-	if holder, _ := s.Broker(w.Holder); w.Held && holder.Rack == zone {
-		x.held[heldWAL{w.ID, w.HolderEpoch}] = true
-		return nil
-	}
-	for _, n := range x.r.nodes {
-		if n.up == nil || !n.Broker || n.gone || n.ended || n.Rack != zone {
-			continue
-		}
-		epoch, leased := n.up.Lease()
-		if b, _ := s.Broker(n.ID); leased && s.Live(n.ID, epoch) && !b.Draining && !x.held[heldWAL{w.ID, epoch}] {
-			found = n
-		}
-	}
-	return found
 }

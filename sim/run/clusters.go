@@ -96,7 +96,7 @@ func writeCluster(b *strings.Builder, c *workload.ClusterCounts) {
 	}
 	fmt.Fprintf(b, "cluster: %d moves, %d WALs taken over, %d pauses within a commit, %d of them with a frozen clock, "+
 		"%d network partitions, %d nodes joined, %d controllers removed, %d nodes with new disks, %d volumes detached from "+
-		"running machines, %d notices, %d of them undisturbed, %d drains, %d nodes permanently lost, %d frozen, %d stopped "+
+		"running machines, %d notices, %d drained in time, %d drains, %d nodes permanently lost, %d frozen, %d stopped "+
 		"by fencing, %d WALs corrupted beyond the fault model, %d upgrades\n",
 		c.Moves, c.Takeovers, c.Zombies, c.Still, c.Splits, c.Joined, c.Removed, c.Blank, c.Stolen, c.Notices,
 		c.Left, c.Drains, c.Gone, c.Frozen, c.Fenced, c.Spoilt, c.Upgrades)

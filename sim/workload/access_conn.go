@@ -71,7 +71,6 @@ func (k *accessClient) anyBroker() string {
 // dial returns a new connection, or nil.
 func (k *accessClient) dial(broker, port string) *brokerConn {
 	c := &brokerConn{broker: broker, number: len(k.dialedConns), wire: k.a.wire.to(listenerAddress(k, broker, port))}
-	c.wire.excuses = nil                         // the checker of access judges throttles and ended logins
 	c.wire.hopeless = new(k.a.wire.guide != nil) // a cluster has other brokers
 	k.dialedConns = append(k.dialedConns, c)
 	sc, cancel := k.sc.Child(k.a.h.Now() + requestTimeout/2)

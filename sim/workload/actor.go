@@ -43,8 +43,6 @@ type actor struct {
 	currentID   [16]byte      // of the admin's topic as it is now; zero = not known
 	byID        bool          // it names topics by their ids
 	skipsSync   bool          // see Client.SkipsSync
-	joined      membership    // from the last JoinGroup response
-	renewedAt   host.Time     // no rebalance that can remove the member began before
 	timeless    bool          // it tells no largest timestamp
 	filled      []check.Value // acknowledged in the admin's topic as it is now
 	deleted     map[check.Value]bool

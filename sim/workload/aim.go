@@ -84,7 +84,7 @@ func (c *WindowCounts) hit(kind AimedFault, n int) {
 type windowGroup struct {
 	windows     []window.ID
 	reachable   func(*Settings) bool
-	aims        int  // the most in a run that is no small world; half as many on average
+	aims        int  // the most in a run that is no focused seed; half as many on average
 	onlyCluster bool // no standalone server enters them
 }
 
@@ -125,7 +125,7 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.MQTTDecided, window.MQTTDurable, window.MQTTForwarded},
 			reachable: withFeature(mqttFeature()), aims: 4},
 
-		// Only small worlds aim at the rest.
+		// Only focused seeds aim at the rest.
 		{windows: []window.ID{window.MQTTPrepared, window.MQTTSaved, window.MQTTSubscribed, window.MQTTSealed},
 			reachable: withFeature(mqttFeature())},
 		{windows: []window.ID{window.AMQPRouted, window.AMQPLeased, window.AMQPCommitting, window.QueueSettling,
@@ -152,7 +152,7 @@ func WindowNames(cluster bool) (names []string) {
 	return slices.Compact(names)
 }
 
-// DrawAims aims faults at the windows that the run's clients can reach, in small worlds and three other runs of four.
+// DrawAims aims faults at the windows that the run's clients can reach, in focused seeds and three other runs of four.
 // It follows the draws of clients.
 func (s *Settings) DrawAims(rng *rand.Rand) {
 	if s.SmallWorld != nil {
@@ -249,7 +249,7 @@ func (a *aimer) fire(m *sim.Machine, aim Aim) (stall time.Duration) {
 		m.Kill()
 		return 0
 	case AimStall:
-		a.c.excuses.Add(faultlog.Fault{Kind: faultlog.Pause, Name: "stall in " + aim.Window, Machine: m.Name(),
+		a.c.faultLog.Add(faultlog.Fault{Kind: faultlog.Pause, Name: "stall in " + aim.Window, Machine: m.Name(),
 			From: a.c.w.Now(), Until: a.c.w.Now().Add(aim.For)})
 		return aim.For
 	case AimStoreOutage:

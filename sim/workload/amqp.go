@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
@@ -119,12 +118,7 @@ func newAMQPRun(c *Crowd) featureRun {
 }
 
 func (r *amqpRun) restarted(addr string, since int64) bool {
-	for f := range r.world.c.excuses.Affecting("", faultlog.Down) {
-		if f.Name == "start" && f.Machine == machineOf(addr) && int64(f.From) > since {
-			return true
-		}
-	}
-	return false
+	return int64(r.world.c.boots[machineOf(addr)]) > since
 }
 
 func (r *amqpRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.AMQPClient {
@@ -170,7 +164,7 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 			k.CheckDiscipline()
 		}
 	case OpAMQPBurst:
-		_ = k.ShareBurst() // it has asked for the fault that explains it
+		_ = k.ShareBurst() // only after healing must it succeed
 	case OpAMQPKeep:
 		r.keeper.Task = k.Task
 		r.keeper.Keep()
@@ -220,7 +214,7 @@ func (r *amqpRun) settle() error {
 			return err
 		}
 	}
-	for i := 0; i < 2 && !c.mayLackFeatureLevel(); i++ { // where no fault excuses anything
+	for i := 0; i < 2 && !c.mayLackFeatureLevel(); i++ {
 		_ = r.eventually(fmt.Sprint("try a queue's discipline ", i), func(k *queueclient.AMQPClient) error {
 			k.CheckDiscipline()
 			return nil

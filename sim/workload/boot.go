@@ -64,14 +64,14 @@ func (r *run) Boot() {
 
 // storeRefused reports whether a start failed because a fault made the store deny access, or respond wrongly.
 func (r *run) storeRefused(err error) bool {
-	denied := errors.Is(err, objectstore.ErrDenied) && r.excuses.Has(faultlog.Store, nodeMachine, r.bootedAt)
-	lied := objectstore.Definite(err) && r.excuses.Has(faultlog.StoreLie, nodeMachine, r.bootedAt)
+	denied := errors.Is(err, objectstore.ErrDenied) && r.faultLog.Has(faultlog.Store, nodeMachine, r.bootedAt)
+	lied := objectstore.Definite(err) && r.faultLog.Has(faultlog.StoreLie, nodeMachine, r.bootedAt)
 	return r.node == nil && (denied || lied)
 }
 
 // diskFailed reports whether a disk of the running process has had a fault that may end it.
 func (r *run) diskFailed() bool {
-	return r.excuses.Has(faultlog.DiskError, nodeMachine, faultlog.Ongoing)
+	return r.faultLog.Has(faultlog.DiskError, nodeMachine, faultlog.Ongoing)
 }
 
 func (r *run) serve(h host.Host, sc *host.Scope) error {
@@ -140,7 +140,6 @@ func (r *run) onKill(m *sim.Machine) {
 	}
 	r.retire()
 	r.killedAt = r.w.Now()
-	r.excuses.Begin(faultlog.Down, "restart", nodeMachine, r.w.Now())
 	if r.closing {
 		return
 	}

@@ -25,38 +25,32 @@ type wireClient struct {
 
 	leaderRetries int // how often a read that missed its partition's leader is repeated
 
-	hopeless    *bool // nobody may ever listen again: dial once
-	mixedUp     func(got, want int32)
-	excuses     *excuses    // judges its failures; nil if the broker may hang up or throttle by design
-	transcript  *transcript // nil unless the story needs its requests
-	abandonedAt host.Time   // when a request last got no response, if it has excuses
-	slow        host.Time   // how long it takes to read an answer
-	line        *line       // of the last request
-	lines       []*line
-	buf         []byte  // of the last request
-	head        [4]byte // of the last answer
-	body        []byte  // of the last answer to a fetch
+	hopeless   *bool // nobody may ever listen again: dial once
+	mixedUp    func(got, want int32)
+	transcript *transcript // nil unless the story needs its requests
+	slow       host.Time   // how long it takes to read an answer
+	line       *line       // of the last request
+	lines      []*line
+	buf        []byte  // of the last request
+	head       [4]byte // of the last answer
+	body       []byte  // of the last answer to a fetch
 }
 
 // to returns a client with a connection of its own to one address, which it dials once for each request.
 func (c *wireClient) to(addr string) wireClient {
 	return wireClient{
-		h: c.h, addr: addr, id: c.id, timeout: c.timeout, hopeless: new(true), mixedUp: c.mixedUp, excuses: c.excuses,
+		h: c.h, addr: addr, id: c.id, timeout: c.timeout, hopeless: new(true), mixedUp: c.mixedUp,
 		transcript: c.transcript, zone: c.zone,
 	}
 }
 
 // line is a connection with one node.
 type line struct {
-	toldRoute   // as of the last dial
+	target      string // the machine to which addr led at the last dial; "" if the client was not told of it
 	addr        string
 	conn        host.Conn
 	correlation int32 // of the last request sent
 	answered    int32 // of the last response received
-
-	// On the world's clock, if the client has excuses.
-	sentAt   host.Time // of the oldest request that has no response
-	workedAt host.Time // when the last request that got one was sent, or the connection was dialled
 }
 
 // owed tells whether a response is still to come.
@@ -107,15 +101,12 @@ func (c *wireClient) send(sc *host.Scope, req kmsg.Request) error {
 
 func (c *wireClient) write(req kmsg.Request) error {
 	l := c.line
-	if c.excuses != nil && !l.owed() {
-		l.sentAt = c.excuses.c.w.Now()
-	}
 	l.correlation++
 	deadline := c.h.Now() + c.timeout
 	l.conn.SetDeadlines(deadline, deadline)
 	c.buf = appendRequest(c.buf[:0], req, l.correlation, c.zone.clientID(c.id))
 	if _, err := l.conn.Write(c.buf); err != nil {
-		c.failed(req, err)
+		c.failed(req)
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	return nil
@@ -160,14 +151,8 @@ func (c *wireClient) dial(sc *host.Scope) error {
 		defer cancel()
 		sc = child
 	}
-	if c.excuses != nil {
-		c.line.workedAt = c.excuses.c.w.Now()
-	}
-	c.line.toldRoute = c.zone.route(c.line.addr)
+	c.line.target = c.zone.target(c.line.addr)
 	conn, err := c.h.Network().Dial(sc, c.line.addr)
-	if errors.Is(err, host.ErrRefused) && c.excuses != nil {
-		c.excuses.kafkaNotAccepted(c.line)
-	}
 	if err != nil {
 		c.guide.lost(c.line.addr)
 		return err
@@ -202,15 +187,11 @@ func (c *wireClient) lineTo(addr string) *line {
 func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.read(sc, req)
 	if err != nil {
-		c.failed(req, err)
+		c.failed(req)
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	if c.excuses != nil {
-		c.excuses.kafkaResponded(c.line, req, resp)
-		c.line.workedAt = c.line.sentAt
-	}
 	c.transcript.request(c.id, c.line.addr, req, resp)
-	c.zone.learn(resp)
+	c.zone.learn(c.line, resp)
 	c.guide.heed(req, resp)
 	return resp, nil
 }
@@ -288,14 +269,9 @@ func (c *wireClient) drop() {
 }
 
 // failed hangs up after a request got no response.
-func (c *wireClient) failed(req kmsg.Request, err error) {
-	connected := c.line != nil && c.line.conn != nil
-	if connected {
+func (c *wireClient) failed(req kmsg.Request) {
+	if c.line != nil && c.line.conn != nil {
 		c.transcript.request(c.id, c.line.addr, req, nil)
-	}
-	if connected && c.excuses != nil {
-		c.abandonedAt = c.excuses.c.w.Now()
-		c.excuses.kafkaFailed(c.line, req, err)
 	}
 	c.dropLine()
 }

@@ -36,15 +36,15 @@ type Crowd struct {
 	epochs       grantedEpochs
 	aimer        aimer
 	stores       walStores
-	excuses      excuses
-	overload     overloadWatch
-	transcript   *transcript   // nil unless the run is recorded
-	wallOffset   time.Duration // of every node, once the clock errors have been waited out
-	backupDue    func()        // takes a backup that waits for pending offsets
-	killedAt     host.Time     // when a standalone server last died
-	upgraded     bool          // the feature level was raised under load
-	progressed   bool          // every partition has taken a record since the faults ended
-	featureOps   int           // of ops
+	faultLog     *faultlog.Log
+	boots        map[string]host.Time // when a node last started on each machine
+	transcript   *transcript          // nil unless the run is recorded
+	wallOffset   time.Duration        // of every node, once the clock errors have been waited out
+	backupDue    func()               // takes a backup that waits for pending offsets
+	killedAt     host.Time            // when a standalone server last died
+	upgraded     bool                 // the feature level was raised under load
+	progressed   bool                 // every partition has taken a record since the faults ended
+	featureOps   int                  // of ops
 	features     []activeFeature
 	queues       *queueRun            // nil without that feature
 	usage        *usageRun            // nil without that feature
@@ -98,7 +98,8 @@ func (c *Crowd) init(p *Plan) {
 	c.plan, c.settings, c.durable = p, &p.Settings, newDurableSet()
 	c.producerIDs, c.between = map[int64]bool{}, map[fault.Kind]uint64{}
 	c.trims, c.epochs = newTrimOracle(c), grantedEpochs{}
-	c.excuses = excuses{&faultlog.Log{}, c, map[duty]host.Time{}, map[string]host.Time{}}
+	c.faultLog = newFaultLog(c.settings)
+	c.boots = map[string]host.Time{}
 	c.removable = map[check.Value]bool{}
 	c.startFeatures()
 	n := 0
@@ -177,7 +178,7 @@ func (c *Crowd) newActor(h host.Host, id int32) *actor {
 	a := &actor{
 		c: c, id: id, h: h, producerID: -1,
 		wire: wireClient{h: h, addr: nodeAddr, id: fmt.Sprintf("sim-%d", id), timeout: requestTimeout,
-			hopeless: &c.damaged, excuses: &c.excuses},
+			hopeless: &c.damaged},
 		sequence: map[int32]int64{}, positions: map[int32]int64{}, session: map[int32]int{},
 		deleted: map[check.Value]bool{},
 	}
@@ -200,9 +201,6 @@ func (c *Crowd) uploaded(key string, b []byte) {
 		return
 	}
 	upload := !c.damaged && !strings.HasPrefix(key, "wal/")
-	if upload {
-		c.overload.uploaded(c)
-	}
 	for v := range tokens(b) {
 		if upload && c.durable.at(v) == 0 {
 			c.fail(oracleUploaded, "%s is in object %s but is not durable", v, key)

@@ -17,7 +17,7 @@ type feature struct {
 	work   []string // names in Result.Work that a sweep must have counted
 	// transcribed is set if it has no history of timed operations, so that a story shows its Kafka requests instead.
 	transcribed bool
-	// alone is set if it runs only in a standalone small world of its own.
+	// alone is set if it runs only in a standalone focused seed of its own.
 	alone bool
 
 	// drawClients returns the feature's clients, or none if the run is to go without it.

@@ -183,7 +183,7 @@ func (s *sessionReader) send(
 			f.Wanted[i].MaxBytes = tunnelPartitionBytes
 		}
 	}
-	f.Repeated = a.c.excuses.Has(faultlog.Repeat, a.c.excuses.running(), s.beganAt)
+	f.Repeated = a.c.faultLog.Has(faultlog.Repeat, a.c.runningMachine(), s.beganAt)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		switch t.TopicID {

@@ -56,9 +56,6 @@ func (a *actor) join(sc *host.Scope) {
 		return
 	}
 	a.member = membership{id: resp.MemberID, generation: resp.Generation}
-	if a.member != a.joined { // joining a generation again does not move the deadline of its SyncGroup
-		a.joined, a.renewedAt = a.member, a.wire.line.sentAt
-	}
 	op.Member, op.Generation, op.Leader = resp.MemberID, resp.Generation, resp.LeaderID
 	a.record(op, check.OK)
 	if !a.skipsSync || resp.Generation%3 == 0 {
@@ -116,7 +113,6 @@ func (a *actor) syncGroup(sc *host.Scope, joined *kmsg.JoinGroupResponse) {
 func (a *actor) outdated(code int16) {
 	switch code {
 	case codeUnknownMember:
-		a.c.excuses.evicted(a, a.renewedAt, rebalanceTime, "member "+a.member.id+" of "+memberGroup+" is unknown")
 		a.member = membership{}
 	case codeIllegalGeneration, codeRebalancing:
 		a.member.generation = 0
@@ -137,9 +133,6 @@ func (a *actor) heartbeat(sc *host.Scope) {
 		return
 	}
 	code := resp.(*kmsg.HeartbeatResponse).ErrorCode
-	if code == 0 && a.synced == a.member { // otherwise the deadline of its SyncGroup runs on
-		a.renewedAt = a.wire.line.sentAt
-	}
 	a.outdated(code)
 	if code == codeRebalancing || code == codeUnknownMember || code == codeIllegalGeneration {
 		a.join(sc)

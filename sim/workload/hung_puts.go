@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-// hungPutsMax bounds the PUTs that hang in one run, because each fault also excuses something.
+// hungPutsMax bounds the PUTs that hang in one run, so that its clients still get their work done.
 const hungPutsMax = 8
 
 // DrawHungPuts decides whether, and how often, PUTs of object WALs hang.

@@ -14,7 +14,6 @@ import (
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/interop"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
@@ -191,14 +190,6 @@ func (r *interopRun) readBack() error {
 func (r *interopRun) Wall() time.Time { return r.c.w.Wall().Add(r.c.wallOffset) }
 
 func (*interopRun) Compress(batch []byte, codec int8) []byte { return compress(batch, codec) }
-
-func (r *interopRun) Interrupted(since int64) bool { return r.InterruptedBetween(since, r.Now()) }
-
-func (r *interopRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
-	if symptom != faultlog.TimedOut && symptom != faultlog.Throttled || !r.run.Throttles() {
-		r.queueRun.Unserved(symptom, addr, since, detail)
-	}
-}
 
 func (r *interopRun) Note(client int, text string) {
 	r.c.transcript.note(fmt.Sprint("sim-", client), text)

@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/mqttclient"
 )
 
@@ -208,14 +207,6 @@ func (r *mqttRun) Acknowledged(m *mqttclient.Message) {
 
 // Misbehaved implements mqttclient.Observer.
 func (r *mqttRun) Misbehaved(format string, args ...any) { r.c.fail(oracleAnswer, format, args...) }
-
-// Unserved implements mqttclient.Observer.
-func (r *mqttRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
-	r.c.excuses.unserved(faultlog.Request{Symptom: symptom, Since: host.Time(since), NeedsLevel: true}, addr, detail)
-}
-
-// Now implements mqttclient.Observer.
-func (r *mqttRun) Now() int64 { return int64(r.c.w.Now()) }
 
 func (r *mqttRun) setUp(a *actor, sc *host.Scope) bool {
 	r.ready = r.ready || r.partitions == 0 || a.ensureTopic(sc, mqttTopic, r.partitions, r.configs...)

@@ -50,8 +50,6 @@ func newMQTTClient(r *mqttRun, client *Client, shares bool) *mqttClient {
 		k.visitor = mqttclient.New(mqttclient.Profile{ID: fmt.Sprint("visitor-", client.ID), Version: p.Version}, r)
 	case client.Role == RoleMQTTGuarded:
 		p.User, p.Password, p.Denied = auditorUser, passwordText(stablePassword), deniedPath
-		flags, _ := r.c.settings.securityFlags()
-		p.LoginLasts = flags.maxSession
 		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
 	case client.ID%3 == 0:
 		p.Version = mqttclient.V311

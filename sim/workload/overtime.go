@@ -75,7 +75,7 @@ func workOvertime(c *Crowd) error {
 	return nil
 }
 
-// operationsOf returns how many operations the clients have done, and how many are enough. Only a small world counts
+// operationsOf returns how many operations the clients have done, and how many are enough. Only a focused seed counts
 // those of its features.
 func operationsOf(c *Crowd) (done, least int) {
 	if c.settings.SmallWorld != nil {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"time"
 
@@ -320,8 +319,7 @@ func (r *queueRun) settle() error {
 		return err
 	}
 	if err := r.eventually("find the messages of move tasks", func(k *queueclient.Client) error {
-		// A task has only two seconds to delete what it has copied, so short pauses count too.
-		return queueclient.Mover{Client: k}.CheckMoveTasks(r.c.excuses.interruptions(faultlog.Pause))
+		return queueclient.Mover{Client: k}.CheckMoveTasks()
 	}); err != nil {
 		return err
 	}
@@ -384,15 +382,7 @@ func (r *queueRun) Responded(status int, body []byte) {
 	}
 }
 
-func (r *queueRun) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
-	r.c.excuses.unserved(faultlog.Request{Symptom: symptom, Since: host.Time(since), NeedsLevel: true}, addr, detail)
-}
-
-func (r *queueRun) InterruptedBetween(from, until int64) bool {
-	return slices.ContainsFunc(r.c.excuses.interruptions(0), func(f check.QueueInterruption) bool {
-		return f.Until >= from && f.From <= until
-	})
-}
+func (r *queueRun) Faults() *faultlog.Log { return r.c.faultLog }
 
 func (r *queueRun) MayLackFeatureLevel() bool { return r.c.mayLackFeatureLevel() }
 

@@ -138,7 +138,6 @@ func (r *repeater) do(a *actor, sc *host.Scope, rng *rand.Rand) {
 // sideConnection returns a client of one broker. Its failures need no excuse, because it may ask the wrong one.
 func sideConnection(a *actor, addr string) *wireClient {
 	wire := a.wire.to(addr)
-	wire.excuses = nil
 	return &wire
 }
 

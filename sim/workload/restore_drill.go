@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // The names in Result.Work of what the restore drill does.
@@ -125,11 +124,7 @@ func (d *restoreDrill) enter() (leave func() error) {
 		Acked: ignore, State: func() string { return "" }, Ending: func(string) bool { return false },
 	})
 	c.told = ignore
-	faults := c.excuses.Log
-	c.excuses.Log = &faultlog.Log{}
-	c.excuses.Begin(faultlog.Recovery, "restore", "", d.at) // the drill has its own deadlines
 	return func() error {
-		c.excuses.Log = faults
 		c.Enter(d.original, lead, c.hints, hooks)
 		c.told = told
 		d.original.Mark("restore", w.Hash(), w.Events()) // so that the double run covers the drill

@@ -57,7 +57,7 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if c.plan.Seed%2 == 0 { // otherwise packing takes tens of thousands of producers
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.producers.pack")
 	}
-	c.excuses.watch(&cfg)
+	c.recordFaults(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}
 	}
@@ -120,7 +120,7 @@ func (r *Runner) work() error {
 	if err := r.topology.Heal(); err != nil {
 		return err
 	}
-	c.excuses.Heal(c.w.Now())
+	c.faultLog.Heal(c.w.Now())
 	c.aimer.healed, c.healedAt = true, c.w.Now()
 	if err := r.outlastOutage(); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (r *Runner) finish() error {
 	if c.damaged {
 		return r.topology.FinishDamaged()
 	}
-	c.excuses.outwaitClockErrors()
+	c.outwaitClockErrors()
 	if err := c.Progress(); err != nil {
 		return err
 	}

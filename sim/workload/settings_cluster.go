@@ -80,7 +80,7 @@ type ClusterCounts struct {
 	Stolen    int `json:"stolen"`    // volumes that a cloud took from a machine that ran
 	Upgrades  int `json:"upgrades"`  // feature levels raised under load
 	Notices   int `json:"notices"`
-	Left      int `json:"left"`   // brokers that were told in time that their machine goes, with nothing in their way
+	Left      int `json:"left"`   // brokers that got a notice, and left no WAL to recover
 	Drains    int `json:"drains"` // that an operator asked for
 	Gone      int `json:"gone"`   // nodes that never came back
 	Frozen    int `json:"frozen"` // nodes in trouble for ever

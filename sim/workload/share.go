@@ -193,7 +193,7 @@ func (c *Crowd) Result(err error, least check.Counts, before []probe.Count) *Res
 	if !c.damaged { // what was lost was durable
 		c.history.DurableAt = c.durable.list()
 	}
-	c.excuses.completeHistory(&c.history)
+	c.addInterruptions()
 	if err == nil && c.beforeCheck != nil {
 		c.beforeCheck()
 	}

@@ -26,10 +26,9 @@ type shareConsumer struct {
 	client *Client
 	group  *shareGroup
 
-	epoch     int32 // 0 while it is not a member
-	beatAt    host.Time
-	renewedAt host.Time // when the last heartbeat that succeeded was sent
-	assigned  []int32
+	epoch    int32 // 0 while it is not a member
+	beatAt   host.Time
+	assigned []int32
 	// partitions are those that it was ever assigned. It goes on fetching from them, so that members compete.
 	partitions []int32
 	mayLeave   bool // a request to leave has an unknown outcome
@@ -125,11 +124,7 @@ func (r *shareRun) lacksLevel(code int16) bool {
 func (m *shareConsumer) heartbeat(sc *host.Scope) {
 	m.noteJoining()
 	required := !m.c.mayLackFeatureLevel()
-	sentAt := m.c.w.Now()
 	resp, x := m.sendHeartbeat(sc, m.epoch)
-	if m.epoch > 0 && (x.code == codeUnknownMember || x.code == codeShareFencedMember) {
-		m.c.excuses.evicted(m.a, m.renewedAt, shareShortSession, fmt.Sprintf("%s: error code %d", m.memberID(), x.code))
-	}
 	if m.client.Role == RoleShareOperator && !m.mayLeave && (x.code == codeUnknownMember || x.code == codeShareNoGroup) {
 		m.c.fail(oracleAnswer, "share group %s lost a member before its session timeout: error code %d", m.group.id, x.code)
 	}
@@ -137,7 +132,6 @@ func (m *shareConsumer) heartbeat(sc *host.Scope) {
 		m.epoch = 0
 		return
 	}
-	m.renewedAt = sentAt
 	if required && m.epoch == 0 {
 		m.noteJoined()
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/weirmq/weir/internal/window"
 )
 
-// A small world spends a whole seed on one or two features. An ordinary seed gives each of them about one operation in
-// a hundred, and hardly a fault inside its windows.
+// A focused seed spends its whole run on one or two features. An ordinary seed gives each of them about one
+// operation in a hundred, and hardly a fault inside its windows.
 
 const (
 	smallWorldsInTen  = 4
@@ -23,7 +23,7 @@ const (
 	smallWorldAttempts = 200
 )
 
-// smallWorldSubjects lists what a small world can be about, each after what it depends on.
+// smallWorldSubjects lists what a focused seed can be about, each after what it depends on.
 func smallWorldSubjects() []*feature {
 	retention := &feature{name: "retention", roles: []Role{RoleTrimmer},
 		drawClients: func(rng *rand.Rand, s *Settings) []Client { s.DrawTrimmer(rng); return nil }}
@@ -33,7 +33,7 @@ func smallWorldSubjects() []*feature {
 	return append([]*feature{retention, transactions}, allFeatures...)
 }
 
-// DrawSmallWorld makes some seeds small worlds, and returns the topics that their features depend on. It stands for
+// DrawSmallWorld makes some seeds focused seeds, and returns the topics that their features depend on. It stands for
 // DrawTrimmer, DrawTransactions and DrawFeatures, and follows DrawMistakes and the draws that corrupt data.
 func (s *Settings) DrawSmallWorld(seed uint64) (topics []string, small bool) {
 	rng := stream(seed, "small world", 0)
@@ -137,7 +137,7 @@ func (s *Settings) featureWindows() (windows []window.ID) {
 	return windows
 }
 
-// aimAtFeatures draws the aims of a small world. Its faults are short, so that the clients get to meet all of them.
+// aimAtFeatures draws the aims of a focused seed. Its faults are short, so that the clients get to meet all of them.
 func (s *Settings) aimAtFeatures(rng *rand.Rand) {
 	windows := s.featureWindows()
 	if len(windows) == 0 { // a feature without windows of its own

@@ -72,7 +72,6 @@ func Draw(seed uint64) Settings {
 	if call := &s.Node.StoreCall; *call > 0 { // … or every other call
 		*call = max(*call, 20*max(s.Store.Latency.Max, 15*time.Millisecond), 5*s.Store.Latency.Worst/2)
 	}
-	drawQuiet(seed, &s)
 	return s
 }
 

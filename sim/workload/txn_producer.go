@@ -34,8 +34,6 @@ type producerSession struct {
 	// usable is false if the next transaction needs a new epoch. Before transaction version 2, nothing else keeps a
 	// request that is still in flight out of that transaction.
 	usable bool
-	// workedAt is when the epoch was granted, or its last transaction began.
-	workedAt host.Time
 }
 
 var noSession = producerSession{id: -1, epoch: -1}
@@ -45,7 +43,6 @@ type transaction struct {
 	*transactor
 	session  *producerSession
 	index    int // in the history
-	beganAt  host.Time
 	enrolled []check.Partition
 	sent     []kmsg.Request
 	failed   bool // a request has, so the coordinator may know no transaction to abort
@@ -90,7 +87,7 @@ func (t *transactor) granted(earlier *producerEpoch, p producerEpoch) producerSe
 	if err := t.c.epochs.add(t.name, earlier, p); err != nil {
 		t.c.Fail(oracleEpoch, "%w", err)
 	}
-	return producerSession{p.id, p.epoch, map[check.Partition]int32{}, true, t.c.w.Now()}
+	return producerSession{p.id, p.epoch, map[check.Partition]int32{}, true}
 }
 
 // transact runs one transaction and reports whether its commit was acknowledged.
@@ -100,9 +97,8 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 		return false
 	}
 	h := t.c.history.Transactions
-	x := &transaction{transactor: t, session: &t.current, index: len(h.Txns), beganAt: t.c.w.Now()}
+	x := &transaction{transactor: t, session: &t.current, index: len(h.Txns)}
 	h.Txns = append(h.Txns, check.Txn{ID: t.name, ProducerID: t.current.id, ProducerEpoch: t.current.epoch, Client: t.id})
-	t.c.excuses.txnDeadlines[t.name] = x.beganAt.Add(t.client.TxnTimeout)
 	t.openTxn = int64(x.index + 1)
 	defer func() { t.openTxn = 0 }()
 	var input *check.TxnInput
@@ -191,11 +187,6 @@ func (t *transactor) deliver(sc *host.Scope, requests []kmsg.Request) (inFlight 
 func (x *transaction) request(sc *host.Scope, req kmsg.Request) (exchange, bool) {
 	result := x.call(sc, req, x.retries)
 	ok := x.succeeded(result, fatalCodes...)
-	zombie, since := x.session != &x.current, x.session.workedAt
-	if slices.Contains(fatalCodes, result.code) && !zombie && !x.failed {
-		x.c.excuses.evicted(x.actor, since, x.beganAt.Sub(since)+x.client.TxnTimeout,
-			fmt.Sprintf("%s of %s: error code %d", kmsg.NameForKey(req.Key()), x.name, result.code))
-	}
 	x.failed = x.failed || !ok
 	if !x.client.TxnV2 && (!ok || result.inFlight) {
 		x.session.usable = false
@@ -369,7 +360,6 @@ func (x *transaction) end(sc *host.Scope, commit bool) {
 	case commit && result.attempts == 1 && slices.Contains(fatalCodes, result.code):
 		x.record().Commit = check.Failed
 	}
-	x.session.workedAt = x.beganAt
 	if !ok {
 		x.session.usable = false
 	} else if x.client.TxnV2 {

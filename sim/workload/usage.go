@@ -86,14 +86,9 @@ type servingNode struct {
 
 // NoteServing tells the clients that a node has started on a machine.
 func NoteServing(c *Crowd, m *sim.Machine, n *node.Node) {
-	c.excuses.End(faultlog.Down, m.Name(), c.w.Now())
-	if n.Broker() == nil {
-		return
-	}
-	serving := servingNode{n, m, m.Incarnation()}
-	c.overload.brokers = append(c.overload.brokers, &loadedBroker{servingNode: serving})
-	if c.usage != nil {
-		c.usage.nodes = append(c.usage.nodes, serving)
+	c.faultLog.End(faultlog.Down, m.Name(), c.w.Now())
+	if n.Broker() != nil && c.usage != nil {
+		c.usage.nodes = append(c.usage.nodes, servingNode{n, m, m.Incarnation()})
 	}
 }
 
@@ -117,7 +112,7 @@ func (r *usageRun) epochOn(machine string) check.BrokerEpoch {
 
 // WatchStop calls stop, which ends n. A stop that succeeds without running into the meter's timeout must lose no usage.
 func WatchStop(c *Crowd, h host.Host, n *node.Node, stop func() error) error {
-	c.excuses.Begin(faultlog.Stopping, "stop", c.excuses.running(), c.w.Now())
+	c.faultLog.Begin(faultlog.Down, "stop", c.runningMachine(), c.w.Now())
 	began := h.Now()
 	err := stop()
 	r := c.usage

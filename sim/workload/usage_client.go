@@ -109,7 +109,6 @@ func (r *usageRun) do(a *actor, sc *host.Scope, op *Op) {
 func (r *usageRun) logIn(a *actor, sc *host.Scope, tenant, machine string) *paidConn {
 	k := &paidConn{a: a, sc: sc, TenantConnection: check.TenantConnection{Tenant: tenant, Dialed: a.now()}}
 	k.wire = a.wire.to(machine + ":" + saslPort)
-	k.wire.excuses = nil // a broker ends a login by design
 	epoch := r.epochOn(machine)
 	if k.wire.connect(sc, nil) != nil {
 		a.wire.guide.lost(machine + ":" + plaintextPort)

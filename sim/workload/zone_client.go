@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -19,23 +19,21 @@ const (
 type zoning struct {
 	w       *sim.World
 	machine func(broker int32) string
+	work    *check.Work
 }
 
 // UseZones gives most Kafka clients of a crowd a zone. machine returns where a broker runs.
-func UseZones(c *Crowd, machine func(broker int32) string) { c.zoning = zoning{c.w, machine} }
+func UseZones(c *Crowd, machine func(broker int32) string) {
+	c.zoning = zoning{c.w, machine, &c.exercised}
+}
 
 // zoneView is the zone of one client, and the brokers behind the addresses that it was told. The oracles need those,
 // because a tunnel's address names only its entry. A nil zoneView is that of a client without a zone.
 type zoneView struct {
 	zoning
-	zone   string
-	routes map[string]toldRoute // by address
-}
-
-// toldRoute is the broker that an address leads to.
-type toldRoute struct {
-	target string    // its machine; "" if the client was not told of the address
-	toldAt host.Time // most recently
+	zone    string
+	targets map[string]string // the machine to which each address leads
+	entries map[int32]string  // the machine at which the tunnel to each broker begins
 }
 
 // newZoneView draws the zone of a crowd's latest client. The cluster of a restore drill has none.
@@ -52,7 +50,7 @@ func newZoneView(c *Crowd, client int32) *zoneView {
 	if !zoned {
 		return nil
 	}
-	return &zoneView{c.zoning, pick(rng, c.settings.Cluster.Nodes...).Rack, map[string]toldRoute{}}
+	return &zoneView{c.zoning, pick(rng, c.settings.Cluster.Nodes...).Rack, map[string]string{}, map[int32]string{}}
 }
 
 // clientID returns id as the client sends it.
@@ -63,41 +61,55 @@ func (v *zoneView) clientID(id string) string {
 	return id + ",zone=" + v.zone
 }
 
-func (v *zoneView) learn(resp kmsg.Response) {
+// learn notes the addresses in a response that has arrived on a line.
+func (v *zoneView) learn(l *line, resp kmsg.Response) {
 	if v == nil {
 		return
 	}
-	told := func(broker int32, host string, port int32) {
-		v.routes[hostPort(host, port)] = toldRoute{v.machine(broker % fallbackIDBase), v.w.Now()}
+	if l.entry() != "" {
+		v.work.Add(WorkTunneled, 1)
 	}
 	switch r := resp.(type) {
 	case *kmsg.MetadataResponse:
 		for _, b := range r.Brokers {
-			told(b.NodeID, b.Host, b.Port)
+			v.told(b.NodeID, b.Host, b.Port)
 		}
 	case *kmsg.ProduceResponse:
 		for _, b := range r.Brokers {
-			told(b.NodeID, b.Host, b.Port)
+			v.told(b.NodeID, b.Host, b.Port)
 		}
 	case *kmsg.FetchResponse:
 		for _, b := range r.Brokers {
-			told(b.NodeID, b.Host, b.Port)
+			v.told(b.NodeID, b.Host, b.Port)
 		}
 	case *kmsg.FindCoordinatorResponse:
-		told(r.NodeID, r.Host, r.Port)
+		v.told(r.NodeID, r.Host, r.Port)
 	}
 }
 
-func (v *zoneView) route(addr string) toldRoute {
-	if v == nil {
-		return toldRoute{}
+func (v *zoneView) told(broker int32, entry string, port int32) {
+	target := v.machine(broker % fallbackIDBase)
+	v.targets[hostPort(entry, port)] = target
+	if entry == target {
+		return
 	}
-	return v.routes[addr]
+	if before := v.entries[broker]; before != "" && before != entry {
+		v.work.Add(WorkRoutesMoved, 1)
+	}
+	v.entries[broker] = entry
+}
+
+// target returns the machine to which an address leads, or "" if the client was not told of it.
+func (v *zoneView) target(addr string) string {
+	if v == nil {
+		return ""
+	}
+	return v.targets[addr]
 }
 
 // machineAt returns the machine of the broker that responds at an address.
 func (v *zoneView) machineAt(addr string) string {
-	return cmp.Or(v.route(addr).target, machineOf(addr))
+	return cmp.Or(v.target(addr), machineOf(addr))
 }
 
 // entry returns the machine through which the connection is tunneled, or "".

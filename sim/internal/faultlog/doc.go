@@ -1,6 +1,6 @@
-// Package faultlog records the faults of a simulated run: what happened, to which machine or link, and for how long.
-// An oracle that sees a fence, an exit, a refusal or a duplicate asks the [Log] for a fault that explains it, and fails
-// the run if there is none.
+// Package faultlog records the faults of a simulated run, and which machine led each partition when. Only safety
+// oracles read it: a process may exit only after a fatal fault of its own, and a broker may store a message twice only
+// if a process that held that message was interrupted. No oracle asks it why a request was refused or late.
 //
 // Times are those of the world. A Log belongs to one world, whose tasks run one at a time.
 package faultlog

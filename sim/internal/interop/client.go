@@ -43,8 +43,6 @@ type World interface {
 	Wall() time.Time
 	// Compress returns a record batch with a codec, in a form that leaves its tokens visible.
 	Compress(batch []byte, codec int8) []byte
-	// Interrupted reports whether a fault since a time can have made a broker move a delayed message twice.
-	Interrupted(since int64) bool
 	// Note adds a line to the story of the run.
 	Note(client int, text string)
 	// Violated ends the run with a finding of the ledger.
@@ -89,7 +87,6 @@ type space struct {
 	tenant string
 	// partitions are confirmed, and wanted have been asked for.
 	partitions, wanted int32
-	grownAt            int64
 	positions          map[int32]int64 // of the Kafka consumer
 	lastWriters        []protocol      // that have written since the faults
 }
@@ -141,8 +138,8 @@ func (r *Run) clockError(since int64) time.Duration {
 // Ready reports whether the topic and its users exist, which shows that the cluster has the feature level.
 func (r *Run) Ready() bool { return r.ready }
 
-// Throttles reports whether a quota may delay or refuse the clients' requests.
-func (r *Run) Throttles() bool {
+// throttles reports whether a quota may delay or refuse the clients' requests.
+func (r *Run) throttles() bool {
 	return r.settings.byteRate > 0 && (!r.healed || r.w.Now() < r.healedAt+int64(throttleMax))
 }
 
@@ -331,7 +328,7 @@ func (c *Client) received(by audience, reader protocol, got content) *message {
 func (c *Client) expect(what string, r queueclient.Reply, allowed ...string) bool {
 	switch {
 	case r.Code == "" && r.Outcome != check.OK, c.isMisdated(r):
-	case c.Throttles() && slices.Contains(throttledCodes, r.Code):
+	case c.throttles() && slices.Contains(throttledCodes, r.Code):
 		c.w.Count(WorkThrottled)
 	case c.as.denied && slices.Contains([]string{"AccessDenied", "FORBIDDEN", "ACCESS_REFUSED"}, r.Code):
 		c.w.Count(WorkDenied)

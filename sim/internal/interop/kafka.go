@@ -9,6 +9,8 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
 const (
@@ -213,11 +215,17 @@ func (c *Client) scanBatch(from place, b batch.Batch, found map[check.Value]bool
 		if c.settings.queue && m.delayed() { // it is appended again if it waits in the delay topic
 			continue
 		}
-		if err := m.locate(place{from.partition, r.Offset}, c.w.Interrupted); err != nil {
+		if err := m.locate(place{from.partition, r.Offset}, c.delayInterrupted); err != nil {
 			return err
 		}
 	}
 	return c.decoder.Err()
+}
+
+// delayInterrupted reports whether a delayed message that was sent at a time can have been moved to the topic twice.
+func (c *Client) delayInterrupted(since int64) bool {
+	route := faultlog.Route{Holders: []string{queueclient.DelayTopic}, Targets: []string{c.as.stored()}}
+	return c.wire.Interrupted(route, since, c.w.Now())
 }
 
 func contentOfRecord(r *batch.Record) content {

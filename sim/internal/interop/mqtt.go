@@ -3,12 +3,10 @@ package interop
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/mqttclient"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
@@ -56,7 +54,6 @@ func (c *Client) device(p mqttclient.Profile, by audience) *mqttclient.Device {
 // subscriber returns the device of an audience. All clients use the same session, and take it from one another.
 func (c *Client) subscriber(by audience) *mqttclient.Device {
 	p := mqttclient.Profile{ID: "listener", Expiry: sessionExpiry, Filters: []mqttclient.Filter{{Pattern: "#", QoS: 1}}}
-	p.SharesID = true
 	if by == mqttShare {
 		p.ID, p.Filters[0].Pattern = "worker", "$share/crew/#"
 	}
@@ -168,18 +165,6 @@ type mqttObserver struct{ c *Client }
 func (o mqttObserver) History() *check.MQTTHistory { return &o.c.as.mqttHistory }
 
 func (o mqttObserver) Stamp() int64 { return o.c.w.Now() }
-
-func (o mqttObserver) Now() int64 { return o.c.w.Now() }
-
-func (o mqttObserver) Unserved(symptom faultlog.Symptom, addr string, since int64, detail string) {
-	const noticedWithin = int64(2 * time.Second)
-	s := o.c.as
-	growing := s.wanted > s.partitions || s.grownAt != 0 && since < s.grownAt+noticedWithin
-	if growing && strings.HasSuffix(detail, "DISCONNECT 0x98") { // adding partitions disconnects the topic's clients
-		return
-	}
-	o.c.w.Unserved(symptom, addr, since, detail)
-}
 
 func (mqttObserver) ClockError(int64) int64 { return 0 }
 

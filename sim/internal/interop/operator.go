@@ -211,7 +211,6 @@ func (c *Client) grow() bool {
 	}).(*kmsg.CreatePartitionsResponse)
 	if ok && (resp.Topics[0].ErrorCode == 0 || resp.Topics[0].ErrorCode == codeInvalidPartitions) {
 		s.partitions = max(s.partitions, wanted)
-		s.grownAt = c.w.Now()
 	}
 	return s.partitions >= wanted
 }

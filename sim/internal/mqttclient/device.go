@@ -1,13 +1,11 @@
 package mqttclient
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 const (
@@ -29,10 +27,6 @@ type Observer interface {
 	Identify(payload []byte) (check.Value, bool)
 	// Acknowledged is called with each PUBACK and PUBREC.
 	Acknowledged(*Message)
-	// Now returns the time without making it that of an event.
-	Now() int64
-	// Unserved is called when a broker refuses, drops or ignores a device. See faultlog.Request.
-	Unserved(symptom faultlog.Symptom, addr string, since int64, detail string)
 	// Misbehaved is called when a broker breaks the protocol.
 	Misbehaved(format string, args ...any)
 }
@@ -45,10 +39,8 @@ type Profile struct {
 	Expiry         uint32
 	Window         uint16 // the Receive Maximum of V5; 0 is the default
 	User, Password string
-	Denied         string        // see check.MQTTConnection
-	Filters        []Filter      // that it subscribes to in every session
-	SharesID       bool          // other devices take its session over
-	LoginLasts     time.Duration // the broker ends its connections then; 0 is never
+	Denied         string   // see check.MQTTConnection
+	Filters        []Filter // that it subscribes to in every session
 }
 
 // Filter is a topic filter with its QoS.
@@ -118,7 +110,6 @@ func (d *Device) Idle() bool {
 func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, will *Will) bool {
 	old := d.link
 	if old != nil {
-		old.dispensable = true
 		defer old.close()
 	}
 	d.link = d.dial(h, sc, addr, clean || d.Expiry == 0, will)
@@ -127,7 +118,6 @@ func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, w
 	}
 	d.link.poll(Patience, func() bool { return d.link.accepted })
 	if !d.link.accepted {
-		d.link.unserved(faultlog.TimedOut, "no CONNACK")
 		d.Drop()
 		return false
 	}
@@ -142,17 +132,12 @@ func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, w
 func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will *Will) *link {
 	sc, cancel := sc.Child(h.Now().Add(time.Second))
 	defer cancel()
-	dialed := d.observer.Now()
 	conn, err := h.Network().Dial(sc, addr)
-	if errors.Is(err, host.ErrRefused) {
-		d.observer.Unserved(faultlog.NotAccepted, addr, dialed, "MQTT client "+d.ID)
-	}
 	if err != nil {
 		return nil
 	}
 	history := d.observer.History()
 	l := &link{device: d, h: h, conn: conn, index: len(history.Connections), requests: map[uint16]int{}}
-	l.addr, l.dialedAt, l.workedAt = addr, dialed, dialed
 	history.Connections = append(history.Connections, check.MQTTConnection{
 		Client: d.ID, Broker: addr, Clean: clean, Expiry: seconds(d.Expiry), Denied: d.Denied, Call: d.observer.Stamp(),
 	})

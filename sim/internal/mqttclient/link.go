@@ -2,13 +2,11 @@ package mqttclient
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // link is one connection of a device.
@@ -16,17 +14,11 @@ type link struct {
 	device *Device
 	h      host.Host
 	conn   host.Conn
-	addr   string
 	index  int // in the history
 
 	accepted, closed bool
 	silent           bool // it has sent DISCONNECT
 	replaced         bool // another has the session state now
-	dispensable      bool // the broker may end it: the device has connected again, or was silent beyond its keep-alive
-
-	dialedAt int64
-	workedAt int64 // when it was dialled, or sent the last PINGREQ that got a response
-	askedAt  int64 // when it sent the last PINGREQ
 
 	unread    []byte
 	acks      []byte         // of deliveries, not sent yet
@@ -43,24 +35,10 @@ func (l *link) close() {
 	}
 }
 
-// unserved reports what the broker has done to an open connection, unless the device has asked for it.
-func (l *link) unserved(symptom faultlog.Symptom, detail string) {
-	idle := l.h.Now().Sub(l.wroteAt) > keepAliveSeconds*time.Second
-	takenOver := l.device.SharesID && symptom != faultlog.TimedOut // also during its CONNECT
-	lasts := int64(l.device.LoginLasts)
-	expired := lasts > 0 && symptom != faultlog.TimedOut && l.device.observer.Now()-l.dialedAt >= lasts
-	if !l.closed && !l.silent && !l.dispensable && !idle && !takenOver && !expired {
-		l.device.observer.Unserved(symptom, l.addr, l.workedAt, "MQTT client "+l.device.ID+": "+detail)
-	}
-}
-
 // write ignores a failure: the packets that arrived before it can still be read.
 func (l *link) write(packet []byte) {
 	if l.closed || l.silent {
 		return
-	}
-	if l.accepted && l.h.Now().Sub(l.wroteAt) > keepAliveSeconds*time.Second {
-		l.dispensable = true
 	}
 	l.wroteAt = l.h.Now()
 	l.conn.SetDeadlines(0, l.wroteAt.Add(Patience))
@@ -101,10 +79,9 @@ func (l *link) keepAlive() {
 		if l.pingedAt == 0 {
 			return
 		}
-		l.unserved(faultlog.TimedOut, "no PINGRESP")
 		l.close()
 	case l.pingedAt == 0 && (now.Sub(l.wroteAt) > time.Second || len(l.device.unfinished) > unfinishedMax/2):
-		l.pingedAt, l.askedAt = now, l.device.observer.Now()
+		l.pingedAt = now
 		l.write(frame(typePingreq, 0, nil))
 	}
 }
@@ -126,7 +103,6 @@ func (l *link) poll(wait time.Duration, done func() bool) {
 		if errors.Is(err, host.ErrTimeout) {
 			return
 		} else if err != nil {
-			l.unserved(faultlog.Disconnected, err.Error())
 			l.close()
 		}
 	}
@@ -160,11 +136,10 @@ func (l *link) serve(p *packet) {
 	case p.kind == typeSuback, p.kind == typeUnsuback:
 		l.subscribed(p)
 	case p.kind == typeDisconnect:
-		l.unserved(faultlog.Disconnected, fmt.Sprintf("DISCONNECT %#x", p.code))
 		l.close()
 	case l.replaced:
 	case p.kind == typePingresp:
-		l.pingedAt, l.workedAt = 0, l.askedAt
+		l.pingedAt = 0
 	case p.kind == typePublish:
 		l.deliver(p)
 	case p.kind == typePubrel:
@@ -183,12 +158,8 @@ func (l *link) connected(p *packet) {
 		d.resume(l, p.present)
 	case p.code == codeUnavailable311 && d.Version == V311, p.code == codeUnavailable:
 		d.Refusals++
-		l.unserved(faultlog.Refused, "unavailable")
 		l.close()
-	case d.User != "": // its user and its ACLs may not exist yet
-		l.close()
-	default:
-		l.unserved(faultlog.Refused, fmt.Sprintf("CONNACK %#x", p.code))
+	default: // its user and its ACLs may not exist yet
 		l.close()
 	}
 }
@@ -203,9 +174,7 @@ func (l *link) subscribed(p *packet) {
 	delete(l.requests, p.id)
 	sub := &d.observer.History().Subscriptions[index]
 	switch {
-	case p.code >= codeFailure && d.User != "": // ACLs may deny it
-	case p.code >= codeFailure:
-		l.unserved(faultlog.Refused, fmt.Sprintf("code %#x for %s", p.code, sub.Filter))
+	case p.code >= codeFailure: // ACLs may deny it, or the broker be unavailable
 	case sub.Remove:
 		sub.Return = d.observer.Stamp()
 	default:

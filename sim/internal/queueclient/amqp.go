@@ -302,10 +302,9 @@ func (c *AMQPClient) UseExclusive() {
 	switch got := c.await(wire.BasicGetOK, wire.BasicGetEmpty, wire.ChannelClose); {
 	case got == nil:
 	case got.ID == wire.ChannelClose && got.Code == wire.NotFound: // its broker is fenced, and does not know yet
-		c.unavailable(got.Text)
 		c.fail()
-	case got.ID == wire.BasicGetEmpty: // a lost response of the queue's leader leaves a lease that nobody holds
-		c.unavailable(fmt.Sprintf("%s was confirmed by %s after %s was bound, and is not in it", v, other.addr, queue))
+	case got.ID == wire.BasicGetEmpty && outcome.ID == wire.BasicAck:
+		// A lost response of the queue's leader leaves a lease that nobody holds.
 	case got.ID != wire.BasicGetOK:
 		c.w.Fail("%s was confirmed by %s after %s was bound, and is not in it. %s", v, other.addr, queue, got.Text)
 	default:

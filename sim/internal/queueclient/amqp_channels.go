@@ -33,7 +33,7 @@ type unconfirmed struct {
 // either.
 func (c *AMQPClient) PublishUnconfirmed() {
 	c.requests++
-	t := &trial{queue: fmt.Sprint("a-unconfirmed-", c.requests), began: c.now(), AMQPClient: c}
+	t := &trial{queue: fmt.Sprint("a-unconfirmed-", c.requests), AMQPClient: c}
 	reader := t.newWorker()
 	defer reader.Close()
 	t.AMQPClient = t.newWorker()

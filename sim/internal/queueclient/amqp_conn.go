@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // AMQPPort is the port on which every broker listens.
@@ -33,11 +32,9 @@ type AMQPClient struct {
 	routed    bool          // it has declared the exchanges of PublishRouted
 	open      bool          // the channel is
 	tx        bool          // it has transactions
-	idled     bool          // it was silent for a whole heartbeat interval
 	published uint64        // on it
 	inbox     []amqpMessage // that arrived while the client waited for something else
 
-	expectsNacks bool // its queue may be full
 }
 
 // amqpMessage is a method, with its body if it has one.
@@ -53,7 +50,7 @@ func (r *Run) NewAMQPClient(n int) *AMQPClient { return &AMQPClient{Client: r.Ne
 // Close hangs up without a word.
 func (c *AMQPClient) Close() {
 	c.Client.Close()
-	c.open, c.idled, c.published, c.inbox = false, false, 0, nil
+	c.open, c.published, c.inbox = false, 0, nil
 }
 
 // fail hangs up, so that the next connection goes to another broker.
@@ -97,31 +94,11 @@ func (c *AMQPClient) write(frames []byte) bool {
 		return false
 	}
 	c.conn.SetDeadlines(0, c.Host.Now().Add(c.Patience))
-	now := c.w.Now()
-	if now-c.sentAt >= int64(amqpHeartbeat*time.Second) && c.open {
-		c.idled = true
-	}
-	c.sentAt = now
 	_, err := c.conn.Write(frames)
 	if err != nil {
-		c.broken(err)
 		return c.fail()
 	}
 	return true
-}
-
-// broken reports a failed connection, unless the client has earned that by missing its heartbeats.
-func (c *AMQPClient) broken(err error) {
-	if !c.idled {
-		c.noResponse("AMQP", err, 0)
-	}
-}
-
-// closed reports that the broker has closed the connection or the channel without blaming the client.
-func (c *AMQPClient) closed(m *amqpMessage) {
-	if !c.idled {
-		c.w.Unserved(faultlog.Disconnected, c.addr, c.workedAt, m.Text)
-	}
 }
 
 // post sends a method without waiting.
@@ -137,11 +114,7 @@ func (c *AMQPClient) call(m wire.Method) *amqpMessage {
 	if !c.post(m) {
 		return nil
 	}
-	response := c.await(m.ID + 1)
-	if response != nil {
-		c.workedAt = c.sentAt
-	}
-	return response
+	return c.await(m.ID + 1)
 }
 
 // await returns the next of some methods, or nil. It keeps the deliveries that it passes.
@@ -151,25 +124,17 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
 		switch {
 		case m == nil:
 		case slices.Contains(ids, m.ID):
-			if m.ID == wire.BasicNack && !c.expectsNacks {
-				c.unavailable("basic.nack")
-			}
 			return m
 		case m.ID == wire.BasicDeliver:
 			c.inbox = append(c.inbox, *m)
 			continue
 		case m.ID == wire.ConnectionClose && m.Code == wire.NotAllowed: // the feature level is too low
 			c.w.Responded(503, []byte(m.Text))
-			c.unavailable(m.Text)
 		case m.ID == wire.ConnectionClose && m.Code == wire.AccessRefused && c.Login.mayBeUnknownAt(c.addr):
-		case m.ID == wire.ConnectionClose && m.Code == wire.ResourceError:
-			c.w.Unserved(faultlog.Throttled, c.addr, c.sentAt, m.Text)
+		case m.ID == wire.ConnectionClose && m.Code == wire.ResourceError: // a quota or a memory limit
 		case m.ID == wire.ChannelClose && ids[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion"):
-			c.unavailable(m.Text)
 		case m.ID != wire.ConnectionClose || m.Code != wire.ConnectionForced && m.Code != wire.InternalError:
 			c.w.Fail("%s sent the AMQP method %x with %q, instead of one of %x", c.addr, m.ID, m.Text, ids)
-		default:
-			c.closed(m)
 		}
 		c.fail()
 		return nil
@@ -183,7 +148,6 @@ func (c *AMQPClient) read(until host.Time) *amqpMessage {
 	for missing := -1; missing != 0; { // bytes of the body; -1 until that is known
 		f, err := c.readFrame()
 		if err != nil {
-			c.broken(err)
 			return nil
 		}
 		switch f.Type {

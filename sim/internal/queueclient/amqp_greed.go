@@ -94,8 +94,6 @@ func (c *AMQPClient) awaitOpened() (admitted bool, _ error) {
 		return true, nil
 	case m.Code == wire.ResourceError && strings.Contains(m.Text, "--memory"):
 		return false, nil
-	default:
-		c.closed(m)
 	}
 	return false, errCrowdingFailed
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	wire "github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // The queues of a Keeper. Nobody acknowledges their messages, whose bodies are their numbers.
@@ -188,7 +187,7 @@ func (k *Keeper) meetRival() {
 func (c *AMQPClient) ShareBurst() error {
 	const each, prefetch = 2, 250
 	c.requests++
-	queue, began := fmt.Sprint("a-burst-", c.requests), c.now()
+	queue := fmt.Sprint("a-burst-", c.requests)
 	var workers []*AMQPClient
 	for i := range 3 {
 		w := c.NewAMQPClient(c.broker + i/2)
@@ -218,9 +217,7 @@ func (c *AMQPClient) ShareBurst() error {
 		shares = append(shares, len(w.inbox))
 	}
 	if slices.Contains(shares, 0) {
-		err := fmt.Errorf("the idle workers of %s got %v messages", queue, shares)
-		c.w.Unserved(faultlog.Refused, workers[0].addr, began, err.Error())
-		return err
+		return fmt.Errorf("the idle workers of %s got %v messages", queue, shares)
 	}
 	c.w.Count(WorkAMQPDealt)
 	workers[0].call(wire.Method{ID: wire.QueueDelete, Queue: queue})

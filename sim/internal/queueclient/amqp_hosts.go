@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/check"
 	wire "github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // AMQPHost is a virtual host in which a queue and an exchange have the same names as in the default one.
@@ -110,5 +109,4 @@ func (g Guest) hang() {
 		}
 		return
 	}
-	g.w.Unserved(faultlog.Refused, g.addr, began, "a consumer has outlasted its timeout")
 }

@@ -3,7 +3,6 @@ package queueclient
 import (
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 const (
@@ -33,9 +31,7 @@ type Client struct {
 	conn   host.Conn
 	http   *simhttp.Client
 	held   []int // deliveries that it has yet to delete
-
-	sentAt   int64 // of the last request
-	workedAt int64 // when the last request that got a response was sent, or the connection was dialled
+	sentAt int64 // of the last RocketMQ request
 
 	// Login makes it use the listeners that require one. It may be nil.
 	Login *Login
@@ -88,7 +84,6 @@ func (c *Client) connect(port string) bool {
 			return true
 		}
 		c.Close()
-		c.workedAt = c.w.Now()
 		sc, cancel := c.Scope.Child(c.Host.Now().Add(dialTimeout))
 		conn, err := c.Host.Network().Dial(sc, addr)
 		cancel()
@@ -96,27 +91,12 @@ func (c *Client) connect(port string) bool {
 			c.addr, c.conn, c.http = addr, conn, simhttp.NewClient(conn)
 			return true
 		}
-		if errors.Is(err, host.ErrRefused) {
-			c.w.Unserved(faultlog.NotAccepted, addr, c.workedAt, "a queue client")
-		}
 		if c.Host.Now() >= until || c.Host.Sleep(c.Scope, redialPause) != nil {
 			c.broker++
 			return false
 		}
 	}
 }
-
-// noResponse reports a connection that has failed.
-func (c *Client) noResponse(what string, err error, wait time.Duration) {
-	symptom, since := faultlog.SymptomOf(err), c.workedAt
-	if symptom == faultlog.TimedOut {
-		since = c.sentAt + int64(wait)
-	}
-	c.w.Unserved(symptom, c.addr, since, what+": "+err.Error())
-}
-
-// unavailable reports that the broker has refused the last request without blaming the client.
-func (c *Client) unavailable(detail string) { c.w.Unserved(faultlog.Refused, c.addr, c.sentAt, detail) }
 
 // exchange sends a request, and returns the body of the response. After an unknown outcome, the client goes on to
 // another broker.
@@ -126,18 +106,16 @@ func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait t
 	}
 	deadline := c.Host.Now().Add(c.Patience + wait)
 	c.conn.SetDeadlines(deadline, deadline)
-	req.Host, c.sentAt = c.addr, c.w.Now()
+	req.Host = c.addr
 	c.sign(port, &req, body)
 	resp, err := c.http.Do(req, body)
 	if err != nil || resp.Close {
 		c.Close()
 	}
 	if err != nil {
-		c.noResponse(req.Method+" "+req.Target, err, wait)
 		c.broker++
 		return nil, unknown
 	}
-	c.workedAt = c.sentAt
 	c.w.Responded(resp.Status, resp.Body)
 	switch {
 	case resp.Status < 300:
@@ -145,7 +123,6 @@ func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait t
 	case resp.Status < 500:
 		return nil, refusal(port, resp.Body)
 	}
-	c.unavailable(string(resp.Body))
 	c.broker++
 	return nil, unknown
 }
@@ -268,7 +245,6 @@ func (c *Client) batch(action string, q *queue, entries []entry) []result {
 		case r.SenderFault:
 			results[i] = c.excuseMissing(q, existsSince, refused(r.Code, r.Message))
 		default:
-			c.unavailable(r.Code + ": " + r.Message)
 			results[i] = unknown
 		}
 	}

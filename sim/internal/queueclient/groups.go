@@ -82,12 +82,10 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 		err = errors.New(response.Message)
 	}
 	if err != nil {
-		c.noResponse(method, err, wait)
 		c.Close()
 		c.broker++
 		return nil, unknown
 	}
-	c.workedAt = c.sentAt
 	if code, text, found := strings.Cut(response.Message, ": "); found && method == "Telemetry" { // its way to refuse
 		status, _ := proto.Marshal(&pb.StatusResponse{Status: &pb.Status{Code: pb.Code(pb.Code_value[code]), Message: text}})
 		response.Messages = [][]byte{status}
@@ -108,7 +106,6 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	case code > pb.Code_MULTIPLE_RESULTS && code < pb.Code_INTERNAL_SERVER_ERROR, code == pb.Code_UNSUPPORTED:
 		return nil, result{check.Failed, code.String(), first.Status.Message}
 	}
-	c.unavailable(code.String() + ": " + first.Status.GetMessage())
 	c.broker++
 	return nil, unknown
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // WorkMoved counts the messages that a move task had to move, and did.
@@ -118,7 +119,7 @@ func (c Mover) AwaitMoveTasks() error {
 }
 
 // CheckMoveTasks follows AwaitMoveTasks.
-func (c Mover) CheckMoveTasks(interruptions []check.QueueInterruption) error {
+func (c Mover) CheckMoveTasks() error {
 	m := &c.moves
 	until := c.now() + int64(redriveLease+c.quietMax())
 	for i, body := range m.confirmed {
@@ -133,11 +134,13 @@ func (c Mover) CheckMoveTasks(interruptions []check.QueueInterruption) error {
 			}
 		}
 	}
+	// A task has only two seconds to delete what it has copied, so short pauses and retries at the store count too.
+	route := faultlog.Route{
+		Holders: []string{m.from.Name}, Targets: []string{m.to.Name}, Fragile: faultlog.Pause | faultlog.Store,
+	}
 	for _, body := range slices.Sorted(maps.Keys(m.sentAt)) {
-		explains := func(f check.QueueInterruption) bool {
-			return f.Until >= m.sentAt[body] && f.From <= cmp.Or(m.movedBy[body], until)
-		}
-		if len(m.left[body])+len(m.got[body]) > 1 && !slices.ContainsFunc(interruptions, explains) {
+		copies := len(m.left[body]) + len(m.got[body])
+		if copies > 1 && !c.Interrupted(route, m.sentAt[body], cmp.Or(m.movedBy[body], until)) {
 			c.w.Fail("no fault has interrupted a move task, and %q has the copies %v at its source and %v at its destination",
 				body, m.left[body], m.got[body])
 		}

@@ -52,13 +52,10 @@ func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...a
 	f.checks = checks
 	switch {
 	case err != nil:
-		c.noResponse(fmt.Sprint("remoting request ", code), err, wait)
 	case f.Code == 2 && strings.Contains(f.Remark, "quota"):
 		return f, c.reply(result{check.Failed, "TOO_MANY_REQUESTS", f.Remark})
-	case f.Code == 1 || f.Code == 2:
-		c.unavailable(f.Remark)
+	case f.Code == 1 || f.Code == 2: // the broker is unavailable
 	case f.Code == 0 || f.Code >= 19 && f.Code <= 22:
-		c.workedAt = c.sentAt
 		return f, c.reply(succeeded)
 	default:
 		return f, c.reply(result{check.Failed, fmt.Sprint(f.Code), f.Remark})

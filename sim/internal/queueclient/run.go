@@ -64,15 +64,13 @@ type World interface {
 	MayLackFeatureLevel() bool
 }
 
-// Judge decides whether a fault explains what the clients see.
+// Judge is the oracles that see the responses.
 type Judge interface {
 	// Responded is told the HTTP status and the body of each response.
 	Responded(status int, body []byte)
-	// Unserved is told of each request that a broker refused as unavailable or did not respond to. See faultlog.Request.
-	Unserved(symptom faultlog.Symptom, addr string, since int64, detail string)
-	// InterruptedBetween reports whether a fault between two times can have made a broker copy a message twice.
-	InterruptedBetween(from, until int64) bool
-	// Fail ends the run because of a response that no fault explains.
+	// Faults returns what has happened to the brokers so far.
+	Faults() *faultlog.Log
+	// Fail ends the run because of a response that is wrong whatever the faults.
 	Fail(format string, args ...any)
 }
 

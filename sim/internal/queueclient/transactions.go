@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
 // The work of RocketMQ's transactions.
@@ -17,13 +18,14 @@ const (
 )
 
 const (
+	halfTopic     = "__half" // holds the messages of open transactions
 	checkInterval = 30 * time.Second
 	// checkedFor is how long a half message is checked at least: 15 intervals, less what clocks may skip.
 	checkedFor = 12 * checkInterval
 )
 
 // transactions send to a queue outside the history. It must get every message whose commit is confirmed, and none
-// before a commit or after a confirmed rollback. Only a fault during a commit excuses a second copy. A producer must be
+// before a commit or after a confirmed rollback. A second copy needs an interruption of its commit. A producer must be
 // asked about each message that it has left open.
 type transactions struct {
 	to         queue
@@ -164,12 +166,13 @@ func (c Transactor) requireCommitted() error {
 
 func (c Transactor) findCommitted() bool {
 	x := &c.transactions
+	route := faultlog.Route{Holders: []string{halfTopic}, Targets: []string{x.to.Name}}
 	ok := c.findMessages(&x.to, x.delivered.add)
 	for _, t := range x.list {
 		switch copies := len(x.delivered[t.name]); {
 		case copies > 0 && (!t.commit || !t.told):
 			c.w.Fail("%q is delivered, although its transaction is open or was rolled back", t.name)
-		case copies > 1 && !c.w.InterruptedBetween(t.toldAt, t.endedAt):
+		case copies > 1 && !c.Interrupted(route, t.toldAt, t.endedAt):
 			c.w.Fail("%q is stored %d times, and no fault has interrupted its commit at %v", t.name, copies,
 				time.Duration(t.toldAt))
 		}

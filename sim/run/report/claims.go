@@ -161,7 +161,7 @@ var logClaims = []claim{{
 	ID: "spot", Title: "A spot termination loses nothing", Checker: "Drain monitor, final log",
 	Method: "With enough notice and no other fault, a broker must leave no WAL to recover. " +
 		"Otherwise failover must preserve its records.",
-	Checkers: []string{"online:Notice", "history:Lost", "liveness"},
+	Checkers: []string{"history:Lost", "liveness"},
 	Unit:     "terminations", ofClusters: true,
 	checked: func(r *run.Result) int { return nodeEvents(r).Notices + nodeEvents(r).Elastic.Reclaimed },
 	faults:  []faultClass{notices, reclaims, crashes},

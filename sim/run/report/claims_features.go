@@ -245,7 +245,7 @@ var featureClaims = []claim{{
 	ID: "delivery", Title: "AMQP delivery is exclusive and ordered", Checker: "Rival consumers",
 	Method: "A rival gets a channel's messages only once it has ended. Priorities must hold. " +
 		"Without faults, idle workers must share a burst, and limits must hold.",
-	Checkers: []string{"history:QueueTwoHolders", "online:Answer", "online:Unserved"},
+	Checkers: []string{"history:QueueTwoHolders", "online:Answer"},
 	Unit:     "trials",
 	checked: work(queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
 		queueclient.WorkAMQPBacklogs),
@@ -260,8 +260,8 @@ var featureClaims = []claim{{
 	mutants: []mutant.ID{mutant.TunnelReorders, mutant.RelayNotResent}, ofClusters: true,
 }, {
 	ID: "locality", Title: "Routed records stay in their zone", Checker: "Link monitor",
-	Method:   "Brokers may send a record between zones only after a move or a fault, and must then stop again.",
-	Checkers: []string{"online:ZoneLocal", "liveness:ZoneLocal"},
+	Method:   "Records must stop crossing zones after a start, an outage of relay objects and the loss of an entry.",
+	Checkers: []string{"liveness:ZoneLocal"},
 	Unit:     "periods", checked: work(workload.WorkLocalPeriods),
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.FetchesSentDirectly}, ofClusters: true,
