@@ -373,6 +373,44 @@ func TestConsumersPassGapsAtTheEndOfTheLog(t *testing.T) {
 	}
 }
 
+func TestARestoreWithoutACheckpointShowsNoDeletedRecord(t *testing.T) {
+	r := startWithTopic(t, func(*node.Config) {})
+	r.appendValues("deleted 0", "deleted 1", "kept")
+	r.elapse(3 * time.Second)
+	r.appendValues("beside the checkpoint")
+	r.elapse(3 * time.Second)
+	(&mergeRig{rig: r}).trim(2) // within the first batch
+	r.elapse(time.Minute)
+	r.m.Kill()
+	for _, key := range r.dataKeys() {
+		if object, _ := r.w.Object(key); !strings.Contains(string(object), "kept") {
+			r.w.DeleteObject(key)
+		}
+	}
+	report := r.loseDisksAndRestore()
+	require.Contains(t, report.Gaps, node.Gap{Topic: testTopic, From: 1, To: 2})
+	var values []string
+	r.client(func(c *client) error {
+		for offset := int64(1); offset < 3; {
+			resp, err := c.do(fetchRequest(0, offset))
+			if err != nil {
+				return err
+			}
+			p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset}, p, nil, nil)
+			if got.Err != nil || next == offset {
+				return fmt.Errorf("stuck at offset %d: %w", offset, got.Err)
+			}
+			for _, record := range got.Records {
+				values = append(values, string(record.Value))
+			}
+			offset = next
+		}
+		return nil
+	})
+	require.Equal(t, []string{"kept"}, values)
+}
+
 func TestLagLeavesOutGaps(t *testing.T) {
 	r := startWithTopic(t, func(*node.Config) {})
 	r.appendValues("a", "b", "c")

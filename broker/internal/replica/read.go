@@ -154,9 +154,13 @@ func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error
 		f.skip(p.ID, want.Offset)
 		out.Truncated = true
 	default:
-		out.Records, err = f.readRecords(p.name, p.ID, want, limit)
+		end := limit
+		if want.Offset == out.LogStart {
+			end = p.endOfLeadingGap(want.Offset, limit)
+		}
+		out.Records, err = f.readRecords(p.name, p.ID, want, end)
 		if out.Records != nil {
-			p.bridgeGap(out.Records, want, limit)
+			p.bridgeGap(out.Records, want, end)
 		}
 		if want.Committed && out.Records != nil {
 			err = f.resolveAborts(p.ID, out)

@@ -58,6 +58,16 @@ func (ts *Topics) skipGaps(id stream.ID, from int64) int64 {
 	return from
 }
 
+// endOfLeadingGap returns where a read from the log start offset must end: with the gap that begins there, if one does,
+// and at limit at the latest. A restore that lacks a checkpoint lowers the log start offset into a gap, and the next
+// batch may begin with deleted records. A consumer drops those only if it asks for the offset after the gap.
+func (p *Partition) endOfLeadingGap(logStart, limit int64) int64 {
+	if end := p.ps.topics.skipGaps(p.ID, logStart); end > logStart {
+		return min(end, limit)
+	}
+	return limit
+}
+
 // bridgeGap fills an empty read if only gaps lie between want.Offset and limit. A consumer moves its position only
 // past a batch, so it gets an empty one, as compaction leaves them. That batch takes just the last offset, because a
 // gap may be longer than a batch can span.
