@@ -44,6 +44,7 @@ type request struct {
 	inc    *incarnation
 	op     Op
 	key    string
+	off    int64        // of the first byte that is asked for
 	size   int64        // bytes sent, or asked for
 	effect func() error // at the store; its error is a definite answer
 	change bool         // it changes something: it may be applied without an answer, or long after its caller gave up
@@ -55,7 +56,7 @@ type request struct {
 
 // do sends r and waits for the answer.
 func (s *storeView) do(sc *host.Scope, r *request) error {
-	k, err := s.inc.begin(r.op, r.key, 0, r.size)
+	k, err := s.inc.begin(r.op, r.key, r.off, r.size)
 	if err != nil {
 		return err
 	}
@@ -226,7 +227,7 @@ func (s *storeView) GetRange(sc *host.Scope, key string, off int64, dst []byte) 
 	w := s.inc.w
 	var got []byte
 	var ended bool
-	r := &request{op: OpStoreGet, key: key, size: int64(len(dst))}
+	r := &request{op: OpStoreGet, key: key, off: off, size: int64(len(dst))}
 	r.effect = func() error {
 		w.store.counts.Gets++
 		bytes, there := r.content()

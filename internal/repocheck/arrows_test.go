@@ -240,7 +240,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"internal/httpwire/simhttp", "internal/rocketmqpb",
 	}},
 	"sim/internal/story":      {level: 60, may: []string{"check", "host"}},
-	"sim/internal/backlog":    {level: 60, may: []string{"host", "stream", "wal"}},
+	"sim/internal/backlog":    {level: 60, may: []string{"fsck", "host"}},
 	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host"}},
 	"sim/internal/faultlog":   {level: 58, may: []string{"check", "fault", "host", "metadata"}},
 

@@ -67,7 +67,7 @@ func awaitStarts(r *run) error {
 }
 
 // AwaitQuiescence requires that the cluster comes to rest within settleTime, and that it takes no longer to delete
-// each orphan object and to upload each record.
+// each orphan object and to upload the next pending record.
 func (r *run) AwaitQuiescence() error {
 	watch := backlog.New(r.w.Now(), settleTime)
 	for {
@@ -89,15 +89,9 @@ func (r *run) AwaitQuiescence() error {
 // backlogOf lists the pending uploads and the orphan objects. fsck is slow, so it runs only when it can decide the
 // result, which needs a cluster that is otherwise at rest.
 func backlogOf(r *run, watch *backlog.Watch, atRest bool) (items []string) {
-	for _, n := range r.nodes {
-		if n.Broker && !n.gone && n.up != nil && !n.rejoining() {
-			broker := n.up.Broker()
-			items = append(items, watch.PendingUpload(n.Name, broker.Engine().Stats(), broker.Log().End())...)
-		}
-	}
 	best := r.best()
 	if best == nil {
-		return items
+		return nil
 	}
 	orphans, _ := best.Orphans(r.keys())
 	for _, key := range r.keys() {
@@ -105,8 +99,10 @@ func backlogOf(r *run, watch *backlog.Watch, atRest bool) (items []string) {
 			orphans = append(orphans, key)
 		}
 	}
-	if atRest && (len(items)+len(orphans) == 0 || watch.Expired(r.w.Now())) {
-		orphans = append(orphans, r.look(fsck.Options{Quick: true, NoLeaks: true}).Leaks()...)
+	if atRest && (len(orphans) == 0 || watch.Expired(r.w.Now())) {
+		var leaks []string
+		items, leaks = watch.Stored(r.look)
+		orphans = append(orphans, leaks...)
 	}
 	slices.Sort(orphans)
 	for _, key := range slices.Compact(orphans) {

@@ -125,11 +125,6 @@ func (a *audits) audit(when string, stopped bool) {
 	a.judge(report, when)
 }
 
-// leaks are the keys that are in the store for nothing, as fsck has it.
-func (a *audits) leaks() []string {
-	return a.look(fsck.Options{Cache: &a.cache, NoLeaks: true}).Leaks()
-}
-
 // say is what fsck finds now, for the report of a failure.
 func (a *audits) say() string {
 	var b strings.Builder

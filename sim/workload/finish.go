@@ -69,8 +69,8 @@ func (r *run) nodeState() string {
 }
 
 // AwaitQuiescence requires that the store holds every object that metadata refers to, that each other object is
-// deleted within settleTime (those of deleted topics, abandoned uploads and late PUTs), and that each record in the
-// WAL is uploaded within that time.
+// deleted within settleTime (those of deleted topics, abandoned uploads and late PUTs), and that the upload of the
+// records in the WAL never stands still for that long.
 func (r *run) AwaitQuiescence() error {
 	watch := backlog.New(r.w.Now(), settleTime)
 	for {
@@ -88,10 +88,10 @@ func (r *run) AwaitQuiescence() error {
 		if len(missing) > 0 {
 			return blame(oracleOrphans, "%d objects are missing: %v\n%s", len(missing), missing, r.audits.say())
 		}
-		broker := r.node.Broker()
-		pending := watch.PendingUpload(nodeMachine, broker.Engine().Stats(), broker.Log().End())
-		if len(orphans)+len(pending) == 0 || expired { // fsck is slow, so it runs only when it can decide the result
-			orphans = slices.Compact(slices.Sorted(slices.Values(append(orphans, r.audits.leaks()...))))
+		var pending, leaks []string
+		if len(orphans) == 0 || expired { // fsck is slow, so it runs only when it can decide the result
+			pending, leaks = watch.Stored(r.audits.look)
+			orphans = slices.Compact(slices.Sorted(slices.Values(append(orphans, leaks...))))
 		}
 		overdue, done := watch.Observe(r.w.Now(), append(orphans, pending...))
 		switch {

@@ -110,6 +110,8 @@ func (r *Runner) loseObjects() error {
 		return nil
 	}
 	d := &lossDrill{c: c, t: t, rng: rand.New(rand.NewPCG(c.settings.Loss.Pick, 0))}
+	r.onCall = d.noteCall
+	defer func() { r.onCall = nil }()
 	if err := d.round(false); err != nil {
 		return err
 	}
@@ -132,6 +134,34 @@ type lossDrill struct {
 	originals map[string][]byte         // of the damaged objects
 	corrupted string
 	touched   map[check.Partition]bool // that a recorded loss has named
+	stored    map[string]bool          // the keys of all objects at the time of the damage
+	reads     map[storeRead]bool       // of those objects since
+}
+
+// storeRead is where a read from the store begins.
+type storeRead struct {
+	key    string
+	offset int64
+}
+
+// noteCall is sim.Hooks.OnCall during the drill.
+func (d *lossDrill) noteCall(call sim.Call) {
+	if call.Op == sim.OpStoreGet && d.stored[call.Target] {
+		d.reads[storeRead{call.Target, call.Off}] = true
+	}
+}
+
+// eventually is Crowd.eventually for as long as the brokers make progress. They rebuild the state of every partition
+// that has lost its checkpoint from its records, which with little memory can keep clients waiting for minutes. A
+// rebuild reads on, whereas a broker that is stuck reads nothing or repeats itself.
+func (d *lossDrill) eventually(what string, fn func(*actor, *host.Scope) error) error {
+	for {
+		before := len(d.reads)
+		err := d.c.eventually(what, fn)
+		if err == nil || d.c.w.Err() != nil || len(d.reads) == before {
+			return err
+		}
+	}
 }
 
 // storedBatch is a batch that fsck has found.
@@ -169,6 +199,10 @@ func (d *lossDrill) round(accept bool) error {
 	for i := range report.Streams {
 		d.ends[check.Partition{Topic: report.Streams[i].Topic, Index: report.Streams[i].Partition}] = report.Streams[i].End
 	}
+	d.stored, d.reads = map[string]bool{}, map[storeRead]bool{}
+	for _, key := range d.c.w.Objects() {
+		d.stored[key] = true
+	}
 	d.c.objectsLost = true
 	d.damage(before)
 	after, report := d.survey()
@@ -203,7 +237,7 @@ func (d *lossDrill) round(accept bool) error {
 			return err
 		}
 	}
-	return d.c.eventually("commit an offset after a loss", func(a *actor, sc *host.Scope) error {
+	return d.eventually("commit an offset after a loss", func(a *actor, sc *host.Scope) error {
 		op := check.Op{Partition: check.Partition{Topic: topicName}, Group: livenessTeam}
 		if code, err := a.sendCommit(sc, &op); err != nil || code != 0 {
 			return fmt.Errorf("commit: code %d, %w", code, err)
@@ -215,7 +249,7 @@ func (d *lossDrill) round(accept bool) error {
 // produce appends a record, which must get an offset that was never used.
 func (d *lossDrill) produce(index int32) error {
 	p := check.Partition{Topic: topicName, Index: index}
-	return d.c.eventually(fmt.Sprintf("produce to %s after a loss", p), func(a *actor, sc *host.Scope) error {
+	return d.eventually(fmt.Sprintf("produce to %s after a loss", p), func(a *actor, sc *host.Scope) error {
 		v := a.nextValue()
 		record := batch.Record{Value: appendToken(nil, v, 0), Timestamp: a.h.Wall().UnixMilli()}
 		offset := a.produceOnce(sc, p, []check.Value{v}, []batch.Record{record})
@@ -377,7 +411,7 @@ func (d *lossDrill) consume() error {
 		if isInternal(p.Topic) {
 			continue
 		}
-		err := d.c.eventually(fmt.Sprintf("read %s past a loss", p), func(a *actor, sc *host.Scope) error {
+		err := d.eventually(fmt.Sprintf("read %s past a loss", p), func(a *actor, sc *host.Scope) error {
 			return a.readToEnd(sc, p, d.ends[p])
 		})
 		if err != nil {

@@ -35,6 +35,7 @@ type Runner struct {
 	replay   bool // only the plan's faults are injected
 	puts     int
 	outages  int
+	onCall   func(sim.Call) // of the loss drill, while that runs
 }
 
 // NewRunner creates the world for the plan of c. cfg holds the topology's hooks; the plan and o supply the rest.
@@ -51,6 +52,9 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if s.HungPuts > 0 && !replay {
 		cfg.OnCall = c.hangPuts(cfg.OnCall)
 	}
+	if s.Loss != nil {
+		cfg.OnCall = r.shareCalls(cfg.OnCall)
+	}
 	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
 	cfg.OnWindow = c.aimer.enter
 	cfg.AlwaysBuggify = append(c.settings.queueSites(), c.settings.mqttSites()...)
@@ -63,6 +67,18 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	}
 	c.w = sim.New(cfg)
 	return r, c.w
+}
+
+// shareCalls returns a hook that calls r.onCall besides the topology's, which may be nil.
+func (r *Runner) shareCalls(topology func(sim.Call)) func(sim.Call) {
+	return func(call sim.Call) {
+		if topology != nil {
+			topology(call)
+		}
+		if r.onCall != nil {
+			r.onCall(call)
+		}
+	}
 }
 
 // Run runs all phases and checks the history. The caller adds the topology's counts and recorded faults.

@@ -2,10 +2,10 @@ package backlog
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
-	"github.com/weirmq/weir/wal"
 )
 
 // Watch follows items of undone work, such as the keys of orphan objects, through repeated observations.
@@ -13,23 +13,20 @@ type Watch struct {
 	limit   host.Time            // on the age of an item
 	until   host.Time            // items that first appear after the observation that reaches this time are not awaited
 	since   map[string]host.Time // when each current item was first observed
-	uploads map[string]upload    // by broker, from when its current item was named
+	awaited []place              // the batches whose upload the current item of Stored stands for
 	closing bool                 // an observation has reached until
 }
 
-// upload is the end of a broker's WAL, and its bytes that are not in objects.
-type upload struct {
-	end     wal.Position
-	pending int64
+// place is where a batch begins.
+type place struct {
+	topic     string
+	partition int32
+	offset    int64
 }
-
-// progressBytes is how far a backlog must shrink within the limit, if it takes longer. The smallest objects on the
-// slowest store carry about twice that in a minute.
-const progressBytes = 1 << 20
 
 // New returns a Watch that takes up new items for the duration of limit, and gives each item as long to disappear.
 func New(now, limit host.Time) *Watch {
-	return &Watch{limit: limit, until: now + limit, uploads: map[string]upload{}}
+	return &Watch{limit: limit, until: now + limit}
 }
 
 // Expired reports whether the time to take up new items is over.
@@ -56,20 +53,29 @@ func (w *Watch) Observe(now host.Time, items []string) (overdue []string, done b
 	return overdue, len(overdue) > 0 || len(current) == 0
 }
 
-// PendingUpload returns the item, if any, for what a broker has yet to upload. The item keeps its name until the
-// broker has uploaded all that its WAL held when the name was given, or has progressBytes less to upload.
-func (w *Watch) PendingUpload(broker string, stats stream.Stats, end wal.Position) []string {
-	if stats.PendingBytes == 0 {
-		delete(w.uploads, broker)
-		return nil
+// Stored has fsck look at what is durable, and returns the item, if any, for the batches that are only in a WAL, and
+// the keys of the objects that nothing refers to.
+//
+// The item stands for the batches of one observation, until all of those are uploaded. It gets a new name, and so a new
+// deadline, whenever one of them is. A large backlog may thus take long, but new records cannot hide a stuck one.
+func (w *Watch) Stored(look func(fsck.Options) *fsck.Report) (pending, leaks []string) {
+	var inWAL []place
+	isInWAL := map[place]bool{}
+	report := look(fsck.Options{Quick: true, NoLeaks: true, Batch: func(b fsck.Batch) {
+		if b.Place.Key == "" {
+			at := place{b.Topic, b.Partition, b.Base}
+			inWAL = append(inWAL, at)
+			isInWAL[at] = true
+		}
+	}})
+	w.awaited = slices.DeleteFunc(w.awaited, func(at place) bool { return !isInWAL[at] })
+	if len(w.awaited) == 0 {
+		w.awaited = inWAL
 	}
-	awaited, known := w.uploads[broker]
-	replaced, shrunk := end < awaited.end, stats.PendingBytes <= awaited.pending-progressBytes
-	if !known || replaced || shrunk || stats.Trim >= awaited.end {
-		awaited = upload{end, stats.PendingBytes}
-		w.uploads[broker] = awaited
+	if len(w.awaited) > 0 {
+		first := w.awaited[0]
+		pending = []string{fmt.Sprintf("%d batches are pending upload, such as offset %d of %s/%d", len(w.awaited),
+			first.offset, first.topic, first.partition)}
 	}
-	return []string{
-		fmt.Sprintf("%d bytes of %s before WAL position %d are pending upload", awaited.pending, broker, awaited.end),
-	}
+	return pending, report.Leaks()
 }

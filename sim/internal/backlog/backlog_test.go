@@ -6,9 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
-	"github.com/weirmq/weir/wal"
 )
 
 const limit = 60
@@ -55,21 +54,29 @@ func TestEachOrphanHasItsOwnAge(t *testing.T) {
 	}
 }
 
-func TestPendingUploadsAgeFromTheirOldestRecord(t *testing.T) {
+func TestPendingUploadsMustMakeProgress(t *testing.T) {
 	for name, c := range map[string]struct {
-		trim  func(now int) int // the WAL ends at 1000 + 10 × now
+		inWAL func(now, offset int) bool // of the 1000 + 10 × now offsets that were written
 		stuck bool
 	}{
-		"always a little behind": {func(now int) int { return 950 + 10*now }, false},
-		"stuck":                  {func(int) int { return 500 }, true},
-		"creeping":               {func(now int) int { return 500 + now }, true},
-		"stuck later":            {func(now int) int { return 950 + 10*min(now, 30) }, true},
+		"all uploaded":           {func(int, int) bool { return false }, false},
+		"always a little behind": {func(now, offset int) bool { return offset >= 950+10*now }, false},
+		"a slow backlog":         {func(now, offset int) bool { return offset >= now }, false},
+		"stuck":                  {func(_, offset int) bool { return offset >= 500 }, true},
+		"stuck later":            {func(now, offset int) bool { return offset >= 950+10*min(now, 30) }, true},
+		"one stuck beside churn": {func(now, offset int) bool { return offset == 7 || offset >= 950+10*now }, true},
 	} {
 		overdue, _ := await(t, func(w *Watch, now int) []string {
-			stats := stream.Stats{PendingBytes: 1, Trim: wal.Position(c.trim(now))}
-			return w.PendingUpload("n1", stats, wal.Position(1000+10*now))
+			pending, _ := w.Stored(func(o fsck.Options) *fsck.Report {
+				for offset := range 1000 + 10*now {
+					if c.inWAL(now, offset) {
+						o.Batch(fsck.Batch{Topic: "orders", Base: int64(offset)})
+					}
+				}
+				return &fsck.Report{}
+			})
+			return pending
 		})
 		require.Equal(t, c.stuck, len(overdue) > 0, name)
 	}
-	require.Empty(t, New(0, limit).PendingUpload("n1", stream.Stats{}, 1000))
 }
