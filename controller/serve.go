@@ -9,6 +9,8 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/callsite/commandsite"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/rpc"
@@ -82,7 +84,7 @@ func (c *Controller) servePropose(sc *host.Scope, req []byte) ([]byte, error) {
 	if cmd.GetRaiseLevel() != nil {
 		return nil, fmt.Errorf("%w: only the leader proposes RaiseLevel; call Upgrade", api.ErrMalformed)
 	}
-	r, err := c.ProposeIn(sc, cmd, q.Term)
+	r, err := c.proposeIn(sc, cmd, q.Term) // its faults are injected at the caller
 	if err != nil {
 		return nil, err
 	}
@@ -300,6 +302,18 @@ func (c *Controller) hint() api.Hint {
 func (c *Controller) ProposeIn(
 	sc *host.Scope, cmd *metadatapb.Command, term uint64,
 ) (*metadatapb.Result, error) {
+	fault, _ := commandsite.Begin(c.h, cmd)
+	if fault.Effect == callsite.None {
+		return c.proposeIn(sc, cmd, term)
+	}
+	// Its refusals all mean that the term or the process is over, so a failure is a timeout.
+	return callsite.Call[*metadatapb.Result]{
+		Host: c.h, Refused: ErrUnknown, Unknown: ErrUnknown, Queued: true,
+		Run: func(sc *host.Scope) (*metadatapb.Result, error) { return c.proposeIn(sc, cmd, term) },
+	}.Inject(sc, fault)
+}
+
+func (c *Controller) proposeIn(sc *host.Scope, cmd *metadatapb.Command, term uint64) (*metadatapb.Result, error) {
 	if cmd.WallMs == 0 {
 		cmd.WallMs = c.h.Wall().UnixMilli()
 	}

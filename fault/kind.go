@@ -83,6 +83,9 @@ const (
 	DNSOutage                   // a machine's DNS queries all time out, fail, or find no such host
 	DNSLoss                     // half of a machine's DNS queries are lost
 	DNSSlow                     // a machine's DNS queries take up to 5 s more
+	CallFailed                  // an internal call fails and is not applied
+	CallSlow                    // an internal call is applied, or returns, after a delay
+	CallLate                    // an internal call times out, but is applied
 	kindCount
 )
 
@@ -269,6 +272,13 @@ var infos = [kindCount]Info{
 	DNSSlow: {
 		ID: "N5.dns-slow", On: OnMachine, When: "its time",
 		Window: true, Shortest: time.Second, Longest: 10 * time.Minute,
+	},
+	CallFailed: {ID: "I1.call-failed", On: OnSite, When: "an internal call"},
+	CallSlow: {
+		ID: "I2.call-slow", On: OnSite, When: "an internal call", Shortest: time.Millisecond, Longest: 6 * time.Second,
+	},
+	CallLate: {
+		ID: "I3.call-late", On: OnSite, When: "an internal call", Shortest: time.Millisecond, Longest: 6 * time.Second,
 	},
 }
 

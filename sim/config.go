@@ -48,6 +48,11 @@ type Config struct {
 	// returns for how long the task is to stall there.
 	OnWindow func(m *Machine, name string) time.Duration
 
+	// OnInternalCall is called when a task begins a forwarded request, a request to a coordinator or a metadata
+	// proposal. It may kill the machine. A step that it gives to World.Inject, for this instant and with the site as its
+	// target, strikes this very call: see fault.CallFailed, fault.CallSlow and fault.CallLate.
+	OnInternalCall func(m *Machine, site string)
+
 	// AlwaysBuggify names the sites at which host.Buggify is always true. That is a setting, and counts as no fault.
 	AlwaysBuggify []string
 

@@ -142,7 +142,7 @@ var fields = [...]struct {
 }
 
 // kindCount is the size of the catalogue.
-const kindCount = int(fault.DNSSlow) + 1
+const kindCount = int(fault.CallLate) + 1
 
 // rates are Faults by kind.
 type rates [kindCount]Rate

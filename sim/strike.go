@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 // target is what faults strike: a machine, a volume of one, a link, the store or a site of the code. It counts the
@@ -33,6 +34,8 @@ type faultState struct {
 	planned  [kindCount]bool // there is or was a strike of this kind in plan or injected
 	timed    timedFaults
 	marked   map[string]*site // those that asked host.Buggify
+
+	callSites map[callsite.Site]*target // of the internal calls so far
 }
 
 // injection is a strike that came later than the plan.
@@ -48,6 +51,7 @@ func (w *World) initFaults() {
 	}
 	f.rates = w.cfg.Faults.rates()
 	f.marked = map[string]*site{}
+	f.callSites = map[callsite.Site]*target{}
 	var strikes fault.Plan
 	for _, step := range w.cfg.Plan {
 		if timed(step.Kind) {

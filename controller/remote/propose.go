@@ -6,6 +6,8 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/callsite/commandsite"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -17,6 +19,17 @@ import (
 // is proposed again if it is applied in another. Errors: ErrNoLeader and ErrRefused, if it was not applied and never
 // will be; ErrClosed and metadata.ErrNewer, if the client has ended; else ErrUnknown.
 func (c *Client) Propose(sc *host.Scope, cmd *metadatapb.Command) (*metadatapb.Result, error) {
+	fault, clone := commandsite.Begin(c.h, cmd)
+	if fault.Effect == callsite.None {
+		return c.propose(sc, cmd)
+	}
+	return callsite.Call[*metadatapb.Result]{
+		Host: c.h, Refused: ErrNoLeader, Unknown: ErrUnknown, Timeout: callWait,
+		Run: func(sc *host.Scope) (*metadatapb.Result, error) { return c.propose(sc, clone) },
+	}.Inject(sc, fault)
+}
+
+func (c *Client) propose(sc *host.Scope, cmd *metadatapb.Command) (*metadatapb.Result, error) {
 	anyTerm := cmd.GetTerm() == 0 && metadata.Decided(cmd)
 	q := api.ProposeRequest{Command: metadata.EncodeCommand(cmd)}
 	until := c.h.Now().Add(c.cfg.Patience)

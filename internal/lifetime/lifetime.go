@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -157,6 +158,11 @@ type simulatedHost struct {
 
 // EnterWindow implements window.Observer.
 func (h simulatedHost) EnterWindow(name string) { window.Enter(h.Host, window.ID(name)) }
+
+// InternalCall implements callsite.Injector.
+func (h simulatedHost) InternalCall(site callsite.Site) callsite.Fault {
+	return callsite.Begin(h.Host, site)
+}
 
 type disk struct {
 	host.Disk

@@ -44,6 +44,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 
 	"internal/window": {level: 2, may: []string{"host"}},
 
+	"internal/callsite":             {level: 2, may: []string{"host"}},
+	"internal/callsite/commandsite": {level: 12, may: []string{"host", "metadata", "metadata/metadatapb"}},
+
 	"internal/observe/failing": {level: 2, may: []string{"host"}},
 
 	"internal/dnscache": {level: 2, may: []string{"host"}},

@@ -47,6 +47,7 @@ func Draw(seed uint64) workload.Settings {
 	drawForgetting(workload.Stream(seed, "forgetting", 0), s.Cluster)
 	drawRetentionFlags(workload.Stream(seed, "retention flags", 0), &s)
 	s.DrawAims(workload.Stream(seed, "aims", 0))
+	s.DrawCallFaults(seed)
 	drawOutage(workload.Stream(seed, "outage", 0), &s)
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)

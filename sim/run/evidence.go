@@ -72,6 +72,8 @@ type SweepFile struct {
 	Cluster *workload.ClusterCounts `json:"cluster,omitempty"` // of worlds of several nodes
 	Work    check.Work              `json:"work,omitempty"`
 	Windows workload.Windows        `json:"windows,omitempty"`
+
+	NeverFailed []workload.NeverFailed `json:"never_failed,omitempty"` // internal calls that lack an injected outcome
 }
 
 // Brief is a seed that failed.

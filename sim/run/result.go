@@ -63,6 +63,8 @@ type Result struct {
 	Work    check.Work       `json:"work,omitempty"` // how often each feature did its job
 	Windows workload.Windows `json:"windows,omitempty"`
 
+	InternalCalls workload.InternalCalls `json:"internal_calls,omitempty"`
+
 	Cluster  *workload.ClusterCounts `json:"cluster,omitempty"`  // of a world of several nodes
 	Settings *workload.Settings      `json:"settings,omitempty"` // what the seed drew
 	Judged   bool                    `json:"judged"`             // the checkers came to a verdict
@@ -151,6 +153,7 @@ func (r *Result) fill(from *workload.Result) {
 	r.Beyond, r.Said, r.Fenced, r.Audits = from.Beyond, from.Said, from.Fenced, from.Audits
 	r.Settings, r.Cluster = &from.Settings, from.Cluster
 	r.Work, r.Windows = from.Work, from.Windows
+	r.InternalCalls = from.Internal
 	r.Oracle, r.At = from.Oracle, from.At.Sub(0)
 	if from.History != nil {
 		r.History = len(from.History.Ops)

@@ -56,6 +56,7 @@ type Summary struct {
 
 	faults faultTable
 	probes probeTable
+	calls  workload.InternalCalls
 	hash   []byte // of every result so far, chained
 }
 
@@ -67,7 +68,7 @@ type Least struct {
 // NewSummary returns a summary of nothing.
 func NewSummary(r Range, double bool) *Summary {
 	return &Summary{Range: r, Double: double, Sites: map[string]int{}, probes: probeTable{},
-		Windows: workload.Windows{}}
+		Windows: workload.Windows{}, calls: workload.InternalCalls{}}
 }
 
 // Add counts a result. The combined hash depends on the order of the calls.
@@ -93,6 +94,7 @@ func (s *Summary) Add(r *Result) {
 	s.Counts.Add(r.Counts)
 	s.Work.Merge(r.Work)
 	s.Windows.Merge(r.Windows)
+	s.calls.Merge(r.InternalCalls)
 	s.Crashes += len(r.Crashes)
 	s.Objects += r.Objects
 	s.Restarts += r.Restarts
@@ -205,6 +207,7 @@ func (s *Summary) writeDetails(b *strings.Builder, sites bool) {
 		s.Least.Ops, s.Least.Crashes, s.Least.Objects)
 	writeCluster(b, s.Cluster)
 	s.writeWork(b)
+	s.writeInternalCalls(b, true)
 	writeFaults(b, s.Fired)
 	if s.Table {
 		s.writeTable(b)

@@ -28,6 +28,9 @@ func (s *Summary) File(command string) *SweepFile {
 	if len(s.Windows) > 0 {
 		f.Windows = s.Windows
 	}
+	if len(s.calls) > 0 {
+		f.NeverFailed, _ = s.calls.NeverFailed()
+	}
 	for _, r := range s.Failed {
 		f.Failed = append(f.Failed, Brief{r.Seed, r.Oracle, r.Cause(), r.Replay()})
 	}

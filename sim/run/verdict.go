@@ -68,6 +68,7 @@ func (s *Summary) writeTotals(b *strings.Builder, sites bool) {
 	fmt.Fprintf(b, "checked %d operations under %d faults and %d crashes (--details prints coverage)\n",
 		s.Ops, faults, s.Crashes)
 	s.writeAimed(b)
+	s.writeInternalCalls(b, false)
 	writeTime(b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
 }
 

@@ -63,3 +63,30 @@ func (s *Summary) writeWork(b *strings.Builder) {
 	}
 	b.WriteByte('\n')
 }
+
+// writeInternalCalls counts the call sites that lack an injected outcome, and with details names them.
+func (s *Summary) writeInternalCalls(b *strings.Builder, details bool) {
+	if len(s.calls) == 0 {
+		return
+	}
+	list, sites := s.calls.NeverFailed()
+	var uncalled []string
+	for _, site := range list {
+		if site.Calls == 0 {
+			uncalled = append(uncalled, site.Site)
+		}
+	}
+	fmt.Fprintf(b, "internal calls: %d of %d sites never failed in some way; %d of them were never called\n",
+		len(list), sites, len(uncalled))
+	if !details {
+		return
+	}
+	for _, site := range list {
+		if site.Calls > 0 {
+			fmt.Fprintf(b, "  %-36s %8d calls, never %s\n", site.Site, site.Calls, strings.Join(site.Outcomes, ", "))
+		}
+	}
+	if len(uncalled) > 0 {
+		writeList(b, "never called", uncalled)
+	}
+}

@@ -35,6 +35,7 @@ type Crowd struct {
 	producerIDs  map[int64]bool
 	epochs       grantedEpochs
 	aimer        aimer
+	callFailer   callFailer
 	stores       walStores
 	faultLog     *faultlog.Log
 	boots        map[string]host.Time // when a node last started on each machine

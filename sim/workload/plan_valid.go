@@ -47,6 +47,9 @@ func (s *Settings) validate() error {
 	if err := errors.Join(s.Outage.validate(s), s.Node.WALStore.validate(), budgetErr); err != nil {
 		return err
 	}
+	if err := s.CallFaults.validate(); err != nil {
+		return err
+	}
 	for _, aim := range s.Aims {
 		if err := aim.validate(); err != nil {
 			return err

@@ -40,6 +40,7 @@ type Result struct {
 	Work       check.Work // how often each feature did its job
 	Windows    Windows
 	Aimed      []AimHit
+	Internal   InternalCalls
 	Transcript []story.Event // with Options.Record: what the features without a history did
 
 	Err    error     // why the run failed, sim.ErrStopped if it was stopped; nil if it passed

@@ -57,6 +57,7 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	}
 	c.aimer = aimer{c: c, replay: replay, counts: Windows{}}
 	cfg.OnWindow = c.aimer.enter
+	c.callFailer.watch(c, &cfg, replay)
 	cfg.AlwaysBuggify = append(c.settings.queueSites(), c.settings.mqttSites()...)
 	if c.plan.Seed%2 == 0 { // otherwise packing takes tens of thousands of producers
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.producers.pack")
@@ -94,6 +95,7 @@ func (r *Runner) Run() *Result {
 	res := r.crowd.Result(err, r.least(), before)
 	res.Objects = r.puts
 	res.Windows, res.Aimed = r.crowd.aimer.counts, r.crowd.aimer.hits
+	res.Internal = r.crowd.callFailer.counts
 	res.countWork()
 	res.Work.Add(WorkOutages, r.outages)
 	if r.o.Record {
@@ -133,6 +135,7 @@ func (r *Runner) work() error {
 	if err := workOvertime(c); err != nil {
 		return err
 	}
+	c.callFailer.settings = CallFaults{}
 	if err := r.topology.Heal(); err != nil {
 		return err
 	}

@@ -36,6 +36,8 @@ type Settings struct {
 
 	HungPuts int `json:"hung_puts,omitempty"` // one in so many PUTs of an object WAL hangs, in a run that is no replay
 
+	CallFaults CallFaults `json:"call_faults,omitzero"`
+
 	Mistakes MistakeSettings   `json:"mistakes,omitzero"`
 	Diskless *DisklessSettings `json:"diskless,omitempty"`
 	Outage   OutageSettings    `json:"outage,omitzero"`

@@ -59,6 +59,7 @@ func Draw(seed uint64) Settings {
 	s.drawDiskless(seed)
 	s.DrawLosses(seed)
 	s.DrawAims(stream(seed, "aims", 0))
+	s.DrawCallFaults(seed)
 	s.DrawOutage(stream(seed, "outage", 0), 6)
 	s.DrawProducerExpiration(seed)
 	s.DrawWALStore(seed)

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/transfer"
 )
 
@@ -280,6 +281,7 @@ func (c *conn) close(cause error) {
 	}
 	c.hangUp(last)
 	for delays := retryDelays(); c.cleanUp(channels) != nil && c.owns && !c.s.draining(); {
+		probe.Hit(probe.AMQPCleanupRetried)
 		if delays.Wait(c.s.root(), c.s.h) != nil {
 			break
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/probe"
 )
 
 const (
@@ -214,7 +215,10 @@ func (t *topology) create(name string, set bus.Settings) (_ bus.Info, created bo
 	info, created, err := t.bus.Declare(t.sc, name, set)
 	if set.Lifetime.Owner != (bus.Owner{}) {
 		t.owns = true // even if the outcome is unknown
-		t.mayOwnLater = t.mayOwnLater || errors.Is(err, bus.ErrUnknownOutcome)
+		if errors.Is(err, bus.ErrUnknownOutcome) {
+			probe.Hit(probe.AMQPDeclareUnknown)
+			t.mayOwnLater = true
+		}
 	}
 	return info, created, err
 }

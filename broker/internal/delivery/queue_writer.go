@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -30,7 +31,7 @@ type QueueWriter struct {
 func (q *Queues) Load(
 	sc *host.Scope, g QueueGroup, p *replica.Partition, holders ...queue.Holder,
 ) (*QueueWriter, queue.Ledger, error) {
-	r, err := q.send(sc, &queueCommand{
+	r, err := q.send(sc, callsite.QueueStateLoad, &queueCommand{
 		kind: kindQueueLoad, group: g, partition: p.Index, leaderEpoch: p.Epoch, epochs: p.LatestEpochs(QueueEpochsMax),
 		extended: len(holders) > 0, summary: &queue.Summary{Holders: holders},
 	})
@@ -71,7 +72,7 @@ func (w *QueueWriter) Prepare(changes []queue.Entry, summary *queue.Summary) (wr
 	return func(sc *host.Scope) error {
 		for _, c := range commands {
 			c.extended = w.q.s.Member.HasLevel(metadata.LevelDelivery)
-			r, err := w.q.sendEncoded(sc, c.group, func() []byte {
+			r, err := w.q.sendEncoded(sc, callsite.QueueStateWrite, c.group, func() []byte {
 				c.pipelined = previous != nil && !previous.Load()
 				return c.encode()
 			})

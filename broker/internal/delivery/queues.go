@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/rpc"
 )
@@ -54,13 +55,14 @@ func (q *Queues) CreateGroup(sc *host.Scope, g QueueGroup, label string, starts 
 	if expires <= 0 {
 		expires = neverExpires
 	}
-	_, err := q.send(sc, &queueCommand{kind: kindQueueCreate, group: g, label: label, starts: starts, expires: expires})
+	_, err := q.send(sc, callsite.QueueStateCreate,
+		&queueCommand{kind: kindQueueCreate, group: g, label: label, starts: starts, expires: expires})
 	return err
 }
 
 // DeleteGroup drops a named group, if it exists.
 func (q *Queues) DeleteGroup(sc *host.Scope, g QueueGroup) error {
-	_, err := q.send(sc, &queueCommand{kind: kindQueueDelete, group: g, expires: neverExpires})
+	_, err := q.send(sc, callsite.QueueStateDelete, &queueCommand{kind: kindQueueDelete, group: g, expires: neverExpires})
 	return err
 }
 
@@ -72,17 +74,19 @@ type queueResult struct {
 	ledger     queue.Ledger
 }
 
-func (q *Queues) send(sc *host.Scope, c *queueCommand) (queueResult, error) {
-	return q.sendEncoded(sc, c.group, c.encode)
+func (q *Queues) send(sc *host.Scope, site callsite.Site, c *queueCommand) (queueResult, error) {
+	return q.sendEncoded(sc, site, c.group, c.encode)
 }
 
 // sendEncoded calls encode for each attempt.
-func (q *Queues) sendEncoded(sc *host.Scope, g QueueGroup, encode func() []byte) (queueResult, error) {
+func (q *Queues) sendEncoded(
+	sc *host.Scope, site callsite.Site, g QueueGroup, encode func() []byte,
+) (queueResult, error) {
 	s := q.s
 	sc, cancel := sc.Child(s.h.Now().Add(StateTimeout))
 	defer cancel()
 	for delays := RetryDelays(); ; {
-		r, err := q.attempt(sc, g, encode())
+		r, err := q.attempt(sc, site, g, encode())
 		switch {
 		case err == nil:
 			return r, [...]error{
@@ -90,13 +94,13 @@ func (q *Queues) sendEncoded(sc *host.Scope, g QueueGroup, encode func() []byte)
 			}[r.verdict]
 		case errors.Is(err, admin.ErrUnusable):
 			return r, err
-		case delays.Wait(sc, s.h) != nil:
+		case errors.Is(err, callsite.ErrLastAttempt), delays.Wait(sc, s.h) != nil:
 			return r, replica.Explain(coordinator.ErrNotAvailable, "the queue's state is unavailable: "+err.Error())
 		}
 	}
 }
 
-func (q *Queues) attempt(sc *host.Scope, g QueueGroup, request []byte) (queueResult, error) {
+func (q *Queues) attempt(sc *host.Scope, site callsite.Site, g QueueGroup, request []byte) (queueResult, error) {
 	s := q.s
 	q.sending.Add(1)
 	defer q.sending.Add(-1)
@@ -107,7 +111,7 @@ func (q *Queues) attempt(sc *host.Scope, g QueueGroup, request []byte) (queueRes
 	if err := s.Admin.EnsureInternalTopic(sc, StateTopic); err != nil {
 		return queueResult{}, err
 	}
-	response, err := s.Member.Call(sc, s.h.Now().Add(CallTimeout), s.router.Locate(g.key()), s.queueState, request)
+	response, err := s.Member.Call(sc, site, s.h.Now().Add(CallTimeout), s.router.Locate(g.key()), s.queueState, request)
 	if err != nil {
 		return queueResult{}, err
 	}

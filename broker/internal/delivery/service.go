@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -116,7 +117,7 @@ func (s *Service) OnceReady(e rpc.Endpoint) rpc.Endpoint {
 
 // Call sends c to an endpoint of a broker, and returns its results.
 func (s *Service) Call(sc *host.Scope, broker int32, e rpc.Endpoint, c *Command) ([]Result, error) {
-	response, err := s.Member.Call(sc, s.h.Now().Add(CallTimeout), broker, e, c.Encode())
+	response, err := s.Member.Call(sc, c.site(), s.h.Now().Add(CallTimeout), broker, e, c.Encode())
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +126,17 @@ func (s *Service) Call(sc *host.Scope, broker int32, e rpc.Endpoint, c *Command)
 		err = fmt.Errorf("%w: %d results for %d entries", errCorrupt, len(results), len(c.Entries))
 	}
 	return results, err
+}
+
+func (c *Command) site() callsite.Site {
+	switch c.Kind {
+	case KindUpdate:
+		return callsite.ShareUpdate
+	case KindQuery:
+		return callsite.ShareQuery
+	default:
+		return callsite.ShareAdmin
+	}
 }
 
 // Send makes one attempt to have the owner of the group's state execute c.
@@ -151,7 +163,7 @@ func (s *Service) SendWithRetry(sc *host.Scope, c *Command) ([]Result, error) {
 		if err == nil || errors.Is(err, admin.ErrUnusable) {
 			return results, err
 		}
-		if delays.Wait(sc, s.h) != nil {
+		if errors.Is(err, callsite.ErrLastAttempt) || delays.Wait(sc, s.h) != nil {
 			return nil, replica.Explain(coordinator.ErrNotAvailable, "the share group's state is unavailable: "+err.Error())
 		}
 	}

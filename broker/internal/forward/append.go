@@ -8,15 +8,16 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/window"
 )
 
 // AppendAccepted stores a batch that the caller has built, and returns its base offset once it is durable. The caller
 // has checked the records against max.message.bytes when it accepted them, so a lower limit does not refuse them now. A
 // batch with a producer id is retried after an unknown outcome; the caller then owes that producer's part of rule 70.
-func (f *Forwarder) AppendAccepted(sc *host.Scope, to Partition, b batch.Batch) (int64, error) {
+func (f *Forwarder) AppendAccepted(sc *host.Scope, site callsite.Site, to Partition, b batch.Batch) (int64, error) {
 	body := append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...)
-	return f.send(sc, Request{To: to, Endpoint: f.acceptedAppends, Body: body})
+	return f.send(sc, Request{Site: site, To: to, Endpoint: f.acceptedAppends, Body: body})
 }
 
 // send has the leader append an encoded request.

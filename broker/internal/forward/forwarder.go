@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/transfer"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -184,6 +185,7 @@ func (e *Endpoint) outcome(err error) error {
 
 // Request is one operation at the leader of a partition, which may belong to an internal topic.
 type Request struct {
+	Site     callsite.Site
 	To       Partition
 	Endpoint *Endpoint
 	Body     []byte // the handler must not change it
@@ -195,6 +197,8 @@ type Request struct {
 
 	// previous, unless nil, is set once the batch before that of an append is stored.
 	previous *atomic.Bool
+	// exhausted is set by an attempt that fails with callsite.ErrLastAttempt.
+	exhausted bool
 }
 
 // Call repeats a request until a leader responds, sc ends or Timeout passes. It fails with the handler's error, with
@@ -210,7 +214,8 @@ func (f *Forwarder) Call(sc *host.Scope, r Request) ([]byte, error) {
 		}
 		unknown = unknown || errors.Is(err, replica.ErrUnknownOutcome) || errors.Is(err, replica.ErrTimeout)
 		temporary := isTemporary(err)
-		if temporary && (r.Idempotent || !unknown) && f.h.Now() < until && delays.Wait(sc, f.h) == nil {
+		hasTime := f.h.Now() < until && !r.exhausted
+		if temporary && (r.Idempotent || !unknown) && hasTime && delays.Wait(sc, f.h) == nil {
 			continue
 		}
 		switch {
@@ -260,8 +265,9 @@ func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
 	if r.previous != nil && !r.previous.Load() {
 		endpoint = f.followingAppends
 	}
-	response, err := f.deps.Member.Call(sc, f.h.Now().Add(attemptTimeout+r.Wait), leader, endpoint.rpc, r.Body)
+	response, err := f.deps.Member.Call(sc, r.Site, f.h.Now().Add(attemptTimeout+r.Wait), leader, endpoint.rpc, r.Body)
 	if err != nil {
+		r.exhausted = errors.Is(err, callsite.ErrLastAttempt)
 		return nil, r.Endpoint.outcome(err)
 	}
 	return response, nil

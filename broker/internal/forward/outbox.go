@@ -158,7 +158,7 @@ func (o *outbox) launch(sc *host.Scope, maxBytes int) {
 		failAll(entries, err)
 		return
 	}
-	r := Request{To: o.to, Endpoint: f.appends}
+	r := Request{Site: entries[0].Site, To: o.to, Endpoint: f.appends}
 	if n := len(o.flights); n > 0 {
 		r.previous = o.flights[n-1].stored
 	}

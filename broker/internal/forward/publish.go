@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 const (
@@ -37,7 +38,8 @@ var errBehindFailure = replica.Explain(ErrUnavailable, "an earlier message could
 
 // Publication is records for one partition, which are stored in order, and after those that were published earlier.
 type Publication struct {
-	To Partition
+	Site callsite.Site
+	To   Partition
 	// Records belong to the Forwarder until Done. A Timestamp of 0 becomes the current time.
 	Records []batch.Record
 	// Chain, unless nil, links the publications of one client.
@@ -65,19 +67,22 @@ type Published struct {
 
 // PublishAndWait is Publish for a caller that waits. If sc ends first, the outcomes are unknown and the Forwarder may
 // still be using the records.
-func (f *Forwarder) PublishAndWait(sc *host.Scope, to Partition, records ...batch.Record) []Published {
+func (f *Forwarder) PublishAndWait(
+	sc *host.Scope, site callsite.Site, to Partition, records ...batch.Record,
+) []Published {
 	if len(records) == 0 {
 		return nil
 	}
 	results := make([]Published, len(records))
 	var done host.Future[struct{}]
 	done.Init(f.h)
-	f.Publish(&Publication{To: to, Records: records, Chain: &Chain{}, Done: func(i int, offset int64, err error) {
+	ended := func(i int, offset int64, err error) {
 		results[i] = Published{offset, err}
 		if i == len(results)-1 {
 			done.Complete(struct{}{}, nil)
 		}
-	}})
+	}
+	f.Publish(&Publication{Site: site, To: to, Records: records, Chain: &Chain{}, Done: ended})
 	if _, err := done.Wait(sc, 0); err != nil {
 		unknown := replica.Explain(replica.ErrUnknownOutcome, "stopped waiting for the partition's leader")
 		return slices.Repeat([]Published{{-1, unknown}}, len(records))

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 // pollMax bounds the long poll of one call.
@@ -79,7 +80,7 @@ func (q readRequest) encode(reader int64) []byte {
 func (r *Reader) call(sc *host.Scope, q readRequest) ([]byte, error) {
 	q.wait = min(max(q.wait, 0), pollMax)
 	response, err := r.f.Call(sc, Request{
-		To: q.from, Endpoint: r.f.reads, Idempotent: true, Wait: q.wait, Body: q.encode(r.id),
+		Site: callsite.ForwardRead, To: q.from, Endpoint: r.f.reads, Idempotent: true, Wait: q.wait, Body: q.encode(r.id),
 	})
 	return response, readError(err)
 }
@@ -138,7 +139,9 @@ func decodeFetched(response []byte, offset int64, maxBytes int) (got Fetched, sk
 // Offsets returns a partition's log start offset and its end. Every record that was acknowledged before the call is
 // below the end (rule 28).
 func (f *Forwarder) Offsets(sc *host.Scope, of Partition) (start, end int64, _ error) {
-	response, err := f.Call(sc, Request{To: of, Endpoint: f.offsets, Body: of.appendTo(nil), Idempotent: true})
+	response, err := f.Call(sc, Request{
+		Site: callsite.ForwardOffsets, To: of, Endpoint: f.offsets, Body: of.appendTo(nil), Idempotent: true,
+	})
 	if err != nil {
 		return 0, 0, readError(err)
 	}

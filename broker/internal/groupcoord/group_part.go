@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 )
@@ -105,6 +106,10 @@ func (g *groupPart) submit(id string, ev func(group.Token) group.Event) submissi
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
 	}
+	fault := injectedFault(g.gs.h, ev)
+	if fault.Effect == callsite.Refused || fault.Effect == callsite.RequestLost {
+		return submission{fault: fault}
+	}
 	maxState, elastic, timeouts := g.gs.maxState(), g.gs.member.HasLevel(metadata.LevelElastic), g.gs.timeouts()
 	storeEpochs := g.gs.member.HasLevel(metadata.LevelRecovery)
 	skipRepeats := g.gs.member.HasLevel(metadata.LevelSafeguards)
@@ -124,18 +129,53 @@ func (g *groupPart) submit(id string, ev func(group.Token) group.Event) submissi
 		g.useCurrentTopics()
 		g.step(id, ev(group.Token(token)))
 	})
-	return submission{reply, g.gs.ownership.number()}
+	return submission{reply, g.gs.ownership.number(), fault}
 }
 
 // submission is a request between submit and await.
 type submission struct {
 	reply  *host.Future[group.Result]
 	number uint64 // see ownership
+	fault  callsite.Fault
+}
+
+func (s submission) wait(sc *host.Scope, h host.Host) (group.Result, error) {
+	if s.fault.Effect == callsite.None {
+		return s.reply.Wait(sc, 0)
+	}
+	return callsite.Call[group.Result]{
+		Host: h, Refused: coordinator.ErrNotCoordinator, Unknown: coordinator.ErrNotCoordinator, Queued: true,
+		Run: func(sc *host.Scope) (group.Result, error) { return s.reply.Wait(sc, 0) },
+	}.Inject(sc, s.fault)
+}
+
+// injectedFault is callsite.Begin for an event, which it builds only in a simulation.
+func injectedFault(h host.Host, event func(group.Token) group.Event) callsite.Fault {
+	injector, ok := h.(callsite.Injector)
+	if !ok {
+		return callsite.Fault{}
+	}
+	site := callsite.GroupAdmin
+	switch event(0).(type) {
+	case group.Join:
+		site = callsite.GroupJoin
+	case group.Sync:
+		site = callsite.GroupSync
+	case group.Heartbeat, group.ConsumerHeartbeat, group.ShareHeartbeat, group.StreamsHeartbeat:
+		site = callsite.GroupHeartbeat
+	case group.Leave:
+		site = callsite.GroupLeave
+	case group.Commit:
+		site = callsite.GroupCommit
+	case group.TxnCommit:
+		site = callsite.GroupTxnCommit
+	}
+	return injector.InternalCall(site)
 }
 
 // await is the second half of ask.
 func (g *groupPart) await(sc *host.Scope, s submission) (group.Result, error) {
-	res, err := s.reply.Wait(sc, 0)
+	res, err := s.wait(sc, g.gs.h)
 	if repeat, ok := res.(group.RepeatResult); ok {
 		if !g.gs.ownership.confirm(sc, s.number) {
 			return nil, coordinator.ErrNotCoordinator

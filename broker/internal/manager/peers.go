@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/rpc"
@@ -58,7 +59,7 @@ func (m *Manager) servePart(sc *host.Scope, _ *rpc.Peer, body []byte) ([]byte, e
 // ask returns one broker's part.
 func ask[T any](sc *host.Scope, c *call, broker int32) (none T, _ error) {
 	request, _ := json.Marshal(partRequest{c.client.Identity, c.Encode()}) // it has only strings and valid JSON
-	body, err := c.m.deps.Member.Call(sc, c.m.h.Now().Add(partTimeout), broker, c.m.parts, request)
+	body, err := c.m.deps.Member.Call(sc, callsite.ManageGather, c.m.h.Now().Add(partTimeout), broker, c.m.parts, request)
 	if err != nil { // it names addresses that the user need not know
 		return none, manage.Errorf(manage.Unavailable, "broker %d did not respond", broker)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
@@ -164,6 +165,7 @@ func (h *hub) follow(sc *host.Scope, partition int32) {
 		task.Report(h.s.h.Log(), err)
 		if err != nil {
 			if delays.Wait(sc, h.s.h) == nil {
+				probe.Hit(probe.MQTTTailRetried)
 				h.s.warn("failed to read messages for MQTT subscribers; retrying", "error", err)
 			}
 			continue

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 const (
@@ -274,7 +275,8 @@ func (in *inbox) store(m *inbound) {
 	in.staged = append(in.staged, m)
 	if !m.ready {
 		c.s.deps.Forwarder.Publish(&forward.Publication{
-			To: c.hub.partition(mqttsession.RetainedPartition), Records: []batch.Record{retainedCopy(m.record[0])},
+			Site: callsite.AppendRetained,
+			To:   c.hub.partition(mqttsession.RetainedPartition), Records: []batch.Record{retainedCopy(m.record[0])},
 			Chain: &in.chain, Done: func(_ int, _ int64, err error) { in.retained(m, err) },
 		})
 	}
@@ -283,7 +285,8 @@ func (in *inbox) store(m *inbound) {
 func (in *inbox) publish(m *inbound) {
 	c := in.c
 	c.s.deps.Forwarder.Publish(&forward.Publication{
-		To: c.hub.partition(c.hub.partitionOf(&m.record[0])), Records: m.record[:], Chain: &in.chain,
+		Site: callsite.AppendMQTT,
+		To:   c.hub.partition(c.hub.partitionOf(&m.record[0])), Records: m.record[:], Chain: &in.chain,
 		Done: func(_ int, _ int64, err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()

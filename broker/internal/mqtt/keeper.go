@@ -12,7 +12,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
@@ -51,6 +53,7 @@ func (k *keeper) run(sc *host.Scope) {
 			delays = retryDelays()
 			_ = k.p.changed.wait(sc, seen, wakeAt) // either way there may be work
 		} else if delays.Wait(sc, k.s.h) == nil {
+			probe.Hit(probe.MQTTKeeperRetried)
 			k.s.warn("failed to expire MQTT sessions or to publish for them; retrying", "error", err)
 		}
 	}
@@ -211,6 +214,7 @@ func (k *keeper) append(sc *host.Scope, b *mqttsession.Batch, messages []mqttses
 	if err != nil {
 		return replica.Explain(batch.ErrTooLarge, err.Error())
 	}
-	_, err = k.s.deps.Forwarder.AppendAccepted(sc, forward.Partition{Topic: b.Topic, Index: b.Partition}, encoded)
+	to := forward.Partition{Topic: b.Topic, Index: b.Partition}
+	_, err = k.s.deps.Forwarder.AppendAccepted(sc, callsite.AppendMQTTOutbox, to, encoded)
 	return err
 }

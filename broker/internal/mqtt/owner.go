@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
@@ -70,11 +71,24 @@ func (o *owner) call(sc *host.Scope, c *mqttsession.Command) (mqttsession.Result
 	}
 	to := forward.Partition{Topic: t.ID, Index: int32(coordinator.KeyPartition(c.Client, len(t.Partitions)))}
 	response, err := o.s.deps.Forwarder.Call(sc,
-		forward.Request{To: to, Endpoint: o.endpoint, Body: c.Encode(), Idempotent: isRepeatable(c)})
+		forward.Request{Site: siteOf(c.Kind), To: to, Endpoint: o.endpoint, Body: c.Encode(), Idempotent: isRepeatable(c)})
 	if err != nil {
 		return mqttsession.Result{}, err
 	}
 	return mqttsession.DecodeResult(response)
+}
+
+func siteOf(kind mqttsession.Kind) callsite.Site {
+	switch kind {
+	case mqttsession.Prepare:
+		return callsite.MQTTPrepare
+	case mqttsession.Connect:
+		return callsite.MQTTConnect
+	case mqttsession.Disconnect:
+		return callsite.MQTTDisconnect
+	default:
+		return callsite.MQTTUpdate
+	}
 }
 
 // isRepeatable reports whether a command may be sent again after an unknown outcome. A Connect may have been logged,

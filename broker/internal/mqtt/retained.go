@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/probe"
 )
 
 const (
@@ -127,6 +128,7 @@ func (r *retainedStore) read(sc *host.Scope, reader *routing.Reader, q routing.Q
 			return got, h.prepare(sc, mqttsession.RetainedPartition, &got)
 		}
 		if delays.Wait(sc, h.s.h) == nil {
+			probe.Hit(probe.MQTTRetainedRetried)
 			h.s.warn("failed to read retained MQTT messages; retrying", "error", err)
 		}
 	}

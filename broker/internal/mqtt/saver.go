@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -63,6 +64,7 @@ func (sv *saver) connect(sc *host.Scope, command *mqttsession.Command) (*mqttses
 		case errors.Is(err, admin.ErrUnusable):
 			return nil, err
 		case errors.Is(err, replica.ErrUnknownOutcome) && sv.claimed && !isRepeatable(command):
+			probe.Hit(probe.MQTTWillUnknown)
 			return nil, err
 		case err != nil:
 		case result.Verdict == mqttsession.Full:
@@ -259,6 +261,7 @@ func (sv *saver) disconnect(progress *mqttsession.Progress) {
 			err = errSessionsFull
 		}
 		task.Report(s.h.Log(), err)
+		probe.Hit(probe.MQTTDisconnectRetried)
 		if s.deps.Gateway.Supervisor.Draining() || delays.Wait(s.root(), s.h) != nil {
 			return
 		}

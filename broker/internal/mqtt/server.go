@@ -22,6 +22,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/rpc"
 )
@@ -264,7 +266,7 @@ func (s *Server) evict(sc *host.Scope, client string, holder mqttsession.Holder)
 		return nil
 	}
 	command := mqttsession.Command{Kind: mqttsession.Evict, Client: client, Holder: holder}
-	_, err := s.deps.Member.Call(sc, s.h.Now().Add(evictWait), holder.ID, s.evictions, command.Encode())
+	_, err := s.deps.Member.Call(sc, callsite.MQTTEvict, s.h.Now().Add(evictWait), holder.ID, s.evictions, command.Encode())
 	return err
 }
 
@@ -277,6 +279,7 @@ func (s *Server) evictLater(client string, holder mqttsession.Holder) {
 		sc, cancel := sc.Child(s.h.Now().Add(evictTimeout))
 		defer cancel()
 		for delays := retryDelays(); s.evict(sc, client, holder) != nil; {
+			probe.Hit(probe.MQTTEvictionRetried)
 			if delays.Wait(sc, s.h) != nil {
 				return
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -61,7 +62,8 @@ func (h *hub) mayHaveMembers(sc *host.Scope, filter string) bool {
 	})
 	responses := make([][]byte, len(brokers))
 	err := s.deps.Gateway.Supervisor.Each(sc, len(brokers), func(sc *host.Scope, i int) (err error) {
-		responses[i], err = s.deps.Member.Call(sc, until, brokers[i], s.members, []byte(string(h.namespace)+filter))
+		request := []byte(string(h.namespace) + filter)
+		responses[i], err = s.deps.Member.Call(sc, callsite.MQTTMembers, until, brokers[i], s.members, request)
 		return err
 	})
 	denied := slices.Compact(slices.Sorted(slices.Values(slices.Concat(responses...))))

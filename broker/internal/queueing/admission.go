@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/probe"
 )
 
 // ErrFull means that a queue has refused a message for its length limit.
@@ -103,6 +104,7 @@ func (g *gates) decide(sc *host.Scope, t *replica.Topic, line []gated) int {
 		}
 		return len(line)
 	case err != nil || len(got.admitted) > len(line):
+		probe.Hit(probe.QueueAdmitRetried)
 		return 0
 	}
 	for i, admitted := range got.admitted {

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/metadata"
 )
@@ -67,13 +68,40 @@ func (s *Service) replaced(sc *host.Scope, t *replica.Topic, err error) bool {
 	return now != nil && now.ID != t.ID
 }
 
+func (op operation) site() callsite.Site {
+	switch op {
+	case opReceive:
+		return callsite.QueueReceive
+	case opAwait, opCallBack:
+		return callsite.QueueAwait
+	case opSettle:
+		return callsite.QueueSettle
+	case opPurge, opPurgeUnleased:
+		return callsite.QueuePurge
+	case opSendFIFO:
+		return callsite.QueueSendFIFO
+	case opUse:
+		return callsite.QueueUse
+	case opMoveDeadLetters:
+		return callsite.QueueMoveDead
+	case opSync:
+		return callsite.QueueSync
+	case opReset:
+		return callsite.QueueReset
+	case opAdmit:
+		return callsite.QueueAdmit
+	default:
+		return callsite.QueueInspect
+	}
+}
+
 // call runs a request at the leader of the first of partitions. An operation may be repeated: at worst a receive
 // leaves a lease that nobody holds. Only an Ack.Return may not, because the next delivery gets its receipt.
 func (s *Service) call(sc *host.Scope, r request, partitions ...int32) (*response, error) {
 	r.partitions, r.extended = partitions, s.hasDeliveryLevel()
 	call := forward.Request{
 		To: forward.Partition{Topic: r.topic, Index: partitions[0]}, Endpoint: s.operate, Body: r.encode(),
-		Idempotent: !slices.ContainsFunc(r.acks, func(a Ack) bool { return a.Return }),
+		Site: r.op.site(), Idempotent: !slices.ContainsFunc(r.acks, func(a Ack) bool { return a.Return }),
 	}
 	if r.op == opAwait {
 		call.Endpoint, call.Wait = s.poll, time.Duration(r.waitMs)*time.Millisecond

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
@@ -188,6 +189,7 @@ func (r *Routes) sendDeadLetter(route *deadRoute, record *batch.Record, synced e
 	r.expectPriority(record.Headers, w.now...)
 	recordFor := func(*topicconfig.Queue) batch.Record { return *record }
 	g := &gathering{s: r.s, waiting: targets, atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done}
+	g.site = callsite.AppendDeadRouted
 	g.receipts = route.receipts
 	g.scatter()
 }

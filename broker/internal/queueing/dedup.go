@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 const (
@@ -290,6 +291,13 @@ type localAppend struct {
 func (a *localAppend) Complete(at replica.Appended, err error) { a.done.Complete(at.Base, err) }
 
 func (d *dedupTable) append(sc *host.Scope, records []batch.Record) (base int64, _ error) {
+	switch fault := callsite.Begin(d.h, callsite.AppendFIFO); fault.Effect {
+	case callsite.Refused, callsite.RequestLost:
+		return -1, replica.Explain(replica.ErrTimeout, "injected fault: nothing was appended")
+	case callsite.SlowRequest, callsite.SlowResponse:
+		_ = d.h.Sleep(sc, fault.Delay) // as for room in the WAL; the append finds an ended scope
+	default:
+	}
 	b, err := batch.Build(batch.Plain(), records...)
 	if err != nil {
 		return -1, replica.Explain(batch.ErrTooLarge, err.Error())

@@ -13,6 +13,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -25,7 +27,9 @@ func (g *gathering) postpone(exchange string) {
 	level, _ := nextHop(delayMs)
 	to := forward.Partition{Topic: g.waiting.delays, Index: level}
 	done := g.copiedTo(exchangeTarget(exchange))
-	g.s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: done})
+	g.s.deps.Forwarder.Publish(&forward.Publication{
+		Site: callsite.AppendPostponed, To: to, Records: []batch.Record{record}, Done: done,
+	})
 }
 
 // nextHop returns the partition for the next part of a delay, and the rest. A message's path depends on its x-delay
@@ -81,7 +85,7 @@ func (r *Routes) sendDue(delays metadata.UUID, exchange string, record *batch.Re
 	}
 	g := &gathering{
 		s: r.s, waiting: Targets{now: idsOf(queues), delays: delays}, atOnce: deadCopiesAtOnce, recordFor: recordFor,
-		done: done, retriesApart: true,
+		done: done, retriesApart: true, site: callsite.AppendDueRouted,
 	}
 	g.scatter()
 }
@@ -90,10 +94,13 @@ func (r *Routes) sendDue(delays metadata.UUID, exchange string, record *batch.Re
 // the message again would give the other queues another copy with each attempt.
 func (g *gathering) sendOrRetryApart(to forward.Partition, record batch.Record) {
 	retry := func() {
+		probe.Hit(probe.QueueDueRetried)
 		addressed := record
 		addressed.Headers = append(slices.Clip(record.Headers), newTargetHeader(to))
 		first := forward.Partition{Topic: g.waiting.delays}
-		g.s.deps.Forwarder.Publish(&forward.Publication{To: first, Records: []batch.Record{addressed}, Done: g.copied})
+		g.s.deps.Forwarder.Publish(&forward.Publication{
+			Site: callsite.AppendDueRetry, To: first, Records: []batch.Record{addressed}, Done: g.copied,
+		})
 	}
 	t := g.s.deps.Topics.ByID(to.Topic)
 	if t != nil && t.Partitions[to.Index].Offline != "" || host.Buggify(g.s.h, "broker.queue.spill") {
@@ -107,5 +114,5 @@ func (g *gathering) sendOrRetryApart(to forward.Partition, record batch.Record) 
 			retry()
 		}
 	}
-	g.s.gates.publish(&forward.Publication{To: to, Records: []batch.Record{record}, Done: done})
+	g.s.gates.publish(&forward.Publication{Site: g.site, To: to, Records: []batch.Record{record}, Done: done})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -250,6 +251,7 @@ func (e Exchanges) Publish(sc *host.Scope, exchange string, route func(*Binding)
 		}
 	}
 	if err != nil && stored {
+		probe.Hit(probe.QueueFanOutPartial)
 		return replica.Explain(replica.ErrUnknownOutcome, "only some queues may have the message: "+err.Error())
 	}
 	return err

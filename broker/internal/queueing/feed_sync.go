@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
 	protocol "github.com/weirmq/weir/internal/window"
 )
 
@@ -23,6 +24,7 @@ func (f *feed) run(sc *host.Scope) error {
 			delays.Reset()
 			_ = f.parker.Park(sc, min(f.retryAt, f.syncedAt.Add(syncEvery))) // the loop tests every reason
 		case errors.Is(err, forward.ErrUnavailable), errors.Is(err, replica.ErrUnknownOutcome):
+			probe.Hit(probe.QueueSyncRetried)
 			f.do(func() { f.lastErr = err })
 			if t := f.s.deps.Topics.ByID(f.key.topic); t != nil && sc.Err() == nil {
 				f.s.NoteStall(t.Name, "has consumers that cannot reach its leader: "+err.Error())

@@ -13,7 +13,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/tenant"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 	"github.com/weirmq/weir/metadata"
@@ -99,6 +101,16 @@ type move struct {
 	exchange string
 	// groupTopic stands for to, until beginMove has found or created it.
 	groupTopic string
+}
+
+func (m *move) site() callsite.Site {
+	switch {
+	case m.dead:
+		return callsite.AppendDeadLetter
+	case m.home:
+		return callsite.AppendDue
+	}
+	return callsite.AppendDelayMove
 }
 
 // planMove makes the copy of a record, which keeps its id and its time of sending.
@@ -228,7 +240,7 @@ func (u *unit) beginMove(m move, synced error) {
 	if target != nil && m.dead {
 		u.routes.expectPriority(m.copy.Headers, target)
 	}
-	u.gates.publish(&forward.Publication{To: m.to, Records: []batch.Record{m.copy}, Done: done})
+	u.gates.publish(&forward.Publication{Site: m.site(), To: m.to, Records: []batch.Record{m.copy}, Done: done})
 }
 
 // endMove reports whether this is the first of a series of failures.
@@ -236,6 +248,9 @@ func (u *unit) endMove(offset int64, durable bool) (firstFailure bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	firstFailure, u.moveFailed = !durable && !u.moveFailed, !durable
+	if !durable {
+		probe.Hit(probe.QueueMoveFailed)
+	}
 	u.d.Moved(offset, durable, u.wall())
 	u.commitLocked()
 	u.announce()

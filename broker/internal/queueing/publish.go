@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -35,6 +36,7 @@ func (r *Routes) Publish(queues Targets, m *Message, atOnce int, report Outcomes
 		r.s.Counters.Unroutable.Add(1)
 	}
 	g := &gathering{s: r.s, waiting: queues, atOnce: atOnce, recordFor: recordFor, done: report.Message}
+	g.site = callsite.AppendRouted
 	g.copyEnded = report.Copy
 	g.scatter()
 }
@@ -43,6 +45,7 @@ func (r *Routes) Publish(queues Targets, m *Message, atOnce int, report Outcomes
 // fails does not keep the message from the others.
 type gathering struct {
 	s         *Service
+	site      callsite.Site
 	waiting   Targets // for later rounds
 	atOnce    int
 	recordFor func(*topicconfig.Queue) batch.Record
@@ -102,7 +105,7 @@ func (g *gathering) send(id metadata.UUID) {
 		g.sendOrRetryApart(to, record)
 		return
 	}
-	p := &forward.Publication{To: to, Records: []batch.Record{record}, Done: g.copiedTo(queue.Target(id))}
+	p := &forward.Publication{Site: g.site, To: to, Records: []batch.Record{record}, Done: g.copiedTo(queue.Target(id))}
 	if g.copyEnded != nil {
 		p.Done = func(i int, offset int64, err error) {
 			g.copyEnded(id)

@@ -13,7 +13,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -265,7 +267,7 @@ func (r *redrive) copy(sc *host.Scope, letters []Delivery) (failure error) {
 		r.until = 0
 	}
 	_ = fanout.Each(sc, r.s.h, len(order), callsAtOnce, func(sc *host.Scope, i int) error {
-		r.s.sendTo(sc, order[i].Partition, order[i].fifo, batches[order[i]])
+		r.s.sendTo(sc, callsite.AppendRedriven, order[i].Partition, order[i].fifo, batches[order[i]])
 		return nil
 	})
 	for i, sent := range results {
@@ -273,6 +275,7 @@ func (r *redrive) copy(sc *host.Scope, letters []Delivery) (failure error) {
 		case sent.Err == nil:
 			r.copied[letters[i].Offset] = true
 		case errors.Is(sent.Err, forward.ErrUnavailable), errors.Is(sent.Err, replica.ErrUnknownOutcome):
+			probe.Hit(probe.QueueRedriveRetried)
 			failure = cmp.Or(failure, sent.Err)
 		case r.done.Refusal == nil:
 			r.done.Refusal = fmt.Errorf("the message at offset %d stays: %w", letters[i].Offset, sent.Err)

@@ -13,7 +13,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/probe"
 )
 
 const (
@@ -67,7 +69,9 @@ func (s *Service) StartSend(sc *host.Scope, name string, messages []Message, don
 		}
 		s.h.Go(sc, "broker.queue.resend", func(sc *host.Scope) { done(s.resendIfReplaced(sc, name, plan)) })
 	}
-	s.deps.Forwarder.Publish(&forward.Publication{To: to, Records: out.records, Chain: &forward.Chain{}, Done: stored})
+	s.deps.Forwarder.Publish(&forward.Publication{
+		Site: callsite.AppendSent, To: to, Records: out.records, Chain: &forward.Chain{}, Done: stored,
+	})
 	return true
 }
 
@@ -89,6 +93,7 @@ func (s *Service) resendIfReplaced(sc *host.Scope, name string, plan *sendPlan) 
 	mayBeStored := func(m Sent) bool { return m.Err == nil || errors.Is(m.Err, replica.ErrUnknownOutcome) }
 	lost := slices.IndexFunc(results, func(m Sent) bool { return errors.Is(m.Err, ErrNotFound) })
 	if lost >= 0 && !slices.ContainsFunc(results, mayBeStored) && s.replaced(sc, plan.topic, results[lost].Err) {
+		probe.Hit(probe.QueueSendRepeated)
 		return s.Send(sc, name, plan.messages)
 	}
 	return results, nil
@@ -155,7 +160,8 @@ func (s *Service) carryOut(sc *host.Scope, plan *sendPlan) {
 	t := plan.topic
 	partitions := slices.Sorted(maps.Keys(plan.byPartition))
 	_ = fanout.Each(sc, s.h, len(partitions), callsAtOnce, func(sc *host.Scope, i int) error {
-		s.sendTo(sc, forward.Partition{Topic: t.ID, Index: partitions[i]}, plan.fifo, plan.byPartition[partitions[i]])
+		to := forward.Partition{Topic: t.ID, Index: partitions[i]}
+		s.sendTo(sc, callsite.AppendSent, to, plan.fifo, plan.byPartition[partitions[i]])
 		return nil
 	})
 	s.sendDelayed(sc, t, plan.delayed, plan.messages, plan.results)
@@ -208,11 +214,11 @@ func (s *Service) recordOf(q *topicconfig.Queue, m *Message) batch.Record {
 	return r
 }
 
-func (s *Service) sendTo(sc *host.Scope, to forward.Partition, fifo bool, out *outgoing) {
+func (s *Service) sendTo(sc *host.Scope, site callsite.Site, to forward.Partition, fifo bool, out *outgoing) {
 	if fifo {
 		s.sendFIFO(sc, to, out)
 	} else {
-		for i, p := range s.deps.Forwarder.PublishAndWait(sc, to, out.records...) {
+		for i, p := range s.deps.Forwarder.PublishAndWait(sc, site, to, out.records...) {
 			out.results[i].Offset, out.results[i].Err = p.Offset, translate(p.Err)
 		}
 	}
@@ -263,7 +269,8 @@ func (s *Service) sendDelayed(sc *host.Scope, t *replica.Topic, indexes []int, m
 			return nil
 		}
 		to := forward.Partition{Topic: delays.ID, Index: delayLevel(delay)}
-		if sent.Err = translate(s.deps.Forwarder.PublishAndWait(sc, to, r)[0].Err); sent.Err == nil {
+		sent.Err = translate(s.deps.Forwarder.PublishAndWait(sc, callsite.AppendDelayed, to, r)[0].Err)
+		if sent.Err == nil {
 			sent.ID = id
 			s.Counters.Sent.Add(1)
 		}

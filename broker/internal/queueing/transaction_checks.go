@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/fieldcodec"
 	"github.com/weirmq/weir/internal/observe/failing"
@@ -138,7 +139,8 @@ func (x *Transactions) giveUp(u *unit, offset int64) error {
 		}
 		source := batch.Header{Key: headerSource, Value: []byte(names.Strip(h.Topic))}
 		r := batch.Record{Key: m.Key, Value: m.Body, Headers: append(m.Headers, source)}
-		if err := s.deps.Forwarder.PublishAndWait(sc, forward.Partition{Topic: t.ID}, r)[0].Err; err != nil {
+		to := forward.Partition{Topic: t.ID}
+		if err := s.deps.Forwarder.PublishAndWait(sc, callsite.AppendUnresolved, to, r)[0].Err; err != nil {
 			return err
 		}
 		s.Counters.DeadLettered.Add(1)
@@ -162,7 +164,7 @@ func (x *Transactions) askProducer(sc *host.Scope, r *checkRequest) {
 	s, c := x.s, fieldcodec.NewEncoder(nil)
 	r.code(c)
 	for _, b := range rotated(s, s.deps.Member.Brokers()) {
-		sent, err := s.deps.Member.Call(sc, s.h.Now().Add(checkTimeout), b.ID, x.checks, c.Encoded())
+		sent, err := s.deps.Member.Call(sc, callsite.QueueCheckHalf, s.h.Now().Add(checkTimeout), b.ID, x.checks, c.Encoded())
 		if err == nil && len(sent) > 0 {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fieldcodec"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 	"github.com/weirmq/weir/metadata"
@@ -164,6 +165,7 @@ func (x *Transactions) deliver(sc *host.Scope, h *halfHeader, m *Message) error 
 	}
 	var sent Sent
 	q := queueOf(t)
-	s.sendTo(sc, to, q.FIFO, &outgoing{records: []batch.Record{s.recordOf(q, m)}, results: []*Sent{&sent}})
+	out := &outgoing{records: []batch.Record{s.recordOf(q, m)}, results: []*Sent{&sent}}
+	s.sendTo(sc, callsite.AppendHalfCommit, to, q.FIFO, out)
 	return sent.Err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fieldcodec"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
@@ -140,7 +141,7 @@ func (x *Transactions) Prepare(sc *host.Scope, names tenant.Namespace, m *Half) 
 		return 0, translate(cmp.Or(err, errSlow))
 	}
 	to := forward.Partition{Topic: halves.ID, Index: int32(s.pick(len(halves.Partitions)))}
-	stored := s.deps.Forwarder.PublishAndWait(sc, to, record)[0]
+	stored := s.deps.Forwarder.PublishAndWait(sc, callsite.AppendHalf, to, record)[0]
 	return positionOf(to.Index, stored.Offset), translate(stored.Err)
 }
 
@@ -190,6 +191,8 @@ func (x *Transactions) End(sc *host.Scope, by Grantor, position int64, id string
 	r.from.Topic = t.ID
 	c := fieldcodec.NewEncoder(nil)
 	r.code(c)
-	_, err := s.deps.Forwarder.Call(sc, forward.Request{To: r.from, Endpoint: x.ends, Body: c.Encoded(), Idempotent: true})
+	_, err := s.deps.Forwarder.Call(sc, forward.Request{
+		Site: callsite.QueueEndHalf, To: r.from, Endpoint: x.ends, Body: c.Encoded(), Idempotent: true,
+	})
 	return translate(err)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -91,7 +92,8 @@ func (w *wakeups) take(broker int32) []queue.Holder {
 func (w *wakeups) run(sc *host.Scope, broker int32) {
 	s := w.s
 	for ids := w.take(broker); len(ids) > 0 && sc.Err() == nil; ids = w.take(broker) {
-		body, err := s.deps.Member.Call(sc, s.h.Now().Add(wakeTimeout), broker, w.endpoint, encodeHolders(ids))
+		until := s.h.Now().Add(wakeTimeout)
+		body, err := s.deps.Member.Call(sc, callsite.QueueWakeHolders, until, broker, w.endpoint, encodeHolders(ids))
 		var ended []queue.Holder
 		if err == nil {
 			ended, err = decodeHolders(body)

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/probe"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
 
@@ -79,6 +80,7 @@ func (u *unit) awaitStored(sc *host.Scope, write uint64) error {
 			err = u.changed.Wait(sc, 0)
 		}
 		if err != nil && u.stored < write {
+			probe.Hit(probe.QueueWriteUnknown)
 			return replica.Explain(replica.ErrUnknownOutcome, "waiting for the queue's state: "+err.Error())
 		}
 	}

@@ -15,7 +15,9 @@ import (
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
@@ -174,10 +176,14 @@ func (k *call) findOffset(target int64) error {
 	}
 	q := search{p, target}
 	body, err := k.s.Forwarder.Call(k.sc, forward.Request{
-		To: p, Endpoint: k.s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
+		Site: callsite.RemotingSearch,
+		To:   p, Endpoint: k.s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
 	})
 	if err == nil && !q.code(fieldcodec.NewDecoder(body)).Complete() {
 		err = errMalformedSearch
+	}
+	if err != nil {
+		probe.Hit(probe.RemotingSearchFailed)
 	}
 	return k.respondWithOffset(q.target, err)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -101,7 +102,7 @@ func (c *Coordinator) enrollAt(sc *host.Scope, broker int32, e Enrollment) (int6
 		return e.fail(coordinator.ErrNotAvailable)
 	}
 	defer slots.Release(1)
-	response, err := c.Member.Call(sc, until, broker, c.enrollEndpoint(), encodeEnrollment(e))
+	response, err := c.Member.Call(sc, callsite.TxnEnrollPeer, until, broker, c.enrollEndpoint(), encodeEnrollment(e))
 	if err != nil {
 		return e.fail(coordinator.ErrNotAvailable)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
@@ -149,7 +150,20 @@ func (p *logPart) flush() bool {
 
 // attempt runs a request on the machine and waits until its outcome may be reported: the id's records are durable, and
 // no other coordinator has taken over (rules 28 and 29). With txn.ErrConcurrent it returns the gate to wait at.
-func (p *logPart) attempt(sc *host.Scope, id string, request func(*txn.Machine) error) (*supervisor.Gate, error) {
+func (p *logPart) attempt(
+	sc *host.Scope, site callsite.Site, id string, request func(*txn.Machine) error,
+) (*supervisor.Gate, error) {
+	fault := callsite.Begin(p.c.h, site)
+	if fault.Effect == callsite.None {
+		return p.ask(sc, id, request)
+	}
+	return callsite.Call[*supervisor.Gate]{
+		Host: p.c.h, Refused: coordinator.ErrNotCoordinator, Unknown: coordinator.ErrNotAvailable, Queued: true,
+		Run: func(sc *host.Scope) (*supervisor.Gate, error) { return p.ask(sc, id, request) },
+	}.Inject(sc, fault)
+}
+
+func (p *logPart) ask(sc *host.Scope, id string, request func(*txn.Machine) error) (*supervisor.Gate, error) {
 	var gate *supervisor.Gate
 	var outcome error
 	var wrote bool

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -199,7 +200,7 @@ func (s *markerSender) call(sc *host.Scope, broker int32, batch []markerJob) (er
 		w.marker.Commit = w.marker.Commit && !j.inDoubt
 		request = w.appendTo(request)
 	}
-	response, err := s.Member.Call(sc, s.h.Now().Add(markerCallMax), broker, s.endpoint(), request)
+	response, err := s.Member.Call(sc, callsite.TxnMarker, s.h.Now().Add(markerCallMax), broker, s.endpoint(), request)
 	if err == nil {
 		errs, err = decodeOutcomes(response, len(batch))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -127,7 +128,8 @@ func (o *orphanSweep) ask(sc *host.Scope, suspects []markerWrite) (fates []txn.F
 		for _, w := range suspects {
 			request = w.appendTo(request)
 		}
-		response, err := c.Member.Call(sc, c.h.Now().Add(markerCallMax), log.Partitions[n].Leader, o.endpoint(), request)
+		until := c.h.Now().Add(markerCallMax)
+		response, err := c.Member.Call(sc, callsite.TxnOrphans, until, log.Partitions[n].Leader, o.endpoint(), request)
 		if status, ok := errors.AsType[*rpc.Status](err); ok && status.Code == rpc.CodeNoMethod {
 			return slices.Repeat([]txn.Fate{txn.Pending}, len(fates)), nil // an older release may have any of them
 		}
@@ -189,7 +191,7 @@ func (o *orphanSweep) serve(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 		list[k] = txn.OpenOn{Partition: w.target, ProducerID: w.marker.ProducerID, Ordinal: w.marker.Ordinal}
 	}
 	var response []byte
-	_, err = parts[i].attempt(sc, "", func(m *txn.Machine) error {
+	_, err = parts[i].attempt(sc, callsite.TxnJudgeOrphan, "", func(m *txn.Machine) error {
 		for _, fate := range m.Fates(list) {
 			response = append(response, byte(fate))
 		}

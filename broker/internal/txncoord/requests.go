@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 )
 
@@ -17,7 +18,7 @@ const holdMax = time.Second
 
 // execute runs a request on the coordinator of id, and repeats it when the machine asks for that.
 func (c *Coordinator) execute(
-	sc *host.Scope, id string, producer txn.Producer, request func(*txn.Machine, txn.Request) error,
+	sc *host.Scope, site callsite.Site, id string, producer txn.Producer, request func(*txn.Machine, txn.Request) error,
 ) error {
 	if err := txn.CheckID(id); err != nil {
 		return err
@@ -28,7 +29,7 @@ func (c *Coordinator) execute(
 	}
 	r := txn.Request{ID: id, Producer: producer, FreshID: -1}
 	for holdUntil := c.h.Now().Add(holdMax); ; {
-		completion, err := p.attempt(sc, id, func(m *txn.Machine) error {
+		completion, err := p.attempt(sc, site, id, func(m *txn.Machine) error {
 			r.Now = c.now()
 			return request(m, r)
 		})
@@ -55,7 +56,9 @@ func (c *Coordinator) InitProducer(sc *host.Scope, id string, p txn.Producer, ti
 	if !c.allowsTimeout(sc, timeoutMs) {
 		return txn.NoProducer, txn.ErrTimeoutRange
 	}
-	return c.grant(sc, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) { return m.Init(r, timeoutMs) })
+	return c.grant(sc, callsite.TxnInit, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) {
+		return m.Init(r, timeoutMs)
+	})
 }
 
 // allowsTimeout catches up before it refuses: that is fatal to a producer, and another broker may just have raised the
@@ -67,14 +70,17 @@ func (c *Coordinator) allowsTimeout(sc *host.Scope, timeoutMs int32) bool {
 
 // End is txn.Machine.End. It returns once the decision is durable, before the markers are.
 func (c *Coordinator) End(sc *host.Scope, id string, p txn.Producer, commit, bump bool) (txn.Producer, error) {
-	return c.grant(sc, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) { return m.End(r, commit, bump) })
+	return c.grant(sc, callsite.TxnEnd, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) {
+		return m.End(r, commit, bump)
+	})
 }
 
 // grant executes a request that returns a producer.
 func (c *Coordinator) grant(
-	sc *host.Scope, id string, p txn.Producer, request func(*txn.Machine, txn.Request) (txn.Producer, error),
+	sc *host.Scope, site callsite.Site, id string, p txn.Producer,
+	request func(*txn.Machine, txn.Request) (txn.Producer, error),
 ) (next txn.Producer, err error) {
-	err = c.execute(sc, id, p, func(m *txn.Machine, r txn.Request) (err error) {
+	err = c.execute(sc, site, id, p, func(m *txn.Machine, r txn.Request) (err error) {
 		next, err = request(m, r)
 		return err
 	})
@@ -95,7 +101,7 @@ type Enrollment struct {
 // EnrollLocal serves an enrollment as the id's coordinator. It returns the ordinal and one error for each partition.
 func (c *Coordinator) EnrollLocal(sc *host.Scope, e Enrollment) (ordinal int64, errs []error) {
 	var enrolled []bool
-	err := c.execute(sc, e.ID, e.Producer, func(m *txn.Machine, r txn.Request) (err error) {
+	err := c.execute(sc, callsite.TxnEnroll, e.ID, e.Producer, func(m *txn.Machine, r txn.Request) (err error) {
 		if e.Add {
 			ordinal, err = m.Add(r, e.Partitions)
 		} else {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -79,6 +80,9 @@ func (r *Router) propose(sc *host.Scope, change *metadatapb.AlterEntities) {
 	sc, cancel := sc.Child(r.h.Now().Add(proposeMax))
 	defer cancel()
 	result, err := r.Member.Meta.Propose(sc, metadata.NewCommand(change))
+	if err != nil {
+		probe.Hit(probe.ZonePublishFailed)
+	}
 	refusal := result.GetRefusal()
 	if refusal != metadatapb.Refusal_REFUSAL_NONE && refusal != metadatapb.Refusal_REFUSAL_CONFIG_VERSION {
 		r.h.Log().Warn("the controller refused a change of zone routes", "reason", result.GetDetail())

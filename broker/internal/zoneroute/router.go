@@ -16,6 +16,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
@@ -67,7 +68,11 @@ func New(deps Deps, cfg zone.Routing) *Router {
 	r.table.Store(&table{})
 	r.listener = findListener(deps.Listeners, cfg.Listener)
 	r.mux = tunnel.New(r.h, tunnel.Config{
-		Store: deps.Store, Memory: deps.Memory, Counters: deps.Counters, Call: deps.Member.Call,
+		Store: deps.Store, Memory: deps.Memory, Counters: deps.Counters,
+		Call: func(sc *host.Scope, until host.Time, broker int32, e rpc.Endpoint, request []byte) ([]byte, error) {
+			return deps.Member.Call(sc, callsite.ZoneTunnel, until, broker, e, request)
+		},
+
 		Interval: cmp.Or(cfg.Interval, zone.DefaultInterval), MinRate: cfg.MinRate, Scale: cfg.Scale,
 		ExpectRound:   deps.ExpectRound,
 		RequiresLogin: r.listener.Security.RequiresLogin(),

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/tenant"
@@ -251,7 +252,7 @@ func (m *Meter) write(topic metadata.UUID) {
 	if len(pages) == 0 {
 		return
 	}
-	p := &forward.Publication{To: forward.Partition{Topic: topic, Index: hour.Partition()}}
+	p := &forward.Publication{Site: callsite.AppendUsageRecord, To: forward.Partition{Topic: topic, Index: hour.Partition()}}
 	for _, page := range pages {
 		p.Records = append(p.Records, batch.Record{Key: page.Key, Value: page.Value})
 	}

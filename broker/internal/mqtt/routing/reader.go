@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 // Query is a read, as for forward.Reader.
@@ -72,7 +73,7 @@ func (r *Router) call(sc *host.Scope, req *request) (Result, error) {
 		return got, err
 	}
 	response, err := r.deps.Forwarder.Call(sc, forward.Request{
-		To: req.from, Endpoint: r.endpoint, Body: encode(req.code), Idempotent: true, Wait: req.wait,
+		Site: callsite.MQTTSelect, To: req.from, Endpoint: r.endpoint, Body: encode(req.code), Idempotent: true, Wait: req.wait,
 	})
 	var got Result
 	if err == nil {

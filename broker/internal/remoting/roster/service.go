@@ -14,7 +14,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -161,6 +163,23 @@ func (r *response) code(c *fieldcodec.Coder) *fieldcodec.Coder {
 	return c
 }
 
+func (op operation) site() callsite.Site {
+	switch op {
+	case opReport:
+		return callsite.RemotingReport
+	case opCommit:
+		return callsite.RemotingCommit
+	case opLock:
+		return callsite.RemotingLock
+	case opUnlock:
+		return callsite.RemotingUnlock
+	case opChangeRetries:
+		return callsite.RemotingRetries
+	default:
+		return callsite.RemotingFetch
+	}
+}
+
 func (s *Service) call(sc *host.Scope, r *request) (got response, _ error) {
 	err := s.deps.Admin.EnsureInternalTopic(sc, replica.OffsetsTopic)
 	t := s.deps.Topics.Live(replica.OffsetsTopic)
@@ -169,12 +188,15 @@ func (s *Service) call(sc *host.Scope, r *request) (got response, _ error) {
 	}
 	body, err := s.deps.Forwarder.Call(sc, forward.Request{
 		To: forward.Partition{Topic: t.ID, Index: s.deps.Groups.PartitionOf(r.group)}, Endpoint: s.endpoint,
-		Body: r.code(fieldcodec.NewEncoder(nil)).Encoded(), Wait: r.wait,
+		Site: r.op.site(), Body: r.code(fieldcodec.NewEncoder(nil)).Encoded(), Wait: r.wait,
 		// An attempt that arrived after its confirmed retry could undo a later commit or lock.
 		Idempotent: r.op != opCommit && r.op != opUnlock && r.op != opChangeRetries,
 	})
 	if err == nil && !got.code(fieldcodec.NewDecoder(body)).Complete() {
 		err = errMalformed
+	}
+	if err != nil {
+		probe.Hit(probe.RemotingCallFailed)
 	}
 	return got, err
 }

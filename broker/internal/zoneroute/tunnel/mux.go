@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
@@ -263,5 +264,6 @@ func (m *Mux) callWithRetry(
 		if final || retry.Wait(sc, m.h) != nil || m.h.Now() >= until {
 			return sentAt, err
 		}
+		probe.Hit(probe.ZoneCallRetried)
 	}
 }
