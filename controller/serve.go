@@ -302,6 +302,11 @@ func (c *Controller) hint() api.Hint {
 func (c *Controller) ProposeIn(
 	sc *host.Scope, cmd *metadatapb.Command, term uint64,
 ) (*metadatapb.Result, error) {
+	// A member without peers keeps its term, so only a deadline or its end can fail the proposal.
+	withoutPeers := c.cfg.Pool == nil || cmd.GetInitCluster() != nil || cmd.GetRaiseLevel() != nil
+	if withoutPeers && sc.Until() == 0 {
+		return c.proposeIn(sc, cmd, term)
+	}
 	fault, _ := commandsite.Begin(c.h, cmd)
 	if fault.Effect == callsite.None {
 		return c.proposeIn(sc, cmd, term)

@@ -2,10 +2,12 @@ package faultlog
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 )
 
 // Kind groups faults by what they can cause. Kinds are bits, so a value is also a set of them.
@@ -22,6 +24,7 @@ const (
 	Store                      // the object store fails, is slow or is out of reach
 	StoreLie                   // it responds wrongly
 	WallClock                  // a wall clock is wrong
+	GivenUp                    // a broker has given up the copy of a message, or the write that finishes its original
 )
 
 // Ongoing is the Until of a fault whose end is not known yet.
@@ -54,6 +57,8 @@ func FromStep(s fault.Step, now host.Time, running string) Fault {
 	f.Machine, f.Peer, _ = strings.Cut(s.Target, ">")
 	f.Machine, _, _ = strings.Cut(f.Machine, ":") // a volume follows
 	switch {
+	case givesUpCopy(s):
+		f.Kind, f.Machine, f.Until = GivenUp, running, now
 	case s.Kind == fault.StoreLate, s.Kind == fault.DeleteLate: // the caller does not wait for the effect
 		f.Machine, f.Until = running, now
 	case f.Kind == DiskError:
@@ -68,6 +73,19 @@ func FromStep(s fault.Step, now host.Time, running string) Fault {
 		f.Machine = running
 	}
 	return f
+}
+
+// copySites are the calls that copy a message which still waits elsewhere, and the write that finishes it there.
+var copySites = []callsite.Site{
+	callsite.AppendDeadLetter, callsite.AppendDeadRouted, callsite.AppendDelayMove, callsite.AppendDue,
+	callsite.AppendDueRouted, callsite.AppendDueRetry, callsite.AppendRedriven, callsite.AppendHalfCommit,
+	callsite.QueueStateWrite,
+}
+
+// givesUpCopy reports whether a step ends the retries of such a call. Until then they are idempotent.
+func givesUpCopy(s fault.Step) bool {
+	fails := s.Kind == fault.CallFailed || s.Kind == fault.CallLate
+	return fails && s.Arg%4 >= 2 && slices.Contains(copySites, callsite.Site(s.Target))
 }
 
 // KindOf returns 0 for the kinds that are part of a crash, that clients carry out, or that only count something.

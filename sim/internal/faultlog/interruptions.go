@@ -43,7 +43,7 @@ func (l *Log) Interruptions(r Route) []check.QueueInterruption {
 	var keepsState [statePartitions]bool
 	for _, p := range l.partitions {
 		if p.isIn(r.Holders) {
-			found = append(found, l.outages(p, Down|Fenced|r.Fragile)...)
+			found = append(found, l.outages(p, Down|Fenced|GivenUp|r.Fragile)...)
 			keepsState[p.statePartition()] = true
 		}
 	}
@@ -57,7 +57,7 @@ func (l *Log) Interruptions(r Route) []check.QueueInterruption {
 
 // InterruptionsOf is Interruptions for a message that one machine holds throughout, as for one of its connections.
 func (l *Log) InterruptionsOf(machine string, fragile Kind) []check.QueueInterruption {
-	return ordered(l.during(term{machine: machine, until: Ongoing}, Down|Fenced|fragile))
+	return ordered(l.during(term{machine: machine, until: Ongoing}, Down|Fenced|GivenUp|fragile))
 }
 
 func (p *partition) isIn(topics []string) bool {
