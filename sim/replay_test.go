@@ -198,7 +198,7 @@ func TestTheStepsOfARunAsAPlanGiveTheSameRun(t *testing.T) {
 	}
 	for _, k := range fault.Kinds() {
 		if !of(k, fault.Misaligned, fault.TinySettings, fault.Backpressure, fault.ProcessStop) &&
-			!of(k, fault.DNSOutage, fault.DNSLoss, fault.DNSSlow, fault.CallFailed, fault.CallSlow, fault.CallLate) &&
+			!of(k, fault.DNSOutage, fault.DNSLoss, fault.DNSSlow) && !strings.HasPrefix(k.String(), "I") &&
 			!strings.HasPrefix(k.String(), "K1") && !strings.HasPrefix(k.String(), "M1") && fired[k] == 0 {
 			t.Errorf("%v never fired", k)
 		}

@@ -24,7 +24,7 @@ type CallFaults struct {
 func (s *Settings) DrawCallFaults(seed uint64) {
 	rng := stream(seed, "internal calls", 0)
 	if rng.IntN(4) > 0 && !s.corruptsOnlyCopy() {
-		s.CallFaults = CallFaults{OneSiteIn: pick(rng, 4, 8, 16), Percent: pick(rng, 25, 50, 75)}
+		s.CallFaults = CallFaults{OneSiteIn: pick(rng, 3, 5, 8), Percent: pick(rng, 25, 50, 75)}
 	}
 }
 

@@ -266,7 +266,8 @@ func (s *Server) evict(sc *host.Scope, client string, holder mqttsession.Holder)
 		return nil
 	}
 	command := mqttsession.Command{Kind: mqttsession.Evict, Client: client, Holder: holder}
-	_, err := s.deps.Member.Call(sc, callsite.MQTTEvict, s.h.Now().Add(evictWait), holder.ID, s.evictions, command.Encode())
+	until := s.h.Now().Add(evictWait)
+	_, err := s.deps.Member.Call(sc, callsite.MQTTEvict, until, holder.ID, s.evictions, command.Encode())
 	return err
 }
 

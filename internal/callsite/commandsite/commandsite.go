@@ -1,5 +1,3 @@
-// Package commandsite names the call sites of metadata proposals. Each command of the schema is a site, and so is each
-// kind of entity that AlterEntities changes, because those have different callers.
 package commandsite
 
 import (

@@ -252,7 +252,8 @@ func (m *Meter) write(topic metadata.UUID) {
 	if len(pages) == 0 {
 		return
 	}
-	p := &forward.Publication{Site: callsite.AppendUsageRecord, To: forward.Partition{Topic: topic, Index: hour.Partition()}}
+	to := forward.Partition{Topic: topic, Index: hour.Partition()}
+	p := &forward.Publication{Site: callsite.AppendUsageRecord, To: to}
 	for _, page := range pages {
 		p.Records = append(p.Records, batch.Record{Key: page.Key, Value: page.Value})
 	}

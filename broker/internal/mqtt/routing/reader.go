@@ -73,7 +73,8 @@ func (r *Router) call(sc *host.Scope, req *request) (Result, error) {
 		return got, err
 	}
 	response, err := r.deps.Forwarder.Call(sc, forward.Request{
-		Site: callsite.MQTTSelect, To: req.from, Endpoint: r.endpoint, Body: encode(req.code), Idempotent: true, Wait: req.wait,
+		Site: callsite.MQTTSelect,
+		To:   req.from, Endpoint: r.endpoint, Body: encode(req.code), Idempotent: true, Wait: req.wait,
 	})
 	var got Result
 	if err == nil {
