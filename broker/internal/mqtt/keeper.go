@@ -42,7 +42,7 @@ type keeper struct {
 }
 
 func (k *keeper) run(sc *host.Scope) {
-	task := failing.MQTTSessions.For(fmt.Sprint("partition ", k.p.index))
+	task := failing.MQTTSessions.For(fmt.Sprint("partition ", k.p.replica.Index))
 	defer task.Report(k.s.h.Log(), nil) // the work passes to the next leader
 	for delays := retryDelays(); sc.Err() == nil; {
 		seen := k.p.changed.count()

@@ -107,6 +107,12 @@ func (o *owner) serve(sc *host.Scope, request []byte) ([]byte, error) {
 	if c.Kind == mqttsession.Prepare {
 		return p.prepare(c)
 	}
+	if !isRepeatable(c) { // a move would leave its outcome unknown, and the client would be refused
+		if !p.replica.BeginOperation() {
+			return nil, replica.Explain(replica.ErrNotLeader, "the MQTT session is moving to another broker")
+		}
+		defer p.replica.EndOperation()
+	}
 	response, err := p.submit(sc, c)
 	if err == nil && (c.Kind == mqttsession.Connect || len(c.Changes.Publish) > 0) {
 		// So PUBREC follows the append, and nothing that a client publishes overtakes its previous will.
@@ -137,7 +143,7 @@ func (o *owner) isLive(b mqttsession.Broker) (live bool) {
 func (o *owner) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &sessionPartition{
 		s: o.s, account: o.s.deps.Coordinators.Account(coordinator.SessionState), tickets: map[string]ticket{},
-		lastTicket: uint64(r.Epoch) << 40, index: r.Index, connecting: map[string]loggingConnect{},
+		lastTicket: uint64(r.Epoch) << 40, replica: r, connecting: map[string]loggingConnect{},
 	}
 	windows := coordinator.Windows{Decided: window.MQTTDecided, Durable: window.MQTTDurable}
 	p.Init(o.s.deps.Gateway.Supervisor, r, "broker.mqtt.sessions", windows, p)
@@ -176,7 +182,7 @@ func (o *owner) maintain(sc *host.Scope) {
 type sessionPartition struct {
 	coordinator.Runtime[struct{}, []byte]
 	s                  *Server
-	index              int32
+	replica            *replica.Replica
 	changed, forwarded signal // after any command; after one that may have emptied the outbox
 
 	// Guarded by the runtime's mutex.

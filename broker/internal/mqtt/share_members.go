@@ -86,7 +86,7 @@ func (s *Server) serveMembers(_ *host.Scope, _ *rpc.Peer, request []byte) (denie
 	found := h != nil && h.hasMember(filter)
 	for _, p := range s.owner.router.Open() {
 		if p.Do(func() { found = found || p.store.HasMember(n, filter) }) == nil {
-			denied = append(denied, byte(p.index))
+			denied = append(denied, byte(p.replica.Index))
 		}
 	}
 	if found || !s.deps.Storage.CanServeReads() { // without a lease, another broker may store the sessions by now

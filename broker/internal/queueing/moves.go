@@ -252,7 +252,25 @@ func (u *unit) endMove(offset int64, durable bool) (firstFailure bool) {
 		probe.Hit(probe.QueueMoveFailed)
 	}
 	u.d.Moved(offset, durable, u.wall())
-	u.commitLocked()
+	u.movedWrite = u.commitLocked()
 	u.announce()
 	return firstFailure
+}
+
+// keepOperation follows a scan under replica.Replica.BeginOperation. One operation covers all moves of the unit, until
+// the end of the last is stored. u.mu is held.
+func (u *unit) keepOperation(hasBegunMoves bool) {
+	if hasBegunMoves && !u.inOperation {
+		u.inOperation = true
+		return
+	}
+	u.partition.EndOperation()
+}
+
+// reviewOperation lets the partition go once no move is left half done, or the unit has ended. u.mu is held.
+func (u *unit) reviewOperation() {
+	if u.inOperation && (u.err != nil || u.d.Moving() == 0 && u.stored >= u.movedWrite) {
+		u.inOperation = false
+		u.partition.EndOperation()
+	}
 }

@@ -274,7 +274,11 @@ func (u *unit) advance(s *search, scan *queue.Scan, logStart int64) (*missingRec
 	scan.MovingBytes = int(min(u.memory.Limit()/movingPart, movingBytesMax))
 	scan.Unconfirmed, scan.AwaitedSince = u.unconfirmed(), u.d.Holds.Demand().Since
 	inspect := func(offset int64) (queue.Record, bool) { return u.inspect(s.policy, offset, now) }
+	scan.Departing = !u.partition.BeginOperation()
 	missing, more := u.d.Advance(scan, inspect, now)
+	if !scan.Departing {
+		u.keepOperation(len(scan.Moves) > 0)
+	}
 	if len(scan.Found) > 0 && s.mode == queue.Take {
 		u.next.leasedAt = cmp.Or(u.next.leasedAt, now)
 	}

@@ -85,6 +85,10 @@ func (x *Transactions) resolve(key halfKey, apply func(*host.Scope, *halfHeader,
 		return errEnding
 	}
 	defer x.release(key)
+	if !key.partition.BeginOperation() { // a move between the copy and the withdrawal would make a second copy
+		return replica.ErrNotLeader
+	}
+	defer key.partition.EndOperation()
 	sc, cancel := s.deps.Supervisor.Root.Child(s.h.Now().Add(forward.Timeout))
 	defer cancel()
 	u := s.leader.unit(key.partition, "", true)

@@ -85,6 +85,7 @@ func (u *unit) end(err error) {
 	if u.err == nil {
 		u.err = err
 	}
+	u.reviewOperation()
 	u.announce()
 }
 

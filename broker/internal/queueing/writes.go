@@ -32,6 +32,8 @@ type stateWrites struct {
 	storedFloor int64
 	dueMoves    []move // whose write is stored
 	beginning   bool   // a task is beginning those
+	movedWrite  uint64 // stores the end of the latest move
+	inOperation bool   // moves keep the partition on this broker; see keepOperation
 }
 
 // stateWrite is what follows from one write.
@@ -145,6 +147,7 @@ func (u *unit) endWrite(number uint64) (moves []move) {
 		u.storedFloor, u.dueMoves = w.floor, append(u.dueMoves, w.moves...)
 		u.spacing = min(u.h.Now().Sub(w.begunAt)/writesMax, writeSpacingMax)
 	}
+	u.reviewOperation()
 	u.changed.Broadcast()
 	u.wakeAwaiting()
 	if u.beginning {

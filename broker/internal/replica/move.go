@@ -119,6 +119,9 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 	if leaver == nil || err != nil {
 		return // it has ended, or this run has
 	}
+	if r, ok := leaver.(*Replica); ok {
+		r.departure.await(sc, mv.h)
+	}
 	mv.sup.InjectDelay(sc, "broker.move.seal")
 	end, state, err := leaver.seal(sc)
 	if err != nil {

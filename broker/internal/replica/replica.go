@@ -33,6 +33,7 @@ type Replica struct {
 	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening
 	needsObject bool          // it is broken for lack of an object, or of an upload that waited for one
 	broken      string        // why the stream cannot be opened
+	departure   departure
 
 	openMu host.Mutex // guards the fields below
 	cancel func()     // ends the opening; nil unless one is under way

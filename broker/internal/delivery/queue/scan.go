@@ -79,6 +79,8 @@ type Scan struct {
 	Unconfirmed int64
 	// AwaitedSince, unless 0, is since when a consumer has been waiting. No record expires on its way there.
 	AwaitedSince int64
+	// Departing says that the partition is about to get another leader, so no move may begin.
+	Departing bool
 	// Admit has the weights of records that are to be appended, and Admitted the verdicts on the first of them.
 	Admit    []int64
 	Admitted []bool
@@ -374,6 +376,9 @@ func (d *Dispatcher) hasExpired(s *Scan, e Entry, r Record, now int64) bool {
 }
 
 func (d *Dispatcher) canMove(s *Scan) bool {
+	if s.Departing {
+		return false
+	}
 	return len(d.moving) == 0 || !s.Crowded && d.movingBytes < max(s.MovingBytes, movingBytesMin)
 }
 
