@@ -83,9 +83,7 @@ func (c *Client) source() string {
 	if left && w.leader != "" {
 		return w.leader // a result is there for certain
 	}
-	list := w.all()
-	w.source++
-	return list[w.source%len(list)]
+	return w.nextSource(c.h.Now())
 }
 
 // elsewhere has the follower ask another member if the one it asks has been silent for long.
@@ -157,6 +155,9 @@ func (f *follower) call(sc *host.Scope, q api.FollowRequest) ([]byte, error) {
 	p, err := c.cfg.Pool.Call(child, f.at, api.Follow, q.Encode(), q.Wait+callWait/2)
 	c.mu.Lock()
 	c.watch.cancel = nil
+	if err != nil && !answeredAtAll(err) {
+		c.who.noteSilence(f.at, c.h.Now())
+	}
 	c.mu.Unlock()
 	return p, err
 }

@@ -27,6 +27,8 @@ type whereabouts struct {
 	term   uint64    // of the newest hint
 	shun   string    // it was said to lead and gave no answer …
 	until  host.Time // … so hints to it in that term count for nothing until then
+
+	silentAt map[string]host.Time // when each controller last left a call without an answer
 }
 
 // all is every address: members first, then those given that are none of them.
@@ -38,6 +40,32 @@ func (w *whereabouts) all() []string {
 		}
 	}
 	return list
+}
+
+// silenceRemembered is for how long the follower passes over a controller that has not answered. Each turn of a silent
+// one holds the replica back, and delays every request that waits for it.
+const silenceRemembered = time.Minute
+
+func (w *whereabouts) noteSilence(addr string, now host.Time) {
+	if w.silentAt == nil || len(w.silentAt) > len(w.members)+len(w.given) { // some addresses are no longer in use
+		w.silentAt = map[string]host.Time{}
+	}
+	w.silentAt[addr] = now
+}
+
+// nextSource returns the controller whose turn it is to be followed. It passes over none unless the leader is known,
+// and never over the leader, so the turns always include one that has every entry.
+func (w *whereabouts) nextSource(now host.Time) (addr string) {
+	list := w.all()
+	for range list {
+		w.source++
+		addr = list[w.source%len(list)]
+		silentAt, wasSilent := w.silentAt[addr]
+		if !wasSilent || now.Sub(silentAt) > silenceRemembered || !w.sure || addr == w.leader {
+			return addr
+		}
+	}
+	return w.leader
 }
 
 const (
@@ -84,6 +112,7 @@ func (c *Client) failed(addr string, err error) bool {
 	}
 	if !refused && !answeredAtAll(err) {
 		w.shun, w.until = addr, now.Add(shunFor)
+		w.noteSilence(addr, now)
 	}
 	if !refused || hint.Addr == "" || hint.Addr == addr || hint.Term < w.term ||
 		hint.Addr == w.shun && hint.Term == w.term && now < w.until {
@@ -107,6 +136,7 @@ func (c *Client) suspect(addr string) {
 		probe.Hit(probe.RemoteLeaderSlow)
 		c.who.leader, c.who.shun, c.who.until = "", addr, c.h.Now().Add(shunFor)
 		c.who.sure = false
+		c.who.noteSilence(addr, c.h.Now())
 	}
 }
 
