@@ -80,7 +80,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-VERIFY = verify-test timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
+VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
 	verify-delivery verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
@@ -208,8 +208,12 @@ verify: ## run or resume the long and timed checks (needs an idle machine, root,
 	@.ci/verify bin/verify $(or $(ONLY),$(VERIFY))
 
 verify-test: build ## verify: the tests with their exhaustive loops, and each of the gate's seeds in two processes
-	$(GO) test -count=1 -vet=off -timeout 60m $(UNTIMED) $(TESTFLAGS) ./...
+	$(GO) test -count=1 -vet=off -timeout 60m -skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) ./...
 	DOUBLE_EVERY=1 .ci/run sweep clusters
+
+# A process runs one world at a time, so each core takes every second one.
+verify-worlds: build ## verify: every small world, in about half an hour; other latencies: SEED=2
+	printf '0\n1\n' | xargs -P2 -n1 bin/weir sim worlds --seed $(SEED) --every 2 --offset
 
 timed: bin/python bin/java ## verify: unit and client tests that depend on wall-clock time
 	$(GO) test -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))

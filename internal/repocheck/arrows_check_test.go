@@ -61,7 +61,7 @@ var libraries = map[string][]string{
 		"cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {
-		"bench", "weirtest", "internal/harness/omb",
+		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},

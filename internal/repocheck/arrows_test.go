@@ -239,9 +239,10 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/run/report": {level: 64, below: true},
 
 	"sim/internal/resident": {level: 60, may: []string{
-		"broker/batch", "host", "internal/amqpwire", "internal/grpcwire/simgrpc", "internal/httpwire",
-		"internal/httpwire/simhttp", "internal/rocketmqpb",
+		"broker", "broker/batch", "host", "internal/amqpwire", "internal/grpcwire/simgrpc", "internal/httpwire",
+		"internal/httpwire/simhttp", "internal/rocketmqpb", "sim/internal/queueclient",
 	}},
+	"sim/internal/smallworld": {level: 62, below: true},
 	"sim/internal/story":      {level: 60, may: []string{"check", "host"}},
 	"sim/internal/backlog":    {level: 60, may: []string{"fsck", "host"}},
 	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host"}},

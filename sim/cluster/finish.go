@@ -44,9 +44,6 @@ func (r *run) Stop() error {
 	if err := awaitStarts(r); err != nil {
 		return err
 	}
-	if err := drillRouting(r); err != nil {
-		return err
-	}
 	if err := r.cutForGood(); err != nil {
 		return err
 	}

@@ -6,10 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
-	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/sim/internal/resident"
@@ -36,20 +33,6 @@ const (
 	appsPerProtocol = 2
 	residentMachine = "residents"
 )
-
-// serveResidents adds the listeners that the run's features have not asked for.
-func serveResidents(l *broker.Listeners) {
-	l.HTTP, l.GRPC = simhttp.Framing{}, simgrpc.Transport{}
-	ensure := func(listeners *[]broker.Listener, port string) {
-		if !slices.ContainsFunc(*listeners, func(l broker.Listener) bool { return l.Listen == ":"+port }) {
-			*listeners = append(*listeners, broker.Listener{Listen: ":" + port})
-		}
-	}
-	ensure(&l.MQTT, resident.MQTTPort)
-	ensure(&l.AMQP, resident.AMQPPort)
-	ensure(&l.SQS, resident.SQSPort)
-	ensure(&l.RocketMQ, resident.RocketMQPort)
-}
 
 // lastingPhase is the end of a run in which connected clients must be served while cuts never heal.
 type lastingPhase struct {
@@ -162,12 +145,14 @@ func (p *lastingPhase) raiseFirewalls() {
 // connect starts the applications on brokers inside and outside the core, and waits until each has been served.
 func (p *lastingPhase) connect() error {
 	r, protocols := p.r, resident.Protocols
+	var level metadata.Level
 	r.newest(func(s *metadata.State) {
-		if s.Level() < metadata.LevelRecovery {
-			protocols = []resident.Protocol{resident.Kafka, resident.Offsets}
-		}
+		level = s.Level()
 	})
-	return p.start(func(h host.Host, sc *host.Scope) {
+	if level < metadata.LevelRecovery {
+		protocols = []resident.Protocol{resident.Kafka, resident.Offsets}
+	}
+	err := p.start(func(h host.Host, sc *host.Scope) {
 		for _, protocol := range protocols {
 			for i := range appsPerProtocol {
 				producerAt := p.beside(p.brokerFor(i, cut.sender))
@@ -177,6 +162,10 @@ func (p *lastingPhase) connect() error {
 			}
 		}
 	})
+	if err != nil || level < metadata.LevelDelivery { // which routing needs
+		return err
+	}
+	return r.routing.awaitLocal()
 }
 
 // beside places a client at a broker and, under zone routing, in its zone.

@@ -19,6 +19,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -314,7 +315,7 @@ func (n *node) config(h host.Host) real.Config {
 	cfg = n.r.crowd.Secure(n.r.crowd.WithStores(h, cfg))
 	n.r.routing.configure(n, h, &cfg)
 	if c.Lasting != 0 {
-		serveResidents(&cfg.Listeners)
+		resident.Listen(&cfg.Listeners, resident.Protocols...)
 	}
 	return cfg
 }

@@ -44,10 +44,9 @@ func (s relayStore) hits(kind workload.RelayFaultKind, key string) bool {
 		age := now.Sub(r.crowd.Began()) - f.At
 		return f.Kind == kind && age >= 0 && age < f.For && x.rng.IntN(100) < f.Percent
 	})
-	if !scheduled && x.forced != kind {
+	if !scheduled {
 		return false
 	}
-	x.faultyAt = now
 	r.work.Add(kind.Work(), 1)
 	return true
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
+// localWithin is for how long after the faults records may cross zones.
+const localWithin = time.Minute
+
 // drawRouting enables zone routing in most clusters that have brokers in several zones.
 func drawRouting(rng *rand.Rand, s *workload.Settings) {
 	c := s.Cluster
@@ -34,10 +37,8 @@ type routing struct {
 	r   *run
 	rng *rand.Rand
 
-	forced    workload.RelayFaultKind // hits every relay object, unless empty
-	faultyAt  host.Time               // when a fault last hit one
-	crossedAt host.Time               // when a resident's record last went from one zone to another
-	crossing  cut                     // where
+	crossedAt host.Time // when a resident's record last went from one zone to another
+	crossing  cut       // where
 }
 
 // newRouting adds its hooks to cfg. It returns nil for a run without routing.
@@ -63,12 +64,32 @@ func (x *routing) configure(n *node, h host.Host, cfg *real.Config) {
 	}
 }
 
-// onSend looks for the residents' records on the links between zones, where the drill requires them to stop.
+// onSend looks for the residents' records on the links between zones, where awaitLocal requires them to stop.
 func (x *routing) onSend(from, to string, p []byte) {
 	a, b := x.zoneOf(from), x.zoneOf(to)
-	if x.MinRate == 0 && a != "" && b != "" && a != b && resident.HasMessage(p) {
+	if x.MinRate == 0 && a != "" && b != "" && a != b && resident.Kafka.HasMessage(p) {
 		x.crossedAt, x.crossing = x.r.w.Now(), cut{from, to}
 	}
+}
+
+// awaitLocal requires the healed cluster to keep the records of the residents' Kafka clients out of the links between
+// zones, for steadyFor on end. It applies only where every record is meant to be relayed.
+func (x *routing) awaitLocal() error {
+	if x == nil || x.MinRate > 0 || x.SASL {
+		return nil
+	}
+	w := x.r.w
+	for began := w.Now(); w.Now().Sub(max(began, x.crossedAt)) < steadyFor; {
+		if x.crossedAt.Sub(began) > localWithin {
+			return x.r.explained(workload.Blame("liveness:ZoneLocal", "records still cross zones %v after the faults: %s",
+				localWithin, x.crossing))
+		}
+		if err := w.RunUntil(w.Now().Add(servicePoll)); err != nil {
+			return err
+		}
+	}
+	x.r.work.Add(workload.WorkLocalPeriods, 1)
+	return nil
 }
 
 // zoneOf returns the zone of a node or a resident client, or "".

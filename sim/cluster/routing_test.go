@@ -20,8 +20,7 @@ func TestRoutingSurvivesRelayFaultsAndALostZone(t *testing.T) {
 	}
 	c.Lasting, c.ZoneLoss = 1, workload.ZoneDestroyed
 	c.Routing = &workload.RoutingSettings{Interval: 5 * time.Millisecond}
-	want := []string{workload.WorkTunneled, workload.WorkLocalPeriods, workload.WorkStalledTunnels,
-		workload.WorkRelayOutages, workload.WorkEntriesLost, workload.WorkZonesLost}
+	want := []string{workload.WorkTunneled, workload.WorkLocalPeriods, workload.WorkZonesLost}
 	for _, kind := range workload.RelayFaultKinds() {
 		c.Routing.Faults = append(c.Routing.Faults, workload.RelayFault{Kind: kind, For: s.Duration, Percent: 20})
 		want = append(want, kind.Work())

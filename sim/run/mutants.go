@@ -100,7 +100,7 @@ func (h Hunt) bug(ctx context.Context, b mutant.Bug, controls *controlRuns) Muta
 	}
 	if err := ctx.Err(); err != nil {
 		row.Found, row.Error = false, "interrupted"
-	} else if row.Found && h.Shrink > 0 && row.Starts[0].Oracle != OracleParted {
+	} else if row.Found && h.Shrink > 0 && row.Starts[0].Oracle != OracleParted && b.SmallWorlds() == "" {
 		h.shrink(ctx, b, &row)
 	}
 	return row

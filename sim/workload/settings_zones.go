@@ -15,6 +15,10 @@ const (
 	WorkRelayObjects   = "relay objects"
 	WorkRoutesMoved    = "zone routes moved to another entry"
 	WorkLocalPeriods   = "periods with no record between zones"
+)
+
+// No seed counts these: the small worlds test what they name.
+const (
 	WorkStalledTunnels = "stalled tunnels"
 	WorkRelayOutages   = "outages of relay objects"
 	WorkEntriesLost    = "entries of tunnels killed or paused"
@@ -22,7 +26,7 @@ const (
 
 func zoneWork() []string {
 	names := []string{WorkZonesLost, WorkTunneled, WorkTunneledLogins, WorkRelayObjects, WorkRoutesMoved,
-		WorkLocalPeriods, WorkStalledTunnels, WorkRelayOutages, WorkEntriesLost}
+		WorkLocalPeriods}
 	for _, kind := range RelayFaultKinds() {
 		names = append(names, kind.Work())
 	}

@@ -1,8 +1,6 @@
 package resident
 
 import (
-	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,197 +8,128 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 )
 
-const fetchWait = 500 * time.Millisecond
+const fetchBytes = 1 << 20
 
-func frameOf(c *client, req kmsg.Request) []byte {
-	var options []kmsg.RequestFormatterOpt
-	if c.zone != "" {
-		options = append(options, kmsg.FormatterClientID("zone="+c.zone))
-	}
-	return kmsg.NewRequestFormatter(options...).AppendRequest(nil, req, 1)
+// kafkaProducer writes batches of one record to the application's partition.
+type kafkaProducer struct {
+	leader          *route
+	next            batch.Options
+	transactionalID *string
 }
 
-// kafkaCall sends a request, in a version without tagged fields, on the client's connection.
-func kafkaCall[R kmsg.Response](c *client, req kmsg.Request) (resp R, _ error) {
-	if err := c.write(frameOf(c, req)); err != nil {
-		return resp, err
-	}
-	const sizeBytes, headerBytes = 4, 8
-	frame, err := c.readFrame(c.startRequest(), func(p []byte) int {
-		if len(p) < sizeBytes {
-			return 0
-		}
-		return sizeBytes + int(binary.BigEndian.Uint32(p))
-	})
+func (p *kafkaProducer) send(body string) error {
+	c := p.leader
+	records, err := batch.Build(p.next, batch.Record{Value: []byte(body), Timestamp: c.h.Wall().UnixMilli()})
 	if err != nil {
-		return resp, err
+		return err
 	}
-	resp = req.ResponseKind().(R)
-	return resp, resp.ReadFrom(frame[headerBytes:])
+	_, err = ask(c, &kmsg.ProduceRequest{
+		// The broker times out first, so that the client keeps the connection.
+		Version: 8, Acks: -1, TimeoutMillis: int32((requestTimeout - time.Second).Milliseconds()),
+		TransactionID: p.transactionalID,
+		Topics: []kmsg.ProduceRequestTopic{{
+			Topic: c.Name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}},
+		}},
+	}, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	if p.next.ProducerID != batch.NoProducer {
+		p.next.BaseSequence++
+	}
+	return err
 }
 
-// findLeader connects to the leader of the App's partition. Like real clients, it asks the broker that it is connected
-// to for as long as that responds.
-func findLeader(c *client) error {
-	for {
-		resp, err := kafkaCall[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{
-			Version: 8, Topics: []kmsg.MetadataRequestTopic{{Topic: &c.app.Name}}, AllowAutoTopicCreation: true,
-		})
-		if err != nil {
-			return err
-		}
-		for _, b := range resp.Brokers {
-			for _, p := range resp.Topics[0].Partitions {
-				if p.Partition == 0 && p.Leader == b.NodeID {
-					return c.dial(fmt.Sprint(b.Host, ":", b.Port))
-				}
-			}
-		}
-		if err := c.h.Sleep(c.sc, retryBackoff); err != nil {
-			return err
-		}
+// initID gets the producer's id and epoch.
+func (p *kafkaProducer) initID(from *route) error {
+	resp, err := ask(from, &kmsg.InitProducerIDRequest{
+		Version: 1, TransactionalID: p.transactionalID, TransactionTimeoutMillis: int32(time.Minute.Milliseconds()),
+	}, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
+	if err != nil {
+		return err
 	}
-}
-
-// heedCode handles a partition's error code. REQUEST_TIMED_OUT makes neither Java nor librdkafka refresh its metadata.
-func heedCode(c *client, code int16) error {
-	const requestTimedOut = 7
-	if code == 0 {
-		return nil
+	p.next = batch.Options{
+		ProducerID: resp.ProducerID, ProducerEpoch: resp.ProducerEpoch, Transactional: p.transactionalID != nil,
 	}
-	if code != requestTimedOut {
-		if err := findLeader(c); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("%w with error code %d", errRefused, code)
+	return nil
 }
 
 func produceKafka(c *client) error {
-	if err := findLeader(c); err != nil {
+	p := kafkaProducer{leader: leaderOf(c), next: batch.Plain()}
+	return c.produce(p.send)
+}
+
+func produceIdempotently(c *client) error {
+	p := kafkaProducer{leader: leaderOf(c)}
+	if err := p.initID(p.leader); err != nil {
 		return err
 	}
-	return c.repeat(Pace, func() error {
-		sentAt := c.app.w.Now()
-		records, err := batch.Build(batch.Plain(), batch.Record{Value: []byte(c.body()), Timestamp: c.h.Wall().UnixMilli()})
-		if err != nil {
-			return err
-		}
-		resp, err := kafkaCall[*kmsg.ProduceResponse](c, &kmsg.ProduceRequest{
-			// The broker times out first, so that the client keeps the connection.
-			Version: 8, Acks: -1, TimeoutMillis: int32((requestTimeout - time.Second).Milliseconds()),
-			Topics: []kmsg.ProduceRequestTopic{{
-				Topic: c.app.Name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}},
-			}},
-		})
-		if err != nil {
-			return err
-		}
-		code := resp.Topics[0].Partitions[0].ErrorCode
-		if code == 0 && sentAt > c.app.NewestSentAt {
-			c.app.owed = append(c.app.owed, sentAt)
-		}
-		return heedCode(c, code)
-	})
+	return c.produce(p.send)
 }
 
 func fetchRequest(c *client) *kmsg.FetchRequest {
-	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	partition.FetchOffset, partition.PartitionMaxBytes = c.offset, 1<<20
-	req.Version, req.MaxWaitMillis, req.MinBytes = 11, int32(fetchWait.Milliseconds()), 1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: c.app.Name, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset = c.offset
+	partition.PartitionMaxBytes = fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.Version = 11
+	req.IsolationLevel = 1 // read_committed
+	req.MinBytes = 1
+	req.MaxWaitMillis = int32(c.Poll.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: c.Name, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	return req
 }
 
-func consumeKafka(c *client) error {
-	if err := findLeader(c); err != nil {
-		return err
-	}
-	return c.repeat(0, func() error {
-		resp, err := kafkaCall[*kmsg.FetchResponse](c, fetchRequest(c))
-		if err != nil {
-			return err
-		}
-		if resp.ErrorCode != 0 {
-			return heedCode(c, resp.ErrorCode)
-		}
-		fetched := &resp.Topics[0].Partitions[0]
-		receiveBatches(c, fetched.RecordBatches)
-		return heedCode(c, fetched.ErrorCode)
-	})
-}
+func consumeKafka(c *client) error { return fetchAnd(c, func(string) error { return nil }) }
 
-// receiveBatches reads uncompressed batches of one record each.
-func receiveBatches(c *client, data []byte) {
-	const lengthEnd = 12 // a batch's length does not count its first bytes
-	var b kmsg.RecordBatch
-	var record kmsg.Record
-	for b.ReadFrom(data) == nil && record.ReadFrom(b.Records) == nil {
-		c.received(string(record.Value))
-		c.offset = b.FirstOffset + 1
-		data = data[lengthEnd+b.Length:]
-	}
-}
-
-// findCoordinator is findLeader for the App's group.
-func findCoordinator(c *client) error {
+// fetchAnd reads the application's partition, and calls acknowledge after each record.
+func fetchAnd(c *client, acknowledge func(body string) error) error {
+	leader := leaderOf(c)
 	for {
-		resp, err := kafkaCall[*kmsg.FindCoordinatorResponse](c,
-			&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: c.app.Name})
-		if err != nil {
-			return err
-		}
-		if resp.ErrorCode == 0 {
-			return c.dial(fmt.Sprint(resp.Host, ":", resp.Port))
-		}
-		if err := c.h.Sleep(c.sc, retryBackoff); err != nil {
-			return err
-		}
-	}
-}
-
-// heedGroupCode is heedCode for a coordinator's response. Clients stay with one that is loading.
-func heedGroupCode(c *client, code int16) error {
-	const notAvailable, notCoordinator = 15, 16
-	if code == 0 {
-		return nil
-	}
-	if code == notAvailable || code == notCoordinator {
-		if err := findCoordinator(c); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("%w with error code %d", errRefused, code)
-}
-
-func commitOffsets(c *client) error {
-	if c.app.ServedAt == 0 {
-		if err := findLeader(c); err != nil { // it creates the topic
-			return err
-		}
-	}
-	return c.repeat(Pace, func() error {
-		resp, err := kafkaCall[*kmsg.OffsetCommitResponse](c, &kmsg.OffsetCommitRequest{
-			Version: 7, Group: c.app.Name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-				Topic: c.app.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Metadata: new(c.body())}},
-			}},
+		resp, err := ask(leader, fetchRequest(c), func(r *kmsg.FetchResponse) int16 {
+			if r.ErrorCode != 0 {
+				return r.ErrorCode
+			}
+			return r.Topics[0].Partitions[0].ErrorCode
 		})
 		if err != nil {
 			return err
 		}
-		return heedGroupCode(c, resp.Topics[0].Partitions[0].ErrorCode)
-	})
+		for _, r := range recordsIn(resp.Topics[0].Partitions[0].RecordBatches) {
+			c.offset = r.offset + 1
+			if r.isMarker {
+				continue
+			}
+			if err := leader.receiveRecord(r.body); err != nil {
+				return err
+			}
+			if err := c.acknowledge(acknowledge(r.body)); err != nil {
+				return err
+			}
+		}
+	}
 }
 
-func fetchOffsets(c *client) error {
-	return c.repeat(fetchWait, func() error {
-		resp, err := kafkaCall[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{Version: 5, Group: c.app.Name})
-		if err != nil {
-			return err
-		}
-		if resp.ErrorCode == 0 && len(resp.Topics) > 0 {
-			c.received(*resp.Topics[0].Partitions[0].Metadata)
-		}
-		return heedGroupCode(c, resp.ErrorCode)
-	})
+// receiveRecord is receive for a Kafka consumer, whose record does not depend on the connection that brought it.
+func (r *route) receiveRecord(body string) error {
+	if err := r.receive(body); err != nil {
+		return r.recover(err)
+	}
+	return nil
+}
+
+type record struct {
+	offset   int64
+	body     string
+	isMarker bool
+}
+
+// recordsIn reads uncompressed batches of one record each.
+func recordsIn(data []byte) (list []record) {
+	const lengthEnd = 12 // a batch's length does not count its first bytes
+	const controlFlag = 0x20
+	var b kmsg.RecordBatch
+	var r kmsg.Record
+	for b.ReadFrom(data) == nil && r.ReadFrom(b.Records) == nil {
+		list = append(list, record{b.FirstOffset, string(r.Value), b.Attributes&controlFlag != 0})
+		data = data[lengthEnd+b.Length:]
+	}
+	return list
 }

@@ -11,15 +11,9 @@ import (
 const (
 	// zoneLabel and its zone are a client's name in sim.Hooks.OnSend.
 	zoneLabel = "a client in "
-	// stalledFetches of five records overflow a simulated socket and a tunnel's window.
-	stalledFetches = 800
+	// stalledFetches of a few records overflow a simulated socket and a tunnel's window.
+	stalledFetches = 1500
 )
-
-// Place says where a client is.
-type Place struct {
-	Broker int    // the index of the one that it tries first
-	Zone   string // for Kafka's client id; may be empty
-}
 
 // ZoneOf returns the zone of the client that sim.Hooks.OnSend reports by a name, or "".
 func ZoneOf(name string) string {
@@ -29,33 +23,18 @@ func ZoneOf(name string) string {
 	return ""
 }
 
-// HasMessage reports whether the message of some App is in p.
-func HasMessage(p []byte) bool { return bytes.Contains(p, []byte(bodyPrefix)) }
+// HasMessage reports whether the message of some application of the protocol is in data.
+func (p Protocol) HasMessage(data []byte) bool { return bytes.Contains(data, []byte(p.bodyPrefix())) }
 
-// ProducerMachine returns the machine that the producer has dialled last.
-func (a *App) ProducerMachine() string {
-	machine, _, _ := strings.Cut(a.producer.addr, ":")
-	return machine
-}
-
-// AddStalledConsumer connects where a Kafka App's consumer is, asks many times for the whole partition and reads no
-// response. It calls stalled once it has done that in a tunnel.
-func (a *App) AddStalledConsumer(stalled func()) (stop func()) {
-	c, stopped := &client{app: a, h: a.consumer.h, zone: a.consumer.zone}, false
-	c.h.Go(nil, "resident.stalled", func(sc *host.Scope) {
-		c.sc = sc
-		defer c.hangUp()
-		if c.dial(a.consumer.addr) != nil || c.write(bytes.Repeat(frameOf(c, fetchRequest(c)), stalledFetches)) != nil {
-			return
-		}
-		if !strings.HasSuffix(c.addr, ":"+KafkaPort) {
-			stalled()
-		}
-		for !stopped {
-			if c.h.Sleep(sc, time.Second) != nil {
-				return
-			}
-		}
-	})
-	return func() { stopped = true }
+// Stall is a greedy neighbour of a Kafka application's consumer. It connects in the same way, asks many times for the
+// whole partition, and reads no response until sc ends.
+func Stall(h host.Host, sc *host.Scope, cfg Config) error {
+	c := &client{Config: cfg, zone: cfg.ConsumerAt.Zone, h: h, sc: sc, next: cfg.ConsumerAt.Broker}
+	if err := leaderOf(c).reach(); err != nil {
+		return err
+	}
+	if err := c.write(bytes.Repeat(frameOf(c, fetchRequest(c)), stalledFetches)); err != nil {
+		return err
+	}
+	return h.Sleep(sc, time.Hour)
 }

@@ -162,8 +162,12 @@ func caught(row run.MutantRow) run.Find {
 
 // mutantReplay is the command that detects a mutant again.
 func mutantReplay(row run.MutantRow) string {
+	bug := mutant.Bug{ID: mutant.ID(row.Mutant)}
+	if name := bug.SmallWorlds(); name != "" {
+		return fmt.Sprintf("WEIR_MUTANT=%s bin/weir-mutants sim worlds %s --seed %d", row.Mutant, name, caught(row).Seed)
+	}
 	world := ""
-	if (mutant.Bug{ID: mutant.ID(row.Mutant)}).InCluster() {
+	if bug.InCluster() {
 		world = " --cluster"
 	}
 	return fmt.Sprintf("WEIR_MUTANT=%s bin/weir-mutants sim run%s --seed %d", row.Mutant, world, caught(row).Seed)

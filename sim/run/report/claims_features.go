@@ -260,7 +260,7 @@ var featureClaims = []claim{{
 	mutants: []mutant.ID{mutant.TunnelReorders, mutant.RelayNotResent}, ofClusters: true,
 }, {
 	ID: "locality", Title: "Routed records stay in their zone", Checker: "Link monitor",
-	Method:   "Records must stop crossing zones after a start, an outage of relay objects and the loss of an entry.",
+	Method:   "Once the faults have ended, the records of connected Kafka clients must stop crossing zones.",
 	Checkers: []string{"liveness:ZoneLocal"},
 	Unit:     "periods", checked: work(workload.WorkLocalPeriods),
 	faults:  []faultClass{crashes, network, store},

@@ -25,13 +25,15 @@ run that you can shrink, replay and keep as a regression test.
 
   weir sim run --seed 7                 run one seed
   weir sim sweep --seeds 1..200         run many seeds, each in two processes
+  weir sim worlds --every 100           check service with one fault at a time
   weir sim shrink --seed N --out p.json reduce a failing seed to a small plan
   weir sim story p.json                 print the events of a plan
   weir sim reference --short            run a short reference day and print its bill`,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return checkPlanted(os.Getenv("WEIR_MUTANT")) },
 	}
 	cmd.AddCommand(simRunCommand(), simSweepCommand(), simShrinkCommand(), simReplayCommand(), simStoryCommand(),
-		simCheckCommand(), simModelsCommand(), simReportCommand(), simMutantsCommand(), simReferenceCommand())
+		simCheckCommand(), simModelsCommand(), simReportCommand(), simMutantsCommand(), simReferenceCommand(),
+		simWorldsCommand())
 	return cmd
 }
 

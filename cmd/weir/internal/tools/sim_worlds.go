@@ -1,0 +1,80 @@
+package tools
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirmq/weir/sim/run"
+)
+
+func simWorldsCommand() *cobra.Command {
+	var worlds run.SmallWorlds
+	var log, child bool
+	cmd := &cobra.Command{
+		Use:   "worlds [NAME]",
+		Short: "Check service in small worlds, with one fault at each step",
+		Long: `Run a short scenario of each protocol without faults, and then again with one event at each of its steps: a
+crash, a pause, a cut, a spot notice, a move, a store error or a failed internal call. Clients that the event
+does not touch must notice nothing, and the others must be served within the documented bound.
+
+A world's name is SCENARIO/WAL/EVENT/STEP. Give its start to select several, and * for any one part. There are
+about 30,000, and ten run in a second.
+
+  weir sim worlds --every 100                     a sample of all
+  weir sim worlds amqp/object/crash-leader        each step of one event
+  weir sim worlds '*/volume/move-leader'          one event in each scenario`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if worlds.Every < 1 || worlds.Offset < 0 {
+				return errors.New("--every must be at least 1, and --offset at least 0")
+			}
+			if len(args) > 0 {
+				worlds.Name = args[0]
+			}
+			if log {
+				worlds.Log = cmd.ErrOrStderr()
+			}
+			if child {
+				return said(reportFirstFailure(cmd.OutOrStdout(), worlds))
+			}
+			return said(reportFailures(cmd.OutOrStdout(), worlds))
+		},
+	}
+	flags := cmd.Flags()
+	flags.Uint64Var(&worlds.Seed, "seed", 1, "seed of the latencies and of the order of tasks")
+	flags.IntVar(&worlds.Every, "every", 1, "run only every nth world that has an event")
+	flags.IntVar(&worlds.Offset, "offset", 0, "shift the sample of --every, so that several processes share the worlds")
+	flags.BoolVar(&log, "log", false, "print the logs of the nodes")
+	flags.BoolVar(&child, "json", false, "stop at the first failure, and print the result as JSON")
+	return cmd
+}
+
+func reportFailures(out io.Writer, worlds run.SmallWorlds) (passed bool, _ error) {
+	failures := 0
+	result, err := worlds.Run(func(failure error) bool {
+		failures++
+		_, err := fmt.Fprintf(out, "%v\n\n", failure)
+		return err == nil
+	})
+	if err != nil {
+		return false, err
+	}
+	if failures > 0 {
+		_, err = fmt.Fprintf(out, "FAIL: %d of %d small worlds\n", failures, result.Ops)
+		return false, err
+	}
+	_, err = fmt.Fprintf(out, "PASS: %d small worlds\n", result.Ops)
+	return true, err
+}
+
+func reportFirstFailure(out io.Writer, worlds run.SmallWorlds) (passed bool, _ error) {
+	result, err := worlds.Run(func(error) bool { return false })
+	if err != nil {
+		return false, err
+	}
+	return result.OK(), json.NewEncoder(out).Encode(result)
+}

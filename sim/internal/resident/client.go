@@ -1,0 +1,283 @@
+package resident
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// requestTimeout is Java's request.timeout.ms, the shortest default among the real clients.
+	requestTimeout = 30 * time.Second
+	// The wait before a retry grows to that of real clients. It starts lower, or it would hide short outages.
+	firstBackoff = 5 * time.Millisecond
+	lastBackoff  = 100 * time.Millisecond
+)
+
+// What a broker can tell a client instead of serving it. Any other error has ended the connection.
+var (
+	// ErrRefused is an error response, after which the connection is still good.
+	ErrRefused = errors.New("refused")
+	// ErrRedirected tells a Kafka client that its leader or coordinator has changed.
+	ErrRedirected = errors.New("redirected")
+	// ErrEvicted means that the client has lost its session, its membership or its producer epoch.
+	ErrEvicted = errors.New("evicted")
+)
+
+// Role is one end of an application.
+type Role string
+
+// The roles.
+const (
+	Producer Role = "producer"
+	Consumer Role = "consumer"
+)
+
+// Flow decides when an application sends, and is told what becomes of each message.
+type Flow interface {
+	// Next waits until the producer is to send, and returns the message's id. The producer tries until it is confirmed.
+	Next(sc *host.Scope) (id int64, err error)
+	Confirmed(id int64)
+	// Received is called for each delivery, and Acknowledged once the consumer has done what its protocol asks for then.
+	Received(id int64, addr string)
+	Acknowledged(id int64)
+	// Troubled is called for each attempt that fails.
+	Troubled(role Role, addr string, err error)
+}
+
+// Place says where a client is.
+type Place struct {
+	Broker int    // the index of the one that it tries first
+	Zone   string // for Kafka's client id; may be empty
+}
+
+// Config describes the two clients of an application.
+type Config struct {
+	Protocol Protocol
+	// Name is that of its topic or queue, and of its group. MQTT stores its messages in the topic "mqtt" instead.
+	Name    string
+	Brokers []string // machines, which each client tries in turn
+
+	ProducerAt, ConsumerAt Place
+
+	Poll  time.Duration // how long a broker may hold a consumer's request, in whole seconds
+	Work  time.Duration // how long the consumer has a message before it acknowledges it
+	Lease time.Duration // how long SQS and RocketMQ hide a received message, in whole seconds
+
+	Label func(conn host.Conn, name string) // sim.Label
+}
+
+// Run starts the clients of an application.
+func Run(h host.Host, sc *host.Scope, cfg Config, flow Flow) {
+	start := func(role Role, at Place, session func(*client) error) {
+		h.Go(sc, "resident."+string(role), func(sc *host.Scope) {
+			c := &client{Config: cfg, flow: flow, role: role, zone: at.Zone, h: h, sc: sc, next: at.Broker}
+			c.run(session)
+		})
+	}
+	start(Producer, cfg.ProducerAt, cfg.Protocol.produce)
+	start(Consumer, cfg.ConsumerAt, cfg.Protocol.consume)
+}
+
+// client is one end of an application, with at most one connection.
+type client struct {
+	Config
+	flow Flow
+	role Role
+	zone string
+	h    host.Host
+	sc   *host.Scope
+
+	next    int // of the brokers, counting round
+	addr    string
+	conn    host.Conn
+	unread  []byte
+	backoff time.Duration
+	usedAt  host.Time // of a gRPC connection
+
+	// What outlasts a connection.
+	sending int64  // the message that is not confirmed yet, or 0
+	holding int64  // the message that is received and not acknowledged yet, or 0
+	receipt string // what the next request about either of them must show
+	offset  int64  // a consumer's position
+	started bool   // its queue or its session was created
+}
+
+// run begins a session on the next broker whenever one has ended.
+func (c *client) run(session func(*client) error) {
+	for {
+		err := c.connect()
+		if err == nil {
+			err = session(c)
+		}
+		c.leave()
+		if c.retryAfter(err) != nil {
+			return
+		}
+	}
+}
+
+// retryAfter reports a failed attempt, and waits until the next is due.
+func (c *client) retryAfter(failure error) error {
+	if err := c.sc.Err(); err != nil {
+		return err
+	}
+	c.flow.Troubled(c.role, c.addr, failure)
+	return c.backOff()
+}
+
+func (c *client) backOff() error {
+	c.backoff = min(max(c.backoff*5/4, firstBackoff), lastBackoff)
+	return c.h.Sleep(c.sc, c.backoff)
+}
+
+// connect dials the broker whose turn it is, unless the client has a connection.
+func (c *client) connect() error {
+	if c.conn != nil {
+		return nil
+	}
+	return c.dial(c.Brokers[c.next%len(c.Brokers)] + ":" + c.Protocol.port)
+}
+
+// dial connects to addr, unless the client is connected there.
+func (c *client) dial(addr string) (err error) {
+	if c.conn != nil && c.addr == addr {
+		return nil
+	}
+	c.hangUp()
+	sc, cancel := c.sc.Child(c.h.Now().Add(requestTimeout))
+	defer cancel()
+	c.addr = addr
+	c.conn, err = c.h.Network().Dial(sc, addr)
+	if err == nil && c.zone != "" {
+		c.Label(c.conn, zoneLabel+c.zone)
+	}
+	return err
+}
+
+// leave gives up a broker that has failed the client.
+func (c *client) leave() {
+	c.hangUp()
+	c.next++
+}
+
+func (c *client) hangUp() {
+	if c.conn != nil {
+		_ = c.conn.Close() // the broker may have reset it
+	}
+	c.conn = nil
+	c.unread = nil
+}
+
+// startRequest gives the next writes and reads the time of a request.
+func (c *client) startRequest() host.Time {
+	until := c.h.Now().Add(requestTimeout)
+	c.conn.SetDeadlines(until, until)
+	return until
+}
+
+func (c *client) write(p []byte) error {
+	c.startRequest()
+	_, err := c.conn.Write(p)
+	return err
+}
+
+// readFrame returns the next frame, and waits for ever if until is 0. size returns the length of the frame that its
+// argument begins, or 0 if it cannot tell yet.
+func (c *client) readFrame(until host.Time, size func([]byte) int) ([]byte, error) {
+	c.conn.SetDeadlines(until, until)
+	for {
+		if n := size(c.unread); n > 0 && n <= len(c.unread) {
+			frame := c.unread[:n]
+			c.unread = c.unread[n:]
+			return frame, nil
+		}
+		if err := c.readMore(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (c *client) readMore() error {
+	c.unread = slices.Grow(c.unread, 1<<10)
+	n, err := c.conn.Read(c.unread[len(c.unread):cap(c.unread)])
+	c.unread = c.unread[:len(c.unread)+n]
+	if n > 0 {
+		return nil
+	}
+	return err
+}
+
+// insist makes a request until it is no longer refused. Any other error ends the session.
+func (c *client) insist(request func() error) error {
+	for {
+		err := request()
+		if err == nil {
+			c.backoff = 0
+		}
+		if !errors.Is(err, ErrRefused) {
+			return err
+		}
+		if err := c.retryAfter(err); err != nil {
+			return err
+		}
+	}
+}
+
+// produce sends the flow's messages, beginning with the one that an earlier connection left unconfirmed.
+func (c *client) produce(send func(body string) error) (err error) {
+	for {
+		if c.sending == 0 {
+			c.sending, err = c.flow.Next(c.sc)
+		}
+		if err == nil {
+			err = c.insist(func() error { return send(c.Protocol.bodyPrefix() + strconv.FormatInt(c.sending, 10)) })
+		}
+		if err != nil {
+			return err
+		}
+		c.flow.Confirmed(c.sending)
+		c.sending = 0
+		c.receipt = ""
+	}
+}
+
+// receive takes a delivery and works on it. It watches the connection meanwhile, as the reader of a real client does,
+// so it fails if the broker has gone by the time of the acknowledgement.
+func (c *client) receive(body string) (err error) {
+	c.holding, err = strconv.ParseInt(strings.TrimPrefix(body, c.Protocol.bodyPrefix()), 10, 64)
+	if err != nil {
+		return fmt.Errorf("got the message %q, which nobody has sent", body)
+	}
+	c.backoff = 0
+	c.flow.Received(c.holding, c.addr)
+	if c.Work == 0 {
+		return nil
+	}
+	until := c.h.Now().Add(c.Work)
+	if c.conn == nil { // it was lost over an earlier message of the same response
+		return c.h.Sleep(c.sc, c.Work)
+	}
+	c.conn.SetDeadlines(until, until)
+	for err == nil {
+		err = c.readMore()
+	}
+	if errors.Is(err, host.ErrTimeout) {
+		return nil
+	}
+	return err
+}
+
+// acknowledge tells the flow that the consumer is done with its message, unless the attempt has failed.
+func (c *client) acknowledge(attempt error) error {
+	if attempt == nil && c.holding != 0 {
+		c.flow.Acknowledged(c.holding)
+		c.holding = 0
+	}
+	return attempt
+}

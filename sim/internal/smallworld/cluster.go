@@ -1,0 +1,202 @@
+package smallworld
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/zone"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/resident"
+)
+
+const (
+	controllerCount = 3
+	clusterPort     = "9192"
+	// The defaults of --drain-delay and --notice-drain.
+	drainDelay  = 10 * time.Second
+	noticeDrain = 100 * time.Second
+)
+
+// member is a machine that runs weir.
+type member struct {
+	*sim.Machine
+	cfg node.Config
+	up  *node.Node // nil unless it serves
+}
+
+// cluster is the nodes of a world. The brokers come first, in the order of their parts.
+type cluster struct {
+	w       *sim.World
+	members []*member
+}
+
+func newCluster(w *sim.World, s Setup) *cluster {
+	c := &cluster{w: w}
+	var controllers []string
+	for i := range controllerCount {
+		controllers = append(controllers, fmt.Sprint("controller", i+1, ":", clusterPort))
+	}
+	for i := range brokerCount {
+		cfg := c.add(part(1<<i).String(), rpc.RoleBroker, controllers)
+		cfg.ObjectWAL = s.ObjectWAL
+		resident.Listen(&cfg.Listeners, s.protocol)
+		if s.connects == front {
+			cfg.DrainDelay = drainDelay
+		}
+		if s.routed { // each zone has two brokers, so that it keeps an entry
+			cfg.Rack = []string{clientZone, "b"}[i%2]
+			cfg.Zones.Routing = zone.Routing{Enabled: true, FirstPort: zone.DefaultFirstPort, Ports: zone.DefaultPorts}
+		}
+	}
+	for i := range controllerCount {
+		c.add(fmt.Sprint("controller", i+1), rpc.RoleController, controllers).Form = i == 0
+	}
+	return c
+}
+
+// add adds a node with a server's default settings. Only its sizes are smaller, because those cost time to simulate.
+func (c *cluster) add(name string, roles rpc.Roles, controllers []string) *node.Config {
+	m := &member{Machine: c.w.Machine(name), cfg: node.Default(2 << 20)}
+	c.members = append(c.members, m)
+	m.cfg.SlabBytes = 64 << 10
+	m.cfg.WALCapacity = 1 << 20
+	m.cfg.MetaBytes = 1 << 20
+	m.cfg.NodeID = int32(len(c.members))
+	m.cfg.Roles = roles
+	m.cfg.Listen = name + ":" + resident.KafkaPort
+	m.cfg.ClusterListen = name + ":" + clusterPort
+	m.cfg.Join = controllers
+	m.cfg.FormWait = time.Millisecond
+	m.cfg.Balance.Disabled = true // it would undo the parts
+	return &m.cfg
+}
+
+// boot starts a node, and fails the world if that ever exits by itself.
+func (c *cluster) boot(m *member) {
+	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
+	m.Boot(func(h host.Host, sc *host.Scope) {
+		cfg := m.cfg
+		cfg.Store = c.w.Store(h)
+		up, err := node.Start(sc, h, cfg)
+		if err == nil {
+			m.up = up
+			err = up.Failed(sc)
+		}
+		if err != nil && sc.Err() == nil {
+			c.w.Fail(fmt.Errorf("%s has exited: %w", m.Name(), err))
+		}
+	})
+}
+
+// crash ends the node's process. Its machine stays, and refuses connections; a machine that goes silent is a pause.
+func (m *member) crash() {
+	m.up = nil
+	m.Kill()
+	m.Boot(nil)
+}
+
+// leave does what a server does after a spot termination notice.
+func (c *cluster) leave(m *member) {
+	up := m.up
+	m.Host().Go(nil, "notice", func(sc *host.Scope) {
+		if err := up.Leave(sc, noticeDrain); err != nil {
+			c.w.Fail(fmt.Errorf("%s did not leave cleanly: %w", m.Name(), err))
+		}
+		m.crash()
+	})
+}
+
+// isFormed reports whether every node serves and every controller votes.
+func (c *cluster) isFormed() bool {
+	if slices.ContainsFunc(c.members, func(m *member) bool { return m.up == nil }) || c.playing(controller) == nil {
+		return false
+	}
+	voters := 0
+	for _, m := range c.playing(controller).up.Controller().Members() {
+		if m.Voter {
+			voters++
+		}
+	}
+	return voters == controllerCount
+}
+
+// playing returns the node that has a part, or nil while the controllers have no leader.
+func (c *cluster) playing(p part) *member {
+	for i, m := range c.members {
+		if i < brokerCount && p == 1<<i {
+			return m
+		}
+		if i >= brokerCount && p == controller && m.up != nil {
+			if leads, _ := m.up.Controller().Leads(); leads {
+				return m
+			}
+		}
+	}
+	return nil
+}
+
+// bootstrapBrokers is the order in which clients try the brokers. The application begins with the first and the
+// bystander with the second. A client that is sent away thus turns to one that the event has spared, and does not
+// spend its own dial timeout on a paused machine.
+var bootstrapBrokers = []string{front.String(), other.String(), coordinator.String(), leader.String()}
+
+// partOf returns the broker that is to lead a topic.
+func partOf(topic string) part {
+	switch {
+	case topic == bystanderName:
+		return other
+	case topic == "mqtt", strings.HasPrefix(topic, applicationName):
+		return leader
+	}
+	return coordinator
+}
+
+// misplaced returns the moves that would bring each partition to the broker that place gives for its topic.
+func (c *cluster) misplaced(place func(topic string) part) (moves []*metadatapb.BeginMove) {
+	c.playing(controller).up.Metadata().Read(func(s *metadata.State) {
+		for _, t := range s.Topics() {
+			to := c.playing(place(t.Name)).cfg.NodeID
+			for i := range int32(len(t.Streams)) {
+				if p, _ := s.Partition(t.ID, i); !p.Owned || p.Owner != to {
+					moves = append(moves, &metadatapb.BeginMove{Stream: p.Stream, LeaderEpoch: p.LeaderEpoch, To: &to})
+				}
+			}
+		}
+	})
+	return moves
+}
+
+// move begins those moves, as the balancer or an operator does.
+func (c *cluster) move(place func(topic string) part) {
+	at := c.playing(controller)
+	for _, move := range c.misplaced(place) {
+		at.Host().Go(nil, "operator", func(sc *host.Scope) {
+			result, err := at.up.Metadata().Propose(sc,
+				&metadatapb.Command{Body: &metadatapb.Command_BeginMove{BeginMove: move}})
+			if err != nil || result.GetRefusal() != 0 {
+				c.w.Fail(errors.Join(fmt.Errorf("the move %v did not begin: %v", move, result), err))
+			}
+		})
+	}
+}
+
+// cut drops every packet between two nodes from now on.
+func (c *cluster) cut(a, b *member) { c.w.Partition([]string{a.Name()}, []string{b.Name()}) }
+
+// zoneOf returns the zone of a node or of a client in sim.Hooks.OnSend, or "".
+func (c *cluster) zoneOf(name string) string {
+	for _, m := range c.members {
+		if m.Name() == name {
+			return m.cfg.Rack
+		}
+	}
+	return resident.ZoneOf(name)
+}

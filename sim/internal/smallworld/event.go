@@ -1,0 +1,242 @@
+package smallworld
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/internal/resident"
+)
+
+// harm is the most that an event may do to a client besides delaying it. Each includes those before it.
+type harm int
+
+const (
+	// none is no error at all.
+	none harm = iota
+	// redirects are the errors that tell a Kafka client of a new leader or coordinator.
+	redirects
+	// failures are errors and closed connections. The outcome of a request may be unknown.
+	failures
+	// loss is that of what a broker knew and had not stored, such as an acknowledgement.
+	loss
+	// eviction ends a session, a membership or a transaction. No event may: they all outlast every bound.
+	eviction
+)
+
+// event is the one thing that goes wrong in a world.
+type event struct {
+	name   string
+	target part
+	happen func(x *world, target *member)
+	// atCalls makes it happen at each internal call, instead of at each I/O step.
+	atCalls bool
+
+	// touches is the brokers whose clients may notice it.
+	touches part
+	harm    harm
+	// stall is how much longer than usual a message may take. stallConnected, unless 0, applies instead to an application
+	// that is connected to the target.
+	stall, stallConnected time.Duration
+	// lasts is for how long after the event a message may be delayed, if that is longer than the stall.
+	lasts time.Duration
+	// silences says that a node or a link stops responding, which the others may report.
+	silences bool
+	// reported, unless empty, must show in the health of some node.
+	reported health.Cause
+}
+
+func (e event) duration() time.Duration { return max(e.lasts, e.stall, e.stallConnected) }
+
+// mayReport reports whether the event is a cause for a problem in the health of some node.
+func (e event) mayReport(cause health.Cause, isTarget bool) bool {
+	return e.silences && (isTarget || cause != health.Isolated)
+}
+
+// How long the events themselves last.
+const (
+	shortPause  = time.Second
+	longPause   = 8 * time.Second
+	restartTime = time.Second
+	storeBlip   = 50 * time.Millisecond
+	storeOutage = 8 * time.Second
+	lateCall    = 200 * time.Millisecond
+)
+
+// nothing lasts long enough for the timers of idle brokers to fire: uploads, sweeps and expiries.
+var nothing = event{name: "nothing", happen: func(*world, *member) {}, target: other, lasts: 75 * time.Second}
+
+// eventsOf lists those that happen at each step of a setup.
+func eventsOf(s Setup) (list []event) {
+	for _, target := range []part{front, leader, coordinator, other} {
+		if target&(s.uses|other) != 0 { // a broker that the application does not use is like the bystander's
+			list = append(list, brokerEvents(target)...)
+		}
+	}
+	for _, link := range [][2]part{{front, leader}, {front, coordinator}, {leader, coordinator}} {
+		if s.uses&link[0] != 0 && s.uses&link[1] != 0 {
+			list = append(list, linkEvent(link[0], link[1]))
+		}
+	}
+	if s.routed {
+		list = append(list, event{name: "greedy-neighbour", target: front, happen: stallNeighbour, lasts: longPause})
+	}
+	return slices.Concat(list, controllerEvents(), storeEvents(s), callEvents())
+}
+
+func brokerEvents(target part) []event {
+	list := []event{
+		{name: "crash", happen: crash, harm: loss, stall: failoverStall},
+		{name: "restart", happen: restart, harm: loss, stall: failoverStall},
+		{name: "short-pause", happen: pauseFor(shortPause), stall: shortPause},
+		{
+			name: "pause", happen: pauseFor(longPause), harm: loss, silences: true,
+			stall: failoverStall, stallConnected: longPause + resumeStall,
+		},
+		{name: "cut", happen: isolate, harm: loss, silences: true, stall: failoverStall, stallConnected: isolationStall},
+		{name: "notice", happen: notice, harm: failures, stall: moveStall, lasts: drainDelay + 2*time.Second},
+	}
+	if target == leader || target == coordinator {
+		list = append(list, event{name: "move", happen: moveAway, harm: redirects, stall: moveStall, lasts: time.Second})
+	}
+	for i := range list {
+		list[i].name += "-" + target.String()
+		list[i].target = target
+		list[i].touches = target
+	}
+	return list
+}
+
+// controllerEvents hit the leader of the controllers. Any request may wait for its successor, but none may fail.
+func controllerEvents() []event {
+	list := []event{
+		{name: "crash-controller", happen: crash},
+		{name: "pause-controller", happen: pauseFor(longPause), silences: true},
+		{name: "cut-controller", happen: isolate, silences: true},
+	}
+	for i := range list {
+		list[i].target = controller
+		list[i].touches = applicationBrokers | other
+		list[i].stall = failoverStall
+	}
+	return list
+}
+
+func crash(_ *world, m *member) { m.crash() }
+
+func restart(x *world, m *member) {
+	m.crash()
+	x.w.After(host.Time(restartTime), func() { x.boot(m) })
+}
+
+func notice(x *world, m *member) { x.leave(m) }
+
+func pauseFor(d time.Duration) func(*world, *member) {
+	return func(_ *world, m *member) { m.Pause(d) }
+}
+
+// isolate cuts a node from all others for good. It keeps its clients and the store.
+func isolate(x *world, m *member) {
+	for _, peer := range x.members {
+		if peer != m {
+			x.cut(m, peer)
+		}
+	}
+}
+
+// moveAway moves what a broker leads to the bystander's.
+func moveAway(x *world, from *member) {
+	x.move(func(topic string) part {
+		if x.playing(partOf(topic)) == from {
+			return other
+		}
+		return partOf(topic)
+	})
+}
+
+// linkEvent cuts the link between two brokers for good.
+func linkEvent(a, b part) event {
+	return event{
+		name: "cut-" + a.String() + "-from-" + b.String(), target: a, touches: a | b,
+		happen: func(x *world, m *member) { x.cut(m, x.playing(b)) },
+		harm:   failures, stall: failoverStall, silences: true,
+	}
+}
+
+// storeEvents make the store fail the application's brokers. With volume WALs, only relay objects depend on it.
+func storeEvents(s Setup) []event {
+	failing := func(faults sim.Faults, lasts time.Duration) func(*world, *member) {
+		return func(x *world, _ *member) {
+			for _, p := range []part{front, leader, coordinator} {
+				m := x.playing(p)
+				m.SetFaults(&faults)
+				x.w.After(host.Time(lasts), func() { m.SetFaults(nil) })
+			}
+		}
+	}
+	refusing, forgetting := sim.Faults{StoreError: sim.Always}, sim.Faults{StoreAppliedError: sim.Always}
+	outage := event{
+		name: "store-outage", happen: failing(refusing, storeOutage), harm: failures,
+		stall: storeOutage + outageStall, lasts: storeOutage + outageStall,
+	}
+	if !s.ObjectWAL {
+		outage.stall = relayStall
+	}
+	list := []event{
+		{name: "store-error", happen: failing(refusing, storeBlip), stall: storeBlip + retryStall},
+		{name: "store-response-lost", happen: failing(forgetting, storeBlip), stall: storeBlip + retryStall},
+		outage,
+	}
+	if s.routed && !s.ObjectWAL {
+		list[2].reported = health.ZoneRoutingDegraded
+		corruption := list[2]
+		corruption.name = "relay-corruption"
+		corruption.happen = failing(sim.Faults{BodyFlipped: sim.Always}, storeOutage)
+		list = append(list, corruption)
+	}
+	for i := range list {
+		list[i].target = leader
+		if s.ObjectWAL || s.routed {
+			list[i].touches = applicationBrokers
+		}
+	}
+	return list
+}
+
+// callEvents make one internal call fail, and then also tell its caller that it has no time to repeat the call.
+func callEvents() (list []event) {
+	const lastAttempt = 2 // see docs/format/fault-plan.md for the arguments of these steps
+	for _, kind := range []struct {
+		name string
+		step fault.Step
+	}{
+		{"call-refused", fault.Step{Kind: fault.CallFailed}},
+		{"call-lost", fault.Step{Kind: fault.CallFailed, Arg: 1}},
+		{"call-late", fault.Step{Kind: fault.CallLate, For: lateCall}},
+		{"call-response-lost", fault.Step{Kind: fault.CallLate, For: lateCall, Arg: 1}},
+	} {
+		add := func(name string, step fault.Step) {
+			list = append(list, event{
+				name: name, target: leader, happen: func(x *world, _ *member) { x.callFault = &step }, atCalls: true,
+				touches: applicationBrokers, harm: loss, stall: callStall,
+			})
+		}
+		add(kind.name, kind.step)
+		kind.step.Arg |= lastAttempt
+		add("last-"+kind.name, kind.step)
+	}
+	return list
+}
+
+// stallNeighbour adds a consumer that shares the application's route and reads no response.
+func stallNeighbour(x *world, _ *member) {
+	h := x.application.h
+	h.Go(nil, "neighbour", func(sc *host.Scope) {
+		if err := resident.Stall(h, sc, x.clientsOf(applicationName, x.Scenario, 0)); sc.Err() == nil {
+			x.w.Fail(err)
+		}
+	})
+}

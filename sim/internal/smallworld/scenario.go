@@ -1,0 +1,87 @@
+package smallworld
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/sim/internal/resident"
+)
+
+// part is what a node does for the applications. Parts are bits, so a value is also a set of them.
+type part uint8
+
+// The parts. Each broker has one, in this order.
+const (
+	front       part = 1 << iota // the clients connect to it first, and stay unless they speak Kafka
+	leader                       // it leads the application's topic
+	coordinator                  // it leads every internal topic, and the dead-letter queue
+	other                        // it serves only the bystander
+	controller                   // the leader of the controllers
+
+	applicationBrokers = front | leader | coordinator
+	brokerCount        = 4
+)
+
+func (p part) String() string {
+	return map[part]string{
+		front: "front", leader: "leader", coordinator: "coordinator", other: "other", controller: "controller",
+	}[p]
+}
+
+// Scenario is an application, and what the manual promises it.
+type Scenario struct {
+	protocol resident.Protocol
+	// uses is the brokers without which it cannot be served, and connects those of them that it is connected to.
+	uses, connects part
+	// writes is how many WAL writes a message may wait for, one after the other, and waits is the time that it takes
+	// by design.
+	writes int
+	waits  time.Duration
+
+	// exactlyOnce says that the retries of the producer store nothing twice.
+	exactlyOnce bool
+	// forgets is for how long after its acknowledgement a message comes again if a broker is lost.
+	forgets time.Duration
+	// leases says that a message stays hidden until its lease ends if the response to a receive is lost.
+	leases bool
+	// routed puts the clients in another zone than their leader, and enables zone routing.
+	routed bool
+}
+
+const (
+	// holdsStored is how soon the acknowledgement of a held message is on its way to the WAL.
+	holdsStored = 100 * time.Millisecond
+	// sessionsStored is the same for the progress of an MQTT session at QoS 1.
+	sessionsStored = time.Second
+	// relayTrip is the interval between two relay objects, a PUT and a GET.
+	relayTrip = 100*time.Millisecond + 2*storeRequest
+)
+
+// bystander is the application beside every scenario.
+var bystander = Scenario{protocol: resident.Idempotent, uses: other, connects: other, writes: 1, exactlyOnce: true}
+
+func scenarios() []Scenario {
+	const both, all = leader | coordinator, applicationBrokers
+	return []Scenario{
+		{protocol: resident.Kafka, uses: leader, connects: leader, writes: 1},
+		{protocol: resident.Transactions, uses: both, connects: both, writes: 8, exactlyOnce: true},
+		{protocol: resident.ClassicGroup, uses: both, connects: both, writes: 4, exactlyOnce: true},
+		{protocol: resident.ConsumerGroup, uses: both, connects: both, writes: 3, exactlyOnce: true},
+		{protocol: resident.ShareGroup, uses: both, connects: both, writes: 3, exactlyOnce: true},
+		{
+			protocol: resident.Kafka, uses: all, connects: all, writes: 1, waits: 2 * relayTrip, routed: true,
+		},
+		{protocol: resident.MQTTSession, uses: all, connects: front, writes: 1, forgets: sessionsStored},
+		{protocol: resident.MQTTExactlyOnce, uses: all, connects: front, writes: 7, exactlyOnce: true},
+		{protocol: resident.MQTTShared, uses: all, connects: front, writes: 1, forgets: holdsStored},
+		{protocol: resident.MQTTWill, uses: all, connects: front, writes: 5, forgets: sessionsStored},
+		{protocol: resident.AMQP, uses: all, connects: front, writes: 1, forgets: holdsStored},
+		{protocol: resident.AMQPDeadLetters, uses: all, connects: front, writes: 3, forgets: holdsStored},
+		{protocol: resident.SQS, uses: all, connects: front, writes: 3, leases: true},
+		{protocol: resident.SQSFIFO, uses: all, connects: front, writes: 4, leases: true, exactlyOnce: true},
+		{protocol: resident.SQSDelayed, uses: all, connects: front, writes: 3, waits: 2 * time.Second, leases: true},
+		{protocol: resident.RocketMQ, uses: all, connects: front, writes: 3, leases: true},
+		{protocol: resident.RocketMQTransactions, uses: all, connects: front, writes: 6, leases: true,
+			forgets: holdsStored},
+		{protocol: resident.Remoting, uses: all, connects: front, writes: 2},
+	}
+}

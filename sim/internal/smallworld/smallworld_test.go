@@ -1,0 +1,116 @@
+package smallworld
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/testtier"
+)
+
+var (
+	seed     = flag.Uint64("seed", 1, "the seed of the latencies and of the order of tasks")
+	logNodes = flag.Bool("log", false, "print the logs of the nodes")
+)
+
+// gateStride is a prime above the steps of any setup, so that the sample meets other events and steps in each.
+const gateStride = 211
+
+// TestSmallWorlds runs every world, which takes most of an hour, or a sample with -short.
+func TestSmallWorlds(t *testing.T) {
+	var log io.Writer
+	if *logNodes {
+		log = os.Stderr
+	}
+	nth := 0
+	for _, setup := range Setups(*seed) {
+		t.Run(setup.Name(), func(t *testing.T) {
+			worlds, err := setup.Worlds()
+			require.NoError(t, err)
+			for _, w := range worlds {
+				nth++
+				if w.IsCalm() || nth%testtier.Stride(gateStride) == 0 {
+					t.Run(w.Name, func(t *testing.T) {
+						_, err := w.Run(log)
+						require.NoError(t, err)
+					})
+				}
+			}
+		})
+	}
+}
+
+// worldsOf returns the worlds of one event, at all of its steps.
+func worldsOf(t *testing.T, setupName, eventName string) []World {
+	t.Helper()
+	setups := Setups(1)
+	worlds, err := setups[slices.IndexFunc(setups, func(s Setup) bool { return s.Name() == setupName })].Worlds()
+	require.NoError(t, err)
+	worlds = slices.DeleteFunc(worlds, func(w World) bool { return w.event.name != eventName })
+	require.NotEmpty(t, worlds)
+	return worlds
+}
+
+// A move must wait for the operations that have two durable steps. Only a few steps lie between the two, so a sample
+// would miss them.
+func TestAMoveCutsNoOperationInTwo(t *testing.T) {
+	for _, c := range []struct{ setup, event string }{
+		{"amqp-dead-letters/object", "move-leader"},
+		{"rocketmq-transactions/object", "move-coordinator"},
+		{"mqtt-will/object", "move-coordinator"},
+	} {
+		for _, w := range testtier.Sample(3, worldsOf(t, c.setup, c.event)) {
+			_, err := w.Run(nil)
+			require.NoError(t, err)
+		}
+	}
+}
+
+func TestAWorldReplaysExactly(t *testing.T) {
+	worlds := worldsOf(t, "sqs/object", "crash-leader")
+	var hashes []uint64
+	for _, w := range []World{worlds[3], worlds[3], worlds[4]} {
+		hash, err := w.Run(nil)
+		require.NoError(t, err)
+		hashes = append(hashes, hash)
+	}
+	require.Equal(t, hashes[0], hashes[1])
+	require.NotEqual(t, hashes[0], hashes[2])
+}
+
+func TestAFailureNamesTheCommandThatReplaysIt(t *testing.T) {
+	w := worldsOf(t, "kafka/volume", "crash-leader")[1]
+	w.event.stall = moveStall // no failover is that fast
+	_, err := w.Run(nil)
+	require.ErrorContains(t, err, "its round trip took")
+	require.ErrorContains(t, err,
+		"go test ./sim/internal/smallworld -run '^TestSmallWorlds$/^kafka$/^volume$/^crash-leader$/^2$' -seed 1")
+}
+
+func TestTheManualStatesTheBounds(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/guarantees.md")
+	require.NoError(t, err)
+	ms := func(d time.Duration) string { return fmt.Sprint(d.Milliseconds(), " ms") }
+	s := func(d time.Duration) string { return fmt.Sprint(d.Seconds(), " s") }
+	for _, text := range []string{
+		"takes " + ms(hopsTake) + " plus its WAL writes: " + ms(volumeWriteTake),
+		"up to " + ms(objectWriteTake) + " on the object WAL",
+		"moves | " + ms(moveStall),
+		"SIGTERM | " + ms(moveStall),
+		"restarts | " + s(failoverStall),
+		"wait until " + s(resumeStall) + " after it resumes",
+		"all nodes | " + s(failoverStall) + ", and " + s(isolationStall),
+		"but " + s(relayStall) + " for [routed]",
+		"the failure and " + ms(retryStall) + ", or " + s(outageStall),
+		"times out | " + s(callStall),
+	} {
+		require.True(t, strings.Contains(string(manual), text), "the manual does not say %q", text)
+	}
+}

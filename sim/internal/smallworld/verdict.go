@@ -1,0 +1,148 @@
+package smallworld
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/sim/internal/resident"
+)
+
+// allowance is what the event of a world may do to one application. The zero value allows nothing.
+type allowance struct {
+	harm  harm
+	stall time.Duration
+}
+
+func (e event) allowanceOf(s Scenario) allowance {
+	switch {
+	case s.uses&e.touches == 0:
+		return allowance{}
+	case s.connects&e.target != 0 && e.stallConnected > 0:
+		return allowance{e.harm, e.stallConnected}
+	}
+	return allowance{e.harm, e.stall}
+}
+
+// judge returns the first promise that was broken to an application.
+func judge(s Setup, e event, l *ledger) error {
+	for i := l.judgedFrom; i < len(l.messages); i++ {
+		j := judgement{Setup: s, event: e, l: l, m: l.messages[i], allowed: e.allowanceOf(l.Scenario)}
+		if i+1 == l.stopsAt { // the event is long over
+			j.allowed = allowance{}
+		}
+		if err := errors.Join(j.checkTroubles(), j.checkTime(), j.checkDeliveries(), j.checkZones()); err != nil {
+			return fmt.Errorf("message %d of the %s: %w\nIt was %s", i+1, l.name, err, j.m)
+		}
+	}
+	return nil
+}
+
+// judgement is that of one message.
+type judgement struct {
+	Setup
+	event   event
+	l       *ledger
+	m       *message
+	allowed allowance
+}
+
+func (t trouble) harm() harm {
+	switch {
+	case errors.Is(t.err, resident.ErrEvicted):
+		return eviction
+	case errors.Is(t.err, resident.ErrRedirected):
+		return redirects
+	}
+	return failures
+}
+
+func (j judgement) checkTroubles() error {
+	for _, t := range j.m.troubles {
+		if t.harm() > j.allowed.harm || t.at < j.l.eventAt {
+			return errors.New(t.String())
+		}
+	}
+	return nil
+}
+
+// checkTime requires a message's round trip to take its usual time, plus the stall if it has met the event.
+func (j judgement) checkTime() error {
+	l, m := j.l, j.m
+	var stall time.Duration
+	if left := l.eventAt.Add(j.event.duration()).Sub(m.sentAt); left > 0 {
+		stall = min(j.allowed.stall, left)
+	}
+	if len(m.troubles) > 0 { // a client that was idle may find out only now
+		stall = max(stall, moveStall)
+	}
+	isLeased := len(m.deliveries) > 0 && m.deliveries[0].at.Sub(m.sentAt) >= messageLease
+	if isLeased && l.leases && j.mayLoseReceive() {
+		stall += messageLease
+	}
+	bound := hopsTake + l.waits + time.Duration(l.writes)*j.writeTake() + stall
+	if !m.isDone() && l.w.Now().Sub(m.sentAt) > bound {
+		return fmt.Errorf("it has not made its round trip in %v, and may take %v", l.w.Now().Sub(m.sentAt), bound)
+	}
+	if took := m.doneAt().Sub(m.sentAt); m.isDone() && took > bound {
+		return fmt.Errorf("its round trip took %v, and may take %v", took, bound)
+	}
+	return nil
+}
+
+// mayLoseReceive reports whether the event can have cut off the response to a receive of the message. A planned
+// departure cannot.
+func (j judgement) mayLoseReceive() bool {
+	isAbrupt := j.allowed.harm == loss || j.allowed.harm == failures && j.event.silences
+	return isAbrupt && j.m.sentAt <= j.l.eventAt.Add(j.allowed.stall)
+}
+
+// checkDeliveries requires a cause for each repetition of a message, and that cause must concern this very message.
+func (j judgement) checkDeliveries() error {
+	l, m := j.l, j.m
+	allowed := 1
+	for _, t := range m.troubles {
+		if t.role == resident.Producer && t.harm() == failures && !l.exactlyOnce {
+			allowed++ // the producer has sent it again
+		}
+	}
+	for _, d := range m.deliveries[min(1, len(m.deliveries)):] {
+		if d.afterTrouble && !d.afterAcknowledgement {
+			allowed++ // the consumer could not acknowledge it
+		}
+	}
+	storedAt := m.acknowledgedAt.Add(l.forgets + j.writeTake())
+	if j.allowed.harm == loss && l.forgets > 0 && storedAt >= l.eventAt && m.sentAt <= l.eventAt.Add(j.allowed.stall) {
+		allowed++ // a broker knew of its progress, and had not stored that
+	}
+	if len(m.deliveries) > allowed {
+		return fmt.Errorf("it was delivered %d times, and the event explains %d", len(m.deliveries), allowed)
+	}
+	return nil
+}
+
+func (j judgement) checkZones() error {
+	if j.m.crossing != "" && j.allowed == (allowance{}) {
+		return fmt.Errorf("it went to another zone, %s", j.m.crossing)
+	}
+	return nil
+}
+
+// checkAlarms requires a cause whenever a node sends its clients away or blames the network. It also tells whether
+// some node has the problem that the event must be reported as.
+func checkAlarms(c *cluster, e event, target *member) (reported bool, _ error) {
+	for _, m := range c.members {
+		if m.up == nil {
+			continue
+		}
+		report := m.up.Health()
+		reported = reported || report.Has(e.reported)
+		for _, cause := range []health.Cause{health.Isolated, health.LinkFailed, health.PeerUnreachable} {
+			if report.Has(cause) && !e.mayReport(cause, m == target) {
+				return reported, fmt.Errorf("%s reports %+v without a cause", m.Name(), report.Problems)
+			}
+		}
+	}
+	return reported, nil
+}

@@ -1,0 +1,100 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os/exec"
+	"strconv"
+	"strings"
+
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/internal/smallworld"
+)
+
+// oracleService is broken by any failure of a small world.
+const oracleService = "service"
+
+// SmallWorlds selects the worlds in which one event meets a short scenario; see docs/simulation.md.
+type SmallWorlds struct {
+	// Name is the start of their names, such as "amqp/object/crash-leader", with * for any one part. "" is all.
+	Name string
+	Seed uint64
+	// Every runs only each nth of those with an event, beginning at Offset. 0 runs all.
+	Every, Offset int
+	Log           io.Writer // for the nodes' logs; may be nil
+}
+
+// Run runs the worlds one after the other, in this process. It passes each failure to failed, and stops if that returns
+// false. The result has the first failure, a hash of all traces, and the number of worlds as its Ops.
+func (s SmallWorlds) Run(failed func(error) (proceed bool)) (*Result, error) {
+	r := &Result{Seed: s.Seed}
+	note := func(hash uint64, err error) (proceed bool) {
+		r.Ops++
+		r.Hash = r.Hash*31 + Hash(hash)
+		if err != nil && r.OK() {
+			r.Oracle = oracleService
+			r.Failure = err.Error()
+		}
+		return err == nil || failed(err)
+	}
+	nth := s.Offset
+	for _, setup := range smallworld.Setups(s.Seed) {
+		if !s.selects(setup.Name()) {
+			continue
+		}
+		worlds, err := setup.Worlds()
+		if err != nil && !note(0, err) {
+			return r, nil
+		}
+		for _, w := range worlds {
+			if !s.selects(setup.Name() + "/" + w.Name) {
+				continue
+			}
+			nth++
+			if (w.IsCalm() || nth%max(1, s.Every) == 0) && !note(w.Run(s.Log)) {
+				return r, nil
+			}
+		}
+	}
+	if r.Ops == 0 {
+		return nil, fmt.Errorf("%q selects no small world; use a name such as amqp/object/crash-leader/3", s.Name)
+	}
+	return r, nil
+}
+
+// selects reports whether the parts that a name and s.Name both have are the same.
+func (s SmallWorlds) selects(name string) bool {
+	if s.Name == "" {
+		return true
+	}
+	wanted, parts := strings.Split(s.Name, "/"), strings.Split(name, "/")
+	for i := range min(len(wanted), len(parts)) {
+		if wanted[i] != "*" && wanted[i] != parts[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// inSmallWorlds hunts a mutant in the small worlds that are meant to find it, which must pass without it.
+func (h Hunt) inSmallWorlds(ctx context.Context, b mutant.Bug, seed uint64) Find {
+	try := func(p Program) *Result {
+		return resultOf(ctx, seed, sides[0], h.Timeout, func(ctx context.Context) *exec.Cmd {
+			args := []string{p.Args[0], "worlds", b.SmallWorlds(), "--seed", strconv.FormatUint(seed, 10), "--json"}
+			return p.start(ctx, args, sides[1])
+		})
+	}
+	f := Find{First: seed, Tried: 1}
+	switch r := try(h.with(b.ID)); {
+	case r.Oracle != oracleService:
+	case !try(h.Program).OK():
+		f.Guilty++
+	default:
+		f.Found = true
+		f.Seed = seed
+		f.Oracle = r.Oracle
+		f.Cause = r.Cause()
+	}
+	return f
+}
