@@ -16,8 +16,25 @@ var (
 	ErrNotInFlight = errors.New("the message is not leased under this receipt any more")
 )
 
-// moveRetryMs is how long a record whose move has failed is left alone.
-const moveRetryMs = 5000
+const (
+	// A record whose move has failed is left alone for as long as moves have been failing, within these bounds. So a
+	// single failure costs little time, and a target that stays away costs few writes.
+	firstMoveRetryMs, moveRetryMs = 500, 5000
+	// moveFailuresEndMs is longer than a retry and its timeout. A failure after such a gap begins a new series.
+	moveFailuresEndMs = 60_000
+)
+
+// moveFailures is a series of failed moves, in Unix milliseconds.
+type moveFailures struct{ first, latest int64 }
+
+// add returns how long to wait before the next attempt.
+func (f *moveFailures) add(now int64) (pauseMs int64) {
+	if f.latest == 0 || now-f.latest > moveFailuresEndMs {
+		f.first = now
+	}
+	f.latest = now
+	return min(max(now-f.first, firstMoveRetryMs), moveRetryMs)
+}
 
 // Removals count the records that were finished without a copy, by reason.
 type Removals struct{ Accepted, Expired, Rejected, Exhausted, Purged, Trimmed, Overflowed int64 }
@@ -34,6 +51,7 @@ type Dispatcher struct {
 	summaryChanged bool
 	moving         map[int64]Record // by offset; a crash forgets them, and the moves begin again
 	movingBytes    int
+	moveFailures   moveFailures
 	indexed        int64 // with Policy.FIFO, the keys of the records below it are known
 	takes          int64 // scans so far with the mode Take
 	arrived        int64 // the end of the log at the latest Reserve
@@ -310,7 +328,7 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 		d.finish(one(offset))
 		d.countSpill(r.Due, now)
 	default:
-		lease.Until = deadline(now, moveRetryMs)
+		lease.Until = deadline(now, d.moveFailures.add(now))
 		d.set(Entry{one(offset), lease})
 	}
 }
