@@ -30,8 +30,8 @@ var inSmallWorlds = map[ID]string{
 	MemberEvictedEarly:       "classic-group/volume/nothing",
 	AMQPRefusesHalf:          "amqp/volume/nothing",
 	HeartbeatsStop:           "kafka/volume/nothing",
-	LapseDisconnects:         "amqp/volume/pause-controller",
-	DeadBrokerUnreachable:    "amqp/volume/crash-leader",
+	LapseDisconnects:         "amqp/volume/long-election",
+	DeadBrokerUnreachable:    "amqp/volume/crash-leader-and-controller",
 	RelayNotResent:           "routing/volume/store-outage",
 }
 

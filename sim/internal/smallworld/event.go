@@ -19,7 +19,9 @@ const (
 	none harm = iota
 	// redirects are the errors that tell a Kafka client of a new leader or coordinator.
 	redirects
-	// failures are errors and closed connections. The outcome of a request may be unknown.
+	// refusals are any errors on a connection that stays. The outcome of a request may be unknown.
+	refusals
+	// failures also close connections.
 	failures
 	// loss is that of what a broker knew and had not stored, such as an acknowledgement.
 	loss
@@ -58,12 +60,13 @@ func (e event) mayReport(cause health.Cause, isTarget bool) bool {
 
 // How long the events themselves last.
 const (
-	shortPause  = time.Second
-	longPause   = 8 * time.Second
-	restartTime = time.Second
-	storeBlip   = 50 * time.Millisecond
-	storeOutage = 8 * time.Second
-	lateCall    = 200 * time.Millisecond
+	shortPause   = time.Second
+	longPause    = 8 * time.Second
+	restartTime  = time.Second
+	storeBlip    = 50 * time.Millisecond
+	storeOutage  = 8 * time.Second
+	longElection = 4 * time.Second
+	lateCall     = 200 * time.Millisecond
 )
 
 // nothing lasts long enough for the timers of idle brokers to fire: uploads, sweeps and expiries.
@@ -73,7 +76,7 @@ var nothing = event{name: "nothing", happen: func(*world, *member) {}, target: o
 func eventsOf(s Setup) (list []event) {
 	for _, target := range []part{front, leader, coordinator, other} {
 		if target&(s.uses|other) != 0 { // a broker that the application does not use is like the bystander's
-			list = append(list, brokerEvents(target)...)
+			list = append(list, brokerEvents(s, target)...)
 		}
 	}
 	for _, link := range [][2]part{{front, leader}, {front, coordinator}, {leader, coordinator}} {
@@ -81,13 +84,14 @@ func eventsOf(s Setup) (list []event) {
 			list = append(list, linkEvent(link[0], link[1]))
 		}
 	}
+	list = append(list, combinedNodeEvent(s))
 	if s.routed {
 		list = append(list, event{name: "greedy-neighbour", target: front, happen: stallNeighbour, lasts: longPause})
 	}
 	return slices.Concat(list, controllerEvents(), storeEvents(s), callEvents())
 }
 
-func brokerEvents(target part) []event {
+func brokerEvents(s Setup, target part) []event {
 	list := []event{
 		{name: "crash", happen: crash, harm: loss, stall: failoverStall},
 		{name: "restart", happen: restart, harm: loss, stall: failoverStall},
@@ -102,6 +106,10 @@ func brokerEvents(target part) []event {
 	if target == leader || target == coordinator {
 		list = append(list, event{name: "move", happen: moveAway, harm: redirects, stall: moveStall, lasts: time.Second})
 	}
+	// A client that dials a machine without power waits for its own timeout, so only brokers do that here.
+	if target&(s.connects|other) == 0 {
+		list = append(list, event{name: "power-loss", happen: losePower, harm: loss, stall: failoverStall})
+	}
 	for i := range list {
 		list[i].name += "-" + target.String()
 		list[i].target = target
@@ -110,22 +118,45 @@ func brokerEvents(target part) []event {
 	return list
 }
 
-// controllerEvents hit the leader of the controllers. Any request may wait for its successor, but none may fail.
+// controllerEvents hit the leader of the controllers. Any request may wait for its successor, but no client may lose
+// its connection.
 func controllerEvents() []event {
 	list := []event{
 		{name: "crash-controller", happen: crash},
 		{name: "pause-controller", happen: pauseFor(longPause), silences: true},
 		{name: "cut-controller", happen: isolate, silences: true},
+		{name: "long-election", happen: splitControllers, silences: true, harm: refusals, stall: longElection},
 	}
 	for i := range list {
 		list[i].target = controller
 		list[i].touches = applicationBrokers | other
-		list[i].stall = failoverStall
+		list[i].stall += failoverStall
 	}
 	return list
 }
 
+// combinedNodeEvent is the loss of a node that has both roles, and leads in both. The failover waits for an election.
+func combinedNodeEvent(s Setup) event {
+	end := losePower
+	if s.connects&leader != 0 {
+		end = crash
+	}
+	return event{
+		name: "crash-leader-and-controller", target: leader, touches: applicationBrokers | other,
+		harm: loss, stall: 2 * failoverStall,
+		happen: func(x *world, m *member) {
+			end(x, x.playing(controller))
+			end(x, m)
+		},
+	}
+}
+
 func crash(_ *world, m *member) { m.crash() }
+
+func losePower(_ *world, m *member) {
+	m.up = nil
+	m.Kill()
+}
 
 func restart(x *world, m *member) {
 	m.crash()
@@ -145,6 +176,15 @@ func isolate(x *world, m *member) {
 			x.cut(m, peer)
 		}
 	}
+}
+
+// splitControllers keeps them from electing a leader until the brokers' leases have ended.
+func splitControllers(x *world, _ *member) {
+	controllers := x.members[brokerCount:]
+	for i, m := range controllers {
+		x.cut(m, controllers[(i+1)%len(controllers)])
+	}
+	x.w.After(host.Time(longElection), x.w.Heal)
 }
 
 // moveAway moves what a broker leads to the bystander's.

@@ -105,6 +105,7 @@ func TestTheManualStatesTheBounds(t *testing.T) {
 		"moves | " + ms(moveStall),
 		"SIGTERM | " + ms(moveStall),
 		"restarts | " + s(failoverStall),
+		"controllers' leader | " + s(2*failoverStall),
 		"wait until " + s(resumeStall) + " after it resumes",
 		"all nodes | " + s(failoverStall) + ", and " + s(isolationStall),
 		"but " + s(relayStall) + " for [routed]",

@@ -54,6 +54,8 @@ func (t trouble) harm() harm {
 		return eviction
 	case errors.Is(t.err, resident.ErrRedirected):
 		return redirects
+	case errors.Is(t.err, resident.ErrRefused):
+		return refusals
 	}
 	return failures
 }
@@ -94,7 +96,7 @@ func (j judgement) checkTime() error {
 // mayLoseReceive reports whether the event can have cut off the response to a receive of the message. A planned
 // departure cannot.
 func (j judgement) mayLoseReceive() bool {
-	isAbrupt := j.allowed.harm == loss || j.allowed.harm == failures && j.event.silences
+	isAbrupt := j.allowed.harm == loss || j.allowed.harm >= refusals && j.event.silences
 	return isAbrupt && j.m.sentAt <= j.l.eventAt.Add(j.allowed.stall)
 }
 
@@ -103,7 +105,7 @@ func (j judgement) checkDeliveries() error {
 	l, m := j.l, j.m
 	allowed := 1
 	for _, t := range m.troubles {
-		if t.role == resident.Producer && t.harm() == failures && !l.exactlyOnce {
+		if t.role == resident.Producer && t.harm() >= refusals && !l.exactlyOnce {
 			allowed++ // the producer has sent it again
 		}
 	}
