@@ -41,6 +41,19 @@ func (k rabbit) parks(queue string, n int) {
 	k.api("GET", "queues/%2F/"+queue, "", fmt.Sprintf(`200 .*"messages":%d,"messages_dlx":%[1]d,"messages_ready":0`, n))
 }
 
+func TestADeadLetterWithTwoRoutesToAQueueArrivesOnce(t *testing.T) {
+	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
+		k.addTarget("target", "")
+		k.exchange("relay", "fanout", "")
+		k.call(amqpMethod{ID: amqpwire.ExchangeBind, Exchange: "dlx", Destination: "relay"})
+		k.bind("target", "relay", "")
+		k.declare("source", expiresToDLX)
+		k.fill("source", "letter")
+		k.sleep(time.Second)
+		k.yields("target", "letter")
+	})
+}
+
 func TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce(t *testing.T) {
 	q := newRabbits(t, 1, metadata.LevelNewest)
 	q.asRabbit(func(k rabbit) {

@@ -204,7 +204,8 @@ func (r *Routes) destinations(
 
 // targets follows run. It refuses now what a queue would refuse when a delayed copy is due.
 func (w *traversal) targets(record *batch.Record) (Targets, error) {
-	targets := Targets{now: idsOf(distinct(w.now))}
+	w.now = distinct(w.now) // distinct clears the end of its argument, which the caller may still read
+	targets := Targets{now: idsOf(w.now)}
 	if len(w.delaying) == 0 {
 		return targets, nil
 	}
