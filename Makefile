@@ -81,7 +81,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-delivery verify-zones verify-crash verify-cluster verify-fuzz verify-dist
+	verify-delivery verify-model verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -242,6 +242,9 @@ verify-messaging: bin/python-query bin/python-rocketmq ## verify: real clients o
 verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers' histories with RabbitMQ and ElasticMQ
 	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
 
+verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check the reference model against RabbitMQ, ElasticMQ and mosquitto
+	$(GO) test -tags model -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
+
 bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -skip Compare -benchtime 1x $(BENCH)
 
@@ -320,7 +323,7 @@ baseline:
 	done
 
 vet: ## run go vet, including on integration tests
-	$(GO) vet -tags integration,soak,fixtures ./...
+	$(GO) vet -tags integration,soak,fixtures,model ./...
 	$(GO) vet -tags nocloud ./cmd/weir
 
 generate: ## regenerate code (needs protoc)

@@ -226,7 +226,13 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim": {level: 60, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
 	"sim/internal/queueclient": {level: 59, may: []string{
 		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
-		"internal/amqpwire", "internal/manage", "sim/internal/faultlog",
+		"internal/amqpwire", "internal/tenant", "sim/internal/faultlog",
+	}},
+	// The reference model takes nothing from the system that it judges.
+	"sim/internal/model": {level: 0},
+	"sim/internal/modelclient": {level: 60, may: []string{
+		"host", "internal/amqpwire", "internal/httpwire", "internal/httpwire/simhttp", "internal/manage",
+		"sim/internal/model", "sim/internal/mqttclient", "sim/internal/queueclient",
 	}},
 	"sim/internal/interop": {level: 60, may: []string{
 		"broker/batch", "check", "host", "internal/amqpwire", "internal/httpwire", "internal/rocketmqpb", "internal/tenant",

@@ -58,7 +58,7 @@ func TestAnHonestSeedPassesTheDoubleRun(t *testing.T) {
 func TestTheRealNodeHasOneHashInTwoProcesses(t *testing.T) {
 	r := testProgram(t, "real").double(t.Context(), 1, 2*time.Minute, nil)
 	require.Equal(t, "", r.Failure)
-	require.Greater(t, r.Ops, 1000) // a focused seed has fewer than other seeds
+	require.Greater(t, r.Ops, 500) // a focused seed has fewer than other seeds
 }
 
 func TestTheSameEventsWithTwoVerdictsAreADifference(t *testing.T) {

@@ -126,6 +126,7 @@ func (c *Crowd) Secure(cfg node.Config) node.Config {
 	c.settings.serveAMQP(&cfg)
 	c.settings.serveMQTT(&cfg)
 	c.settings.serveInterop(&cfg)
+	c.settings.serveModel(&cfg)
 	c.settings.serveGreed(&cfg)
 	flags, enabled := c.settings.securityFlags()
 	if !enabled {

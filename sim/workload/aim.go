@@ -121,7 +121,8 @@ func windowGroups() []windowGroup {
 			reachable: func(s *Settings) bool { return s.Cluster.UpgradeAt > 0 }},
 		{windows: []window.ID{window.ScaleConfirmed}, aims: 2, onlyCluster: true,
 			reachable: func(s *Settings) bool { return s.Cluster.Fleet != nil }},
-		{windows: []window.ID{window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(queueFeature()), aims: 3},
+		{windows: []window.ID{window.QueueDecided, window.QueueMoveDue},
+			reachable: withFeature(queueFeature(), modelFeature()), aims: 3},
 		{windows: []window.ID{window.MQTTDecided, window.MQTTDurable, window.MQTTForwarded},
 			reachable: withFeature(mqttFeature()), aims: 4},
 
@@ -129,11 +130,12 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.MQTTPrepared, window.MQTTSaved, window.MQTTSubscribed, window.MQTTSealed},
 			reachable: withFeature(mqttFeature())},
 		{windows: []window.ID{window.AMQPRouted, window.AMQPLeased, window.AMQPCommitting, window.QueueSettling,
-			window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(amqpFeature())},
+			window.QueueDecided, window.QueueMoveDue}, reachable: withFeature(amqpFeature(), modelFeature())},
 		{windows: []window.ID{window.ShareDecided, window.ShareDurable, window.ShareStored},
-			reachable: withFeature(queueFeature(), amqpFeature(), interopFeature())},
+			reachable: withFeature(queueFeature(), amqpFeature(), interopFeature(), modelFeature())},
 		{windows: []window.ID{window.ForwardSequenced, window.ForwardAppended},
-			reachable: withFeature(queueFeature(), amqpFeature(), mqttFeature(), usageFeature(), interopFeature())},
+			reachable: withFeature(
+				queueFeature(), amqpFeature(), mqttFeature(), usageFeature(), interopFeature(), modelFeature())},
 		{windows: []window.ID{window.GroupDecided, window.GroupDurable},
 			reachable: withFeature(streamsGroupFeature(), offsetsTopicFeature(), repeatedCommitsFeature())},
 	}

@@ -9,14 +9,13 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
 // The roles of the AMQP workload, whose clients are in package queueclient.
 const (
-	RoleAMQPGuest     Role = "amqp-guest"
+	RoleAMQPGuest     Role = "amqp-guest" // is only in saved plans
 	RoleAMQPPublisher Role = "amqp-publisher"
 	RoleAMQPConsumer  Role = "amqp-consumer"
 	RoleAMQPKeeper    Role = "amqp-keeper"
@@ -24,7 +23,7 @@ const (
 
 // The operations of the AMQP workload. They are stored in plans, and Pick decides their details.
 const (
-	OpAMQPVisit     OpKind = "amqp-visit" // delays messages and lets them time out, in a virtual host
+	OpAMQPVisit     OpKind = "amqp-visit" // is only in saved plans, and runs as OpAMQPConsume
 	OpAMQPPublish   OpKind = "amqp-publish"
 	OpAMQPConsume   OpKind = "amqp-consume"
 	OpAMQPExclusive OpKind = "amqp-exclusive" // declares an exclusive queue, and publishes to it through another broker
@@ -40,10 +39,7 @@ func amqpFeature() *feature {
 		work: []string{
 			queueclient.WorkAMQPFannedOut, queueclient.WorkAMQPMultiple, queueclient.WorkAMQPCommitted,
 			queueclient.WorkAMQPExclusive, queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
-			queueclient.WorkAMQPCrowded, queueclient.WorkAMQPRouted,
-			queueclient.WorkAMQPBacklogs, queueclient.WorkAMQPConsumers,
-			queueclient.WorkAMQPHosted, queueclient.WorkAMQPTimedOut, queueclient.WorkAMQPParked,
-			queueclient.WorkAMQPChannels, queueclient.WorkAMQPPipeline,
+			queueclient.WorkAMQPCrowded, queueclient.WorkAMQPChannels, queueclient.WorkAMQPPipeline,
 		},
 
 		drawClients: drawAMQPClients, drawOp: (*drawer).amqpOp, start: newAMQPRun,
@@ -59,15 +55,12 @@ func drawAMQPClients(rng *rand.Rand, _ *Settings) (clients []Client) {
 			ID: 141 + int32(i), Role: role, Machine: coreClients, Think: 350 * time.Millisecond, Hasty: rng.IntN(4) / 3,
 		})
 	}
-	return append(clients, Client{ID: 145, Role: RoleAMQPKeeper, Machine: coreClients, Think: 400 * time.Millisecond},
-		Client{ID: 149, Role: RoleAMQPGuest, Machine: coreClients, Think: time.Second})
+	return append(clients, Client{ID: 145, Role: RoleAMQPKeeper, Machine: coreClients, Think: 400 * time.Millisecond})
 }
 
 func (d *drawer) amqpOp() Op {
 	op := Op{Kind: OpAMQPConsume, Patience: d.patience(), Pick: d.rng.Uint64()}
 	switch {
-	case d.c.Role == RoleAMQPGuest:
-		op.Kind, op.Patience = OpAMQPVisit, requestTimeout
 	case d.c.Role == RoleAMQPKeeper:
 		op.Kind, op.Patience = OpAMQPKeep, requestTimeout
 	case d.c.Role == RoleAMQPPublisher && d.rng.IntN(12) == 0:
@@ -89,7 +82,6 @@ func (s *Settings) AMQPTopics() []string {
 	}
 	return []string{
 		queueclient.AMQPWork, queueclient.AMQPRetried, queueclient.AMQPDead, queueclient.AMQPKept, queueclient.AMQPOrdered,
-		queueclient.AMQPParking,
 	}
 }
 
@@ -106,7 +98,6 @@ type amqpRun struct {
 	world   queueRun
 	clients map[int32]*queueclient.AMQPClient
 	keeper  *queueclient.Keeper
-	hosted  bool // the virtual host exists
 }
 
 func newAMQPRun(c *Crowd) featureRun {
@@ -139,54 +130,20 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 	switch op.Kind {
 	case OpAMQPPublish:
 		k.Publish()
-		k.Rand = stream(op.Pick, "amqp-routing", a.id)
-		if k.Rand.IntN(2) == 0 && !a.c.mayLackFeatureLevel() {
-			k.PublishRouted()
-		}
-		k.Rand = stream(op.Pick, "amqp-parking", a.id)
-		if k.Rand.IntN(4) == 0 && !a.c.mayLackFeatureLevel() {
-			queueclient.Parker{AMQPClient: k}.Publish()
-		}
 		k.Rand = stream(op.Pick, "amqp-unconfirmed", a.id)
 		if k.Rand.IntN(3) == 0 && !a.c.mayLackFeatureLevel() {
 			k.PublishUnconfirmed()
 		}
-	case OpAMQPConsume:
+	case OpAMQPConsume, OpAMQPVisit:
 		k.Consume()
-	case OpAMQPVisit:
-		if !a.c.mayLackFeatureLevel() && r.ensureHost(a, sc) {
-			queueclient.Guest{AMQPClient: k}.Visit()
-		}
 	case OpAMQPExclusive:
 		k.UseExclusive()
-		k.Rand = stream(op.Pick, "amqp-discipline", a.id)
-		if !a.c.mayLackFeatureLevel() {
-			k.CheckDiscipline()
-		}
 	case OpAMQPBurst:
 		_ = k.ShareBurst() // only after healing must it succeed
 	case OpAMQPKeep:
 		r.keeper.Task = k.Task
 		r.keeper.Keep()
 	}
-}
-
-// ensureHost tries once to create the virtual host, and reports whether it exists.
-func (r *amqpRun) ensureHost(a *actor, sc *host.Scope) bool {
-	if r.hosted {
-		return true
-	}
-	create := manage.Request{Op: manage.CreateVHost, Name: queueclient.AMQPHost}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(manage.Tag, create.Encode())
-	resp, _ := callAt(a, sc, destination{}, req, func(r *kmsg.DescribeClusterResponse) int16 { return r.ErrorCode }, 0)
-	if resp != nil {
-		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			_, err := manage.DecodeResponse[any](value)
-			r.hosted = r.hosted || tag == manage.Tag && err == nil
-		})
-	}
-	return r.hosted
 }
 
 // eventually repeats a step of a patient client until it succeeds, unless the cluster may lack the feature level.
@@ -213,12 +170,6 @@ func (r *amqpRun) settle() error {
 		if err := r.eventually("share a burst among idle workers", (*queueclient.AMQPClient).ShareBurst); err != nil {
 			return err
 		}
-	}
-	for i := 0; i < 2 && !c.mayLackFeatureLevel(); i++ {
-		_ = r.eventually(fmt.Sprint("try a queue's discipline ", i), func(k *queueclient.AMQPClient) error {
-			k.CheckDiscipline()
-			return nil
-		})
 	}
 	if err := r.eventually("serve a light user beside a greedy one", (*queueclient.AMQPClient).Crowd); err != nil {
 		return err

@@ -60,6 +60,7 @@ func init() {
 		usageFeature(), // after tenants
 		amqpFeature(),
 		interopFeature(), // after access control
+		modelFeature(),   // after access control
 		greedFeature(),
 		repeatedCommitsFeature(),
 	}

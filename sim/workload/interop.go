@@ -43,8 +43,7 @@ func interopFeature() *feature {
 	return &feature{
 		name: "interop", roles: interopRoles, ops: ops, topics: interop.Topics(), transcribed: true,
 		work: []string{
-			interop.WorkCrossed, interop.WorkAborted, interop.WorkCompressed, interop.WorkLifecycles, interop.WorkWakeUps,
-			interop.WorkPulled,
+			interop.WorkCrossed, interop.WorkAborted, interop.WorkCompressed, interop.WorkWakeUps, interop.WorkPulled,
 		},
 		drawClients: drawInteropClients, start: newInteropRun,
 		drawOp: func(d *drawer) Op {
@@ -92,15 +91,7 @@ func (s *Settings) serveInterop(cfg *node.Config) {
 	}
 	l := &cfg.Listeners
 	l.HTTP, l.GRPC = simhttp.Framing{}, simgrpc.Transport{}
-	add := func(listeners *[]broker.Listener, port string) {
-		wanted := broker.Listener{Listen: ":" + port}
-		if settings.NeedsLogin() {
-			wanted.Listen, wanted.Security.Mechanisms = ":"+queueclient.LoginPort(port), []broker.Mechanism{broker.Plain}
-		}
-		if !slices.ContainsFunc(*listeners, func(other broker.Listener) bool { return other.Listen == wanted.Listen }) {
-			*listeners = append(*listeners, wanted)
-		}
-	}
+	add := func(listeners *[]broker.Listener, port string) { addListener(listeners, port, settings.NeedsLogin()) }
 	add(&l.SQS, queueclient.SQSPort)
 	add(&l.MNS, queueclient.MNSPort)
 	add(&l.RocketMQ, queueclient.RocketMQPort)
@@ -110,8 +101,7 @@ func (s *Settings) serveInterop(cfg *node.Config) {
 		add(&l.MQTT, interop.MQTTPort)
 	}
 	if settings.NeedsLogin() {
-		l.SASL.AccessKeyRoot = "the root of the simulated access keys"
-		cfg.Authorization = broker.Authorization{Enabled: true, SuperUsers: "User:ANONYMOUS"}
+		requireACLs(cfg)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/queueclient"
@@ -39,7 +38,7 @@ const (
 	OpQueueMisuse  OpKind = "queue-misuse"  // of an old receipt, or that of another queue
 	OpQueuePublish OpKind = "queue-publish" // to an MNS topic
 	OpQueueClear   OpKind = "queue-clear"   // purges a queue, or deletes and recreates it
-	opQueueRedrive OpKind = "queue-redrive"
+	opQueueRedrive OpKind = "queue-redrive" // starts a message move task
 	OpGroupSend    OpKind = "rocketmq-send"
 	OpGroupReceive OpKind = "rocketmq-receive"
 )
@@ -67,7 +66,7 @@ func queueFeature() *feature {
 		work: []string{
 			check.WorkQueueDeleted, check.WorkQueueRedelivered, check.WorkQueueDelayed, check.WorkQueueDeadLetters,
 			check.WorkQueueOrdered, check.WorkQueueDeduplicated, check.WorkQueueReceipts, check.WorkQueueCleared,
-			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled, queueclient.WorkRedriven,
+			queueclient.WorkFannedOut, queueclient.WorkOversized, WorkQueueSpilled,
 			queueclient.WorkGroupFiltered, queueclient.WorkGroupDelayed, queueclient.WorkGroupDeadLetters,
 			queueclient.WorkMoved, queueclient.WorkHalvesEnded, queueclient.WorkHalvesChecked,
 			queueclient.WorkRemotingEnds, queueclient.WorkRemotingChecks,
@@ -216,12 +215,6 @@ func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {
 		}
 	case OpQueueClear:
 		k.Clear()
-	case opQueueRedrive:
-		k.Redrive(func(request manage.Request) { // whatever its outcome, no message may be lost
-			req := kmsg.NewPtrDescribeClusterRequest()
-			req.UnknownTags.Set(manage.Tag, request.Encode())
-			callAt(a, sc, destination{}, req, func(resp *kmsg.DescribeClusterResponse) int16 { return resp.ErrorCode }, 0)
-		})
 	case OpGroupSend:
 		if r.ensureGroups(a, sc) {
 			k.SendToGroups()
@@ -303,9 +296,6 @@ func (r *queueRun) settle() error {
 		}
 	}
 	if err := r.eventually("drain the queues", (*queueclient.Client).Drain); err != nil {
-		return err
-	}
-	if err := r.eventually("find the redriven messages", (*queueclient.Client).CheckRedrives); err != nil {
 		return err
 	}
 	if err := r.eventually("end the transactional messages", func(k *queueclient.Client) error {

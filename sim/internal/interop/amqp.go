@@ -47,21 +47,9 @@ func (c *Client) callAMQP(m wire.Method) *queueclient.AMQPMessage {
 	if !c.as.amqp.Send(&queueclient.AMQPMessage{Method: m}) {
 		return nil
 	}
-	response, reply := c.awaitAMQP(responsesTo(m.ID)...)
+	response, reply := c.awaitAMQP(m.ID + 1)
 	c.expect(fmt.Sprintf("the AMQP method %x", m.ID), reply)
 	return response
-}
-
-func responsesTo(id wire.MethodID) []wire.MethodID {
-	switch id {
-	case wire.BasicPublish:
-		return []wire.MethodID{wire.BasicAck, wire.BasicNack, wire.BasicReturn}
-	case wire.BasicGet:
-		return []wire.MethodID{wire.BasicGetOK, wire.BasicGetEmpty}
-	case wire.ExchangeUnbind:
-		return []wire.MethodID{wire.ExchangeUnbindOK}
-	}
-	return []wire.MethodID{id + 1}
 }
 
 // bindExchange first declares the topic, as an application does with any queue.

@@ -24,7 +24,6 @@ const (
 	WorkDenied     = "requests of other protocols denied by ACLs"
 	WorkThrottled  = "requests of other protocols refused by quotas"
 	WorkWakeUps    = "readers that a new message woke"
-	WorkLifecycles = "queues and exchanges taken from creation to deletion"
 )
 
 // signatureSkewMax is a little less than how far a signature's date may be from a broker's clock.
@@ -76,7 +75,7 @@ type Run struct {
 	healed     bool // the faults have ended, and the settings no longer change
 
 	transactionalIDs []string
-	resources        int // that lifecycles have named
+	shareSessions    int
 	decoder          *batch.Decoder
 	pulls            pullLedger
 }

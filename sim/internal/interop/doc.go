@@ -9,7 +9,6 @@
 //	finish.go, wakeup.go          the checks after the faults
 //	kafka.go, sqs.go, amqp.go, …  writing and reading in each protocol
 //	remoting*.go                  RocketMQ's remoting protocol, with a topic and a checker of its own
-//	lifecycle*.go                 the other calls of real applications, on queues and exchanges of their own
 //
 // Each message is sent once. Everything is used by the tasks of one simulated world, one at a time.
 package interop

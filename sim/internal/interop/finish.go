@@ -51,7 +51,7 @@ func (c Finisher) Heal() error {
 		if c.settings.retention == 0 {
 			return nil
 		}
-		if !c.alter(kmsg.ConfigResourceTypeTopic, c.as.stored(), "retention.ms", "-1") {
+		if !c.admin().Alter(kmsg.ConfigResourceTypeTopic, c.as.stored(), "retention.ms", "-1") {
 			return fmt.Errorf("end the retention limit: %w", errRequest)
 		}
 		c.as.allowExpiry(c.settings.retention, c.w.Now())

@@ -23,7 +23,7 @@ func (s *space) shareGroup() string { return storedName(s.tenant, sharedName+"-k
 // configureShareGroup has the group get every committed message, even after several lost responses.
 func (c installer) configureShareGroup() bool {
 	set := func(key, value string) bool {
-		return c.alter(kmsg.ConfigResourceTypeGroupConfig, c.as.shareGroup(), "share."+key, value)
+		return c.admin().Alter(kmsg.ConfigResourceTypeGroupConfig, c.as.shareGroup(), "share."+key, value)
 	}
 	return c.settings.queue ||
 		set("auto.offset.reset", "earliest") && set("isolation.level", "read_committed") && set("delivery.count.limit", "10")
@@ -50,10 +50,10 @@ func (c *Client) readShare() {
 
 // acceptFrom opens a share session for one partition, and closes it with the acknowledgements.
 func (c *Client) acceptFrom(topicID [16]byte, partition int32) {
-	c.resources++
+	c.shareSessions++
 	wanted := []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}
 	req := &kmsg.ShareFetchRequest{
-		Version: 1, GroupID: new(c.as.shareGroup()), MemberID: new(fmt.Sprint("session-", c.resources)),
+		Version: 1, GroupID: new(c.as.shareGroup()), MemberID: new(fmt.Sprint("session-", c.shareSessions)),
 		MaxWaitMillis: 100, MaxBytes: fetchBytes, MaxRecords: shareRecords,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topicID, Partitions: wanted}},
 	}

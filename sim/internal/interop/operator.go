@@ -1,24 +1,18 @@
 package interop
 
 import (
-	"crypto/pbkdf2"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
 const (
-	password        = "shared-password"
-	scramIterations = 4096 // the least that a broker accepts
-	// accessKeyTag is the field of AlterUserScramCredentials that creates an access key.
-	accessKeyTag  = 0x7766
+	password      = "shared-password"
 	adminTimeout  = 2000 // milliseconds
 	partitionsMax = 4
 
@@ -39,7 +33,10 @@ func (c *Client) setUp() bool {
 	// The access key comes after the rights, so a broker that accepts it knows them.
 	i := installer{c}
 	steps := []func() bool{
-		i.grant, i.setPassword, i.createKey, func() bool { return i.setQuota(c.settings.byteRate) },
+		i.grant,
+		func() bool { return c.admin().SetPassword(c.as.login) },
+		func() bool { return c.admin().CreateKey(c.as.login) },
+		func() bool { return i.setQuota(c.settings.byteRate) },
 		i.createTopic, i.configureShareGroup, c.bindExchange, c.subscribeMQTT,
 	}
 	const userSteps = 4
@@ -61,8 +58,7 @@ type installer struct{ *Client }
 // grant gives the user its tenant or its ACLs.
 func (c installer) grant() bool {
 	if name := c.as.tenant; name != "" {
-		c.alter(tenant.ResourceType, name, tenant.ActionKey, string(tenant.Create)) // an earlier attempt may have
-		return c.alter(tenant.ResourceType, name, tenant.UserKeyPrefix+c.as.login.User, string(tenant.FullAccess))
+		return c.admin().AddToTenant(c.as.login, name)
 	}
 	if c.as.denied {
 		return true
@@ -83,15 +79,7 @@ func (c installer) grant() bool {
 	return ok && !slices.ContainsFunc(resp.Results, func(r kmsg.CreateACLsResponseResult) bool { return r.ErrorCode != 0 })
 }
 
-func (c *Client) alter(resource kmsg.ConfigResourceType, name, key, value string) bool {
-	resp, ok := c.kafka.Ask(&kmsg.IncrementalAlterConfigsRequest{
-		Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: resource, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
-		}},
-	}).(*kmsg.IncrementalAlterConfigsResponse)
-	return ok && resp.Resources[0].ErrorCode == 0
-}
+func (c *Client) admin() queueclient.Admin { return c.kafka.Ask }
 
 // setQuota gives the user a byte rate, if the run has quotas. 0 removes it.
 func (c installer) setQuota(rate float64) bool {
@@ -107,41 +95,6 @@ func (c installer) setQuota(rate float64) bool {
 	req := &kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
 	resp, ok := c.kafka.Ask(req).(*kmsg.AlterClientQuotasResponse)
 	return ok && resp.Entries[0].ErrorCode == 0
-}
-
-func (c installer) setPassword() bool {
-	salt := []byte("shared-salt")
-	salted, err := pbkdf2.Key(sha256.New, password, salt, scramIterations, sha256.Size)
-	return err == nil && c.upsert(kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-		Mechanism: 1, Iterations: scramIterations, Salt: salt, SaltedPassword: salted,
-	}) != nil
-}
-
-func (c installer) createKey() bool {
-	var key kmsg.AlterUserSCRAMCredentialsRequestUpsertion
-	key.UnknownTags.Set(accessKeyTag, nil)
-	result := c.upsert(key)
-	if result == nil {
-		return false
-	}
-	result.UnknownTags.Each(func(_ uint32, value []byte) {
-		c.as.login.KeyID, c.as.login.Secret, _ = strings.Cut(string(value), " ")
-	})
-	return true
-}
-
-// upsert changes the user's credentials, and returns the result if it has succeeded.
-func (c installer) upsert(
-	u kmsg.AlterUserSCRAMCredentialsRequestUpsertion,
-) *kmsg.AlterUserSCRAMCredentialsResponseResult {
-	u.Name = c.as.login.User
-	resp, ok := c.kafka.Ask(&kmsg.AlterUserSCRAMCredentialsRequest{
-		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{u},
-	}).(*kmsg.AlterUserSCRAMCredentialsResponse)
-	if !ok || resp.Results[0].ErrorCode != 0 {
-		return nil
-	}
-	return &resp.Results[0]
 }
 
 func (c installer) createTopic() bool {
@@ -168,7 +121,7 @@ func (c installer) createTopic() bool {
 	return ok && (resp.Topics[0].ErrorCode == 0 || resp.Topics[0].ErrorCode == codeTopicExists)
 }
 
-// Operate deletes records, adds a partition, or takes a queue or an exchange through its life.
+// Operate deletes records or adds a partition, if the settings allow that.
 func (c *Client) Operate() {
 	if !c.prepare() {
 		return
@@ -179,9 +132,6 @@ func (c *Client) Operate() {
 	case n == 2 && c.settings.grows:
 		c.as.wanted = min(c.as.partitions+1, partitionsMax)
 		c.grow()
-	case n > 2:
-		c.as = c.session[0]
-		c.runLifecycle()
 	}
 }
 

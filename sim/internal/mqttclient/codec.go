@@ -87,12 +87,12 @@ func bit(set bool, position int) byte {
 	return 0
 }
 
-func (p *Profile) encodeConnect(clean bool, will *Will) []byte {
+func (p *Profile) encodeConnect(clean bool, will *Will, keepAlive byte) []byte {
 	flags := bit(clean, 1) | bit(p.User != "", 6) | bit(p.User != "", 7)
 	if will != nil {
 		flags |= 1<<2 | will.QoS<<3
 	}
-	body := append(appendBytes(nil, "MQTT"), byte(p.Version), flags, 0, keepAliveSeconds)
+	body := append(appendBytes(nil, "MQTT"), byte(p.Version), flags, 0, keepAlive)
 	properties := binary.BigEndian.AppendUint32([]byte{propertySessionExpiry}, p.Expiry)
 	if p.Window > 0 {
 		properties = binary.BigEndian.AppendUint16(append(properties, propertyReceiveMaximum), p.Window)

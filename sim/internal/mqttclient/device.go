@@ -145,7 +145,7 @@ func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will
 		p := &history.Publishes[l.record(&will.Message)]
 		p.Will, p.Delay = true, seconds(will.Delay)
 	}
-	l.write(d.encodeConnect(clean, will))
+	l.write(d.encodeConnect(clean, will, keepAliveSeconds))
 	return l
 }
 

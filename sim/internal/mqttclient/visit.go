@@ -20,7 +20,7 @@ type Visit struct {
 // Run reports whether the broker had the memory for all of the visit.
 func (v Visit) Run(conn host.Conn) (admitted bool, _ error) {
 	profile := Profile{ID: v.ID, Version: V5, Expiry: v.Expiry}
-	requests := [][]byte{profile.encodeConnect(true, nil)}
+	requests := [][]byte{profile.encodeConnect(true, nil, keepAliveSeconds)}
 	if v.Filter != "" {
 		requests = append(requests, V5.encodeSubscription(Filter{Pattern: v.Filter, QoS: 1}, 1, false))
 	}

@@ -95,16 +95,11 @@ func (c *AMQPClient) leave() {
 
 // appendPublish appends a mandatory message, which may take several frames.
 func (c *AMQPClient) appendPublish(frames []byte, exchange, key string, v check.Value) []byte {
-	return c.appendWithHeaders(frames, exchange, key, nil, v)
-}
-
-func (c *AMQPClient) appendWithHeaders(frames []byte, exchange, key string, headers wire.Table, v check.Value) []byte {
 	c.published++
-	delayed := headers.Get("x-delay").Kind != 0 // it would be returned, because it has no queue yet
-	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: !delayed}
+	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
 	frames = publish.Append(frames, amqpChannel)
 	body := c.Body(v, pick(c.Rand, 0, 100, 100, wire.FrameMin))
-	return wire.AppendContent(frames, amqpChannel, &wire.Properties{wire.Headers: headers}, []byte(body), wire.FrameMin)
+	return wire.AppendContent(frames, amqpChannel, &wire.Properties{}, []byte(body), wire.FrameMin)
 }
 
 // Publish sends some messages at once, each to one queue or to two, and waits for their confirms.
@@ -186,7 +181,7 @@ type held struct {
 func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list []held, ok bool) {
 	call := c.now()
 	if c.call(wire.Method{ID: wire.BasicQos, Prefetch: uint16(prefetch)}) == nil ||
-		c.call(wire.Method{ID: wire.BasicConsume, Queue: c.localName(queue), Consumer: "c"}) == nil {
+		c.call(wire.Method{ID: wire.BasicConsume, Queue: queue, Consumer: "c"}) == nil {
 		return nil, false
 	}
 	c.pause(pick(c.Rand, 50*time.Millisecond, 400*time.Millisecond))
@@ -214,9 +209,9 @@ func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list 
 		// AMQP does not count deliveries, so their times stand in for the counts.
 		c.history.Deliveries = append(c.history.Deliveries, check.QueueDelivery{Queue: queue, Value: v,
 			Count: int(received), Lease: int64(amqpLease), Request: c.requests, Call: call, Return: received})
-		// A dead letter or a delayed message may be stored twice, and each copy has a first delivery.
+		// A dead letter may be stored twice, and each copy has a first delivery.
 		earlier := c.previous(d)
-		storedOnce := queue != AMQPDead && !c.wasDelayed(v)
+		storedOnce := queue != AMQPDead
 		if !m.Redelivered && storedOnce && earlier >= 0 && c.history.Deliveries[earlier].Return < call {
 			c.w.Fail("%s delivered %s from %s again, without the flag redelivered", c.addr, v, queue)
 		}
@@ -330,9 +325,6 @@ func (c *AMQPClient) sweep(acknowledge bool) (n int, _ error) {
 // Drain acknowledges messages until none that was confirmed is left, or none has come for longer than a lease. It
 // leaves it to the checker to call the rest lost.
 func (c *AMQPClient) Drain() error {
-	if p := (Parker{c}); p.declared() && (!p.dial() || !p.openGate()) {
-		return fmt.Errorf("route the dead letters of %s: %w", AMQPParking, errRequest)
-	}
 	for quietSince := c.now(); ; c.pause(2 * drainPause) {
 		n, err := c.sweep(true)
 		if err != nil {

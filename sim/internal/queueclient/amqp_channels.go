@@ -22,8 +22,9 @@ const pipelineDepth = 60
 // unconfirmed is a publisher without confirms, whose only assurance is the clean close of its connection (rule 87). Its
 // messages are their numbers, and go to a queue of its own.
 type unconfirmed struct {
-	*trial
-	sent int
+	*AMQPClient
+	queue string
+	sent  int
 	// sendsStored records, for the checker of queues, that a message to AMQPWork is durable.
 	sendsStored []func()
 }
@@ -33,20 +34,18 @@ type unconfirmed struct {
 // either.
 func (c *AMQPClient) PublishUnconfirmed() {
 	c.requests++
-	t := &trial{queue: fmt.Sprint("a-unconfirmed-", c.requests), AMQPClient: c}
-	reader := t.newWorker()
+	u := &unconfirmed{AMQPClient: c.newNeighbour(), queue: fmt.Sprint("a-unconfirmed-", c.requests)}
+	defer u.Close()
+	reader := c.newNeighbour()
 	defer reader.Close()
-	t.AMQPClient = t.newWorker()
-	defer t.Close()
-	if !t.declare(nil) || !reader.dial() {
+	if !u.dial() || u.call(wire.Method{ID: wire.QueueDeclare, Queue: u.queue}) == nil || !reader.dial() {
 		return
 	}
-	u := &unconfirmed{trial: t}
 	work, channels, each := WorkAMQPChannels, pick(c.Rand, 2, 8), 1
 	if c.oneIn(3) {
 		work, channels, each = WorkAMQPPipeline, 2, pipelineDepth
 	}
-	clean := u.publish(channels, each) && t.call(wire.Method{ID: wire.ConnectionClose}) != nil
+	clean := u.publish(channels, each) && u.call(wire.Method{ID: wire.ConnectionClose}) != nil
 	if clean {
 		for _, stored := range u.sendsStored {
 			stored()
@@ -55,6 +54,13 @@ func (c *AMQPClient) PublishUnconfirmed() {
 	if u.verify(reader, clean) && clean {
 		c.w.Count(work)
 	}
+}
+
+// newNeighbour returns another client of the same task, at the same broker or one of the next.
+func (c *AMQPClient) newNeighbour() *AMQPClient {
+	other := c.NewAMQPClient(c.broker + c.Rand.IntN(3))
+	other.Task = c.Task
+	return other
 }
 
 // publish reports whether the broker has agreed to close every channel.

@@ -1,7 +1,6 @@
 package queueclient
 
 import (
-	"cmp"
 	"io"
 	"slices"
 	"strings"
@@ -28,8 +27,6 @@ const (
 type AMQPClient struct {
 	*Client
 	user      string        // that it names without a login
-	vhost     string        // "" is the default
-	routed    bool          // it has declared the exchanges of PublishRouted
 	open      bool          // the channel is
 	tx        bool          // it has transactions
 	published uint64        // on it
@@ -80,7 +77,7 @@ func (c *AMQPClient) dial() bool {
 	}
 	c.open = c.write([]byte(wire.ProtocolHeader)) && c.await(wire.ConnectionStart) != nil &&
 		c.post(start) && c.await(wire.ConnectionTune) != nil &&
-		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: cmp.Or(c.vhost, "/")}) != nil &&
+		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: "/"}) != nil &&
 		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(mode) != nil
 	if c.open {
 		c.w.Responded(200, nil)

@@ -26,11 +26,8 @@ func Interruptions(h *check.QueueHistory, log *faultlog.Log) []check.QueueInterr
 
 func routeOf(q check.Queue, delays bool) faultlog.Route {
 	route := faultlog.Route{Holders: []string{q.Name}, Targets: []string{q.DeadLetter}}
-	switch q.Name {
-	case GroupRetried, groupTagged:
+	if q.Name == GroupRetried || q.Name == groupTagged {
 		route = faultlog.Route{Holders: []string{GroupTopic}, Targets: []string{".DLQ." + q.Name}, Grouped: true}
-	case amqpNarrow, amqpWide:
-		return faultlog.Route{Holders: []string{AMQPParking}, Targets: []string{q.Name}}
 	}
 	if delays {
 		route.Holders = append(route.Holders, DelayTopic)

@@ -145,3 +145,13 @@ func mac(newHash func() hash.Hash, key, text string) string {
 	m.Write([]byte(text))
 	return string(m.Sum(nil))
 }
+
+// SQSRequest returns the head of an action for a broker's address, signed unless the login is nil.
+func (l *Login) SQSRequest(addr, action string, body []byte) httpwire.Request {
+	req := sqsRequest(action)
+	req.Host = addr
+	if l != nil {
+		l.signAWS(l.Wall().UTC(), &req, body)
+	}
+	return req
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim/internal/faultlog"
@@ -121,7 +122,8 @@ func (c Mover) AwaitMoveTasks() error {
 // CheckMoveTasks follows AwaitMoveTasks.
 func (c Mover) CheckMoveTasks() error {
 	m := &c.moves
-	until := c.now() + int64(redriveLease+c.quietMax())
+	const taskLease = 15 * time.Second // for which an interrupted task hides its messages
+	until := c.now() + int64(taskLease+c.quietMax())
 	for i, body := range m.confirmed {
 		for m.got[body] == nil && (i < m.due || m.left[body] == nil) {
 			if c.now() > until {

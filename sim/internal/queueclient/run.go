@@ -85,7 +85,6 @@ type Run struct {
 	requests int
 	clockAt  int64 // History.Clocks is complete up to here
 
-	redrives     redrives
 	moves        moveTasks
 	transactions transactions
 

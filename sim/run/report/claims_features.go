@@ -4,6 +4,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/sim/internal/interop"
+	"github.com/weirmq/weir/sim/internal/modelclient"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/run"
@@ -213,8 +214,8 @@ var featureClaims = []claim{{
 }, {
 	ID: "tenant-protocols", Title: "Tenants are separate in every protocol", Checker: "Message ledger",
 	Method:   "Two tenants use the same names. Over each protocol, a tenant must read its own messages and no others.",
-	Checkers: []string{"online:Interop"},
-	Unit:     "messages", checked: work(interop.WorkTenants),
+	Checkers: []string{"online:Interop", "online:Model"},
+	Unit:     "messages", checked: work(interop.WorkTenants, modelclient.WorkTenants),
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{mutant.MQTTTenantsShareHub},
 }, {
@@ -242,15 +243,14 @@ var featureClaims = []claim{{
 	faults:  []faultClass{network},
 	mutants: []mutant.ID{mutant.IsolatedKeepsClients, mutant.LinkNotRelayed},
 }, {
-	ID: "delivery", Title: "AMQP delivery is exclusive and ordered", Checker: "Rival consumers",
-	Method: "A rival gets a channel's messages only once it has ended. Priorities must hold. " +
-		"Without faults, idle workers must share a burst, and limits must hold.",
-	Checkers: []string{"history:QueueTwoHolders", "online:Answer"},
-	Unit:     "trials",
-	checked: work(queueclient.WorkAMQPKept, queueclient.WorkAMQPInOrder, queueclient.WorkAMQPDealt,
-		queueclient.WorkAMQPBacklogs),
-	faults:  []faultClass{crashes, network, pauses},
-	mutants: []mutant.ID{mutant.HoldsForgotten, mutant.FirstConsumerTakesAll},
+	ID: "delivery", Title: "Delivery follows the reference model", Checker: "Model, rivals",
+	Method: "Generated AMQP, SQS and MQTT programs must keep their routes and order, and after healing get exact " +
+		"results. A rival gets a channel's messages only once it has ended.",
+	Checkers: []string{"online:Model", "history:QueueTwoHolders", "online:Answer"},
+	Unit:     "deliveries",
+	checked:  work(modelclient.AMQP.Work(), modelclient.SQS.Work(), modelclient.MQTT.Work()),
+	faults:   []faultClass{crashes, network, pauses},
+	mutants:  []mutant.ID{mutant.AMQPAlternateAlways, mutant.HoldsForgotten, mutant.FirstConsumerTakesAll},
 }, {
 	ID: "zones", Title: "Zone routing keeps clients served", Checker: "Service monitor, final log",
 	Method:   "Routed Kafka clients are checked like all others, while entries and relay objects fail.",

@@ -1,0 +1,108 @@
+package modelclient
+
+import (
+	"fmt"
+	"time"
+
+	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/sim/internal/model"
+)
+
+// runExactly requires the one result that each step has without faults.
+func (d *amqpDriver) runExactly(steps []model.Step) error {
+	d.tick = (model.OpsPerTick*quietsPerOp*d.Quiet + time.Second).Round(time.Second)
+	var timedSince time.Duration // when the operation began that started the oldest pending TTL or delay
+	timed := false
+	for i := range steps {
+		step := &steps[i]
+		if !timed {
+			timedSince = d.rules.Now()
+		}
+		err := d.runStep(step)
+		late := (timed || step.Timed) && step.Op.Kind != model.Wait && d.rules.Now()-timedSince >= d.tick
+		if late {
+			return unserved("the operations outlasted a TTL or delay of %v (%v)", d.tick, err)
+		}
+		if err != nil {
+			return err
+		}
+		timed = step.Timed
+	}
+	return nil
+}
+
+func (d *amqpDriver) runStep(step *model.Step) error {
+	op := &step.Op
+	if err := d.connect(op.Client); err != nil {
+		return err
+	}
+	d.note("%s at %s", model.Describe(*op), d.conns[op.Client].addr)
+	var got model.AMQPResult
+	var err error
+	if op.Kind == model.Wait {
+		d.sleep(time.Duration(step.Ticks) * (d.tick + timerLateness))
+	} else if got, err = d.perform(op); err != nil {
+		return err
+	}
+	if endsConnection(op) {
+		got.Deliveries, err = d.takeInbox(op.Client)
+		d.drop(op.Client)
+	}
+	if err == nil {
+		err = d.awaitDeliveries(&got, len(step.Want.Deliveries))
+	}
+	if err != nil {
+		return err
+	}
+	if got, want := model.Describe(got), model.Describe(step.Want); got != want {
+		return fmt.Errorf("the last operation returned\n%s instead of\n%s", got, want)
+	}
+	return d.checkDepths(step.Depths)
+}
+
+// awaitDeliveries adds what arrives during one quiet period, or during more until there are n deliveries.
+func (d *amqpDriver) awaitDeliveries(got *model.AMQPResult, n int) error {
+	for until := d.Host.Now().Add(d.Patience); ; {
+		d.sleep(d.Quiet)
+		for client, c := range d.conns {
+			if c == nil {
+				continue
+			}
+			if err := c.poll(); err != nil {
+				return err
+			}
+			list, err := d.takeInbox(client)
+			if err != nil {
+				return err
+			}
+			got.Deliveries = append(got.Deliveries, list...)
+		}
+		if len(got.Deliveries) >= n || d.Host.Now() > until {
+			model.Normalize(got.Deliveries)
+			return nil
+		}
+	}
+}
+
+// checkDepths waits for each queue to have its number of messages.
+func (d *amqpDriver) checkDepths(depths []model.Depth) error {
+	const client = model.Clients - 1
+	if err := d.connect(client); err != nil {
+		return err
+	}
+	for until := d.Host.Now().Add(d.Patience); len(depths) > 0; {
+		want := depths[0]
+		m, err := d.conns[client].call(wire.Method{ID: wire.QueueDeclare, Queue: want.Queue, Passive: true})
+		switch {
+		case err != nil:
+			return err
+		case int(m.Messages) == want.Messages:
+			depths = depths[1:]
+		case d.Host.Now() > until:
+			return fmt.Errorf("%s has %d messages instead of %d", want.Queue, m.Messages, want.Messages)
+		default:
+			d.sleep(d.Quiet)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package modelclient
+
+import (
+	"cmp"
+	"encoding/binary"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/internal/httpwire/simhttp"
+	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/sim/internal/queueclient"
+)
+
+// The ports of a simulated broker's listeners without a login. See queueclient.LoginPort for the others.
+const (
+	KafkaPort = "9092"
+	MQTTPort  = "1883"
+)
+
+// Port returns that of the protocol's listener without a login.
+func (p Protocol) Port() string {
+	return map[Protocol]string{AMQP: queueclient.AMQPPort, SQS: queueclient.SQSPort, MQTT: MQTTPort}[p]
+}
+
+// Namespace is the names of one tenant of a simulated cluster, or those of the users without a tenant.
+type Namespace struct {
+	tenant   string
+	login    *queueclient.Login // nil without a tenant
+	brokers  []string
+	prepared int // steps of Prepare that have succeeded
+}
+
+// VHost is the virtual host that each namespace has besides "/".
+const VHost = "shop"
+
+// NewNamespace takes the names of the brokers' machines, and the time by which requests are signed. tenant may be "".
+func NewNamespace(tenant string, brokers []string, wall func() time.Time) *Namespace {
+	n := &Namespace{tenant: tenant, brokers: brokers}
+	if tenant != "" {
+		n.login = &queueclient.Login{User: "user-of-" + tenant, Password: "model-password", Wall: wall}
+	}
+	return n
+}
+
+// Prepare goes on with creating the tenant, its user and the virtual host, and reports whether all exist. Only one task
+// may call it at a time.
+func (n *Namespace) Prepare(t Task) bool {
+	admin := queueclient.Admin(func(req kmsg.Request) kmsg.Response { return n.ask(t, nil, req) })
+	var steps []func() bool
+	if n.login != nil { // the credentials come last, so a broker that accepts them knows the tenant
+		steps = append(steps,
+			func() bool { return admin.AddToTenant(n.login, n.tenant) },
+			func() bool { return admin.SetPassword(n.login) },
+			func() bool { return admin.CreateKey(n.login) })
+	}
+	steps = append(steps, func() bool { return n.manage(t, manage.Request{Op: manage.CreateVHost, Name: VHost}) })
+	for n.prepared < len(steps) && steps[n.prepared]() {
+		n.prepared++
+	}
+	return n.prepared == len(steps)
+}
+
+// Target returns the namespace as a protocol's clients reach it. vhost is "" or VHost.
+func (n *Namespace) Target(protocol Protocol, vhost string) Target {
+	return Target{
+		Protocol: protocol, Addrs: n.addrs(n.login, protocol.Port()), Login: n.login, VHost: vhost,
+		Label:   cmp.Or(n.tenant, "everyone") + "/" + vhost,
+		NewHTTP: func(conn io.ReadWriter) HTTPClient { return simhttp.NewClient(conn) },
+		Redrive: func(t Task, from, to string) {
+			n.manage(t, manage.Request{Op: manage.Redrive, Name: from, To: to, Limit: t.Rand.IntN(4)})
+		},
+	}
+}
+
+func (n *Namespace) addrs(login *queueclient.Login, port string) (addrs []string) {
+	if login != nil {
+		port = queueclient.LoginPort(port)
+	}
+	for _, broker := range n.brokers {
+		addrs = append(addrs, broker+":"+port)
+	}
+	return addrs
+}
+
+// manage sends a request of weir's commands as the namespace's user, and reports whether it has succeeded.
+func (n *Namespace) manage(t Task, request manage.Request) (succeeded bool) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(manage.Tag, request.Encode())
+	if resp, ok := n.ask(t, n.login, req).(*kmsg.DescribeClusterResponse); ok {
+		resp.UnknownTags.Each(func(tag uint32, value []byte) {
+			_, err := manage.DecodeResponse[struct{}](value)
+			succeeded = succeeded || tag == manage.Tag && err == nil
+		})
+	}
+	return succeeded
+}
+
+// ask sends a Kafka request over a new connection, and returns the response or nil. login may be nil.
+func (n *Namespace) ask(t Task, login *queueclient.Login, req kmsg.Request) kmsg.Response {
+	conn, err := t.dial(n.addrs(login, KafkaPort))
+	if err != nil {
+		return nil
+	}
+	defer conn.close()
+	if login != nil { // after a refusal the broker hangs up
+		plain := []byte("\x00" + login.User + "\x00" + login.Password)
+		if conn.askKafka(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}) == nil ||
+			conn.askKafka(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: plain}) == nil {
+			return nil
+		}
+	}
+	return conn.askKafka(req)
+}
+
+func (l *link) askKafka(req kmsg.Request) kmsg.Response {
+	const sizeBytes, correlationBytes = 4, 4
+	if l.send(new(kmsg.RequestFormatter).AppendRequest(nil, req, 1)) != nil {
+		return nil
+	}
+	l.received = nil
+	until := l.deadline()
+	for len(l.received) < sizeBytes || len(l.received) < sizeBytes+int(binary.BigEndian.Uint32(l.received)) {
+		if l.fill(until) != nil {
+			return nil
+		}
+	}
+	resp := req.ResponseKind()
+	body := l.received[sizeBytes+correlationBytes:]
+	if resp.IsFlexible() {
+		body = body[1:] // the header has no tagged fields
+	}
+	if resp.ReadFrom(body) != nil {
+		return nil
+	}
+	return resp
+}

@@ -1,0 +1,292 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire/simhttp"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/model"
+	"github.com/weirmq/weir/sim/internal/modelclient"
+	"github.com/weirmq/weir/sim/internal/queueclient"
+)
+
+// The roles and the operation of the reference model. They are stored in plans. Each client runs one program, in the
+// namespace that its ID selects.
+const (
+	roleModelAMQP Role = "model-amqp"
+	roleModelSQS  Role = "model-sqs"
+	roleModelMQTT Role = "model-mqtt"
+
+	opModelSteps OpKind = "model-steps"
+)
+
+const (
+	oracleModel      = "online:Model"
+	firstModelClient = 200
+	// modelStepsPerOp keeps the programs long although a plan has few operations for each feature.
+	modelStepsPerOp = 10
+	// modelPrefix keeps the names apart from those of other features.
+	modelPrefix = "m-"
+	// exactOps is the length of the programs that run after the faults.
+	exactOps = 25
+)
+
+// modelRoles is in the order of modelclient.Protocols.
+var modelRoles = []Role{roleModelAMQP, roleModelSQS, roleModelMQTT}
+
+// modelTenants has one name that begins the other.
+var modelTenants = []string{"red", "red-b"}
+
+func modelFeature() *feature {
+	f := &feature{
+		name: "model", roles: modelRoles, ops: []OpKind{opModelSteps},
+		work:        []string{modelclient.WorkDeadLetters, modelclient.WorkTenants, modelclient.WorkExact},
+		drawClients: drawModelClients, start: startModel,
+		drawOp: func(d *drawer) Op { return Op{Kind: opModelSteps, Patience: d.patience(), Pick: d.rng.Uint64()} },
+	}
+	for _, protocol := range modelclient.Protocols() {
+		f.work = append(f.work, protocol.Work())
+	}
+	for _, prefix := range []string{"", "vhost-" + modelclient.VHost + "--", "ns." + modelTenants[0] + "."} {
+		f.topics = append(f.topics, prefix+modelPrefix+"q0", prefix+modelPrefix+"q1", prefix+modelPrefix+"work")
+	}
+	return f
+}
+
+// drawModelClients gives each tenant a client of each protocol, and AMQP one more in a virtual host.
+func drawModelClients(rng *rand.Rand, s *Settings) (clients []Client) {
+	if rng.IntN(2) == 0 {
+		return nil
+	}
+	tenants := len(modelTenants)
+	if !s.modelHasTenants() {
+		tenants = 1
+	}
+	for i, role := range []Role{roleModelAMQP, roleModelAMQP, roleModelSQS, roleModelMQTT} {
+		for tenant := range tenants {
+			clients = append(clients, Client{
+				ID: int32(firstModelClient + i*len(modelTenants) + tenant), Role: role, Machine: coreClients,
+				Think: time.Second, Hasty: rng.IntN(4) / 3, Pick: rng.Uint64(),
+			})
+		}
+	}
+	return clients
+}
+
+// modelHasTenants reports whether the model may have users of its own. The checker of access control knows all users.
+func (s *Settings) modelHasTenants() bool {
+	_, accessTaken := s.securityFlags()
+	return !accessTaken
+}
+
+// serveModel adds the listeners that the other features have not, and the ACLs that tenants need.
+func (s *Settings) serveModel(cfg *node.Config) {
+	if len(s.clientsIn(modelRoles...)) == 0 {
+		return
+	}
+	l := &cfg.Listeners
+	l.HTTP = simhttp.Framing{}
+	for _, login := range []bool{false, s.modelHasTenants()} {
+		addListener(&l.AMQP, queueclient.AMQPPort, login)
+		addListener(&l.SQS, queueclient.SQSPort, login)
+		addListener(&l.MQTT, modelclient.MQTTPort, login)
+	}
+	if s.modelHasTenants() {
+		addListener(&l.More, modelclient.KafkaPort, true)
+		l.More[len(l.More)-1].AdvertiseHost = machineOf(cfg.Listen)
+		requireACLs(cfg)
+	}
+}
+
+// addListener adds a protocol's listener with or without a login, unless another feature has.
+func addListener(listeners *[]broker.Listener, port string, login bool) {
+	wanted := broker.Listener{Listen: ":" + port}
+	if login {
+		wanted.Listen = ":" + queueclient.LoginPort(port)
+		wanted.Security.Mechanisms = []broker.Mechanism{broker.Plain}
+	}
+	if !slices.ContainsFunc(*listeners, func(other broker.Listener) bool { return other.Listen == wanted.Listen }) {
+		*listeners = append(*listeners, wanted)
+	}
+}
+
+// requireACLs confines the users who log in, and leaves the others super users.
+func requireACLs(cfg *node.Config) {
+	cfg.Listeners.SASL.AccessKeyRoot = "the root of the simulated access keys"
+	cfg.Authorization = broker.Authorization{Enabled: true, SuperUsers: "User:ANONYMOUS"}
+}
+
+// modelRun connects the programs of package modelclient with the run.
+type modelRun struct {
+	c          *Crowd
+	namespaces map[string]*modelNamespace // by tenant
+	programs   map[int32]*modelclient.Program
+}
+
+type modelNamespace struct {
+	*modelclient.Namespace
+	preparing, ready bool
+}
+
+func startModel(c *Crowd) featureRun {
+	return &modelRun{c: c, namespaces: map[string]*modelNamespace{}, programs: map[int32]*modelclient.Program{}}
+}
+
+// target returns where a client's program runs, and false until that is prepared.
+func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Target, ready bool) {
+	s, n := r.c.settings, int(uint32(client.ID)%firstModelClient)
+	tenant, vhost := "", ""
+	if s.modelHasTenants() {
+		tenant = modelTenants[n%len(modelTenants)]
+	}
+	if n/len(modelTenants) == 1 {
+		vhost = modelclient.VHost
+	}
+	// The checkers of those features take every message without a tenant for one of theirs.
+	if client.Role == roleModelMQTT && tenant == "" && withFeature(mqttFeature(), interopFeature())(s) {
+		return modelclient.Target{}, false
+	}
+	space := r.namespaces[tenant]
+	if space == nil {
+		wall := func() time.Time { return r.c.w.Wall().Add(r.c.wallOffset) }
+		space = &modelNamespace{Namespace: modelclient.NewNamespace(tenant, (&queueRun{c: r.c}).Brokers(), wall)}
+		r.namespaces[tenant] = space
+	}
+	if !space.ready && !space.preparing {
+		space.preparing = true
+		defer func() { space.preparing = false }()
+		space.ready = space.Prepare(t)
+	}
+	return space.Target(modelclient.Protocols()[slices.Index(modelRoles, client.Role)], vhost), space.ready
+}
+
+// rules returns those of a program that begins now.
+func (r *modelRun) rules(prefix string, faults bool) model.Rules {
+	began := r.c.w.Now()
+	return model.Rules{
+		Dialect: model.Weir(), Prefix: prefix, Faults: faults,
+		Now: func() time.Duration { return r.c.w.Now().Sub(0) },
+		Skew: func() time.Duration {
+			e := r.c.brokerClockError(began)
+			if !faults { // it begins after all clocks were set forward
+				return max(0, e.Ahead-r.c.wallOffset) + e.Behind
+			}
+			return e.Ahead + e.Behind
+		},
+	}
+}
+
+func modelTask(a *actor, sc *host.Scope, rng *rand.Rand) modelclient.Task {
+	return modelclient.Task{Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0), Quiet: 20 * time.Millisecond}
+}
+
+func (r *modelRun) do(a *actor, sc *host.Scope, op *Op) {
+	if r.c.mayLackFeatureLevel() {
+		return
+	}
+	t, client := modelTask(a, sc, op.choices()), r.c.settings.client(a.id)
+	if r.programs[a.id] == nil {
+		target, ready := r.target(client, t)
+		if !ready {
+			return
+		}
+		r.programs[a.id] = modelclient.NewProgram(target, r.rules(modelPrefix, true), client.choices())
+	}
+	for range modelStepsPerOp {
+		if r.judge(r.programs[a.id], r.programs[a.id].Step(t)) != nil {
+			return
+		}
+	}
+}
+
+// judge fails the run if an error is a contradiction of the model, and returns it in any case.
+func (r *modelRun) judge(p *modelclient.Program, err error) error {
+	if err != nil && !errors.Is(err, modelclient.ErrUnserved) && !errors.Is(err, modelclient.ErrOwed) {
+		r.c.fail(oracleModel, "%w\n%s", err, p)
+	}
+	return err
+}
+
+func (r *modelRun) settle() error {
+	clients := r.c.settings.clientsIn(modelRoles...)
+	for _, client := range clients {
+		p := r.programs[client.ID]
+		if p == nil {
+			continue
+		}
+		if err := r.drain(p); err != nil {
+			return err
+		}
+		r.c.exercised.Add(p.Protocol.Work(), p.Deliveries)
+		r.c.exercised.Add(modelclient.WorkDeadLetters, p.Moved)
+		if p.Login != nil {
+			r.c.exercised.Add(modelclient.WorkTenants, p.Deliveries)
+		}
+	}
+	if r.c.mayLackFeatureLevel() {
+		return nil
+	}
+	return r.c.w.Do(r.c.w.Machine(adminMachine), func(h host.Host, sc *host.Scope) error {
+		group := host.NewGroup(h, sc)
+		for _, client := range clients {
+			group.Go("model.exact", func(sc *host.Scope) error { return r.runExactly(h, sc, client) })
+		}
+		return group.Wait()
+	})
+}
+
+func (r *modelRun) drain(p *modelclient.Program) error {
+	rng := stream(r.c.plan.Seed, "drain the model", 0)
+	err := r.c.eventually("consume what the model holds", func(a *actor, sc *host.Scope) error {
+		t := modelTask(a, sc, rng)
+		t.Quiet = 300 * time.Millisecond
+		return r.judge(p, p.Drain(t))
+	})
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, p)
+	}
+	return nil
+}
+
+// runExactly runs a new program after the faults, and requires its exact results. The cluster may still move a
+// partition or be slow, so the program fails only if it differs at three paces.
+func (r *modelRun) runExactly(h host.Host, sc *host.Scope, client *Client) error {
+	var p *modelclient.Program
+	var err error
+	for i, quiet := range []time.Duration{100 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond} {
+		t := modelclient.Task{Host: h, Scope: sc, Rand: client.choices(), Patience: requestTimeout.Sub(0), Quiet: quiet}
+		rules := r.rules(fmt.Sprint(modelPrefix, i, "-"), false)
+		target, ready := r.target(client, t)
+		if !ready || rules.Skew() > 0 {
+			return nil
+		}
+		t.Rand = client.choices()
+		p = modelclient.NewProgram(target, rules, t.Rand)
+		err = p.Run(t, exactOps)
+		if err == nil {
+			r.c.exercised.Add(modelclient.WorkExact, 1)
+		}
+		if err == nil || errors.Is(err, modelclient.ErrUnserved) {
+			return nil
+		}
+	}
+	return blame(oracleModel, "after healing, %w\n%s", err, p)
+}
+
+// readBack consumes again, so that the model sees a removed message that has come back.
+func (r *modelRun) readBack() error {
+	for _, client := range r.c.settings.clientsIn(roleModelAMQP, roleModelSQS) {
+		if p := r.programs[client.ID]; p != nil {
+			if err := r.drain(p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
