@@ -303,20 +303,32 @@ func (r *queueRun) settle() error {
 	}); err != nil {
 		return err
 	}
-	if err := r.eventually("wait for the move tasks", func(k *queueclient.Client) error {
-		return queueclient.Mover{Client: k}.AwaitMoveTasks()
-	}); err != nil {
-		return err
-	}
-	if err := r.eventually("find the messages of move tasks", func(k *queueclient.Client) error {
-		return queueclient.Mover{Client: k}.CheckMoveTasks()
-	}); err != nil {
+	if err := r.settleMoveTasks(); err != nil {
 		return err
 	}
 	if err := r.eventually("wait for the timers of an idle queue", (*queueclient.Client).AwaitTimers); err != nil {
 		return err
 	}
 	return r.eventually("leave messages in the queues", (*queueclient.Client).LeaveMessages)
+}
+
+// settleMoveTasks waits for the tasks of the faults, and then runs one that nothing interrupts.
+func (r *queueRun) settleMoveTasks() error {
+	for _, step := range []struct {
+		what string
+		do   func(queueclient.Mover) error
+	}{
+		{"wait for the move tasks", queueclient.Mover.AwaitMoveTasks},
+		{"start a last move task", queueclient.Mover.StartLastMoveTask},
+		{"wait for the last move task", queueclient.Mover.AwaitMoveTasks},
+		{"find the messages of move tasks", queueclient.Mover.CheckMoveTasks},
+	} {
+		err := r.eventually(step.what, func(k *queueclient.Client) error { return step.do(queueclient.Mover{Client: k}) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *queueRun) readBack() error {

@@ -24,6 +24,9 @@ type transactor struct {
 	current producerSession
 	retries int
 	delayed []kmsg.Request // of an earlier producer epoch; they arrive during the next transaction
+	// withheld is a produce that is first sent after its transaction. It is among the delayed requests, and a
+	// successor of its producer has got a new epoch.
+	withheld kmsg.Request
 }
 
 // producerSession is one instance of a producer, from one InitProducerId to the next.
@@ -118,8 +121,7 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 	if ok && input != nil && x.index%3 == 1 {
 		x.sendOffsetAsStranger(sc, input)
 	}
-	t.deliver(sc, t.delayed)
-	t.delayed = nil
+	t.deliverDelayed(sc)
 	if ok && t.h.Sleep(sc, op.Pause.Sub(0)) == nil {
 		x.finish(sc, op)
 	} else {
@@ -149,6 +151,10 @@ func (x *transaction) finish(sc *host.Scope, op *Op) {
 		x.end(sc, false)
 		x.sent = append(x.sent, withheld)
 		x.session.usable = x.session.usable && x.client.TxnV2
+		successor := noSession
+		if !x.session.usable && x.index%2 == 0 && x.initSession(sc, &successor) {
+			x.withheld = withheld
+		}
 	case EndStall:
 		_ = x.h.Sleep(sc, min(x.client.TxnTimeout, 2*time.Second)+4*op.Pause.Sub(0)) // the next request notices a stop
 		x.end(sc, op.Late || x.write(sc, last))
@@ -173,6 +179,17 @@ func (x *transaction) deliverLate(sc *host.Scope, all bool) {
 	} else if inFlight := x.deliver(sc, late); inFlight && !x.client.TxnV2 {
 		x.current.usable = false
 	}
+}
+
+// deliverDelayed sends the requests of the previous transaction. A coordinator grants a new epoch only once that has
+// ended on every partition, so a batch that is stored now would open a transaction that no producer can end.
+func (t *transactor) deliverDelayed(sc *host.Scope) {
+	for _, req := range t.delayed {
+		if result := t.call(sc, req, 0); req == t.withheld && result.code == 0 {
+			t.c.fail(oracleAnswer, "a new batch of %s was stored, although a later producer epoch had been granted", t.name)
+		}
+	}
+	t.delayed = nil
 }
 
 // deliver sends requests whose responses nobody waits for any more.

@@ -102,6 +102,15 @@ func (c Mover) StartMoveTask() {
 	}
 }
 
+// StartLastMoveTask is StartMoveTask in a run that has had tasks. Most of those were interrupted, which allows
+// duplicates.
+func (c Mover) StartLastMoveTask() error {
+	if len(c.moves.confirmed) > 0 {
+		c.StartMoveTask()
+	}
+	return nil
+}
+
 // AwaitMoveTasks returns an error while a task has not ended.
 func (c Mover) AwaitMoveTasks() error {
 	if len(c.moves.confirmed) == 0 {
