@@ -32,6 +32,7 @@ var inSmallWorlds = map[ID]string{
 	HeartbeatsStop:           "kafka/volume/nothing",
 	LapseDisconnects:         "amqp/volume/long-election",
 	DeadBrokerUnreachable:    "amqp/volume/crash-leader-and-controller",
+	RecovererOutOfZone:       "zonal/volume/late-restart-leader",
 	RelayNotResent:           "routing/volume/store-outage",
 }
 

@@ -18,7 +18,10 @@ type Setup struct {
 // Setups lists all of them.
 func Setups(seed uint64) (list []Setup) {
 	for _, s := range scenarios() {
-		list = append(list, Setup{s, false, seed}, Setup{s, true, seed})
+		list = append(list, Setup{s, false, seed})
+		if !s.zonal {
+			list = append(list, Setup{s, true, seed})
+		}
 	}
 	return list
 }
@@ -28,6 +31,9 @@ func (s Setup) Name() string {
 	name := s.protocol.Name
 	if s.routed {
 		name = "routing"
+	}
+	if s.zonal {
+		name = "zonal"
 	}
 	if s.ObjectWAL {
 		return name + "/object"

@@ -20,6 +20,8 @@ import (
 const (
 	controllerCount = 3
 	clusterPort     = "9192"
+	// cloudCall is the longest attachment of a volume. It is short, so that the bounds are about weir.
+	cloudCall = 20 * time.Millisecond
 	// The defaults of --drain-delay and --notice-drain.
 	drainDelay  = 10 * time.Second
 	noticeDrain = 100 * time.Second
@@ -36,10 +38,14 @@ type member struct {
 type cluster struct {
 	w       *sim.World
 	members []*member
+	cloud   *sim.Cloud // nil if every broker can reach every volume
 }
 
 func newCluster(w *sim.World, s Setup) *cluster {
 	c := &cluster{w: w}
+	if s.zonal {
+		c.cloud = w.Cloud(sim.CloudConfig{Attach: cloudCall, Detach: cloudCall})
+	}
 	var controllers []string
 	for i := range controllerCount {
 		controllers = append(controllers, fmt.Sprint("controller", i+1, ":", clusterPort))
@@ -50,6 +56,10 @@ func newCluster(w *sim.World, s Setup) *cluster {
 		resident.Listen(&cfg.Listeners, s.protocol)
 		if s.connects == front {
 			cfg.DrainDelay = drainDelay
+		}
+		if s.zonal {
+			cfg.Rack = fmt.Sprint("zone-", i)
+			c.cloud.SetZone(c.members[i].Machine, cfg.Rack)
 		}
 		if s.routed { // each zone has two brokers, so that it keeps an entry
 			cfg.Rack = []string{clientZone, "b"}[i%2]
@@ -85,6 +95,9 @@ func (c *cluster) boot(m *member) {
 	m.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := m.cfg
 		cfg.Store = c.w.Store(h)
+		if c.cloud != nil {
+			cfg.Volumes = c.cloud.On(h)
+		}
 		up, err := node.Start(sc, h, cfg)
 		if err == nil {
 			m.up = up

@@ -74,6 +74,12 @@ var nothing = event{name: "nothing", happen: func(*world, *member) {}, target: o
 
 // eventsOf lists those that happen at each step of a setup.
 func eventsOf(s Setup) (list []event) {
+	if s.zonal { // no other broker can take over, so the partition waits for its own, which is fenced by then
+		return []event{{
+			name: "late-restart-leader", target: leader, touches: leader, happen: restartAfter(longPause),
+			harm: loss, stall: longPause + resumeStall,
+		}}
+	}
 	for _, target := range []part{front, leader, coordinator, other} {
 		if target&(s.uses|other) != 0 { // a broker that the application does not use is like the bystander's
 			list = append(list, brokerEvents(s, target)...)
@@ -94,7 +100,7 @@ func eventsOf(s Setup) (list []event) {
 func brokerEvents(s Setup, target part) []event {
 	list := []event{
 		{name: "crash", happen: crash, harm: loss, stall: failoverStall},
-		{name: "restart", happen: restart, harm: loss, stall: failoverStall},
+		{name: "restart", happen: restartAfter(restartTime), harm: loss, stall: failoverStall},
 		{name: "short-pause", happen: pauseFor(shortPause), stall: shortPause},
 		{
 			name: "pause", happen: pauseFor(longPause), harm: loss, silences: true,
@@ -158,9 +164,11 @@ func losePower(_ *world, m *member) {
 	m.Kill()
 }
 
-func restart(x *world, m *member) {
-	m.crash()
-	x.w.After(host.Time(restartTime), func() { x.boot(m) })
+func restartAfter(d time.Duration) func(*world, *member) {
+	return func(x *world, m *member) {
+		m.crash()
+		x.w.After(host.Time(d), func() { x.boot(m) })
+	}
 }
 
 func notice(x *world, m *member) { x.leave(m) }

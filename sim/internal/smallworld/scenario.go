@@ -45,6 +45,8 @@ type Scenario struct {
 	leases bool
 	// routed puts the clients in another zone than their leader, and enables zone routing.
 	routed bool
+	// zonal puts each broker in a zone of its own, with a cloud volume that no other zone can attach.
+	zonal bool
 }
 
 const (
@@ -70,6 +72,7 @@ func scenarios() []Scenario {
 		{
 			protocol: resident.Kafka, uses: all, connects: all, writes: 1, waits: 2 * relayTrip, routed: true,
 		},
+		{protocol: resident.Kafka, uses: leader, connects: leader, writes: 1, zonal: true},
 		{protocol: resident.MQTTSession, uses: all, connects: front, writes: 1, forgets: sessionsStored},
 		{protocol: resident.MQTTExactlyOnce, uses: all, connects: front, writes: 7, exactlyOnce: true},
 		{protocol: resident.MQTTShared, uses: all, connects: front, writes: 1, forgets: holdsStored},
