@@ -146,5 +146,5 @@ func All() []Bug {
 		walStore(), relayObjects(),
 		queues(), queueGroups(), mqtt(), amqp(), delivery(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
-		producerState(), blockBuffers(), readBack(), agendas(), stalls(), remoting(), service())...)
+		producerState(), blockBuffers(), readBack(), agendas(), stalls(), remoting(), service(), internalCalls())...)
 }
