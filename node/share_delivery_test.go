@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
@@ -410,4 +411,16 @@ func TestShareDeliveryNeedsFeatureLevel5(t *testing.T) {
 	require.Contains(t, *fetched.ErrorMessage, "weir cluster upgrade")
 	altered := roundTrip[*kmsg.AlterShareGroupOffsetsResponse](r, &kmsg.AlterShareGroupOffsetsRequest{GroupID: "x"})
 	require.EqualValues(t, 35, altered.ErrorCode)
+}
+
+func TestALateLoadOfShareStateEndsNoLock(t *testing.T) {
+	r := newDeliveryRig(t, 1, 1, false)
+	r.fill(2)
+	r.w.Inject(fault.Step{At: r.w.Now(), Nth: 1, Target: "share.update", Kind: fault.CallLate, For: 2 * time.Second})
+	a := r.reader("a")
+	r.requireAcquired(a.fetch(func(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = 1000 }), [3]int64{0, 1, 1})
+	require.EqualValues(t, 1, r.w.Fired()[fault.CallLate].Count)
+	r.pass(2 * time.Second)
+	require.Zero(t, a.acknowledge(ackOf(0, 1, ackAccept)))
+	require.Empty(t, r.reader("b").fetch(nil))
 }

@@ -56,6 +56,7 @@ type statePartition struct {
 	account  coordinator.Account
 	executed uint64            // commands since it began to serve
 	queued   map[uint64]uint64 // by state epoch, the sequence of a queue's latest write that is not durable yet
+	loads    recentLoads
 
 	arrivals supervisor.Notifier // of queued
 
@@ -130,11 +131,18 @@ func (p *statePartition) submit(sc *host.Scope, c *Command) ([]Result, error) {
 func (p *statePartition) log(sc *host.Scope, c *Command) ([]Result, error) {
 	limit := p.s.Storage.Log.MaxEntry() // the next range begins with the snapshot
 	c.limit = uint64(limit)
+	attempts := c.takeLoadAttempts()
 	record := c.Encode()
 	if len(record) > limit {
 		return slices.Repeat([]Result{{Verdict: Full}}, len(c.Entries)), nil
 	}
-	return p.Ask(sc, func(token uint64) { p.Append(c.Group, token, record) })
+	return p.Ask(sc, func(token uint64) {
+		if p.overtaken(attempts...) {
+			p.Reply(token, slices.Repeat([]Result{{Verdict: Fenced}}, len(c.Entries)))
+			return
+		}
+		p.Append(c.Group, token, record)
+	})
 }
 
 func (p *statePartition) describe(sc *host.Scope, group string) (results []Result, err error) {

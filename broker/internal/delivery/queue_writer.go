@@ -31,9 +31,13 @@ type QueueWriter struct {
 func (q *Queues) Load(
 	sc *host.Scope, g QueueGroup, p *replica.Partition, holders ...queue.Holder,
 ) (*QueueWriter, queue.Ledger, error) {
-	r, err := q.send(sc, callsite.QueueStateLoad, &queueCommand{
+	c := &queueCommand{
 		kind: kindQueueLoad, group: g, partition: p.Index, leaderEpoch: p.Epoch, epochs: p.LatestEpochs(QueueEpochsMax),
 		extended: len(holders) > 0, summary: &queue.Summary{Holders: holders},
+	}
+	r, err := q.sendEncoded(sc, callsite.QueueStateLoad, g, func() []byte {
+		c.sequence = q.s.nextLoadAttempt()
+		return c.encode()
 	})
 	if err != nil {
 		return nil, queue.Ledger{}, err

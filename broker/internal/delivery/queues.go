@@ -159,8 +159,16 @@ func (s *Service) serveQueueState(sc *host.Scope, _ *rpc.Peer, request []byte) (
 // groups and partitions; the leaders of the others then lease fewer records, and can still finish theirs.
 func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []byte) (out queueResult, _ error) {
 	limit := p.s.Storage.MaxState() / 2
+	attempt := c.takeLoadAttempt()
+	if attempt.number != 0 {
+		record = c.encode()
+	}
 	fits := len(record) <= p.s.Storage.Log.MaxEntry()
 	results, err := p.Ask(sc, func(token uint64) {
+		if p.overtaken(attempt) {
+			p.Reply(token, []Result{{Verdict: Fenced}})
+			return
+		}
 		newcomers, growth := p.account.FreeFor(p.topicName(c.group))
 		large := p.store.queues.memory() > limit
 		out.crowded = large || growth == 0

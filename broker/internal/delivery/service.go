@@ -50,6 +50,8 @@ type Service struct {
 	maintaining atomic.Bool
 	shareGroups ShareGroups
 
+	loadAttempts atomic.Uint64 // see recentLoads
+
 	state, queueState rpc.Endpoint
 	queues            Queues
 }
@@ -146,6 +148,7 @@ func (s *Service) Send(sc *host.Scope, c *Command) ([]Result, error) {
 	if err := s.Admin.EnsureInternalTopic(sc, StateTopic); err != nil {
 		return nil, err
 	}
+	s.numberLoads(c)
 	return s.Call(sc, s.router.Locate(c.Group), s.state, c)
 }
 

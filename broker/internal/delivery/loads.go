@@ -1,0 +1,102 @@
+package delivery
+
+import (
+	"time"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+)
+
+// loadMemory is how long an owner remembers a load at least. A request is in flight for far less.
+const loadMemory = time.Minute
+
+// loadKey names the loads that one leader makes of one partition for one group.
+type loadKey struct {
+	Key
+	group       string
+	queue       bool
+	leaderEpoch int32
+}
+
+// recentLoads finds a load that has timed out and arrives after its retry. It would take a new state epoch, and so
+// fence the very leader that sent it (rule 66). The zero value is ready.
+type recentLoads struct {
+	current, previous map[loadKey]uint64
+	rotateAt          host.Time
+}
+
+// admit records an attempt, and reports whether no later one has come first. Attempt 0 has no number.
+func (l *recentLoads) admit(key loadKey, attempt uint64, now host.Time) bool {
+	if attempt == 0 {
+		return true
+	}
+	if now >= l.rotateAt {
+		l.previous = l.current
+		l.current = map[loadKey]uint64{}
+		l.rotateAt = now.Add(loadMemory)
+	}
+	if attempt < max(l.current[key], l.previous[key]) {
+		return false
+	}
+	l.current[key] = attempt
+	return true
+}
+
+// nextLoadAttempt returns the number that a load carries as its sequence, or 0 while an owner may not expect one.
+func (s *Service) nextLoadAttempt() uint64 {
+	if !s.Member.HasLevel(metadata.LevelSafeguards) {
+		return 0
+	}
+	return s.loadAttempts.Add(1)
+}
+
+func (c *Command) loads(e *Entry) bool { return c.Kind == KindUpdate && e.StateEpoch == 0 }
+
+// numberLoads prepares a command for one attempt.
+func (s *Service) numberLoads(c *Command) {
+	for i := range c.Entries {
+		if e := &c.Entries[i]; c.loads(e) {
+			e.Sequence = s.nextLoadAttempt()
+		}
+	}
+}
+
+// loadAttempt is a load that has reached the owner.
+type loadAttempt struct {
+	key    loadKey
+	number uint64
+}
+
+// takeLoadAttempts removes the numbers from a command's loads, because the log does not store them.
+func (c *Command) takeLoadAttempts() (attempts []loadAttempt) {
+	for i := range c.Entries {
+		if e := &c.Entries[i]; c.loads(e) && e.Sequence != 0 {
+			key := loadKey{Key: e.Key, group: c.Group, leaderEpoch: e.LeaderEpoch}
+			attempts = append(attempts, loadAttempt{key, e.Sequence})
+			e.Sequence = 0
+		}
+	}
+	return attempts
+}
+
+// takeLoadAttempt is takeLoadAttempts for a queue. The number is 0 unless c is a numbered load.
+func (c *queueCommand) takeLoadAttempt() loadAttempt {
+	if c.kind != kindQueueLoad {
+		return loadAttempt{}
+	}
+	key := loadKey{Key{Topic: c.group.Topic, Partition: c.partition}, c.group.Name, true, c.leaderEpoch}
+	attempt := loadAttempt{key, c.sequence}
+	c.sequence = 0
+	return attempt
+}
+
+// overtaken reports whether a retry has arrived before any of the attempts. The runtime's mutex is held.
+func (p *statePartition) overtaken(attempts ...loadAttempt) bool {
+	now := p.s.h.Now()
+	for _, a := range attempts {
+		if !p.loads.admit(a.key, a.number, now) {
+			return true
+		}
+	}
+	return false
+}
