@@ -56,7 +56,8 @@ func modelSettings(seed uint64) workload.Settings {
 	s := Plain()
 	s.Duration = 1
 	s.Node.Memory = 64 << 20
-	s.Clients = []workload.Client{{ID: 200, Role: "model-amqp", Machine: workload.CoreClients, Think: time.Hour}}
+	// The client only opens the listeners. With an even Pick, brokers would take the paths of overloaded queues.
+	s.Clients = []workload.Client{{ID: 200, Role: "model-amqp", Machine: workload.CoreClients, Think: time.Hour, Pick: 1}}
 	if seed%2 == 0 {
 		s.Cluster.Nodes = s.Cluster.Nodes[:1]
 	}

@@ -243,13 +243,21 @@ func (r *modelRun) settle() error {
 
 func (r *modelRun) drain(p *modelclient.Program) error {
 	rng := stream(r.c.plan.Seed, "drain the model", 0)
-	err := r.c.eventually("consume what the model holds", func(a *actor, sc *host.Scope) error {
-		t := modelTask(a, sc, rng)
-		t.Quiet = 300 * time.Millisecond
-		return r.judge(p, p.Drain(t))
-	})
-	if err != nil {
-		return fmt.Errorf("%w\n%s", err, p)
+	for drained := false; !drained; {
+		before := p.Deliveries
+		err := r.c.eventually("consume what the model holds", func(a *actor, sc *host.Scope) error {
+			t := modelTask(a, sc, rng)
+			t.Quiet = 300 * time.Millisecond
+			err := r.judge(p, p.Drain(t))
+			drained = err == nil
+			if p.Deliveries > before { // dead letters pass a short queue a few at a time, so only a standstill counts
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, p)
+		}
 	}
 	return nil
 }

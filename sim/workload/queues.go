@@ -155,7 +155,7 @@ func (s *Settings) serveQueues(cfg *node.Config) {
 // queueSites makes brokers move delayed messages to the delay topic at once, and call back for long polls, in half of
 // the runs with queues. Otherwise that takes thousands of due times or of queues.
 func (s *Settings) queueSites() []string {
-	if clients := s.queueClients(); len(clients) > 0 && clients[0].Pick%2 == 0 {
+	if clients := append(s.queueClients(), s.clientsIn(modelRoles...)...); len(clients) > 0 && clients[0].Pick%2 == 0 {
 		return []string{"broker.queue.spill", "broker.queue.callback"}
 	}
 	return nil

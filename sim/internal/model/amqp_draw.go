@@ -16,6 +16,8 @@ var (
 const (
 	// delayedName is that of the delayed-message exchange. Only publishers send to it.
 	delayedName = "later"
+	// gateName is that of a dead-letter exchange which is declared late, and of the short queue that is bound to it.
+	gateName = "gate"
 	// deadKey differs from every key of a publisher, so that a routing key shows whether the CC header still applies.
 	deadKey = "b.dead"
 	// drainPrefetch is more than a queue usually holds.
@@ -139,6 +141,9 @@ func (s *amqpState[T]) drawQueue(rng *rand.Rand) Queue {
 	}
 	switch {
 	case !q.DeadLetters:
+	case q.AtLeastOnce && oneIn(rng, 2):
+		q.DeadExchange = s.Prefix + gateName
+		q.TTL = pick(rng, "", TTLTick, TTLZero)
 	case oneIn(rng, 3):
 		q.DeadKey = s.Prefix + pick(rng, queueNames...)
 	default:
@@ -150,14 +155,15 @@ func (s *amqpState[T]) drawQueue(rng *rand.Rand) Queue {
 
 func (s *amqpState[T]) drawExchange(rng *rand.Rand) Exchange {
 	x := Exchange{
-		Name: s.Prefix + pick(rng, exchangeNames...), Type: pick(rng, "direct", "fanout", "topic", "topic", "headers"),
+		Name: s.Prefix + pick(rng, exchangeNames...), Type: pick(rng, "direct", "fanout", "topic", "headers"),
 	}
 	if oneIn(rng, 3) {
 		x.Alternate = s.Prefix + pick(rng, exchangeNames...)
 	}
-	if s.DelayedExchange && oneIn(rng, 4) {
+	if s.DelayedExchange && oneIn(rng, 3) {
 		x.Name = s.Prefix + delayedName
 		x.Delayed = true
+		x.Type = pick(rng, x.Type, "fanout")
 	}
 	return x
 }
@@ -169,6 +175,12 @@ func (s *amqpState[T]) drawBinding(rng *rand.Rand) (b Binding, valid bool) {
 		return b, false
 	}
 	source := pick(rng, s.exchanges...)
+	unused := find(s.exchanges, func(x *Exchange) bool {
+		return !slices.ContainsFunc(s.bindings, func(b Binding) bool { return b.Source == x.Name })
+	})
+	if unused != nil && !oneIn(rng, 4) {
+		source = unused
+	}
 	b.Source = source.Name
 	switch source.Type {
 	case "direct":
@@ -193,6 +205,9 @@ func (s *amqpState[T]) drawMessages(rng *rand.Rand) (burst []Message) {
 	switch {
 	case len(s.exchanges) > 0 && !oneIn(rng, 3):
 		x := pick(rng, s.exchanges...)
+		if later := s.exchange(s.Prefix + delayedName); later != nil && s.Faults && oneIn(rng, 3) {
+			x = later // so that faults often meet a message that is due
+		}
 		m.Exchange = x.Name
 		m.Key = pick(rng, routingKeys...)
 		m.CC = pick(rng, "", "", "", "b", "a.b")
@@ -211,6 +226,21 @@ func (s *amqpState[T]) drawMessages(rng *rand.Rand) (burst []Message) {
 		burst = append(burst, m)
 	}
 	return burst
+}
+
+// nextGateOp returns the next operation that gives waiting dead letters a route to a short queue, if any is left.
+func (s *amqpState[T]) nextGateOp() (AMQPOp, bool) {
+	name := s.Prefix + gateName
+	b := Binding{Source: name, Queue: name}
+	switch {
+	case find(s.queues, func(q *Queue) bool { return q.DeadExchange == name }) == nil:
+		return AMQPOp{}, false
+	case s.queue(name) == nil:
+		return AMQPOp{Kind: DeclareQueue, Queue: Queue{Name: name, MaxLength: 3, Overflow: rejectPublish}}, true
+	case s.exchange(name) == nil:
+		return AMQPOp{Kind: DeclareExchange, Exchange: Exchange{Name: name, Type: "fanout"}}, true
+	}
+	return AMQPOp{Kind: Bind, Binding: b}, !slices.Contains(s.bindings, b)
 }
 
 // nextDrainOp returns the operation that continues to empty the queues after the previous one. It reports false when

@@ -74,6 +74,9 @@ func (l *AMQPLedger) Draw(rng *rand.Rand) AMQPOp {
 	if l.unconfirmed != nil {
 		return *l.unconfirmed
 	}
+	if op, more := l.nextGateOp(); more && oneIn(rng, 15) && l.isSafe(op) {
+		return op
+	}
 	for {
 		kind := pick(rng, amqpKinds...)
 		if len(l.setUp) > 0 {
@@ -82,11 +85,15 @@ func (l *AMQPLedger) Draw(rng *rand.Rand) AMQPOp {
 		}
 		for range Clients {
 			op, valid := l.draw(rng, kind)
-			if valid && !slices.ContainsFunc(l.abandoned, op.conflictsWith) {
+			if valid && l.isSafe(op) {
 				return op
 			}
 		}
 	}
+}
+
+func (l *AMQPLedger) isSafe(op AMQPOp) bool {
+	return !slices.ContainsFunc(l.abandoned, op.conflictsWith)
 }
 
 // conflictsWith reports whether the topology would change if an earlier operation took effect again after this one.
@@ -108,6 +115,11 @@ func (op *AMQPOp) conflictsWith(late AMQPOp) bool {
 func (l *AMQPLedger) Drain(yield func(AMQPOp) bool) {
 	if l.unconfirmed != nil && (!yield(*l.unconfirmed) || l.unconfirmed != nil) {
 		return
+	}
+	for op, more := l.nextGateOp(); more && l.isSafe(op); op, more = l.nextGateOp() {
+		if !yield(op) {
+			return
+		}
 	}
 	for visited := 0; ; {
 		if op, more := l.nextDrainOp(&visited); !more || !yield(op) {

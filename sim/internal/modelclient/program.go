@@ -151,7 +151,12 @@ func (p *Program) Run(t Task, n int) error {
 	// The longest that a message hides without faults is the lease of a redrive.
 	const drainMax = 40 * time.Second
 	for until := t.Host.Now().Add(drainMax); ; t.sleep(time.Second) {
-		if err := p.driver.drain(); !errors.Is(err, ErrOwed) || t.Host.Now() > until {
+		before := p.Deliveries
+		err := p.driver.drain()
+		if p.Deliveries > before {
+			until = t.Host.Now().Add(drainMax)
+		}
+		if !errors.Is(err, ErrOwed) || t.Host.Now() > until {
 			return err
 		}
 	}
