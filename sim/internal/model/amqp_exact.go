@@ -242,8 +242,10 @@ func (s *server) noteArrival(a arrival) {
 	q := a.to
 	// Such a queue acts on what it has, so it matters whether a more urgent message has arrived yet.
 	eager := q.MaxLength > 0 || q.TTL != "" || len(s.consumersOf(q)) > 0
+	// A burst may exceed the length limit before its first message has expired.
+	crowds := q.TTL == TTLZero && q.MaxLength > 0
 	for _, earlier := range s.arrivals {
-		if earlier.to == q && (earlier.from != a.from || eager && earlier.priority != a.priority) {
+		if earlier.to == q && (earlier.from != a.from || eager && earlier.priority != a.priority || crowds) {
 			s.racy = true
 		}
 	}
