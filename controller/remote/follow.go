@@ -155,7 +155,10 @@ func (f *follower) call(sc *host.Scope, q api.FollowRequest) ([]byte, error) {
 	p, err := c.cfg.Pool.Call(child, f.at, api.Follow, q.Encode(), q.Wait+callWait/2)
 	c.mu.Lock()
 	c.watch.cancel = nil
-	if err != nil && !answeredAtAll(err) {
+	switch {
+	case err == nil, answeredAtAll(err):
+		delete(c.who.silentAt, f.at)
+	case !errors.Is(err, host.ErrRefused): // a refusal, as during a restart, costs no time
 		c.who.noteSilence(f.at, c.h.Now())
 	}
 	c.mu.Unlock()

@@ -95,6 +95,7 @@ func (c *Client) answered(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.who.leader, c.who.sure = addr, true
+	delete(c.who.silentAt, addr)
 	if c.who.shun == addr {
 		c.who.shun = ""
 	}

@@ -8,22 +8,22 @@ import (
 )
 
 const (
-	// departureWait bounds how long a move waits for operations. It is enough for several writes to an object WAL. An
+	// departureWait bounds how long a move waits for operations. It is enough for three writes to an object WAL. An
 	// operation that takes longer is waiting for another partition, which must not hold this one here.
-	departureWait = time.Second
+	departureWait = 500 * time.Millisecond
 	departurePoll = 2 * time.Millisecond
 )
 
 // departure lets a planned move wait for the operations that it would otherwise cut in two, such as the copy of a dead
 // letter and the removal of its original. The next leader would have to repeat those, or report an unknown outcome. It
-// protects nothing against a crash, and the partition serves its other requests while the move waits.
+// protects nothing against a crash. While the move waits, the partition serves the requests that need no such operation.
 type departure struct {
 	operations atomic.Int32
 	due        atomic.Bool
 }
 
-// BeginOperation delays a move of the replica until EndOperation, for up to a second. It reports false if a move is
-// already waiting; the caller must then leave the operation to the next leader.
+// BeginOperation delays a move of the replica until EndOperation, for up to departureWait. It reports false if a move
+// is already waiting; the caller must then leave the operation to the next leader.
 func (r *Replica) BeginOperation() bool {
 	// Counting comes first: a move that sets due after the test below then finds this operation.
 	r.departure.operations.Add(1)

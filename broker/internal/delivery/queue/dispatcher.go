@@ -24,12 +24,23 @@ const (
 	moveFailuresEndMs = 60_000
 )
 
-// moveFailures is a series of failed moves, in Unix milliseconds.
-type moveFailures struct{ first, latest int64 }
+// moveFailures is a series of failed moves. It ends when the record that began it has moved. Others may succeed all the
+// while, because the records of the delay topic have different targets.
+type moveFailures struct {
+	offset        int64
+	first, latest int64 // in Unix milliseconds; 0 without a series
+}
+
+func (f *moveFailures) noteSuccess(offset int64) {
+	if offset == f.offset {
+		*f = moveFailures{}
+	}
+}
 
 // add returns how long to wait before the next attempt.
-func (f *moveFailures) add(now int64) (pauseMs int64) {
+func (f *moveFailures) add(offset, now int64) (pauseMs int64) {
 	if f.latest == 0 || now-f.latest > moveFailuresEndMs {
+		f.offset = offset
 		f.first = now
 	}
 	f.latest = now
@@ -327,8 +338,9 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 	case durable:
 		d.finish(one(offset))
 		d.countSpill(r.Due, now)
+		d.moveFailures.noteSuccess(offset)
 	default:
-		lease.Until = deadline(now, d.moveFailures.add(now))
+		lease.Until = deadline(now, d.moveFailures.add(offset, now))
 		d.set(Entry{one(offset), lease})
 	}
 }
