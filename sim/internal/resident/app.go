@@ -95,6 +95,9 @@ func (a *App) Received(id int64, addr string) {
 	a.w.Note(a.Name, fmt.Sprintf("gets a message from %s after %v", addr, a.ServedAt.Sub(sentAt)))
 }
 
+// Unsure implements Flow.
+func (*App) Unsure(int64) {}
+
 // Acknowledged implements Flow.
 func (*App) Acknowledged(int64) {}
 

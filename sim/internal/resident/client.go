@@ -14,6 +14,8 @@ import (
 const (
 	// requestTimeout is Java's request.timeout.ms, the shortest default among the real clients.
 	requestTimeout = 30 * time.Second
+	// dialAttempts of a second each stand for the SYNs that a kernel repeats, which the simulated network does not.
+	dialAttempts = 5
 	// The wait before a retry grows to that of real clients. It starts lower, or it would hide short outages.
 	firstBackoff = 5 * time.Millisecond
 	lastBackoff  = 100 * time.Millisecond
@@ -43,6 +45,8 @@ type Flow interface {
 	// Next waits until the producer is to send, and returns the message's id. The producer tries until it is confirmed.
 	Next(sc *host.Scope) (id int64, err error)
 	Confirmed(id int64)
+	// Unsure is called for each attempt that has sent the message and failed in a way that may have stored it.
+	Unsure(id int64)
 	// Received is called for each delivery, and Acknowledged once the consumer has done what its protocol asks for then.
 	Received(id int64, addr string)
 	Acknowledged(id int64)
@@ -150,10 +154,13 @@ func (c *client) dial(addr string) (err error) {
 		return nil
 	}
 	c.hangUp()
-	sc, cancel := c.sc.Child(c.h.Now().Add(requestTimeout))
-	defer cancel()
 	c.addr = addr
-	c.conn, err = c.h.Network().Dial(sc, addr)
+	err = host.ErrTimeout
+	for i := 0; i < dialAttempts && errors.Is(err, host.ErrTimeout); i++ {
+		sc, cancel := c.sc.Child(c.h.Now().Add(time.Second))
+		c.conn, err = c.h.Network().Dial(sc, addr)
+		cancel()
+	}
 	if err == nil && c.zone != "" {
 		c.Label(c.conn, zoneLabel+c.zone)
 	}
@@ -231,12 +238,19 @@ func (c *client) insist(request func() error) error {
 
 // produce sends the flow's messages, beginning with the one that an earlier connection left unconfirmed.
 func (c *client) produce(send func(body string) error) (err error) {
+	attempt := func() error {
+		err := send(c.Protocol.bodyPrefix() + strconv.FormatInt(c.sending, 10))
+		if err != nil {
+			c.flow.Unsure(c.sending)
+		}
+		return err
+	}
 	for {
 		if c.sending == 0 {
 			c.sending, err = c.flow.Next(c.sc)
 		}
 		if err == nil {
-			err = c.insist(func() error { return send(c.Protocol.bodyPrefix() + strconv.FormatInt(c.sending, 10)) })
+			err = c.insist(attempt)
 		}
 		if err != nil {
 			return err

@@ -88,11 +88,15 @@ func ask[R kmsg.Response](r *route, req kmsg.Request, codeOf func(R) int16, hand
 	for {
 		var resp R
 		err := r.reach()
-		if err == nil {
+		isSent := err == nil
+		if isSent {
 			resp, err = kafkaCall[R](r.client, req)
 		}
 		if err == nil && !slices.Contains(handled, kerr.TypedErrorForCode(codeOf(resp))) {
 			err = classify(req, codeOf(resp))
+		}
+		if isSent && err != nil && req.Key() == int16(kmsg.Produce) && !errors.Is(err, ErrRedirected) {
+			r.flow.Unsure(r.sending)
 		}
 		switch {
 		case err == nil:

@@ -11,7 +11,8 @@ const (
 	// objectWriteTake includes the wait for the request budget.
 	objectWriteTake = 100*time.Millisecond + storeRequest
 
-	// moveStall also applies to a termination notice, and to a client that finds its idle connection closed.
+	// moveStall also applies to a termination notice, to the end of a short pause, and to a client that finds its
+	// idle connection closed.
 	moveStall = 150 * time.Millisecond
 	// failoverStall is the default lease and one second.
 	failoverStall = 4 * time.Second

@@ -40,9 +40,11 @@ type event struct {
 	// touches is the brokers whose clients may notice it.
 	touches part
 	harm    harm
-	// stall is how much longer than usual a message may take. stallConnected, unless 0, applies instead to an application
-	// that is connected to the target.
-	stall, stallConnected time.Duration
+	// stall is how much longer than usual a message may take.
+	stall time.Duration
+	// These apply, if they allow more, to an application that is connected to the target.
+	harmConnected  harm
+	stallConnected time.Duration
 	// lasts is for how long after the event a message may be delayed, if that is longer than the stall.
 	lasts time.Duration
 	// silences says that a node or a link stops responding, which the others may report.
@@ -101,16 +103,20 @@ func brokerEvents(s Setup, target part) []event {
 	list := []event{
 		{name: "crash", happen: crash, harm: loss, stall: failoverStall},
 		{name: "restart", happen: restartAfter(restartTime), harm: loss, stall: failoverStall},
-		{name: "short-pause", happen: pauseFor(shortPause), stall: shortPause},
+		// A dial during the pause is repeated a second later.
+		{name: "short-pause", happen: pauseFor(shortPause), stall: shortPause + moveStall, lasts: 2 * shortPause},
 		{
 			name: "pause", happen: pauseFor(longPause), harm: loss, silences: true,
 			stall: failoverStall, stallConnected: longPause + resumeStall,
 		},
 		{name: "cut", happen: isolate, harm: loss, silences: true, stall: failoverStall, stallConnected: isolationStall},
-		{name: "notice", happen: notice, harm: failures, stall: moveStall, lasts: drainDelay + 2*time.Second},
+		{
+			name: "notice", happen: notice, harmConnected: failures, stall: moveStall, lasts: drainDelay + 2*time.Second,
+		},
 	}
 	if target == leader || target == coordinator {
-		list = append(list, event{name: "move", happen: moveAway, harm: redirects, stall: moveStall, lasts: time.Second})
+		list = append(list, event{name: "move", happen: moveAway,
+			harmConnected: redirects, stall: moveStall, lasts: time.Second})
 	}
 	// A client that dials a machine without power waits for its own timeout, so only brokers do that here.
 	if target&(s.connects|other) == 0 {

@@ -27,6 +27,7 @@ const (
 type message struct {
 	sentAt, confirmedAt, acknowledgedAt host.Time
 	deliveries                          []delivery
+	unsureSends                         int // attempts that may have stored it, besides the confirmed one
 	// troubles are those of both clients, from its sending until that of the next message.
 	troubles []trouble
 	// crossing describes how it went from one zone to another, if it did.
@@ -125,6 +126,9 @@ func (l *ledger) Next(sc *host.Scope) (int64, error) {
 
 // Confirmed implements resident.Flow.
 func (l *ledger) Confirmed(id int64) { l.messages[id-1].confirmedAt = l.w.Now() }
+
+// Unsure implements resident.Flow.
+func (l *ledger) Unsure(id int64) { l.messages[id-1].unsureSends++ }
 
 // Received implements resident.Flow.
 func (l *ledger) Received(id int64, addr string) {

@@ -19,8 +19,8 @@ func (e event) allowanceOf(s Scenario) allowance {
 	switch {
 	case s.uses&e.touches == 0:
 		return allowance{}
-	case s.connects&e.target != 0 && e.stallConnected > 0:
-		return allowance{e.harm, e.stallConnected}
+	case s.connects&e.target != 0:
+		return allowance{max(e.harm, e.harmConnected), max(e.stall, e.stallConnected)}
 	}
 	return allowance{e.harm, e.stall}
 }
@@ -29,7 +29,9 @@ func (e event) allowanceOf(s Scenario) allowance {
 func judge(s Setup, e event, l *ledger) error {
 	for i := l.judgedFrom; i < len(l.messages); i++ {
 		j := judgement{Setup: s, event: e, l: l, m: l.messages[i], allowed: e.allowanceOf(l.Scenario)}
-		if i+1 == l.stopsAt { // the event is long over
+		// The first message after the event is over may still find a closed connection. Routes take longer to settle.
+		isOver := i > 0 && l.messages[i-1].sentAt > l.eventAt.Add(e.duration()) && !l.routed
+		if isOver || i+1 == l.stopsAt {
 			j.allowed = allowance{}
 		}
 		if err := errors.Join(j.checkTroubles(), j.checkTime(), j.checkDeliveries(), j.checkZones()); err != nil {
@@ -97,17 +99,25 @@ func (j judgement) checkTime() error {
 // departure cannot.
 func (j judgement) mayLoseReceive() bool {
 	isAbrupt := j.allowed.harm == loss || j.allowed.harm >= refusals && j.event.silences
-	return isAbrupt && j.m.sentAt <= j.l.eventAt.Add(j.allowed.stall)
+	return isAbrupt && j.metEvent()
+}
+
+// metEvent reports whether the message can have been in the broker or the call that the event has hit. A broker that is
+// silent to the others may go on taking messages until it finds that out.
+func (j judgement) metEvent() bool {
+	until := j.l.eventAt + 1
+	if j.event.silences {
+		until = until.Add(j.allowed.stall)
+	}
+	return j.m.sentAt <= until
 }
 
 // checkDeliveries requires a cause for each repetition of a message, and that cause must concern this very message.
 func (j judgement) checkDeliveries() error {
 	l, m := j.l, j.m
 	allowed := 1
-	for _, t := range m.troubles {
-		if t.role == resident.Producer && t.harm() >= refusals && !l.exactlyOnce {
-			allowed++ // the producer has sent it again
-		}
+	if !l.exactlyOnce {
+		allowed += m.unsureSends
 	}
 	for _, d := range m.deliveries[min(1, len(m.deliveries)):] {
 		if d.afterTrouble && !d.afterAcknowledgement {
@@ -115,7 +125,7 @@ func (j judgement) checkDeliveries() error {
 		}
 	}
 	storedAt := m.acknowledgedAt.Add(l.forgets + j.writeTake())
-	if j.allowed.harm == loss && l.forgets > 0 && storedAt >= l.eventAt && m.sentAt <= l.eventAt.Add(j.allowed.stall) {
+	if j.allowed.harm == loss && l.forgets > 0 && storedAt >= l.eventAt && j.metEvent() {
 		allowed++ // a broker knew of its progress, and had not stored that
 	}
 	if len(m.deliveries) > allowed {

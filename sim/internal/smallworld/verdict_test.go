@@ -21,6 +21,7 @@ func TestTheVerdictOnOneMessage(t *testing.T) {
 	troubled := func(err error) func(*message) {
 		return func(m *message) { m.troubles = []trouble{{at: m.sentAt, role: resident.Producer, err: err}} }
 	}
+	unsure := func(m *message) { m.unsureSends++ }
 	repeated := func(m *message) { m.deliveries = append(m.deliveries, delivery{afterAcknowledgement: true}) }
 	for _, c := range []struct {
 		name    string
@@ -38,7 +39,8 @@ func TestTheVerdictOnOneMessage(t *testing.T) {
 		{"delayed too long by a crash", crashed, []func(*message){took(4100 * time.Millisecond)}, "may take 4.018s"},
 		{"evicted in a crash", crashed, []func(*message){troubled(resident.ErrEvicted)}, "evicted"},
 		{"repeated without a cause of its own", crashed, []func(*message){repeated}, "delivered 2 times"},
-		{"sent twice in a crash", crashed, []func(*message){repeated, troubled(io.EOF)}, ""},
+		{"sent twice in a crash", crashed, []func(*message){repeated, troubled(io.EOF), unsure}, ""},
+		{"repeated after a refused dial", crashed, []func(*message){repeated, troubled(io.EOF)}, "delivered 2 times"},
 		{"in another zone", elsewhere, []func(*message){func(m *message) { m.crossing = "from a to b" }}, "another zone"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -178,7 +178,11 @@ func (x *world) play(e event, at step) error {
 	if err != nil {
 		return err
 	}
-	return x.w.RunUntil(x.w.Now().Add(afterword))
+	end := x.w.Now().Add(afterword)
+	if x.leases && x.uses&e.touches != 0 { // an acknowledgement that was lost shows when its lease ends
+		end = max(end, at.at.Add(e.duration()+messageLease+afterword))
+	}
+	return x.w.RunUntil(end)
 }
 
 // awaitMessages waits until each application has had n round trips that began after a time.
