@@ -26,6 +26,7 @@ func (a *actor) checkShape(read *committedFetch, listed []listedAbort) error {
 		case b.Count() > 0:
 		case b.Control():
 			return fmt.Errorf("the control batch at offset %d is empty", b.BaseOffset())
+		case len(read.batches) == 1 && b.NextOffset() == read.logStart+1: // every client moves on by one offset
 		case b.NextOffset() < read.LastStable:
 			return fmt.Errorf("the batch at offset %d is empty, and the log continues after it", b.BaseOffset())
 		}

@@ -58,11 +58,12 @@ func (ts *Topics) skipGaps(id stream.ID, from int64) int64 {
 	return from
 }
 
-// endOfLeadingGap returns where a read from the log start offset must end: with the gap that begins there, if one does,
-// and at limit at the latest. A restore that lacks a checkpoint lowers the log start offset into a gap, and the next
-// batch may begin with deleted records. A consumer drops those only if it asks for the offset after the gap.
+// endOfLeadingGap returns where a read from the log start offset must end. A restore that lacks a checkpoint lowers
+// that offset by one, into a gap, and the next batch may begin with deleted records. A consumer drops those only if it
+// asks for the offset after the gap, so this read must end there. A longer gap ends where a batch begins, and some
+// clients would not get past an empty batch beyond their position (rule 67).
 func (p *Partition) endOfLeadingGap(logStart, limit int64) int64 {
-	if end := p.ps.topics.skipGaps(p.ID, logStart); end > logStart {
+	if end := p.ps.topics.skipGaps(p.ID, logStart); end == logStart+1 {
 		return min(end, limit)
 	}
 	return limit
