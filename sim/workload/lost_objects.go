@@ -331,6 +331,7 @@ func (d *lossDrill) crash() error {
 // await polls until check returns nil.
 func (d *lossDrill) await(oracle string, within host.Time, check func(polls int) error) error {
 	w := d.c.w
+	reads := len(d.reads)
 	for polls, until := 1, w.Now()+within; ; polls++ {
 		if err := w.RunUntil(w.Now().Add(lossPoll)); err != nil {
 			return err
@@ -338,6 +339,10 @@ func (d *lossDrill) await(oracle string, within host.Time, check func(polls int)
 		err := check(polls)
 		if err == nil {
 			return nil
+		}
+		if oracle == oracleLossStays && len(d.reads) > reads { // partitions come back as their state is rebuilt
+			reads = len(d.reads)
+			until = w.Now() + within
 		}
 		if w.Now() > until {
 			return blame(oracle, "%w\n%s", err, d.c.state())
