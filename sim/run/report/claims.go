@@ -158,10 +158,10 @@ var logClaims = []claim{{
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.ProducersStay},
 }, {
-	ID: "spot", Title: "A spot termination loses nothing", Checker: "Drain monitor, final log",
-	Method: "With enough notice and no other fault, a broker must leave no WAL to recover. " +
-		"Otherwise failover must preserve its records.",
-	Checkers: []string{"history:Lost", "liveness"},
+	ID: "spot", Title: "A spot termination loses nothing", Checker: "Final log, small worlds",
+	Method: "Every record must survive a drain, or the failover that cuts it short. " +
+		"With no other fault, a notice may delay clients no longer than a move.",
+	Checkers: []string{"history:Lost", "liveness", "service"},
 	Unit:     "terminations", ofClusters: true,
 	checked: func(r *run.Result) int { return nodeEvents(r).Notices + nodeEvents(r).Elastic.Reclaimed },
 	faults:  []faultClass{notices, reclaims, crashes},

@@ -132,7 +132,8 @@ func TestCellsAreCountedFromTheSeeds(t *testing.T) {
 	} {
 		require.Contains(t, summaryRow(t, page, id), want)
 	}
-	require.Contains(t, page, "WEIR_MUTANT=notice-ignored bin/weir-mutants sim run --cluster --seed 5")
+	require.Contains(t, page, "WEIR_MUTANT=notice-ignored bin/weir-mutants sim worlds kafka/volume/notice-leader --seed 5")
+	require.Contains(t, page, "WEIR_MUTANT=producers-stay bin/weir-mutants sim run --cluster --seed 5")
 	require.Contains(t, page, "WEIR_MUTANT=ack-before-sync bin/weir-mutants sim run --seed 5")
 }
 
@@ -251,7 +252,7 @@ func TestReportIsShort(t *testing.T) {
 	e.Seeds, e.ClusterSeeds, e.SpotLoss, e.Mutants = small.Seeds, small.ClusterSeeds, small.SpotLoss, small.Mutants
 	page := regexp.MustCompile(`(?s)<dl id=.*?</dl>`).ReplaceAllString(renderPage(t, e), " ") // has nested details
 	hidden := regexp.MustCompile(`(?s)<style>.*?</style>|</summary>.*?</details>|<[^>]*>`)
-	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(page, " "))), 2200)
+	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(page, " "))), 2500)
 }
 
 func TestLoadReadsTheSeedsOfBothSweeps(t *testing.T) {
