@@ -33,9 +33,10 @@ const (
 	modelStepsPerOp = 10
 	// modelPrefix keeps the names apart from those of other features.
 	modelPrefix = "m-"
-	// exactOps is the length of the programs that run after the faults.
-	exactOps = 25
 )
+
+// exactOps is the length of the programs that run after the faults. Those of SQS need no pause after each operation.
+var exactOps = map[Role]int{roleModelAMQP: 25, roleModelSQS: 50, roleModelMQTT: 25}
 
 // modelRoles is in the order of modelclient.Protocols.
 var modelRoles = []Role{roleModelAMQP, roleModelSQS, roleModelMQTT}
@@ -276,7 +277,7 @@ func (r *modelRun) runExactly(h host.Host, sc *host.Scope, client *Client) error
 		}
 		t.Rand = client.choices()
 		p = modelclient.NewProgram(target, rules, t.Rand)
-		err = p.Run(t, exactOps)
+		err = p.Run(t, exactOps[client.Role])
 		if err == nil {
 			r.c.exercised.Add(modelclient.WorkExact, 1)
 		}

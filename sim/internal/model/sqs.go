@@ -130,7 +130,13 @@ func (s *SQS) Draw(rng *rand.Rand) SQSOp {
 		op := s.planned[0]
 		s.planned = s.planned[1:]
 		q := s.queue(op.Queue.Name)
-		if op.Kind == Wait || !q.retired && s.chooseReceipt(rng, q, &op) {
+		switch {
+		case op.Kind == Wait:
+			return op
+		case q.retired:
+		case op.Kind == Publish:
+			return s.drawSend(rng, q)
+		case s.chooseReceipt(rng, q, &op):
 			return op
 		}
 	}
@@ -143,20 +149,24 @@ func (s *SQS) plan(rng *rand.Rand, q *sqsQueue) []SQSOp {
 	receive.Max = pick(rng, 1, 2, sqsBatchMax)
 	receive.Lease = pick(rng, 1, longLease)
 	isTarget := slices.ContainsFunc(s.queues, func(other *sqsQueue) bool { return other.DeadLetter == q.Name })
+	var fill []SQSOp // only dead letters enter a dead-letter queue
+	if !isTarget {
+		fill = slices.Repeat([]SQSOp{with(Publish)}, 1+rng.IntN(3))
+	}
 	switch n := rng.IntN(24); {
-	case n < 10 && !isTarget:
-		return []SQSOp{s.drawSend(rng, q)}
-	case n < 10:
-		return nil
-	case n < 16:
+	case n < 5:
+		return fill
+	case n < 12:
 		return []SQSOp{receive, with(pick(rng, Ack, Requeue)), with(pick(rng, Ack, Requeue, Wait))}
-	case n < 18 && q.FIFO && s.ReceiveAttempts: // an SDK that repeats a receive, after some of its messages were deleted
+	case n < 17 && q.FIFO && s.ReceiveAttempts: // an SDK that repeats a receive, after one of its messages was deleted
+		receive.Max = sqsBatchMax
+		receive.Lease = longLease
 		receive.Attempt = s.calls + 1
-		return []SQSOp{receive, with(Ack), receive}
+		return append(fill, receive, with(Ack), receive)
 	case n < 19: // a consumer that keeps failing
 		receive.Max = 1
 		receive.Lease = 0
-		return slices.Repeat([]SQSOp{receive}, receivesInPlace+2)
+		return append(fill, slices.Repeat([]SQSOp{receive}, receivesInPlace+2)...)
 	case n < 20 && !isTarget:
 		return []SQSOp{{Kind: pick(rng, Purge, Recreate), Queue: q.SQSQueue}}
 	case n < 23 && s.queue(s.Prefix+"small") != nil && !q.FIFO && !q.Small:

@@ -1,6 +1,7 @@
 package modelclient
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -13,10 +14,16 @@ func (d *amqpDriver) runExactly(steps []model.Step) error {
 	d.tick = (model.OpsPerTick*quietsPerOp*d.Quiet + time.Second).Round(time.Second)
 	var timedSince time.Duration // when the operation began that started the oldest pending TTL or delay
 	timed := false
+	depths := map[string]int{} // by queue
 	for i := range steps {
 		step := &steps[i]
 		if !timed {
 			timedSince = d.rules.Now()
+		}
+		if step.Op.Kind == model.Wait {
+			if err := d.checkNothingEarly(step, depths, timedSince+d.tick); err != nil {
+				return err
+			}
 		}
 		err := d.runStep(step)
 		late := (timed || step.Timed) && step.Op.Kind != model.Wait && d.rules.Now()-timedSince >= d.tick
@@ -27,8 +34,39 @@ func (d *amqpDriver) runExactly(steps []model.Step) error {
 			return err
 		}
 		timed = step.Timed
+		if step.Op.Kind == model.DeleteQueue {
+			delete(depths, step.Op.Queue.Name)
+		}
+		for _, depth := range step.Depths {
+			depths[depth.Queue] = depth.Messages
+		}
 	}
 	return nil
+}
+
+// checkNothingEarly requires that nothing has happened yet, shortly before the first TTL or delay of a Wait is due.
+func (d *amqpDriver) checkNothingEarly(wait *model.Step, depths map[string]int, due time.Duration) error {
+	d.sleep(max(0, due-d.rules.Now()-d.tick/4))
+	var got model.AMQPResult
+	if err := cmp.Or(d.awaitDeliveries(&got, 0), d.connect(0)); err != nil {
+		return err
+	}
+	changed := len(got.Deliveries) > 0
+	for _, depth := range wait.Depths {
+		m, err := d.conns[0].call(wire.Method{ID: wire.QueueDeclare, Queue: depth.Queue, Passive: true})
+		if err != nil {
+			return err
+		}
+		changed = changed || int(m.Messages) != depths[depth.Queue]
+	}
+	switch left := due - d.rules.Now(); {
+	case !changed:
+		return nil
+	case left <= 0:
+		return unserved("the operations outlasted a TTL or delay of %v", d.tick)
+	default:
+		return fmt.Errorf("a message has moved %v before the end of its TTL or delay", left)
+	}
 }
 
 func (d *amqpDriver) runStep(step *model.Step) error {
