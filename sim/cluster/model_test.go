@@ -87,7 +87,7 @@ func (w *modelWorld) task(sc *host.Scope) modelclient.Task {
 func (w *modelWorld) run(sc *host.Scope, brokers []string) error {
 	group := host.NewGroup(w.h, sc)
 	for _, tenant := range []string{"", "red", "red-b"} {
-		space := modelclient.NewNamespace(tenant, brokers, w.script.World().Wall)
+		space := modelclient.NewNamespace(tenant, func() []string { return brokers }, w.script.World().Wall)
 		// A broker learns of a new user a moment after the one that has stored it.
 		for attempt := 0; !space.Prepare(w.task(sc)); attempt++ {
 			if attempt == 10 {

@@ -156,7 +156,7 @@ func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Tar
 	space := r.namespaces[tenant]
 	if space == nil {
 		wall := func() time.Time { return r.c.w.Wall().Add(r.c.wallOffset) }
-		space = &modelNamespace{Namespace: modelclient.NewNamespace(tenant, (&queueRun{c: r.c}).Brokers(), wall)}
+		space = &modelNamespace{Namespace: modelclient.NewNamespace(tenant, (&queueRun{c: r.c}).Brokers, wall)}
 		r.namespaces[tenant] = space
 	}
 	if !space.ready && !space.preparing {
@@ -169,16 +169,19 @@ func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Tar
 
 // rules returns those of a program that begins now.
 func (r *modelRun) rules(prefix string, faults bool) model.Rules {
-	began := r.c.w.Now()
+	// A restore goes on in another world, which continues only the wall clock.
+	began, epoch := r.c.w.Now(), r.c.w.Wall().Add(-r.c.w.Now().Sub(0))
+	var worst time.Duration
 	return model.Rules{
 		Dialect: model.Weir(), Prefix: prefix, Faults: faults,
-		Now: func() time.Duration { return r.c.w.Now().Sub(0) },
+		Now: func() time.Duration { return r.c.w.Wall().Sub(epoch) },
 		Skew: func() time.Duration {
 			e := r.c.brokerClockError(began)
 			if !faults { // it begins after all clocks were set forward
 				return max(0, e.Ahead-r.c.wallOffset) + e.Behind
 			}
-			return e.Ahead + e.Behind
+			worst = max(worst, e.Ahead+e.Behind)
+			return worst
 		},
 	}
 }

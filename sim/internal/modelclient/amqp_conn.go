@@ -38,7 +38,7 @@ type amqpMessage struct {
 }
 
 func (p *Program) dialAMQP() (*amqpConn, error) {
-	l, err := p.dial(p.Addrs)
+	l, err := p.dial(p.Addrs())
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ func (d *mqttDriver) drain() error {
 func (d *mqttDriver) judge(op model.MQTTOp) error {
 	v := &d.devices[op.Client]
 	if op.Kind == model.Connect {
-		conn, err := d.dial(d.Addrs)
+		conn, err := d.dial(d.Addrs())
 		if err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ func (p Protocol) Port() string {
 type Namespace struct {
 	tenant   string
 	login    *queueclient.Login // nil without a tenant
-	brokers  []string
+	brokers  func() []string
 	prepared int // steps of Prepare that have succeeded
 }
 
@@ -36,7 +36,7 @@ type Namespace struct {
 const VHost = "shop"
 
 // NewNamespace takes the names of the brokers' machines, and the time by which requests are signed. tenant may be "".
-func NewNamespace(tenant string, brokers []string, wall func() time.Time) *Namespace {
+func NewNamespace(tenant string, brokers func() []string, wall func() time.Time) *Namespace {
 	n := &Namespace{tenant: tenant, brokers: brokers}
 	if tenant != "" {
 		n.login = &queueclient.Login{User: "user-of-" + tenant, Password: "model-password", Wall: wall}
@@ -65,7 +65,8 @@ func (n *Namespace) Prepare(t Task) bool {
 // Target returns the namespace as a protocol's clients reach it. vhost is "" or VHost.
 func (n *Namespace) Target(protocol Protocol, vhost string) Target {
 	return Target{
-		Protocol: protocol, Addrs: n.addrs(n.login, protocol.Port()), Login: n.login, VHost: vhost,
+		Protocol: protocol, Login: n.login, VHost: vhost,
+		Addrs:   func() []string { return n.addrs(n.login, protocol.Port()) },
 		Label:   cmp.Or(n.tenant, "everyone") + "/" + vhost,
 		NewHTTP: func(conn io.ReadWriter) HTTPClient { return simhttp.NewClient(conn) },
 		Redrive: func(t Task, from, to string) {
@@ -78,7 +79,7 @@ func (n *Namespace) addrs(login *queueclient.Login, port string) (addrs []string
 	if login != nil {
 		port = queueclient.LoginPort(port)
 	}
-	for _, broker := range n.brokers {
+	for _, broker := range n.brokers() {
 		addrs = append(addrs, broker+":"+port)
 	}
 	return addrs

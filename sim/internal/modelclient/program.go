@@ -58,7 +58,7 @@ const (
 // Target is a namespace on some servers.
 type Target struct {
 	Protocol Protocol
-	Addrs    []string
+	Addrs    func() []string    // may change, as when a backup is restored into another cluster
 	Login    *queueclient.Login // may be nil
 	VHost    string
 	// Label is in each body, and tells this target's messages from those of another that uses the same names.

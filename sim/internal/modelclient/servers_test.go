@@ -50,7 +50,8 @@ func compare(t *testing.T, protocol Protocol, port string) {
 	h, err := oshost.New(oshost.Config{Data: t.TempDir()})
 	must(t, err)
 	defer h.Close(nil)
-	target := Target{Protocol: protocol, Addrs: []string{loopback + ":" + port}, Label: "peer", NewHTTP: newRealHTTP}
+	addrs := func() []string { return []string{loopback + ":" + port} }
+	target := Target{Protocol: protocol, Addrs: addrs, Label: "peer", NewHTTP: newRealHTTP}
 	sc, end := host.NewRoot(h)
 	defer end(nil)
 	began := h.Now()

@@ -112,7 +112,7 @@ func (d *sqsDriver) connect() (err error) {
 	if d.conn != nil {
 		return nil
 	}
-	if d.conn, err = d.dial(d.Addrs); err == nil {
+	if d.conn, err = d.dial(d.Addrs()); err == nil {
 		d.http = d.NewHTTP(d.conn)
 	}
 	return err
