@@ -169,12 +169,11 @@ func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Tar
 
 // rules returns those of a program that begins now.
 func (r *modelRun) rules(prefix string, faults bool) model.Rules {
-	// A restore goes on in another world, which continues only the wall clock.
-	began, epoch := r.c.w.Now(), r.c.w.Wall().Add(-r.c.w.Now().Sub(0))
-	var worst time.Duration
+	began := r.c.w.Now()
+	var worst time.Duration // is kept here, because the world of a restore does not know the earlier clock errors
 	return model.Rules{
 		Dialect: model.Weir(), Prefix: prefix, Faults: faults,
-		Now: func() time.Duration { return r.c.w.Wall().Sub(epoch) },
+		Now: func() time.Duration { return r.c.w.Now().Sub(0) },
 		Skew: func() time.Duration {
 			e := r.c.brokerClockError(began)
 			if !faults { // it begins after all clocks were set forward
