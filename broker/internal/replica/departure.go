@@ -16,7 +16,8 @@ const (
 
 // departure lets a planned move wait for the operations that it would otherwise cut in two, such as the copy of a dead
 // letter and the removal of its original. The next leader would have to repeat those, or report an unknown outcome. It
-// protects nothing against a crash. While the move waits, the partition serves the requests that need no such operation.
+// protects nothing against a crash. While the move waits, the partition serves the requests that need no such
+// operation.
 type departure struct {
 	operations atomic.Int32
 	due        atomic.Bool
