@@ -232,7 +232,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/internal/model": {level: 0},
 	"sim/internal/modelclient": {level: 60, may: []string{
 		"host", "internal/amqpwire", "internal/httpwire", "internal/httpwire/simhttp", "internal/manage",
-		"sim/internal/model", "sim/internal/mqttclient", "sim/internal/queueclient",
+		"internal/tenant", "sim/internal/model", "sim/internal/mqttclient", "sim/internal/queueclient",
 	}},
 	"sim/internal/interop": {level: 60, may: []string{
 		"broker/batch", "check", "host", "internal/amqpwire", "internal/httpwire", "internal/rocketmqpb", "internal/tenant",

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/model"
 	"github.com/weirmq/weir/sim/internal/modelclient"
 	"github.com/weirmq/weir/sim/internal/queueclient"
@@ -185,6 +187,22 @@ func (r *modelRun) rules(prefix string, faults bool) model.Rules {
 	}
 }
 
+// interruptedIn returns model.Rules.Interrupted for the queues of a namespace.
+func (r *modelRun) interruptedIn(target modelclient.Target) func([]string, bool, time.Duration) bool {
+	return func(queues []string, delayed bool, since time.Duration) bool {
+		var route faultlog.Route
+		for _, queue := range queues {
+			route.Holders = append(route.Holders, target.StoredName(queue))
+		}
+		if delayed {
+			route.Holders = append(route.Holders, queueclient.DelayTopic)
+		}
+		return slices.ContainsFunc(r.c.faultLog.Interruptions(route), func(f check.QueueInterruption) bool {
+			return f.Until >= int64(since)
+		})
+	}
+}
+
 func modelTask(a *actor, sc *host.Scope, rng *rand.Rand) modelclient.Task {
 	return modelclient.Task{Host: a.h, Scope: sc, Rand: rng, Patience: a.wire.timeout.Sub(0), Quiet: 20 * time.Millisecond}
 }
@@ -199,7 +217,9 @@ func (r *modelRun) do(a *actor, sc *host.Scope, op *Op) {
 		if !ready {
 			return
 		}
-		r.programs[a.id] = modelclient.NewProgram(target, r.rules(modelPrefix, true), client.choices())
+		rules := r.rules(modelPrefix, true)
+		rules.Interrupted = r.interruptedIn(target)
+		r.programs[a.id] = modelclient.NewProgram(target, rules, client.choices())
 	}
 	for range modelStepsPerOp {
 		if r.judge(r.programs[a.id], r.programs[a.id].Step(t)) != nil {
@@ -266,7 +286,7 @@ func (r *modelRun) drain(p *modelclient.Program) error {
 }
 
 // runExactly runs a new program after the faults, and requires its exact results. The cluster may still move a
-// partition or be slow, so the program fails only if it differs at three paces.
+// partition or be slow, which changes the order of races, so the program may try three paces. One must be exact.
 func (r *modelRun) runExactly(h host.Host, sc *host.Scope, client *Client) error {
 	var p *modelclient.Program
 	var err error
@@ -282,9 +302,10 @@ func (r *modelRun) runExactly(h host.Host, sc *host.Scope, client *Client) error
 		err = p.Run(t, exactOps[client.Role])
 		if err == nil {
 			r.c.exercised.Add(modelclient.WorkExact, 1)
-		}
-		if err == nil || errors.Is(err, modelclient.ErrUnserved) {
 			return nil
+		}
+		if errors.Is(err, modelclient.ErrForeign) {
+			break
 		}
 	}
 	return blame(oracleModel, "after healing, %w\n%s", err, p)

@@ -40,7 +40,8 @@ type trace struct {
 	queue     *Queue
 	notBefore time.Duration
 	ordered   bool // its publisher had a confirm, so it entered the queue in the order of its ID
-	repeats   bool // a broker has moved it here, and a failover can do that twice
+	moved     bool // a broker has moved it here, and an interruption can make it do that twice
+	merges    bool // several routes lead it here
 	seen      bool
 	doomed    bool     // a client has rejected it, or it may have exceeded the length limit
 	released  bool     // a client has asked for its removal
@@ -51,7 +52,8 @@ type trace struct {
 // passage is the routing of a message at a time that the clients do not know.
 type passage struct {
 	envelope
-	from      *Queue // nil unless it is a dead letter
+	from      *Queue        // nil unless it is a dead letter
+	sentAt    time.Duration // unless it is one
 	notBefore time.Duration
 	confirmed bool
 	routed    bool     // the ledger has routed it at least once
@@ -140,7 +142,7 @@ func (l *AMQPLedger) Begin(op AMQPOp) {
 	case Publish:
 		l.current = nil
 		for i := range op.Messages {
-			p := &passage{envelope: op.Messages[i].envelope()}
+			p := &passage{envelope: op.Messages[i].envelope(), sentAt: l.Now()}
 			if p.Delayed {
 				p.notBefore = l.Now() + LedgerTick
 			}
@@ -263,7 +265,7 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 		others := filter(l.tracesIn(q), func(t *trace) bool { return t.ID == p.ID })
 		t := find(others, func(t *trace) bool { return t.keys[0] == p.keys[0] })
 		if t == nil {
-			t = &trace{envelope: p.envelope, queue: q, notBefore: p.notBefore, repeats: moved}
+			t = &trace{envelope: p.envelope, queue: q, notBefore: p.notBefore, moved: moved}
 			l.traces = append(l.traces, t)
 			// With others it may be a cycle, which servers drop.
 			if len(others) == 0 {
@@ -271,7 +273,7 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 			}
 		}
 		if !slices.Contains(p.reached, t) {
-			t.repeats = true
+			t.merges = true
 			p.merges = true
 			continue
 		}
@@ -289,13 +291,13 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 // mayOverflow reports whether enough messages may be behind one that its queue drops it.
 func (l *AMQPLedger) mayOverflow(t *trace) bool {
 	q := t.queue
-	if q.Overflow != dropHead || t.gone && !t.repeats {
+	if q.Overflow != dropHead || t.gone && !t.moved && !t.merges {
 		return false
 	}
 	behind := 0
 	for _, other := range l.tracesIn(q) {
 		switch {
-		case other.repeats:
+		case other.moved, other.merges:
 			return true
 		case other != t && !other.gone && !other.precedes(t):
 			behind++
@@ -330,7 +332,7 @@ func (l *AMQPLedger) Delivered(d Delivery) error {
 		return fmt.Errorf("no route leads message %d to %s with the key %q", d.ID, d.Queue, d.Key)
 	case l.Now()+l.Skew() < t.notBefore:
 		return fmt.Errorf("message %d arrived %v before the end of its delay", d.ID, t.notBefore-l.Now())
-	case t.repeats:
+	case l.mayRepeat(t):
 	case t.gone:
 		return fmt.Errorf("message %d is back in %s after its removal was confirmed", d.ID, d.Queue)
 	case t.seen && !d.Redelivered:
@@ -345,6 +347,23 @@ func (l *AMQPLedger) Delivered(d Delivery) error {
 	t.seen = true
 	l.held[d.Client] = append(l.held[d.Client], holding[trace]{message: t, queue: q})
 	return nil
+}
+
+// mayRepeat reports whether a queue may have several copies of a message.
+func (l *AMQPLedger) mayRepeat(t *trace) bool {
+	if !t.moved {
+		return t.merges
+	}
+	// A second copy in any queue on its way becomes a second dead letter.
+	var queues []string
+	for _, other := range filter(l.traces, func(other *trace) bool { return other.ID == t.ID }) {
+		if other.merges {
+			return true
+		}
+		queues = append(queues, other.queue.Name)
+	}
+	published := find(l.passages, func(p *passage) bool { return p.ID == t.ID })
+	return l.Interrupted(queues, published.Delayed, published.sentAt)
 }
 
 // checkOrder requires that other consumers, live or lost, have room for all the messages that a delivery has passed.

@@ -13,7 +13,8 @@ import (
 
 func faultRules() Rules {
 	zero := func() time.Duration { return 0 }
-	return Rules{Dialect: Weir(), Faults: true, Now: zero, Skew: zero}
+	never := func([]string, bool, time.Duration) bool { return false }
+	return Rules{Dialect: Weir(), Faults: true, Now: zero, Skew: zero, Interrupted: never}
 }
 
 func requireVerdict(t *testing.T, want string, err error) {

@@ -294,7 +294,8 @@ func (m *MQTT) Delivered(d MQTTDelivery) error {
 	if e == nil {
 		// The acknowledgement may have been lost with an earlier connection.
 		repeated := find(offers, func(e *expected) bool { return m.Faults && e.lastConnection < s.connections })
-		if repeated == nil || d.QoS == 2 && !d.Retain {
+		// At QoS 0 a session keeps only what was published as retained, and at QoS 2 it knows what it has delivered.
+		if repeated == nil || d.QoS == 0 && !repeated.Retain || d.QoS == 2 && !d.Retain {
 			return fmt.Errorf("%s may not get %s, or not again", s.connect.ClientID, Describe(d))
 		}
 		repeated.lastConnection = s.connections

@@ -19,6 +19,9 @@ type Rules struct {
 	// Now returns the true time. Skew bounds how far the servers' clocks have been from it, and from each other.
 	Now  func() time.Duration
 	Skew func() time.Duration
+	// Interrupted is needed with Faults. It reports whether a broker can have repeated the move of a message between some
+	// queues, or out of its delay, since a time: a broker that held it was lost, or its copy had an unknown outcome.
+	Interrupted func(queues []string, delayed bool, since time.Duration) bool
 }
 
 // Dialect lists all that the model expects of weir and not of the server whose protocol it speaks. The zero value

@@ -70,7 +70,9 @@ type sqsQueue struct {
 	purging  bool // a Purge without a response may still empty it
 	retired  bool // a Recreate without a response may still delete it
 	redriven *sqsQueue
-	letters  []*letter // in the order of sending
+	// redriveFailed says that a redrive may have stopped between its copies and the removal of their originals.
+	redriveFailed bool
+	letters       []*letter // in the order of sending
 }
 
 // letter is a message that may be in a queue.
@@ -241,7 +243,7 @@ func (s *SQS) Begin(op SQSOp) {
 	}
 	// A dead-letter queue comes before its source, and passes on what it gets.
 	for _, q := range slices.Backward(s.queues) {
-		for _, l := range filter(q.letters, func(l *letter) bool { return !l.gone || s.repeats(l) }) {
+		for _, l := range filter(q.letters, func(l *letter) bool { return !l.gone || s.wasMoved(l) }) {
 			// Under faults a receive can count although its response never left the cluster.
 			if q.MaxReceives > 0 && (s.Faults || l.receives >= q.MaxReceives) {
 				l.mayMoveTo(s.queue(q.DeadLetter))
@@ -271,8 +273,24 @@ func (l *letter) mayMoveTo(q *sqsQueue) {
 	}
 }
 
-// repeats reports whether a failover may have stored a message twice, because a broker has moved it.
-func (s *SQS) repeats(l *letter) bool {
+// mayRepeat reports whether a queue may have several copies of a message.
+func (s *SQS) mayRepeat(l *letter) bool {
+	if !s.wasMoved(l) {
+		return false
+	}
+	var queues []string
+	for _, q := range filter(s.queues, func(q *sqsQueue) bool { return q.letter(l.ID) != nil }) {
+		if q.redriveFailed && l.moved {
+			return true
+		}
+		queues = append(queues, q.Name)
+	}
+	first := s.queue(l.Queue.Name)
+	return s.Interrupted(queues, first.delayOf(l.SQSOp) > 0, first.letter(l.ID).sentAt)
+}
+
+// wasMoved reports whether a broker may have copied a message under faults: as a dead letter, or after its delay.
+func (s *SQS) wasMoved(l *letter) bool {
 	return s.Faults && (l.moved || !s.queue(l.Queue.Name).FIFO && s.queue(l.Queue.Name).delayOf(l.SQSOp) > 0)
 }
 
@@ -283,6 +301,8 @@ func (s *SQS) Abandon(op SQSOp) {
 		q.purging = true
 	case Recreate:
 		q.retired = true
+	case Redrive:
+		q.redriveFailed = true
 	}
 }
 
@@ -336,7 +356,9 @@ func (s *SQS) received(q *sqsQueue, op SQSOp, got []Received) error {
 		if l == nil {
 			return fmt.Errorf("nothing has put message %d into %s", r.ID, q.Name)
 		}
-		if err := s.checkDelivery(q, op, l, r.Count, batch); err != nil && !s.repeats(l) {
+		// Another copy has its own lease and count, but no copy comes before the end of the delay.
+		isEarly := l.receives == 0 && s.Now()+s.Skew() < l.hiddenUntil
+		if err := s.checkDelivery(q, op, l, r.Count, batch); err != nil && (isEarly || !s.mayRepeat(l)) {
 			return fmt.Errorf("message %d came from %s %w", r.ID, q.Name, err)
 		}
 		batch = append(batch, l)

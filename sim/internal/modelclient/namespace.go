@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
@@ -69,8 +70,17 @@ func (n *Namespace) Target(protocol Protocol, vhost string) Target {
 		Addrs:   func() []string { return n.addrs(n.login, protocol.Port()) },
 		Label:   cmp.Or(n.tenant, "everyone") + "/" + vhost,
 		NewHTTP: func(conn io.ReadWriter) HTTPClient { return simhttp.NewClient(conn) },
-		Redrive: func(t Task, from, to string) {
-			n.manage(t, manage.Request{Op: manage.Redrive, Name: from, To: to, Limit: t.Rand.IntN(4)})
+		StoredName: func(queue string) string {
+			if protocol == AMQP && vhost != "" {
+				queue = "vhost-" + vhost + "--" + queue
+			}
+			if n.tenant != "" {
+				queue = tenant.NamespaceOf(n.tenant).Add(queue)
+			}
+			return queue
+		},
+		Redrive: func(t Task, from, to string) bool {
+			return n.manage(t, manage.Request{Op: manage.Redrive, Name: from, To: to, Limit: t.Rand.IntN(4)})
 		},
 	}
 }

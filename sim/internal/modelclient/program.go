@@ -46,6 +46,9 @@ var (
 	ErrOwed = errors.New("a message is missing")
 )
 
+// ErrForeign is the contradiction that no timing explains: a message of another namespace, or of nobody.
+var ErrForeign = errors.New("a message was not sent in this namespace")
+
 const (
 	dialTimeout = 500 * time.Millisecond
 	// pollTime is how long a read waits if nothing has to arrive.
@@ -66,7 +69,9 @@ type Target struct {
 	// NewHTTP returns the client of an SQS connection.
 	NewHTTP func(io.ReadWriter) HTTPClient
 	// Redrive moves the messages of one queue to another, as far as it can. Dialect.OperatorRedrive needs it.
-	Redrive func(t Task, from, to string)
+	Redrive func(t Task, from, to string) (succeeded bool)
+	// StoredName returns the topic of a queue in weir. It is nil for other servers.
+	StoredName func(queue string) string
 }
 
 // HTTPClient sends requests over one connection.
@@ -193,7 +198,7 @@ func (p *Program) identify(body string) (id int, _ error) {
 		id, _ = strconv.Atoi(words[1]) // the comparison finds a bad number
 	}
 	if body != p.body(id, bodyBytes) && body != p.body(id, largeBodyBytes) {
-		return 0, fmt.Errorf("the body %.80q was not sent in this namespace", body)
+		return 0, fmt.Errorf("%w: %.80q", ErrForeign, body)
 	}
 	return id, nil
 }

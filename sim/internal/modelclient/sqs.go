@@ -144,7 +144,9 @@ func (d *sqsDriver) perform(op *model.SQSOp) (got []model.Received, err error) {
 	case model.Purge:
 		_, err = d.call("PurgeQueue", queue, sqsRequest{})
 	case model.Redrive:
-		d.Redrive(d.Task, queue, op.Target)
+		if !d.Redrive(d.Task, queue, op.Target) {
+			d.model.Abandon(*op) // a message that its target refuses fails it too, so the program goes on
+		}
 	}
 	return nil, err
 }
