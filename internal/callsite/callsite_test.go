@@ -33,7 +33,7 @@ func TestAStepGivesOneCallItsOutcome(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			step := fault.Step{Nth: 2, Target: string(callsite.TxnMarker), Kind: c.kind, For: time.Second, Arg: c.arg}
 			w := sim.New(sim.Config{Plan: fault.Plan{step}})
-			defer w.Close()
+			defer func() { require.NoError(t, w.Close()) }()
 			var faults []callsite.Fault
 			var got error
 			applied, returned := never, never

@@ -135,7 +135,8 @@ func (m mqttClient) consume(c *client) error {
 	if m.shared {
 		filter = "$share/" + c.Name + "/" + c.Name
 	}
-	if err == nil && !(m.persistent && c.started) {
+	isSubscribed := m.persistent && c.started
+	if err == nil && !isSubscribed {
 		err = c.writeMQTT(mqttSubscribe|mqttReserved, "\x00\x01"+mqttString(filter)+string([]byte{m.qos}))
 	}
 	for err == nil {

@@ -11,14 +11,13 @@ import (
 	"github.com/weirmq/weir/sim/internal/resident"
 )
 
-// harm is the most that an event may do to a client besides delaying it. Each includes those before it.
+// harm is the most that an event may do to a client besides delaying it. Each includes those before it, and 0 is no
+// error at all.
 type harm int
 
 const (
-	// none is no error at all.
-	none harm = iota
 	// redirects are the errors that tell a Kafka client of a new leader or coordinator.
-	redirects
+	redirects harm = iota + 1
 	// refusals are any errors on a connection that stays. The outcome of a request may be unknown.
 	refusals
 	// failures also close connections.
