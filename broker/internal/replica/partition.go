@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
 	"github.com/weirmq/weir/broker/partition"
@@ -21,6 +22,8 @@ type Partition struct {
 	retention      *partRetention      // used by the retention task only; nil until it has records to expire
 	cleaning       *compaction.Tracker // used by the compaction task only, through tracker
 	checkpointWait checkpointWait      // used by the retention task only
+
+	startsWithoutGap atomic.Bool // spares fetches the metadata; see endOfLeadingGap
 
 	mu      host.Mutex        // guards the fields below
 	log     *partition.Log    // offsets, producers, epochs

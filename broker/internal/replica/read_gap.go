@@ -63,9 +63,13 @@ func (ts *Topics) skipGaps(id stream.ID, from int64) int64 {
 // asks for the offset after the gap, so this read must end there. A longer gap ends where a batch begins, and some
 // clients would not get past an empty batch beyond their position (rule 67).
 func (p *Partition) endOfLeadingGap(logStart, limit int64) int64 {
+	if p.startsWithoutGap.Load() {
+		return limit
+	}
 	if end := p.ps.topics.skipGaps(p.ID, logStart); end == logStart+1 {
 		return min(end, limit)
 	}
+	p.startsWithoutGap.Store(true) // only a restore makes such a gap, and that is over before a partition opens
 	return limit
 }
 
