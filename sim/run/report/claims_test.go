@@ -38,7 +38,8 @@ func source(t *testing.T, dirs ...string) string {
 }
 
 func TestClaimsNameExistingCheckersFaultsAndMutants(t *testing.T) {
-	simulator, history, fsck := source(t, "sim/workload", "sim/cluster"), source(t, "check"), source(t, "fsck")
+	simulator := source(t, "sim/workload", "sim/cluster", "sim/run")
+	history, fsck := source(t, "check"), source(t, "fsck")
 	declared := func(checker string) bool {
 		switch family, kind, _ := strings.Cut(checker, ":"); family {
 		case "history":
