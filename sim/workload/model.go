@@ -252,7 +252,9 @@ func (r *modelRun) settle() error {
 			r.c.exercised.Add(modelclient.WorkTenants, p.Deliveries)
 		}
 	}
-	if r.c.mayLackFeatureLevel() {
+	// An autoscaler goes on ending brokers after the faults, so its world has no exact results.
+	hasFleet := r.c.settings.Cluster != nil && r.c.settings.Cluster.Fleet != nil
+	if r.c.mayLackFeatureLevel() || hasFleet {
 		return nil
 	}
 	return r.c.w.Do(r.c.w.Machine(adminMachine), func(h host.Host, sc *host.Scope) error {
