@@ -22,10 +22,17 @@ func (vs *volumes) sweepLoop(sc *host.Scope) error {
 	return nil
 }
 
+// lateCreateWait is the least time between the two deletions of a volume whose WAL was never opened. Its create may
+// have timed out and take effect after the first. With the default sweep interval they are an hour apart.
+const lateCreateWait = 30 * time.Second
+
+// leftovers has the released WALs that a sweep saw, each with the time at which its volume was first deleted, or 0.
+type leftovers map[metadata.UUID]host.Time
+
 // sweepReleased removes volumes of released WALs that are not known to be deleted, and returns whose it saw. before is
 // what it returned last: what is new since then, who released it may be removing now. nil is the start.
-func (vs *volumes) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) map[metadata.UUID]bool {
-	left := map[metadata.UUID]bool{}
+func (vs *volumes) sweepReleased(sc *host.Scope, before leftovers) leftovers {
+	left := leftovers{}
 	var list []metadata.WAL
 	vs.meta.Read(func(s *metadata.State) {
 		others := vs.inDirectories() || vs.member.IsFirstLive(s)
@@ -35,14 +42,16 @@ func (vs *volumes) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) 
 			if !over || w.Lost || w.OfObjects() {
 				continue
 			}
-			left[w.ID] = true
+			deletedAt, seen := before[w.ID]
+			left[w.ID] = deletedAt
 			maker, _ := s.Broker(w.Broker)
-			if own && before == nil || before[w.ID] && (own || others && !maker.Live) {
+			if own && before == nil || seen && (own || others && !maker.Live) {
 				list = append(list, w)
 			}
 		}
 	})
 	for _, w := range list {
+		began := vs.h.Now()
 		found, err := vs.removeWAL(sc, w)
 		failing.WALRemove.For(w.ID.String()).Every(vs.cfg.SweepEvery).Report(vs.h.Log(), err)
 		switch {
@@ -54,9 +63,19 @@ func (vs *volumes) sweepReleased(sc *host.Scope, before map[metadata.UUID]bool) 
 		case w.Broker != vs.member.NodeID && vs.inDirectories():
 			continue // it may be on a machine that this broker does not see
 		}
-		vs.forgetWAL(sc, &w)
+		if left[w.ID] == 0 {
+			left[w.ID] = vs.h.Now()
+		}
+		if !vs.mayBeCreatedLate(w) || began.Sub(left[w.ID]) >= lateCreateWait {
+			vs.forgetWAL(sc, &w)
+		}
 	}
 	return left
+}
+
+// mayBeCreatedLate reports whether the provider may never have confirmed that it created the WAL's volume.
+func (vs *volumes) mayBeCreatedLate(w metadata.WAL) bool {
+	return w.Opened == 0 && vs.home == nil && !vs.inDirectories()
 }
 
 // lateDeleteTimeout bounds how long a failed start tries to delete its volume.
