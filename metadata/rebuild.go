@@ -229,6 +229,10 @@ func (st *stream) startWithHole() {
 	if st.logStart == 0 || slices.ContainsFunc(st.ranges, func(r *rng) bool { return r.checkpointAt >= st.logStart }) {
 		return
 	}
+	// An earlier restore may have lowered it. A second step down would uncover deleted records of the first batch.
+	if slices.ContainsFunc(st.holes, func(h *hole) bool { return h.from <= st.logStart && st.logStart < h.to }) {
+		return
+	}
 	for _, r := range st.ranges {
 		if len(r.refs) > 0 {
 			r.refs[0].start = max(r.refs[0].start, st.logStart)

@@ -130,3 +130,15 @@ func salvageOf(snapshot, final *State) Salvage {
 	}
 	return found
 }
+
+func TestASecondRestoreWithoutACheckpointKeepsTheLogStartOffset(t *testing.T) {
+	r := &rng{start: 0, end: 9, committed: 9, checkpointAt: -1, refs: []ref{{start: 0, end: 9}}}
+	st := &stream{logStart: 5, ranges: []*rng{r}}
+	for range 2 {
+		st.startWithHole()
+		(&rebuild{}).fillHoles(st, r)
+		require.EqualValues(t, 4, st.logStart)
+		require.Len(t, st.holes, 1)
+		require.Equal(t, [2]int64{4, 5}, [2]int64{st.holes[0].from, st.holes[0].to})
+	}
+}
