@@ -30,16 +30,27 @@ func (l *recentLoads) admit(key loadKey, attempt uint64, now host.Time) bool {
 	if attempt == 0 {
 		return true
 	}
-	if now >= l.rotateAt {
-		l.previous = l.current
-		l.current = map[loadKey]uint64{}
-		l.rotateAt = now.Add(loadMemory)
-	}
+	l.rotate(now)
 	if attempt < max(l.current[key], l.previous[key]) {
 		return false
 	}
 	l.current[key] = attempt
 	return true
+}
+
+// rotate forgets the older half of the loads once every loadMemory.
+func (l *recentLoads) rotate(now host.Time) {
+	if now < l.rotateAt {
+		return
+	}
+	l.previous = l.current
+	l.current = map[loadKey]uint64{}
+	l.rotateAt = now.Add(loadMemory)
+}
+
+// forgetOldLoads frees what a burst of loads has left, when no further load comes.
+func (p *statePartition) forgetOldLoads() {
+	_ = p.Do(func() { p.loads.rotate(p.s.h.Now()) }) // a partition that has closed is freed whole
 }
 
 // nextLoadAttempt returns the number that a load carries as its sequence, or 0 while an owner may not expect one.

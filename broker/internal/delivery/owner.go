@@ -203,6 +203,7 @@ func (s *Service) maintain(sc *host.Scope) {
 		for _, p := range s.router.Open() {
 			p.forgetDeletedTopics(sc)
 			p.dropExpiredQueueGroups()
+			p.forgetOldLoads()
 		}
 	}
 }
