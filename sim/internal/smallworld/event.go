@@ -46,6 +46,8 @@ type event struct {
 	stallConnected time.Duration
 	// lasts is for how long after the event a message may be delayed, if that is longer than the stall.
 	lasts time.Duration
+	// keepsConnections says that only a protocol without error responses may close a connection, whatever the harm.
+	keepsConnections bool
 	// silences says that a node or a link stops responding, which the others may report.
 	silences bool
 	// reported, unless empty, must show in the health of some node.
@@ -215,7 +217,7 @@ func linkEvent(a, b part) event {
 	return event{
 		name: "cut-" + a.String() + "-from-" + b.String(), target: a, touches: a | b,
 		happen: func(x *world, m *member) { x.cut(m, x.playing(b)) },
-		harm:   failures, stall: failoverStall, silences: true,
+		harm:   failures, keepsConnections: true, stall: failoverStall, silences: true,
 	}
 }
 
@@ -272,10 +274,14 @@ func callEvents() (list []event) {
 		{"call-response-lost", fault.Step{Kind: fault.CallLate, For: lateCall, Arg: 1}},
 	} {
 		add := func(name string, step fault.Step) {
-			list = append(list, event{
+			e := event{
 				name: name, target: leader, happen: func(x *world, _ *member) { x.callFault = &step }, atCalls: true,
-				touches: applicationBrokers, harm: loss, stall: callStall,
-			})
+				touches: applicationBrokers, harm: loss, keepsConnections: true, stall: callStall,
+			}
+			if step == (fault.Step{Kind: fault.CallFailed}) { // the caller knows the outcome, and can try again
+				e.harm = failures
+			}
+			list = append(list, e)
 		}
 		add(kind.name, kind.step)
 		kind.step.Arg |= lastAttempt

@@ -43,6 +43,8 @@ type Scenario struct {
 	forgets time.Duration
 	// leases says that a message stays hidden until its lease ends if the response to a receive is lost.
 	leases bool
+	// failsByClosing says that the protocol reports some failed requests by closing the connection.
+	failsByClosing bool
 	// routed puts the clients in another zone than their leader, and enables zone routing.
 	routed bool
 	// zonal puts each broker in a zone of its own, with a cloud volume that no other zone can attach.
@@ -73,12 +75,30 @@ func scenarios() []Scenario {
 			protocol: resident.Kafka, uses: all, connects: all, writes: 1, waits: 2 * relayTrip, routed: true,
 		},
 		{protocol: resident.Kafka, uses: leader, connects: leader, writes: 1, zonal: true},
-		{protocol: resident.MQTTSession, uses: all, connects: front, writes: 1, forgets: sessionsStored},
-		{protocol: resident.MQTTExactlyOnce, uses: all, connects: front, writes: 7, exactlyOnce: true},
-		{protocol: resident.MQTTShared, uses: all, connects: front, writes: 1, forgets: holdsStored},
-		{protocol: resident.MQTTWill, uses: all, connects: front, writes: 5, forgets: sessionsStored},
-		{protocol: resident.AMQP, uses: all, connects: front, writes: 1, forgets: holdsStored},
-		{protocol: resident.AMQPDeadLetters, uses: all, connects: front, writes: 3, forgets: holdsStored},
+		{
+			protocol: resident.MQTTSession, uses: all, connects: front, writes: 1, forgets: sessionsStored,
+			failsByClosing: true,
+		},
+		{
+			protocol: resident.MQTTExactlyOnce, uses: all, connects: front, writes: 7, exactlyOnce: true,
+			failsByClosing: true,
+		},
+		{
+			protocol: resident.MQTTShared, uses: all, connects: front, writes: 1, forgets: holdsStored,
+			failsByClosing: true,
+		},
+		{
+			protocol: resident.MQTTWill, uses: all, connects: front, writes: 5, forgets: sessionsStored,
+			failsByClosing: true,
+		},
+		{
+			protocol: resident.AMQP, uses: all, connects: front, writes: 1, forgets: holdsStored,
+			failsByClosing: true,
+		},
+		{
+			protocol: resident.AMQPDeadLetters, uses: all, connects: front, writes: 3, forgets: holdsStored,
+			failsByClosing: true,
+		},
 		{protocol: resident.SQS, uses: all, connects: front, writes: 3, leases: true},
 		{protocol: resident.SQSFIFO, uses: all, connects: front, writes: 4, leases: true, exactlyOnce: true},
 		{protocol: resident.SQSDelayed, uses: all, connects: front, writes: 3, waits: 2 * time.Second, leases: true},

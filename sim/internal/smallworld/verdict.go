@@ -63,8 +63,12 @@ func (t trouble) harm() harm {
 }
 
 func (j judgement) checkTroubles() error {
+	allowed := j.allowed.harm
+	if j.event.keepsConnections && !j.l.failsByClosing {
+		allowed = min(allowed, refusals)
+	}
 	for _, t := range j.m.troubles {
-		if t.harm() > j.allowed.harm || t.at < j.l.eventAt {
+		if t.harm() > allowed || t.at < j.l.eventAt {
 			return errors.New(t.String())
 		}
 	}
