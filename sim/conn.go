@@ -68,6 +68,9 @@ func (w *World) connect(inc *incarnation, l *listener) (near, far *endpoint) {
 // machine can run the clients of several places.
 func Label(c host.Conn, name string) { c.(*endpoint).label = name }
 
+// Reset breaks a simulated connection at this end, and tells its peer.
+func Reset(c host.Conn) { c.(*endpoint).reset() }
+
 // parcel is bytes or an orderly end on their way.
 type parcel struct {
 	arrives host.Time

@@ -68,6 +68,16 @@ func (w *World) drive(done func() bool, limit host.Time) (err error) {
 	return w.failure
 }
 
+// NextEventAt returns when the world next has something to do, if ever. A caller that advances another clock beside the
+// world's can skip to that time.
+func (w *World) NextEventAt() (at host.Time, ok bool) {
+	if len(w.runnable) > 0 {
+		return w.now, true
+	}
+	at, _, ok = w.nextEvent()
+	return at, ok
+}
+
 // nextEvent returns when the next event comes, and whether it is a fault that happens at its time: those come first.
 func (w *World) nextEvent() (at host.Time, timedNext, any bool) {
 	if len(w.timed.queue) > 0 {

@@ -31,10 +31,8 @@ func (c *Cluster) createTopic(topic string, partitions int32) error {
 	if first < 0 {
 		return errAllDown
 	}
-	req, resp := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewPtrCreateTopicsResponse()
-	req.Version, req.TimeoutMillis = 4, int32(requestTimeout.Milliseconds())
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: partitions, ReplicationFactor: -1}}
-	if err := c.request(c.brokers[first], req, resp); err != nil {
+	resp := kmsg.NewPtrCreateTopicsResponse()
+	if err := c.request(c.brokers[first], newCreateTopicRequest(topic, partitions), resp); err != nil {
 		return err
 	}
 	if err := kafkaError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage); err != nil {
@@ -47,6 +45,14 @@ func (c *Cluster) createTopic(topic string, partitions int32) error {
 		}
 		return err
 	})
+}
+
+func newCreateTopicRequest(topic string, partitions int32) *kmsg.CreateTopicsRequest {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version = 4
+	req.TimeoutMillis = int32(requestTimeout.Milliseconds())
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: partitions, ReplicationFactor: -1}}
+	return req
 }
 
 // Leader returns the id of the broker that leads a partition. During a failover it waits for the new leader. The
@@ -184,32 +190,34 @@ func (v views) partition(broker, partition int32) kmsg.MetadataResponseTopicPart
 
 // request sends req to a broker and reads its response into resp.
 func (c *Cluster) request(to *server, req kmsg.Request, resp kmsg.Response) error {
-	err := c.admin.do(to.kafka.addr, func(conn net.Conn) error {
-		if err := conn.SetDeadline(time.Now().Add(2 * requestTimeout)); err != nil {
-			return err
-		}
-		formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("weirtest"))
-		if _, err := conn.Write(formatter.AppendRequest(nil, req, 1)); err != nil {
-			return err
-		}
-		var header [8]byte // size and correlation id
-		if _, err := io.ReadFull(conn, header[:]); err != nil {
-			return err
-		}
-		body := make([]byte, binary.BigEndian.Uint32(header[:])-4)
-		if _, err := io.ReadFull(conn, body); err != nil {
-			return err
-		}
-		if req.IsFlexible() {
-			body = body[1:] // the header has no tagged fields
-		}
-		resp.SetVersion(req.GetVersion())
-		return resp.ReadFrom(body)
-	})
+	err := c.admin.do(to.kafka.addr, func(conn net.Conn) error { return roundTrip(conn, req, resp) })
 	if err != nil {
 		return fmt.Errorf("%s request to broker %d: %w", kmsg.NameForKey(req.Key()), to.id, err)
 	}
 	return nil
+}
+
+func roundTrip(conn net.Conn, req kmsg.Request, resp kmsg.Response) error {
+	if err := conn.SetDeadline(time.Now().Add(2 * requestTimeout)); err != nil {
+		return err
+	}
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("weirtest"))
+	if _, err := conn.Write(formatter.AppendRequest(nil, req, 1)); err != nil {
+		return err
+	}
+	var header [8]byte // size and correlation id
+	if _, err := io.ReadFull(conn, header[:]); err != nil {
+		return err
+	}
+	body := make([]byte, binary.BigEndian.Uint32(header[:])-4)
+	if _, err := io.ReadFull(conn, body); err != nil {
+		return err
+	}
+	if req.IsFlexible() {
+		body = body[1:] // the header has no tagged fields
+	}
+	resp.SetVersion(req.GetVersion())
+	return resp.ReadFrom(body)
 }
 
 func kafkaError(code int16, message *string) error {

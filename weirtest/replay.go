@@ -2,10 +2,11 @@ package weirtest
 
 import (
 	"fmt"
-	"regexp"
 	"runtime/debug"
 	"strconv"
 	"strings"
+
+	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
 // seedVariable selects the seeds. A flag would fail go test ./... in every package that does not import this one.
@@ -32,10 +33,11 @@ func parseSeeds(value string, count int) (first, last uint64, err error) {
 
 // replayCommand returns the shell command that runs one seed of a test, from any directory of the test's module.
 func replayCommand(test string, seed uint64) string {
-	levels := strings.Split(test, "/")
-	for i, name := range levels {
-		levels[i] = "^" + regexp.QuoteMeta(name) + "$"
-	}
+	return fmt.Sprintf("%s=%d go test%s", seedVariable, seed, testArguments(test))
+}
+
+// testArguments returns the arguments of go test that run a test of this binary again.
+func testArguments(test string) string {
 	pkg, tags := ".", ""
 	if info, ok := debug.ReadBuildInfo(); ok {
 		if path, ok := strings.CutSuffix(info.Path, ".test"); ok && path != "command-line-arguments" {
@@ -47,8 +49,11 @@ func replayCommand(test string, seed uint64) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%s=%d go test%s -count=1 -v -run %s %s",
-		seedVariable, seed, tags, shellQuote(strings.Join(levels, "/")), pkg)
+	args := fmt.Sprintf("%s -count=1 -v -run %s %s", tags, shellQuote(trial.RunPattern(test)), pkg)
+	for _, flag := range trial.GivenFlags("test.short") {
+		args += " " + shellQuote(flag)
+	}
+	return args
 }
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -218,7 +218,12 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 	"internal/harness/reference":      {level: 63, below: true},
 	"internal/harness/reference/page": {level: 64, may: []string{"internal/harness/reference"}},
-	"weirtest":                        {level: 70, below: true},
+	"weirtest":                        {level: 71, below: true},
+
+	"weirtest/exact":               {level: 0},
+	"weirtest/internal/trial":      {level: 0},
+	"weirtest/internal/bridge":     {level: 61, may: []string{"host", "sim"}},
+	"weirtest/internal/appcluster": {level: 70, below: true},
 
 	"node": {level: 59, below: true},
 

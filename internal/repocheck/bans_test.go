@@ -101,7 +101,7 @@ var exempt = []string{
 	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig",
 	"internal/harness/racetests", "internal/testtier",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
-	"objectstore/s3store", "sim/run", "sim/run/", "weirtest",
+	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

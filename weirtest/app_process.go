@@ -1,0 +1,93 @@
+package weirtest
+
+import (
+	"context"
+	crand "crypto/rand"
+	"encoding/binary"
+	"errors"
+	"log"
+	"math/rand/v2"
+	"net"
+	"runtime"
+	"runtime/metrics"
+	"sync"
+
+	"github.com/weirmq/weir/weirtest/internal/trial"
+)
+
+// takeOverProcess points the process's log, its random bytes and its resolver at a run, and returns the function that
+// puts them back.
+func takeOverProcess(r *appRun) (restore func()) {
+	logOutput, logFlags := log.Writer(), log.Flags()
+	random := crand.Reader
+	resolver := net.DefaultResolver
+
+	log.SetOutput(lineWriter(func(line string) { r.log(logSource, line) }))
+	log.SetFlags(0) // the timeline has the time
+	crand.Reader = newSeededReader(r.spec.Seed)
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		r.refuse("a client uses the real network: it looks up a host name. Give it the dialer of the World or of its " +
+			"Machine, and turn off its own name resolution. The lookup comes from:\n" +
+			findGoroutine("net.(*Resolver).lookupIPAddr("))
+		return nil, errors.New("weirtest: a simulated run has no DNS")
+	}}
+	return func() {
+		log.SetOutput(logOutput)
+		log.SetFlags(logFlags)
+		crand.Reader = random
+		net.DefaultResolver = resolver
+	}
+}
+
+// seededReader stands in for crypto/rand.Reader, from which clients draw their ids and Raft its timeouts.
+type seededReader struct {
+	mu     sync.Mutex
+	source *rand.ChaCha8
+}
+
+func newSeededReader(seed uint64) *seededReader {
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], seed)
+	return &seededReader{source: rand.NewChaCha8(key)}
+}
+
+// Read implements io.Reader.
+func (r *seededReader) Read(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.source.Read(p)
+}
+
+// stackDumpLimit has room for the stacks of some thousand goroutines.
+const stackDumpLimit = 8 << 20
+
+// findGoroutine returns the stack of a goroutine of the bubble that is within a function.
+func findGoroutine(function string) string {
+	dump := make([]byte, stackDumpLimit)
+	for _, g := range trial.InBubble(string(dump[:runtime.Stack(dump, true)])) {
+		if g.Calls(function) {
+			return g.String()
+		}
+	}
+	return "    an unknown place"
+}
+
+// leastCollectedHeap is more than most runs allocate in all, so that they never pay for a collection.
+const leastCollectedHeap = 128 << 20
+
+// heapWatch stands in for the pacer of the garbage collector, which a run's process has turned off.
+type heapWatch struct{ live uint64 }
+
+// collectIfLarge must be called while the other goroutines are blocked, so that it preempts none of them.
+func (h *heapWatch) collectIfLarge() {
+	if heapBytes() > max(leastCollectedHeap, 2*h.live) {
+		runtime.GC()
+		h.live = heapBytes()
+	}
+}
+
+func heapBytes() uint64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}

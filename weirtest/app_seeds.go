@@ -1,0 +1,207 @@
+package weirtest
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/weirmq/weir/weirtest/internal/appcluster"
+	"github.com/weirmq/weir/weirtest/internal/trial"
+)
+
+// The environment variables of SimulateApp besides seedVariable.
+const (
+	faultsVariable    = "WEIRTEST_FAULTS"     // the numbers of the faults that may happen, or "none"
+	brokerLogVariable = "WEIRTEST_BROKER_LOG" // adds the brokers' log to the timeline
+	debugVariable     = "WEIRTEST_DEBUG"      // runs one seed in the test's own process, for a debugger
+	exactVariable     = "WEIRTEST_EXACT"      // set by the command of exact mode
+)
+
+const (
+	// maxProcesses bounds the memory of a test on a machine with many cores, where go test runs other packages beside it.
+	maxProcesses = 4
+	// inexactReplays is how often a replay on stock Go tries to meet its failure again.
+	inexactReplays = 10
+)
+
+// appTest is the parent process's side of a SimulateApp call.
+type appTest struct {
+	t       *testing.T
+	app     *App
+	call    int
+	isExact bool
+}
+
+// runSeeds runs the seeds that the App or the environment selects, and fails the test at the first that fails.
+func runSeeds(t *testing.T, app *App, call int) {
+	t.Helper()
+	a := &appTest{t: t, app: app, call: call, isExact: os.Getenv(exactVariable) != ""}
+	first, last, err := parseSeeds(os.Getenv(seedVariable), app.Seeds)
+	a.must(err)
+	faults, err := parseFaults(os.Getenv(faultsVariable))
+	a.must(err)
+	isDebugged := os.Getenv(debugVariable) != ""
+	switch {
+	case (faults != nil || isDebugged) && first != last:
+		t.Fatalf("weirtest: %s and %s apply to one seed; set %s too", faultsVariable, debugVariable, seedVariable)
+	case isDebugged:
+		outcome := &trial.Outcome{Spec: a.spec(first, faults)}
+		runTrial(t, app, outcome.Spec, trial.NewLocalReporter(outcome))
+		a.showReplay(outcome)
+	case faults != nil:
+		a.replay(a.spec(first, faults))
+	default:
+		a.sweep(first, last)
+	}
+}
+
+func (a *appTest) must(err error) {
+	a.t.Helper()
+	if err != nil {
+		a.t.Fatalf("weirtest: SimulateApp: %v", err)
+	}
+}
+
+func (a *appTest) spec(seed uint64, faults []int) trial.Spec {
+	return trial.Spec{Test: a.t.Name(), Call: a.call, Seed: seed, Faults: faults}
+}
+
+func (a *appTest) launch(spec trial.Spec) *trial.Outcome {
+	a.t.Helper()
+	outcome, err := trial.Launch(a.t.Context(), spec, a.app.StallTimeout)
+	a.must(err)
+	return outcome
+}
+
+func (a *appTest) sweep(first, last uint64) {
+	a.t.Helper()
+	var failed *trial.Outcome
+	requests := 0
+	for outcome, err := range a.launchAll(first, last) {
+		a.must(err)
+		requests += outcome.Requests
+		if outcome.Failure != nil {
+			failed = outcome
+			break
+		}
+		a.logPassed(outcome)
+		if a.isExact && outcome.Seed == first {
+			a.checkExact(outcome)
+		}
+	}
+	if failed != nil {
+		a.t.Fatal(a.explain(failed))
+	}
+	if requests == 0 {
+		a.t.Fatal("weirtest: no client has sent anything to the simulated cluster, so no fault could happen; " +
+			"give each client the World's dialer and addresses")
+	}
+}
+
+// launchAll runs a range of seeds, several at a time, and yields their outcomes in order.
+func (a *appTest) launchAll(first, last uint64) iter.Seq2[*trial.Outcome, error] {
+	type result struct {
+		outcome *trial.Outcome
+		err     error
+	}
+	return func(yield func(*trial.Outcome, error) bool) {
+		var processes sync.WaitGroup
+		defer processes.Wait()
+		ctx, cancel := context.WithCancel(a.t.Context())
+		defer cancel()
+		var running []chan result
+		for next, isLaunching := first, true; isLaunching || len(running) > 0; running = running[1:] {
+			for ; isLaunching && len(running) < min(runtime.GOMAXPROCS(0), maxProcesses); next++ {
+				spec := a.spec(next, nil)
+				done := make(chan result, 1)
+				processes.Go(func() {
+					outcome, err := trial.Launch(ctx, spec, a.app.StallTimeout)
+					done <- result{outcome, err}
+				})
+				running = append(running, done)
+				isLaunching = next != last
+			}
+			if r := <-running[0]; !yield(r.outcome, r.err) {
+				return
+			}
+		}
+	}
+}
+
+func (a *appTest) logPassed(o *trial.Outcome) {
+	a.t.Helper()
+	a.t.Logf("weirtest: seed %d passed: %d requests and %d faults in %v of virtual time, trace hash %016x",
+		o.Seed, o.Requests, len(o.Fired()), o.Virtual.Round(time.Millisecond), o.Hash)
+}
+
+// checkExact runs a seed again, and fails the test unless that gives the same run.
+func (a *appTest) checkExact(first *trial.Outcome) {
+	a.t.Helper()
+	if second := a.launch(first.Spec); second.Hash != first.Hash {
+		a.t.Fatalf("weirtest: exact mode does not hold for this test: two runs of seed %d gave the trace hashes "+
+			"%016x and %016x. %s\nThe application depends on something outside the simulation, such as a file, the "+
+			"process id, a real server, a goroutine that was started before Run, or the order of a large map "+
+			"with pointers as keys.", first.Seed, first.Hash, second.Hash, firstDifference(first, second))
+	}
+}
+
+// replay runs a seed with some of its faults, and shows its whole timeline.
+func (a *appTest) replay(spec trial.Spec) {
+	a.t.Helper()
+	outcome := a.launch(spec)
+	for runs := 1; !a.isExact && outcome.Failure == nil && runs < inexactReplays; runs++ {
+		outcome = a.launch(spec)
+	}
+	if a.isExact && outcome.Failure == nil {
+		a.checkExact(outcome)
+	}
+	a.showReplay(outcome)
+}
+
+func (a *appTest) showReplay(o *trial.Outcome) {
+	a.t.Helper()
+	if o.Failure != nil {
+		a.t.Fatalf("weirtest: seed %d failed, trace hash %016x: %s\n\n%s",
+			o.Seed, o.Hash, printable(o.Failure.Text), story(o))
+	}
+	a.logPassed(o)
+	a.t.Log(story(o))
+}
+
+// parseFaults returns the faults that the value of faultsVariable selects, or nil if it is empty.
+func parseFaults(value string) ([]int, error) {
+	switch value {
+	case "":
+		return nil, nil
+	case "none":
+		return []int{}, nil
+	}
+	var faults []int
+	for field := range strings.SplitSeq(value, ",") {
+		number, err := strconv.Atoi(strings.TrimSpace(field))
+		if err != nil || number < 1 || number > appcluster.PlanLength {
+			return nil, fmt.Errorf("%s=%q: use numbers from 1 to %d, such as 2,5, or the word none",
+				faultsVariable, value, appcluster.PlanLength)
+		}
+		faults = append(faults, number)
+	}
+	return faults, nil
+}
+
+func formatFaults(faults []int) string {
+	if len(faults) == 0 {
+		return "none"
+	}
+	numbers := make([]string, len(faults))
+	for i, number := range faults {
+		numbers[i] = strconv.Itoa(number)
+	}
+	return strings.Join(numbers, ",")
+}

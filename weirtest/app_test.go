@@ -1,0 +1,259 @@
+package weirtest_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/weirtest"
+)
+
+// queue is the least that speaks SQS. It stands for an application's client library.
+type queue struct {
+	client *http.Client
+	url    string
+}
+
+func queueOf(w *weirtest.World, m *weirtest.Machine) queue {
+	client := m.HTTPClient()
+	client.Timeout = 30 * time.Second
+	return queue{client, "http://" + w.ProtocolAddrs(weirtest.SQS)[0]}
+}
+
+type queued struct{ Body, ReceiptHandle string }
+
+func (q queue) call(action, fields string) ([]queued, error) {
+	body := fmt.Sprintf(`{"QueueName":"jobs","QueueUrl":"%s/000000000000/jobs"%s}`, q.url, fields)
+	request, err := http.NewRequest(http.MethodPost, q.url, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("X-Amz-Target", "AmazonSQS."+action)
+	request.Header.Set("Content-Type", "application/x-amz-json-1.0")
+	response, err := q.client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s %v", action, text, err)
+	}
+	var result struct{ Messages []queued }
+	err = json.Unmarshal(text, &result)
+	return result.Messages, err
+}
+
+func createQueue(t testing.TB, w *weirtest.World) {
+	_, err := queueOf(w, w.Machine).call("CreateQueue", "")
+	require.NoError(t, err)
+}
+
+// sendAndCount sends jobs until each is confirmed, and returns how often each then is in the queue.
+func sendAndCount(t testing.TB, w *weirtest.World, jobs int) map[string]int {
+	q := queueOf(w, w.Machine)
+	for job := 0; job < jobs; {
+		if _, err := q.call("SendMessage", fmt.Sprintf(`,"MessageBody":"job-%d"`, job)); err != nil {
+			log.Printf("retrying job-%d", job)
+			time.Sleep(200 * time.Millisecond)
+			continue
+		}
+		job++
+	}
+	w.Heal()
+	q = queueOf(w, w.Machine)
+	counts := map[string]int{}
+	for {
+		messages, err := q.call("ReceiveMessage", `,"MaxNumberOfMessages":10,"WaitTimeSeconds":5,"VisibilityTimeout":600`)
+		require.NoError(t, err)
+		if len(messages) == 0 {
+			return counts
+		}
+		for _, m := range messages {
+			counts[m.Body]++
+		}
+	}
+}
+
+func TestAnApplicationLosesNothingUnderFaults(t *testing.T) {
+	for _, onVolumes := range []bool{false, true} {
+		weirtest.SimulateApp(t, weirtest.App{
+			Seeds: 3, VolumeWAL: onVolumes, Setup: createQueue, StallTimeout: time.Minute,
+			Run: func(t testing.TB, w *weirtest.World) {
+				w.CreateTopic("created-under-faults", 2)
+				require.Len(t, sendAndCount(t, w, 30), 30)
+			},
+		})
+	}
+}
+
+func TestInstancesCanBeCutOffAndKilled(t *testing.T) {
+	run := func(t testing.TB, w *weirtest.World) {
+		results := make(chan error)
+		hasEnded := make(chan struct{})
+		in := w.Start("worker", func(ctx context.Context, m *weirtest.Machine) {
+			defer close(hasEnded)
+			for q := queueOf(w, m); ctx.Err() == nil; {
+				results <- nil
+				_, err := q.call("GetQueueUrl", "")
+				results <- err
+			}
+			_, err := m.Dial("tcp", w.Addrs()[0])
+			require.Error(t, err, "a killed instance cannot say goodbye")
+		})
+		nextResult := func() error {
+			<-results
+			return <-results
+		}
+		require.NoError(t, nextResult())
+		in.CutOff()
+		require.Error(t, nextResult())
+		_, err := queueOf(w, w.Machine).call("GetQueueUrl", "")
+		require.NoError(t, err, "other machines notice nothing")
+		in.Reconnect()
+		require.NoError(t, nextResult())
+		in.Kill()
+		require.Error(t, nextResult())
+		<-hasEnded
+
+		hasStopped := false
+		w.Start("successor", func(ctx context.Context, m *weirtest.Machine) {
+			<-ctx.Done()
+			_, err := queueOf(w, m).call("GetQueueUrl", "")
+			hasStopped = err == nil
+		}).Stop()
+		require.True(t, hasStopped)
+	}
+	weirtest.SimulateApp(t, weirtest.App{
+		Seeds: 1, Without: weirtest.AllFaults, Setup: createQueue, Run: run, StallTimeout: time.Minute,
+	})
+}
+
+// failingVariable selects the failing application that TestFailingApplication runs.
+const failingVariable = "WEIRTEST_FAILING_APPLICATION"
+
+// stalls is an App that does something which keeps virtual time from advancing.
+func stalls(run func()) weirtest.App {
+	return weirtest.App{StallTimeout: 3 * time.Second, Run: func(testing.TB, *weirtest.World) { run() }}
+}
+
+func failingApplications(t *testing.T) map[string]weirtest.App {
+	outside := make(chan struct{})
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, listener.Close()) })
+	app := func(run func(testing.TB, *weirtest.World)) weirtest.App { return weirtest.App{Seeds: 1, Run: run} }
+	return map[string]weirtest.App{
+		"duplicates": {Setup: createQueue, Without: weirtest.AllFaults &^ weirtest.LostResponses,
+			Run: func(t testing.TB, w *weirtest.World) {
+				for _, count := range sendAndCount(t, w, 20) {
+					require.Equal(t, 1, count, "a job was sent twice")
+				}
+			}},
+		"panic": app(func(_ testing.TB, w *weirtest.World) {
+			w.Logger().Info("last words \x1b[2J", "id", 7)
+			w.Logf("raw \x1b[2J")
+			go panic("planted")
+			time.Sleep(time.Second)
+		}),
+		"fatal in an instance": app(func(t testing.TB, w *weirtest.World) {
+			w.Start("worker", func(context.Context, *weirtest.Machine) { t.Fatal("planted") })
+			select {}
+		}),
+		"timeout":   {Seeds: 1, Timeout: 5 * time.Second, Run: func(testing.TB, *weirtest.World) { time.Sleep(time.Hour) }},
+		"no client": app(func(testing.TB, *weirtest.World) {}),
+		"skip":      app(func(t testing.TB, _ *weirtest.World) { t.Skip() }),
+		"no dialer": app(func(_ testing.TB, w *weirtest.World) { _, _ = net.Dial("tcp", w.Addrs()[0]) }),
+		"address":   app(func(_ testing.TB, w *weirtest.World) { _, _ = w.Dial("tcp", "localhost:9092") }),
+		"gRPC":      app(func(_ testing.TB, w *weirtest.World) { w.ProtocolAddrs(weirtest.RocketMQ) }),
+		"topic":     app(func(_ testing.TB, w *weirtest.World) { w.CreateTopic("no spaces", 1) }),
+		"socket":    stalls(func() { _, _ = listener.Accept() }),
+		"channel":   stalls(func() { <-outside }),
+		"mutex": stalls(func() {
+			var mu sync.Mutex
+			mu.Lock()
+			time.AfterFunc(time.Second, mu.Unlock)
+			mu.Lock()
+		}),
+		"no Run":  {},
+		"brokers": {Brokers: 33, Run: func(testing.TB, *weirtest.World) {}},
+	}
+}
+
+// TestFailingApplication is run by the tests below, in a process of its own.
+func TestFailingApplication(t *testing.T) {
+	name := os.Getenv(failingVariable)
+	if name == "" {
+		t.Skip("it fails on purpose")
+	}
+	app := failingApplications(t)[name]
+	if app.StallTimeout == 0 {
+		app.StallTimeout = time.Minute // the machine may be busy with other tests
+	}
+	weirtest.SimulateApp(t, app)
+}
+
+func runFailing(t *testing.T, name string, environment ...string) string {
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFailingApplication$")
+	cmd.Env = append(append(os.Environ(), failingVariable+"="+name), environment...)
+	output, err := cmd.CombinedOutput()
+	require.Error(t, err, "%s", output)
+	return string(output)
+}
+
+func TestAFailureExplainsItselfAndReplays(t *testing.T) {
+	report := runFailing(t, "duplicates")
+	t.Log(report)
+	require.Regexp(t, `It still fails with 1 of the seed's \d+ faults`, report)
+	require.Regexp(t, `(?s)Timeline.*FAULT \d+ +a response from broker1 to test is lost.*retrying job-.*FAILURE`, report)
+	require.Regexp(t, `failed: app_test.go:\d+:`, report)
+	command := regexp.MustCompile(`(WEIRTEST_SEED=\d+) (WEIRTEST_FAULTS=\d+) go test .*TestFailingApplication`)
+	parts := command.FindStringSubmatch(report)
+	require.NotNil(t, parts)
+	replay := runFailing(t, "duplicates", parts[1:]...)
+	require.Contains(t, replay, "a job was sent twice")
+	require.Equal(t, 1, strings.Count(replay, " FAULT "))
+	require.Contains(t, runFailing(t, "duplicates", parts[1], parts[2], "WEIRTEST_DEBUG=1", "WEIRTEST_BROKER_LOG=1"),
+		"machine=broker1")
+}
+
+func TestEachMistakeIsNamed(t *testing.T) {
+	for _, c := range []struct{ name, environment, want string }{
+		{"panic", "", `(?s)panic: planted.*without any of the seed's faults.*last words.* id=7.*raw \\x1b\[2J`},
+		{"fatal in an instance", "", `failed: app_test.go:\d+: planted`},
+		{"timeout", "", `(?s)not finished in 5s of virtual time. No client has sent.*time.Sleep.*app_test.go`},
+		{"no client", "", "no client has sent anything"},
+		{"skip", "", "a run cannot be skipped"},
+		{"no dialer", "", `(?s)uses the real network.*net.Dial.*app_test.go`},
+		{"address", "", `test dialed tcp "localhost:9092", which is not in the simulated cluster`},
+		{"gRPC", "", `app_test.go:\d+: weirtest: ProtocolAddrs: "RocketMQ" is not simulated`},
+		{"topic", "", `CreateTopic\("no spaces", 1\): .*INVALID_TOPIC`},
+		{"socket", "", `(?s)waits for the real network.*Accept.*app_test.go`},
+		{"channel", "", `(?s)created outside the simulation.*app_test.go`},
+		{"mutex", "", `(?s)waits for a mutex.*weirtest/exact.*app_test.go`},
+		{"no Run", "", "the App has no Run function"},
+		{"brokers", "", "33"},
+		{"skip", "WEIRTEST_FAULTS=1;2", "use numbers from 1 to 32"},
+		{"socket", "WEIRTEST_FAULTS=1", "apply to one seed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			report := runFailing(t, c.name, c.environment)
+			require.Regexp(t, c.want, report)
+			require.NotContains(t, report, "\x1b")
+		})
+	}
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
+	tools, err := findToolchain()
+	require.NoError(t, err)
+	if !slices.ContainsFunc(knownVersions, func(v string) bool { return strings.HasPrefix(tools.GOVERSION, v) }) {
+		t.Skipf("exact mode does not know %s", tools.GOVERSION)
+	}
+	dir := t.TempDir()
+	file, err := writeOverlay(tools.GOROOT, tools.GOVERSION, dir)
+	require.NoError(t, err)
+	read := func(name string) []byte {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		return text
+	}
+	var overlay struct{ Replace map[string]string }
+	require.NoError(t, json.Unmarshal(read(file), &overlay))
+	for _, e := range edits {
+		original := filepath.Join(tools.GOROOT, "src", "runtime", e.file)
+		edited := read(overlay.Replace[original])
+		require.Equal(t, dir, filepath.Dir(overlay.Replace[original]))
+		require.True(t, bytes.Contains(edited, []byte(e.prologue+e.replacement)))
+		require.False(t, bytes.Contains(read(original), []byte(e.prologue+e.replacement)))
+		require.Equal(t, bytes.Count(read(original), []byte("\n")), bytes.Count(edited, []byte("\n")))
+	}
+}
+
+func TestAnUnknownToolchainIsRefused(t *testing.T) {
+	for _, version := range []string{"go1.25.3", "go1.27rc1", "go1.260.1", "devel go1.26-abcdef", ""} {
+		_, err := writeOverlay("unread", version, t.TempDir())
+		require.ErrorContains(t, err, "does not know the runtime of "+version+". Use go1.26")
+	}
+	_, err := writeOverlay(t.TempDir(), "go1.26.1 X:jsonv2", t.TempDir())
+	require.ErrorContains(t, err, "does not know this runtime")
+}
+
+func TestAnEditNeedsExactlyOnePlace(t *testing.T) {
+	prologue := edit{file: "a.go", function: "f", prologue: "p();"}
+	call := edit{file: "a.go", function: "f", callee: "g", replacement: "other"}
+	for _, c := range []struct {
+		edit         edit
+		source, want string // want is empty for an error
+	}{
+		{prologue, "func f() { g() }", "func f() {p(); g() }"},
+		{prologue, "func h() { g() }", ""},
+		{call, "func h() { g() }; func f() { x(g(1)) }", "func h() { g() }; func f() { x(other(1)) }"},
+		{call, "func f() { g(); g() }", ""},
+		{call, "func f() { x.g() }", ""},
+	} {
+		got, err := c.edit.apply([]byte("package a; " + c.source))
+		if c.want == "" {
+			require.ErrorContains(t, err, "an edit that needs one", c.source)
+			continue
+		}
+		require.NoError(t, err)
+		require.Equal(t, "package a; "+c.want, string(got))
+	}
+}
+
+func TestASecondOverlayIsRefused(t *testing.T) {
+	require.NoError(t, checkOverlayIsFree([]string{"-run", "overlay", "./..."}))
+	require.Error(t, checkOverlayIsFree([]string{"-overlay", "mine.json"}))
+	require.Error(t, checkOverlayIsFree([]string{"--overlay=mine.json"}))
+}
+
+func TestADownloadedToolchainIsReachedThroughALink(t *testing.T) {
+	dir := t.TempDir()
+	root, err := replaceableRoot(toolchain{GOROOT: "/cache2/go", GOMODCACHE: "/cache"}, dir)
+	require.NoError(t, err)
+	require.Equal(t, "/cache2/go", root)
+	root, err = replaceableRoot(toolchain{GOROOT: "/cache/toolchain", GOMODCACHE: "/cache"}, dir)
+	require.NoError(t, err)
+	target, err := os.Readlink(root)
+	require.NoError(t, err)
+	require.Equal(t, "/cache/toolchain", target)
+}

@@ -1,0 +1,175 @@
+package appcluster
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire/nethttp"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/sim"
+)
+
+// The ports of every broker.
+const (
+	KafkaPort    = "9092"
+	MQTTPort     = "1883"
+	AMQPPort     = "5672"
+	SQSPort      = "9324"
+	MNSPort      = "9325"
+	RemotingPort = "9876"
+	clusterPort  = "9192"
+)
+
+const (
+	// Domain ends the name of every node. No resolver knows it, so a client that lacks the simulated dialer reaches no
+	// real server by mistake.
+	Domain       = ".invalid"
+	controllerID = 100
+	// storeRequest is the mean time of a request to the object store.
+	storeRequest = 30 * time.Millisecond
+	// formTimeout is far more than a cluster without faults needs to start.
+	formTimeout = time.Minute
+)
+
+// Config describes a cluster.
+type Config struct {
+	Seed      uint64
+	Brokers   int
+	VolumeWAL bool
+	Epoch     time.Time // the wall time of the start
+	Log       io.Writer // of the nodes; nil discards it
+	// Note is told of each fault, and of each step of the cluster's recovery.
+	Note func(text string)
+}
+
+// Cluster is some brokers and a dedicated controller, which no fault hits.
+type Cluster struct {
+	World      *sim.World
+	cfg        Config
+	controller *member
+	brokers    []*member // by id, from 1
+}
+
+// member is a machine that runs weir.
+type member struct {
+	*sim.Machine
+	cfg node.Config
+	up  *node.Node // nil unless it serves, and is not leaving
+}
+
+func (m *member) String() string { return strings.TrimSuffix(m.Name(), Domain) }
+
+// Start returns a cluster in which every broker serves.
+func Start(cfg Config) (*Cluster, error) {
+	world := sim.Config{Seed: cfg.Seed, Epoch: cfg.Epoch, Log: cfg.Log, KeepCryptoRand: true}
+	world.Store.Latency = sim.Latency{Min: storeRequest * 2 / 5, Max: storeRequest * 3 / 5} // each way
+	world.Limit = host.Time(formTimeout)                                                    // of Run only
+	c := &Cluster{World: sim.New(world), cfg: cfg}
+	c.controller = c.newMember("controller", controllerID, rpc.RoleController)
+	c.controller.cfg.Form = true
+	c.boot(c.controller)
+	for id := int32(1); id <= int32(cfg.Brokers); id++ {
+		m := c.newMember(fmt.Sprint("broker", id), id, rpc.RoleBroker)
+		m.cfg.ObjectWAL = !cfg.VolumeWAL
+		m.cfg.Listeners = listenersOf(m.Name())
+		c.brokers = append(c.brokers, m)
+		c.boot(m)
+	}
+	return c, c.World.Run(c.IsWhole)
+}
+
+// newMember has a server's default settings. Only its sizes are smaller, because those cost time to simulate.
+func (c *Cluster) newMember(name string, id int32, roles rpc.Roles) *member {
+	m := &member{Machine: c.World.Machine(name + Domain), cfg: node.Default(32 << 20)}
+	m.cfg.SlabBytes = 2 << 20 // twice the largest batch of a default Kafka client
+	m.cfg.WALCapacity = 16 << 20
+	m.cfg.MetaBytes = 8 << 20
+	m.cfg.UploadBytes = 4 << 20
+	m.cfg.NodeID = id
+	m.cfg.Roles = roles
+	m.cfg.Listen = m.Name() + ":" + KafkaPort
+	m.cfg.ClusterListen = m.Name() + ":" + clusterPort
+	m.cfg.Join = []string{"controller" + Domain + ":" + clusterPort}
+	m.cfg.FormWait = time.Millisecond
+	return m
+}
+
+func listenersOf(machine string) broker.Listeners {
+	on := func(port string) []broker.Listener { return []broker.Listener{{Listen: machine + ":" + port}} }
+	return broker.Listeners{
+		HTTP: nethttp.Framing{},
+		MQTT: on(MQTTPort), AMQP: on(AMQPPort), SQS: on(SQSPort), MNS: on(MNSPort), Remoting: on(RemotingPort),
+	}
+}
+
+// boot starts a node, and fails the world if that exits by itself.
+func (c *Cluster) boot(m *member) {
+	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
+	m.Boot(func(h host.Host, sc *host.Scope) {
+		cfg := m.cfg
+		cfg.Store = c.World.Store(h)
+		up, err := node.Start(sc, h, cfg)
+		if err == nil {
+			m.up = up
+			if m.Incarnation() > 1 {
+				c.cfg.Note(fmt.Sprintf("%s serves again", m))
+			}
+			err = up.Failed(sc)
+		}
+		if err != nil && sc.Err() == nil {
+			c.World.Fail(fmt.Errorf("%s has exited: %w", m, err))
+		}
+	})
+}
+
+// Hosts returns the host names of the brokers, in the order of their ids. Any goroutine may call it.
+func (c *Cluster) Hosts() []string {
+	hosts := make([]string, len(c.brokers))
+	for i, m := range c.brokers {
+		hosts[i] = m.Name()
+	}
+	return hosts
+}
+
+// IsWhole reports whether every broker serves and every partition has a leader.
+func (c *Cluster) IsWhole() bool {
+	if c.controller.up == nil || slices.ContainsFunc(c.brokers, func(m *member) bool { return m.up == nil }) {
+		return false
+	}
+	return !slices.ContainsFunc(c.partitions(), func(p partition) bool { return !p.Owned })
+}
+
+// partition is the controller's view of one.
+type partition struct {
+	metadata.Partition
+	topic string
+}
+
+func (p partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.Partition.Partition) }
+
+func (p partition) isInternal() bool { return strings.HasPrefix(p.topic, "__") }
+
+func (c *Cluster) partitions() (list []partition) {
+	c.controller.up.Metadata().Read(func(s *metadata.State) {
+		for _, t := range s.Topics() {
+			for i := range int32(len(t.Streams)) {
+				if p, ok := s.Partition(t.ID, i); ok && !p.Deleting {
+					list = append(list, partition{p, t.Name})
+				}
+			}
+		}
+	})
+	return list
+}
+
+// brokerAt returns the broker that listens on an address.
+func (c *Cluster) brokerAt(addr string) *member {
+	return c.brokers[slices.IndexFunc(c.brokers, func(m *member) bool { return strings.HasPrefix(addr, m.Name()+":") })]
+}

@@ -1,0 +1,224 @@
+package trial
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	// timelineLimit bounds the memory of an application that logs without end.
+	timelineLimit = 100_000
+	// outputLimit has room for the stacks of some thousand goroutines.
+	outputLimit = 8 << 20
+	// stallChecks divides the stall timeout, so that a suspended machine uses up only one part of it.
+	stallChecks = 10
+	// exitGrace is the time that a process has to print its goroutines, and its children to close its output.
+	exitGrace = 10 * time.Second
+)
+
+// The test may change its directory and its environment before it launches a run, and the run repeats that.
+var (
+	startDirectory, _ = os.Getwd() // "" makes the process inherit the current one
+	startEnvironment  = os.Environ()
+)
+
+// Launch runs a Spec. The run fails if it reports nothing for stallTimeout of real time. An error means that the
+// process could not be started.
+func Launch(ctx context.Context, spec Spec, stallTimeout time.Duration) (*Outcome, error) {
+	cmd, err := command(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	var output tailBuffer
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+	reports, pipe, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = reports.Close() }() // it was only read
+	cmd.ExtraFiles = []*os.File{pipe}
+	err = cmd.Start()
+	_ = pipe.Close() // the process has its own copy, whose end is the end of its reports
+	if err != nil {
+		return nil, fmt.Errorf("start the test binary again: %w", err)
+	}
+	outcome := &Outcome{Spec: spec}
+	state := follow(cmd.Process, decode(reports), outcome, stallTimeout)
+	exit := cmd.Wait()
+	outcome.Output = output.kept.String()
+	outcome.Failure = cmp.Or(outcome.Failure, state.failure(outcome.Output, exit, stallTimeout))
+	return outcome, ctx.Err()
+}
+
+func command(ctx context.Context, spec Spec) (*exec.Cmd, error) {
+	binary, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(spec)
+	if err != nil {
+		return nil, err
+	}
+	args := append(GivenFlags("test.short", "test.timeout", "test.gocoverdir"), "-test.run="+RunPattern(spec.Test))
+	cmd := exec.CommandContext(ctx, binary, args...)
+	cmd.Dir = startDirectory
+	cmd.WaitDelay = exitGrace
+	cmd.Env = append(slices.Clone(startEnvironment),
+		specVariable+"="+string(encoded),
+		// The collector preempts goroutines at moments that differ from run to run. The driver therefore calls it while
+		// they are all blocked, and the limit is only a backstop.
+		"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=2GiB", "GOTRACEBACK=all",
+		// The runtime of exact mode reads this. That of stock Go ignores it.
+		fmt.Sprint("WEIRTEST_RUNTIME_SEED=", spec.Seed))
+	return cmd, nil
+}
+
+// GivenFlags returns the test's own flags that were set, and those of package testing that are named.
+func GivenFlags(ofTesting ...string) (args []string) {
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") || slices.Contains(ofTesting, f.Name) {
+			args = append(args, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	return args
+}
+
+// RunPattern returns the value of -run that selects a test.
+func RunPattern(test string) string {
+	levels := strings.Split(test, "/")
+	for i, name := range levels {
+		levels[i] = "^" + regexp.QuoteMeta(name) + "$"
+	}
+	return strings.Join(levels, "/")
+}
+
+// decode returns the messages of a pipe, until that ends or a crash has torn one.
+func decode(pipe io.Reader) <-chan message {
+	messages := make(chan message)
+	go func() {
+		defer close(messages)
+		decoder := json.NewDecoder(pipe)
+		for {
+			var m message
+			if decoder.Decode(&m) != nil {
+				return
+			}
+			messages <- m
+		}
+	}()
+	return messages
+}
+
+// progress is how far a process has come.
+type progress struct{ started, finished, stalled bool }
+
+// follow collects messages until the process has exited, and ends one that stalls. Before the first message the
+// process runs TestMain and the test's own preparations, which only the timeout of go test limits.
+func follow(process *os.Process, messages <-chan message, outcome *Outcome, stallTimeout time.Duration) (p progress) {
+	checks := time.NewTicker(max(stallTimeout/stallChecks, 1))
+	defer checks.Stop()
+	for silentChecks := 0; ; {
+		select {
+		case m, open := <-messages:
+			if !open {
+				return p
+			}
+			outcome.add(m)
+			p.started = true
+			p.finished = p.finished || m.Summary != nil
+			// A loop that logs without ever waiting is a stall too.
+			if m.Entry == nil {
+				silentChecks = 0
+			}
+		case <-checks.C:
+			if !p.started || p.stalled {
+				continue
+			}
+			silentChecks++
+			if silentChecks >= stallChecks {
+				p.stalled = true
+				_ = process.Signal(syscall.SIGQUIT) // it may have exited just now
+				kill := time.AfterFunc(exitGrace, func() { _ = process.Kill() })
+				defer kill.Stop()
+			}
+		}
+	}
+}
+
+var crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+
+// failure explains a process that did not finish its run.
+func (p progress) failure(output string, exit error, stallTimeout time.Duration) *Failure {
+	switch {
+	case p.finished && strings.Contains(output, "WARNING: DATA RACE"):
+		return &Failure{Signature: "race", Text: "the race detector has found a data race; see the output"}
+	case p.finished:
+		return nil
+	case p.stalled:
+		text := fmt.Sprintf("virtual time has not advanced for %v of real time. %s", stallTimeout, explainStall(output))
+		return &Failure{Signature: "stall", Text: text, Unsupported: true}
+	case !p.started:
+		return &Failure{Signature: "not started", Unsupported: true, Text: "each seed runs the test again in a new " +
+			"process, but there the test did not come to this SimulateApp; give it the same name and steps in every run"}
+	}
+	if at := crashLine.FindStringIndex(output); at != nil {
+		// The first paragraph is the message, and the second is the stack of its goroutine.
+		paragraphs := strings.SplitN(output[at[0]:], "\n\n", 3)
+		return &Failure{Signature: "panic", Text: strings.Join(paragraphs[:min(2, len(paragraphs))], "\n\n")}
+	}
+	return &Failure{Signature: "exit", Text: fmt.Sprintf("the process exited during the run (%v)", exit)}
+}
+
+func (o *Outcome) add(m message) {
+	o.Failure = cmp.Or(o.Failure, m.Failure)
+	if m.Summary != nil {
+		o.Summary = *m.Summary
+	}
+	if m.Entry == nil {
+		return
+	}
+	o.Timeline = append(o.Timeline, *m.Entry)
+	if len(o.Timeline)%timelineLimit == 0 {
+		o.KeepLastLogLines(timelineLimit / 2)
+	}
+}
+
+// KeepLastLogLines drops earlier log lines from the timeline. Faults and failures stay.
+func (o *Outcome) KeepLastLogLines(n int) {
+	excess := -n
+	for _, e := range o.Timeline {
+		if e.IsLog {
+			excess++
+		}
+	}
+	o.Timeline = slices.DeleteFunc(o.Timeline, func(e Entry) bool {
+		if !e.IsLog || excess <= 0 {
+			return false
+		}
+		excess--
+		o.Omitted++
+		return true
+	})
+}
+
+// tailBuffer keeps the last outputLimit bytes that one goroutine writes.
+type tailBuffer struct{ kept bytes.Buffer }
+
+// Write implements io.Writer.
+func (b *tailBuffer) Write(p []byte) (int, error) {
+	b.kept.Next(max(0, b.kept.Len()+len(p)-outputLimit))
+	return b.kept.Write(p)
+}

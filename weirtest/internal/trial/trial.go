@@ -1,0 +1,65 @@
+package trial
+
+import "time"
+
+// Spec selects a run.
+type Spec struct {
+	Test string // the name of the test
+	Call int    // which of the test's simulations, from 1
+	Seed uint64
+	// Faults has the numbers of the seed's faults that may happen. nil means all, and an empty list none.
+	Faults []int
+}
+
+// Entry is a line of the timeline.
+type Entry struct {
+	At     time.Duration // virtual time since the test's code began
+	Source string
+	Text   string
+	Fault  int  `json:",omitempty"` // the number of the fault that it reports
+	IsLog  bool `json:",omitempty"` // it is a log line, which a short timeline may leave out
+}
+
+// Failure is the first thing that went wrong in a run.
+type Failure struct {
+	// Signature is equal for two failures of one kind, such as those of one assertion.
+	Signature string
+	Text      string
+	// Unsupported says that the application does something that cannot be simulated, whatever the faults.
+	Unsupported bool `json:",omitempty"`
+}
+
+// Summary is what only a run that has come to its end can tell.
+type Summary struct {
+	Hash     uint64 // of every event of the world, including each byte that the application has sent
+	Virtual  time.Duration
+	Requests int
+}
+
+// Outcome is everything that a run has reported.
+type Outcome struct {
+	Spec
+	Summary
+	Timeline []Entry
+	Omitted  int      // log lines that were dropped from the start of the timeline
+	Failure  *Failure // nil if the run passed
+	Output   string   // the end of the process's standard output and error
+}
+
+// Fired returns the numbers of the faults that have happened, in that order.
+func (o *Outcome) Fired() []int {
+	fired := []int{}
+	for _, e := range o.Timeline {
+		if e.Fault > 0 {
+			fired = append(fired, e.Fault)
+		}
+	}
+	return fired
+}
+
+// message is one line on the pipe. Without any field it only shows that virtual time advances.
+type message struct {
+	Entry   *Entry   `json:",omitempty"`
+	Failure *Failure `json:",omitempty"`
+	Summary *Summary `json:",omitempty"`
+}
