@@ -22,4 +22,7 @@ func (s *Settings) DrawMerge(seed uint64) {
 		JobBytes:      pick[uint64](rng, 32<<10, 1<<20, 4<<20),
 		ReclaimDelay:  between(rng, 50*time.Millisecond, 2*time.Second),
 	}
+	// A server's job writes a few dozen objects. One that wrote thousands of tiny ones, one after the other, would leave
+	// them uncommitted for minutes, and they would count as orphans.
+	s.Node.Merge.JobBytes = min(s.Node.Merge.JobBytes, 16*uint64(s.Node.Merge.ObjectBytes))
 }
