@@ -15,16 +15,17 @@ type Kind uint32
 
 // The kinds of fault.
 const (
-	Down      Kind = 1 << iota // from the stop or the end of a process until its successor serves
-	Fenced                     // a running broker has no lease, or another server has taken over
-	Pause                      // of a machine, or of one of its tasks
-	Stall                      // a slow disk or monotonic clock, or a fault of a link or of DNS
-	DiskError                  // a disk fails, is corrupted or is taken away; it lasts until the process ends
-	Repeat                     // the network delivers a request twice
-	Store                      // the object store fails, is slow or is out of reach
-	StoreLie                   // it responds wrongly
-	WallClock                  // a wall clock is wrong
-	GivenUp                    // a broker has given up the copy of a message, or the write that finishes its original
+	Down        Kind = 1 << iota // from the stop or the end of a process until its successor serves
+	Fenced                       // a running broker has no lease, or another server has taken over
+	Pause                        // of a machine, or of one of its tasks
+	Stall                        // a slow disk or monotonic clock, or a fault of a link or of DNS
+	DiskError                    // a disk fails, is corrupted or is taken away; it lasts until the process ends
+	Repeat                       // the network delivers a request twice
+	Store                        // the object store fails, is slow or is out of reach
+	StoreLie                     // it responds wrongly
+	WallClock                    // a wall clock is wrong
+	GivenUp                      // a broker has given up the copy of a message, or the write that finishes its original
+	SessionCall                  // a call fails or is late that stores an MQTT session's progress, or that waits for that
 )
 
 // Ongoing is the Until of a fault whose end is not known yet.
@@ -59,6 +60,10 @@ func FromStep(s fault.Step, now host.Time, running string) Fault {
 	switch {
 	case givesUpCopy(s):
 		f.Kind, f.Machine, f.Until = GivenUp, running, now
+	case s.Target == string(callsite.MQTTUpdate), s.Target == string(callsite.MQTTDisconnect):
+		f.Kind, f.Machine = SessionCall, running
+	case s.Target == string(callsite.MQTTEvict): // the step does not name the broker that is called
+		f.Kind, f.Machine = SessionCall, ""
 	case s.Kind == fault.StoreLate, s.Kind == fault.DeleteLate: // the caller does not wait for the effect
 		f.Machine, f.Until = running, now
 	case f.Kind == DiskError:

@@ -20,6 +20,12 @@ const (
 	statePartitions = 8
 )
 
+// From docs/format/mqtt.md.
+const (
+	sessionTopic      = "__mqtt_sessions"
+	sessionPartitions = 8
+)
+
 // Route is where a broker handles a message that it copies to another topic, or leases to a consumer.
 type Route struct {
 	// Holders are the topics in which the message waits. Each of them includes the tenants' internal topics of its name.
@@ -60,6 +66,22 @@ func (l *Log) InterruptionsOf(machine string, fragile Kind) []check.QueueInterru
 	return ordered(l.during(term{machine: machine, until: Ongoing}, Down|Fenced|GivenUp|fragile))
 }
 
+// SessionInterruptions returns the evidence that an MQTT session can have lost progress: that against the machine of
+// its connection, and the outages of the partition that stores it under a key. However short a fault of a link is, it
+// can fail the call by which the next connection waits for the progress.
+func (l *Log) SessionInterruptions(machine, key string) []check.QueueInterruption {
+	found := l.during(term{machine: machine, until: Ongoing}, Down|Fenced|Stall|SessionCall)
+	index := int(checksum([]byte(key)) % sessionPartitions)
+	for _, p := range l.partitions {
+		if p.topic == sessionTopic && p.index == index {
+			found = append(found, l.outages(p, 0)...)
+		}
+	}
+	return ordered(found)
+}
+
+func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
+
 func (p *partition) isIn(topics []string) bool {
 	name, _, _ := strings.Cut(p.topic, "-of-") // a tenant's name follows
 	return slices.Contains(topics, p.topic) || strings.HasPrefix(name, "__") && slices.Contains(topics, name)
@@ -67,7 +89,7 @@ func (p *partition) isIn(topics []string) bool {
 
 // statePartition returns where the progress of the topic's own consumers is stored, as docs/format/queues.md has it.
 func (p *partition) statePartition() uint32 {
-	return crc32.Checksum(p.topicID[:], crc32.MakeTable(crc32.Castagnoli)) % statePartitions
+	return checksum(p.topicID[:]) % statePartitions
 }
 
 // outages returns the faults of a partition's leaders, and the periods between their terms as faults of the kind Down.

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -74,5 +76,41 @@ func TestOnlyTheBrokersOfAMessageInterruptIt(t *testing.T) {
 		found := l.Interruptions(c.route)
 		require.NotNil(t, found, c.name)
 		require.Equal(t, c.want, len(found) > 0, c.name)
+	}
+}
+
+func TestOnlyItsBrokerAndItsPartitionInterruptASession(t *testing.T) {
+	const key = "device"
+	call := func(site callsite.Site, running string) Fault {
+		return FromStep(fault.Step{Kind: fault.CallFailed, Target: string(site)}, at(5), running)
+	}
+	down := func(machine string, seconds float64) Fault {
+		return Fault{Kind: Down, Machine: machine, From: at(5), Until: at(5 + seconds)}
+	}
+	for _, c := range []struct {
+		name  string
+		fault Fault
+		want  bool
+	}{
+		{"its broker restarts", down("source", 0.1), true},
+		{"another broker restarts", down("other", 3), false},
+		{"its partition is down", down("sessions", 3), true},
+		{"another partition is down", down("other sessions", 3), false},
+		{"its broker fails to save", call(callsite.MQTTUpdate, "source"), true},
+		{"another broker fails to save", call(callsite.MQTTDisconnect, "other"), false},
+		{"the next connection does not wait", call(callsite.MQTTEvict, "other"), true},
+		{"a publish fails", call(callsite.AppendMQTT, "source"), false},
+	} {
+		l := newCluster()
+		for i, machine := range []string{"sessions", "other sessions"} {
+			p := &partition{topic: sessionTopic, index: int(checksum([]byte(key))+uint32(i)) % sessionPartitions}
+			l.partitions = append(l.partitions, p)
+			l.lead(p, term{machine: machine, until: Ongoing})
+		}
+		l.Add(c.fault)
+		require.Equal(t, c.want, len(l.SessionInterruptions("source", key)) > 0, c.name)
+		if c.fault.Kind == SessionCall {
+			require.Empty(t, l.Interruptions(Route{Holders: []string{"source"}}), c.name)
+		}
 	}
 }
