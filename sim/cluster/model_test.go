@@ -111,7 +111,7 @@ func (w *modelWorld) start(group *host.Group, target modelclient.Target, round i
 	rules := model.Rules{
 		Dialect: model.Weir(), Prefix: fmt.Sprint("p", round, "-"), Faults: round == modelRounds-1,
 		Now: func() time.Duration { return w.script.World().Now().Sub(0) }, Skew: func() time.Duration { return 0 },
-		Interrupted: func([]string, bool, time.Duration) bool { return false },
+		Interrupted: func(model.Handling) bool { return false },
 	}
 	group.Go("model", func(sc *host.Scope) error {
 		task := w.task(sc)

@@ -141,8 +141,9 @@ func startModel(c *Crowd) featureRun {
 	return &modelRun{c: c, namespaces: map[string]*modelNamespace{}, programs: map[int32]*modelclient.Program{}}
 }
 
-// target returns where a client's program runs, and false until that is prepared.
-func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Target, ready bool) {
+// target returns where a client's program runs, and the namespace that must be prepared for it. That is nil if the
+// client runs no program.
+func (r *modelRun) target(client *Client) (modelclient.Target, *modelNamespace) {
 	s, n := r.c.settings, int(uint32(client.ID)%firstModelClient)
 	tenant, vhost := "", ""
 	if s.modelHasTenants() {
@@ -153,7 +154,7 @@ func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Tar
 	}
 	// The checkers of those features take every message without a tenant for one of theirs.
 	if client.Role == roleModelMQTT && tenant == "" && withFeature(mqttFeature(), interopFeature())(s) {
-		return modelclient.Target{}, false
+		return modelclient.Target{}, nil
 	}
 	space := r.namespaces[tenant]
 	if space == nil {
@@ -161,21 +162,27 @@ func (r *modelRun) target(client *Client, t modelclient.Task) (_ modelclient.Tar
 		space = &modelNamespace{Namespace: modelclient.NewNamespace(tenant, (&queueRun{c: r.c}).Brokers, wall)}
 		r.namespaces[tenant] = space
 	}
-	if !space.ready && !space.preparing {
-		space.preparing = true
-		defer func() { space.preparing = false }()
-		space.ready = space.Prepare(t)
+	return space.Target(modelclient.Protocols()[slices.Index(modelRoles, client.Role)], vhost), space
+}
+
+// prepare reports whether the namespace is ready. It does not wait for another task that prepares it.
+func (n *modelNamespace) prepare(t modelclient.Task) bool {
+	if !n.ready && !n.preparing {
+		n.preparing = true
+		defer func() { n.preparing = false }()
+		n.ready = n.Prepare(t)
 	}
-	return space.Target(modelclient.Protocols()[slices.Index(modelRoles, client.Role)], vhost), space.ready
+	return n.ready
 }
 
 // rules returns those of a program that begins now.
-func (r *modelRun) rules(prefix string, faults bool) model.Rules {
+func (r *modelRun) rules(target modelclient.Target, prefix string, faults bool) model.Rules {
 	began := r.c.w.Now()
 	var worst time.Duration // is kept here, because the world of a restore does not know the earlier clock errors
 	return model.Rules{
 		Dialect: model.Weir(), Prefix: prefix, Faults: faults,
-		Now: func() time.Duration { return r.c.w.Now().Sub(0) },
+		Interrupted: func(h model.Handling) bool { return r.interrupted(target, h) },
+		Now:         func() time.Duration { return r.c.w.Now().Sub(0) },
 		Skew: func() time.Duration {
 			e := r.c.brokerClockError(began)
 			if !faults { // it begins after all clocks were set forward
@@ -187,20 +194,24 @@ func (r *modelRun) rules(prefix string, faults bool) model.Rules {
 	}
 }
 
-// interruptedIn returns model.Rules.Interrupted for the queues of a namespace.
-func (r *modelRun) interruptedIn(target modelclient.Target) func([]string, bool, time.Duration) bool {
-	return func(queues []string, delayed bool, since time.Duration) bool {
-		var route faultlog.Route
-		for _, queue := range queues {
-			route.Holders = append(route.Holders, target.StoredName(queue))
-		}
-		if delayed {
-			route.Holders = append(route.Holders, queueclient.DelayTopic)
-		}
-		return slices.ContainsFunc(r.c.faultLog.Interruptions(route), func(f check.QueueInterruption) bool {
-			return f.Until >= int64(since)
-		})
+// interrupted is model.Rules.Interrupted for the queues and sessions of a namespace.
+func (r *modelRun) interrupted(target modelclient.Target, h model.Handling) bool {
+	meanwhile := func(f check.QueueInterruption) bool { return f.Until >= int64(h.From) && f.From <= int64(h.Until) }
+	if h.ClientID != "" {
+		faults := r.c.faultLog.SessionInterruptions(machineOf(h.Broker), target.StoredName(h.ClientID))
+		return slices.ContainsFunc(faults, meanwhile)
 	}
+	var route faultlog.Route
+	for _, queue := range h.Holders {
+		route.Holders = append(route.Holders, target.StoredName(queue))
+	}
+	for _, queue := range h.Targets {
+		route.Targets = append(route.Targets, target.StoredName(queue))
+	}
+	if h.Delayed {
+		route.Holders = append(route.Holders, queueclient.DelayTopic)
+	}
+	return slices.ContainsFunc(r.c.faultLog.Interruptions(route), meanwhile)
 }
 
 func modelTask(a *actor, sc *host.Scope, rng *rand.Rand) modelclient.Task {
@@ -213,13 +224,11 @@ func (r *modelRun) do(a *actor, sc *host.Scope, op *Op) {
 	}
 	t, client := modelTask(a, sc, op.choices()), r.c.settings.client(a.id)
 	if r.programs[a.id] == nil {
-		target, ready := r.target(client, t)
-		if !ready {
+		target, space := r.target(client)
+		if space == nil || !space.prepare(t) {
 			return
 		}
-		rules := r.rules(modelPrefix, true)
-		rules.Interrupted = r.interruptedIn(target)
-		r.programs[a.id] = modelclient.NewProgram(target, rules, client.choices())
+		r.programs[a.id] = modelclient.NewProgram(target, r.rules(target, modelPrefix, true), client.choices())
 	}
 	for range modelStepsPerOp {
 		if r.judge(r.programs[a.id], r.programs[a.id].Step(t)) != nil {
@@ -257,12 +266,31 @@ func (r *modelRun) settle() error {
 	if r.c.mayLackFeatureLevel() || hasFleet {
 		return nil
 	}
+	for _, client := range clients {
+		if err := r.prepareAfterHealing(client); err != nil {
+			return err
+		}
+	}
 	return r.c.w.Do(r.c.w.Machine(adminMachine), func(h host.Host, sc *host.Scope) error {
 		group := host.NewGroup(h, sc)
 		for _, client := range clients {
 			group.Go("model.exact", func(sc *host.Scope) error { return r.runExactly(h, sc, client) })
 		}
 		return group.Wait()
+	})
+}
+
+func (r *modelRun) prepareAfterHealing(client *Client) error {
+	_, space := r.target(client)
+	if space == nil || space.ready {
+		return nil
+	}
+	rng := stream(r.c.plan.Seed, "prepare the model", 0)
+	return r.c.eventually("prepare a namespace of the model", func(a *actor, sc *host.Scope) error {
+		if !space.prepare(modelTask(a, sc, rng)) {
+			return errors.New("its tenant, user, access key or virtual host was not created")
+		}
+		return a.h.Sleep(sc, time.Second) // the other brokers learn of the user a moment later
 	})
 }
 
@@ -288,25 +316,28 @@ func (r *modelRun) drain(p *modelclient.Program) error {
 }
 
 // runExactly runs a new program after the faults, and requires its exact results. The cluster may still move a
-// partition or be slow, which changes the order of races, so the program may try three paces. One must be exact.
+// partition or be slow, which changes the order of races, so the program may try three paces. One must be exact, and
+// none may show what slowness cannot explain.
 func (r *modelRun) runExactly(h host.Host, sc *host.Scope, client *Client) error {
+	target, space := r.target(client)
+	if space == nil {
+		return nil
+	}
 	var p *modelclient.Program
 	var err error
 	for i, quiet := range []time.Duration{100 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond} {
 		t := modelclient.Task{Host: h, Scope: sc, Rand: client.choices(), Patience: requestTimeout.Sub(0), Quiet: quiet}
-		rules := r.rules(fmt.Sprint(modelPrefix, i, "-"), false)
-		target, ready := r.target(client, t)
-		if !ready || rules.Skew() > 0 {
+		rules := r.rules(target, fmt.Sprint(modelPrefix, i, "-"), false)
+		if rules.Skew() > 0 {
 			return nil
 		}
-		t.Rand = client.choices()
 		p = modelclient.NewProgram(target, rules, t.Rand)
 		err = p.Run(t, exactOps[client.Role])
 		if err == nil {
 			r.c.exercised.Add(modelclient.WorkExact, 1)
 			return nil
 		}
-		if errors.Is(err, modelclient.ErrForeign) {
+		if !modelclient.SlownessExplains(err) {
 			break
 		}
 	}

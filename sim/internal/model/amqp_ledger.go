@@ -10,12 +10,14 @@ import (
 // LedgerTick is the length of the TTLs and delays of a program under faults.
 const LedgerTick = 1500 * time.Millisecond
 
-// AMQPLedger judges an AMQP program under faults. It knows where each message may be, and where it must turn up.
+// AMQPLedger judges the safety of an AMQP program. It knows where each message may be, and where it must turn up.
 //
 // The driver calls Begin, performs the operation, and reports each delivery and each lost connection. It then calls End
 // if the operation had a response, and Abandon otherwise.
 type AMQPLedger struct {
 	amqpState[trace]
+	// Tick is the length of the TTLs and delays.
+	Tick  time.Duration
 	setUp []Kind
 	// unconfirmed is a change of the topology that is repeated until it has a response. Until then the topology before
 	// it may still apply.
@@ -39,25 +41,28 @@ type trace struct {
 	envelope
 	queue     *Queue
 	notBefore time.Duration
-	ordered   bool // its publisher had a confirm, so it entered the queue in the order of its ID
-	moved     bool // a broker has moved it here, and an interruption can make it do that twice
-	merges    bool // several routes lead it here
+	ordered   bool     // its publisher had a confirm, so it entered the queue in the order of its ID
+	moved     bool     // a broker has moved it here, and an interruption can make it do that twice
+	via       *passage // the first that has led it here
+	merges    bool     // several routes lead it here
 	seen      bool
-	doomed    bool     // a client has rejected it, or it may have exceeded the length limit
-	released  bool     // a client has asked for its removal
-	gone      bool     // and had a response
-	death     *passage // of its dead letter, once there may be one
+	seenAt    time.Duration // for the first time
+	doomed    bool          // a client has rejected it, or it may have exceeded the length limit
+	released  bool          // a client has asked for its removal
+	gone      bool          // and had a response
+	death     *passage      // of its dead letter, once there may be one
 }
 
 // passage is the routing of a message at a time that the clients do not know.
 type passage struct {
 	envelope
-	from      *Queue        // nil unless it is a dead letter
+	from      *trace        // nil unless it is a dead letter
 	sentAt    time.Duration // unless it is one
 	notBefore time.Duration
 	confirmed bool
 	routed    bool     // the ledger has routed it at least once
 	merges    bool     // it has led to a queue that the message can reach in another way too
+	targets   []*Queue // all that it may have led to
 	reached   []*trace // under any topology since it began
 	certain   []*trace // under all of them
 	latest    []*trace // under the last
@@ -66,7 +71,7 @@ type passage struct {
 // NewAMQPLedger returns the ledger of an empty namespace.
 func NewAMQPLedger(rng *rand.Rand, rules Rules) *AMQPLedger {
 	return &AMQPLedger{
-		amqpState: amqpState[trace]{Rules: rules}, setUp: setUpKinds(rng),
+		amqpState: amqpState[trace]{Rules: rules}, Tick: LedgerTick, setUp: setUpKinds(rng),
 		strays: map[*Queue]int{}, purging: map[string]bool{},
 	}
 }
@@ -144,7 +149,7 @@ func (l *AMQPLedger) Begin(op AMQPOp) {
 		for i := range op.Messages {
 			p := &passage{envelope: op.Messages[i].envelope(), sentAt: l.Now()}
 			if p.Delayed {
-				p.notBefore = l.Now() + LedgerTick
+				p.notBefore = l.Now() + l.Tick
 			}
 			l.current = append(l.current, p)
 		}
@@ -237,7 +242,7 @@ func (l *AMQPLedger) spread() {
 			q := t.queue
 			mortal := t.doomed || t.Expires || q.TTL != "" || q.DeliveryLimit > 0 || q.Overflow == rejectPublishDLX
 			if mortal && q.DeadLetters && t.death == nil {
-				t.death = &passage{envelope: q.deadLetter(t.envelope), from: q, notBefore: t.notBefore}
+				t.death = &passage{envelope: q.deadLetter(t.envelope), from: t, notBefore: t.notBefore}
 				l.passages = append(l.passages, t.death)
 			}
 		}
@@ -262,10 +267,13 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 	moved := p.from != nil || p.Delayed
 	p.latest = nil
 	for _, q := range under.route(p.envelope) {
+		if !slices.Contains(p.targets, q) {
+			p.targets = append(p.targets, q)
+		}
 		others := filter(l.tracesIn(q), func(t *trace) bool { return t.ID == p.ID })
 		t := find(others, func(t *trace) bool { return t.keys[0] == p.keys[0] })
 		if t == nil {
-			t = &trace{envelope: p.envelope, queue: q, notBefore: p.notBefore, moved: moved}
+			t = &trace{envelope: p.envelope, queue: q, notBefore: p.notBefore, moved: moved, via: p}
 			l.traces = append(l.traces, t)
 			// With others it may be a cycle, which servers drop.
 			if len(others) == 0 {
@@ -277,7 +285,7 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 			p.merges = true
 			continue
 		}
-		if !moved || !q.refusesWhenFull() || p.from != nil && p.from.AtLeastOnce {
+		if !moved || !q.refusesWhenFull() || p.parks() {
 			p.latest = append(p.latest, t)
 		}
 	}
@@ -287,6 +295,9 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 	p.routed = true
 	p.certain = filter(p.certain, func(t *trace) bool { return slices.Contains(p.latest, t) })
 }
+
+// parks reports whether it is a dead letter that stays in its source until every target has taken it.
+func (p *passage) parks() bool { return p.from != nil && p.from.queue.AtLeastOnce }
 
 // mayOverflow reports whether enough messages may be behind one that its queue drops it.
 func (l *AMQPLedger) mayOverflow(t *trace) bool {
@@ -344,6 +355,9 @@ func (l *AMQPLedger) Delivered(d Delivery) error {
 			return err
 		}
 	}
+	if !t.seen {
+		t.seenAt = l.Now()
+	}
 	t.seen = true
 	l.held[d.Client] = append(l.held[d.Client], holding[trace]{message: t, queue: q})
 	return nil
@@ -354,16 +368,32 @@ func (l *AMQPLedger) mayRepeat(t *trace) bool {
 	if !t.moved {
 		return t.merges
 	}
+	h := Handling{Delayed: t.Delayed, Until: l.Now()}
+	ended := t.seen
 	// A second copy in any queue on its way becomes a second dead letter.
-	var queues []string
-	for _, other := range filter(l.traces, func(other *trace) bool { return other.ID == t.ID }) {
-		if other.merges {
+	for at := t; at != nil; at = at.via.from {
+		if at.merges {
 			return true
 		}
-		queues = append(queues, other.queue.Name)
+		p := at.via
+		if p.from == nil {
+			h.From = p.sentAt
+		} else {
+			h.Holders = append(h.Holders, p.from.queue.Name)
+		}
+		if !at.moved {
+			break
+		}
+		for _, target := range p.targets { // a move that fails for one of them is repeated for all
+			h.Targets = append(h.Targets, target.Name)
+			mayWait := p.parks() && target != at.queue && target.refusesWhenFull()
+			ended = ended && !mayWait
+		}
 	}
-	published := find(l.passages, func(p *passage) bool { return p.ID == t.ID })
-	return l.Interrupted(queues, published.Delayed, published.sentAt)
+	if ended {
+		h.Until = t.seenAt + moveEnds
+	}
+	return l.Interrupted(h)
 }
 
 // checkOrder requires that other consumers, live or lost, have room for all the messages that a delivery has passed.
@@ -404,7 +434,7 @@ func (l *AMQPLedger) missingAfter(p *passage) *trace {
 		}
 	}
 	// Such a dead letter waits for a route, so it has taken an earlier one or takes the last.
-	waits := p.from != nil && p.from.AtLeastOnce && len(p.latest) > 0 && !p.merges
+	waits := p.parks() && len(p.latest) > 0 && !p.merges
 	if waits && !slices.ContainsFunc(p.reached, func(t *trace) bool { return l.missing(t) == nil }) {
 		return p.latest[0]
 	}

@@ -13,7 +13,7 @@ import (
 
 func faultRules() Rules {
 	zero := func() time.Duration { return 0 }
-	never := func([]string, bool, time.Duration) bool { return false }
+	never := func(Handling) bool { return false }
 	return Rules{Dialect: Weir(), Faults: true, Now: zero, Skew: zero, Interrupted: never}
 }
 

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -21,6 +22,15 @@ const (
 	longExpiry  = 30 * 24 * 60 * 60
 	// expirySlack allows for servers that count whole seconds, and look for what has expired once a second.
 	expirySlack = 2 * time.Second
+)
+
+const (
+	// A broker begins to store a session's progress within a second of an acknowledgement, and within a minute of a
+	// delivery that has none. Its timer may add a second.
+	savesAcknowledged = 2 * time.Second
+	savesIdle         = 62 * time.Second
+	// saveTime is how long one write of a session may take, also the one that the next has to wait for.
+	saveTime = 5 * time.Second
 )
 
 var (
@@ -51,6 +61,7 @@ type MQTTDelivery struct {
 	Client, ID, QoS int
 	Topic           string
 	Retain          bool
+	Broker          string // the address of the connection
 }
 
 // MQTT is the model of the MQTT sessions and retained messages of a namespace. The driver calls Begin, and End or
@@ -61,6 +72,8 @@ type MQTT struct {
 	identifiers int
 	messages    []*mqttMessage
 	began       time.Duration // the current operation
+	// safety judges an exact program as if it ran under faults, and so finds what no slow server explains.
+	safety *MQTT
 }
 
 type session struct {
@@ -85,15 +98,34 @@ type mqttMessage struct {
 // expected is a message that a session may get.
 type expected struct {
 	*mqttMessage
-	retained       bool
-	levels         []int // the QoS that it may have
-	copies         int   // that may still come
-	owed, seen     bool
-	lastConnection int // on which it came
+	retained   bool
+	levels     []int // the QoS that it may have
+	copies     int   // that may still come
+	owed, seen bool
+	last       receipt
+}
+
+// receipt is a delivery, with what its client knows of the fate of the acknowledgement.
+type receipt struct {
+	MQTTDelivery
+	connection int
+	at         time.Duration
+	// savedBy is when the broker must have begun to store the progress. It is 0 until the broker has responded to a
+	// later packet, and so has read the acknowledgement.
+	savedBy time.Duration
+	// certain means that the connection has lasted until savedBy, or has ended with a DISCONNECT.
+	certain bool
 }
 
 // NewMQTT returns the model of a namespace without sessions.
-func NewMQTT(rules Rules) *MQTT { return &MQTT{Rules: rules} }
+func NewMQTT(rules Rules) *MQTT {
+	m := &MQTT{Rules: rules}
+	if !rules.Faults {
+		rules.Faults = true
+		m.safety = NewMQTT(rules)
+	}
+	return m
+}
 
 // Draw returns the next operation.
 func (m *MQTT) Draw(rng *rand.Rand) MQTTOp {
@@ -149,6 +181,9 @@ func (op *MQTTOp) selects(topic string) bool {
 
 // Begin notes all that an operation may do.
 func (m *MQTT) Begin(op MQTTOp) {
+	if m.safety != nil {
+		m.safety.Begin(op)
+	}
 	m.began = m.Now()
 	s := m.sessions[op.Client]
 	switch op.Kind {
@@ -214,9 +249,19 @@ func (m *MQTT) offer(s *session, message *mqttMessage, subscriptions []MQTTOp, r
 
 // End judges the response to an operation. present is the flag of a CONNACK.
 func (m *MQTT) End(op MQTTOp, present bool) error {
-	switch s := m.sessions[op.Client]; op.Kind {
-	case Connect:
+	if m.safety != nil {
+		return cmp.Or(m.safety.End(op, present), Inexact(m.end(op, present)))
+	}
+	return m.end(op, present)
+}
+
+func (m *MQTT) end(op MQTTOp, present bool) error {
+	s := m.sessions[op.Client]
+	if op.Kind == Connect {
 		return m.connected(s, op, present)
+	}
+	m.confirmReceipts(s, op.Kind == Disconnect)
+	switch op.Kind {
 	case Subscribe:
 		s.stored = true
 	case Disconnect:
@@ -236,12 +281,41 @@ func (m *MQTT) End(op MQTTOp, present bool) error {
 	return nil
 }
 
+// confirmReceipts follows a response, which shows that the broker has read all that the connection had sent before.
+func (m *MQTT) confirmReceipts(s *session, disconnected bool) {
+	for _, e := range s.inbox {
+		r := &e.last
+		if r.connection != s.connections {
+			continue
+		}
+		interval := savesAcknowledged
+		if r.QoS == 0 {
+			interval = savesIdle
+		}
+		r.savedBy = cmp.Or(r.savedBy, m.Now()+interval)
+		if disconnected {
+			r.savedBy = min(r.savedBy, m.Now())
+		}
+		r.certain = disconnected || r.savedBy <= m.began
+	}
+}
+
+// mayRepeat reports whether a session can have been resumed without the progress of a delivery.
+func (m *MQTT) mayRepeat(s *session, r receipt) bool {
+	if !m.Faults || r.connection == s.connections {
+		return false
+	}
+	return !r.certain || m.Interrupted(Handling{
+		ClientID: s.connect.ClientID, Broker: r.Broker, From: r.at - saveTime, Until: r.savedBy + saveTime,
+	})
+}
+
 func (m *MQTT) connected(s *session, op MQTTOp, present bool) error {
 	must, may := s.stored && !op.Clean, s.mayExist && !op.Clean
 	expiry := seconds(op.Expiry)
 	if op.Expiry == shortExpiry && !s.online {
 		must = must && m.Now()+expirySlack/2 < s.leftAt[0]+expiry
-		may = may && m.began < s.leftAt[1]+expiry+expirySlack
+		may = may && (m.Faults || m.began < s.leftAt[1]+expiry+expirySlack)
 	}
 	if present && !may || !present && must && m.Skew() < expiry/2 {
 		return fmt.Errorf("%s connected, and the session was present=%t", op.ClientID, present)
@@ -279,8 +353,15 @@ func (m *MQTT) Lost(client int) {
 	}
 }
 
-// Delivered judges a delivery.
+// Delivered judges a delivery, which the client has acknowledged.
 func (m *MQTT) Delivered(d MQTTDelivery) error {
+	if m.safety != nil {
+		return cmp.Or(m.safety.Delivered(d), Inexact(m.delivered(d)))
+	}
+	return m.delivered(d)
+}
+
+func (m *MQTT) delivered(d MQTTDelivery) error {
 	s := m.sessions[d.Client]
 	if s == nil {
 		return nil
@@ -290,15 +371,15 @@ func (m *MQTT) Delivered(d MQTTDelivery) error {
 		level := slices.Contains(e.levels, d.QoS) || m.Faults && d.QoS <= e.QoS
 		return e.ID == d.ID && e.Topic == d.Topic && e.retained == d.Retain && level
 	})
+	got := receipt{MQTTDelivery: d, connection: s.connections, at: m.Now()}
 	e := find(offers, func(e *expected) bool { return e.copies > 0 })
 	if e == nil {
-		// The acknowledgement may have been lost with an earlier connection.
-		repeated := find(offers, func(e *expected) bool { return m.Faults && e.lastConnection < s.connections })
+		repeated := find(offers, func(e *expected) bool { return m.mayRepeat(s, e.last) })
 		// At QoS 0 a session keeps only what was published as retained, and at QoS 2 it knows what it has delivered.
 		if repeated == nil || d.QoS == 0 && !repeated.Retain || d.QoS == 2 && !d.Retain {
 			return fmt.Errorf("%s may not get %s, or not again", s.connect.ClientID, Describe(d))
 		}
-		repeated.lastConnection = s.connections
+		repeated.last = got
 		return nil
 	}
 	passed := find(s.inbox, func(other *expected) bool {
@@ -310,7 +391,7 @@ func (m *MQTT) Delivered(d MQTTDelivery) error {
 	}
 	e.copies--
 	e.seen = true
-	e.lastConnection = s.connections
+	e.last = got
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -19,9 +20,34 @@ type Rules struct {
 	// Now returns the true time. Skew bounds how far the servers' clocks have been from it, and from each other.
 	Now  func() time.Duration
 	Skew func() time.Duration
-	// Interrupted is needed with Faults. It reports whether a broker can have repeated the move of a message between some
-	// queues, or out of its delay, since a time: a broker that held it was lost, or its copy had an unknown outcome.
-	Interrupted func(queues []string, delayed bool, since time.Duration) bool
+	// Interrupted reports whether a broker that handled a message was lost meanwhile, or whether a call that carried the
+	// message or its progress can have had an unknown outcome.
+	Interrupted func(Handling) bool
+}
+
+// Handling is where and when brokers have worked on one message.
+type Handling struct {
+	// Holders are the queues from which a broker has moved it, and Targets those to which these moves have copied it.
+	Holders, Targets []string
+	Delayed          bool
+	// ClientID is set instead for a delivery to an MQTT session. Broker is the address of its connection.
+	ClientID, Broker string
+	From, Until      time.Duration
+}
+
+// moveEnds is how long after the first delivery of a copy its source may take to store that the original is finished.
+// The response to the copy and that write may each be six seconds late without failing.
+const moveEnds = 15 * time.Second
+
+// ErrInexact marks a result that differs from the exact one, as it also can if a server is slower than the program.
+var ErrInexact = errors.New("the result is not exact")
+
+// Inexact adds ErrInexact to an error, unless that is nil.
+func Inexact(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrInexact, err)
 }
 
 // Dialect lists all that the model expects of weir and not of the server whose protocol it speaks. The zero value

@@ -66,13 +66,12 @@ type SQS struct {
 
 type sqsQueue struct {
 	SQSQueue
-	created  bool
-	purging  bool // a Purge without a response may still empty it
-	retired  bool // a Recreate without a response may still delete it
-	redriven *sqsQueue
-	// redriveFailed says that a redrive may have stopped between its copies and the removal of their originals.
-	redriveFailed bool
-	letters       []*letter // in the order of sending
+	created bool
+	purging bool // a Purge without a response may still empty it
+	retired bool // a Recreate without a response may still delete it
+	// redriving is the target of a Redrive without a response, which may still begin.
+	redriving *sqsQueue
+	letters   []*letter // in the order of sending
 }
 
 // letter is a message that may be in a queue.
@@ -80,10 +79,12 @@ type letter struct {
 	SQSOp // that sent it
 	// It is hidden until hiddenUntil at least, and without faults until visibleBy at most.
 	sentAt, hiddenUntil, visibleBy, firstReceivedAt time.Duration
+	seenAt                                          time.Duration // in the first response that had it
 
 	receives, attempt int
 	confirmed         bool // it has entered the queue
 	moved             bool // from another queue
+	inDoubt           bool // a redrive may have copied it here and kept the original
 	released, gone    bool // a client has asked for its removal; that is confirmed
 	heirs             []*letter
 }
@@ -238,21 +239,8 @@ func (s *SQS) Begin(op SQSOp) {
 			l.released = true
 			l.DedupID = 0
 		}
-	case Redrive:
-		q.redriven = s.queue(op.Target)
 	}
-	// A dead-letter queue comes before its source, and passes on what it gets.
-	for _, q := range slices.Backward(s.queues) {
-		for _, l := range filter(q.letters, func(l *letter) bool { return !l.gone || s.wasMoved(l) }) {
-			// Under faults a receive can count although its response never left the cluster.
-			if q.MaxReceives > 0 && (s.Faults || l.receives >= q.MaxReceives) {
-				l.mayMoveTo(s.queue(q.DeadLetter))
-			}
-			if q.redriven != nil && !l.Large {
-				l.mayMoveTo(q.redriven)
-			}
-		}
-	}
+	s.spread()
 }
 
 func (q *sqsQueue) delayOf(send SQSOp) time.Duration {
@@ -262,38 +250,6 @@ func (q *sqsQueue) delayOf(send SQSOp) time.Duration {
 	return seconds(q.Delay)
 }
 
-func (l *letter) mayMoveTo(q *sqsQueue) {
-	heir := q.letter(l.ID)
-	if heir == nil {
-		heir = &letter{SQSOp: l.SQSOp, moved: true}
-		q.letters = append(q.letters, heir)
-	}
-	if !slices.Contains(l.heirs, heir) {
-		l.heirs = append(l.heirs, heir)
-	}
-}
-
-// mayRepeat reports whether a queue may have several copies of a message.
-func (s *SQS) mayRepeat(l *letter) bool {
-	if !s.wasMoved(l) {
-		return false
-	}
-	var queues []string
-	for _, q := range filter(s.queues, func(q *sqsQueue) bool { return q.letter(l.ID) != nil }) {
-		if q.redriveFailed && l.moved {
-			return true
-		}
-		queues = append(queues, q.Name)
-	}
-	first := s.queue(l.Queue.Name)
-	return s.Interrupted(queues, first.delayOf(l.SQSOp) > 0, first.letter(l.ID).sentAt)
-}
-
-// wasMoved reports whether a broker may have copied a message under faults: as a dead letter, or after its delay.
-func (s *SQS) wasMoved(l *letter) bool {
-	return s.Faults && (l.moved || !s.queue(l.Queue.Name).FIFO && s.queue(l.Queue.Name).delayOf(l.SQSOp) > 0)
-}
-
 // Abandon notes that a request has no response, and so may take effect at any time.
 func (s *SQS) Abandon(op SQSOp) {
 	switch q := s.queue(op.Queue.Name); op.Kind {
@@ -301,8 +257,6 @@ func (s *SQS) Abandon(op SQSOp) {
 		q.purging = true
 	case Recreate:
 		q.retired = true
-	case Redrive:
-		q.redriveFailed = true
 	}
 }
 
@@ -358,7 +312,7 @@ func (s *SQS) received(q *sqsQueue, op SQSOp, got []Received) error {
 		}
 		// Another copy has its own lease and count, but no copy comes before the end of the delay.
 		isEarly := l.receives == 0 && s.Now()+s.Skew() < l.hiddenUntil
-		if err := s.checkDelivery(q, op, l, r.Count, batch); err != nil && (isEarly || !s.mayRepeat(l)) {
+		if err := s.checkDelivery(q, op, l, r.Count, batch); err != nil && (isEarly || !s.mayRepeat(q, l)) {
 			return fmt.Errorf("message %d came from %s %w", r.ID, q.Name, err)
 		}
 		batch = append(batch, l)
@@ -368,12 +322,13 @@ func (s *SQS) received(q *sqsQueue, op SQSOp, got []Received) error {
 	}
 	if !s.Faults && op.Attempt == 0 {
 		if err := s.checkComplete(q, op, batch); err != nil {
-			return err
+			return Inexact(err)
 		}
 	}
 	for _, l := range batch {
 		if l.receives == 0 {
 			l.firstReceivedAt = s.began
+			l.seenAt = s.Now()
 		}
 		if !l.isRepeatedBy(op) {
 			l.receives++

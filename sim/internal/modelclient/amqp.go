@@ -22,7 +22,6 @@ const (
 type amqpDriver struct {
 	*Program
 	ledger *model.AMQPLedger
-	tick   time.Duration
 	conns  [model.Clients]*amqpConn
 	// consumers has the tag of each client's consumer: its queue, a space and a number. RabbitMQ would charge a consumer
 	// for the deliveries of an earlier one with the same tag.
@@ -143,7 +142,7 @@ func (d *amqpDriver) stall(op *model.AMQPOp) error {
 	switch waited := d.rules.Now() - began; {
 	case errors.Is(err, errSilent) && d.rules.Faults:
 	case errors.Is(err, errSilent):
-		return errors.New("the consumer has outlasted its timeout")
+		return model.Inexact(errors.New("the consumer has outlasted its timeout"))
 	case err != nil:
 		return err
 	case m.Code != wire.PreconditionFailed || waited < consumerTimeout || len(c.inbox)+len(c.tags) == 0:
@@ -176,7 +175,7 @@ func (c *amqpConn) settle(op *model.AMQPOp) error {
 	return err
 }
 
-// takeInbox returns the deliveries that a client has got since the last call.
+// takeInbox returns the deliveries that a client has got since the last call, once the ledger has judged them.
 func (d *amqpDriver) takeInbox(client int) (list []model.Delivery, _ error) {
 	c := d.conns[client]
 	for _, m := range c.inbox {
@@ -192,6 +191,9 @@ func (d *amqpDriver) takeInbox(client int) (list []model.Delivery, _ error) {
 		d.Deliveries++
 		if delivery.Death != "" {
 			d.Moved++
+		}
+		if err := d.ledger.Delivered(delivery); err != nil {
+			return nil, err
 		}
 		list = append(list, delivery)
 		c.tags = append(c.tags, m.Tag)
@@ -275,9 +277,6 @@ func (d *amqpDriver) collect() error {
 }
 
 func (d *amqpDriver) report(client int) error {
-	list, err := d.takeInbox(client)
-	for _, delivery := range list {
-		err = cmp.Or(err, d.ledger.Delivered(delivery))
-	}
+	_, err := d.takeInbox(client)
 	return err
 }

@@ -22,7 +22,7 @@ func (a *arguments) text(name, value string) {
 	}
 }
 
-func (d *amqpDriver) tickMs() int { return int(d.tick.Milliseconds()) }
+func (d *amqpDriver) tickMs() int { return int(d.ledger.Tick.Milliseconds()) }
 
 // declaration returns the request of an operation that has only one, and the id of its response.
 func (d *amqpDriver) declaration(op *model.AMQPOp) (m wire.Method, response wire.MethodID) {

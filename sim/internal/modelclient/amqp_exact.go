@@ -9,9 +9,10 @@ import (
 	"github.com/weirmq/weir/sim/internal/model"
 )
 
-// runExactly requires the one result that each step has without faults.
+// runExactly requires the one result that each step has without faults. The ledger judges the steps too, and so
+// finds what no slow server explains.
 func (d *amqpDriver) runExactly(steps []model.Step) error {
-	d.tick = (model.OpsPerTick*quietsPerOp*d.Quiet + time.Second).Round(time.Second)
+	d.ledger.Tick = (model.OpsPerTick*quietsPerOp*d.Quiet + time.Second).Round(time.Second)
 	var timedSince time.Duration // when the operation began that started the oldest pending TTL or delay
 	timed := false
 	depths := map[string]int{} // by queue
@@ -21,14 +22,14 @@ func (d *amqpDriver) runExactly(steps []model.Step) error {
 			timedSince = d.rules.Now()
 		}
 		if step.Op.Kind == model.Wait {
-			if err := d.checkNothingEarly(step, depths, timedSince+d.tick); err != nil {
+			if err := d.checkNothingEarly(step, depths, timedSince+d.ledger.Tick); err != nil {
 				return err
 			}
 		}
 		err := d.runStep(step)
-		late := (timed || step.Timed) && step.Op.Kind != model.Wait && d.rules.Now()-timedSince >= d.tick
-		if late {
-			return unserved("the operations outlasted a TTL or delay of %v (%v)", d.tick, err)
+		late := (timed || step.Timed) && step.Op.Kind != model.Wait && d.rules.Now()-timedSince >= d.ledger.Tick
+		if late && (err == nil || SlownessExplains(err)) {
+			return unserved("the operations outlasted a TTL or delay of %v (%v)", d.ledger.Tick, err)
 		}
 		if err != nil {
 			return err
@@ -46,7 +47,7 @@ func (d *amqpDriver) runExactly(steps []model.Step) error {
 
 // checkNothingEarly requires that nothing has happened yet, shortly before the first TTL or delay of a Wait is due.
 func (d *amqpDriver) checkNothingEarly(wait *model.Step, depths map[string]int, due time.Duration) error {
-	d.sleep(max(0, due-d.rules.Now()-d.tick/4))
+	d.sleep(max(0, due-d.rules.Now()-d.ledger.Tick/4))
 	var got model.AMQPResult
 	if err := cmp.Or(d.awaitDeliveries(&got, 0), d.connect(0)); err != nil {
 		return err
@@ -63,9 +64,10 @@ func (d *amqpDriver) checkNothingEarly(wait *model.Step, depths map[string]int, 
 	case !changed:
 		return nil
 	case left <= 0:
-		return unserved("the operations outlasted a TTL or delay of %v", d.tick)
+		return unserved("the operations outlasted a TTL or delay of %v", d.ledger.Tick)
 	default:
-		return fmt.Errorf("a message has moved %v before the end of its TTL or delay", left)
+		// It may also be a late dead letter of an earlier step. The ledger finds a delayed message that is delivered early.
+		return model.Inexact(fmt.Errorf("a message has moved %v before the end of its TTL or delay", left))
 	}
 }
 
@@ -75,25 +77,26 @@ func (d *amqpDriver) runStep(step *model.Step) error {
 		return err
 	}
 	d.note("%s at %s", model.Describe(*op), d.conns[op.Client].addr)
+	d.ledger.Begin(*op)
 	var got model.AMQPResult
 	var err error
 	if op.Kind == model.Wait {
-		d.sleep(time.Duration(step.Ticks) * (d.tick + timerLateness))
+		d.sleep(time.Duration(step.Ticks) * (d.ledger.Tick + timerLateness))
 	} else if got, err = d.perform(op); err != nil {
 		return err
 	}
+	got.Deliveries, err = d.takeInbox(op.Client)
 	if endsConnection(op) {
-		got.Deliveries, err = d.takeInbox(op.Client)
 		d.drop(op.Client)
 	}
-	if err == nil {
-		err = d.awaitDeliveries(&got, len(step.Want.Deliveries))
+	if err = cmp.Or(err, d.ledger.End(*op, got)); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := d.awaitDeliveries(&got, len(step.Want.Deliveries)); err != nil {
 		return err
 	}
 	if got, want := model.Describe(got), model.Describe(step.Want); got != want {
-		return fmt.Errorf("the last operation returned\n%s instead of\n%s", got, want)
+		return model.Inexact(fmt.Errorf("the last operation returned\n%s instead of\n%s", got, want))
 	}
 	return d.checkDepths(step.Depths)
 }
@@ -137,7 +140,7 @@ func (d *amqpDriver) checkDepths(depths []model.Depth) error {
 		case int(m.Messages) == want.Messages:
 			depths = depths[1:]
 		case d.Host.Now() > until:
-			return fmt.Errorf("%s has %d messages instead of %d", want.Queue, m.Messages, want.Messages)
+			return model.Inexact(fmt.Errorf("%s has %d messages instead of %d", want.Queue, m.Messages, want.Messages))
 		default:
 			d.sleep(d.Quiet)
 		}

@@ -24,7 +24,8 @@ type mqttDriver struct {
 
 // device is a client, which acknowledges each message as it reads it.
 type device struct {
-	conn       *link // nil while it is offline
+	conn       *link  // nil while it is offline
+	broker     string // the address of its latest connection
 	version    mqtt.Version
 	inbox      []mqtt.Message // that the model has not seen
 	unreleased []uint16       // packet identifiers of the QoS 2 messages that its session has got
@@ -81,6 +82,7 @@ func (d *mqttDriver) judge(op model.MQTTOp) error {
 			defer old.close() // after the server has taken its session over
 		}
 		v.conn = conn
+		v.broker = conn.addr
 	}
 	d.note("%s at %s", model.Describe(op), v.conn.addr)
 	d.model.Begin(op)
@@ -112,12 +114,24 @@ func (d *mqttDriver) perform(v *device, op *model.MQTTOp) (present bool, err err
 	case model.Publish:
 		err = d.publish(v, op)
 	case model.Disconnect:
-		if err = v.conn.send(mqtt.EncodeEmpty(mqtt.Disconnect)); err == nil {
-			_ = v.conn.fill(v.conn.deadline()) // until the server hangs up
-		}
-		v.drop()
+		err = v.disconnect()
 	}
 	return false, err
+}
+
+// disconnect pings first, because no response to a DISCONNECT shows that the server has read the acknowledgements.
+func (v *device) disconnect() error {
+	defer v.drop()
+	if _, err := v.call(mqtt.EncodeEmpty(mqtt.Pingreq), mqtt.Pingresp); err != nil {
+		return err
+	}
+	if err := v.conn.send(mqtt.EncodeEmpty(mqtt.Disconnect)); err != nil {
+		return err
+	}
+	if err := v.conn.fill(v.conn.deadline()); errors.Is(err, errSilent) { // any other error is the server's hang-up
+		return err
+	}
+	return nil
 }
 
 func (d *mqttDriver) connect(v *device, op *model.MQTTOp) (present bool, _ error) {
@@ -258,6 +272,7 @@ func (d *mqttDriver) report(client int) error {
 		id, err := d.identify(string(m.Payload))
 		delivery := model.MQTTDelivery{Client: client, ID: id, QoS: int(m.QoS), Topic: m.Topic, Retain: m.Retain}
 		d.note("  %s", model.Describe(delivery))
+		delivery.Broker = d.devices[client].broker
 		d.Deliveries++
 		if err = cmp.Or(err, d.model.Delivered(delivery)); err != nil {
 			return err

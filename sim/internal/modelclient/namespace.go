@@ -3,6 +3,7 @@ package modelclient
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"io"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/sim/internal/model"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
@@ -48,7 +50,10 @@ func NewNamespace(tenant string, brokers func() []string, wall func() time.Time)
 // Prepare goes on with creating the tenant, its user and the virtual host, and reports whether all exist. Only one task
 // may call it at a time.
 func (n *Namespace) Prepare(t Task) bool {
-	admin := queueclient.Admin(func(req kmsg.Request) kmsg.Response { return n.ask(t, nil, req) })
+	admin := queueclient.Admin(func(req kmsg.Request) kmsg.Response {
+		resp, _ := n.ask(t, nil, req) // each step may be repeated
+		return resp
+	})
 	var steps []func() bool
 	if n.login != nil { // the credentials come last, so a broker that accepts them knows the tenant
 		steps = append(steps,
@@ -56,7 +61,11 @@ func (n *Namespace) Prepare(t Task) bool {
 			func() bool { return admin.SetPassword(n.login) },
 			func() bool { return admin.CreateKey(n.login) })
 	}
-	steps = append(steps, func() bool { return n.manage(t, manage.Request{Op: manage.CreateVHost, Name: VHost}) })
+	steps = append(steps, func() bool {
+		response, _ := n.manage(t, manage.Request{Op: manage.CreateVHost, Name: VHost})
+		_, err := manage.DecodeResponse[struct{}](response)
+		return err == nil
+	})
 	for n.prepared < len(steps) && steps[n.prepared]() {
 		n.prepared++
 	}
@@ -79,8 +88,9 @@ func (n *Namespace) Target(protocol Protocol, vhost string) Target {
 			}
 			return queue
 		},
-		Redrive: func(t Task, from, to string) bool {
-			return n.manage(t, manage.Request{Op: manage.Redrive, Name: from, To: to, Limit: t.Rand.IntN(4)})
+		Redrive: func(t Task, from, to string) model.RedriveOutcome {
+			request := manage.Request{Op: manage.Redrive, Name: from, To: to, Limit: t.Rand.IntN(4)}
+			return redriveOutcome(n.manage(t, request))
 		},
 	}
 }
@@ -95,34 +105,56 @@ func (n *Namespace) addrs(login *queueclient.Login, port string) (addrs []string
 	return addrs
 }
 
-// manage sends a request of weir's commands as the namespace's user, and reports whether it has succeeded.
-func (n *Namespace) manage(t Task, request manage.Request) (succeeded bool) {
+// redriveOutcome takes the results of manage.
+func redriveOutcome(response []byte, sent bool) model.RedriveOutcome {
+	result, err := manage.DecodeResponse[manage.Redriven](response)
+	refusal, answered := errors.AsType[*manage.Error](err)
+	switch {
+	case !sent:
+		return model.RedriveRefused
+	case err == nil:
+		return model.RedriveDone
+	case !answered:
+		return model.RedriveUnanswered
+	case refusal.Code == manage.Unavailable || result.Moved > 0:
+		return model.RedriveFailed
+	}
+	return model.RedriveRefused
+}
+
+// manage sends a request of weir's commands as the namespace's user, and returns the encoded response or nil.
+func (n *Namespace) manage(t Task, request manage.Request) (response []byte, sent bool) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(manage.Tag, request.Encode())
-	if resp, ok := n.ask(t, n.login, req).(*kmsg.DescribeClusterResponse); ok {
+	answer, sent := n.ask(t, n.login, req)
+	if resp, ok := answer.(*kmsg.DescribeClusterResponse); ok {
 		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			_, err := manage.DecodeResponse[struct{}](value)
-			succeeded = succeeded || tag == manage.Tag && err == nil
+			if tag == manage.Tag {
+				response = value
+			}
 		})
 	}
-	return succeeded
+	return response, sent
 }
 
 // ask sends a Kafka request over a new connection, and returns the response or nil. login may be nil.
-func (n *Namespace) ask(t Task, login *queueclient.Login, req kmsg.Request) kmsg.Response {
+func (n *Namespace) ask(t Task, login *queueclient.Login, req kmsg.Request) (_ kmsg.Response, sent bool) {
 	conn, err := t.dial(n.addrs(login, KafkaPort))
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	defer conn.close()
-	if login != nil { // after a refusal the broker hangs up
+	if login != nil {
+		if conn.askKafka(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}) == nil {
+			return nil, false
+		}
 		plain := []byte("\x00" + login.User + "\x00" + login.Password)
-		if conn.askKafka(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}) == nil ||
-			conn.askKafka(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: plain}) == nil {
-			return nil
+		answer := conn.askKafka(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: plain})
+		if resp, ok := answer.(*kmsg.SASLAuthenticateResponse); !ok || resp.ErrorCode != 0 {
+			return nil, false
 		}
 	}
-	return conn.askKafka(req)
+	return conn.askKafka(req), true
 }
 
 func (l *link) askKafka(req kmsg.Request) kmsg.Response {

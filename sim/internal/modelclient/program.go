@@ -46,8 +46,10 @@ var (
 	ErrOwed = errors.New("a message is missing")
 )
 
-// ErrForeign is the contradiction that no timing explains: a message of another namespace, or of nobody.
-var ErrForeign = errors.New("a message was not sent in this namespace")
+// SlownessExplains reports whether a correct server can cause an error of an exact program by being slow.
+func SlownessExplains(err error) bool {
+	return errors.Is(err, ErrUnserved) || errors.Is(err, ErrOwed) || errors.Is(err, model.ErrInexact)
+}
 
 const (
 	dialTimeout = 500 * time.Millisecond
@@ -69,7 +71,7 @@ type Target struct {
 	// NewHTTP returns the client of an SQS connection.
 	NewHTTP func(io.ReadWriter) HTTPClient
 	// Redrive moves the messages of one queue to another, as far as it can. Dialect.OperatorRedrive needs it.
-	Redrive func(t Task, from, to string) (succeeded bool)
+	Redrive func(t Task, from, to string) model.RedriveOutcome
 	// StoredName returns the topic of a queue in weir. It is nil for other servers.
 	StoredName func(queue string) string
 }
@@ -117,7 +119,7 @@ func NewProgram(target Target, rules model.Rules, rng *rand.Rand) *Program {
 	p := &Program{Target: target, rules: rules}
 	switch target.Protocol {
 	case AMQP:
-		p.driver = &amqpDriver{Program: p, ledger: model.NewAMQPLedger(rng, rules), tick: model.LedgerTick}
+		p.driver = &amqpDriver{Program: p, ledger: model.NewAMQPLedger(rng, rules)}
 	case SQS:
 		p.driver = &sqsDriver{Program: p, model: model.NewSQS(rng, rules), receipts: map[receiptKey]string{}}
 	case MQTT:
@@ -198,7 +200,7 @@ func (p *Program) identify(body string) (id int, _ error) {
 		id, _ = strconv.Atoi(words[1]) // the comparison finds a bad number
 	}
 	if body != p.body(id, bodyBytes) && body != p.body(id, largeBodyBytes) {
-		return 0, fmt.Errorf("%w: %.80q", ErrForeign, body)
+		return 0, fmt.Errorf("a message was not sent in this namespace: %.80q", body)
 	}
 	return id, nil
 }

@@ -68,7 +68,7 @@ func compare(t *testing.T, protocol Protocol, port string) {
 				rules := model.Rules{
 					Prefix: fmt.Sprintf("s%d-%d-", seed, attempt), Faults: seed%4 == 0,
 					Now: func() time.Duration { return h.Now().Sub(began) }, Skew: func() time.Duration { return time.Millisecond },
-					Interrupted: func([]string, bool, time.Duration) bool { return false },
+					Interrupted: func(model.Handling) bool { return false },
 				}
 				task := Task{Host: h, Scope: sc, Rand: rand.New(rand.NewPCG(seed, 0)), Patience: 4 * time.Second, Quiet: quiet}
 				p = NewProgram(target, rules, task.Rand)

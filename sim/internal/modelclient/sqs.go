@@ -17,7 +17,7 @@ import (
 const smallQueueBytes = 1024
 
 // errStaleReceipt is no contradiction under faults, where a lease may end, or pass to a receive that has no response.
-var errStaleReceipt = errors.New("the receipt is stale")
+var errStaleReceipt = model.Inexact(errors.New("the receipt is stale"))
 
 type sqsDriver struct {
 	*Program
@@ -144,9 +144,9 @@ func (d *sqsDriver) perform(op *model.SQSOp) (got []model.Received, err error) {
 	case model.Purge:
 		_, err = d.call("PurgeQueue", queue, sqsRequest{})
 	case model.Redrive:
-		if !d.Redrive(d.Task, queue, op.Target) {
-			d.model.Abandon(*op) // a message that its target refuses fails it too, so the program goes on
-		}
+		outcome := d.Redrive(d.Task, queue, op.Target)
+		d.note("  %s", outcome)
+		d.model.Redriven(*op, outcome)
 	}
 	return nil, err
 }
