@@ -415,10 +415,18 @@ func (s *server) timers() []holding[entry] {
 	return filter(all, func(h holding[entry]) bool { return h.message.expires && !h.message.expired })
 }
 
+// expiresOutOfTurn reports whether a message's TTL ends before that of a more urgent one, which has overtaken it. A
+// server may then let either expire first.
+func (s *server) expiresOutOfTurn(q *Queue) bool {
+	timed := filter(s.backlogs[q], func(e *entry) bool { return e.expires })
+	return !slices.IsSortedFunc(timed, func(a, b *entry) int { return cmp.Compare(a.position, b.position) })
+}
+
 // wait lets ticks pass until no TTL or delay is pending.
 func (s *server) wait() {
 	for !s.racy && len(s.delayed)+len(s.timers()) > 0 {
 		s.step.Ticks++
+		s.racy = slices.ContainsFunc(s.queues, s.expiresOutOfTurn)
 		timers, due := s.timers(), s.delayed
 		s.delayed = nil
 		for _, h := range timers {

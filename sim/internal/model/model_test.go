@@ -185,3 +185,19 @@ func TestExactProgramsReachEveryOutcome(t *testing.T) {
 		assert.True(t, strings.Contains(all.String(), outcome), outcome)
 	}
 }
+
+func TestExactProgramsLeaveOutAnExpiryBehindAMoreUrgentMessage(t *testing.T) {
+	for _, row := range []struct {
+		first, second int // priorities
+		drawn         bool
+	}{{1, 1, true}, {2, 1, true}, {1, 2, false}} {
+		g := &generator{rules: Rules{Dialect: Weir()}}
+		g.replay()
+		require.True(t, g.try(AMQPOp{Kind: DeclareQueue, Queue: Queue{Name: "work", MaxPriority: 2, TTL: TTLTick}}))
+		publish := func(id, priority int) bool {
+			return g.try(AMQPOp{Kind: Publish, Messages: []Message{{ID: id, Key: "work", Priority: priority}}})
+		}
+		require.True(t, publish(1, row.first))
+		require.Equal(t, row.drawn, publish(2, row.second), "%+v", row)
+	}
+}
