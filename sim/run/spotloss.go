@@ -1,20 +1,17 @@
 package run
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )
 
 // SpotLossJSON is the result file of FindSpotLoss.
 const SpotLossJSON = "spot-loss.json"
 
-// SpotLoss is the permanent loss of one broker after a termination notice, as recorded in a cluster seed. Times are
-// seconds since the notice.
+// SpotLoss is the permanent loss of one broker after a termination notice, as recorded in a simulated cluster.
+// Times are seconds since the notice.
 type SpotLoss struct {
 	Build  Build  `json:"build"`
 	Seed   uint64 `json:"seed"`
@@ -55,7 +52,6 @@ type LeaderSpan struct {
 // The kinds of SpotLoss.Events.
 const (
 	spotNotice      = "notice"
-	spotOther       = "other" // an unrelated node event
 	spotDrain       = "drain"
 	spotDown        = "down"
 	spotFenced      = "fenced"
@@ -65,68 +61,32 @@ const (
 	spotWALReleased = "released"
 )
 
-const (
-	spotSeeds = 50_000 // seeds whose settings are examined; generating them runs nothing
-	spotRuns  = 20     // candidates run at most
-)
-
-// FindSpotLoss runs cluster seeds that schedule a spot loss, the least disturbed first. It returns the first in which
-// a partition fails over through WAL recovery, producers resume and nothing else happens; failing that, the clearest.
-// A candidate that fails its checkers is returned at once. It runs in this process, like Seed.
+// FindSpotLoss runs SpotLossPlan and returns its timeline. It is an error if the run passes its checkers without
+// showing a clean spot loss. It runs in this process, like Seed.
 func FindSpotLoss() (*SpotLoss, error) {
-	best := &SpotLoss{}
-	for _, c := range spotCandidates() {
-		switch loss := recordSpotLoss(c); {
-		case loss.Failed != nil, loss.clarity() == undisturbedFailover:
-			return loss, nil
-		case loss.clearerThan(best):
-			best = loss
+	loss := recordSpotLoss(SpotLossPlan())
+	if loss.Failed != nil {
+		return loss, nil
+	}
+	if err := loss.checkClean(); err != nil {
+		return nil, fmt.Errorf("the built-in spot loss plan needs new timings: %w", err)
+	}
+	return loss, nil
+}
+
+// checkClean requires every step of a spot loss, and a cluster that served every partition until the notice.
+func (l *SpotLoss) checkClean() error {
+	steps := []string{spotNotice, spotDrain, spotLeader, spotDown, spotFenced, spotTakeover, spotWALReleased}
+	if !l.hasInOrder(steps...) || !l.hasInOrder(spotResumed) {
+		return fmt.Errorf("expected the events %v and resumed writes, got %v", steps, l.Events)
+	}
+	for _, p := range l.Partitions {
+		led := slices.ContainsFunc(p.Leaders, func(s LeaderSpan) bool { return s.From <= l.From && s.To >= 0 })
+		if !led || len(p.Acks) == 0 || p.Acks[0] >= 0 {
+			return fmt.Errorf("%s had no serving leader before the notice", p.Name)
 		}
 	}
-	if best.clarity() == noRecovery {
-		return nil, fmt.Errorf("no partition leader was lost after a termination notice in %d candidates among "+
-			"cluster seeds 1..%d", spotRuns, spotSeeds)
-	}
-	return best, nil
-}
-
-// spotClarity ranks how well a timeline shows a spot loss and its recovery.
-type spotClarity int
-
-const (
-	noRecovery spotClarity = iota
-	completeDrain
-	disturbedFailover // another node event is in the picture
-	undisturbedFailover
-)
-
-func (l *SpotLoss) clarity() spotClarity {
-	switch {
-	case !l.hasInOrder(spotResumed):
-		return noRecovery
-	case !l.hasInOrder(spotTakeover, spotLeader, spotResumed):
-		return completeDrain
-	case l.hasInOrder(spotOther):
-		return disturbedFailover
-	}
-	return undisturbedFailover
-}
-
-// clearerThan breaks ties by the number of unrelated events, never by how fast the recovery was.
-func (l *SpotLoss) clearerThan(other *SpotLoss) bool {
-	if l.clarity() != other.clarity() {
-		return l.clarity() > other.clarity()
-	}
-	return l.unrelatedEvents() < other.unrelatedEvents()
-}
-
-func (l *SpotLoss) unrelatedEvents() (n int) {
-	for _, m := range l.Events {
-		if m.Kind == spotOther {
-			n++
-		}
-	}
-	return n
+	return nil
 }
 
 // hasInOrder reports whether the events include these kinds, in this order.
@@ -137,67 +97,6 @@ func (l *SpotLoss) hasInOrder(kinds ...string) bool {
 		}
 	}
 	return len(kinds) == 0
-}
-
-// spotCandidate is a seed that schedules a spot loss.
-type spotCandidate struct {
-	seed   uint64
-	notice workload.Strike
-	noise  int
-}
-
-func spotCandidates() []spotCandidate {
-	var list []spotCandidate
-	for seed := uint64(1); seed <= spotSeeds; seed++ {
-		s := cluster.Draw(seed)
-		for _, strike := range s.Cluster.Strikes {
-			if showsSpotLoss(&s, &strike) {
-				list = append(list, spotCandidate{seed, strike, noise(&s, &strike)})
-			}
-		}
-	}
-	slices.SortStableFunc(list, func(a, b spotCandidate) int { return cmp.Compare(a.noise, b.noise) })
-	return list[:min(len(list), spotRuns)]
-}
-
-// noise counts the faults and node events within two leases of the notice. A node event outweighs the faults, because
-// it changes leaders in the timeline.
-func noise(s *workload.Settings, notice *workload.Strike) int {
-	const nodeEvent = 10
-	n := len(s.Rates)
-	from, to := notice.At-2*s.Cluster.Lease, notice.At+2*s.Cluster.Lease
-	for _, strike := range s.Cluster.Strikes {
-		if strike.At < to && strike.At+strike.Grace+strike.Back > from {
-			n += nodeEvent
-		}
-	}
-	for _, aim := range s.Aims {
-		if aim.At < to { // it fires whenever its window next opens
-			n += nodeEvent
-		}
-	}
-	for _, step := range s.Nemesis {
-		if step.At.Sub(0) < to && step.Ends().Sub(0) > from {
-			n++
-		}
-	}
-	return n
-}
-
-// showsSpotLoss reports whether a strike is the permanent loss of a broker-only node, with too little notice to be sure
-// of a complete drain, and with producers at work before it and after the failover.
-func showsSpotLoss(s *workload.Settings, strike *workload.Strike) bool {
-	const (
-		shortNotice = 200 * time.Millisecond
-		margin      = 2 * time.Second
-	)
-	isBroker := func(n workload.ClusterNode) bool {
-		return n.Broker && !n.Controller && n.Late == 0 && slices.Contains(strike.Nodes, n.Name)
-	}
-	return strike.Kind == workload.StrikeNotice && strike.ForEver() && len(strike.Nodes) == 1 &&
-		s.Cluster.Fleet == nil && // its brokers come and go without strikes, which the timeline would not explain
-		slices.ContainsFunc(s.Cluster.Nodes, isBroker) && int(s.Partitions) >= max(3, brokers(s)) &&
-		strike.Grace < shortNotice && strike.At > margin && strike.At+s.Cluster.Lease+2*margin < s.Duration
 }
 
 func brokers(s *workload.Settings) (n int) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
@@ -55,29 +54,28 @@ func viewOf(at host.Time, s *metadata.State, node string) clusterView {
 	return v
 }
 
-// recordSpotLoss runs a candidate. The result has no events unless a running broker was lost for good.
-func recordSpotLoss(c spotCandidate) *SpotLoss {
-	loss := &SpotLoss{Build: ThisBuild(), Seed: c.seed, Node: c.notice.Nodes[0]}
+// recordSpotLoss runs a plan. The result has no events unless a running broker was lost for good.
+func recordSpotLoss(plan workload.Plan) *SpotLoss {
+	loss := &SpotLoss{Build: ThisBuild(), Seed: plan.Seed, Node: spotNode, Replay: "weir sim report spot-loss"}
 	var views []clusterView
 	observed := func(o workload.Options) *workload.Result {
-		return cluster.RunObserved(o, func(at host.Time, s *metadata.State) {
+		return cluster.ReplayObserved(plan, o, func(at host.Time, s *metadata.State) {
 			views = append(views, viewOf(at, s, loss.Node))
 		})
 	}
-	r := Seed(observed, SeedOptions{Seed: c.seed, Keep: func(r *workload.Result, lives []Life) {
+	r := Seed(observed, SeedOptions{Seed: plan.Seed, Keep: func(r *workload.Result, lives []Life) {
 		i := slices.IndexFunc(r.Strikes, func(s workload.Struck) bool {
 			return s.Node == loss.Node && s.Strike.Kind == workload.StrikeNotice && s.Strike.ForEver()
 		})
 		if i >= 0 && r.History != nil {
 			loss.Brokers, loss.Grace = brokers(&r.Settings), r.Strikes[i].Strike.Grace.Seconds()
 			loss.describe(r.Strikes[i].At, views, lives, r.History.Ops)
-			loss.addOtherStrikes(r.Strikes, i)
-			loss.addAimedFaults(r.Aimed, r.Strikes[i].At)
 		}
 	}})
-	loss.Hash, loss.Replay, loss.Records = r.Hash, r.Replay(), r.Counts.AckedRecords
+	loss.Hash = r.Hash
+	loss.Records = r.Counts.AckedRecords
 	if !r.OK() {
-		loss.Failed = &Brief{r.Seed, r.Oracle, r.Cause(), r.Replay()}
+		loss.Failed = &Brief{r.Seed, r.Oracle, r.Cause(), loss.Replay}
 	}
 	return loss
 }
@@ -117,34 +115,6 @@ func (l *SpotLoss) describe(notice host.Time, views []clusterView, lives []Life,
 	}
 	l.sortEvents()
 	l.crop()
-}
-
-// addOtherStrikes adds the seed's other node events that reach into the window, since they may delay the recovery.
-func (l *SpotLoss) addOtherStrikes(strikes []workload.Struck, notice int) {
-	for i := range strikes {
-		s := &strikes[i]
-		if i != notice {
-			l.addUnrelated(s.At.Sub(strikes[notice].At), s.Strike.Grace+s.Strike.Back, s.Node, describeStrike(&s.Strike))
-		}
-	}
-}
-
-// addAimedFaults does the same for the faults that were aimed at protocol windows.
-func (l *SpotLoss) addAimedFaults(hits []workload.AimHit, notice host.Time) {
-	for _, hit := range hits {
-		l.addUnrelated(hit.At.Sub(notice), hit.Aim.For, hit.Machine, describeAim(hit.Aim))
-	}
-}
-
-func (l *SpotLoss) addUnrelated(sinceNotice, duration time.Duration, node, text string) {
-	switch at := sinceNotice.Seconds(); {
-	case at >= l.To:
-	case at > l.From:
-		l.event(at, spotOther, "unrelated, on %s: %s", node, text)
-	case at+duration.Seconds() > l.From:
-		l.event(l.From, spotOther, "unrelated, on %s since %.3f s: %s", node, at, text)
-	}
-	l.sortEvents()
 }
 
 func (l *SpotLoss) sortEvents() {

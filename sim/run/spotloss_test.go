@@ -1,23 +1,64 @@
 package run
 
 import (
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/internal/testtier"
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )
 
-func TestRecordingASpotLossDoesNotChangeTheRun(t *testing.T) {
-	testtier.Long(t)
-	candidates := spotCandidates()
-	require.Len(t, candidates, spotRuns)
-	loss := recordSpotLoss(candidates[0])
-	require.Equal(t, Seed(cluster.Run, SeedOptions{Seed: loss.Seed}).Hash, loss.Hash)
+func TestTheSpotLossIsCleanAndItsPlanReplays(t *testing.T) {
+	loss, err := FindSpotLoss()
+	require.NoError(t, err)
+	require.Nil(t, loss.Failed)
+
+	file := filepath.Join(t.TempDir(), SpotLossPlanJSON)
+	require.NoError(t, SavePlan(file, SpotLossPlan()))
+	plan, err := LoadPlan(file)
+	require.NoError(t, err)
+	r := Seed(Replay(plan), SeedOptions{Seed: plan.Seed})
+	require.Equal(t, loss.Hash, r.Hash, "recording must not change the run")
+	for _, f := range r.Fired {
+		if f.Fault != fault.SameSequence.String() { // a producer's retry at the new leader counts as one
+			require.Zero(t, f.Count, f.Fault)
+		}
+	}
+}
+
+func TestAnUncleanSpotLossIsRefused(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*SpotLoss)
+		says   string
+	}{
+		{"clean", func(*SpotLoss) {}, ""},
+		{"no drain", func(l *SpotLoss) { l.Events = slices.Delete(l.Events, 1, 2) }, "expected the events"},
+		{"late leader", func(l *SpotLoss) { l.Partitions[0].Leaders[0].From = -0.5 }, "orders/0 had no serving leader"},
+		{"no write", func(l *SpotLoss) { l.Partitions[0].Acks = []float64{1} }, "orders/0 had no serving leader"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			loss := &SpotLoss{From: -1, Partitions: []SpotPartition{
+				{Name: "orders/0", Leaders: []LeaderSpan{{"n3", -1, 0.1}}, Acks: []float64{-0.5, 1}},
+			}}
+			for _, kind := range []string{
+				spotNotice, spotDrain, spotLeader, spotResumed, spotDown, spotFenced, spotTakeover, spotWALReleased,
+			} {
+				loss.event(0, kind, "")
+			}
+			c.change(loss)
+			if c.says == "" {
+				require.NoError(t, loss.checkClean())
+				return
+			}
+			require.ErrorContains(t, loss.checkClean(), c.says)
+		})
+	}
 }
 
 func TestSpotLossEvents(t *testing.T) {

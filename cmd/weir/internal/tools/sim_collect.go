@@ -107,26 +107,38 @@ func simSpotLossCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "spot-loss",
-		Short: "Find a cluster seed with a spot loss and record its timeline",
-		Long: `Search the cluster seeds for one in which a partition leader is terminated on short notice and another
-broker takes over. Print its events and write spot-loss.json, from which the report draws a timeline.`,
+		Short: "Simulate one spot loss and record its timeline",
+		Long: `Run a built-in plan with no other fault: a broker gets a termination notice, moves its partitions, and loses
+its machine before it has uploaded its WAL, which another broker then recovers. Print the events and write
+spot-loss.json, from which the report draws a timeline, and spot-loss-plan.json for weir sim replay.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			loss, err := run.FindSpotLoss()
 			if err != nil {
 				return err
 			}
+			if err := saveSpotLoss(out, loss); err != nil {
+				return fmt.Errorf("--out: %w", err)
+			}
 			var b strings.Builder
 			for _, e := range loss.Events {
 				fmt.Fprintf(&b, "%7.3f s  %s\n", e.At, e.Text)
 			}
 			if loss.Failed != nil {
-				fmt.Fprintf(&b, "seed %d failed: %s\n", loss.Seed, loss.Failed.Cause)
+				fmt.Fprintf(&b, "the run failed: %s\n", loss.Failed.Cause)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%sreplay: %s\n", &b, loss.Replay)
-			return said(loss.Failed == nil, errors.Join(err, run.WriteJSON(out, run.SpotLossJSON, loss)))
+			plan := filepath.Join(out, run.SpotLossPlanJSON)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%shash=%s\nreplay: weir sim replay %s\n", &b, loss.Hash, plan)
+			return said(loss.Failed == nil, err)
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "bin/evidence", "directory for spot-loss.json")
+	cmd.Flags().StringVar(&out, "out", "bin/evidence", "directory for spot-loss.json and its plan")
 	return cmd
+}
+
+func saveSpotLoss(dir string, loss *run.SpotLoss) error {
+	if err := run.WriteJSON(dir, run.SpotLossJSON, loss); err != nil {
+		return err
+	}
+	return run.SavePlan(filepath.Join(dir, run.SpotLossPlanJSON), run.SpotLossPlan())
 }
