@@ -84,7 +84,7 @@ VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration 
 	verify-delivery verify-model verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report fuzz bench real jepsen integration clients tools lint vet generate clean
+.PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: test-cloud fresh-seeds image vulncheck actionlint
 .PHONY: stock targets stock-tools
 .PHONY: compare bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
@@ -171,6 +171,11 @@ evidence: build bin/weir-mutants ## collect all results and build the correctnes
 
 report: build ## rebuild the correctness report from the results of make evidence
 	bin/weir sim report --from $(EVIDENCE) --out $(EVIDENCE)
+
+# A report with a failure is kept too: running again until one passes would hide the first-run failure rate.
+report-quick: build ## run fresh seeds for 3 minutes and replace docs/evidence/report.md: make report-quick [QUICK="--for 10m"]
+	rm -f bin/report-quick/report.md
+	bin/weir sim report quick $(QUICK); status=$$?; cp bin/report-quick/report.md docs/evidence/ && exit $$status
 
 fuzz: ## run every fuzz target for FUZZTIME, FUZZJOBS at a time
 	@GO="$(GO)" FUZZJOBS=$(FUZZJOBS) .ci/fuzz $(or $(FUZZTIME),$(error FUZZTIME is empty: give a time such as 20s)) $(FUZZJSON)

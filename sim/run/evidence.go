@@ -74,6 +74,9 @@ type SweepFile struct {
 	Windows workload.Windows        `json:"windows,omitempty"`
 
 	NeverFailed []workload.NeverFailed `json:"never_failed,omitempty"` // internal calls that lack an injected outcome
+
+	Quick bool `json:"quick,omitempty"` // part of a quick report, which requires no coverage and runs no mutants
+	Fresh bool `json:"fresh,omitempty"` // the quick report drew the seeds at random, so this was their first run
 }
 
 // Brief is a seed that failed.

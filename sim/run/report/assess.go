@@ -33,12 +33,14 @@ type assessment struct {
 	FaultClasses   []string // that fired
 
 	Mutants []run.MutantRow // that were run: survivors first, then those that one of the claim's checkers caught
+
+	quick bool // the report runs no mutants, so the claim needs none
 }
 
 func assess(e *Evidence) []assessment {
 	var list []assessment
 	for _, c := range claims {
-		a := assessment{claim: c}
+		a := assessment{claim: c, quick: isQuick(e)}
 		for _, b := range failedSeeds(e) {
 			standalone := e.Sweep != nil && slices.Contains(e.Sweep.Failed, b)
 			if c.hasChecker(b.Oracle) && (!standalone || !c.ofClusters) {
@@ -59,22 +61,28 @@ func assess(e *Evidence) []assessment {
 	return list
 }
 
-// Status is pass only if the claim was checked, under faults, and a mutant was caught.
+// Status is pass only if the claim was checked, under faults, and, except in a quick report, a mutant was caught.
 func (a assessment) Status() status {
 	switch {
 	case len(a.Violations) > 0, len(a.Mutants) > 0 && !a.Mutants[0].Found:
 		return statusFail
-	case a.Checked == 0, a.Faults == 0, len(a.Mutants) == 0:
+	case a.Checked == 0, a.Faults == 0, len(a.Mutants) == 0 && !a.quick:
 		return statusIncomplete
 	}
 	return statusPass
 }
 
+// Label is the status as the report prints it.
+func (a assessment) Label() string {
+	if a.quick && a.Status() == statusIncomplete {
+		return "not exercised"
+	}
+	return string(a.Status())
+}
+
 // addSweep counts the passing seeds that exercised the claim. A sweep whose canary was not rejected is no evidence.
 func (a *assessment) addSweep(s *run.SweepFile, seeds []run.Result) {
-	if s == nil || s.Canary != nil && !s.Canary.Failed {
-		return
-	}
+	seeds = trusted(s, seeds)
 	for i := range seeds {
 		r := &seeds[i]
 		if !r.OK() || r.Beyond != a.ofCorrupted || a.checked(r) == 0 {

@@ -217,7 +217,7 @@ func TestEveryLinkResolvesAndNoSectionIsEmpty(t *testing.T) {
 func TestSpotLossIsDrawnWithItsReplayCommand(t *testing.T) {
 	e := passing()
 	page := renderPage(t, e)
-	require.Contains(t, page, "<code>weir sim run --cluster --seed 7 --log</code>")
+	require.Contains(t, page, "<code>weir sim run --cluster --seed 7</code>")
 	require.Contains(t, page, "The slowest handover leaves 3.50 s")
 	svg := string(spotTimeline(e.SpotLoss))
 	require.Contains(t, page, svg)

@@ -48,7 +48,7 @@ func TestWithoutEvidenceTheReportSaysHowToGetIt(t *testing.T) {
 
 // A number in the report is read, never written into its text.
 func TestTheTemplateHasNoNumberOfItsOwn(t *testing.T) {
-	for _, file := range []string{"report.html.tmpl", "jepsen.html.tmpl"} {
+	for _, file := range []string{"report.html.tmpl", "report.md.tmpl", "jepsen.html.tmpl"} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		plain := regexp.MustCompile(`(?s)\{\{.*?\}\}|<[^>]*>`).ReplaceAllString(string(text), " ")

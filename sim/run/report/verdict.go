@@ -31,12 +31,29 @@ func judge(e *Evidence) verdict {
 		return verdict{statusFail, append(failures, gaps...)}
 	case len(gaps) > 0:
 		return verdict{statusIncomplete, gaps}
+	case isQuick(e):
+		return verdict{statusPass, quickReasons(e)}
 	}
 	return verdict{statusPass, []string{fmt.Sprintf(
 		"All %d claims held in %s standalone and %s cluster runs (%s operations). "+
 			"The checkers caught %d of %d mutants.",
 		len(claims), count(e.Sweep.Count), count(e.Clusters.Count), count(e.Sweep.Ops+e.Clusters.Ops),
 		e.Mutants.Found, len(e.Mutants.Mutants))}}
+}
+
+// quickReasons says what a quick report that passed has shown, and what it has not.
+func quickReasons(e *Evidence) []string {
+	idle := 0
+	for _, g := range assessGroups(e) {
+		idle += g.count(statusIncomplete)
+	}
+	reasons := []string{fmt.Sprintf("%d of %d claims held under faults in %s standalone and %s cluster runs "+
+		"(%s operations).", len(claims)-idle, len(claims), count(e.Sweep.Count), count(e.Clusters.Count),
+		count(e.Sweep.Ops+e.Clusters.Ops))}
+	if idle > 0 {
+		reasons = append(reasons, fmt.Sprintf("The seeds did not exercise the other %d.", idle))
+	}
+	return reasons
 }
 
 // namedSweep is one of the two sweeps; the file is nil if it was not run.
@@ -99,6 +116,13 @@ func omissions(e *Evidence) []string {
 				s.Name, count(missing(s.SweepFile)), s.Seeds))
 		}
 	}
+	if isQuick(e) {
+		if first := assessGroups(e)[0]; first.count(statusIncomplete) > 0 {
+			list = append(list, fmt.Sprintf("The seeds did not exercise %d of the %d claims of linearizability.",
+				first.count(statusIncomplete), len(first.Claims)))
+		}
+		return list
+	}
 	if e.Mutants == nil {
 		list = append(list, "No mutants were run.")
 	}
@@ -125,6 +149,9 @@ func missing(s *run.SweepFile) int {
 
 // unmet lists the coverage requirements that apply to a sweep of its length and that it did not meet.
 func unmet(s *run.SweepFile) []string {
+	if s.Quick { // random seeds may miss a rare situation by chance; the claims that it bears on say so
+		return nil
+	}
 	var list []string
 	for _, what := range s.Idle {
 		list = append(list, "no seed had any "+what)
@@ -155,7 +182,7 @@ func notCovered(e *Evidence) []string {
 		name    string
 		covered bool
 	}{
-		{"enforced fault coverage", e.Sweep != nil && e.Sweep.Count >= run.SweepDemands.From},
+		{"enforced fault coverage", e.Sweep != nil && !e.Sweep.Quick && e.Sweep.Count >= run.SweepDemands.From},
 		{"all mutants", e.Mutants != nil && len(e.Mutants.Mutants) >= len(mutant.All())},
 		{"a shrunk failure", e.Worked != nil},
 		{"protocol models", e.Models != nil},

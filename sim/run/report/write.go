@@ -17,7 +17,11 @@ var style string
 
 // Write renders the report.
 func Write(w io.Writer, e *Evidence) error {
-	t, err := template.New("report").Funcs(functions()).Parse(page)
+	past, err := parseRecorded(recordedJSON)
+	if err != nil {
+		return err
+	}
+	t, err := template.New("report").Funcs(functions()).Funcs(firstScreen(past)).Parse(page)
 	if err == nil {
 		t, err = t.Parse(jepsenPage)
 	}
@@ -40,13 +44,23 @@ func functions() template.FuncMap {
 		"short":    short, "seconds": seconds, "plural": plural, "commit": shortCommit,
 		"join": func(list []string) string { return strings.Join(list, ", ") },
 
-		"verdict": judge, "assess": assess, "failedSeeds": failedSeeds, "survivors": survivors, "unmet": unmet,
+		"verdict": judge, "failedSeeds": failedSeeds, "survivors": survivors, "unmet": unmet,
 		"commits": commits, "notCovered": notCovered, "sweeps": ranSweeps, "probes": probes,
 		"faultRows": faultRows, "firedKinds": firedKinds, "caught": caught, "mutantReplay": mutantReplay,
 		"workRows": workRows, "windowRows": windowRows, "hitWindows": hitWindows,
 		"outcome": outcome, "modelClaims": modelClaims, "longestGap": longestGap,
 
 		"spotTimeline": spotTimeline, "timeline": timeline, "latencyPlot": latencyPlot, "picture": picture,
+	}
+}
+
+// firstScreen is what the templates call for the groups of claims and the recorded results.
+func firstScreen(past *recorded) template.FuncMap {
+	return template.FuncMap{
+		"quick": isQuick, "groups": assessGroups, "seedsLine": seedsLine,
+		"headlines":    func(e *Evidence) []string { return headlines(e, past) },
+		"recorded":     func() *recorded { return past },
+		"realBugsNote": func() string { return realBugsNote(past) },
 	}
 }
 

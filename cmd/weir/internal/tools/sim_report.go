@@ -18,8 +18,10 @@ func simReportCommand() *cobra.Command {
 		Use:   "report",
 		Short: "Write the correctness report as one HTML file",
 		Long: `Write report.html from saved results: a verdict, and for each claim its checkers, the faults it survived
-and the mutants that were caught. Every figure comes from a result file, and a claim without evidence says so.
+and the mutants that were caught. A claim without evidence says so. Figures come from the result files, except
+those that are labelled as recorded.
 
+  weir sim report quick      run fresh seeds for 3 minutes and write the report; needs only this program
   weir sim report collect    produce a small set of results and the report
   make evidence              produce the full set and the report, in over an hour
   make jepsen                produce the real-cluster results`,
@@ -50,7 +52,7 @@ and the mutants that were caught. Every figure comes from a result file, and a c
 	cmd.Flags().StringVar(&from, "from", "bin/evidence", "directory containing the results")
 	cmd.Flags().StringVar(&out, "out", ".", "output directory for report.html")
 	cmd.Flags().StringVar(&docs, "docs", "docs", "documentation directory")
-	cmd.AddCommand(simCollectCommand(), simSpotLossCommand())
+	cmd.AddCommand(simQuickCommand(), simCollectCommand(), simSpotLossCommand())
 	return cmd
 }
 

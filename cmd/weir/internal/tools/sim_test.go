@@ -29,6 +29,11 @@ func TestSimCommandsRefuseWhatTheyCannotRun(t *testing.T) {
 		{[]string{"sweep", "--require-coverage", "--seeds", "1..40", "--for", "1m"}, "neither --for nor --load"},
 		{[]string{"run", "--first", "9", "--last", "3"}, "less than"},
 		{[]string{"report", "--from", "nowhere"}, "--from: stat nowhere"},
+		{[]string{"report", "quick", "--for", "0s"}, "must be positive"},
+		{[]string{"report", "quick", "--jobs", "0"}, "at least 1"},
+		{[]string{"report", "quick", "--seeds", "1..2"}, "give both"},
+		{[]string{"report", "quick", "--seeds", "1..2", "--cluster-seeds", "x"}, "--cluster-seeds: seeds"},
+		{[]string{"report", "quick", "--seeds", "1", "--cluster-seeds", "1", "--for", "1m"}, "run to their end"},
 	} {
 		cmd := rootCommand()
 		cmd.SetArgs(append([]string{"sim"}, c.args...))

@@ -1,0 +1,115 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/sim/run"
+)
+
+// The sentences of the first screen are Markdown, so that both forms of the report say the same.
+
+// isQuick reports whether the evidence is that of weir sim report quick.
+func isQuick(e *Evidence) bool {
+	return e.Sweep != nil && e.Sweep.Quick && e.Clusters != nil && e.Clusters.Quick
+}
+
+func isFresh(e *Evidence) bool { return isQuick(e) && e.Sweep.Fresh && e.Clusters.Fresh }
+
+// seedsLine names the seeds that ran; "" if none did.
+func seedsLine(e *Evidence) string {
+	var ranges []string
+	for _, s := range ranSweeps(e) {
+		ranges = append(ranges, s.Name+" "+s.Seeds)
+	}
+	if len(ranges) == 0 {
+		return ""
+	}
+	line := "The seeds were " + strings.Join(ranges, " and ") + "."
+	if isFresh(e) {
+		line = "This run drew fresh seeds: " + strings.Join(ranges, " and ") + "."
+	}
+	if isQuick(e) {
+		line += " `" + e.Sweep.Command + "` repeats them on the same build."
+	}
+	return line
+}
+
+// linearizedLine says how much Porcupine ordered, and through what; "" if it ordered nothing.
+func linearizedLine(e *Evidence) string {
+	var ops, seeds, crashes, releases, moves int
+	for _, r := range slices.Concat(trusted(e.Sweep, e.Seeds), trusted(e.Clusters, e.ClusterSeeds)) {
+		if !r.OK() || r.Beyond || r.Counts.Linearized == 0 {
+			continue
+		}
+		c := nodeEvents(&r)
+		ops += r.Counts.Linearized + r.Counts.OffsetsChecked
+		seeds++
+		crashes += len(r.Crashes)
+		releases += c.Notices + c.Elastic.Reclaimed
+		moves += c.Moves + c.Elastic.Balanced
+	}
+	if seeds == 0 {
+		return ""
+	}
+	return fmt.Sprintf("**Linearizability.** Porcupine found a valid order for %s appends, reads and offset commits in "+
+		"%s passing %s (crashes: %s, spot releases: %s, reassignments: %s). "+
+		"A fetch may lag, but must return a slice of the final log.",
+		count(ops), count(seeds), plural(seeds, "seed"), count(crashes), count(releases), count(moves))
+}
+
+// trusted returns the seeds of a sweep, or none if its canary was not rejected.
+func trusted(s *run.SweepFile, seeds []run.Result) []run.Result {
+	if s == nil || s.Canary != nil && !s.Canary.Failed {
+		return nil
+	}
+	return seeds
+}
+
+func firstRunLine(e *Evidence, r *recorded) string {
+	now := "This report's seeds may have been run before, so they do not count."
+	if isFresh(e) {
+		now = fmt.Sprintf("In this run, %s of %s fresh seeds failed.",
+			count(len(e.Sweep.Failed)+len(e.Clusters.Failed)), count(e.Sweep.Count+e.Clusters.Count))
+	}
+	f := r.Latest()
+	causes := ""
+	if f.Failed > 0 {
+		causes = fmt.Sprintf(" (product bugs: %s, false alarms: %s, undiagnosed: %s)",
+			count(f.ProductBugs), count(f.FalseAlarms), count(f.Undiagnosed()))
+	}
+	return fmt.Sprintf("**First-run failure rate: %s**, recorded at %s, where %s of %s fresh seeds failed%s. %s",
+		f.Rate(), f.Commit, count(f.Failed), count(f.Count), causes, now)
+}
+
+func plantedLine(r *recorded) string {
+	p := r.PlantedBugs[0]
+	return fmt.Sprintf("**Planted bugs found: %s of %s**, recorded at %s. %s", count(p.Found), count(p.Of), p.Commit,
+		p.Method)
+}
+
+// headlines are the paragraphs below the table of groups.
+func headlines(e *Evidence, r *recorded) []string {
+	lines := []string{
+		linearizedLine(e), firstRunLine(e, r), plantedLine(r), "**Not covered.** " + strings.Join(r.NotCovered, " "),
+	}
+	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+}
+
+// realBugsNote explains the kinds that the table of real bugs has.
+func realBugsNote(r *recorded) string {
+	note := "These are some of the product bugs that seeds found, all fixed. This report did not run the commands, " +
+		"which need a clone with the full history."
+	for _, k := range []struct{ kind, means string }{
+		{"plan and mutant", "the mutant puts the bug back into today's code, and a kept plan finds it"},
+		{"failing commit", "the seed was recorded to fail on that commit"},
+		{"before the fix", "the fix names the seed but not the commit on which it failed. " +
+			"Any change alters what a seed does, so the command may miss the bug"},
+	} {
+		if slices.ContainsFunc(r.RealBugs, func(b realBug) bool { return b.Kind() == k.kind }) {
+			note += fmt.Sprintf(" *%s* means that %s.", strings.ToUpper(k.kind[:1])+k.kind[1:], k.means)
+		}
+	}
+	return note
+}

@@ -1,0 +1,72 @@
+package report
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/run"
+)
+
+const someRecorded = `{
+"first_runs": [
+ {"commit": "new", "standalone": "1..100", "failed": 1, "product_bugs": 1},
+ {"commit": "new", "cluster": "1..100", "failed": 2, "false_alarms": 1},
+ {"commit": "old", "cluster": "1..10", "failed": 5}],
+"planted_bugs": [{"found": 2, "of": 3, "commit": "c", "method": "m"}],
+"real_bugs": [
+ {"fix": "f", "seed": 7, "cluster": true, "failed_at": "a"},
+ {"fix": "f", "seed": 8},
+ {"fix": "f", "plan": "sim/testdata/regressions/ack-before-sync.json", "mutant": "ack-before-sync"}]}`
+
+// TestKeptPlansPass, in a build with mutants, requires that a plan fails with the mutant that its note names.
+func TestRealBugsNameKeptPlansThatCatchTheirMutants(t *testing.T) {
+	for _, text := range [][]byte{recordedJSON, []byte(someRecorded)} {
+		r, err := parseRecorded(text)
+		require.NoError(t, err)
+		require.NotEmpty(t, r.RealBugs)
+		for _, b := range r.RealBugs {
+			if b.Plan == "" {
+				continue
+			}
+			known := slices.ContainsFunc(mutant.Known(), func(m mutant.Bug) bool { return string(m.ID) == b.Mutant })
+			require.True(t, known, "no mutant is named %s", b.Mutant)
+			plan, err := run.LoadPlan(filepath.Join("../../..", b.Plan))
+			require.NoError(t, err)
+			require.Regexp(t, "^catches "+b.Mutant+" ", plan.Note)
+		}
+	}
+}
+
+func TestRecordedResultsAreSummedAndGiveCommands(t *testing.T) {
+	r, err := parseRecorded([]byte(someRecorded))
+	require.NoError(t, err)
+	require.Contains(t, firstRunLine(&Evidence{}, r), "1.50%**, recorded at new, where 3 of 200 fresh seeds failed "+
+		"(product bugs: 1, false alarms: 1, undiagnosed: 1).")
+	for i, want := range []string{
+		"git checkout a && go run ./cmd/weir sim run --cluster --seed 7",
+		"git checkout f~1 && go run ./cmd/weir sim run --seed 8",
+		"WEIR_MUTANT=ack-before-sync bin/weir-mutants sim replay sim/testdata/regressions/ack-before-sync.json",
+	} {
+		require.Contains(t, r.RealBugs[i].Command(), want)
+		require.Contains(t, strings.ToLower(realBugsNote(r)), "*"+r.RealBugs[i].Kind()+"* means")
+	}
+}
+
+func TestASlipInTheRecordedResultsIsNamed(t *testing.T) {
+	for _, c := range []struct{ old, slip, says string }{
+		{`"failed": 1`, `"faild": 1`, `unknown field "faild"`},
+		{`"failed": 1`, `"failed": 0`, "first_runs, row 1"},
+		{`"1..10"`, `"10..1"`, "first_runs, row 3"},
+		{`"found": 2`, `"found": 4`, "planted_bugs, row 1"},
+		{`, "seed": 8`, ``, "real_bugs, row 2"},
+		{`, "mutant": "ack-before-sync"`, ``, "real_bugs, row 3"},
+	} {
+		_, err := parseRecorded([]byte(strings.Replace(someRecorded, c.old, c.slip, 1)))
+		require.ErrorContains(t, err, c.says)
+	}
+}
