@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +49,7 @@ type brokerEpochs struct {
 	cancel  func()
 	spare   lifetime.Spare // left by the last run
 	watched host.Future[struct{}]
+	nonces  []metadata.UUID // of every run so far
 
 	latest atomic.Pointer[brokerRun] // may still be starting
 	served atomic.Pointer[brokerRun] // the last that started; nil before the first
@@ -85,6 +87,7 @@ func (e *brokerEpochs) prepare(nonce metadata.UUID, bound []string) (*brokerRun,
 	if err := e.n.newBroker(run, bound, e.cluster); err != nil {
 		return nil, err
 	}
+	e.nonces = append(e.nonces, nonce)
 	run.handlers = map[rpc.Method]rpc.Handler{}
 	for _, endpoint := range e.endpoints(run) {
 		run.handlers[endpoint.Method] = endpoint.Handler
@@ -217,15 +220,22 @@ func (e *brokerEpochs) confirmFenced(sc *host.Scope, run *brokerRun, cause error
 	if log := run.Log(); log != nil {
 		walID = metadata.UUID(log.Identity().WAL)
 	}
+	isOwnRegistration := false
 	n.client.Read(func(s *metadata.State) {
 		self, _ = s.Broker(n.id())
 		own, _ = s.WAL(walID)
+		isOwnRegistration = slices.ContainsFunc(e.nonces, func(nonce metadata.UUID) bool {
+			return s.RegisteredBy(n.id(), nonce)
+		})
 	})
+	// A registration that timed out may be applied after a later one, or after the broker was forgotten. It then begins
+	// an epoch that no process runs, and that the next registration ends.
+	isSuperseded := self.Epoch > run.Epoch()
 	switch {
-	case self.Epoch > run.Epoch():
+	case isSuperseded && !isOwnRegistration:
 		return fmt.Errorf("%w, at %s; give each node its own --node-id (%w)", ErrReplaced, self.Address, cause)
-	case self.Live && !errors.Is(cause, host.ErrTimeout): // a start that timed out waiting for its volume tries again
-		return cause
+	case self.Live && !isSuperseded && !errors.Is(cause, host.ErrTimeout):
+		return cause // a start that timed out waiting for its volume tries again
 	case self.FencedDraining || n.client.Drained(n.id(), run.Epoch()):
 		return fmt.Errorf("%w: it was drained or fenced on request (%w)", ErrRetired, cause)
 	case own.Lost:

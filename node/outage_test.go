@@ -249,6 +249,28 @@ func TestAReplacedBrokerExits(t *testing.T) {
 	require.Empty(t, twin.node.Health().Problems)
 }
 
+func TestABrokerOutlivesItsOwnLateRegistration(t *testing.T) {
+	const lateBy = time.Minute
+	for _, objectWAL := range []bool{false, true} {
+		c := outageCrowd(t, 3, objectWAL)
+		cut := c.list[2]
+		c.w.Inject(fault.Step{At: c.w.Now(), Nth: 1, Target: "propose.register", Kind: fault.CallLate, For: lateBy})
+		var epoch int64
+		for range 2 { // the first registration's timed-out attempt comes after the second registration
+			epoch = cut.node.Broker().Epoch()
+			c.fenceByPartition()
+			c.w.Heal()
+			c.until(20*time.Second, "it rejoins", func() bool { return c.epochs()[2] > epoch && c.healthy() })
+		}
+		epoch = cut.node.Broker().Epoch()
+		c.pass(lateBy)
+		require.NoError(t, cut.ended)
+		require.Greater(t, cut.node.Broker().Epoch(), epoch+1, "the late registration has taken an epoch")
+		require.True(t, c.healthy())
+		c.produce(cut, 0, "afterwards")
+	}
+}
+
 func TestAStopEndsARejoinThatWaits(t *testing.T) {
 	c := outageCrowd(t, 3, false)
 	cut := c.list[2]
