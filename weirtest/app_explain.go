@@ -77,7 +77,7 @@ func listFaults(original, smallest *trial.Outcome) string {
 	if len(smallest.Fired()) == 0 {
 		return "It fails without any of the seed's faults.\n"
 	}
-	text := fmt.Sprintf("It still fails with %d of the seed's %d faults:\n", len(smallest.Fired()), len(original.Fired()))
+	text := fmt.Sprintf("The fewest faults that still fail, %d of %d:\n", len(smallest.Fired()), len(original.Fired()))
 	for _, e := range smallest.Timeline {
 		if e.Fault > 0 {
 			text += formatEntry(e)

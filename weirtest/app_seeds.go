@@ -85,6 +85,7 @@ func (a *appTest) sweep(first, last uint64) {
 	var failed *trial.Outcome
 	requests := 0
 	for outcome, err := range a.launchAll(first, last) {
+		a.t.Helper() // the body of this loop is a function of its own
 		a.must(err)
 		requests += outcome.Requests
 		if outcome.Failure != nil {
@@ -112,6 +113,7 @@ func (a *appTest) launchAll(first, last uint64) iter.Seq2[*trial.Outcome, error]
 		err     error
 	}
 	return func(yield func(*trial.Outcome, error) bool) {
+		a.t.Helper()
 		var processes sync.WaitGroup
 		defer processes.Wait()
 		ctx, cancel := context.WithCancel(a.t.Context())

@@ -147,7 +147,7 @@ const failingVariable = "WEIRTEST_FAILING_APPLICATION"
 
 // stalls is an App that does something which keeps virtual time from advancing.
 func stalls(run func()) weirtest.App {
-	return weirtest.App{StallTimeout: 3 * time.Second, Run: func(testing.TB, *weirtest.World) { run() }}
+	return weirtest.App{StallTimeout: 10 * time.Second, Run: func(testing.TB, *weirtest.World) { run() }}
 }
 
 func failingApplications(t *testing.T) map[string]weirtest.App {
@@ -217,7 +217,7 @@ func runFailing(t *testing.T, name string, environment ...string) string {
 func TestAFailureExplainsItselfAndReplays(t *testing.T) {
 	report := runFailing(t, "duplicates")
 	t.Log(report)
-	require.Regexp(t, `It still fails with 1 of the seed's \d+ faults`, report)
+	require.Regexp(t, `The fewest faults that still fail, 1 of \d+`, report)
 	require.Regexp(t, `(?s)Timeline.*FAULT \d+ +a response from broker1 to test is lost.*retrying job-.*FAILURE`, report)
 	require.Regexp(t, `failed: app_test.go:\d+:`, report)
 	command := regexp.MustCompile(`(WEIRTEST_SEED=\d+) (WEIRTEST_FAULTS=\d+) go test .*TestFailingApplication`)
