@@ -40,11 +40,14 @@ func (c *Controller) loop(sc *host.Scope) error {
 		if err := c.turn(sc); err != nil {
 			return err
 		}
+		// The turn may have ended a round. Reads that came during it must not wait for the next event, which is only a
+		// tick if no further follower responds.
+		c.begin()
 		c.proposeUpgrades()
 		if err := c.tendSnapshots(sc); err != nil {
 			return err
 		}
-		if c.node.HasReady() { // either may have proposed
+		if c.node.HasReady() { // any of those may have given Raft work
 			continue
 		}
 		var err error

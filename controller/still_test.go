@@ -97,3 +97,36 @@ func TestReadsAndLeasesGoOnWhenTwoVotersBecomeOne(t *testing.T) {
 		require.NoError(t, x.w.Close())
 	}
 }
+
+// With one follower left, no second response wakes the leader after a round.
+func TestAReadThatComesDuringARoundDoesNotWaitForATick(t *testing.T) {
+	x := newWorld(1, sim.Faults{}, 3)
+	x.tend()
+	x.settled(t)
+	l := x.leader()
+	for _, n := range x.nodes {
+		if n != l {
+			x.w.Partition([]string{n.name}, others(x, n))
+			break
+		}
+	}
+	reads := 0
+	var longest time.Duration
+	for k := range 2 {
+		x.w.Machine(fmt.Sprint("r", k)).Boot(func(h host.Host, sc *host.Scope) {
+			const period = 20 * time.Millisecond // at whose start both ask
+			for c := x.caller(h, sc); sc.Err() == nil; _ = h.Sleep(sc, period-x.w.Now().Sub(0)%period) {
+				c.at = l.name + ":7"
+				began := x.w.Now()
+				if _, err := c.call(sc, api.ReadIndex, nil); err == nil {
+					reads++
+					longest = max(longest, x.w.Now().Sub(began))
+				}
+			}
+		})
+	}
+	x.pass(t, time.Second)
+	require.Less(t, longest, 10*time.Millisecond, "in simulated time")
+	require.Greater(t, reads, 90)
+	require.NoError(t, x.w.Close())
+}
