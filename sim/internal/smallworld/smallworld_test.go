@@ -65,6 +65,7 @@ func TestAMoveCutsNoOperationInTwo(t *testing.T) {
 		{"amqp-dead-letters/object", "move-leader"},
 		{"rocketmq-transactions/object", "move-coordinator"},
 		{"mqtt-will/object", "move-coordinator"},
+		{"remoting/object", "move-coordinator"},
 	} {
 		for _, w := range testtier.Sample(3, worldsOf(t, c.setup, c.event)) {
 			_, err := w.Run(nil)

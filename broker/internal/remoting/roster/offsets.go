@@ -175,6 +175,11 @@ func (s *Service) write(sc *host.Scope, id string, offsets []group.Offset) error
 	result, err := groupcoord.Ask[group.CommitResult](sc, s.deps.Groups, id, func(t group.Token) group.Event {
 		return group.Commit{Token: t, Generation: -1, Offsets: offsets}
 	})
+	// The coordinator has stopped under the write. Its successor loads the log first, so the write cannot come after its
+	// repetition there, and every change may be applied twice.
+	if slices.Contains(result.Kinds, group.NotCoordinator) {
+		return notCoordinator(groupcoord.RefusalError{Kind: group.NotCoordinator})
+	}
 	for _, kind := range result.Kinds {
 		if kind == group.UnknownMember {
 			return replica.Explain(ErrRefused, "Kafka consumers are using the group; choose another name")
