@@ -81,7 +81,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-delivery verify-model verify-zones verify-crash verify-cluster verify-fuzz verify-dist
+	verify-delivery verify-model verify-stock-clients verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -205,8 +205,9 @@ kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fle
 
 # The packages of these tests would each link weir.
 smoke: export WEIR_BIN = $(CURDIR)/bin/weir
-smoke: build bin/python bin/python-rocketmq bin/java bin/versitygw ## run the short real-client and real-process tests (needs .ci/packages)
+smoke: build bin/python bin/python-rocketmq bin/java bin/versitygw ## run the examples and the short real-client and real-process tests (needs .ci/packages)
 	$(CLIENTS) -skip $(call names,$(TIMED_CLIENTS)) ./...
+	cd examples && $(GO) test -count=1 ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
 verify: ## run or resume the long and timed checks (needs an idle machine, root, micromamba and .ci/packages verify); some: ONLY="timed mutants"
@@ -249,6 +250,13 @@ verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers
 
 verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check the reference model against RabbitMQ, ElasticMQ and mosquitto
 	$(GO) test -tags model -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
+
+# Exact mode runs the first seed of each test twice, and fails if the trace hashes differ.
+STOCK_SEEDS ?= 1-20
+verify-stock-clients: export WEIRTEST_SEED = $(STOCK_SEEDS)
+verify-stock-clients: ## verify: stock Go clients in the simulator under weir's checkers, in both modes: STOCK_SEEDS=1-200
+	cd clients && $(GO) test -tags simulated,synctests -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd clients && $(GO) run $(MODULE)/weirtest/exact -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 
 bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -skip Compare -benchtime 1x $(BENCH)
@@ -308,7 +316,7 @@ tools: bin/python bin/python-rocketmq bin/java bin/versitygw $(GOLANGCI_BIN) $(A
 lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint and apidiff; compile the mutants
 	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
-	cd clients && $(GO) vet -tags integration,kafka,sqspeers ./...
+	cd clients && $(GO) vet -tags integration,kafka,sqspeers,simulated ./...
 
 golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the first release: make golangci DIRS="broker stream"
 	@.ci/golangci $(GOLANGCI_BIN) $(BASELINE) $(DIRS)

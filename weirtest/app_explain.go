@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/weirmq/weir/sim/shrink"
@@ -12,8 +13,12 @@ import (
 )
 
 const (
-	// shrinkBudget is enough to try every single fault of a long run, and keeps a failure within about a minute.
+	// shrinkBudget is enough to try every single fault of a long run.
 	shrinkBudget = 60
+	// No further run begins after explainTime, or within deadlineMargin of the timeout of go test, which would lose the
+	// whole report.
+	explainTime    = 2 * time.Minute
+	deadlineMargin = time.Minute
 	// confirmations is how often the shrunk run is repeated on stock Go, to tell how well it replays.
 	confirmations = 5
 	// shownLogLines and shownOutputLines keep a failure to a few screens. Its replay shows every log line.
@@ -28,28 +33,31 @@ func (a *appTest) explain(failed *trial.Outcome) string {
 	if failed.Failure.Unsupported {
 		fmt.Fprintf(&text, "weirtest: seed %d cannot be simulated: %s\n\n", failed.Seed, printable(failed.Failure.Text))
 		failed.KeepLastLogLines(shownLogLines)
-		fmt.Fprintf(&text, "%s\nRun it again with:\n    %s", story(failed), a.replayCommand(failed.Seed, failed.Fired()))
+		fmt.Fprintf(&text, "%s\nRun it again with:\n    %s", story(failed), a.replayCommand(failed.Spec))
 		return text.String()
 	}
-	smallest := a.shrink(failed)
-	faults := smallest.Faults
-	if faults == nil {
-		faults = smallest.Fired()
+	until := time.Now().Add(explainTime)
+	if deadline, ok := a.t.Deadline(); ok && deadline.Add(-deadlineMargin).Before(until) {
+		until = deadline.Add(-deadlineMargin)
 	}
+	smallest := a.shrink(failed, until)
 	fmt.Fprintf(&text, "weirtest: seed %d failed: %s\n\n", failed.Seed, printable(smallest.Failure.Text))
 	fmt.Fprintf(&text, "%s\n", listFaults(failed, smallest))
-	reliability := a.confirm(smallest, faults)
+	reliability := a.confirm(smallest, until)
 	smallest.KeepLastLogLines(shownLogLines)
-	fmt.Fprintf(&text, "%s\n%s:\n    %s", story(smallest), reliability, a.replayCommand(failed.Seed, faults))
+	fmt.Fprintf(&text, "%s\n%s:\n    %s", story(smallest), reliability, a.replayCommand(smallest.Spec))
 	return text.String()
 }
 
-// shrink returns a run with the same failure and as few of the seed's faults as it can find.
-func (a *appTest) shrink(failed *trial.Outcome) *trial.Outcome {
+// shrink returns a run with the same failure and as few of the seed's faults as it can find in time.
+func (a *appTest) shrink(failed *trial.Outcome, until time.Time) *trial.Outcome {
 	a.t.Helper()
 	smallest := failed
 	firstToFail := func(candidates [][]int) int {
 		return slices.IndexFunc(candidates, func(faults []int) bool {
+			if time.Now().After(until) {
+				return false
+			}
 			outcome := a.launch(a.spec(failed.Seed, append([]int{}, faults...)))
 			if !failsAlike(failed, outcome) {
 				return false
@@ -66,6 +74,9 @@ func (a *appTest) shrink(failed *trial.Outcome) *trial.Outcome {
 		Get:  func(faults []int) []int { return faults },
 		Set:  func(_, faults []int) []int { return faults },
 	})
+	if smallest == failed { // that run also had the faults which found no target, and those count for its hash
+		firstToFail([][]int{faults})
+	}
 	return smallest
 }
 
@@ -87,35 +98,46 @@ func listFaults(original, smallest *trial.Outcome) string {
 }
 
 // confirm runs what the replay command will, and says how reliable that is.
-func (a *appTest) confirm(smallest *trial.Outcome, faults []int) string {
+func (a *appTest) confirm(smallest *trial.Outcome, until time.Time) string {
 	a.t.Helper()
-	spec := a.spec(smallest.Seed, faults)
+	if time.Now().After(until) {
+		return "The search for fewer faults has run out of time. Replay this run with"
+	}
 	if a.isExact {
-		again := a.launch(spec)
-		if !failsAlike(smallest, again) || again.Hash != smallest.Hash {
+		if again := a.launch(smallest.Spec); !isSameRun(smallest, again) {
 			return "Exact mode does not hold for this test, because a second run differed. " +
 				firstDifference(smallest, again) + "\nTry to replay it with"
 		}
-		return fmt.Sprintf("A second run had the same trace hash, %016x. Replay it with", again.Hash)
+		return "A second run was identical. Replay it with"
 	}
-	failures := 0
-	for range confirmations {
-		if failsAlike(smallest, a.launch(spec)) {
+	var runs, failures int
+	for ; runs == 0 || runs < confirmations && time.Now().Before(until); runs++ {
+		if failsAlike(smallest, a.launch(smallest.Spec)) {
 			failures++
 		}
 	}
 	return fmt.Sprintf("It failed again in %d of %d runs. For an exact replay, find the failure with `%s`\n"+
-		"in the place of `go test`. This command tries up to %d times",
-		failures, confirmations, trial.ExactCommand, inexactReplays)
+		"in the place of `go test`. This command tries up to %d times", failures, runs, trial.ExactCommand, inexactReplays)
 }
 
-func (a *appTest) replayCommand(seed uint64, faults []int) string {
+// isSameRun also compares when each line was logged, because a process that has crashed reports no hash. The text of a
+// line may differ by the addresses that it prints.
+func isSameRun(a, b *trial.Outcome) bool {
+	isSameEvent := func(a, b trial.Entry) bool { return a.At == b.At && a.Source == b.Source }
+	return a.Hash == b.Hash && (a.Failure == nil) == (b.Failure == nil) &&
+		slices.EqualFunc(a.Timeline, b.Timeline, isSameEvent)
+}
+
+func (a *appTest) replayCommand(spec trial.Spec) string {
 	command := "go test"
 	if a.isExact {
 		command = trial.ExactCommand
 	}
+	if spec.Call > 1 {
+		command = fmt.Sprintf("%s=%d %s", callVariable, spec.Call, command)
+	}
 	return fmt.Sprintf("%s=%d %s=%s %s%s",
-		seedVariable, seed, faultsVariable, formatFaults(faults), command, testArguments(a.t.Name()))
+		seedVariable, spec.Seed, faultsVariable, formatFaults(spec.Faults), command, testArguments(a.t.Name()))
 }
 
 // story returns the timeline of a run, and what its process has printed.

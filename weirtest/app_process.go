@@ -2,29 +2,28 @@ package weirtest
 
 import (
 	"context"
-	crand "crypto/rand"
-	"encoding/binary"
 	"errors"
 	"log"
-	"math/rand/v2"
 	"net"
 	"runtime"
 	"runtime/metrics"
-	"sync"
+	"testing"
+	"testing/cryptotest"
 
 	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
 // takeOverProcess points the process's log, its random bytes and its resolver at a run, and returns the function that
-// puts them back.
+// puts the log and the resolver back.
 func takeOverProcess(r *appRun) (restore func()) {
 	logOutput, logFlags := log.Writer(), log.Flags()
-	random := crand.Reader
 	resolver := net.DefaultResolver
 
 	log.SetOutput(lineWriter(func(line string) { r.log(logSource, line) }))
 	log.SetFlags(0) // the timeline has the time
-	crand.Reader = newSeededReader(r.spec.Seed)
+	// Clients draw ids and jitter from crypto/rand, and Raft its timeouts. cryptotest refuses a test that has called
+	// Parallel, which no other runs beside here, so it gets a blank one. The seed stays until the process ends.
+	cryptotest.SetGlobalRandom(new(testing.T), r.spec.Seed)
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		r.refuse("a client uses the real network: it looks up a host name. Give it the dialer of the World or of its " +
 			"Machine, and turn off its own name resolution. The lookup comes from:\n" +
@@ -34,28 +33,8 @@ func takeOverProcess(r *appRun) (restore func()) {
 	return func() {
 		log.SetOutput(logOutput)
 		log.SetFlags(logFlags)
-		crand.Reader = random
 		net.DefaultResolver = resolver
 	}
-}
-
-// seededReader stands in for crypto/rand.Reader, from which clients draw their ids and Raft its timeouts.
-type seededReader struct {
-	mu     sync.Mutex
-	source *rand.ChaCha8
-}
-
-func newSeededReader(seed uint64) *seededReader {
-	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], seed)
-	return &seededReader{source: rand.NewChaCha8(key)}
-}
-
-// Read implements io.Reader.
-func (r *seededReader) Read(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.source.Read(p)
 }
 
 // stackDumpLimit has room for the stacks of some thousand goroutines.

@@ -3,6 +3,7 @@ package weirtest
 import (
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,8 +26,8 @@ const (
 const (
 	// abortGrace is the virtual time that deferred calls and cleanup functions get after a fatal failure.
 	abortGrace = time.Minute
-	// stepsPerReport keeps the reports of progress rare beside the work of the steps, and frequent in real time.
-	stepsPerReport = 64
+	// stepsPerHeapCheck keeps the checks cheap beside the work of the steps.
+	stepsPerHeapCheck = 64
 )
 
 // appEpoch is the date in every run. A bubble begins in 2000, which is before some libraries' own epochs.
@@ -44,7 +45,8 @@ type appRun struct {
 
 	// These belong to the driver.
 	faults   *appcluster.Injector // nil during Setup
-	requests int
+	requests int                  // during Run
+	hasSent  bool
 
 	isRunning, hasFailed, hasReturned atomic.Bool
 	endsAt                            atomic.Pointer[time.Time] // after a fatal failure
@@ -60,7 +62,6 @@ func runTrial(t *testing.T, app *App, spec trial.Spec, reporter *trial.Reporter)
 			panic(p)
 		}
 	}()
-	reporter.Progress()
 	synctest.Test(t, func(*testing.T) {
 		r.t = newRunT(t, r)
 		r.drive()
@@ -85,9 +86,9 @@ func (r *appRun) drive() {
 	}
 	var heap heapWatch
 	for steps := 1; err == nil && !r.isOver(); steps++ {
+		r.reporter.Progress()
 		err = r.bridge.Step()
-		if steps%stepsPerReport == 0 {
-			r.reporter.Progress()
+		if steps%stepsPerHeapCheck == 0 {
 			heap.collectIfLarge()
 		}
 	}
@@ -113,7 +114,7 @@ func (r *appRun) isOver() bool {
 
 func (r *appRun) explainTimeout() string {
 	text := fmt.Sprintf("the test has not finished in %v of virtual time. ", r.app.Timeout)
-	if r.requests == 0 {
+	if !r.hasSent {
 		text += "No client has sent anything to the simulated cluster: give each the World's dialer and addresses. "
 	}
 	return text + "The test waits in:\n" + findGoroutine("weirtest.(*appRun).callTest(")
@@ -123,6 +124,15 @@ func (r *appRun) explainTimeout() string {
 func (r *appRun) callTest() {
 	defer r.hasReturned.Store(true)
 	defer r.t.cleanUp()
+	isComplete := false
+	defer func() {
+		if p := recover(); p != nil { // the cleanup functions might otherwise wait, and hide it
+			r.fail("panic", fmt.Sprintf("panic: %v\n\n%s", p, debug.Stack()))
+		}
+		if !isComplete && !r.hasFailed.Load() {
+			r.fail("outer", "Setup or Run has called Fatal or Skip on another t than the one that it was given; see the output")
+		}
+	}()
 	w := &World{Machine: r.newMachine(testSource), run: r}
 	r.bridge.Call(func() { w.admin = r.bridge.NewClient("weirtest", func(*bridge.Link) {}) })
 	if r.app.Setup != nil {
@@ -132,6 +142,7 @@ func (r *appRun) callTest() {
 	r.isRunning.Store(true)
 	r.app.Run(r.t, w)
 	r.bridge.Call(r.faults.Stop)
+	isComplete = true
 }
 
 func (r *appRun) beginFaults() {
@@ -152,8 +163,9 @@ func (r *appRun) newMachine(name string) *Machine {
 }
 
 func (r *appRun) countRequest(link *bridge.Link) {
-	r.requests++
+	r.hasSent = true
 	if r.faults != nil {
+		r.requests++
 		r.faults.CountRequest(link)
 	}
 }

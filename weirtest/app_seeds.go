@@ -18,7 +18,8 @@ import (
 
 // The environment variables of SimulateApp besides seedVariable.
 const (
-	faultsVariable    = "WEIRTEST_FAULTS"     // the numbers of the faults that may happen, or "none"
+	faultsVariable    = "WEIRTEST_FAULTS"     // the numbers of the faults that may happen, "all" or "none"
+	callVariable      = "WEIRTEST_CALL"       // selects one of a test's calls of SimulateApp, from 1
 	brokerLogVariable = "WEIRTEST_BROKER_LOG" // adds the brokers' log to the timeline
 	debugVariable     = "WEIRTEST_DEBUG"      // runs one seed in the test's own process, for a debugger
 	exactVariable     = "WEIRTEST_EXACT"      // set by the command of exact mode
@@ -29,6 +30,8 @@ const (
 	maxProcesses = 4
 	// inexactReplays is how often a replay on stock Go tries to meet its failure again.
 	inexactReplays = 10
+	// seedsWithAFault is how many seeds of a test with ten requests all but certainly have a fault among them.
+	seedsWithAFault = 10
 )
 
 // appTest is the parent process's side of a SimulateApp call.
@@ -47,15 +50,20 @@ func runSeeds(t *testing.T, app *App, call int) {
 	a.must(err)
 	faults, err := parseFaults(os.Getenv(faultsVariable))
 	a.must(err)
+	selected, err := parseCall(os.Getenv(callVariable))
+	a.must(err)
+	isReplay := os.Getenv(faultsVariable) != ""
 	isDebugged := os.Getenv(debugVariable) != ""
 	switch {
-	case (faults != nil || isDebugged) && first != last:
+	case selected != 0 && selected != call:
+		t.Logf("weirtest: %s=%d skips call %d of SimulateApp", callVariable, selected, call)
+	case (isReplay || isDebugged) && first != last:
 		t.Fatalf("weirtest: %s and %s apply to one seed; set %s too", faultsVariable, debugVariable, seedVariable)
 	case isDebugged:
 		outcome := &trial.Outcome{Spec: a.spec(first, faults)}
 		runTrial(t, app, outcome.Spec, trial.NewLocalReporter(outcome))
 		a.showReplay(outcome)
-	case faults != nil:
+	case isReplay:
 		a.replay(a.spec(first, faults))
 	default:
 		a.sweep(first, last)
@@ -83,11 +91,12 @@ func (a *appTest) launch(spec trial.Spec) *trial.Outcome {
 func (a *appTest) sweep(first, last uint64) {
 	a.t.Helper()
 	var failed *trial.Outcome
-	requests := 0
+	var requests, faults int
 	for outcome, err := range a.launchAll(first, last) {
 		a.t.Helper() // the body of this loop is a function of its own
 		a.must(err)
 		requests += outcome.Requests
+		faults += len(outcome.Fired())
 		if outcome.Failure != nil {
 			failed = outcome
 			break
@@ -101,8 +110,13 @@ func (a *appTest) sweep(first, last uint64) {
 		a.t.Fatal(a.explain(failed))
 	}
 	if requests == 0 {
-		a.t.Fatal("weirtest: no client has sent anything to the simulated cluster, so no fault could happen; " +
+		a.t.Fatal("weirtest: no client has sent anything to the simulated cluster during Run, so no fault could happen; " +
 			"give each client the World's dialer and addresses")
+	}
+	if faults == 0 && a.app.Without != AllFaults && last-first+1 >= seedsWithAFault {
+		a.t.Fatalf("weirtest: no fault has happened in any of the seeds %d to %d. Requests set faults off, so let the "+
+			"application work before Heal is called or Run returns. For a test without faults, set Without to AllFaults",
+			first, last)
 	}
 }
 
@@ -146,7 +160,7 @@ func (a *appTest) logPassed(o *trial.Outcome) {
 // checkExact runs a seed again, and fails the test unless that gives the same run.
 func (a *appTest) checkExact(first *trial.Outcome) {
 	a.t.Helper()
-	if second := a.launch(first.Spec); second.Hash != first.Hash {
+	if second := a.launch(first.Spec); !isSameRun(first, second) {
 		a.t.Fatalf("weirtest: exact mode does not hold for this test: two runs of seed %d gave the trace hashes "+
 			"%016x and %016x. %s\nThe application depends on something outside the simulation, such as a file, the "+
 			"process id, a real server, a goroutine that was started before Run, or the order of a large map "+
@@ -177,10 +191,10 @@ func (a *appTest) showReplay(o *trial.Outcome) {
 	a.t.Log(story(o))
 }
 
-// parseFaults returns the faults that the value of faultsVariable selects, or nil if it is empty.
+// parseFaults returns the faults that the value of faultsVariable selects, or nil for all.
 func parseFaults(value string) ([]int, error) {
 	switch value {
-	case "":
+	case "", "all":
 		return nil, nil
 	case "none":
 		return []int{}, nil
@@ -189,7 +203,7 @@ func parseFaults(value string) ([]int, error) {
 	for field := range strings.SplitSeq(value, ",") {
 		number, err := strconv.Atoi(strings.TrimSpace(field))
 		if err != nil || number < 1 || number > appcluster.PlanLength {
-			return nil, fmt.Errorf("%s=%q: use numbers from 1 to %d, such as 2,5, or the word none",
+			return nil, fmt.Errorf("%s=%q: use numbers from 1 to %d, such as 2,5, or the word all or none",
 				faultsVariable, value, appcluster.PlanLength)
 		}
 		faults = append(faults, number)
@@ -197,7 +211,22 @@ func parseFaults(value string) ([]int, error) {
 	return faults, nil
 }
 
+// parseCall returns the call that the value of callVariable selects, or 0 for all.
+func parseCall(value string) (int, error) {
+	if value == "" {
+		return 0, nil
+	}
+	call, err := strconv.Atoi(value)
+	if err != nil || call < 1 {
+		return 0, fmt.Errorf("%s=%q: use the number of a call of SimulateApp within its test, from 1", callVariable, value)
+	}
+	return call, nil
+}
+
 func formatFaults(faults []int) string {
+	if faults == nil {
+		return "all"
+	}
 	if len(faults) == 0 {
 		return "none"
 	}

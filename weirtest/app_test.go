@@ -188,6 +188,13 @@ func failingApplications(t *testing.T) map[string]weirtest.App {
 			time.AfterFunc(time.Second, mu.Unlock)
 			mu.Lock()
 		}),
+		"outer error":  app(func(testing.TB, *weirtest.World) { t.Error("planted outside") }),
+		"outer skip":   app(func(testing.TB, *weirtest.World) { t.Skip() }),
+		"panic in Run": app(func(testing.TB, *weirtest.World) { panic("planted") }),
+		"healed at once": {Seeds: 10, Run: func(t testing.TB, w *weirtest.World) {
+			w.Heal()
+			createQueue(t, w)
+		}},
 		"no Run":  {},
 		"brokers": {Brokers: 33, Run: func(testing.TB, *weirtest.World) {}},
 	}
@@ -244,9 +251,14 @@ func TestEachMistakeIsNamed(t *testing.T) {
 		{"socket", "", `(?s)waits for the real network.*Accept.*app_test.go`},
 		{"channel", "", `(?s)created outside the simulation.*app_test.go`},
 		{"mutex", "", `(?s)waits for a mutex.*weirtest/exact.*app_test.go`},
+		{"outer error", "", `(?s)the enclosing test has failed.*planted outside`},
+		{"outer skip", "", "called Fatal or Skip on another t"},
+		{"panic in Run", "", `(?s)panic: planted.*app_test.go`},
+		{"healed at once", "", "no fault has happened in any of the seeds 1 to 10"},
 		{"no Run", "", "the App has no Run function"},
 		{"brokers", "", "33"},
 		{"skip", "WEIRTEST_FAULTS=1;2", "use numbers from 1 to 32"},
+		{"skip", "WEIRTEST_CALL=0", "use the number of a call"},
 		{"socket", "WEIRTEST_FAULTS=1", "apply to one seed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

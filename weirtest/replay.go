@@ -45,7 +45,10 @@ func testArguments(test string) string {
 		}
 		for _, setting := range info.Settings {
 			if setting.Key == "-tags" {
-				tags = " -tags " + shellQuote(setting.Value)
+				tags += " -tags " + shellQuote(setting.Value)
+			}
+			if setting.Key == "-race" && setting.Value == "true" {
+				tags += " -race"
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+	"github.com/rcrowley/go-metrics"
 	kafkago "github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,6 +21,7 @@ func TestFranzGo(t *testing.T) { testKafka(t, newFranz) }
 
 func TestSarama(t *testing.T) {
 	requireExactMode(t)
+	metrics.UseNilMetrics = true // its meters wait for a real ticker
 	testKafka(t, newSarama)
 }
 

@@ -33,7 +33,7 @@ func onBothWALs(t *testing.T, app weirtest.App) {
 }
 
 func requireExactMode(t *testing.T) {
-	if os.Getenv("WEIRTEST_EXACT") == "" && os.Getenv("TRY") == "" {
+	if os.Getenv("WEIRTEST_EXACT") == "" {
 		t.Skip("this client waits for mutexes across requests, so it needs exact mode")
 	}
 }

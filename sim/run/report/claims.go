@@ -158,7 +158,7 @@ var logClaims = []claim{{
 	faults:  []faultClass{crashes, network, store},
 	mutants: []mutant.ID{mutant.ProducersStay},
 }, {
-	ID: "spot", Title: "A spot termination loses nothing", Checker: "Final log, small worlds",
+	ID: "spot", Title: "A spot termination loses nothing", Checker: "Final log",
 	Method: "Every record must survive a drain, or the failover that cuts it short. " +
 		"With no other fault, a notice may delay clients no longer than a move.",
 	Checkers: []string{"history:Lost", "liveness", "service"},

@@ -24,11 +24,12 @@ const (
 
 // Injector carries out a plan.
 type Injector struct {
-	cluster  *Cluster
-	plan     []Fault // that have not been set off
-	requests int
-	stopped  bool
-	outages  host.Time // when the last outage of the store ends
+	cluster   *Cluster
+	plan      []Fault // that have not been set off
+	requests  int
+	stopped   bool
+	proposals int       // of moves, which are under way
+	outages   host.Time // when the last outage of the store ends
 	// onFault is told of each fault that happens. One that finds no target does not.
 	onFault func(f Fault, text string)
 }
@@ -43,7 +44,7 @@ func (in *Injector) Stop() { in.stopped = true }
 
 // HasHealed reports whether the faults that have happened are over.
 func (in *Injector) HasHealed() bool {
-	return in.cluster.World.Now() >= in.outages && in.cluster.IsWhole()
+	return in.proposals == 0 && in.cluster.World.Now() >= in.outages && in.cluster.IsWhole()
 }
 
 // CountRequest sets off the faults that wait for the request that the application is about to send.
@@ -151,7 +152,9 @@ func (in *Injector) move(f Fault, from *member, rng *rand.Rand) {
 		return
 	}
 	to := others[rng.IntN(len(others))]
+	in.proposals++
 	c.controller.Host().Go(nil, "operator", func(sc *host.Scope) {
+		defer func() { in.proposals-- }()
 		move := &metadatapb.BeginMove{Stream: p.Stream, LeaderEpoch: p.LeaderEpoch, To: &to.cfg.NodeID}
 		result, err := c.controller.up.Metadata().Propose(sc, metadata.NewCommand(move))
 		if err == nil && result.GetRefusal() == metadatapb.Refusal_REFUSAL_NONE {

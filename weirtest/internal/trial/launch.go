@@ -41,6 +41,14 @@ func Launch(ctx context.Context, spec Spec, stallTimeout time.Duration) (*Outcom
 	if err != nil {
 		return nil, err
 	}
+	inputs, err := newInputLog()
+	if err != nil {
+		return nil, err
+	}
+	if inputs != "" {
+		cmd.Args = append(cmd.Args, "-"+inputLogFlag+"="+inputs)
+		defer adoptInputs(inputs)
+	}
 	var output tailBuffer
 	cmd.Stdout = &output
 	cmd.Stderr = &output
@@ -125,8 +133,8 @@ func decode(pipe io.Reader) <-chan message {
 // progress is how far a process has come.
 type progress struct{ started, finished, stalled bool }
 
-// follow collects messages until the process has exited, and ends one that stalls. Before the first message the
-// process runs TestMain and the test's own preparations, which only the timeout of go test limits.
+// follow collects messages until the process has exited, and ends one that stalls. Before the first message and
+// after the last, the process runs TestMain and the test's own code, which only the timeout of go test limits.
 func follow(process *os.Process, messages <-chan message, outcome *Outcome, stallTimeout time.Duration) (p progress) {
 	checks := time.NewTicker(max(stallTimeout/stallChecks, 1))
 	defer checks.Stop()
@@ -144,7 +152,7 @@ func follow(process *os.Process, messages <-chan message, outcome *Outcome, stal
 				silentChecks = 0
 			}
 		case <-checks.C:
-			if !p.started || p.stalled {
+			if !p.started || p.finished || p.stalled {
 				continue
 			}
 			silentChecks++
@@ -165,19 +173,23 @@ func (p progress) failure(output string, exit error, stallTimeout time.Duration)
 	switch {
 	case p.finished && strings.Contains(output, "WARNING: DATA RACE"):
 		return &Failure{Signature: "race", Text: "the race detector has found a data race; see the output"}
+	case p.finished && exit != nil:
+		return &Failure{Signature: "outer", Text: "the enclosing test has failed in this seed's process; see the output. " +
+			"Assertions on the t that Setup and Run are given also show in the timeline"}
 	case p.finished:
 		return nil
 	case p.stalled:
 		text := fmt.Sprintf("virtual time has not advanced for %v of real time. %s", stallTimeout, explainStall(output))
 		return &Failure{Signature: "stall", Text: text, Unsupported: true}
-	case !p.started:
-		return &Failure{Signature: "not started", Unsupported: true, Text: "each seed runs the test again in a new " +
-			"process, but there the test did not come to this SimulateApp; give it the same name and steps in every run"}
 	}
 	if at := crashLine.FindStringIndex(output); at != nil {
 		// The first paragraph is the message, and the second is the stack of its goroutine.
 		paragraphs := strings.SplitN(output[at[0]:], "\n\n", 3)
 		return &Failure{Signature: "panic", Text: strings.Join(paragraphs[:min(2, len(paragraphs))], "\n\n")}
+	}
+	if !p.started {
+		return &Failure{Signature: "not started", Unsupported: true, Text: "each seed runs the test again in a new " +
+			"process, but there the test did not come to this SimulateApp; give it the same name and steps in every run"}
 	}
 	return &Failure{Signature: "exit", Text: fmt.Sprintf("the process exited during the run (%v)", exit)}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 )
 
 const (
@@ -33,21 +34,23 @@ func Assigned() (*Spec, error) {
 type Reporter struct {
 	mu   sync.Mutex
 	send func(message)
+
+	pipe       io.Writer // nil in the test's own process
+	progressAt int64     // the real time of the last report of progress, in nanoseconds
 }
 
 // NewReporter returns the Reporter of a process that has an assigned run.
 func NewReporter() *Reporter {
 	syscall.CloseOnExec(pipeDescriptor)
-	return newPipeReporter(os.NewFile(pipeDescriptor, "weirtest"))
+	pipe := os.NewFile(pipeDescriptor, "weirtest")
+	encoder := json.NewEncoder(pipe)
+	return &Reporter{pipe: pipe, send: func(m message) { exitIfOrphaned(encoder.Encode(m)) }}
 }
 
-func newPipeReporter(pipe io.Writer) *Reporter {
-	encoder := json.NewEncoder(pipe)
-	return &Reporter{send: func(m message) {
-		if err := encoder.Encode(m); err != nil {
-			os.Exit(1) // the parent is gone, so nobody waits for this run
-		}
-	}}
+func exitIfOrphaned(writeErr error) {
+	if writeErr != nil {
+		os.Exit(1) // the parent is gone, so nobody waits for this run
+	}
 }
 
 // NewLocalReporter returns a Reporter for a run in the test's own process, which fills in outcome.
@@ -59,8 +62,25 @@ func (r *Reporter) report(m message) {
 	r.send(m)
 }
 
-// Progress says that virtual time advances.
-func (r *Reporter) Progress() { r.report(message{}) }
+// progressInterval is the least real time between two reports of progress.
+const progressInterval = 50 * time.Millisecond
+
+var emptyMessage = []byte("{}\n")
+
+// Progress says that virtual time advances. Whether it writes depends on the real clock, so it allocates nothing, which
+// would change the addresses of later objects from run to run.
+func (r *Reporter) Progress() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var now syscall.Timeval
+	_ = syscall.Gettimeofday(&now) // time.Now is virtual in a bubble; this cannot fail
+	if r.pipe == nil || time.Duration(now.Nano()-r.progressAt).Abs() < progressInterval {
+		return
+	}
+	r.progressAt = now.Nano()
+	_, err := r.pipe.Write(emptyMessage)
+	exitIfOrphaned(err)
+}
 
 // Note adds a line to the timeline.
 func (r *Reporter) Note(e Entry) { r.report(message{Entry: &e}) }

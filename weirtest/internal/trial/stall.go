@@ -62,7 +62,7 @@ type obstacle struct {
 // obstacles come in the order of their likelihood to be the cause: the holder of a mutex may be in any of the others.
 var obstacles = []obstacle{
 	{[]string{"IO wait"}, "A goroutine waits for the real network. Give each client the dialer of the World or of its " +
-		"Instance, and replace other servers with fakes in memory."},
+		"Machine, and replace other servers with fakes in memory."},
 	{[]string{"chan receive", "chan send", "select", "sync.WaitGroup.Wait"}, "A goroutine waits for a channel, a " +
 		"context or a WaitGroup that was created outside the simulation. Create it within Setup or Run."},
 	{[]string{"running", "runnable"}, "A goroutine runs without ever waiting. Virtual time advances only while all " +
@@ -71,6 +71,17 @@ var obstacles = []obstacle{
 	{[]string{"sync.Mutex.Lock", "sync.RWMutex.Lock", "sync.RWMutex.RLock"}, "A goroutine waits for a mutex whose " +
 		"holder waits for the network or a timer, and stock Go does not advance virtual time meanwhile. " +
 		"Run the test with `" + ExactCommand + "` in the place of `go test`."},
+}
+
+// remedy returns what is known to help with the library that a goroutine waits in, or "".
+func (g Goroutine) remedy() string {
+	switch {
+	case strings.Contains(g.state, "Mutex") && g.Calls("github.com/twmb/franz-go/"):
+		return " For franz-go, `go test -tags synctests` is enough."
+	case g.Calls("github.com/rcrowley/go-metrics."):
+		return " For sarama, set UseNilMetrics of github.com/rcrowley/go-metrics to true, and use `" + ExactCommand + "`."
+	}
+	return ""
 }
 
 // explainStall names the goroutine that keeps virtual time from advancing.
@@ -82,11 +93,7 @@ func explainStall(dump string) string {
 			if !slices.Contains(o.states, state) { // one that may wait for ever has the suffix "(durable)"
 				continue
 			}
-			text := o.explanation
-			if strings.Contains(state, "Mutex") && g.Calls("github.com/twmb/franz-go/") {
-				text += " For franz-go, `go test -tags synctests` is enough."
-			}
-			return fmt.Sprintf("%s The goroutine is in:\n%s", text, g)
+			return fmt.Sprintf("%s%s The goroutine is in:\n%s", o.explanation, g.remedy(), g)
 		}
 	}
 	return "No goroutine shows why; see the output."

@@ -33,7 +33,7 @@ type Failure struct {
 type Summary struct {
 	Hash     uint64 // of every event of the world, including each byte that the application has sent
 	Virtual  time.Duration
-	Requests int
+	Requests int // during Run
 }
 
 // Outcome is everything that a run has reported.
