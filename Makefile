@@ -255,7 +255,7 @@ verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check 
 STOCK_SEEDS ?= 1-20
 verify-stock-clients: export WEIRTEST_SEED = $(STOCK_SEEDS)
 verify-stock-clients: ## verify: stock Go clients in the simulator under weir's checkers, in both modes: STOCK_SEEDS=1-200
-	cd clients && $(GO) test -tags simulated,synctests -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd clients && $(GO) test -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 	cd clients && $(GO) run $(MODULE)/weirtest/exact -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 
 bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'

@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
@@ -28,6 +30,9 @@ type Machine struct {
 // Any other address fails the run.
 func (m *Machine) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	host, _, _ := strings.Cut(addr, ":")
+	if addr == ":0" { // kafka-go dials this while a partition has no leader, and a real machine refuses
+		return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+	}
 	if !strings.HasPrefix(network, "tcp") || !slices.Contains(m.run.cluster.Hosts(), host) {
 		err := fmt.Errorf("%s dialed %s %q, which is not in the simulated cluster; "+
 			"use the TCP addresses of World.Addrs and World.ProtocolAddrs", m.name, network, addr)

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -94,6 +95,8 @@ func TestAnApplicationLosesNothingUnderFaults(t *testing.T) {
 			Seeds: 3, VolumeWAL: onVolumes, Setup: createQueue, StallTimeout: time.Minute,
 			Run: func(t testing.TB, w *weirtest.World) {
 				w.CreateTopic("created-under-faults", 2)
+				_, err := w.Dial("tcp", ":0")
+				require.ErrorIs(t, err, syscall.ECONNREFUSED, "the address of a missing leader fails only the dial")
 				require.Len(t, sendAndCount(t, w, 30), 30)
 			},
 		})

@@ -96,8 +96,8 @@ func (r *kafkaRun) follow(ctx context.Context, m *weirtest.Machine) {
 	defer client.close()
 	var position int64
 	for ctx.Err() == nil {
-		call := now() // the library fetches ahead, so a record may have been on its way since then
 		err := client.consume(ctx, position, func(offset int64, value string) bool {
+			call := now() // the library may have fetched it earlier, and the checkers allow a stale fetch
 			r.record(check.Op{
 				Kind: check.Fetch, Outcome: check.OK, Client: producers + 1, Call: call, Offset: position,
 				Records: []check.Record{{Offset: offset, Value: decode(r.t, value)}},
