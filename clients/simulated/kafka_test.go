@@ -90,18 +90,28 @@ func (r *kafkaRun) produce(ctx context.Context, m *weirtest.Machine, id int32) {
 	}
 }
 
-// follow records each record as a fetch from the consumer's position, so one that is skipped or repeated shows.
+// recordFetched takes the records of one instant for one fetch from the consumer's position, so a record that is skipped
+// or repeated shows. The library may have fetched them earlier, which the checkers allow as a stale read.
+func (r *kafkaRun) recordFetched(position int64, record check.Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := len(r.ops); n == 0 || r.ops[n-1].Kind != check.Fetch || r.ops[n-1].Return != now() {
+		r.ops = append(r.ops, check.Op{
+			Kind: check.Fetch, Outcome: check.OK, Client: producers + 1, Call: now(), Return: now(), Partition: partition,
+			Offset: position,
+		})
+	}
+	fetch := &r.ops[len(r.ops)-1]
+	fetch.Records = append(fetch.Records, record)
+}
+
 func (r *kafkaRun) follow(ctx context.Context, m *weirtest.Machine) {
 	client := r.connect(r.t, r.w.Addrs(), m)
 	defer client.close()
 	var position int64
 	for ctx.Err() == nil {
 		err := client.consume(ctx, position, func(offset int64, value string) bool {
-			call := now() // the library may have fetched it earlier, and the checkers allow a stale fetch
-			r.record(check.Op{
-				Kind: check.Fetch, Outcome: check.OK, Client: producers + 1, Call: call, Offset: position,
-				Records: []check.Record{{Offset: offset, Value: decode(r.t, value)}},
-			})
+			r.recordFetched(position, check.Record{Offset: offset, Value: decode(r.t, value)})
 			position = offset + 1
 			return true
 		})
@@ -126,7 +136,9 @@ func (r *kafkaRun) readLog() check.Log {
 
 // awaitConsumer leaves it to the App's timeout to fail a consumer that has not recovered.
 func (r *kafkaRun) awaitConsumer(log check.Log) {
-	isLast := func(op check.Op) bool { return op.Kind == check.Fetch && op.Records[0].Offset == log.End()-1 }
+	isLast := func(op check.Op) bool {
+		return op.Kind == check.Fetch && op.Records[len(op.Records)-1].Offset == log.End()-1
+	}
 	for hasAll := false; !hasAll; time.Sleep(time.Second) {
 		r.mu.Lock()
 		hasAll = slices.ContainsFunc(r.ops, isLast)
