@@ -218,7 +218,7 @@ verify-test: build ## verify: the tests with their exhaustive loops, and each of
 	DOUBLE_EVERY=1 .ci/run sweep clusters
 
 # A process runs one world at a time, so each core takes every second one.
-verify-worlds: build ## verify: every small world, in about half an hour; other latencies: SEED=2
+verify-worlds: build ## verify: every small world, which takes an hour or two; other latencies: SEED=2
 	printf '0\n1\n' | xargs -P2 -n1 bin/weir sim worlds --seed $(SEED) --every 2 --offset
 
 timed: bin/python bin/java ## verify: unit and client tests that depend on wall-clock time

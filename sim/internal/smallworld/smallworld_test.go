@@ -23,7 +23,7 @@ var (
 // gateStride is a prime above the steps of any setup, so that the sample meets other events and steps in each.
 const gateStride = 211
 
-// TestSmallWorlds runs every world, which takes most of an hour, or a sample with -short.
+// TestSmallWorlds runs every world, which takes hours, or a sample with -short.
 func TestSmallWorlds(t *testing.T) {
 	var log io.Writer
 	if *logNodes {

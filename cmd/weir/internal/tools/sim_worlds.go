@@ -22,7 +22,7 @@ crash, a pause, a cut, a spot notice, a move, a store error or a failed internal
 does not touch must notice nothing, and the others must be served within the documented bound.
 
 A world's name is SCENARIO/WAL/EVENT/STEP. Give its start to select several, and * for any one part. There are
-about 30,000, and ten run in a second.
+tens of thousands, and several run in a second.
 
   weir sim worlds --every 100                     a sample of all
   weir sim worlds amqp/object/crash-leader        each step of one event
