@@ -252,7 +252,7 @@ verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check 
 	$(GO) test -tags model -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
 
 # Exact mode runs the first seed of each test twice, and fails if the trace hashes differ.
-STOCK_SEEDS ?= 1-20
+STOCK_SEEDS ?= 1-40
 verify-stock-clients: export WEIRTEST_SEED = $(STOCK_SEEDS)
 verify-stock-clients: ## verify: stock Go clients in the simulator under weir's checkers, in both modes: STOCK_SEEDS=1-200
 	cd clients && $(GO) test -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated

@@ -123,7 +123,9 @@ func (c *Cluster) boot(m *member) {
 			}
 			err = up.Failed(sc)
 		}
-		if err != nil && sc.Err() == nil {
+		// A broker that leaves during an outage of the store gives up with an error, and another recovers its WAL.
+		isLeaving := up != nil && m.up != up
+		if err != nil && sc.Err() == nil && !isLeaving {
 			c.World.Fail(fmt.Errorf("%s has exited: %w", m, err))
 		}
 	})
