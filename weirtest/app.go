@@ -57,7 +57,8 @@ type App struct {
 }
 
 // SimulateApp runs ordinary Go code, with the client libraries that it uses in production, against a simulated cluster
-// that fails as a seed decides. The code runs in a testing/synctest bubble, so its sleeps and timeouts take no real time.
+// that fails as a seed decides. The code runs in a testing/synctest bubble, so its sleeps and timeouts take no real
+// time.
 //
 // At the first seed that fails, SimulateApp looks for the fewest faults that still cause that failure. It prints them,
 // a timeline with the application's log lines and the command that replays the run, and stops the test.

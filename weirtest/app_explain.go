@@ -136,8 +136,11 @@ func (a *appTest) replayCommand(spec trial.Spec) string {
 	if spec.Call > 1 {
 		command = fmt.Sprintf("%s=%d %s", callVariable, spec.Call, command)
 	}
-	return fmt.Sprintf("%s=%d %s=%s %s%s",
-		seedVariable, spec.Seed, faultsVariable, formatFaults(spec.Faults), command, testArguments(a.t.Name()))
+	command += testArguments(a.t.Name())
+	for _, flag := range trial.GivenFlags("test.short") {
+		command += " " + shellQuote(flag)
+	}
+	return fmt.Sprintf("%s=%d %s=%s %s", seedVariable, spec.Seed, faultsVariable, formatFaults(spec.Faults), command)
 }
 
 // story returns the timeline of a run, and what its process has printed.

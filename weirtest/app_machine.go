@@ -15,9 +15,9 @@ import (
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
 
-// Machine is a simulated machine on which application code runs. It provides the dialers that client libraries take, and
-// a log that goes to the timeline. Its connections behave as TCP connections do: they have deadlines, they block a writer
-// whose peer does not read, and they fail with the errors of package net.
+// Machine is a simulated machine on which application code runs. It provides the dialers that client libraries take,
+// and a log that goes to the timeline. Its connections behave as TCP connections do: they have deadlines, they block a
+// writer whose peer does not read, and they fail with the errors of package net.
 type Machine struct {
 	run    *appRun
 	name   string

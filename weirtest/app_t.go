@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// runT is the testing.TB of one run. Its log goes to the timeline, and its failures fail only the run, because the search
-// for the fewest faults expects runs to fail. Unlike those of a real test, FailNow and Fatal work in any goroutine.
+// runT is the testing.TB of one run. Its log goes to the timeline, and its failures fail only the run, because the
+// search for the fewest faults expects runs to fail. Unlike those of a real test, FailNow and Fatal work in any
+// goroutine.
 type runT struct {
 	testing.TB // for Name, TempDir and the like
 	run        *appRun

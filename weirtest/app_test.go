@@ -153,11 +153,11 @@ func stalls(run func()) weirtest.App {
 	return weirtest.App{StallTimeout: 10 * time.Second, Run: func(testing.TB, *weirtest.World) { run() }}
 }
 
-func failingApplications(t *testing.T) map[string]weirtest.App {
+func failingApplications(outer *testing.T) map[string]weirtest.App {
 	outside := make(chan struct{})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, listener.Close()) })
+	require.NoError(outer, err)
+	outer.Cleanup(func() { require.NoError(outer, listener.Close()) })
 	app := func(run func(testing.TB, *weirtest.World)) weirtest.App { return weirtest.App{Seeds: 1, Run: run} }
 	return map[string]weirtest.App{
 		"duplicates": {Setup: createQueue, Without: weirtest.AllFaults &^ weirtest.LostResponses,
@@ -178,7 +178,7 @@ func failingApplications(t *testing.T) map[string]weirtest.App {
 		}),
 		"timeout":   {Seeds: 1, Timeout: 5 * time.Second, Run: func(testing.TB, *weirtest.World) { time.Sleep(time.Hour) }},
 		"no client": app(func(testing.TB, *weirtest.World) {}),
-		"skip":      app(func(t testing.TB, _ *weirtest.World) { t.Skip() }),
+		"skip":      app(func(run testing.TB, _ *weirtest.World) { run.Skip() }),
 		"no dialer": app(func(_ testing.TB, w *weirtest.World) { _, _ = net.Dial("tcp", w.Addrs()[0]) }),
 		"address":   app(func(_ testing.TB, w *weirtest.World) { _, _ = w.Dial("tcp", "localhost:9092") }),
 		"gRPC":      app(func(_ testing.TB, w *weirtest.World) { w.ProtocolAddrs(weirtest.RocketMQ) }),
@@ -191,8 +191,8 @@ func failingApplications(t *testing.T) map[string]weirtest.App {
 			time.AfterFunc(time.Second, mu.Unlock)
 			mu.Lock()
 		}),
-		"outer error":  app(func(testing.TB, *weirtest.World) { t.Error("planted outside") }),
-		"outer skip":   app(func(testing.TB, *weirtest.World) { t.Skip() }),
+		"outer error":  app(func(testing.TB, *weirtest.World) { outer.Error("planted outside") }),
+		"outer skip":   app(func(testing.TB, *weirtest.World) { outer.Skip() }),
 		"panic in Run": app(func(testing.TB, *weirtest.World) { panic("planted") }),
 		"healed at once": {Seeds: 10, Run: func(t testing.TB, w *weirtest.World) {
 			w.Heal()
@@ -207,7 +207,7 @@ func failingApplications(t *testing.T) map[string]weirtest.App {
 func TestFailingApplication(t *testing.T) {
 	name := os.Getenv(failingVariable)
 	if name == "" {
-		t.Skip("it fails on purpose")
+		return
 	}
 	app := failingApplications(t)[name]
 	if app.StallTimeout == 0 {

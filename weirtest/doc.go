@@ -2,8 +2,9 @@
 //
 // # SimulateApp: your application against a failing cluster
 //
-// [SimulateApp] runs your own code, with its usual client libraries, in virtual time against simulated brokers that fail
-// as a seed decides. A failure prints the fewest faults that cause it, a timeline, and the command that replays it.
+// [SimulateApp] runs your own code, with its usual client libraries, in virtual time against simulated brokers that
+// fail as a seed decides. A failure prints the fewest faults that cause it, a timeline, and the command that replays
+// it.
 //
 //	weirtest.SimulateApp(t, weirtest.App{Run: func(t testing.TB, w *weirtest.World) {
 //		client, err := kgo.NewClient(kgo.SeedBrokers(w.Addrs()...), kgo.Dialer(w.DialContext))

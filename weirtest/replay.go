@@ -52,11 +52,7 @@ func testArguments(test string) string {
 			}
 		}
 	}
-	args := fmt.Sprintf("%s -count=1 -v -run %s %s", tags, shellQuote(trial.RunPattern(test)), pkg)
-	for _, flag := range trial.GivenFlags("test.short") {
-		args += " " + shellQuote(flag)
-	}
-	return args
+	return fmt.Sprintf("%s -count=1 -v -run %s %s", tags, shellQuote(trial.RunPattern(test)), pkg)
 }
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -90,8 +90,8 @@ func (r *kafkaRun) produce(ctx context.Context, m *weirtest.Machine, id int32) {
 	}
 }
 
-// recordFetched takes the records of one instant for one fetch from the consumer's position, so a record that is skipped
-// or repeated shows. The library may have fetched them earlier, which the checkers allow as a stale read.
+// recordFetched takes the records of one instant for one fetch from the consumer's position, so a record that is
+// skipped or repeated shows. The library may have fetched them earlier, which the checkers allow as a stale read.
 func (r *kafkaRun) recordFetched(position int64, record check.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

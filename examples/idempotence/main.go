@@ -1,7 +1,7 @@
 // Command idempotence writes charges to a Kafka topic, and must not charge a customer twice.
 //
-// With -bug, the producer retries without idempotence. When a response is lost, it sends the batch again, and the broker
-// cannot tell that from a new charge.
+// With -bug, the producer retries without idempotence. When a response is lost, it sends the batch again, and the
+// broker cannot tell that from a new charge.
 package main
 
 import (

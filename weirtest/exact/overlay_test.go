@@ -15,11 +15,12 @@ import (
 func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
 	tools, err := findToolchain()
 	require.NoError(t, err)
-	if !slices.ContainsFunc(knownVersions, func(v string) bool { return strings.HasPrefix(tools.GOVERSION, v) }) {
-		t.Skipf("exact mode does not know %s", tools.GOVERSION)
-	}
 	dir := t.TempDir()
 	file, err := writeOverlay(tools.GOROOT, tools.GOVERSION, dir)
+	if !slices.ContainsFunc(knownVersions, func(v string) bool { return strings.HasPrefix(tools.GOVERSION, v) }) {
+		require.ErrorContains(t, err, "does not know the runtime")
+		return
+	}
 	require.NoError(t, err)
 	read := func(name string) []byte {
 		text, err := os.ReadFile(name)

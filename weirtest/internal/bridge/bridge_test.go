@@ -176,7 +176,8 @@ func TestAPeerBlocksIfTheApplicationDoesNotRead(t *testing.T) {
 }
 
 func TestADeadlineCanChangeWhileAReadWaits(t *testing.T) {
-	for _, c := range []struct{ first, second time.Duration }{{time.Hour, 2 * time.Second}, {2 * time.Second, time.Minute}} {
+	cases := []struct{ first, second time.Duration }{{time.Hour, 2 * time.Second}, {2 * time.Second, time.Minute}}
+	for _, c := range cases {
 		inBubble(t, func(t *testing.T, r *rig) {
 			conn := r.dial(t, echoes)
 			began := time.Now()

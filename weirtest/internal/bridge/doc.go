@@ -3,7 +3,8 @@
 // The two have different clocks and different schedulers, so they take turns. One goroutine of the bubble, the driver,
 // calls [Bridge.Step] in a loop. A step lets the application run until its next request or the world's next event, and
 // waits until every other goroutine is blocked. It then advances the world to the bubble's time, hands it the requests,
-// and delivers its results one by one. The world therefore never sees an application that is halfway through a reaction.
+// and delivers its results one by one. The world therefore never sees an application that is halfway through a
+// reaction.
 //
 // The package knows nothing of brokers and injects no faults by itself.
 //
