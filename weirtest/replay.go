@@ -40,7 +40,8 @@ func replayCommand(test string, seed uint64) string {
 func testArguments(test string) string {
 	pkg, tags := ".", ""
 	if info, ok := debug.ReadBuildInfo(); ok {
-		if path, ok := strings.CutSuffix(info.Path, ".test"); ok && path != "command-line-arguments" {
+		// The test binary of a command has the command's own path, without the suffix.
+		if path := strings.TrimSuffix(info.Path, ".test"); path != "" && path != "command-line-arguments" {
 			pkg = path
 		}
 		for _, setting := range info.Settings {
