@@ -132,6 +132,7 @@ func (u *unit) watch(parker host.Parker) (stop func()) {
 
 func (u *unit) load(sc *host.Scope, holders []queue.Holder) error {
 	p := u.partition
+	u.preloadDedupTable(p)
 	_, endBefore, _ := p.Bounds() // the next call repeats its error
 	writer, ledger, err := u.deps.State.Load(sc, delivery.QueueGroup{Topic: p.TopicID(), Name: u.group}, p, holders...)
 	if err != nil {
