@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/usage"
 	"github.com/weirmq/weir/metadata"
@@ -57,6 +59,20 @@ func usageFeature() *feature {
 			return c.usage
 		},
 	}
+}
+
+// drawMeteredClockSteps sets the server's wall clock in some runs that have payers. A step must not be billed as
+// connection time, and the nemesis alone rarely draws one while a payer is connected.
+func (s *Settings) drawMeteredClockSteps(rng *rand.Rand) {
+	if len(s.clientsIn(RolePayer)) == 0 || rng.IntN(3) > 0 {
+		return
+	}
+	for range 3 {
+		step := drawStep(rng, fault.ClockStep, s.Duration)
+		step.Target = nodeMachine
+		s.Nemesis = append(s.Nemesis, step)
+	}
+	slices.SortStableFunc(s.Nemesis, func(a, b fault.Step) int { return cmp.Compare(a.At, b.At) })
 }
 
 // usageEvery is short, so that most broker epochs write usage. The samples of storage, which never end, still leave
