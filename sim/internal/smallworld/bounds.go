@@ -26,6 +26,8 @@ const (
 	callStall   = 3 * time.Second
 	// relayStall is how long routed records wait for failing relay objects, on their way to the leader and back.
 	relayStall = 5 * time.Second
+	// routeReturn is how long a broker that has come back may wait for its share of the routes.
+	routeReturn = 22 * time.Second
 )
 
 // writeTake is the longest that one WAL write takes in the worlds of a setup.

@@ -50,6 +50,8 @@ type event struct {
 	keepsConnections bool
 	// silences says that a node or a link stops responding, which the others may report.
 	silences bool
+	// returnsAfter, unless 0, is when a broker that was lost serves again.
+	returnsAfter time.Duration
 	// reported, unless empty, must show in the health of some node.
 	reported health.Cause
 }
@@ -103,12 +105,12 @@ func eventsOf(s Setup) (list []event) {
 func brokerEvents(s Setup, target part) []event {
 	list := []event{
 		{name: "crash", happen: crash, harm: loss, stall: failoverStall},
-		{name: "restart", happen: restartAfter(restartTime), harm: loss, stall: failoverStall},
+		{name: "restart", happen: restartAfter(restartTime), harm: loss, stall: failoverStall, returnsAfter: restartTime},
 		// A dial during the pause is repeated a second later.
 		{name: "short-pause", happen: pauseFor(shortPause), stall: shortPause + moveStall, lasts: 2 * shortPause},
 		{
 			name: "pause", happen: pauseFor(longPause), harm: loss, silences: true,
-			stall: failoverStall, stallConnected: longPause + resumeStall,
+			stall: failoverStall, stallConnected: longPause + resumeStall, returnsAfter: longPause,
 		},
 		{name: "cut", happen: isolate, harm: loss, silences: true, stall: failoverStall, stallConnected: isolationStall},
 		{

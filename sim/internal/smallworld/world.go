@@ -169,6 +169,11 @@ func (x *world) play(e event, at step) error {
 	if x.callFault != nil {
 		return fmt.Errorf("the call %s has not come again, so the world does not replay", at.site)
 	}
+	if x.routed && e.returnsAfter > 0 { // a route that moves back closes its connections
+		if err := x.awaitMessages(1, at.at.Add(e.returnsAfter+routeReturn)); err != nil {
+			return err
+		}
+	}
 	if err := x.awaitLocal(); err != nil {
 		return err
 	}
