@@ -69,14 +69,6 @@ func (l *leader) dedupTable(t *replica.Topic, p *replica.Partition) *dedupTable 
 	return d
 }
 
-// preloadDedupTable starts to read the ids of a FIFO queue's partition while its delivery state loads. After a failover
-// they are in the object store, and the next send, however much later it comes, would otherwise wait for that read.
-func (l *leader) preloadDedupTable(p *replica.Partition) {
-	if t := l.deps.Topics.ByID(p.TopicID()); t != nil && queueOf(t).FIFO {
-		l.dedupTable(t, p)
-	}
-}
-
 // dedupWindowQuery asks for the first record within DedupWindow.
 func (l *leader) dedupWindowQuery(t *replica.Topic, p *replica.Partition) replica.OffsetQuery {
 	since := max(0, l.wall()-DedupWindow.Milliseconds())

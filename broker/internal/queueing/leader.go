@@ -149,7 +149,16 @@ func (l *leader) serve(sc *host.Scope, body []byte) ([]byte, error) {
 	return out.encode(), nil
 }
 
-func (c *leaderCall) unitOf(p *replica.Partition) *unit { return c.unit(p, c.group, true) }
+// unitOf returns a unit for a client's request. The first client of a FIFO queue's unit also starts the read of the
+// deduplication ids. After a failover they are in the object store, and the next send, however much later it comes,
+// would otherwise wait for that read.
+func (c *leaderCall) unitOf(p *replica.Partition) *unit {
+	u := c.unit(p, c.group, true)
+	if queueOf(c.t).FIFO && !u.hasHadClient.Swap(true) {
+		c.dedupTable(c.t, p)
+	}
+	return u
+}
 
 // served returns the request's partitions that are open here.
 func (c *leaderCall) served() []*replica.Partition {

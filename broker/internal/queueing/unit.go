@@ -3,6 +3,7 @@ package queueing
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/delivery"
@@ -27,6 +28,8 @@ type unit struct {
 	*leader
 	unitKey
 	memory clientmem.Share // of its queue
+
+	hasHadClient atomic.Bool
 
 	scanning host.Semaphore // held for a queue.Scan; guards windows
 	windows  windows
@@ -132,7 +135,6 @@ func (u *unit) watch(parker host.Parker) (stop func()) {
 
 func (u *unit) load(sc *host.Scope, holders []queue.Holder) error {
 	p := u.partition
-	u.preloadDedupTable(p)
 	_, endBefore, _ := p.Bounds() // the next call repeats its error
 	writer, ledger, err := u.deps.State.Load(sc, delivery.QueueGroup{Topic: p.TopicID(), Name: u.group}, p, holders...)
 	if err != nil {
