@@ -17,10 +17,21 @@ func Ask[R group.Result](sc *host.Scope, gs *Groups, id string, event func(group
 
 // Submit delivers the event like Ask, and returns a function that waits for the result.
 func Submit[R group.Result](gs *Groups, id string, event func(group.Token) group.Event) func(*host.Scope) (R, error) {
+	wait, err := TrySubmit[R](gs, id, event)
+	if err != nil {
+		return func(*host.Scope) (none R, _ error) { return none, err }
+	}
+	return wait
+}
+
+// TrySubmit is Submit for a caller that must know whether the event was delivered. If it fails, the event was not.
+func TrySubmit[R group.Result](
+	gs *Groups, id string, event func(group.Token) group.Event,
+) (wait func(*host.Scope) (R, error), _ error) {
 	var none R
 	g, err := gs.coordinatorOf(id)
 	if err != nil {
-		return func(*host.Scope) (R, error) { return none, err }
+		return nil, err
 	}
 	reply := g.submit(id, event)
 	return func(sc *host.Scope) (R, error) {
@@ -29,7 +40,7 @@ func Submit[R group.Result](gs *Groups, id string, event func(group.Token) group
 			return r, nil
 		}
 		return none, coordinator.ErrNotCoordinator
-	}
+	}, nil
 }
 
 // RefusalError is a result other than group.OK, as an error.

@@ -172,9 +172,13 @@ func (s *Service) write(sc *host.Scope, id string, offsets []group.Offset) error
 	if len(offsets) == 0 {
 		return nil
 	}
-	result, err := groupcoord.Ask[group.CommitResult](sc, s.deps.Groups, id, func(t group.Token) group.Event {
+	wait, err := groupcoord.TrySubmit[group.CommitResult](s.deps.Groups, id, func(t group.Token) group.Event {
 		return group.Commit{Token: t, Generation: -1, Offsets: offsets}
 	})
+	if err != nil { // the coordinator has stopped since the offsets were read
+		return notCoordinator(err)
+	}
+	result, err := wait(sc)
 	// The coordinator has stopped under the write. Its successor loads the log first, so the write cannot come after its
 	// repetition there, and every change may be applied twice.
 	if slices.Contains(result.Kinds, group.NotCoordinator) {
