@@ -53,6 +53,7 @@ func checkMQTT(h *MQTTHistory, v *Verdict) {
 		c.checkRepeats(s)
 		c.checkRetained(s)
 	}
+	c.checkSharedRepeats()
 	c.checkDrains()
 	for _, log := range h.Logs {
 		c.checkLog(log)
@@ -185,7 +186,7 @@ func (c *mqttChecker) checkDeliveries(s *mqttSession) {
 		case d.Retained:
 			c.checkStoredOrder(s, d, p, arrived)
 			continue
-		case s.shares(d.Topic): // another member may have released it
+		case s.shares(d.Topic): // see checkSharedRepeats
 			c.v.Work.Add(WorkMQTTShared, 1)
 			continue
 		case d.QoS == 2 && exactlyOnce[d.Value] && c.copiesMax(p) == 1:

@@ -105,6 +105,28 @@ func runMQTTCases(t *testing.T, cases []mqttCase) {
 	}
 }
 
+func TestMQTTSharedRepeats(t *testing.T) {
+	// The subscriber has a message since 22, and a second member gets it at 66. Later the first gets the marker.
+	repeat := func(h *MQTTHistory, holderLasts bool, faults ...QueueInterruption) {
+		h.Interruptions = append([]QueueInterruption{}, faults...)
+		h.Subscriptions[0].Filter = "$share/g/plant/#"
+		h.request(MQTTSubscription{Connection: visitorConn, Filter: "$share/g/plant/#", QoS: 2, Call: 64, Return: 65})
+		h.deliver(visitorConn, heat1, 66)
+		if holderLasts {
+			h.request(MQTTSubscription{Connection: subFirst, Filter: "state", QoS: 1, Call: 67, Return: 68})
+			h.deliver(subFirst, marker, 73)
+			h.deliver(subFirst, state2, 69).Retained = true
+		}
+	}
+	crashAt := func(at int64) QueueInterruption { return QueueInterruption{Fault: "crash", From: at, Until: at} }
+	runMQTTCases(t, []mqttCase{
+		{"the holder's connection can have ended", "", func(h *MQTTHistory) { repeat(h, false) }},
+		{"it has lasted", MQTTDuplicated, func(h *MQTTHistory) { repeat(h, true) }},
+		{"the leader has crashed", "", func(h *MQTTHistory) { repeat(h, true, crashAt(30)) }},
+		{"it crashes after the repeat", MQTTDuplicated, func(h *MQTTHistory) { repeat(h, true, crashAt(67)) }},
+	})
+}
+
 func TestMQTTDeliveries(t *testing.T) {
 	runMQTTCases(t, []mqttCase{
 		{"valid", "", func(*MQTTHistory) {}},

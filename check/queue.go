@@ -149,18 +149,25 @@ func (m *queueMessage) checkCopies(v *Verdict) {
 				dead = append(dead, l)
 			}
 		}
-		sent, first := m.sends[0], slices.Concat(own, dead)[0]
-		if sent.Delay > 0 && interrupted(m.h.Interruptions, m.queue.Name, sent.Call, first.Return) {
+		if m.sends[0].Delay > 0 && m.mayBeCopiedTwice(slices.Concat(own, dead)) {
 			continue
 		}
 		m.checkOneCopy(own, v)
 		for _, l := range own {
 			m.checkDeadLetters(l, dead, v)
 		}
-		if len(dead) > 0 && !interrupted(m.h.Interruptions, m.queue.Name, sent.Call, dead[0].Return) {
+		if len(dead) > 0 && !m.mayBeCopiedTwice(dead) {
 			m.checkOneCopy(dead, v)
 		}
 	}
+}
+
+// mayBeCopiedTwice reports whether the broker that copied the message was interrupted before it had finished, given the
+// deliveries of the copies. A fault that began after the last of them explains nothing.
+func (m *queueMessage) mayBeCopiedTwice(leases []*queueLease) bool {
+	last := slices.MaxFunc(leases, func(a, b *queueLease) int { return cmp.Compare(a.Return, b.Return) })
+	until := min(leases[0].Return+queueMoveEnds, last.Return)
+	return interrupted(m.h.Interruptions, m.queue.Name, m.sends[0].Call, until)
 }
 
 // checkOneCopy checks the deliveries of a message that one queue has stored once.

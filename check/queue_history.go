@@ -101,12 +101,9 @@ func (f QueueInterruption) concerns(of string, from, until int64) bool {
 	return (f.Of == "" || f.Of == of) && f.Until >= from && f.From <= until
 }
 
-// interrupted reports whether a broker can have repeated the copying of a message, which began after from and whose
-// first copy was delivered at a time.
-func interrupted(all []QueueInterruption, of string, from, delivered int64) bool {
-	return all == nil || slices.ContainsFunc(all, func(f QueueInterruption) bool {
-		return f.concerns(of, from, delivered+queueMoveEnds)
-	})
+// interrupted reports whether a broker can have repeated what it did to a message in a period.
+func interrupted(all []QueueInterruption, of string, from, until int64) bool {
+	return all == nil || slices.ContainsFunc(all, func(f QueueInterruption) bool { return f.concerns(of, from, until) })
 }
 
 // Pending returns the first confirmed send of each message that must still be in its queue, or in the dead-letter

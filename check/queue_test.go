@@ -168,6 +168,10 @@ func TestQueueSends(t *testing.T) {
 		{"that clock after a failover", QueueDuplicated, func(s *queueScript) { failOver(s, 0.5, 400) }},
 		{"delayed, twice", "", func(s *queueScript) { delay(s, 2); s.receive(5, "q", 1, 2, 2) }},
 		{"twice after its queue was interrupted", "", func(s *queueScript) { twice(s, "q") }},
+		{"twice before its queue was interrupted", QueueDuplicated, func(s *queueScript) {
+			twice(s, "q")
+			s.Interruptions = []QueueInterruption{{Fault: "crash", From: seconds(7), Until: seconds(7)}}
+		}},
 		{"twice after another was", QueueDuplicated, func(s *queueScript) { twice(s, "fifo") }},
 		{"twice after an interruption in an older history", "", func(s *queueScript) { twice(s, "") }},
 		{"early", QueueEarly, func(s *queueScript) { delay(s, 2); s.receive(4.9, "q", 1, 2) }},
