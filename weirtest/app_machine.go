@@ -27,7 +27,7 @@ type Machine struct {
 }
 
 // DialContext connects to an address of [World.Addrs] or [World.ProtocolAddrs], or to one that a broker has advertised.
-// Any other address fails the run.
+// The address ":0" refuses the connection, and any other fails the run.
 func (m *Machine) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	host, _, _ := strings.Cut(addr, ":")
 	if addr == ":0" { // kafka-go dials this while a partition has no leader, and a real machine refuses

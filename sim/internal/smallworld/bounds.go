@@ -26,9 +26,13 @@ const (
 	callStall   = 3 * time.Second
 	// relayStall is how long routed records wait for failing relay objects, on their way to the leader and back.
 	relayStall = 5 * time.Second
-	// routeReturn is how long a broker that has come back may wait for its share of the routes.
+	// routeReturn is how long after a broker has come back a route may move to it.
 	routeReturn = 22 * time.Second
 )
+
+// routedReconnectsMax is how many messages of a routed client may meet a closed connection after an event is over. Its
+// producer and its consumer each leave a direct connection, and then follow a route that has moved back.
+const routedReconnectsMax = 4
 
 // writeTake is the longest that one WAL write takes in the worlds of a setup.
 func (s Setup) writeTake() time.Duration {

@@ -27,12 +27,19 @@ func (e event) allowanceOf(s Scenario) allowance {
 
 // judge returns the first promise that was broken to an application.
 func judge(s Setup, e event, l *ledger) error {
+	reconnects := 0 // of a routed client, after the event
 	for i := l.judgedFrom; i < len(l.messages); i++ {
 		j := judgement{Setup: s, event: e, l: l, m: l.messages[i], allowed: e.allowanceOf(l.Scenario)}
 		// The first message after the event is over may still find a closed connection. Routes take longer to settle.
-		isOver := i > 0 && l.messages[i-1].sentAt > l.eventAt.Add(e.duration()) && !l.routed
-		if isOver || i+1 == l.stopsAt {
+		isOver := i > 0 && l.messages[i-1].sentAt > l.eventAt.Add(e.duration())
+		if isOver && !l.routed || i+1 == l.stopsAt {
 			j.allowed = allowance{}
+		}
+		if isOver && len(j.m.troubles) > 0 {
+			reconnects++
+		}
+		if reconnects > routedReconnectsMax {
+			j.allowed.harm = 0
 		}
 		if err := errors.Join(j.checkTroubles(), j.checkTime(), j.checkDeliveries(), j.checkZones()); err != nil {
 			return fmt.Errorf("message %d of the %s: %w\nIt was %s", i+1, l.name, err, j.m)
