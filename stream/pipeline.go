@@ -31,6 +31,19 @@ type pipeline struct {
 	busyAt host.Time
 }
 
+// planning says whether the driver adds plans while it waits for the oldest PUT.
+type planning uint8
+
+const (
+	// planWhenReady adds a plan as soon as enough records are pending.
+	planWhenReady planning = iota
+	// planAfterChange follows an attempt that found nothing to upload. The driver first waits for pipeline.changed,
+	// because an immediate attempt would find nothing again and the driver would spin.
+	planAfterChange
+	// planNoMore follows a planning error. The driver waits only for the oldest PUT.
+	planNoMore
+)
+
 // next returns the oldest plan once its object is stored, or nil if there is nothing to upload. While it waits, it
 // starts further plans.
 func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
@@ -41,8 +54,9 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 	}
 	head := u.queue[0]
 	u.retryFailed(sc)
-	for extend, added := true, true; ; {
-		ended, err := u.wait(sc, what, extend, !added)
+	state := planWhenReady
+	for {
+		ended, err := u.wait(sc, what, state)
 		if err != nil {
 			return nil, err
 		}
@@ -51,8 +65,15 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 		}
 		// Later plans carry idle opening states along, so that those never pin a busy WAL. A planning error is
 		// reported when it recurs with an empty queue.
-		added, err = u.add(sc, takeStates)
-		extend = err == nil
+		added, err := u.add(sc, takeStates)
+		switch {
+		case err != nil:
+			state = planNoMore
+		case added:
+			state = planWhenReady
+		default:
+			state = planAfterChange
+		}
 	}
 	if head.put {
 		return head, nil
@@ -64,17 +85,19 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 	return nil, err
 }
 
-// wait blocks until the oldest PUT has ended or, if extend is set, another plan is ready. With stale set, the last
-// attempt at a plan found nothing, and wait needs news before it suggests another.
-func (u *pipeline) wait(sc *host.Scope, what scope, extend, stale bool) (ended bool, err error) {
+// wait blocks until the oldest PUT has ended or, if state allows it, another plan is ready.
+func (u *pipeline) wait(sc *host.Scope, what scope, state planning) (ended bool, err error) {
 	u.e.mu.Lock()
 	defer u.e.mu.Unlock()
-	for ; u.e.fenced == nil && u.queue[0].cancel != nil; stale = false {
-		if extend && !stale && u.ready(what) {
+	for u.e.fenced == nil && u.queue[0].cancel != nil {
+		if state == planWhenReady && u.ready(what) {
 			return false, nil
 		}
 		if err := u.changed.Wait(sc, 0); err != nil {
 			return false, err
+		}
+		if state == planAfterChange {
+			state = planWhenReady
 		}
 	}
 	return true, u.e.fenced

@@ -125,7 +125,8 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLi
 		if p.wants(child, bytes) {
 			postponed, purgePostponed = postponed+deadBytes(child, bytes), purgePostponed || child.Purge
 		}
-		renamed[old.ID], next.Children = child.ID, append(next.Children, child)
+		renamed[old.ID] = child.ID
+		next.Children = append(next.Children, child)
 	}
 	for _, x := range m.Extents {
 		if id, kept := renamed[x.Object]; kept {
