@@ -5,8 +5,11 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// commitDelay is the commit task's wait for the commit policy. It is guarded by Log.mu, and only the commit task
-// writes it.
+// commitDelay records that the commit task is holding back the filling frame, because the commit policy says that the
+// frame is not due yet.
+//
+// Appending tasks read it to decide whether to wake the commit task. Without that wake-up, an urgent entry, or an
+// append that waits for space, would sit out the whole delay. Log.mu guards it, and only the commit task writes it.
 type commitDelay struct {
 	since host.Time // when the filling frame could have been committed
 	until host.Time // 0 = the commit task is not waiting for the policy
@@ -64,14 +67,16 @@ func (l *Log) noteAppend() {
 	}
 }
 
-// interruptDelay has a commit task that waits for the policy decide again. Called with l.mu held.
+// interruptDelay wakes the commit task if it is waiting for the policy, so that it decides again whether the filling
+// frame is due. Called with l.mu held.
 func (l *Log) interruptDelay() {
 	if l.delay.until != 0 {
 		l.poke()
 	}
 }
 
-// wakeAt returns when the idle commit task has work next, given when the superblock is due; 0 = never.
+// wakeAt returns when the idle commit task must wake up: at the end of the policy's delay or when the superblock write
+// is due, whichever comes first. In the argument and in the result, 0 means never.
 func (l *Log) wakeAt(superblock host.Time) host.Time {
 	if until := l.delay.until; until != 0 && (superblock == 0 || until < superblock) {
 		return until

@@ -6,7 +6,12 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// pacer applies a CommitPolicy. It does no I/O and takes no lock; the log calls it with Log.mu held.
+// pacer applies a CommitPolicy: it decides how long the filling frame waits for more entries (group commit), so that
+// many small appends share one sync instead of paying for one each. It affects only when a commit starts. An entry is
+// acknowledged after its sync whatever the pacer decides.
+//
+// Appending tasks report each entry to it. The commit task asks it when the frame is due, and reports the start and the
+// end of each commit. All of them hold Log.mu; the pacer does no I/O and takes no lock.
 type pacer struct {
 	policy CommitPolicy
 	now    func() host.Time // read only where a decision needs it, not for every entry
@@ -68,7 +73,8 @@ const (
 	adaptiveMaxBytes = 128 << 10
 	// timerResolution is how long the shortest timer takes in an idle Go process.
 	timerResolution = time.Millisecond
-	// The predictor waits from a credit of creditToWait missed rounds, and saves up to creditLimit.
+	// Credit is measured in the cost of one missed round. The predictor lets the log wait only while it has a credit of
+	// creditToWait. The credit is capped at creditLimit, so that a few misses end the waiting when the load changes.
 	creditToWait = 4
 	creditLimit  = 8
 )
@@ -96,7 +102,8 @@ func (r *returnPredictor) startRound(now host.Time, took time.Duration, acked, f
 	if r.commitTime == 0 {
 		r.commitTime = took
 	}
-	r.commitTime += (min(took, 2*r.commitTime) - r.commitTime) / 8 // a stall says little about the next commit
+	// A sample counts as at most twice the average, because one stalled sync says little about the next.
+	r.commitTime += (min(took, 2*r.commitTime) - r.commitTime) / 8
 	r.started, r.missing = now, acked.entries
 	if acked.entries+fill.entries < 2 || acked.bytes+fill.bytes >= adaptiveMaxBytes {
 		r.credit, r.missing = 0, 0
@@ -112,7 +119,8 @@ func (r *returnPredictor) arrive() bool {
 	return r.missing == 0
 }
 
-// allArrived scores the round. A hit saves a commit at the price of the wait.
+// allArrived scores a round whose expected entries have all arrived. If they arrived in time, the round is a hit, and
+// earns the duration of the commit that waiting saves, less the duration of the wait.
 func (r *returnPredictor) allArrived(now host.Time) {
 	if now > r.deadline() {
 		r.miss()
@@ -123,7 +131,8 @@ func (r *returnPredictor) allArrived(now host.Time) {
 
 func (r *returnPredictor) miss() { r.credit = max(0, r.credit-r.missCost()) }
 
-// missCost is twice what a wait in vain can last. On a fast disk, many hits pay for one miss.
+// missCost is the credit that a missed round costs: at least twice the time that a fruitless wait can last. A wait
+// lasts at least one timer tick however fast the disk is, so on a fast disk it takes many hits to pay for one miss.
 func (r *returnPredictor) missCost() time.Duration { return 2 * max(r.commitTime, timerResolution) }
 
 func (r *returnPredictor) deadline() host.Time {

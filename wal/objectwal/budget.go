@@ -11,8 +11,9 @@ const (
 	// savingsMax is for how long an idle log keeps earning tokens. It covers the bursts of a light load, and bounds
 	// what any period can cost beyond its share of the budget.
 	savingsMax = time.Minute
-	// roundReserve is how many tokens a log keeps for the end of a round. One pays for that round, and the other for the
-	// next one if that ends early.
+	// roundReserve is how many tokens a log keeps for the end of a round: a burst of appends that zone routing has
+	// announced with Log.ExpectRound. One token pays for the PUT of that round, and the other for the next round if
+	// that ends early.
 	roundReserve = 2
 )
 

@@ -20,8 +20,13 @@ const (
 	fullLogSpacing = 600 * time.Millisecond
 )
 
-// pacer decides when the filling object starts, by the commit policy and the request budget. It does no I/O and takes
-// no lock; the log calls it with Log.mu held.
+// pacer decides when the PUT of the filling object starts. Every PUT is a billed request, so a log that started one for
+// each append would cost far more than its bytes, and would soon reach its limit of untrimmed objects. The pacer
+// therefore lets an object that is not full wait for the commit policy, for the request budget, and for a minimum
+// distance from the previous PUT.
+//
+// It decides only when a PUT starts, never what an object holds once it has started, nor the order of acknowledgements
+// (rule 19). The log calls it with Log.mu held; it does no I/O and takes no lock.
 type pacer struct {
 	policy wal.CommitPolicy
 	budget budget
@@ -63,7 +68,7 @@ func (p *pacer) appended(b *batch, size int, now host.Time) bool {
 	return p.sized(b.payload()) && !p.sized(b.payload()-size)
 }
 
-// sized reports whether so many bytes end the policy's delay.
+// sized reports whether an object of this many bytes has reached the policy's size, which ends the policy's delay.
 func (p *pacer) sized(bytes int) bool { return p.policy.Bytes > 0 && bytes >= p.policy.Bytes }
 
 // due returns the time from which the policy and the budget let the filling object b start, and the probe of the
@@ -116,7 +121,8 @@ func (p *pacer) nextWhenUsed(used, objects int) host.Time {
 	return p.after(time.Duration(excess * excess * float64(fullLogSpacing)))
 }
 
-// stored records the duration of a PUT. A stall says little about the next one.
+// stored adds the duration of a PUT to the moving average. A sample counts as at most twice the average, because one
+// stalled PUT says little about the next.
 func (p *pacer) stored(took time.Duration) {
 	if p.putTime == 0 {
 		p.putTime = took
