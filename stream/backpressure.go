@@ -6,17 +6,22 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// backpressure paces appends when uploads fall behind. The level rises from 0, with the WAL half full, to 1, with the
-// WAL full. At level x, appends are admitted at
+// backpressure slows appends down when uploads fall behind. Without it, producers would fill the WAL at full speed and
+// then all stall until an upload freed space. The level rises from 0, with the WAL half full, to 1, with the WAL full.
+// For an object WAL it also rises as the bytes pending upload go from half of Config.MaxPendingBytes to all of it. At
+// level x, appends are admitted at
 //
 //	remaining space / (x * duration of an upload)
 //
-// so the remaining space outlasts the uploads in flight, however fast the store is. Engine.mu guards all fields.
+// so the remaining space outlasts the uploads in flight, however fast the store is.
+//
+// Each appending task calls admit before it hands its entry to the WAL, so an append that times out here has written
+// nothing. Tasks that commit an upload or trim the WAL call release. Engine.mu guards all fields.
 type backpressure struct {
 	e          *Engine
 	uploadTime time.Duration // moving average, from the start of a full-size PUT to its commit
 	next       host.Time     // when the next append is admitted
-	releases   uint64        // times space was freed; each one voids the admission times handed out
+	releases   uint64        // counts the times that space was freed; each voids all reserved admission times
 }
 
 const (
@@ -56,11 +61,12 @@ func (b *backpressure) reserve(size int) host.Time {
 	return at
 }
 
-// admit delays an append of size bytes, at most to until. The caller must hold Engine.mu, which is released meanwhile.
+// admit delays an append of size bytes until its admission time, and fails if until passes first. The caller must hold
+// Engine.mu, which is released during the wait.
 func (b *backpressure) admit(sc *host.Scope, until host.Time, size int) error {
 	e := b.e
 	for e.cfg.MaxPendingBytes > 0 && e.uploads.storeFull && !e.closed && e.dead == nil {
-		// An object WAL would use up the store's headroom.
+		// The store is full. An object WAL writes to a store too, so further appends would use up the headroom.
 		if err := e.room.Wait(sc, until); err != nil {
 			return err
 		}
@@ -89,7 +95,7 @@ func (b *backpressure) admit(sc *host.Scope, until host.Time, size int) error {
 	return nil
 }
 
-// release has waiting appends recompute their delay, because space was freed.
+// release wakes the waiting appends after space was freed, so that each reserves a new admission time.
 func (b *backpressure) release() {
 	b.next = 0
 	b.releases++

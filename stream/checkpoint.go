@@ -15,7 +15,8 @@ const (
 	countObjectsEvery = 16
 )
 
-// takesCheckpoint reports whether pt is committed with a checkpoint, and accounts for it if not.
+// takesCheckpoint reports whether the commit of pt carries a checkpoint. If it does not, takesCheckpoint credits the
+// upload towards the next checkpoint. The caller holds Engine.uploading, which guards those counts, but not Engine.mu.
 func (e *Engine) takesCheckpoint(pt *part) bool {
 	r := pt.r
 	shared, ok := r.shadow.(SharedShadow)
@@ -58,8 +59,9 @@ func (e *Engine) locations(id ID, from, to int64) (list []Location) {
 	return list
 }
 
-// RequestCheckpoint has the upload that reaches an offset carry a checkpoint. If that offset is uploaded already, the
-// next Flush writes one. It does not wait, and appends go on.
+// RequestCheckpoint asks for a checkpoint with the upload that reaches offset. If that offset is uploaded already, the
+// next Flush writes one. A trim or a compaction needs this, because neither may pass the newest checkpoint (rule 65).
+// It does not wait, and appends go on.
 func (s *Stream) RequestCheckpoint(offset int64) {
 	e, r := s.e, s.r
 	e.mu.Lock()
@@ -78,13 +80,15 @@ func (s *Stream) CheckpointLag() (uploaded int64, lags bool) {
 	return s.r.committed, s.r.checkpointed < s.r.committed || s.r.stateDue || s.r.awaitsCheckpoint
 }
 
-// checkpointDue reports whether a requested checkpoint waits for no more records. The caller holds e.mu.
+// checkpointDue reports whether a checkpoint was requested and all records below it are committed, so that it has to be
+// uploaded without records. The caller holds e.mu.
 func (r *rangeLog) checkpointDue() bool {
 	return !r.closed && r.checkpointed < r.checkpointWanted && r.checkpointWanted <= r.committed
 }
 
-// uploaded reports whether a closed range has nothing left to upload, and no plan can be using its shadow: a drop, an
-// accepted loss or a later range may discharge it under one. The caller holds e.mu.
+// uploaded reports whether a closed range has nothing left to upload, and no plan can still be using its shadow. It
+// reports false for a range whose stream was dropped, whose loss was accepted or that has a successor, because each of
+// those can discharge the range while a plan for it is in progress. The caller holds e.mu.
 func (r *rangeLog) uploaded() bool {
 	return !r.owing && r.quiet() && r.checkpointWanted <= r.checkpointed && !r.st.gone && !r.gap && r == r.st.last()
 }

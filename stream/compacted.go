@@ -12,7 +12,8 @@ func (s *Stream) ReadStored(sc *host.Scope, from, limit int64, maxBytes int) (*R
 	return s.e.run(sc, &cursor{id: s.r.st.id, pos: from, limit: limit, left: maxBytes, stored: true})
 }
 
-// Compacted tells that the stream was compacted below an offset, so that the tail cache stops serving those entries.
+// Compacted records that the stream was compacted below an offset. The tail cache then stops serving the entries below
+// it, which may hold records that compaction has removed.
 func (s *Stream) Compacted(below int64) {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()

@@ -2,9 +2,12 @@ package stream
 
 import "github.com/weirmq/weir/wal"
 
-// idleRanges lists the ranges that owe nothing but their opening state, by its position in the log. Every partition
-// that has had no record since it opened is one, so they are kept off Engine.owing, which each upload goes through.
-// Engine.mu guards the list.
+// idleRanges lists the ranges whose only pending upload is their opening state, in the order of those states in the
+// WAL. Every partition that has had no record since it opened is such a range. They are kept apart from Engine.owing,
+// which every upload iterates over, so that the cost of an upload does not grow with the number of idle partitions.
+//
+// A range is in at most one of the two lists. Its opening state keeps the WAL from being trimmed until it is uploaded
+// (rule 33), so the planner calls offer to move the oldest ranges over to Engine.owing. Engine.mu guards the list.
 type idleRanges struct {
 	oldest, newest *rangeLog
 	count          int
@@ -13,7 +16,7 @@ type idleRanges struct {
 // idleLink is a range's place in idleRanges.
 type idleLink struct{ older, newer *rangeLog }
 
-// add lists r, whose opening state is the newest in the log, unless r owes something else.
+// add appends r, whose opening state is the newest in the WAL, unless r is already listed as pending upload.
 func (l *idleRanges) add(r *rangeLog) {
 	if r.owing {
 		return
@@ -29,7 +32,7 @@ func (l *idleRanges) add(r *rangeLog) {
 	l.count++
 }
 
-// remove takes r off the list, if it is there. It then counts as owing nothing.
+// remove takes r off the list, if it is there. Afterwards r is not listed as pending upload anywhere.
 func (l *idleRanges) remove(r *rangeLog) {
 	if !r.idle {
 		return

@@ -6,8 +6,11 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// loadTasks runs loads from the store, which are shared and so belong to no caller's scope. A host.Group does not
-// serve: an engine is read before Start gives it a scope.
+// loadTasks runs the tasks that load indexes and blocks from the object store. Several readers may wait for one load,
+// so a load runs in no reader's scope: otherwise the first reader's timeout would fail all the others. Any reading task
+// may call start, and Engine.Close calls close, which cancels every load.
+//
+// A host.Group cannot do this job, because it needs a parent scope, and an engine is read before Start gives it one.
 type loadTasks struct {
 	h       host.Host
 	mu      host.Mutex

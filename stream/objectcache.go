@@ -39,8 +39,12 @@ type (
 	cachedBlock = readcache.Entry[blockKey, *readcache.Buffer] // holds the buffer, which is the verified block
 )
 
-// objectCache loads, verifies and caches the indexes and blocks of objects. This file starts loads and never blocks
-// its caller; object.go waits for them and retries.
+// objectCache loads and caches the indexes and blocks of objects, for all reads of an engine that the tail cache and
+// the WAL cannot serve. Concurrent readers of one block share one GET. An index or a block enters the cache only after
+// its checksum was verified, so no reader gets corrupt bytes, and a failed load is not cached.
+//
+// Any task may use it. It has no lock of its own; the two caches and the getter have theirs. pinIndex and blockBatch
+// start loads in other tasks and never block their caller. The functions in object.go wait for those loads and retry.
 type objectCache struct {
 	h       host.Host
 	store   objectstore.Store
@@ -132,7 +136,7 @@ func (o *objectCache) fetchIndex(sc *host.Scope, loc Location, priority rangeget
 	return blocks, err
 }
 
-// get shows use n bytes of the object at loc.
+// get reads n bytes at offset off of the object at loc, and passes them to use, whose error it returns.
 func (o *objectCache) get(
 	sc *host.Scope, loc Location, off, n int64, priority rangeget.Priority, use func([]byte) error,
 ) error {

@@ -133,7 +133,7 @@ func (u *pipeline) objectBytes() int64 {
 	return min(most, max(usual+usual/4, share), u.e.windowPlanBytes())
 }
 
-// add makes a plan, queues it and starts its PUT.
+// add makes a plan, queues it and starts its PUT. It reports false if there is nothing to upload or planning failed.
 func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
 	u.e.moveWindow(sc) // more may have been evicted since the upload began
 	p, err := u.e.makePlan(sc, what)
@@ -153,8 +153,8 @@ func (u *pipeline) setQueue(queue []*plan) {
 	u.repin()
 }
 
-// repin derives from the queue what is planned of each range and what the log must keep. The caller must hold
-// Engine.mu.
+// repin recomputes from the queue how far each range is planned, and the oldest WAL position that a PUT may still read.
+// The WAL is not trimmed past that position. The caller must hold Engine.mu.
 func (u *pipeline) repin() {
 	u.e.pin, u.bytes = noPin, 0
 	for _, r := range u.e.owing {
@@ -185,6 +185,8 @@ func (u *pipeline) retryFailed(sc *host.Scope) {
 	}
 }
 
+// start begins one attempt to store p, in a new task. The PUT is conditional: if the key already holds different bytes,
+// a copy of this broker is running, and the engine stops committing (rule 41).
 func (u *pipeline) start(sc *host.Scope, p *plan) {
 	e := u.e
 	sc, cancel := sc.Child(0)
@@ -218,6 +220,8 @@ type clonedError struct{ error }
 
 func (e clonedError) Unwrap() []error { return []error{e.error, ErrFenced} }
 
+// finish records the outcome of a PUT and wakes the driver. The PUT's own task calls it. slow says that the PUT missed
+// the store's deadline.
 func (u *pipeline) finish(p *plan, err error, slow bool) {
 	e := u.e
 	e.mu.Lock()
@@ -257,7 +261,8 @@ func (u *pipeline) abandon(sc *host.Scope) error {
 	}
 	probe.Hit(probe.StreamKeyGivenUp)
 	plans := u.queue
-	u.setQueue(nil) // whatever the outcome below: a key that may have been given up can never be committed
+	// Empty the queue first, whatever the outcome below: a key that may have been given up must never be committed.
+	u.setQueue(nil)
 	u.e.trim()
 	var errs error
 	for _, p := range plans {

@@ -17,6 +17,9 @@ const (
 // putLimit decides how many uploads may be in flight. A cloud store limits the speed of each request, so more PUTs give
 // more throughput. On a saturated link they only slow each other down, which delays commits, and with them partition
 // moves and the trimming of the WAL. The limit therefore follows the measured speedup. Engine.mu guards all fields.
+//
+// Each PUT's task reports its outcome through pipeline.finish. A failure resets the limit to its minimum, so that a
+// store in trouble is not sent more requests.
 type putLimit struct {
 	puts        int
 	least, most int
@@ -37,7 +40,8 @@ func newPutLimit(cfg *Config, walBytes int64) putLimit {
 // reset returns to the lowest limit.
 func (l *putLimit) reset() { l.puts = l.least }
 
-// observe notes a successful PUT, during which all PUTs together ran for busy.
+// observe adjusts the limit after a successful PUT of bytes that lasted took. busy is the sum of the time that all PUTs
+// ran during it, so busy/took is the average number of PUTs in flight.
 func (l *putLimit) observe(bytes int64, took, busy time.Duration) {
 	if took <= 0 {
 		return
@@ -61,7 +65,7 @@ func (l *putLimit) objectBytes() int64 {
 	return min(budget, cmp.Or(l.cfg.lessLent(l.cfg.SlabPoolBytes), budget)) / int64(l.puts)
 }
 
-// maxPending is MaxPendingBytes for the slabs that the log has now.
+// maxPending returns MaxPendingBytes, reduced by the share of the WAL's buffers that is lent to clients at the moment.
 func (c *Config) maxPending() int64 { return c.lessLent(c.MaxPendingBytes) }
 
 // lessLent reduces a limit that was sized for the whole slab pool by the share that is lent.

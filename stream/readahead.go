@@ -18,7 +18,8 @@ const (
 	// overShareGrace is how long a reader may keep more than twice its share after other readers have arrived.
 	overShareGrace = 2 * time.Second
 
-	// Locations known ahead: for one track, and for all tracks of a reader.
+	// A hop is an object location that was looked up in advance. The tracks of a reader divide hopsTotal among them,
+	// and each gets between hopsMin and hopsMax.
 	hopsMin, hopsMax, hopsTotal = 4, 64, 8192
 	// indexesAhead bounds a reader's prefetched indexes, lookupsMax its concurrent manifest lookups.
 	indexesAhead = 64
@@ -26,10 +27,15 @@ const (
 	lookupWait   = 250 * time.Millisecond
 )
 
-// readAhead chooses what a Reader loads from objects before it is asked. The Reader's mutex guards it.
+// readAhead chooses the blocks that a Reader loads from objects before the consumer asks for them, so that a consumer
+// that is catching up does not wait for a store round trip in every fetch.
 //
 // It moves all tracks through shared objects in step: an object is read once every track that is about to need it has
 // reached it. Their blocks are then adjacent and share GETs, whatever order the client names its partitions in.
+//
+// It starts loads only within a window, which grows with what the consumer has read and is capped at an equal share of
+// the block cache, so that one consumer cannot pin the memory of the others. The Reader's task calls plan, and the
+// consumer's task releases the blocks that it has passed. Both hold the Reader's mutex.
 type readAhead struct {
 	r       *Reader
 	cache   *objectCache
@@ -56,7 +62,8 @@ func (a *readAhead) window() int64 {
 	return min(max(windowMin, int64(len(a.r.order))*windowPerTrack)+2*a.consumed, windowMax, a.share())
 }
 
-// shrink takes one track's part of the growth back after a seek.
+// shrink takes back one track's share of the window's growth after a seek, because what that track has consumed no
+// longer predicts what it will read.
 func (a *readAhead) shrink() {
 	a.consumed -= a.consumed / int64(len(a.r.order))
 	a.passed -= a.passed / len(a.r.order)
@@ -86,7 +93,7 @@ func (a *readAhead) release(p *piece, consumed bool) {
 	p.block.Release(consumed)
 }
 
-// stop ends t's read-ahead after the pieces that it has.
+// stop ends t's read-ahead. The track keeps the pieces that it has, and a direct read takes over after them.
 func (a *readAhead) stop(t *track) {
 	if t.cancel != nil {
 		t.cancel()

@@ -28,6 +28,9 @@ type contiguousLog interface{ ReadsAcrossFrames() bool }
 // readBack reads the evicted entries of an upload from the log. An upload takes them stream by stream, while the log
 // has the streams interleaved, so it loads a window of the entries that come next, in the order of the log and with
 // few large reads. It belongs to one task.
+//
+// Without it, a backlog of small entries would cost one disk read, or one GET, for each entry. It is only an
+// optimization: an entry that it fails to load is read again alone, and only that read can declare it corrupt.
 type readBack struct {
 	runs   []chunk       // what the task goes through, from the run of its last miss on
 	window []windowEntry // in that order, from the entry that was asked for last

@@ -22,6 +22,11 @@ const (
 // of its own, and reads ahead of the consumer within a share of the block cache.
 //
 // The consumer works in rounds: Read or Skip for each of its streams, then EndRound. Only one task may do so at a time.
+//
+// The consumer's calls only look at what is loaded and record what is missing. One background task, which exists while
+// the Reader has tracks, starts the loads and calls wake when a missing entry has arrived. So a partition whose object
+// is slow to load does not hold up the other partitions of a fetch. That task also drops the data of a consumer that
+// has stopped asking, so that an abandoned connection pins no memory.
 type Reader struct {
 	e      *Engine
 	sc     *host.Scope
@@ -136,7 +141,8 @@ func (r *Reader) EndRound() (expired bool) {
 	return expired
 }
 
-// Advance tells that the consumer was sent a stream up to offset next, which frees that memory for more read-ahead.
+// Advance records that the consumer was sent a stream up to offset next. The Reader releases the data below that
+// offset, which makes room for more read-ahead.
 func (r *Reader) Advance(id ID, next int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,8 +240,9 @@ func (r *Reader) expire(closing bool) {
 	})
 }
 
-// spawn runs work for t in a task, then the function that it returns under the mutex. current is false there if t
-// was reset meanwhile.
+// spawn runs work for t in a new task, without the mutex. It then takes the mutex and calls the function that work
+// returned. That function gets current == false if t was reset or stopped meanwhile, and must then discard the result,
+// which belongs to a position that t has left.
 func (r *Reader) spawn(t *track, name string, until host.Time, work func(*host.Scope) func(current bool)) {
 	sc, cancel := r.sc.Child(until)
 	current := true

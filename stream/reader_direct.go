@@ -23,6 +23,8 @@ const (
 // directReads runs Engine.Read in the background wherever read-ahead does not serve a Reader: for entries in a WAL,
 // when the block cache has no room, and after a failed load. Read-ahead therefore needs no error handling: retries,
 // relocation and the errors that a consumer sees are all Engine.Read's. The Reader's mutex guards it.
+//
+// Only the Reader's task starts reads, and it starts none for a track that already has data or a read in progress.
 type directReads struct {
 	r      *Reader
 	bytes  int64 // of Config.ColdBytes, for running reads and their results

@@ -18,8 +18,11 @@ type remoteLog interface {
 // plansPerWindow divides the cache of a remote log among uploads, so that some are stored while the next ones load.
 const plansPerWindow = 6
 
-// logWindow is the part of a backlog that a remote log has in its cache, or is loading. An upload visits its frames
-// many times, so uploads stay within the window, and each commit moves it on. Engine.mu guards it.
+// logWindow is the part of an upload backlog that an object WAL has in its cache, or is loading. An upload takes
+// entries stream by stream, so it visits each frame many times. If it ranged over more frames than the cache holds,
+// each visit could cost another GET. So uploads stay within the window, and each commit moves the window on.
+//
+// The holder of Engine.uploading replaces it in moveWindow. Engine.mu guards it.
 type logWindow struct {
 	frames  []wal.Position
 	bytes   int64 // of the pending records in them
@@ -31,7 +34,8 @@ func (w *logWindow) holds(frame wal.Position) bool {
 	return found
 }
 
-// moveWindow has a remote log load the oldest frames that uploads need and no slab holds. The caller holds uploading.
+// moveWindow asks an object WAL to load the oldest frames that uploads need and that are no longer in memory. The
+// caller holds Engine.uploading.
 func (e *Engine) moveWindow(sc *host.Scope) {
 	if e.remote == nil {
 		return

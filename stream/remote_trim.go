@@ -10,8 +10,8 @@ import (
 // A recovery reads a remote log from the trim position that metadata has, at a request for each frame. The rules here
 // keep that position near the oldest pending record. They act only after appends, so an idle broker sends no request.
 
-// A stretch of the log is worth trimming from this many frames with records on, or from this many bytes. It has cost
-// at least as many PUTs as frames, or a long transfer, so one more upload adds little.
+// A stretch of the log is worth an extra upload to trim it once it has this many frames with records, or this many
+// bytes. Writing the stretch has cost at least one PUT per frame, or a long transfer, so one more upload adds little.
 const (
 	trimWorthFrames = 16
 	trimWorthBytes  = 8 << 20

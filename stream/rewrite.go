@@ -21,6 +21,10 @@ const (
 
 // Rewriter copies runs of committed objects into new objects. It uses no log and no cache, and commits nothing.
 // One task uses it at a time.
+//
+// Merging, log compaction and restore use it to write objects, and the scrubber to verify them. Committing a copy makes
+// its original garbage, so a Rewriter verifies each block that it copies; otherwise a corrupt copy could replace an
+// intact one.
 type Rewriter struct {
 	Host   host.Host
 	Store  objectstore.Store

@@ -35,7 +35,15 @@ type split struct {
 	fragments []wal.Extent // the first one's frame is counted in the ring until the entry is discharged
 }
 
-// splitAppend is a split entry on its way to the log, and the log's draft of each fragment in turn.
+// splitAppend writes one entry that is too large for a WAL frame. It appends the fragments one after the other, acting
+// as the wal.Draft of each, and then appends the head (rule 11).
+//
+// The appending task runs it while it holds Engine.splitting, so the engine writes one split entry at a time. The WAL
+// calls Place under its own lock, and Durable from its commit task.
+//
+// From the first fragment on, the append keeps the WAL from being trimmed, because the head will need every fragment.
+// Placing the head passes that hold to the range. If the append fails before then, abandon releases it; otherwise
+// fragments without a head would pin the WAL for ever.
 type splitAppend struct {
 	e        *Engine
 	r        *rangeLog
@@ -83,7 +91,8 @@ func (e *Engine) appendSplit(sc *host.Scope, until host.Time, w *appendDraft) er
 	return s.append(sc, until, w)
 }
 
-// append appends one piece. It times out early if other appends have filled the log behind the first fragment.
+// append appends one fragment or the head. It times out early if other appends have filled the WAL after the first
+// fragment: only giving up that fragment can then free any space, so waiting longer would block every producer.
 func (s *splitAppend) append(sc *host.Scope, until host.Time, d wal.Draft) error {
 	for {
 		next := s.e.h.Now().Add(splitPatience)
@@ -166,7 +175,8 @@ func (e *Engine) unloadSplits(r *rangeLog, from, to int64) {
 	})
 }
 
-// firstFragment is the first frame with a fragment that r owes, noPin if there is none. The caller holds Engine.mu.
+// firstFragment returns the first frame that holds a fragment which r has yet to upload, or noPin if there is none. The
+// caller holds Engine.mu.
 func (r *rangeLog) firstFragment() wal.Position {
 	if len(r.splits) == 0 {
 		return noPin

@@ -8,6 +8,9 @@ import (
 // stateBlocks keeps the latest blocks of a volume WAL from which opening states were read. A block has the states of
 // dozens of partitions, which open again in about the same order, and each would otherwise cost a disk read. A position
 // is written once, so no block becomes stale.
+//
+// The tasks that open partitions call read concurrently, without Engine.mu. A block's position selects its slot, and
+// each slot has its own semaphore.
 type stateBlocks [32]stateBlock
 
 type stateBlock struct {

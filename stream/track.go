@@ -2,16 +2,21 @@ package stream
 
 import "github.com/weirmq/weir/host"
 
-// track is a Reader's position in one stream and what it has ahead of it. The Reader's mutex guards it.
+// track is a Reader's position in one stream, and what the Reader has prepared ahead of that position. Three offsets
+// divide the stream:
 //
-//	pos ── pieces: loaded or loading ── next ── hops: located ── located
+//	[pos, next)      pieces: entries that are loaded or loading
+//	[next, located)  hops: the objects that hold these offsets are known, but no load has started
+//
+// The consumer's task moves pos, and the Reader's tasks move the other two. A seek outside [pos, next] discards
+// everything ahead. The Reader's mutex guards all fields.
 type track struct {
 	id                 ID
 	pos, next, located int64
 	pieces             []piece
 	hops               []hop
 
-	atEnd   bool   // objects ended at located when last asked; each request asks again
+	atEnd   bool   // the last lookup found no object to read at located; each request looks again
 	stopped bool   // read-ahead failed at located; a direct read takes over there
 	cancel  func() // of the task that works for the track: a direct read or a manifest lookup
 	outcome *directOutcome

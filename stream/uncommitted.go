@@ -12,6 +12,8 @@ import (
 // UploadUncommitted stores the durable records that wait behind an unanswered commit, so that a restore finds them in
 // the bucket. It commits nothing, and they stay in the log. It does nothing unless the oldest upload is stored, because
 // otherwise the store is the obstacle. Appends must have stopped, and only Close may follow.
+//
+// A broker calls it while it stops without a controller quorum, after its last Flush has timed out.
 func (e *Engine) UploadUncommitted(sc *host.Scope) error {
 	u := &e.uploads
 	if !u.blockedByCommit() {

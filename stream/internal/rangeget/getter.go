@@ -42,7 +42,13 @@ type Range struct {
 // Stats counts requests, hedges included.
 type Stats struct{ Gets, Bytes, Hedges, HedgeWins atomic.Uint64 }
 
-// Getter reads ranges of one store.
+// Getter reads byte ranges of the objects in one store, for any number of concurrent tasks. It bounds the memory and
+// the number of the GETs in flight, and keeps a part of both for Demand, so that read-ahead cannot starve a read on
+// which a client is blocked.
+//
+// When a GET is slow, the Getter sends a second one for the same bytes (a hedge) and uses the first response, so that
+// one slow request does not set a consumer's latency. At most one response is accepted, and Get returns only after all
+// its attempts have ended.
 type Getter struct {
 	Stats Stats
 

@@ -18,7 +18,9 @@ const (
 	hedgeBurst  = 8 * hedgeCost
 )
 
-// hedgePolicy decides when a GET is slow and how many hedges the store is sent.
+// hedgePolicy decides when a GET counts as slow, from the measured latency of GETs of a similar size. It also limits
+// hedges with a token bucket: when the whole store is slow, every GET would otherwise be hedged, which would multiply
+// the load. The tasks of all GETs share it, and mu guards its fields.
 type hedgePolicy struct {
 	mu      host.Mutex
 	classes [7]latency // by size: below 256 KiB, then doubling

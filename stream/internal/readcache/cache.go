@@ -11,7 +11,11 @@ import (
 // Unlimited is the pin limit of a caller that accounts for the entry's memory itself.
 const Unlimited = math.MaxInt64
 
-// Cache maps keys to values that are loaded once.
+// Cache maps keys to values that are loaded once, however many tasks want them at the same time. The first caller of
+// Pin for a key starts the load, and later callers get the same entry and wait for it.
+//
+// A pinned entry is never evicted, so a reader's value cannot be reused under it. A load holds a pin of its own, so its
+// entry survives even if every reader gives up. Any task may call any method.
 type Cache[K comparable, V any] struct {
 	// Dropped, if set before use, is given each loaded value that leaves the cache. It runs under the cache's lock.
 	Dropped func(V)

@@ -2,7 +2,9 @@ package readcache
 
 import "github.com/weirmq/weir/host"
 
-// Signal wakes one task. Unlike a host.Parker, it may still be notified after that task has gone.
+// Signal wakes one waiting task. It remembers a Notify that comes before the Wait, so no wake-up is lost. Unlike a
+// host.Parker, it may still be notified after its task has ended, as happens when a load outlives the reader that
+// subscribed to it.
 type Signal struct {
 	mu   host.Mutex
 	cond host.Cond
