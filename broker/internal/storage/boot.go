@@ -18,9 +18,14 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// Open recovers the newest of the Resumable WALs, or creates one, in the order of PROTOCOL §3 "restart":
+// Open makes the broker's own WAL ready for appends. It recovers the newest of the Resumable WALs, or creates one. The
+// starting task calls it once, after the broker has registered and before any partition opens. The order is
 //
-//	fence word → read metadata → scan → sync → MarkHole, SealRecovered
+//	write the fence word → read metadata → scan → sync → MarkHole, SealRecovered
+//
+// The fence comes first, so that an earlier writer that is merely paused cannot acknowledge a record that the scan has
+// missed (rule 7). The sync comes before the results are used, so that no client sees a record that exists only in the
+// page cache (rule 18).
 func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) error {
 	own.streams = streams
 	own.manifests = manifest.NewReader(own.h, own.traffic.streams, own.member.ClusterID,
@@ -57,9 +62,10 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	own.Engine.Start(own.sup.Root)
 	own.quarantine = own.newQuarantine(w)
 	own.held.hold(w)
-	own.up.Store(true)            // before any partition opens: others may open from what this WAL owes
-	own.quarantine.acceptLosses() // partitions open behind the gaps next
-	// What holes left in the WAL may pin all of it, and the partitions that are opened next need room there.
+	own.up.Store(true)            // before any partition opens: other brokers may need its pending records to open theirs
+	own.quarantine.acceptLosses() // the partitions that open next start after the accepted gaps
+	// Entries after a hole cannot be uploaded, and may keep the whole WAL from being trimmed. The partitions that open
+	// next need space there, so the quarantine starts first.
 	own.sup.Go("broker.quarantine", own.quarantineLoop)
 	own.deployment.startRecoveries()
 	return nil
@@ -68,8 +74,9 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 // walFile is where the ring of a WAL lies on its volume.
 func walFile(id metadata.UUID) string { return "ring-" + id.String() }
 
-// releaseUnfit lets go of WALs that were never opened and are not as large as this start asks for: an earlier one found
-// no room for its own. Nothing was ever written to them.
+// releaseUnfit releases the WALs that were never opened and whose size or kind differs from what this start asks for,
+// as after a start that found no disk space for its WAL. Nothing was ever written to them. It returns the WALs that
+// this run may resume.
 func (own *Storage) releaseUnfit(sc *host.Scope, held []metadata.WAL) ([]metadata.WAL, error) {
 	var fit []metadata.WAL
 	for _, w := range held {
@@ -107,7 +114,7 @@ func (own *Storage) createWAL(sc *host.Scope) (metadata.WAL, error) {
 	return w, nil
 }
 
-// openOwn opens the WAL that this run writes, and returns what it has of earlier ones.
+// openOwn opens the WAL that this run writes, and returns the entries that earlier runs left in it.
 func (own *Storage) openOwn(sc *host.Scope, w metadata.WAL) (*wal.Recovery, error) {
 	own.WALID, own.walGen = wal.UUID(w.ID), w.Generation
 	if w.OfObjects() {
@@ -121,7 +128,7 @@ func (own *Storage) openOwn(sc *host.Scope, w metadata.WAL) (*wal.Recovery, erro
 	return own.openRing(sc, vol, w)
 }
 
-// setLog makes the own WAL known to those who look after the broker while it starts.
+// setLog installs the broker's own WAL and publishes it to the heartbeats, which already run while the broker starts.
 func (own *Storage) setLog(log Log) {
 	own.Log = log
 	own.vital.Store(&heldWAL{log: log})
@@ -162,16 +169,19 @@ func (own *Storage) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*
 	return rec, nil
 }
 
-// announceWAL has metadata know that a WAL is there and empty, before anything is written to it (rule 10).
+// announceWAL records in metadata that a WAL exists and is empty. It must precede the first append, so that a recovery
+// can tell a WAL that was never used from one whose volume has been wiped or replaced (rule 10).
 func (own *Storage) announceWAL(sc *host.Scope, w metadata.WAL) error {
 	open := &metadatapb.OpenWal{Broker: own.member.NodeID, Epoch: own.member.Epoch, Wal: w.ID[:]}
 	_, err := own.member.Apply(sc, "open the WAL", open)
 	return err
 }
 
-// openedAt is the highest generation that is known to have written a WAL, 0 if none is: its volume carries that
-// generation, or it is a copy from before (rule 10). Alone, who opens a range has opened the WAL before; in a cluster
-// others may have ranges opened on it sooner, so that only what was committed of one shows that it was written.
+// openedAt returns the highest generation that is known to have written a WAL, or 0 if there is none. A volume that
+// carries a lower generation is an outdated copy, and is rejected (rule 10).
+//
+// A standalone broker opens its WAL before any range, so every range is proof. In a cluster, a range can be opened on a
+// WAL before its holder has opened the file, so only a range with a commit is proof.
 func (own *Storage) openedAt(id metadata.UUID) (generation int64) {
 	own.meta.Read(func(s *metadata.State) {
 		for _, streamID := range s.StreamsOn(id) {
@@ -187,7 +197,7 @@ func (own *Storage) openedAt(id metadata.UUID) (generation int64) {
 	return generation
 }
 
-// explainWAL adds to a refused WAL the command that gives it up.
+// explainWAL extends the error of a WAL that was rejected with the command by which an operator can abandon it.
 func (own *Storage) explainWAL(w metadata.WAL, err error) error {
 	for _, kind := range []error{wal.ErrMissing, wal.ErrBlank, wal.ErrForeign, wal.ErrGeneration, wal.ErrSuperblock} {
 		if errors.Is(err, kind) {
@@ -215,13 +225,15 @@ func (own *Storage) recoverStreams(sc *host.Scope, w *heldWAL, rec *wal.Recovery
 	if err != nil {
 		return err
 	}
-	// Only now: heartbeats ask the engine, which answers nobody while it takes over what may be a million entries.
+	// Publish the engine to the heartbeats only now. They read its statistics, and would block for as long as Recover
+	// indexes the entries, of which there may be a million.
 	own.vital.Store(w)
 	own.warnUnverified(w.id, rec, ranges, found)
 	return own.sealRecovered(sc, ranges, found)
 }
 
-// streamConfig is what the engine of each WAL that this broker holds is told.
+// streamConfig returns the configuration of the stream engine for w, which is the broker's own WAL or one that it
+// recovers.
 func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	cfg := own.cfg.Stream
 	if _, objects := w.log.(*objectLog); objects && cfg.ColdBytes > 0 { // what an upload reads back must fit what is kept
@@ -239,8 +251,8 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	return cfg
 }
 
-// rangesOn lists what metadata knows of the ranges whose records may lie in a WAL. Those of its current generation are
-// not among them: they wait for its holder to open them, and may have been given to it while it was starting.
+// rangesOn lists the ranges whose records a scan of the WAL may find. It leaves out those of the WAL's current
+// generation: they were assigned to its holder, perhaps while that was starting, and have no entries yet.
 func rangesOn(s *metadata.State, id metadata.UUID) []stream.RangeInfo {
 	var out []stream.RangeInfo
 	w, _ := s.WAL(id)
@@ -259,8 +271,8 @@ func rangesOn(s *metadata.State, id metadata.UUID) []stream.RangeInfo {
 	return out
 }
 
-// knownHole is the lowest hole of r that what its WAL owes may reach, nil if there is none. A block that could not be
-// read when it was marked may be readable now, but metadata takes no commit across it.
+// knownHole returns the lowest recorded hole in the part of r that is pending upload, or nil if there is none. Recovery
+// must respect it even if the block that caused it is readable again, because metadata accepts no commit across a hole.
 func knownHole(st *metadata.Stream, r *metadata.Range) *stream.HoleError {
 	for i := range st.Holes { // by offset
 		h := &st.Holes[i]
@@ -312,7 +324,7 @@ func (own *Storage) sealRecovered(sc *host.Scope, ranges []stream.RangeInfo, fou
 	return nil
 }
 
-// markHole records a hole, however long that takes, unless it is refused.
+// markHole records a hole in metadata. It retries while the controllers are unreachable, but not after a rejection.
 func (own *Storage) markHole(sc *host.Scope, hole stream.HoleError) (err error) {
 	unanswered := own.member.Retry(sc, "record lost offsets", func() error {
 		if err = own.catalog.MarkHole(sc, hole); errors.Is(err, session.ErrRefused) || errors.Is(err, stream.ErrFenced) {
@@ -340,13 +352,14 @@ func (own *Storage) reopenRanges(sc *host.Scope) error {
 	})
 }
 
-// writerID stamps every object with who wrote it.
+// writerID returns the identity of this broker epoch, which every object that it writes carries.
 func (own *Storage) writerID() stream.WriterID {
 	return WriterID(own.member.ClusterID, own.member.NodeID, own.member.Epoch)
 }
 
-// newest is the one of a broker's WALs that it goes on with, which is the one that metadata opens ranges on. There are
-// others if it was fenced, began anew, and then came back to what nobody had recovered yet.
+// newest returns the WAL that the broker resumes: the one that was opened last, on which metadata opens new ranges. A
+// broker has several if it was fenced, started a new WAL, and then got back an older one that had not been recovered
+// yet.
 func newest(held []metadata.WAL) metadata.WAL {
 	best := held[0]
 	for _, w := range held[1:] {

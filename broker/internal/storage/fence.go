@@ -7,11 +7,14 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// HoldsFence reports whether this broker holds its WAL's fence and its lease now. A linearizable answer that does
-// not wait for an append is read first and then vouched for so (PROTOCOL rule 28): without, a broker that was stopped
-// for a while would tell a state that others have moved on from. A fence that is lost ends the WAL, and so the broker.
+// HoldsFence reports whether this broker still holds its WAL's fence and its lease. A request that must be linearizable
+// and appends nothing reads its result first and calls HoldsFence afterwards (rule 28). Without that check, a broker
+// that was paused and replaced would return state that the new leader has since changed.
+//
+// Any task may call it. It reads the volume or the store, so the caller must hold no mutex. A lost fence fails the WAL,
+// and with it the broker.
 func (own *Storage) HoldsFence(sc *host.Scope) bool {
-	if own.cfg.ObjectWAL { // which asks the store
+	if own.cfg.ObjectWAL { // the check is a store request, which needs a deadline
 		var cancel func()
 		sc, cancel = sc.Child(own.h.Now().Add(session.CatchUpMax))
 		defer cancel()

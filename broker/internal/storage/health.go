@@ -10,20 +10,22 @@ import (
 )
 
 const (
-	// syncStallMax is how long the WAL may work on one write before the broker stops asking for its lease: others can
-	// serve its partitions, it cannot (rule 3).
+	// syncStallMax is how long one WAL write may take before the broker stops renewing its lease, so that its
+	// partitions fail over to a broker that can serve them (rule 3).
 	syncStallMax = 10 * time.Second
 	// putStallMax is the same for an object WAL. Both apply only while another broker can commit (rule 54).
 	putStallMax = time.Minute
-	// scanStallMax is how long the scan of its WAL may take a broker that starts, and a second more for each scanRate
-	// bytes of the ring. Bytes that cannot be read are waited for within it.
+	// A starting broker may scan its WAL for scanStallMax, plus a second for each scanRate bytes of the ring, before it
+	// stops renewing its lease. Retries of unreadable bytes count towards that time.
 	scanStallMax = time.Minute
 	scanRate     = 100 << 20
-	// fenceEvery is how often a broker of a cluster reads its fence word although it has nothing to acknowledge.
+	// fenceEvery is how often a broker in a cluster checks its fence word, even if it has nothing to acknowledge.
 	fenceEvery = 500 * time.Millisecond
 )
 
-// Healthy reports whether the broker is fit to hold its lease.
+// Healthy reports whether the broker should go on renewing its lease. The heartbeats call it, so it must not block. It
+// returns false if the WAL scan at startup is overdue, or if the WAL or the store has stalled while another broker can
+// commit (see stallWatch). Otherwise a broker with a hung disk would keep partitions that it cannot serve.
 func (own *Storage) Healthy() bool {
 	stalled := own.stall.wal.exceeded() || own.stall.store.exceeded()
 	scanned := host.Time(own.scanned.Load())
@@ -34,7 +36,7 @@ func (own *Storage) Healthy() bool {
 	return true
 }
 
-// syncAge is how long the WAL has worked on what it is writing, in ns; 0 if idle.
+// syncAge returns for how many nanoseconds the current WAL write has been in progress, or 0 if the WAL is idle.
 func (own *Storage) syncAge() int64 {
 	w := own.vital.Load()
 	if w == nil {
@@ -46,7 +48,7 @@ func (own *Storage) syncAge() int64 {
 	return 0
 }
 
-// Load is what a heartbeat tells of the broker.
+// Load returns the figures that the broker reports with each heartbeat.
 func (own *Storage) Load() session.Load {
 	l := session.Load{
 		BytesIn: uint64(own.counters.ProduceBytes.Load()), BytesOut: uint64(own.counters.FetchBytes.Load()),
@@ -64,12 +66,13 @@ func (own *Storage) Load() session.Load {
 	return l
 }
 
-// watchFence ends a broker that has lost its WAL and has nothing to acknowledge: its clients must look for the new
-// owner.
+// watchFence is the task "broker.fence". A busy broker checks its fence with every acknowledgement, but an idle one
+// would not notice from its WAL that another broker has taken it over. The check fails the broker, which disconnects
+// its clients, so that they look for the new leaders.
 func (own *Storage) watchFence(sc *host.Scope) error {
 	for own.h.Sleep(sc, fenceEvery) == nil {
 		if w := own.vital.Load(); w != nil && w.log.CheckFence(sc) != nil {
-			return nil // the WAL dies of it
+			return nil // the failed check has failed the WAL, and so the broker
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// heldWAL is a WAL that this broker holds: its own, or one that it recovers for another.
+// heldWAL is a WAL that this broker holds: its own, or one that it is recovering for a fenced broker or an earlier run.
 type heldWAL struct {
 	id      wal.UUID
 	gen     int64 // at which it is held
@@ -16,7 +16,12 @@ type heldWAL struct {
 	catalog *catalog
 }
 
-// heldWALs lists the WALs whose records this broker can serve.
+// heldWALs is the set of WALs from which this broker can serve records that are pending upload. Those records exist
+// nowhere else, so their partition's next leader reads them from the WAL's holder (rule 27).
+//
+// Storage.Open adds the broker's own WAL. A recovery adds its WAL and removes it when it ends. A WAL is added only
+// after its scan, so that a reader never takes a half-built index for the whole log. Reading tasks and RPC handlers
+// look WALs up concurrently; mu is a leaf lock.
 type heldWALs struct {
 	mu   host.Mutex
 	byID map[wal.UUID]*heldWAL
@@ -28,8 +33,9 @@ func newHeldWALs(h host.Host) *heldWALs {
 	return hw
 }
 
-// heldLog returns the WAL id if what lies in it can be served from here. If not although metadata says that this
-// broker holds it, it soon can be; if metadata says that nobody does, objects hold all of it by then.
+// heldLog returns the WAL with this id if its records can be served from here. If it is absent although metadata names
+// this broker as its holder, its scan has not finished yet. If metadata names no holder any more because the WAL was
+// released, its records are in objects.
 func (hw *heldWALs) heldLog(id wal.UUID) (*heldWAL, bool) {
 	hw.mu.Lock()
 	defer hw.mu.Unlock()
@@ -43,7 +49,7 @@ func (hw *heldWALs) hold(w *heldWAL) {
 	hw.byID[w.id] = w
 }
 
-// letGo undoes hold, if w is still the one that is held.
+// letGo removes w, unless a later recovery of the same WAL has replaced it.
 func (hw *heldWALs) letGo(w *heldWAL) {
 	hw.mu.Lock()
 	defer hw.mu.Unlock()
@@ -52,7 +58,7 @@ func (hw *heldWALs) letGo(w *heldWAL) {
 	}
 }
 
-// engineOf returns the streams of a WAL that this broker holds, its own or one that it recovers, nil if it does not.
+// engineOf returns the stream engine of a WAL that this broker holds, or nil if it does not hold that WAL.
 func (hw *heldWALs) engineOf(id metadata.UUID) *stream.Engine {
 	if w, ok := hw.heldLog(wal.UUID(id)); ok {
 		return w.engine

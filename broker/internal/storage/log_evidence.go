@@ -72,6 +72,13 @@ func reportOf(h walhint.Hint) *metadatapb.ReportWal {
 
 // objectEvidence records how far an object WAL is durable: in the data directory before each acknowledgement, and in
 // metadata soon after, for a recovery without that directory.
+//
+// Without that evidence, a recovery could not tell a WAL whose last objects were lost from one that simply ends
+// earlier, and would reuse acknowledged offsets (rule 56).
+//
+// The WAL's commit task calls record. The hint is written in a separate task, so that a hung local disk delays an
+// acknowledgement by at most hintWait. The flag writing admits one such task at a time, which writes again if latest
+// has moved meanwhile. The task "broker.wal.report" sends the reports to metadata.
 type objectEvidence struct {
 	own     *Storage
 	hints   *walhint.Writer
@@ -135,7 +142,8 @@ func (e *objectEvidence) report(sc *host.Scope, log Log) {
 	}
 }
 
-// close ends the hints for good.
+// close closes the hint file and leaves writing set, so that no later write starts. It does nothing while a write is in
+// progress.
 func (e *objectEvidence) close() {
 	if e.writing.CompareAndSwap(false, true) {
 		e.hints.Close()

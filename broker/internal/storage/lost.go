@@ -24,7 +24,9 @@ func (c *catalog) Damaged(d *stream.DamageError) {
 	}
 }
 
-// Repairs is what a broker does about lost objects.
+// Repairs limits the damage of objects that the store has lost. It uploads a partition's state again while the leader
+// still has it in memory, and resumes the uploads and recoveries that were waiting for an object once that is back or
+// its loss is accepted. The task "broker.scrub" runs RunScrub, and package replica calls the other methods.
 type Repairs struct{ own *Storage }
 
 // RunScrub looks for lost objects and repairs what this broker can, until sc ends.
@@ -48,7 +50,8 @@ func (r Repairs) retryUploads() {
 	}
 }
 
-// renewCheckpoints uploads the state of open partitions again if the store has lost it, so that it is not lost at all.
+// renewCheckpoints uploads a new checkpoint for each partition on this broker whose newest checkpoint, or a record
+// after it, is in a lost object. Otherwise the next leader could not rebuild the partition's state.
 func (r Repairs) renewCheckpoints(sc *host.Scope) {
 	var ids []uint64
 	r.own.meta.Read(func(s *metadata.State) {

@@ -7,15 +7,15 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// WALs of objects (PROTOCOL rules 19, 20). Each run begins one of its own. That of an earlier run is ended by a
-// tombstone and uploaded, by whoever recovers it: in a cluster any broker, beside its work; alone this one, before it
-// serves anybody. What a released one has left in the store is garbage, which the collector sweeps.
+// Object WALs (rules 19 and 20) are never resumed: each run of a broker creates a new one. The recoverer of an earlier
+// run's WAL fences it with a tombstone and uploads its records. In a cluster, any broker may do that in the background;
+// a standalone broker does it before it serves. The collector deletes the objects of a released WAL.
 
 // objectWALPuts is how many objects an object WAL has in flight at most: 128 MiB, or 640 MB/s at 200 ms per PUT. They
 // are sent from the WAL's slabs, so a small share of memory allows fewer.
 const objectWALPuts = 32
 
-// beginObjects begins a WAL of objects, which has nothing of earlier runs.
+// beginObjects creates this run's object WAL. It is new, so the Recovery that it returns is empty.
 func (own *Storage) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery, error) {
 	if err := own.announceWAL(sc, w); err != nil {
 		return nil, err

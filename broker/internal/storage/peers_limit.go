@@ -21,6 +21,9 @@ const (
 // A holder sends its response even if the reader has given up. Partitions often move because their broker's link is
 // saturated, and unlimited retries would keep it so: each response would queue behind abandoned ones and be late too.
 // So an abandoned read counts as in flight for twice as long again as it had waited.
+//
+// Every task that reads from another broker's WAL calls do, which blocks while readsPerHolder reads of that holder are
+// in flight (rule 27). The mutex is not held during the call.
 type readLimiter struct {
 	h     host.Host
 	mu    host.Mutex // guards reads

@@ -45,7 +45,7 @@ func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL) error {
 	}
 }
 
-// unfinished lists the WALs of earlier runs that this one does not go on with.
+// unfinished lists the WALs of earlier runs that this run does not resume and that still need to be recovered.
 func (rc *recoverer) unfinished() []metadata.WAL {
 	var list []metadata.WAL
 	rc.meta.Read(func(s *metadata.State) {

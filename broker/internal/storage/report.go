@@ -17,6 +17,10 @@ const (
 
 // reporter records the WAL's durable position in the metadata when writes resume, without delaying them. The cluster
 // marker follows, so a snapshot of the idle volume is stale long before the next upload (rule 57).
+//
+// Otherwise a server that was started from such a snapshot would pass for current, and would reuse the offsets of the
+// records written since. The WAL's commit task calls committed, which only queues a token. The task "broker.report"
+// proposes the report, at an average of one per reportPeriod after a burst of reportBurst.
 type reporter struct {
 	own     *Storage
 	resumed host.Queue[struct{}]

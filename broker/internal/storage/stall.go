@@ -30,7 +30,8 @@ const (
 	testDataStore = 2 // the response repeats it, because an older release tests its WAL store instead
 )
 
-// stall is one way in which a broker can be stuck.
+// stall is one way in which a broker can be stuck: its WAL does not finish a write, or the object store does not
+// respond. One task of the stallWatch sets alone, and the heartbeats read it through exceeded.
 type stall struct {
 	length  func() time.Duration // so far; 0 if there is none
 	limit   time.Duration        // on its length, while another broker can commit
@@ -41,7 +42,14 @@ type stall struct {
 
 func (s *stall) exceeded() bool { return s.alone.Load() && s.length() > s.limit }
 
-// stallWatch asks other brokers whether they can commit, and responds to them.
+// stallWatch decides whether a stall is this broker's own fault or an outage that all brokers share. In the first case
+// the broker should give up its lease, so that its partitions fail over. In the second, giving up would fence every
+// broker in turn and help no client (rule 54).
+//
+// There is one task for each kind of stall. Once a stall has lasted half its limit, that task asks another broker every
+// second whether it can commit. Storage.Healthy turns false only when the stall exceeds its limit and one other broker
+// has said yes throughout a quarter of the limit. The RPC handler serveCanCommit responds to the same question from
+// other brokers. The tasks share only atomic flags.
 type stallWatch struct {
 	own        *Storage
 	wal, store stall
@@ -78,8 +86,8 @@ func (w *stallWatch) start() {
 	}
 }
 
-// run sets alone. The other broker must succeed for a quarter of the limit without a break: when a shared
-// outage ends, some broker is the first to notice.
+// run keeps s.alone up to date. The other broker must succeed for a quarter of the limit without a break. One success
+// is not enough: when a shared outage ends, some broker recovers first, and the rest would give up their leases.
 func (w *stallWatch) run(sc *host.Scope, s *stall) error {
 	var since host.Time // from when the witness has been able to commit
 	witness := 0
@@ -98,7 +106,8 @@ func (w *stallWatch) run(sc *host.Scope, s *stall) error {
 	return nil
 }
 
-// canCommit asks the nth of the other brokers that can take partitions, counting round.
+// canCommit asks one of the other brokers that can take partitions whether it can commit. nth selects that broker,
+// modulo their number.
 func (w *stallWatch) canCommit(sc *host.Scope, s *stall, nth int) bool {
 	var addresses []string
 	member := w.own.member

@@ -21,7 +21,9 @@ const (
 	rescueMax = 30 * time.Second
 )
 
-// Close uploads everything durable, seals the ranges and marks the WAL clean. Appends must have stopped.
+// Close uploads everything durable, seals the ranges and marks the WAL clean. The stopping task calls it once, after
+// appends have stopped. It reports the WAL as clean to metadata only if every earlier step has succeeded; otherwise the
+// WAL may hold the only copy of some records, and must be recovered.
 func (own *Storage) Close(sc *host.Scope) error {
 	errUpload := own.flush(sc)
 	var errSeal error
@@ -36,8 +38,8 @@ func (own *Storage) Close(sc *host.Scope) error {
 	return errors.Join(errUpload, errSeal, errEngine, errLog)
 }
 
-// bounded runs a step of the stop that asks the controllers, or the store for a WAL of objects: they may be away for
-// long.
+// bounded runs one step of the shutdown with a deadline if that step depends on remote controllers or, for an object
+// WAL, on the store. Either may be unreachable for any length of time.
 func (own *Storage) bounded(sc *host.Scope, step func(*host.Scope) error) error {
 	if !own.member.Failover() && !own.cfg.ObjectWAL {
 		return step(sc)
@@ -47,7 +49,8 @@ func (own *Storage) bounded(sc *host.Scope, step func(*host.Scope) error) error 
 	return step(sc)
 }
 
-// closeLog closes the WAL. What waits for a lease that does not come stays unacknowledged.
+// closeLog closes the WAL. If that times out, as when appends wait for a lease that the controllers do not renew, it
+// ends the heartbeats, and those appends stay unacknowledged.
 func (own *Storage) closeLog(sc *host.Scope) error {
 	err := own.bounded(sc, own.Log.Close)
 	if errors.Is(err, host.ErrTimeout) {
@@ -56,8 +59,8 @@ func (own *Storage) closeLog(sc *host.Scope) error {
 	return err
 }
 
-// flush uploads everything durable. It gives up after a while: with a store that does not answer, what stays
-// in the WAL is safe there, and the next start goes on with it.
+// flush uploads everything durable. It gives up after flushMax, so that an unreachable store cannot block the shutdown.
+// The records that are left are safe in the WAL, whose recovery uploads them.
 func (own *Storage) flush(sc *host.Scope) error {
 	sc, cancel := sc.Child(own.h.Now().Add(flushMax))
 	defer cancel()

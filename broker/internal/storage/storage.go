@@ -55,7 +55,15 @@ type Streams interface {
 	DurableEnds() map[uint64]int64
 }
 
-// Storage is the WAL that a broker writes and the stream engine over it.
+// Storage is the WAL that one broker epoch writes, and the stream engine over it. It also serves that WAL's pending
+// records to other brokers, and recovers the WALs of fenced brokers.
+//
+// The broker writes to a WAL only while metadata names it as the holder (rule 5). Open makes the WAL check the fence
+// and the lease before every acknowledgement (rule 6), so a broker that has been replaced acknowledges nothing that its
+// successor lacks.
+//
+// The starting task calls Open, and the stopping task calls Close. Heartbeats and RPC handlers may run before Open has
+// returned. They learn how far it has come from the atomic fields vital, scanned and up.
 type Storage struct {
 	Handovers *Handovers
 	Scrubber  *scrub.Scrubber
@@ -162,14 +170,15 @@ func (own *Storage) LastCheckpoint(id stream.ID) (stream.Location, error) {
 	return own.catalog.Checkpoint(id, math.MaxInt64)
 }
 
-// newCatalog is that of a WAL which this broker holds at a generation.
+// newCatalog returns the catalog through which an engine commits the uploads of a WAL that this broker holds at the
+// given generation.
 func (own *Storage) newCatalog(id wal.UUID, generation int64) *catalog {
 	return &catalog{meta: own.meta, cluster: own.member.ClusterID, broker: own.member.NodeID, epoch: own.member.Epoch,
 		walID: id, walGen: generation, keys: &own.keys, manifests: own.manifests, scrubber: own.Scrubber}
 }
 
-// Register makes s answer other brokers. It is called before s is started, and before or after Start: while the
-// broker does not serve yet, they are told to ask again.
+// Register adds the handlers for other brokers' requests to s. Call it before s is started; it does not matter whether
+// the storage is open yet. Until it is, the handlers tell their callers to try again.
 func (own *Storage) Register(s *rpc.Server) {
 	s.Handle(rpc.Endpoint{Method: peer.MethodStateAt, Name: "broker.stateat", Handler: own.peers.serveStateAt,
 		Concurrency: stateAtTasks})
@@ -178,7 +187,8 @@ func (own *Storage) Register(s *rpc.Server) {
 	s.Handle(rpc.Endpoint{Method: peer.MethodCanCommit, Name: "broker.cancommit", Handler: own.stall.serveCanCommit})
 }
 
-// CheckReady refuses what comes before the WAL is recovered, or after the broker has ended.
+// CheckReady returns the error for a request from another broker that arrives before the WAL is recovered, or after
+// this broker has failed.
 func (own *Storage) CheckReady() error {
 	if !own.up.Load() || own.sup.HasFailed() {
 		return peer.Refuse(peer.CodeNotReady, "broker %d is not serving requests", own.member.NodeID)

@@ -10,9 +10,10 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// Who releases a WAL removes its volume next: a recoverer, or a broker that leaves. It may die before that, or have no
-// time for it, and then nothing refers to the volume but metadata. So each broker looks for what is left of its own
-// WALs when it starts, and now and then; and one of them looks after those of brokers that are gone, maybe for good.
+// The broker that releases a WAL, as its recoverer or at its own shutdown, then deletes the WAL's volume. If it crashes
+// or runs out of time in between, only metadata still refers to that volume. So every broker looks for the volumes of
+// its own released WALs at startup and periodically. The first live broker also does so for brokers that are not live,
+// because they may never return.
 
 // sweepLoop is the task "broker.recover.sweep".
 func (vs *volumes) sweepLoop(sc *host.Scope) error {
@@ -29,8 +30,10 @@ const lateCreateWait = 30 * time.Second
 // leftovers has the released WALs that a sweep saw, each with the time at which its volume was first deleted, or 0.
 type leftovers map[metadata.UUID]host.Time
 
-// sweepReleased removes volumes of released WALs that are not known to be deleted, and returns whose it saw. before is
-// what it returned last: what is new since then, who released it may be removing now. nil is the start.
+// sweepReleased deletes the volumes of released WALs that are not known to be deleted, and returns the WALs that it
+// saw. before is the previous result, or nil at startup. It skips a WAL that it sees for the first time, because the
+// broker that released it may be deleting the volume right now. Only this broker's own WALs are deleted at once at
+// startup.
 func (vs *volumes) sweepReleased(sc *host.Scope, before leftovers) leftovers {
 	left := leftovers{}
 	var list []metadata.WAL
@@ -104,8 +107,8 @@ func (own *Storage) DeleteLateVolume(sc *host.Scope) {
 	}
 }
 
-// forgetWAL tells metadata that a released WAL's volume is deleted. Whoever dies before that, or gets no answer, leaves
-// it to sweepReleased.
+// forgetWAL records in metadata that a released WAL's volume is deleted. It makes one attempt. After a failure or a
+// crash, sweepReleased finds the WAL again.
 func (vs *volumes) forgetWAL(sc *host.Scope, w *metadata.WAL) {
 	if w.OfObjects() {
 		return
