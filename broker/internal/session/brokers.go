@@ -14,7 +14,7 @@ type Endpoint struct {
 	Rack *string // nil: none known
 }
 
-// FindEndpoint finds a broker in such a list.
+// FindEndpoint returns the broker with this id from list. If there is none, the result has the ID -1.
 func FindEndpoint(list []Endpoint, id int32) (Endpoint, bool) {
 	for _, n := range list {
 		if n.ID == id {
@@ -24,8 +24,8 @@ func FindEndpoint(list []Endpoint, id int32) (Endpoint, bool) {
 	return Endpoint{ID: -1}, false
 }
 
-// ControllerID is the broker that clients are told to be the controller, and to read from what nobody leads: any would
-// do, but all brokers must name the same one. -1 if there is none.
+// ControllerID returns the broker that Kafka clients are given as the controller, and as the source for partitions that
+// have no leader. Any live broker would do, but all brokers must name the same one. It is -1 if list is empty.
 func ControllerID(list []Endpoint) int32 {
 	if len(list) == 0 {
 		return -1
@@ -47,13 +47,15 @@ func (m *Member) FencedBrokersOn(listener string) []Endpoint {
 	return registered(m.Meta, false, listener)
 }
 
-// Owners names who is to lead n new partitions: alone this broker, else whoever the controllers choose (place).
+// Owners returns the leaders for n new partitions. A standalone broker leads them all. In a cluster, place is true, the
+// owners are -1, and the controllers choose.
 func (m *Member) Owners(n int32) (owners []int32, place bool) {
 	id := m.owner(m.NodeID)
 	return slices.Repeat([]int32{id}, int(n)), id < 0
 }
 
-// IsFirstLive reports whether this broker is the first of those that are live: one of them does what any may.
+// IsFirstLive reports whether this broker is the first live broker in s. That selects one broker for chores that any
+// broker could do. Brokers may see different metadata for a moment, so such a chore must be safe to run twice.
 func (m *Member) IsFirstLive(s *metadata.State) bool {
 	for _, x := range s.Brokers() {
 		if x.Live {

@@ -9,13 +9,15 @@ import (
 )
 
 const (
-	// longStart is shorter than what makes a start of a broker count as its first again (see package controller).
+	// longStart is how long a failed start must have taken for the broker to wait for a failover before it exits. It is
+	// shorter than the time after which the controllers stop counting a restart as part of a crash loop (see package
+	// controller).
 	longStart = 10 * time.Second
 	// yieldMax bounds the wait for others to take over.
 	yieldMax = time.Minute
 )
 
-// ErrFenced is why a broker ends whose epoch is not live any more.
+// ErrFenced is the error with which a broker fails when the controllers have ended its epoch.
 var ErrFenced = errors.New("broker: this broker epoch was fenced and its partitions were reassigned")
 
 // StartLease renews the broker's lease while healthy reports true. Neither function may block.
@@ -43,9 +45,9 @@ func (m *Member) StartFailed(began host.Time, err error) {
 	}
 }
 
-// yield waits until others take over from a broker whose start has failed after long. Who is started again within its
-// lease has its WAL back, and one that comes seldom is not kept out for that: it would fail again and again, and nobody
-// else serve what it has.
+// yield stops renewing the lease after a slow start has failed, and waits until the broker is fenced. A broker that
+// restarts within its lease gets its WAL back, and the controllers do not take slow restarts for a crash loop. If it
+// exited at once, it could fail over and over while no other broker took over its partitions.
 func (m *Member) yield(err error) {
 	probe.Hit(probe.BrokerYields)
 	m.h.Log().Warn("startup failed; the broker will exit after failover", "error", err)
@@ -53,7 +55,8 @@ func (m *Member) yield(err error) {
 	_ = m.sup.AwaitFailure(m.sup.Root, m.h.Now().Add(yieldMax)) // fenced, or the process ends anyway
 }
 
-// LeaseCheck is what the WAL asks before it acknowledges; nil alone.
+// LeaseCheck returns the function that the WAL calls before each acknowledgement. That function blocks until the lease
+// is held, and reports whether it had to wait. LeaseCheck returns nil for a standalone broker, which has no lease.
 func (m *Member) LeaseCheck() func(*host.Scope) (bool, error) {
 	if m.lease == (noLease{}) {
 		return nil
@@ -66,7 +69,7 @@ func (m *Member) LeaseCheck() func(*host.Scope) (bool, error) {
 	}
 }
 
-// HoldsLease reports whether the broker's lease is held now; alone it needs none.
+// HoldsLease reports whether the broker holds its lease now. It is always true for a standalone broker.
 func (m *Member) HoldsLease() bool {
 	if m.lease.Held() {
 		return true

@@ -24,6 +24,13 @@ type Config struct {
 }
 
 // Member is one run of a broker as the controllers know it: its identity, epoch and lease.
+//
+// Join registers a new broker epoch. Commands that act for this broker name that epoch, so metadata rejects those of a
+// run that has been fenced or replaced. The lease covers the time before the broker learns of its fence: it runs out
+// before the controllers may fence the epoch (rules 2 and 3).
+//
+// The starting task calls Join and StartLease before any other task reads the fields that they set. Afterwards, any
+// task may use the Member without a lock.
 type Member struct {
 	Controllers
 	Meta   metadata.Service
@@ -75,8 +82,8 @@ func (m *Member) Sync(sc *host.Scope) error {
 // CatchUpMax bounds how long a request waits for the controllers before it reads.
 const CatchUpMax = 5 * time.Second
 
-// ProposeWithRetry proposes body until it is answered. Every command answers the same to the same nonce or natural
-// key, so that one whose outcome is unknown may be repeated.
+// ProposeWithRetry proposes body until the controllers respond. Repeating a command whose outcome is unknown is safe,
+// because commands are idempotent: the same nonce or natural key gets the same result.
 func (m *Member) ProposeWithRetry(sc *host.Scope, doing string, body any) (*metadatapb.Result, error) {
 	var res *metadatapb.Result
 	err := m.Retry(sc, doing, func() (err error) {
@@ -115,9 +122,10 @@ func (m *Member) register(sc *host.Scope) error {
 	return nil
 }
 
-// proven reports whether this broker says that the last run of it is dead, which the lock on this node's data proves
-// if it is the same data. It does not if there is a ring that it writes no more: with proof it would be given that, and
-// others could open ranges on it.
+// proven reports whether this broker claims, when it registers, that its previous run is dead. Holding the lock on the
+// same data directory proves that (rule 8). A broker that has switched to an object WAL makes no such claim while its
+// old volume WAL is unreleased: it would be given that WAL back, and ranges could be opened on a WAL that it does not
+// write.
 func (m *Member) proven() bool {
 	same, ring := true, false
 	m.Meta.Read(func(s *metadata.State) {
@@ -135,7 +143,7 @@ func (m *Member) proven() bool {
 // MayHaveObjectWALs reports whether this broker, or any other of its cluster, may write an object WAL.
 func (m *Member) MayHaveObjectWALs() bool { return m.cfg.ObjectWAL || m.Failover() }
 
-// Apply gets body applied, and takes a refusal for an error.
+// Apply is ProposeWithRetry that returns a rejection as an error.
 func (m *Member) Apply(sc *host.Scope, doing string, body any) (*metadatapb.Result, error) {
 	res, err := m.ProposeWithRetry(sc, doing, body)
 	if err != nil {
@@ -147,8 +155,9 @@ func (m *Member) Apply(sc *host.Scope, doing string, body any) (*metadatapb.Resu
 	return res, nil
 }
 
-// Deregister ends this broker's epoch for good, after Stop, if it owes nothing, and releases its WAL. An error says why
-// not: the others fence it, and recover what it left.
+// Deregister ends this broker's epoch for good and releases its WAL. Call it after the broker has stopped. Metadata
+// rejects it while the broker has records pending upload (rule 40). After an error, the controllers fence the broker,
+// and another broker recovers what it has left.
 func (m *Member) Deregister(sc *host.Scope, until host.Time) error {
 	sc, cancel := sc.Child(until)
 	defer cancel()
@@ -160,8 +169,9 @@ func (m *Member) Deregister(sc *host.Scope, until host.Time) error {
 	return nil
 }
 
-// WatchController ends the broker when the controller has died: nothing could be committed or opened any more. It is a
-// task of its own because the follow task may be waiting for room in the WAL, which only commits make.
+// WatchController fails the broker when its metadata service has failed, because it could then commit no upload and
+// open no partition. This needs a task of its own: the follow task, which would notice too, may be blocked waiting for
+// WAL space that only a commit can free.
 func (m *Member) WatchController(sc *host.Scope) error {
 	for {
 		_, err := m.Meta.Wait(sc, math.MaxUint64, 0)

@@ -10,7 +10,11 @@ import (
 // producerIDBlock is how many ids one command takes.
 const producerIDBlock = 1000
 
-// ProducerIDs hands out producer ids from blocks of the controller.
+// ProducerIDs hands out producer ids from blocks that it reserves in metadata, so that most ids cost no command. A
+// block is recorded before any of its ids is returned, and the rest of it is never used after a restart. So no two
+// producers get the same id, which would make one's batches look like duplicates of the other's.
+//
+// Any task may call Next. Callers wait for each other while a new block is being reserved.
 type ProducerIDs struct {
 	member *Member
 	mu     host.Semaphore // one unit; held across the controller's answer

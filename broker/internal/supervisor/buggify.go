@@ -6,18 +6,19 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// InjectDelay stops for a moment where a task may be stopped anyway, between what it has seen and what it does next;
-// never on a real machine. An ended scope is for the caller to find.
+// InjectDelay lets the simulator pause the calling task between a decision and the action that follows from it, to
+// expose races. It does nothing on a real machine. It does not report that sc has ended; the caller's next step does.
 func (s *Supervisor) InjectDelay(sc *host.Scope, site string) {
 	if host.Buggify(s.Host, site) {
 		_ = s.Host.Sleep(sc, dawdleFor) // see above
 	}
 }
 
-// dawdleFor is longer than a sync and shorter than a client's patience.
+// dawdleFor is the injected delay. It is longer than a sync and shorter than a client's timeout.
 const dawdleFor = 7 * time.Millisecond
 
-// AtMost is n, or 1 where the code may as well go in single steps.
+// AtMost returns the batch size n. In simulation it sometimes returns 1, to exercise the code that runs between
+// batches.
 func (s *Supervisor) AtMost(n int, site string) int {
 	if host.Buggify(s.Host, site) {
 		return 1

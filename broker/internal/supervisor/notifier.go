@@ -3,6 +3,9 @@ package supervisor
 import "github.com/weirmq/weir/host"
 
 // Notifier lets tasks wait for conditions that other locks guard. It wakes all of them, so waiting must be rare.
+//
+// A waiter checks its condition without the Notifier's lock, and sleeps only if no Notify has happened since it last
+// read version. So a change between the check and the sleep is not missed. Any task may call Notify and Await.
 type Notifier struct {
 	mu      host.Mutex
 	changed host.Cond
@@ -15,7 +18,7 @@ func (n *Notifier) Init(h host.Host) {
 	n.changed.Init(h, &n.mu)
 }
 
-// Notify follows each change of a condition.
+// Notify wakes all waiters. Call it after every change that may make a waiter's condition true.
 func (n *Notifier) Notify() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

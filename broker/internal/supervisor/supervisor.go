@@ -8,6 +8,10 @@ import (
 )
 
 // Supervisor runs the tasks of one broker and records whether it is starting, draining or has failed.
+//
+// The phase only moves forward, and the first failure is final. Any task that finds that the broker cannot go on
+// safely, such as after a lost fence or a failed WAL write, calls Fail. That closes the client connections and stops
+// the lease renewals, so that clients and partitions move to other brokers instead of waiting on this one.
 type Supervisor struct {
 	Host host.Host
 	Root *host.Scope // parent of every task; set by Start
