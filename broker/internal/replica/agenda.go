@@ -22,9 +22,12 @@ const (
 // never is the deadline of a partition that needs no visit until it is woken.
 const never = math.MaxInt64
 
-// agenda lists the partitions that one periodic task has to visit, so that it spends nothing on the others. A visit
-// must end by waking the partition again or by deferring it, unless only an event that wakes it can give the task
-// more to do. Lock order: Partition.mu, then mu.
+// agenda lists the partitions that one periodic task, such as retention, has to visit. Without it, each pass would look
+// at every partition, and an idle broker's CPU use would grow with their number.
+//
+// Any task may wake a partition, for example after an append, and only the periodic task calls take. take forgets what
+// it returns. So a visit must end by waking the partition again or by deferring it to a deadline, unless only an event
+// that wakes it can give the task more to do. Lock order: Partition.mu, then mu.
 type agenda struct {
 	visits atomic.Uint64
 
@@ -73,7 +76,7 @@ func (a *agenda) deferLocked(p *Partition, deadline int64) {
 	}
 }
 
-// take returns by stream the partitions that were woken or whose deadline has come, and forgets them.
+// take returns the partitions that were woken or whose deadline has come, sorted by stream, and forgets them.
 func (a *agenda) take(now int64) []*Partition {
 	parts := a.pop(now)
 	slices.SortStableFunc(parts, func(p, q *Partition) int {

@@ -16,6 +16,18 @@ import (
 
 // Append adds one record batch to a partition: call Prepare and, if it succeeds, Submit. The caller owns the value, so
 // that an append allocates nothing, and must not copy or reuse it. It is the stream's draft of the entry.
+//
+// An append passes through these steps:
+//
+//	Prepare  in the caller's task: validates the batch, and may rewrite its timestamps
+//	Submit   in the caller's task: waits for WAL space
+//	Place    within Submit, under the WAL's lock and Partition.mu: deduplicates, assigns offsets, copies the batch
+//	Durable  in the WAL's commit task: raises the high watermark and completes the append
+//
+// Place checks the producer's sequence and takes the offsets in the same critical section that fixes the batch's place
+// in the WAL, so the order of offsets is the order of the log. An error before the batch is placed means that nothing
+// was appended, except that a duplicate shares the outcome of its original. After that, a failure is ErrUnknownOutcome,
+// because recovery may still find the batch (rule 30).
 type Append struct {
 	Done Completion
 	// NoWait fails the append at once while the partition moves, instead of once the next leader is known.
@@ -171,8 +183,9 @@ func (a *Append) skip(b batch.Batch, err error) {
 	a.fail(err)
 }
 
-// refuse tells what the partition's state has against the batch, if the partition is still this broker's: what a
-// producer sent to the next owner since is not known here, and would look like a gap in its sequences (rule 28).
+// refuse fails an append that the partition's producer state has rejected. It first checks the fence: if another broker
+// has taken over, the batches that the producer has sent there would look like a gap in its sequence numbers here, and
+// the producer would get a false, fatal error instead of ErrNotLeader (rule 28).
 func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 	if !ps.storage.HoldsFence(sc) {
 		probe.Hit(probe.BrokerRefusalUnsure)
@@ -195,8 +208,8 @@ func (a *Append) Size() int { return len(a.data) }
 // Bytes implements stream.SplitDraft. Place changes only the batch header.
 func (a *Append) Bytes() []byte { return a.data }
 
-// Place implements stream.Draft: it judges the batch, gives it its offsets and copies it. It runs under
-// the WAL's lock.
+// Place implements stream.Draft. It checks the batch against the producer state, assigns its offsets and copies it into
+// dst. It runs under the WAL's lock, so it must not block.
 func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	p := a.part
 	p.mu.Lock()
@@ -243,7 +256,8 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	return stream.Meta{Base: a.base, Count: uint32(placed.Count()), MaxTimestamp: placed.MaxTimestamp()}, nil
 }
 
-// duplicateLocked answers an append of what is in the log already, or has it wait for its original; p.mu is held.
+// duplicateLocked completes a retry of a batch that the log already has. If the original is not durable yet, the retry
+// waits for it, because a crash could still lose the original after the retry was acknowledged (rule 29). p.mu is held.
 func (p *Partition) duplicateLocked(a *Append, d partition.Decision) {
 	a.base, a.end, a.appendTime = d.Base, d.End, d.LogAppendTime
 	p.ps.counters.Duplicates.Add(1)
@@ -255,7 +269,9 @@ func (p *Partition) duplicateLocked(a *Append, d partition.Decision) {
 	p.dups = append(p.dups, a)
 }
 
-// Durable implements stream.Draft: the ack condition holds, or the outcome is unknown for good.
+// Durable implements stream.Draft. The WAL's commit task calls it in append order. A nil error means that the batch is
+// durable and that the fence and the lease held afterwards (rule 6). Any other error leaves the outcome unknown and
+// closes the partition, whose producer state may now be ahead of its log (rule 30).
 func (a *Append) Durable(err error) {
 	p := a.part
 	if err != nil {

@@ -18,8 +18,9 @@ func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, e
 	return p, arriving, err
 }
 
-// Await is partition n of t once it is open, if it is about to be: a request waits for that, but not past until.
-// For all its partitions that is at most ArrivalWait after it came, or after the records for the others were appended.
+// Await returns partition n of t. If the partition is about to open here, as at the end of a move, Await waits for it,
+// so that a client which already knows the new leader is not turned away. It waits no longer than until, and no longer
+// than ArrivalWait from when this broker learned of the opening.
 func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Partition, error) {
 	p, err := t.partition(n)
 	if err == nil || ts.arrives(t, n) == 0 {
@@ -74,7 +75,7 @@ func (ts *Topics) arrives(t *Topic, n int32) host.Time {
 	return 0
 }
 
-// noteMoves remembers which partitions are about to come here, as of an index of metadata.
+// noteMoves records which partitions are moving to this broker, according to metadata at index.
 func (ts *Topics) noteMoves(moves []metadata.Move, index uint64) {
 	applied := ts.appliedIndex()
 	ts.comingMu.Lock()
@@ -95,7 +96,8 @@ func (ts *Topics) noteMoves(moves []metadata.Move, index uint64) {
 	}
 }
 
-// arrival is a range that was about to be followed by one of this broker when metadata was at index.
+// arrival is a partition that was moving to this broker when metadata was at index. epoch is the leader epoch that the
+// move ends.
 type arrival struct {
 	epoch int32
 	index uint64
@@ -110,13 +112,13 @@ func (ts *Topics) arrived() {
 	ts.followedLocked()
 }
 
-// followedLocked wakes whoever waits for what requests see to change; mu is held.
+// followedLocked wakes the requests and long polls that wait for the view to change. ts.mu is held.
 func (ts *Topics) followedLocked() {
 	ts.follows.Broadcast()
 	ts.arrivals.wake()
 }
 
-// watchArrivals has w woken when a partition has opened.
+// watchArrivals registers w to be woken whenever a partition opens.
 func (ts *Topics) watchArrivals(w *fetchWaiter) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

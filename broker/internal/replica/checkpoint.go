@@ -7,8 +7,12 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// sharedShadow is the stream.SharedShadow of an open partition. It reads the leader's producers, so it takes the
-// partition's lock.
+// sharedShadow is the stream.SharedShadow of an open partition: its producer state as of the end of the last planned
+// upload, from which checkpoints are encoded. A checkpoint must match its own offset, whereas the leader's state is
+// already further ahead (rule 65).
+//
+// To save memory, the shadow shares its producer entries with the leader. The uploading task calls it while appends go
+// on, so every method takes Partition.mu.
 type sharedShadow struct {
 	p      *Partition
 	shadow *partition.Shadow
@@ -49,7 +53,8 @@ func (s *sharedShadow) Size() int {
 // checkpointBytesPerPass is how much of a checkpoint a compacted partition earns with each retention pass.
 const checkpointBytesPerPass = 1 << 10
 
-// checkpointWait is for how many retention passes records have been uploaded above the checkpoint at an offset.
+// checkpointWait counts the retention passes during which uploaded records have been waiting above the checkpoint at
+// offset at.
 type checkpointWait struct {
 	at     int64
 	passes int

@@ -31,6 +31,10 @@ const (
 var errCompactionStale = errors.New("the partition has changed since its compaction was planned")
 
 // compactionTask compacts the partitions that this broker serves, one at a time.
+//
+// It is the task "broker.compaction", and runs beside appends and moves without locking them out. Instead, each commit
+// names the leader epoch, the settings and the previous compaction that it was planned with, and metadata ignores it if
+// any of them has changed. So a delayed compaction cannot remove records that the current settings keep (rule 52).
 type compactionTask struct {
 	ps    *Partitions
 	every time.Duration

@@ -18,6 +18,9 @@ const (
 // letter and the removal of its original. The next leader would have to repeat those, or report an unknown outcome. It
 // protects nothing against a crash. While the move waits, the partition serves the requests that need no such
 // operation.
+//
+// Request tasks call BeginOperation and EndOperation, and the move's task calls await before it seals the range
+// (rule 24). They share only the two atomics. Once due is set it stays set, so no new operation can prolong the wait.
 type departure struct {
 	operations atomic.Int32
 	due        atomic.Bool
@@ -35,7 +38,7 @@ func (r *Replica) BeginOperation() bool {
 	return true
 }
 
-// EndOperation follows each BeginOperation that has reported true.
+// EndOperation ends an operation. Call it once for each BeginOperation that returned true.
 func (r *Replica) EndOperation() { r.departure.operations.Add(-1) }
 
 // await refuses new operations, and waits for those that have begun.

@@ -10,8 +10,9 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// follow keeps the broker's topics in step with metadata: it opens the partitions that this broker is to
-// lead, closes those of topics marked for deletion and confirms that, and forgets what is gone.
+// follow is the task "broker.follow", which keeps the broker's topics in step with metadata. It opens the partitions
+// that this broker is to lead, closes those that it has lost or whose topic is being deleted, and forgets deleted
+// topics. An error fails the broker, which would otherwise go on serving from an outdated view.
 func (mgr *Manager) follow(sc *host.Scope) error {
 	seen, reopenAt := mgr.topics.appliedIndex(), mgr.h.Now().Add(reopenEvery)
 	for {
@@ -34,8 +35,8 @@ func (mgr *Manager) follow(sc *host.Scope) error {
 	}
 }
 
-// followOnce brings the broker to the state of metadata at index or later. What metadata says did not change
-// since the last time is not looked at: most commands commit objects, and a move changes one partition.
+// followOnce brings the broker up to date with metadata at index or later. It looks only at what has changed since its
+// last call, because most commands commit objects and change no topic, and a move changes one partition.
 func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	var changed []seenTopic
 	var moved []seenPartition
@@ -88,13 +89,13 @@ func (mgr *Manager) adoptSettings(s *metadata.State) bool {
 	return true
 }
 
-// seenTopic is what one look at metadata shows of a topic.
+// seenTopic is a copy of a topic and its partitions, taken in one read of the metadata.
 type seenTopic struct {
 	metadata.Topic
 	parts []seenPartition
 }
 
-// seenPartition is what one look at metadata shows of a partition.
+// seenPartition is a copy of a partition, taken in one read of the metadata.
 type seenPartition struct {
 	metadata.Partition
 	why  string  // why it cannot be served, or ""
@@ -104,8 +105,8 @@ type seenPartition struct {
 	repaired bool // it could not be opened for lack of an object, and is to be tried again
 }
 
-// look returns what metadata shows of the topics that have changed since an index, of the partitions that have changed
-// in other topics, and the ids of topics that changed and are not there. all says that it shows all topics.
+// look returns what has changed in metadata after the index since: the topics that changed as a whole, the changed
+// partitions of other topics, and the ids of deleted topics. If all is true, changed holds every topic.
 func look(
 	s *metadata.State, since uint64,
 ) (changed []seenTopic, moved []seenPartition, absent []metadata.UUID, all bool) {
@@ -242,8 +243,8 @@ func (mgr *Manager) newReplica(t *Topic, index int32, v *metadata.Partition) *Re
 	return r
 }
 
-// gone returns by name the topics that requests see and that are not there any more: those of absent, and those that
-// are not among next when that has all there are.
+// gone returns the topics that requests still see but that metadata no longer has, sorted by name. If all is true, next
+// holds every existing topic, and gone returns the others. Otherwise it returns those named in absent.
 func (mgr *Manager) gone(next []*Topic, absent []metadata.UUID, all bool) []*Topic {
 	var list []*Topic
 	if !all {

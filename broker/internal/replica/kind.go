@@ -19,6 +19,10 @@ type Kind interface {
 
 // Machine is the state of one replica, and the only writer of its stream. Drain, Yield and Close may be called at any
 // time, repeatedly and from any task. Only Wait may block.
+//
+// Opening calls Restore and then Serve. A move calls Drain, Wait, Snapshot and Yield in that order, and Close once
+// metadata names the next leader. The Snapshot becomes the next leader's opening state, so it must reflect exactly the
+// records below end; otherwise that leader could store a retried batch twice (rule 26).
 type Machine interface {
 	// Restore loads the state at the start of the range, and returns the encoding that the range is to begin with.
 	Restore(snapshot []byte) ([]byte, error)
@@ -43,8 +47,9 @@ type streamKind struct {
 	turns storage.StateLimiter
 }
 
-// openingsMax bounds the partitions of a cluster's broker whose states are looked for at the same time. Who has its
-// state takes no turn, nor who waits to look again: a store that is away keeps nobody closed who does not need it.
+// openingsMax bounds how many opening partitions look up their state at the same time. A partition whose state is
+// already here takes no slot, and neither does one that is waiting to retry. So an outage of the store does not delay
+// the partitions that can open without it.
 const openingsMax = 256
 
 func newStreamKind(h host.Host, kind Kind) *streamKind {

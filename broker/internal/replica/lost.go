@@ -67,7 +67,9 @@ type Outdater interface {
 	Outdate()
 }
 
-// gapShadow tells its shadow when the replay passes the end of a loss.
+// gapShadow wraps the shadow of a coordinator whose log has lost records. It calls Outdate exactly once, when the
+// replay reaches the end of the loss, or before the first snapshot if no record follows the loss. The coordinator can
+// then avoid the generations and epochs that the lost records may have used (rule 60).
 type gapShadow struct {
 	Outdater
 	gapEnd int64
@@ -93,7 +95,8 @@ func (s *gapShadow) tell() {
 	}
 }
 
-// lostUpTo returns the offset from which a stream's records are all there for a replay, despite its lost objects.
+// lostUpTo returns the end of the last part of a stream that was lost with an object. A replay is complete from that
+// offset on.
 func lostUpTo(s *metadata.State, id uint64) (offset int64) {
 	st, _ := s.Outline(id)
 	if s.StateLost(id) {

@@ -17,6 +17,13 @@ import (
 )
 
 // Manager opens, moves and closes this broker's replicas as metadata changes, and publishes them in Topics.
+//
+// It creates a replica only for a range that applied metadata assigns to this broker epoch and to its WAL. So the
+// broker never acknowledges a record under a leader epoch that metadata does not have (rule 22).
+//
+// The starting task calls Open. After Start, the task "broker.follow" alone changes the Manager's fields, so it has no
+// lock. In a cluster, the steps that may wait for another broker run in tasks of their own (see schedule), and a mover
+// drives the moves.
 type Manager struct {
 	h        host.Host
 	sup      *supervisor.Supervisor
@@ -88,7 +95,8 @@ func (mgr *Manager) Register(s *rpc.Server) {
 	s.Handle(rpc.Endpoint{Method: peer.MethodReady, Name: "broker.ready", Handler: mgr.serveReady})
 }
 
-// serveHandOver keeps the state that a partition of this broker is to begin with.
+// serveHandOver stores the state that a partition's previous leader has sent ahead of a move, so that the partition can
+// open here without asking for it.
 func (mgr *Manager) serveHandOver(_ *host.Scope, from *rpc.Peer, p []byte) ([]byte, error) {
 	if err := mgr.storage.CheckReady(); err != nil {
 		return nil, err
@@ -103,7 +111,7 @@ func (mgr *Manager) serveHandOver(_ *host.Scope, from *rpc.Peer, p []byte) ([]by
 	return nil, nil
 }
 
-// serveReady answers a broker that is to give partitions to this one.
+// serveReady tells a broker that is about to move partitions here whether this broker is able to take them.
 func (mgr *Manager) serveReady(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
 	return nil, mgr.storage.CheckReady()
 }
@@ -178,7 +186,7 @@ func (mgr *Manager) forgetTopics(sc *host.Scope, gone ...*Topic) error {
 	return nil
 }
 
-// reportOffline says at each start which partitions stay offline, and why.
+// reportOffline logs the partitions that are offline because of a hole, and the reason. It runs at each start.
 func (mgr *Manager) reportOffline() {
 	type offline struct {
 		topic string

@@ -20,24 +20,32 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// A move is begun in metadata and driven from there by who owns the range (ADR 0016):
+// BeginMove records a move in metadata, and the partition's current leader drives it from there (ADR 0016):
 //
-//	Move seen ─▶ sealed: end and state are final ─▶ handed over ─▶ SealAndOpen applied ─▶ the next owner opens
+//	move seen ─▶ sealed: end and state are final ─▶ handed over ─▶ SealAndOpen applied ─▶ the next leader opens
 //
-// Every step may be repeated. Nobody but the owner closes a live epoch's range, so it waits for as long as it takes;
-// if the owner ends first, who recovers its WAL closes the range at the same end.
+// Every step may be repeated. Only the leader may close the range of a live broker epoch, because only it knows that
+// appends have stopped (rule 25), so it retries for as long as it takes. If it dies first, the recoverer of its WAL
+// closes the range at the same end.
 
 const (
 	// movesMax bounds the moves that are driven at the same time.
 	movesMax = 64
-	// handOverWait bounds the attempt to hand a state over: who does not get it asks for it.
+	// handOverWait bounds the attempt to send a state to the next leader. It can be short, because a leader that has
+	// not received the state asks for it.
 	handOverWait = 300 * time.Millisecond
 
 	movePauseMin = 20 * time.Millisecond // before a command is proposed again
 	movePauseMax = time.Second
 )
 
-// mover hands this broker's replicas over to their next leaders.
+// mover hands this broker's partitions over to their next leaders. No records are copied: those that are pending upload
+// stay in this broker's WAL, and the next leader reads them from here.
+//
+// The task "broker.moves" watches metadata and starts one task for each move; leaving keeps it from starting a second
+// for the same range. A move's task seals the range before it proposes SealAndOpen, and never appends in that leader
+// epoch again. So no acknowledged record lies past the end at which the next leader starts (rule 24). The command names
+// the leader epoch, so a late retry cannot close the next leader's range (rule 23).
 type mover struct {
 	h         host.Host
 	sup       *supervisor.Supervisor
@@ -45,13 +53,13 @@ type mover struct {
 	meta      metadata.Service
 	topics    *Topics
 	handovers *storage.Handovers
-	turns     host.Semaphore // of the moves that are driven
+	turns     host.Semaphore // one unit for each move in progress
 
 	partitionLog func() *slog.Logger
 
 	mu      host.Mutex          // guards the fields below
-	leaving map[stream.ID]int32 // moves from here that are driven, by the epoch that they end
-	silent  map[int32]silence   // brokers that do not answer before a move to them
+	leaving map[stream.ID]int32 // the leader epoch that each move with a task is ending
+	silent  map[int32]silence   // targets that did not respond to a readiness check
 }
 
 func newMover(m *Manager) *mover {
@@ -64,7 +72,8 @@ func newMover(m *Manager) *mover {
 	return mv
 }
 
-// driveMoves begins the moves that this broker's ranges are to make, and notes those that come here.
+// driveMoves is the task "broker.moves". It starts a task for each move away from this broker, and records the moves to
+// this broker so that early requests can wait for them.
 func (mv *mover) driveMoves(sc *host.Scope) error {
 	for seen := uint64(0); ; {
 		var moves []metadata.Move
@@ -88,7 +97,7 @@ func (mv *mover) driveMoves(sc *host.Scope) error {
 	}
 }
 
-// beginMove reports whether nobody drives the move yet.
+// beginMove claims a move for a new task. It reports false if a task is driving that move, or a later one, already.
 func (mv *mover) beginMove(m metadata.Move) bool {
 	mv.mu.Lock()
 	defer mv.mu.Unlock()
@@ -114,10 +123,10 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 		return
 	}
 	defer mv.turns.Release(1)
-	mv.awaitTarget(sc, m) // with a turn: the controllers count on those that began first
+	mv.awaitTarget(sc, m) // while holding a turn: the controllers expect the earliest moves to proceed first
 	leaver, err := mv.leaver(sc, m)
 	if leaver == nil || err != nil {
-		return // it has ended, or this run has
+		return // the move is over, or the broker is stopping
 	}
 	if r, ok := leaver.(*Replica); ok {
 		r.departure.await(sc, mv.h)
@@ -126,7 +135,7 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 	end, state, err := leaver.seal(sc)
 	if err != nil {
 		mv.partitionLog().Warn("failed to seal partition for reassignment", "stream", m.Stream, "error", err)
-		return // this run ends: who recovers the WAL closes the range
+		return // the broker is stopping or has failed; the recoverer of its WAL closes the range
 	}
 	probe.Hit(probe.BrokerMoveSealed)
 	window.Enter(mv.h, window.MoveSealed)
@@ -162,7 +171,8 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 	}
 }
 
-// moveOf is the move as metadata has it by now: its target may be another. It reports false once it is over.
+// moveOf returns the move as metadata has it now, possibly with another target. It reports false once the move is over,
+// or has been taken over by a recovery.
 func (mv *mover) moveOf(m metadata.Move) (now metadata.Move, still bool) {
 	mv.meta.Read(func(s *metadata.State) {
 		now, still = s.Move(m.Stream)
@@ -171,8 +181,8 @@ func (mv *mover) moveOf(m metadata.Move) (now metadata.Move, still bool) {
 	return now, still
 }
 
-// sealAndOpen has the range closed at its final end and the next one opened where the move goes. It reports whether
-// that is over, by this command or by another.
+// sealAndOpen proposes to close the range at end and to open the next range on the move's target. It reports whether
+// the range is closed now, by this command or by an earlier one.
 func (mv *mover) sealAndOpen(sc *host.Scope, m metadata.Move, end int64) (bool, error) {
 	cmd := &metadatapb.SealAndOpen{Stream: m.Stream, LeaderEpoch: m.LeaderEpoch, End: end}
 	if !m.Nobody {
@@ -180,7 +190,7 @@ func (mv *mover) sealAndOpen(sc *host.Scope, m metadata.Move, end int64) (bool, 
 	}
 	res, err := mv.meta.Propose(sc, metadata.NewCommand(cmd))
 	if err != nil {
-		return false, err // applied later, or not at all: the same command says the same again
+		return false, err // the outcome is unknown, and the command is safe to repeat
 	}
 	switch res.GetRefusal() {
 	case metadatapb.Refusal_REFUSAL_NONE, metadatapb.Refusal_REFUSAL_LEADER_EPOCH, metadatapb.Refusal_REFUSAL_SEALED,
@@ -193,7 +203,8 @@ func (mv *mover) sealAndOpen(sc *host.Scope, m metadata.Move, end int64) (bool, 
 	return false, session.RefusedError("move a partition", res)
 }
 
-// handOver gives the state at a range's end to who is to open the next one. It may fail: the state is asked for then.
+// handOver sends the state at the end of a range to the next leader. This only saves time: if it fails, the next leader
+// asks for the state.
 func (mv *mover) handOver(sc *host.Scope, m metadata.Move, end int64, state []byte) {
 	h := peer.HandOver{From: mv.member.NodeID, FromEpoch: mv.member.Epoch, Stream: m.Stream, LeaderEpoch: m.LeaderEpoch,
 		End: end, State: state}
@@ -213,13 +224,13 @@ func (mv *mover) handOver(sc *host.Scope, m metadata.Move, end int64, state []by
 
 // leaver is a partition of this broker that is to move.
 type leaver interface {
-	// seal ends the range here. End and state are final: nothing is appended any more, and all that was is
-	// acknowledged. A partition that never opened has no state.
+	// seal stops appends, waits for those in flight, and returns the final end offset and state of the range. A
+	// partition that never opened has no state.
 	seal(sc *host.Scope) (end int64, state []byte, err error)
 }
 
-// leaver returns the partition that a move is of, when this broker has it: metadata may be ahead of what requests see.
-// nil once the move is over.
+// leaver returns the partition that m moves. The mover reads metadata directly and may be ahead of the Manager, so
+// leaver waits until the Manager has published that partition. It returns nil once the move is over.
 func (mv *mover) leaver(sc *host.Scope, m metadata.Move) (leaver, error) {
 	for {
 		index := mv.topics.appliedIndex()
@@ -250,7 +261,7 @@ func (mv *mover) leaverNow(m metadata.Move) leaver {
 	return nil
 }
 
-// unopened is a partition whose range this broker could not begin: it ends where it started.
+// unopened is a partition that this broker failed to open. It has appended nothing, so its range ends where it started.
 type unopened struct{ end int64 }
 
 func (u unopened) seal(*host.Scope) (int64, []byte, error) { return u.end, nil, nil }

@@ -7,10 +7,14 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// Requests are parked in two places (PROTOCOL A36). The old owner keeps appends that came after the seal, without their
-// records, until it can name the next owner: they were never framed, so the answer is definite. The next owner keeps
-// requests for a partition that it is about to open, while that is new: they keep up all that comes behind them on
-// their connections, and clients send one for each partition.
+// During a move, both leaders hold requests back ("park" them), so that clients do not retry against the wrong broker.
+//
+// The old leader parks the appends that arrive after the seal, without their records, until it can name the new leader
+// in the error (A36). They never reached the WAL, so that error is definite (rule 30).
+//
+// The new leader parks requests for a partition that it is about to open, but only during the first ArrivalWait of the
+// opening. A parked request holds up everything after it on its connection, and a client may send one for each
+// partition.
 
 const (
 	// parkedMax bounds the appends that one sealed partition keeps; more are answered at once.
@@ -20,8 +24,9 @@ const (
 	ArrivalWait = time.Second
 )
 
-// shutLocked answers an append to a part that is closed. The partition may be opened here again, and then the
-// producer's next batch may be here before this one is again. p.mu is held.
+// shutLocked fails an append to a closed partition. If the partition has moved, it may move back, and the producer's
+// next batch could then arrive before the retry of this one. So the batch is noted as skipped, which keeps later
+// batches from overtaking it. p.mu is held.
 func (p *Partition) shutLocked(a *Append) {
 	if errors.Is(p.closed, ErrNotLeader) {
 		p.ps.skipped.note(p.destination(), a.data, p.ps.h.Now())
@@ -29,12 +34,13 @@ func (p *Partition) shutLocked(a *Append) {
 	a.fail(p.closed)
 }
 
-// parkLocked keeps an append until the part is closed, or its request's time is over. p.mu is held.
+// parkLocked holds an append to a partition that is moving, until the partition closes and the next leader is known.
+// p.mu is held.
 func (p *Partition) parkLocked(a *Append, unknownProducer bool) {
 	if unknownProducer { // as in shutLocked
 		p.ps.skipped.note(p.destination(), a.data, p.ps.h.Now())
 	}
-	if a.NoWait || len(p.parked) >= parkedMax { // who hears nothing is told by the end of its connection
+	if a.NoWait || len(p.parked) >= parkedMax { // a producer with acks=0 learns of the error when its connection closes
 		a.fail(ErrNotLeader)
 		return
 	}
@@ -50,8 +56,8 @@ func (p *Partition) unparkLocked() {
 	p.parked = nil
 }
 
-// turnAway answers an append that found the range sealed. A duplicate of what is in the log is answered as such: it
-// waits for its original, as ever (rule 29).
+// turnAway handles an append that found the range sealed. A retry of a batch that the log already has is still treated
+// as a duplicate, and waits for its original (rule 29). Any other append is parked or fails.
 func (p *Partition) turnAway(a *Append, cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

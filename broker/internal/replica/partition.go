@@ -12,9 +12,21 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// Partition is one topic partition that this broker leads: its rules (partition.Log), its bytes
-// (stream.Stream) and whoever waits for it. Lock order: the WAL's lock, then mu; nothing that blocks
-// is called under mu.
+// Partition is one topic partition that this broker leads, for one leader epoch. It combines the offsets and producer
+// state (partition.Log), the stored bytes (stream.Stream), and the requests that are waiting for either.
+//
+// It is the Machine of a replica that holds records, and passes through these states:
+//
+//	serving  appends and reads are accepted
+//	leaving  after Drain: new appends are parked, because the range is being sealed for a move
+//	given    after Yield: the next leader may be appending, so the end of the log is no longer known here
+//	closed   after Close, which may come in any state: every request fails with the reason
+//
+// It never returns to an earlier state; a partition that moves back gets a new Partition. The high watermark rises only
+// in Append.Durable, so a consumer never sees a record that a crash could lose.
+//
+// Request tasks, the WAL's commit task, the uploading task and the periodic tasks all use it under mu. Lock order: the
+// WAL's lock, then mu. Nothing that blocks is called under mu.
 type Partition struct {
 	*Replica
 	ps             *Partitions
@@ -32,8 +44,8 @@ type Partition struct {
 	closed  error        // why it is not served any more; nil while it is
 	waiters fetchWaiters // long polls to wake when the high watermark moves
 	dups    []*Append    // duplicates that wait for their originals (rule 29)
-	leaving bool         // its range is being sealed, or is: appends are parked
-	given   host.Time    // since when the next owner may serve it, 0 = it does not: the end is not known here
+	leaving bool         // its range is sealed or being sealed, so appends are parked
+	given   host.Time    // when Yield was first called; 0 before that
 	parked  []*Append    // appends that wait for the next owner's name, see park.go
 
 	producers producerAccount
@@ -57,10 +69,11 @@ func (p *Partition) setConfig(c *topicConfig) {
 	p.wakeTask(retentionAgenda)
 }
 
-// wakeTask has the next pass of a periodic task visit p.
+// wakeTask schedules p for the next pass of a periodic task.
 func (p *Partition) wakeTask(task int) { p.ps.agendas[task].wake(p) }
 
-// deferTask has a periodic task visit p at a time in Unix milliseconds, unless it is woken before.
+// deferTask schedules p for the first pass of a periodic task after deadline, in Unix milliseconds. A wakeTask brings
+// the visit forward.
 func (p *Partition) deferTask(task int, deadline int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -84,7 +97,7 @@ func (p *Partition) wakeLocked() {
 	p.waiters.wake()
 }
 
-// watch puts w on the list of those to wake, or takes it off.
+// watch registers a long poll, which is woken when the partition grows, is trimmed or closes.
 func (p *Partition) watch(w *fetchWaiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -55,7 +55,11 @@ func (c *Consumer) Poll(sc *host.Scope, f *Fetch, p Poller, wait Wait) error {
 	})
 }
 
-// longPoll is one call of Consumer.Poll.
+// longPoll is the state of one call of Consumer.Poll, and belongs to the calling task. It alternates between a pass,
+// which builds the whole response, and a wait for a partition to change.
+//
+// It registers with the partitions first and makes one more pass before it sleeps, so an append between a pass and the
+// wait is never missed. It discards the response before it sleeps, so that idle consumers hold no read memory.
 type longPoll struct {
 	Wait
 	h      host.Host
@@ -82,7 +86,8 @@ func (lp *longPoll) run(sc *host.Scope) error {
 	return err
 }
 
-// pass makes passes while they get further, and reports whether the poll is over, which it is after an error.
+// pass builds the response, and repeats that for as long as the poller expects to find more without waiting. It reports
+// whether the poll is over, which it always is after an error.
 func (lp *longPoll) pass(sc *host.Scope) (done bool, err error) {
 	for {
 		lp.latest, err = lp.poller.Pass(sc)
@@ -137,7 +142,7 @@ func (lp *longPoll) complete() bool {
 	return lp.latest.Enough || f.hasCold() || !f.canWatch() && bytes > 0 || now >= lp.Until
 }
 
-// nextPass returns when complete may change although nothing wakes the poll.
+// nextPass returns the next time at which complete may change its result without any event waking the poll.
 func (lp *longPoll) nextPass() host.Time {
 	f, now, next := lp.f, lp.passed, lp.Until
 	if loaded := f.waitUntil(lp.latest.Bytes, f.partitions); now < loaded {
@@ -201,7 +206,7 @@ func (f *Fetch) watchesLatest() bool {
 // fetchWaiter is a long poll: one parker on the lists of many partitions.
 type fetchWaiter struct{ parker host.Parker }
 
-// fetchWaiters are long polls to wake. Who has the list locks it.
+// fetchWaiters is a list of long polls to wake. The mutex of the Partition or the Topics that has the list guards it.
 type fetchWaiters []*fetchWaiter
 
 func (l fetchWaiters) wake() {

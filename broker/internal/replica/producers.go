@@ -33,8 +33,13 @@ var (
 		"add partitions, or lower --producer-id-expiration", ErrProducerLimit)
 )
 
-// producerKeeper bounds the producer state of a broker's partitions, and expires it (rule 64). A partition with
-// producers waits in a queue until its earliest can expire. Lock order: Partition.mu, then mu.
+// producerKeeper bounds the memory that the idempotent producers of a broker's partitions take. It forgets a producer
+// only by age, never to make room, because the retry of a forgotten producer would be stored as a duplicate. At the
+// memory limit it refuses new producers instead (rule 64).
+//
+// Appends call admitLocked and chargeLocked under Partition.mu. The retention task calls expire. A partition with
+// producers waits in a queue until its earliest one can expire, so a pass does not visit the others. Lock order:
+// Partition.mu, then mu.
 type producerKeeper struct {
 	ps     *Partitions
 	memory clientmem.Share

@@ -29,6 +29,9 @@ func (ps *Partitions) NewConsumer(sc *host.Scope, wake func()) *Consumer {
 
 // Fetch collects one response from many partitions, in one or more passes. It is usable only inside Consumer.Fetch or
 // Consumer.Poll, which check the fence once for all its reads.
+//
+// It belongs to the task that fetches. The check comes after the reads, so a broker that was replaced in between
+// returns ErrNotLeader instead of stale watermarks or a false out-of-range error (rule 28).
 type Fetch struct {
 	coldFetch
 	// Pace is the state of the client's connection, which Consumer.Fetch updates.
@@ -51,8 +54,8 @@ type Fetch struct {
 	watchesTopics bool
 }
 
-// hintWait is how long a fetch waits for the outcome of a move, which is known in a few milliseconds: without it the
-// client hears that this broker leads no more, and not who does.
+// hintWait is how long a fetch waits for the outcome of a move, which normally takes a few milliseconds. Without the
+// wait, the client would learn that this broker no longer leads, but not which broker does.
 const hintWait = 200 * time.Millisecond
 
 // Fetch calls gather, which reads through f and returns how many record bytes it kept. Before that it waits for a
@@ -179,8 +182,9 @@ func endsBefore(read *stream.Read, limit int64) bool {
 	return last.Base+int64(last.Count) < limit
 }
 
-// place validates epoch and offset and fills in the partition's watermarks. Of one that others may serve by now it has
-// none: who asks waits to hear who does (rule 28), and for no longer than for records.
+// place validates the leader epoch and the offset, and fills in the partition's watermarks. Once the next leader may be
+// serving, the watermarks here may be stale (rule 28). It then returns ErrMoving, and the fetch waits up to hintWait to
+// learn the next leader.
 func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// remains is what can still be read of a partition that is offline: everything below its first hole (rule
-// 38). Nothing is appended, and nobody learns an end: what lies behind is an error and never an empty answer.
+// remains is what can still be read of an offline partition: everything below its first hole (rule 38). The partition
+// accepts no appends. A read at or past the hole gets an error and never an empty response, which a consumer would take
+// for the end of the log.
 type remains struct {
 	logStart int64
 	end      int64 // of what can be read; the hole begins there

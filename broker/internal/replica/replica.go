@@ -14,6 +14,14 @@ import (
 )
 
 // Replica is one range of a stream that this broker leads, from opening to closing, whatever the stream holds.
+//
+// weir keeps no follower replicas, so a Replica is always the leader, for exactly one leader epoch. The Manager creates
+// it and runs open once, which moves it from partOpening to one of the other phases for good. It opens only after the
+// state at the start of its range has been restored, so that it recognizes the retries of batches that its predecessor
+// stored (rule 26).
+//
+// Request tasks read phase without a lock. A move, a deletion or a shutdown may call close at any time, also during the
+// opening. openMu ensures that either open sees that the replica has ended, or close cancels the opening.
 type Replica struct {
 	Index   int32 // of the partition
 	Epoch   int32
@@ -27,7 +35,7 @@ type Replica struct {
 	kind     *streamKind
 	logStart int64
 	givenUp  int       // accepted losses of the stream, when the replica was created
-	since    host.Time // when this broker saw that it is to serve it
+	since    host.Time // when this broker learned that it is to lead the range
 
 	opened      openGate      // open has ended, with its error
 	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening
@@ -66,14 +74,14 @@ func (g *openGate) Wait(sc *host.Scope) error {
 	return nil
 }
 
-// partPhase is how far the opening of a part has come.
+// partPhase says whether a replica is still opening and, if not, how its opening ended.
 type partPhase = uint32
 
 const (
 	partOpening partPhase = iota
 	partOpen
 	partBroken // its bytes cannot be read
-	partFailed // or it was closed meanwhile
+	partFailed // the opening failed for another reason, or the replica was closed first
 )
 
 // TopicID returns the id of the replica's topic.
@@ -192,12 +200,13 @@ func (r *Replica) end(sc *host.Scope, reason error) error {
 	return err
 }
 
-// seal implements leaver.
+// seal implements leaver. It drains the machine and waits for its tasks before it seals the stream, so that the
+// snapshot describes exactly the records below the returned end.
 func (r *Replica) seal(sc *host.Scope) (int64, []byte, error) {
 	r.Machine.Drain()
 	if r.phase.Load() == partOpening {
 		probe.Hit(probe.BrokerMoveOpening)
-		r.close(ErrNotLeader) // what it waits for may never come; the next owner waits as well
+		r.close(ErrNotLeader) // the opening may wait indefinitely for its state, and must not block the move
 	}
 	if open, err := r.awaitIdle(sc); !open || err != nil {
 		return r.Start, nil, err

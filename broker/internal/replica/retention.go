@@ -46,8 +46,13 @@ type partRetention struct {
 	warned  bool           // about a future timestamp
 }
 
-// retentionTask enforces retention on the partitions that this broker serves. The offsets topic has no parts, so it
-// never expires. It passes the compacted partitions that it visits on to the compaction task, which the first starts.
+// retentionTask is the task "broker.retention". It enforces retention.ms and retention.bytes on the record partitions
+// that this broker leads, and expires idle producers. The logs of coordinators, such as the offsets topic, are not
+// Partitions, so it never trims them.
+//
+// Each trim names the versions of the topic's and the cluster's settings that it was decided under, so a delayed trim
+// cannot enforce a limit that has since been raised (rules 36 and 58). The task passes the compacted partitions that it
+// visits on to the compaction task, and starts that task when it meets the first.
 type retentionTask struct {
 	ps    *Partitions
 	every time.Duration

@@ -17,6 +17,8 @@ type change struct {
 }
 
 // schedule decides when replicas open and close relative to the publication of a change.
+//
+// Only the Manager's follow task calls it, or the starting task before that runs.
 type schedule interface {
 	// continues reports whether v describes the same range as was, and whether its replica stays.
 	continues(was *Assignment, v *metadata.Partition) (same, keep bool)
@@ -133,7 +135,8 @@ func (mgr *Manager) beginOpening(replicas []*Replica) {
 	}
 }
 
-// retire closes replicas whose ranges have ended. The view already names their next leaders.
+// retire closes the replicas whose ranges have ended. Call it after the change is published, so that the errors of
+// their parked requests can name the next leaders.
 func (mgr *Manager) retire(replicas []*Replica) {
 	for _, r := range replicas {
 		if r.kind == mgr.records {

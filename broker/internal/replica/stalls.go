@@ -24,7 +24,11 @@ const (
 	stallsMax = 4096
 )
 
-// stalls tracks the offsets that consumers ask for in vain, whatever the cause.
+// stalls tracks the offsets that consumers keep requesting without getting records, whatever the cause: an offline
+// partition, an object that does not load, or a transaction that never ends. The broker's health report counts them, so
+// that a stuck consumer does not go unnoticed on a broker that otherwise looks well.
+//
+// Every fetch calls observe. A successful read takes mu only while the table has entries.
 type stalls struct {
 	h       host.Host
 	tracked atomic.Bool // the table is not empty; most fetches look no further

@@ -13,20 +13,25 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// Deletion in a cluster (PROTOCOL rule 37). A topic has many owners, and one command cannot name what all of them
-// say. So each stops appending and closes its ranges for nobody, which is its confirmation; whoever sees none open any
-// more, or only such whose owners were fenced, deletes the topic.
+// Deleting a topic in a cluster takes two steps (rule 37), because its partitions have many leaders, and none of them
+// may acknowledge a record once the name is free again. First, each leader stops appending and closes its ranges
+// without a successor, which is its confirmation. Then a broker that sees no range left with a live leader other than
+// itself proposes DeleteTopic.
 
 const (
-	// deletingAgain is how long a deletion waits for news before it looks again.
+	// deletingAgain is how long a deletion waits for a change of its topic before it checks again anyway.
 	deletingAgain = time.Second
-	// deletingLate is how long it waits for the broker that should end it. That one may be live and yet do nothing: it
-	// starts, again and again, or a hole keeps this one from closing a range.
+	// deletingLate is how long a broker waits for the first live broker to propose DeleteTopic before it does so
+	// itself. That broker may be live and yet do nothing, because it keeps restarting, or because it is waiting for a
+	// range that a hole keeps this broker from closing.
 	deletingLate = 5 * time.Second
 )
 
 // topicNews wakes the task that deletes a topic when that topic changes. If each waited for any change of metadata,
 // deleting thousands of topics would take millions of wakeups.
+//
+// The follow task calls announce, and the topic's task "broker.delete" calls wait. The index makes a change that is
+// announced before the wait count too.
 type topicNews struct {
 	mu      host.Mutex
 	changed host.Cond
@@ -103,7 +108,7 @@ func (mgr *Manager) deleteTopic(sc *host.Scope, t *Topic, news *topicNews) error
 	}
 }
 
-// sealDeleted closes the ranges of a topic that this broker owns, for nobody.
+// sealDeleted closes the ranges of t that this broker leads, and opens no successors.
 func (mgr *Manager) sealDeleted(sc *host.Scope, t *Topic) error {
 	var owned []metadata.Partition
 	mgr.meta.Read(func(s *metadata.State) {
@@ -143,8 +148,8 @@ func (mgr *Manager) sealDeletedRange(sc *host.Scope, r *Replica, v *metadata.Par
 type deletion struct {
 	index uint64
 	gone  bool
-	ready bool // no owner can append any more, but for this broker, which does not
-	first bool // it is this broker that says so
+	ready bool // no other broker leads a range, and this one has stopped appending
+	first bool // this broker is the first live one, and so proposes DeleteTopic without delay
 }
 
 func (mgr *Manager) deletion(id metadata.UUID) (d deletion) {

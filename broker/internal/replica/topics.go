@@ -15,6 +15,10 @@ import (
 )
 
 // Topics is the view of metadata that requests use. It lags behind metadata until the Manager publishes a change.
+//
+// The Manager publishes a change by replacing whole Topic values under mu, and never modifies a published one. So a
+// request can look a topic up and then use it without a lock. A request that must see the effect of an earlier command
+// calls AwaitApplied or CatchUp first; otherwise a topic that was just created could seem not to exist.
 type Topics struct {
 	h         host.Host
 	settings  *clustersettings.View
@@ -137,8 +141,9 @@ func (ts *Topics) Live(name string) *Topic {
 	return nil
 }
 
-// PendingID returns the id of a topic that metadata has and this broker does not serve yet: it has just been created,
-// and its partitions wait for room. To say that it does not exist would contradict who was told that it does.
+// PendingID returns the id of a topic that is in metadata, even if this view does not show it yet, as when a new
+// topic's partitions are waiting for WAL space. Reporting such a topic as unknown would contradict the response to its
+// creation.
 func (ts *Topics) PendingID(name string) (id metadata.UUID, found bool) {
 	ts.meta.Read(func(s *metadata.State) {
 		t, ok := s.TopicByName(name)
@@ -164,7 +169,7 @@ func (ts *Topics) install(next, gone []*Topic, index uint64) {
 	ts.followedLocked()
 }
 
-// advance tells that requests see metadata at index: nothing that they see has changed.
+// advance records that the view is current as of metadata index, when no topic has changed.
 func (ts *Topics) advance(index uint64) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -172,7 +177,7 @@ func (ts *Topics) advance(index uint64) {
 	ts.follows.Broadcast()
 }
 
-// showBroken has requests see that a part could not be opened.
+// showBroken publishes that a replica has failed to open, unless the view has replaced that replica meanwhile.
 func (ts *Topics) showBroken(p *Replica) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -220,15 +225,16 @@ func (ts *Topics) AwaitGone(sc *host.Scope, id metadata.UUID) error {
 	return nil
 }
 
-// Refresh waits until requests see what metadata says now. When sc ends first, the caller finds out by itself.
+// Refresh waits until the view has caught up with this broker's copy of the metadata. It returns silently if sc ends
+// first.
 func (ts *Topics) Refresh(sc *host.Scope) {
 	var index uint64
 	ts.meta.Read(func(s *metadata.State) { index, _ = s.Index() })
 	_ = ts.AwaitApplied(sc, index)
 }
 
-// CatchUp waits until requests see what the controllers have answered to anybody. Alone they do, but for what the
-// follow task is at.
+// CatchUp waits until the view shows every command that the controllers have acknowledged to any node, as a
+// linearizable read needs. A standalone broker's metadata is always current, so it waits only for the follow task.
 func (ts *Topics) CatchUp(sc *host.Scope) error {
 	until := ts.h.Now().Add(session.CatchUpMax)
 	index, err := ts.member.SyncUntil(sc, until)

@@ -25,6 +25,10 @@ type trim struct {
 
 // trimmer raises log start offsets for retention and DeleteRecords. Metadata trims only up to a checkpoint (rule 36),
 // so a trim beyond it takes an upload and a second attempt.
+//
+// A partition takes its new log start offset from metadata after the command is applied, never from the request. So a
+// failover cannot bring back records that a client has seen as deleted. Any task may call apply. The uploads run in the
+// task "broker.trim.upload", and mu guards only the request for one.
 type trimmer struct {
 	ps *Partitions
 
@@ -87,7 +91,8 @@ type unconfirmedTrim struct {
 	settingsVersion uint64
 }
 
-// noteUnconfirmed has retention repeat the entries of cmd. They are in the order of the trims that they were made for.
+// noteUnconfirmed records the entries of cmd, whose outcome is unknown, so that the retention task proposes them again.
+// The entries must be in the same order as trims.
 func noteUnconfirmed(trims []trim, cmd *metadatapb.TrimStreams) {
 	entries := cmd.GetEntries()
 	for _, x := range trims {
