@@ -9,6 +9,9 @@ import (
 
 // sizeEstimate bounds the size of a snapshot of the state from above: the size of the last one that was encoded, plus
 // the most that the commands since then can have added. The raft task owns it.
+//
+// The controller needs the size to refuse commands before a snapshot would no longer fit its log. Measuring it means
+// encoding the whole state, which is too expensive to do for every command.
 type sizeEstimate struct {
 	measured int64
 	index    uint64        // of the state that was measured

@@ -14,6 +14,11 @@ import (
 // snapshotter takes snapshots without stalling the raft task, which owns it. The raft task only clones the state.
 // Another task encodes the clone, and the WAL's commit task writes the result between the batches of entries. A
 // snapshot that was needed only for its size, or for a lagging member, is not written.
+//
+// A stalled raft task would send no Raft heartbeats, so encoding a large state there could cause an election. There is
+// at most one job at a time, and it passes through encoding, writing and trimming; each call of advance takes it as far
+// as it can. The log is trimmed only after the whole snapshot is durable, so a crash at any point leaves the previous
+// snapshot and the entries after it.
 type snapshotter struct {
 	h    host.Host
 	disk *disklog
@@ -137,7 +142,7 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 	return err
 }
 
-// offer makes an encoded state available to brokers, which saves encoding another for them.
+// offer makes an encoded state available to brokers that ask for a snapshot, so that none has to be encoded for them.
 func (s *snapshotter) offer(snap chunk) {
 	if s.serves {
 		s.state = api.Part{Index: snap.index, Total: uint64(len(snap.data)), Data: snap.data}

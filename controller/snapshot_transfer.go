@@ -43,7 +43,12 @@ func (p *peers) sendSnapshot(sc *host.Scope, addr string, m *raftpb.Message) err
 
 func checksum(p []byte) uint32 { return crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli)) }
 
-// snapshotReceiver reassembles one message at a time. A first chunk replaces any transfer in progress.
+// snapshotReceiver reassembles a Raft snapshot that the leader sends in chunks, one transfer at a time. A first chunk
+// replaces any transfer in progress. Every later chunk must continue the same message at the expected offset, and the
+// whole message must match its checksum. So the chunks of two leaders, or of a retry, are never mixed into one
+// snapshot.
+//
+// RPC handlers call add concurrently, and mu guards the other fields.
 type snapshotReceiver struct {
 	mu       host.Mutex
 	checksum uint32

@@ -8,8 +8,9 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// snapshotWriter appends one snapshot to the log and then trims the log. Only the raft task uses it, so chunks and
-// batches of entries have a defined order.
+// snapshotWriter appends one snapshot to the Raft log in chunks, and then trims the log. It trims only after the last
+// chunk is durable, because until then a restart needs the previous snapshot and the entries after it. Only the raft
+// task uses it, so chunks and batches of entries have a defined order.
 type snapshotWriter struct {
 	disk *disklog
 	st   *storage

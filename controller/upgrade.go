@@ -29,7 +29,9 @@ var errRosterChanged = fmt.Errorf("%w: a node is joining, leaving or restarting"
 // levelWait is how long the leader waits for a controller to report its level.
 const levelWait = 2 * time.Second
 
-// roster is the set of nodes whose support for a level was checked.
+// roster is the set of nodes whose support for a level was checked. The check takes RPCs, so it runs outside the raft
+// task. The raft task appends RaiseLevel only if the roster is still the whole cluster; otherwise a node with an older
+// binary could join between the check and the commit (rule 46).
 type roster struct {
 	level   metadata.Level
 	members []api.Member

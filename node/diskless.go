@@ -33,6 +33,10 @@ const cacheFile = "diskless"
 
 // disklessMode is a standalone server whose metadata is in the bucket. Its controller needs a Raft log, so each start
 // writes a new one from the journal.
+//
+// Every metadata change is in the bucket's journal before it is applied, so losing the data directory loses nothing
+// that was acknowledged. Opening the journal fences the previous server, whose next metadata write fails, so two
+// servers on one bucket cannot both change the metadata (rule 63).
 type disklessMode struct{ standaloneMode }
 
 func (n disklessMode) open(sc *host.Scope) (broker.Cluster, error) {

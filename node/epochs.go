@@ -28,10 +28,11 @@ var (
 	ErrReplaced = errors.New("node: another process has registered with this node id")
 )
 
-// releaseWarn is how often a broker says that the tasks of its last epoch have not ended.
+// releaseWarn is how often a node logs that the tasks of its broker's last epoch have not ended.
 const releaseWarn = 30 * time.Second
 
-// brokerRun is one epoch of the node's broker.
+// brokerRun is one epoch of the node's broker. Its tasks, files and memory all belong to life, so that the node can end
+// it as completely as a process exit would.
 type brokerRun struct {
 	*broker.Broker
 	life     *lifetime.Lifetime
@@ -42,6 +43,20 @@ type brokerRun struct {
 
 // brokerEpochs runs the node's broker. In a cluster it replaces a broker that was fenced with a new one (rule 55), as
 // a supervisor would replace the process, while the node's controller and its connections go on.
+//
+// At most one run is alive. A replacement takes these steps, in rejoin:
+//
+//	confirmFenced  current metadata must allow a return: the broker was not drained, abandoned or replaced
+//	release        every task of the old run has returned, and its files are closed
+//	readmit        the checks of a start pass again
+//	launch         the new run registers, recovers and serves
+//
+// The new run may resume the old run's WAL, so release must come first: a hung write could otherwise land in the
+// resumed WAL. confirmFenced keeps two processes with one node id from fencing each other for ever.
+//
+// The starting task calls start, and afterwards the task that runs watch is the only one that creates runs. RPC
+// handlers and other tasks read latest and served. mu orders a replacement against stop, so that no run starts to serve
+// after the node has begun to stop.
 type brokerEpochs struct {
 	n       *Node
 	cluster broker.Cluster // nil on a standalone server
@@ -153,7 +168,8 @@ func (e *brokerEpochs) watch(sc *host.Scope) {
 	}
 }
 
-// rejoin starts runs in place of one that has ended of cause, until one serves. Any other result ends the node.
+// rejoin replaces a run that has failed with cause, and repeats that until a new run serves. If it returns an error,
+// the node ends.
 func (e *brokerEpochs) rejoin(sc *host.Scope, run *brokerRun, cause error) error {
 	n := e.n
 	for ; cause != nil; cause = e.launch(run) {
@@ -199,7 +215,7 @@ func (e *brokerEpochs) mayBeFenced(run *brokerRun, cause error) bool {
 		errors.Is(cause, stream.ErrFenced)
 }
 
-// beginRejoin reports false if the node is stopping.
+// beginRejoin records that a replacement is in progress. It reports false if the node is stopping.
 func (e *brokerEpochs) beginRejoin() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -244,8 +260,8 @@ func (e *brokerEpochs) confirmFenced(sc *host.Scope, run *brokerRun, cause error
 	return nil
 }
 
-// release waits, for however long, until nothing of a run is left. Before that the node has no proof that the run is
-// dead (rule 8), and the kernel may still be writing from its memory.
+// release waits, without a deadline, until every task of a run has returned and its files are closed. Until then the
+// node has no proof that the run is dead (rule 8), and the kernel may still be writing from its memory.
 func (e *brokerEpochs) release(sc *host.Scope, run *brokerRun) (err error) {
 	h := e.n.h
 	for {

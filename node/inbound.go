@@ -14,8 +14,8 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// methodDialBack has a broker call the address in the request. The response is empty, and says only that it has tried:
-// a wrong address can lead to another node.
+// methodDialBack asks a broker to call the address in the request. The empty response says only that it has tried. The
+// requester must see for itself whether the call arrives, because a wrong address can lead to another node.
 const methodDialBack = rpc.BulkMethod | 25
 
 const (
@@ -34,15 +34,20 @@ var errNoWitness = errors.New("the broker has no lease, so it cannot take over")
 
 // inboundWatch takes a broker out of service while no node can connect to it and another can take over (rule 90). Its
 // heartbeats leave on its own connections, so the controllers would let it keep partitions that nobody can forward to.
+//
+// One task calls check every second. When the broker has received nothing for inboundSilence, that task asks the
+// brokers that could take over (its successors) to call it back. Only if they report having tried for dialBacksFailFor,
+// and no call has arrived, does it set unreachable. A successor that cannot be asked proves nothing, and any incoming
+// message resets the watch. Other tasks read only the two atomic flags.
 type inboundWatch struct {
 	n           *Node
 	suspected   atomic.Bool // health reports it
 	unreachable atomic.Bool // the broker renews no lease, and does not register again
 
 	// Used by run only.
-	failingSince host.Time // since when the successors have called in vain, or 0
-	errorsInARow int       // of asking them, which prove nothing
-	witness      int       // which successor to ask, counting round
+	failingSince host.Time // when the successors first called without reaching this broker, or 0
+	errorsInARow int       // failed requests to the successors, which prove nothing
+	witness      int       // selects the successor to ask, round robin
 }
 
 func (w *inboundWatch) register(n *Node) {
@@ -97,8 +102,9 @@ func (w *inboundWatch) check(sc *host.Scope) {
 	w.suspected.Store(w.failingSince != 0 && n.h.Now().Sub(w.failingSince) >= dialBacksReportAfter)
 }
 
-// nextWitnesses takes each successor in turn, because one that cannot dial out would blame every broker. After an
-// error it takes all: most may be behind the same firewall, and each would cost a timeout.
+// nextWitnesses returns the successors to ask. It normally takes one at a time, in turn, because a single broker that
+// cannot dial out would make every other look unreachable. After an error it takes all of them: most may be behind the
+// same firewall, and asking each in turn would cost a timeout.
 func (w *inboundWatch) nextWitnesses(successors []string) []string {
 	w.witness++
 	if _, held := w.n.Lease(); held && w.errorsInARow > 0 {

@@ -34,6 +34,12 @@ const (
 
 // isolationWatch sends a broker's clients elsewhere while it has no lease, unless they would fare no better there
 // (rule 89). A broker that is cut off cannot learn that it was fenced, and clients keep a connection that responds.
+//
+// One task calls check, and owns the fields. Once the lease has been expired for lapseTolerated, it asks the other
+// nodes for their health. If their responses show that the fault is shared, such as an election without a leader, the
+// clients stay: reconnecting would only add load. Otherwise, after isolatedChecks such rounds in a row, it suspends the
+// clients until the lease is back. Safety does not depend on it, because the WAL acknowledges nothing without the
+// lease.
 type isolationWatch struct {
 	n         *Node
 	lapsedAt  host.Time // 0 while the lease is held

@@ -84,8 +84,8 @@ func (p *peerLinks) logFailures() {
 	p.failing = len(failures) > 0
 }
 
-// abandonFenced ends the broker's calls to each broker that is fenced, until sc ends. A long poll at one that is cut
-// off would otherwise wait out its timeout, although its partition has a new leader (rule 89).
+// abandonFenced cancels this broker's calls to every broker that becomes fenced, until sc ends. A long poll at a broker
+// that is cut off would otherwise run to its timeout, although its partition already has a new leader (rule 89).
 func abandonFenced(sc *host.Scope, n *Node) {
 	var before []string
 	for n.h.Sleep(sc, fencedCheckEvery) == nil {

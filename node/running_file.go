@@ -20,9 +20,13 @@ const (
 	runningBytesMax = 256
 )
 
-// runningFile exists from a node's start to its orderly stop, and holds its own birth time (rule 57). A copy has
-// another one. The bucket cannot tell such a copy from the original, because records are acknowledged before it hears
-// of them. The file is only a guard: without it, or if it is corrupt, the node starts.
+// runningFile detects a data directory that was copied from a running node. Such a copy lacks the records acknowledged
+// since, and would reuse their offsets (rule 57). The bucket cannot tell it from the original, because records are
+// acknowledged before they reach the bucket.
+//
+// The file exists from a node's start to its clean stop, and contains its own creation time. A copy of the file has a
+// different creation time, which refuseCopy notices at the next start. The file is only a guard: if it is missing or
+// corrupt, the node starts.
 type runningFile struct{ n *Node }
 
 // running is the content of the file.

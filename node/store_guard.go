@@ -29,7 +29,14 @@ const (
 	saveTimeout = 5 * time.Second // of each request for the snapshot at a stop
 )
 
-// storeGuard keeps a node away from a store that is not its own, and backs the metadata up to the one that is.
+// storeGuard keeps a node from using an object store that is not its cluster's, or that is newer than its metadata, and
+// backs the metadata up to the right one. With the wrong store, a broker would recover an object WAL as empty. With
+// outdated metadata, it would reuse object keys and delete live objects as garbage (rule 48).
+//
+// The node registers no broker and writes nothing to the store until the check has passed, which sets verified. The
+// starting task runs the check, or a background task on a controller-only node, and a fenced broker repeats it before
+// it registers again. If another copy of the cluster takes over the store later, revoke clears verified and ends the
+// node.
 type storeGuard struct {
 	n        *Node
 	guard    bucket.Guard

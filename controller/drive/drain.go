@@ -5,8 +5,13 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// drain is one draining broker. It keeps the result of scanning the broker's partitions across plans, so that the cost
-// of a plan does not grow with their number.
+// drain is the controller leader's progress in moving all partitions off one draining broker. It keeps the result of
+// scanning the broker's partitions from one plan to the next, so that the cost of a plan does not grow with their
+// number.
+//
+// The backlog is only a hint: each partition is checked against current metadata before its move is proposed, and the
+// partitions are scanned again when the backlog is empty. So a new leader, which starts without it, loses nothing. Only
+// the task that makes the plans uses it.
 type drain struct {
 	owner   Epoch
 	backlog []uint64 // streams of the last scan that no plan has considered yet
@@ -16,7 +21,7 @@ type drain struct {
 	scanned bool // the backlog was refilled
 }
 
-// drains begins moves of what draining brokers own, within the limits of Config.
+// drains plans the moves of the partitions that draining brokers lead, within the limits of Config.
 func (p *planner) drains() {
 	moving, all := map[int32]int{}, 0
 	for _, m := range p.hall.moves {

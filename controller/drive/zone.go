@@ -8,10 +8,12 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// A cloud volume attaches only in its own zone, which the rack stands for. Other volumes are reachable from every rack,
-// and the leader cannot tell the two kinds apart, so a recoverer elsewhere gets a turn too.
+// A cloud volume can be attached only in its own zone, which is the rack of its WAL. Other kinds of volume are
+// reachable from every rack, and the controller leader cannot tell the kinds apart. So it prefers a recoverer in the
+// WAL's zone, but gives one in another zone a turn too.
 
-// shortTurns is how many turns of a recoverer that is probably in the wrong zone fit into Config.RecoverDeadline.
+// shortTurns divides Config.RecoverDeadline into the shorter deadline for a recoverer that is probably in the wrong
+// zone.
 const shortTurns = 12
 
 // inZone reports whether a broker is likely to reach w: it is in w's rack or, without racks, created w.
@@ -19,7 +21,8 @@ func inZone(w metadata.WAL, broker int32, rack string) bool {
 	return rack == w.Rack && (rack != "" || broker == w.Broker)
 }
 
-// recoverers returns the brokers that may recover w: the seats and, if its zone has none, the brokers that drain there.
+// recoverers returns the brokers that may recover w: those that can take partitions and, if none of them is in w's
+// zone, also the draining brokers there.
 func (h *hall) recoverers(w metadata.WAL) []metadata.Seat {
 	list := slices.Clone(h.list)
 	elsewhere := func(x metadata.Seat) bool { return x.Rack != w.Rack }
@@ -29,12 +32,13 @@ func (h *hall) recoverers(w metadata.WAL) []metadata.Seat {
 	return append(list, slices.DeleteFunc(slices.Clone(h.draining), elsewhere)...)
 }
 
-// releaseWait is how long a closed range vouches for a recoverer in another zone, unless it has only uploads left.
+// releaseWait is for how long closing a range counts as proof that a recoverer in another zone has the volume. The
+// limit does not apply once the recoverer has only uploads left.
 const releaseWait = 5 * time.Second
 
-// reached reports whether the recoverer has closed a range, and so has the volume. Ranges also go with deleted topics.
-// Others can close them too, which shows when the recoverer closes no more, or does not release a WAL that has nothing
-// left.
+// reached reports whether the recoverer appears to have attached the volume, because a range on the WAL has been
+// closed. Ranges that disappeared with a deleted topic do not count. Something other than the recoverer may have closed
+// the range, so the proof expires after releaseWait if ranges are still open, or if an empty WAL has not been released.
 func (p *planner) reached(w metadata.WAL, x *recovery) bool {
 	if p.now >= x.since.Add(releaseWait) && (x.open > 0 || len(p.s.Owed(w.ID)) == 0) {
 		return false
@@ -48,8 +52,9 @@ func (p *planner) reached(w metadata.WAL, x *recovery) bool {
 	return x.open < existing
 }
 
-// bringHome gives w to a broker in its zone if its recoverer is elsewhere and has not shown that it reaches the volume.
-// If every broker there has had a turn, it reports the recoverer as misplaced instead.
+// bringHome reassigns w to a broker in its zone if its recoverer is in another zone and has not shown that it can
+// attach the volume. asked says that it has planned that command. If every broker in the zone has been tried already,
+// it reports the recoverer as misplaced instead.
 func (p *planner) bringHome(w metadata.WAL, x *recovery) (asked, misplaced bool) {
 	holder, _ := p.s.Broker(w.Holder)
 	if w.OfObjects() || inZone(w, holder.ID, holder.Rack) || p.reached(w, x) {
