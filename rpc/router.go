@@ -42,9 +42,13 @@ type RouterConfig struct {
 	Member func(addr string) bool
 }
 
-// Router takes a node's connections round failed links. When a Pool's connection fails or falls silent, the Router
-// probes the peer directly and through the relays. While only a relay reaches the peer, all Pools that share the Router
-// connect through it. A nil Router always connects directly.
+// Router routes a node's connections around failed network links, so that one broken link does not stop the traffic
+// between two healthy nodes. When a Pool's connection fails or falls silent, the Router probes the peer directly and
+// through the relays. While only a relay reaches the peer, all Pools that share the Router connect through it.
+//
+// A peer has one path at a time. A Pool changes paths by closing its connection, so a request never travels by two of
+// them (rule 90). The Pools' tasks and the Server's relaying tasks call the Router, and each doubtful peer has a task
+// that probes it. A nil Router always connects directly.
 type Router struct {
 	h   host.Host
 	cfg RouterConfig

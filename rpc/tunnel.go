@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// tunnelShare divides a Server's connections into those that tunnels may take, so that they never keep heartbeats out.
+// tunnelShare limits tunnels to a quarter of a Server's connections, so that they never crowd out heartbeats.
 const tunnelShare = 4
 
 // addrBytesMax holds the longest DNS name and a port.

@@ -12,7 +12,13 @@ import (
 // Spare is memory from host.Disk.Memory that no lifetime uses, by size. The real host cannot unmap it.
 type Spare map[int][][]byte
 
-// Lifetime tracks what is started, opened and allocated through its Host. It is safe for concurrent use.
+// Lifetime tracks the tasks, files and memory that are started, opened and allocated through its Host. A node gives
+// each broker epoch one, so that it can replace a fenced broker without restarting the process.
+//
+// End closes the files and gives up the memory only after the last task has returned. Otherwise a delayed write of the
+// old epoch could land in a WAL that the new one has resumed, or send from a buffer that it has reused (rule 55). Any
+// task may use the Host and call Run. End must be called from a task outside the lifetime, because it waits for all
+// tasks inside.
 type Lifetime struct {
 	below  host.Host
 	scope  *host.Scope
