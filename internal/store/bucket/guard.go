@@ -48,7 +48,12 @@ type View struct {
 	Sync func(*host.Scope) error
 }
 
-// Guard decides whether a node may use a store.
+// Guard decides whether a node may use an object store. Verify rejects a store that is not the cluster's, and metadata
+// that is older than the store (rule 48). ClaimEpochs writes one conditional object for each broker epoch, so that two
+// copies of the metadata cannot both write under the same epoch and overwrite each other's objects (rule 49).
+//
+// The node calls Verify and ClaimEpochs when it starts or registers again, and the Publisher claims epochs while its
+// controller leads. They may run concurrently: a claim can be repeated, and claimed only saves requests.
 type Guard struct {
 	Bucket
 	Standalone bool

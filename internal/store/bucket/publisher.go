@@ -26,6 +26,13 @@ type Controller interface {
 }
 
 // Publisher writes the marker and the snapshots while its controller leads. It writes nothing for an idle cluster.
+//
+// The snapshots are what a restore starts from. The Publisher records a snapshot in metadata only after the store has
+// it, and that record is what allows the collector to delete the objects destroyed before it. So a restore never finds
+// that an object which its snapshot refers to was deleted (rule 50, which has one exception for a full store).
+//
+// It also checks regularly whether a copy of the cluster or a restore has taken over the store. The task that calls Run
+// owns all its fields.
 type Publisher struct {
 	Guard      *Guard
 	Controller Controller

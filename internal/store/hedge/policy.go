@@ -36,7 +36,9 @@ func (l *latencies) class(size int64) *latency {
 	return &l[min(bits.Len64(uint64(size)>>18), len(l)-1)]
 }
 
-// policy decides when a request is slow and whether it may be hedged.
+// policy decides when a request counts as slow, from the measured latency of requests of a similar size, and whether it
+// may be hedged. When the whole store or the link is slow, hedging every request would only add load, so hedges come
+// out of a token bucket and pause after two slow responses in a row. All calls of one Store share it.
 type policy struct {
 	mu          host.Mutex // guards the fields below
 	puts, gets  latencies

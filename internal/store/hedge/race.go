@@ -25,7 +25,12 @@ func (a *attempt) answered() bool {
 	return a.err == nil || objectstore.Definite(a.err) && !errors.Is(a.err, objectstore.ErrTerminal)
 }
 
-// race is one call with its attempts.
+// race is one store call with its attempts: the original request and its hedges. The caller's task runs it and makes
+// every decision. Each attempt runs in a task of its own, which only adds the attempt to finished.
+//
+// At most two attempts are live: kept and latest. The first definite response decides the call, and a transient error
+// of one attempt does not end the call while the other may still succeed. So one stuck connection costs an append the
+// hedge delay instead of a full request timeout.
 type race struct {
 	h         host.Host
 	policy    *policy

@@ -19,7 +19,11 @@ import (
 // ErrFenced is returned by Append once another server has opened the journal.
 var ErrFenced = errors.New("another server has taken over the metadata journal")
 
-// Journal appends to a journal that it has taken over. One task calls Append.
+// Journal appends to a metadata journal that this server has taken over. Each record is one conditional PUT at the next
+// sequence number, so of two servers only one can write it, and the loser learns that it is fenced (rule 63).
+//
+// One task of the controller calls Append, before it applies the entries. Append starts a second task from time to
+// time, which stores a snapshot and deletes old records; compacting admits one such task at a time.
 type Journal struct {
 	b      bucket.Bucket
 	head   Head
@@ -53,7 +57,8 @@ func Open(sc *host.Scope, b bucket.Bucket, head Head) (*Journal, *metadata.State
 	return j, r.state, nil
 }
 
-// put stores rec unless its key is taken, and then returns the other writer's record.
+// put stores rec unless its key is taken. If another writer has taken the key, put returns that writer's record. If
+// this writer has, an earlier attempt succeeded without a response, and that counts as success.
 func (j *Journal) put(sc *host.Scope, rec record) (rival *record, err error) {
 	err = j.b.Store.PutIfAbsent(sc, j.head.key(recordsDir, rec.Sequence), objectstore.BytesBody(rec.encode()))
 	if !errors.Is(err, objectstore.ErrExists) {
@@ -96,6 +101,8 @@ func (j *Journal) Append(sc *host.Scope, entries []api.Entry, state func() *meta
 	return nil
 }
 
+// commit makes one attempt to store rec. It checks for the pruned mark after the PUT, not before: a successor may have
+// used and deleted the key while this writer was paused, and the PUT then succeeds although no replay will read it.
 func (j *Journal) commit(sc *host.Scope, rec record) error {
 	rival, err := j.put(sc, rec)
 	if err != nil {

@@ -30,7 +30,9 @@ var ErrDamaged = errors.New("the metadata journal in the object store is incompl
 // errPruned means that records which a replay needed may have been deleted. It counts as a missing object.
 var errPruned = fmt.Errorf("the records after the snapshot were pruned: %w", objectstore.ErrNotFound)
 
-// replay is the state of a journal up to some record.
+// replay is one attempt to rebuild the metadata from the newest intact snapshot and the records after it. It belongs to
+// one task. A running server may delete those records meanwhile, which would look like the end of the journal, so the
+// result counts only if the segment at which the replay began is still not marked as pruned afterwards.
 type replay struct {
 	b     bucket.Bucket
 	head  Head

@@ -16,7 +16,9 @@ import (
 // errStale reports that a job's inputs were replaced or deleted while it ran. The next round plans again.
 var errStale = errors.New("merge: the inputs have changed")
 
-// job stores the outputs of one plan and commits them.
+// job carries out one merge plan, in one task: it stores the output objects, proposes ReplaceObjects, and releases its
+// object keys. Outputs are stored before the proposal, so metadata never refers to a missing object. The job deletes
+// its outputs only if it has proposed nothing, because a proposal that timed out may still be applied.
 type job struct {
 	*Broker
 	plan

@@ -23,7 +23,13 @@ type Counters struct {
 	WrittenBytes atomic.Uint64 // of copies and manifests
 }
 
-// Merger runs merge jobs on one broker.
+// Merger runs the merge jobs of one broker, which combine small objects and reclaim the space of deleted records.
+// Without them, the metadata would grow with every upload.
+//
+// Run starts two tasks: one for the regular rounds, and one for tiers that overflow. A job claims its input objects
+// under mu, so that the two do not work on the same input. That only avoids wasted work. Safety comes from metadata,
+// which moves only the references that still point at an input, so a late job cannot bring back replaced data
+// (rule 43).
 type Merger struct {
 	cfg      Config
 	broker   Broker

@@ -33,6 +33,10 @@ type Result struct {
 	Transactions
 }
 
+// run is one restore, in the task that calls Run. Its steps have a fixed order (rule 51). It claims a broker epoch
+// before it lists the bucket, so that a cluster that is still running stops and old data directories are refused. It
+// stores the rebuilt state before returning it, so that a second restore cannot hand out the same epochs and offsets
+// again.
 type run struct {
 	bucket.Bucket
 	Result

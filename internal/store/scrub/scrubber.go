@@ -37,7 +37,13 @@ type Counters struct {
 	VerifiedBytes atomic.Uint64
 }
 
-// Scrubber is the scrub of one broker.
+// Scrubber finds the objects that the store has lost or corrupted, and records them in metadata, so that an operator
+// learns of a loss while the object may still be recoverable. Each broker has one.
+//
+// Any task whose read fails calls Suspect, and so do the two background passes. Only the task that runs Tend checks
+// suspects and proposes records. It records a loss only after a direct read has failed and the store has then returned
+// the cluster's marker, so an outage or a deliberate deletion does not pass for a loss (rule 59). mu guards suspects
+// and harmless, and is not held during I/O.
 type Scrubber struct {
 	Counters Counters
 	cfg      Config
@@ -81,7 +87,8 @@ func (s *Scrubber) Run(sc *host.Scope) error {
 	return tasks.Wait()
 }
 
-// Suspect has an object checked soon. hints are extents in it; a root needs none. It does not block.
+// Suspect queues an object for a check. hints are extents in the object, by which the check finds it below a manifest;
+// a root object needs none. It does not block.
 func (s *Scrubber) Suspect(id metadata.ObjectID, hints []metadata.Extent) {
 	s.suspected.Store(true)
 	s.mu.Lock()
@@ -160,7 +167,7 @@ func (s *Scrubber) noteHarmless(id metadata.ObjectID) {
 	s.harmless[id] = true
 }
 
-// known reports whether there is nothing to learn from a suspicion of the object.
+// known reports whether the object is already recorded as lost, queued for a check, or known to be no longer needed.
 func (s *Scrubber) known(id metadata.ObjectID) (known bool) {
 	s.cfg.Meta.Read(func(state *metadata.State) { known = state.HasLoss(id) })
 	s.mu.Lock()

@@ -26,7 +26,16 @@ const (
 
 var errAborted = fmt.Errorf("no response since the object store's outage: %w", host.ErrTimeout)
 
-// Store is an object store that watches for outages. It belongs below the retries.
+// Store wraps an object store and detects its outages, so that a broker can report them and decide whether to give up
+// its lease (rule 54). It belongs below the retries, so that it sees each attempt. It has three states:
+//
+//	responding  calls get responses, or there are none
+//	silent      calls have had no response since the time in silent; after probeAfter, a task sends probes
+//	down        a probe has failed too; only this counts as an outage, so one slow call does not
+//
+// Any response ends the silence and the outage. After a long outage it also cancels the calls that began earlier, which
+// may be stuck on dead connections, so that their retries need not wait for a timeout. Any task may call the Store; mu
+// is not held during a call.
 type Store struct {
 	objectstore.Store
 	h       host.Host

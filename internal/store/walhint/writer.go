@@ -16,7 +16,12 @@ const (
 	retryDelay = time.Minute
 )
 
-// Writer keeps one hint file up to date. It is for one task at a time.
+// Writer keeps the hint file of one WAL up to date. The hint records how far the WAL is durable, so that a recovery can
+// tell a WAL that has lost its end from one that ends there (rule 56).
+//
+// A hint must never be ahead of the WAL, so call Record only after the sync. After a write error the Writer removes the
+// file, because a hint that has fallen behind could pass for complete. It has no lock, and one task at a time may use
+// it.
 type Writer struct {
 	h       host.Host
 	vol     host.Volume
