@@ -12,6 +12,10 @@ import (
 // consumerGroup is the live state of a KIP-848 group. It runs inside a machine, whose classic state is Empty meanwhile
 // and which keeps the offsets, the timer and the order of records. The live state is ahead of the log, so every
 // response waits for the group's latest record.
+//
+// Outside share groups, a partition has at most one owner, and is assigned again only after that member has revoked it
+// or left. So two members never have one partition at once. Each step collects its changes, and flush writes them as a
+// single record, so that a new coordinator never loads half of a step. The Coordinator's caller serializes all steps.
 type consumerGroup struct {
 	g         *machine
 	share     bool // see share.go
@@ -146,7 +150,8 @@ func (cg *consumerGroup) unindex(m *consumerMember) {
 	}
 }
 
-// admit says whether the state of m may become next. A nil m is a new member. A new group leaves room for others.
+// admit reports whether the state has room for m to become next. A nil m is a new member. The first member of a new
+// group gets a lower limit, which leaves room for existing groups.
 func (cg *consumerGroup) admit(m *consumerMember, next *memberState) Kind {
 	g := cg.g
 	more, limit := cg.growth+next.size(), g.room.limit()

@@ -58,6 +58,9 @@ func repeats(old, next Offset) bool {
 }
 
 // commitsInFlight indexes a group's commit records that are not durable yet.
+//
+// A new commit is compared with the newest offset in flight, if there is one, and not with the stored offset. Otherwise
+// a commit that returns to the stored offset would pass for a repeat, and the record in flight would then overwrite it.
 type commitsInFlight struct {
 	records int
 	newest  map[Part]offsetInFlight

@@ -19,14 +19,18 @@ const (
 	users
 )
 
-// Memory is the heap that all coordinators of a broker share. Any task may use it.
+// Memory is the heap budget that all coordinators of a broker share, so that clients cannot exhaust the broker's memory
+// by creating groups, transactional ids or sessions. Each partition reports its use through an Account, and asks that
+// for room before it grows. Any task may use Memory; its counters are atomic.
 //
-// Newcomers may fill seven eighths of it. The rest lets existing groups and producers go on.
+// New groups and producers ("newcomers") may fill seven eighths of it. The rest lets the existing ones go on. State
+// that is loaded after a move or a failover is never refused, even if it exceeds the limit.
 type Memory struct {
 	share clientmem.Share
 	used  [users]atomic.Int64
-	// inherited is what was in use when a partition was last loaded or newcomers last had room, or the least in use
-	// since. Its owners get room to go on even if it exceeds the limit, which falls as other client state grows.
+	// inherited is the use when a partition was last loaded or newcomers last had room, or the lowest use since then.
+	// Existing state may grow by an eighth of the limit beyond it, even if that exceeds the limit, which falls as other
+	// client state grows.
 	inherited atomic.Int64
 }
 
@@ -60,7 +64,7 @@ type Account struct {
 	census
 }
 
-// Set says how many bytes the owner holds now.
+// Set records how many bytes the account's owner holds now.
 func (a *Account) Set(bytes int) {
 	m := a.memory
 	m.used[a.user].Add(int64(bytes) - a.held)

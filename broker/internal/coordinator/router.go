@@ -27,6 +27,10 @@ func KeyPartition(key string, partitions int) int {
 }
 
 // Router finds the partitions of one internal topic, whose machines have the type M.
+//
+// A key always hashes to the same partition, so its coordinator is that partition's leader and moves with it. A Router
+// has no state of its own, and any task may use it. The machine that it returns may stop at any moment, and then fails
+// the request with ErrNotCoordinator.
 type Router[M replica.Machine] struct {
 	Name    string // of the topic
 	Member  *session.Member

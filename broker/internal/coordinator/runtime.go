@@ -16,7 +16,7 @@ import (
 // State connects an I/O-free state machine to a Runtime, which calls every method with its mutex held. K names the
 // unit that records and timers belong to, such as a group.
 type State[K any] interface {
-	// TimerFired follows Runtime.SetTimer.
+	// TimerFired is called once the time given to Runtime.SetTimer has come.
 	TimerFired(key K)
 	// Persisted reports, in the order of Runtime.Append, that a record is durable.
 	Persisted(key K, id uint64, record []byte)
@@ -28,8 +28,23 @@ type State[K any] interface {
 	DurableState() []byte
 }
 
-// Runtime runs a State on one partition of an internal topic, one record to an offset. Its task appends the records
-// and fires the timers. A type that embeds it and adds Restore and Serve is a replica.Machine. R is a response.
+// Runtime runs a coordinator's state machine on one partition of an internal topic, with one record at each offset. It
+// supplies what every coordinator needs and no state machine may do itself: the lock, the appends, the timers and the
+// responses that wait for them. A type that embeds it and adds Restore and Serve is a replica.Machine. K is the key of
+// State, and R is a response.
+//
+// Three kinds of task enter the State, always under mu:
+//
+//	requests               Do, Ask and Submit run in the caller's task, and may queue records with Append
+//	the runtime's task     fires the timers, and passes the queued records to the WAL without holding mu
+//	the WAL's commit task  reports each durable record to State.Persisted
+//
+// Records reach the log in the order of Append, and are reported in that order. A State that replies only from
+// Persisted or AfterDurable therefore never tells a client of a change that a failover could undo (rule 29).
+//
+// A move, a close or a failed append stops the runtime for good. Pending requests then fail with ErrNotCoordinator, and
+// their clients retry at the next coordinator. Records that were already in the WAL may still become durable. They go
+// to State.Replay, so that the snapshot for the next coordinator matches the log exactly.
 //
 // Append, SetTimer, Expect, Pending, Reply and AfterDurable need the mutex: call them from State, Begin, Do or Ask.
 type Runtime[K, R any] struct {
@@ -65,7 +80,8 @@ type barrier struct {
 	done  func(error)
 }
 
-// Windows are a coordinator's names for the time before a record is appended, and for that after it is durable.
+// Windows names the two moments at which the simulator may inject a fault into a coordinator: just before a record is
+// appended, and just after it is durable.
 type Windows struct{ Decided, Durable window.ID }
 
 // Init prepares the runtime of r, in replica.Kind.NewMachine. task names its task.
@@ -311,7 +327,7 @@ func (d *recordDraft[K, R]) Durable(err error) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	rt.durable++
-	if rt.stopped { // the next coordinator begins with it
+	if rt.stopped { // the record is in the log, so the next coordinator's opening state must include it
 		if err := rt.state.Replay(d.record); err != nil {
 			invariant.Fail(invariant.StateMatchesLog, "%s %v: our own record: %v", rt.task, d.key, err)
 		}

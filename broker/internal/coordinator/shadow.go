@@ -22,6 +22,10 @@ const foldBytesMin = 64 << 10
 
 // Shadow follows a coordinator's log as it is uploaded. It holds a snapshot and the records after it, which take a
 // fraction of the memory of a decoded Store. It implements replica.Outdater and stream.SharedShadow.
+//
+// A checkpoint must show the state at the end of its upload, whereas the running coordinator is further ahead. So the
+// Shadow replays the log separately, and shares nothing with the coordinator. It has no lock, because the stream engine
+// uses a shadow from one task at a time.
 type Shadow struct {
 	restore  func(snapshot []byte) (Store, error)
 	snapshot []byte

@@ -13,7 +13,14 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// groupPart is one partition of the offsets topic: it runs the groups that hash to it (group.Coordinator).
+// groupPart is one partition of the offsets topic, and the group coordinator of the groups that hash to it. It connects
+// the I/O-free group.Coordinator to a coordinator.Runtime: each request, timer and durable record becomes one step,
+// under the runtime's mutex, and carryOut turns the effects of that step into replies, appends and timers.
+//
+// A response that reports a write has waited for its record, and so for the fence and the lease. For any other
+// response, await checks afterwards that this broker still leads. Otherwise a coordinator that was replaced without
+// knowing it could tell a live member that it is unknown, or confirm a commit that the new coordinator never saw
+// (rules 28 and 29).
 type groupPart struct {
 	*replica.Replica
 	coordinator.Runtime[string, group.Result]
@@ -24,7 +31,7 @@ type groupPart struct {
 	// Guarded by the runtime's mutex.
 	coord   *group.Coordinator
 	account coordinator.Account
-	tellAt  host.Time // that the state is full is not said again before
+	tellAt  host.Time // the earliest time for the next warning that the state is full
 	effects []group.Effect
 	tenure  Tenure
 
@@ -34,7 +41,7 @@ type groupPart struct {
 // stateMax bounds one partition's state from feature level 5 on. Every checkpoint holds all of it.
 const stateMax = 128 << 20
 
-// fullAgain is how long it is not said again that a coordinator's state is full.
+// fullAgain is the time between two warnings that a coordinator's state is full.
 const fullAgain = 10 * time.Minute
 
 func (gs *Groups) now() group.Now {
@@ -78,7 +85,8 @@ func (g *groupPart) Serve() {
 	})
 }
 
-// firstGeneration skips a million generations for each accepted loss of state, within half of all there are.
+// firstGeneration returns the generation from which groups continue. The lost records of an accepted loss may have
+// issued generations, so each loss skips a million. The cap keeps the result within half the range of an int32.
 func (g *groupPart) firstGeneration() int32 {
 	var losses uint32
 	g.gs.member.Meta.Read(func(s *metadata.State) { losses = s.StateLosses(uint64(g.ID)) })
@@ -95,13 +103,15 @@ func (gs *Groups) groupConfig() group.Config {
 // maxState rises with the feature level. It reads the metadata, so a partition's mutex must not be held.
 func (gs *Groups) maxState() int { return min(gs.storage.MaxState(), stateMax) }
 
-// ask lets an event happen to a group and waits for the reply. A coordinator that others may have replaced does not
-// say what it takes for true, such as that a member is unknown: applications hear of that as a failed commit.
+// ask delivers an event to a group and waits for the reply. If another broker may have taken over, it returns
+// ErrNotCoordinator instead of a possibly stale result such as an unknown member, which applications would see as a
+// failed commit.
 func (g *groupPart) ask(sc *host.Scope, id string, ev func(group.Token) group.Event) (group.Result, error) {
 	return g.await(sc, g.submit(id, ev))
 }
 
-// submit is the first half of ask: the event has happened when it returns.
+// submit is the first half of ask. When it returns, the group has processed the event, so requests that one task
+// submits take effect in that order.
 func (g *groupPart) submit(id string, ev func(group.Token) group.Event) submission {
 	if host.Buggify(g.gs.h, "broker.group.tick") {
 		g.tickAll()
@@ -189,8 +199,9 @@ func (g *groupPart) await(sc *host.Scope, s submission) (group.Result, error) {
 	return res, err
 }
 
-// durableAnswer reports whether an answer tells of something done: what waited for the log was acknowledged under fence
-// and lease, and a member that has left would be unknown to whoever it asked again.
+// durableAnswer reports whether a response needs no further check of the lease, because it reports a completed change.
+// A commit or a deletion has waited for the log, which checks the fence and the lease. A member that has left must hear
+// of its success, because a retry would find the member unknown.
 func durableAnswer(r group.Result) bool {
 	switch r := r.(type) {
 	case group.CommitResult:
@@ -211,8 +222,8 @@ func (g *groupPart) step(id string, ev group.Event) {
 	g.carryOut()
 }
 
-// act lets the coordinator do something of its own accord; nothing if the part has stopped: whoever
-// coordinates next does it.
+// act runs a step that no request has asked for, and carries out its effects. It does nothing if the partition has
+// stopped, and leaves that work to the next coordinator.
 func (g *groupPart) act(do func(*group.Coordinator, group.Now, []group.Effect) []group.Effect) {
 	_ = g.Do(func() {
 		g.useCurrentTopics()
@@ -251,7 +262,7 @@ func (g *groupPart) memory() int {
 	return g.coord.Memory() + groups*indexGroupCost + offsets*indexOffsetCost
 }
 
-// tellFull says what an operator can do; the runtime's mutex is held.
+// tellFull logs that the state is full and what an operator can do about it. The runtime's mutex is held.
 func (g *groupPart) tellFull(e group.Full) {
 	now := g.gs.h.Now()
 	if now < g.tellAt {
@@ -266,7 +277,7 @@ func (g *groupPart) tellFull(e group.Full) {
 		"topic", replica.OffsetsTopic, "partition", g.Index, "bytes", e.Size, "limit", e.Limit)
 }
 
-// tickAll lets every group look at its time limits, which is right at any moment.
+// tickAll makes every group check its timeouts. An extra check is harmless at any moment, which the simulator tests.
 func (g *groupPart) tickAll() {
 	g.act(func(c *group.Coordinator, now group.Now, out []group.Effect) []group.Effect {
 		for _, id := range c.Store().Groups() {

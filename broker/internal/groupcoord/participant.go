@@ -74,6 +74,10 @@ func markerError(k group.Kind) error {
 }
 
 // TxnGuard ties a transactional commit to the state that its coordinator had before the transaction was verified.
+//
+// The transaction may end while its coordinator is being asked. If the group coordinator has meanwhile moved, or has
+// forgotten a marker, Commit fails and the producer retries. Otherwise it could store offsets for a transaction that no
+// further marker will resolve.
 type TxnGuard struct {
 	part  *groupPart
 	group string

@@ -76,7 +76,12 @@ const (
 // minRebalanceTimeout gives a member that asks for none the time to hear of a revocation.
 const minRebalanceTimeout = time.Second
 
-// Group is the live state of a streams group.
+// Group is the live state of a streams group, which is ahead of what the log has. An active task keeps its entry in
+// owners until its member has confirmed the revocation, and only then goes to another member. So two threads never
+// process one task at once (rule 68).
+//
+// The group coordinator calls it with its partition's mutex held. The package comment lists what that caller must store
+// before it responds.
 type Group struct {
 	header
 	coord    Coordinator
