@@ -20,6 +20,10 @@ type loadKey struct {
 
 // recentLoads finds a load that has timed out and arrives after its retry. It would take a new state epoch, and so
 // fence the very leader that sent it (rule 66). The zero value is ready.
+//
+// The leader numbers its attempts, and the state's owner remembers the highest number that it has seen from each. Two
+// maps take turns, so that an entry lasts at least loadMemory without a timestamp of its own. The mutex of the state
+// partition's runtime guards it.
 type recentLoads struct {
 	current, previous map[loadKey]uint64
 	rotateAt          host.Time
@@ -48,7 +52,7 @@ func (l *recentLoads) rotate(now host.Time) {
 	l.rotateAt = now.Add(loadMemory)
 }
 
-// forgetOldLoads frees what a burst of loads has left, when no further load comes.
+// forgetOldLoads frees the entries that a burst of loads has left behind. Without it, only the next load would.
 func (p *statePartition) forgetOldLoads() {
 	_ = p.Do(func() { p.loads.rotate(p.s.h.Now()) }) // a partition that has closed is freed whole
 }

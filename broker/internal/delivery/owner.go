@@ -46,7 +46,15 @@ func (stateKind) NewShadow(at int64, state []byte) (stream.Shadow, error) {
 // ForgetTopic implements replica.Kind. State is keyed by topic id, so a deletion need not wait for maintain to drop it.
 func (stateKind) ForgetTopic(*host.Scope, ...*replica.Topic) error { return nil }
 
-// statePartition is one partition of the state topic. It executes a command when that is durable.
+// statePartition is one partition of the state topic, which stores the delivery progress of the share groups and queues
+// that hash to it. Its leader is called the owner of that state.
+//
+// A request appends its command to the log, and the store executes the command only once it is durable, in Persisted.
+// So fencing is decided in log order, a replay reaches the same verdicts, and no caller hears of a change that a
+// failover could undo. The checks that depend on this broker's memory or on timing come before the append.
+//
+// Requests arrive in the tasks of RPC handlers, or of local callers, and Persisted runs in the WAL's commit task. All
+// use the store under the runtime's mutex.
 type statePartition struct {
 	coordinator.Runtime[string, []Result]
 	s *Service
@@ -65,7 +73,8 @@ type statePartition struct {
 	checked cleanup // used by the maintenance task only
 }
 
-// cleanup is a moment at which a statePartition had nothing of a deleted topic.
+// cleanup records the counters at the last check that found no state of a deleted topic. The maintenance task skips the
+// check until one of them has changed.
 type cleanup struct {
 	deleted  uint64 // streams of the cluster
 	commands uint64 // that the partition had executed
@@ -208,7 +217,8 @@ func (s *Service) maintain(sc *host.Scope) {
 	}
 }
 
-// forgetDeletedTopics leaves what fails to the next round.
+// forgetDeletedTopics drops the state of topics that no longer exist. After a failure, the next maintenance round tries
+// again.
 func (p *statePartition) forgetDeletedTopics(sc *host.Scope) {
 	var now cleanup
 	p.s.Member.Meta.Read(func(s *metadata.State) { now.deleted = s.Progress().Deleted })

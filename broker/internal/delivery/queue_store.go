@@ -47,6 +47,10 @@ type queueCommand struct {
 }
 
 // queueTable is the part of a store that holds queue groups.
+//
+// Its writes are changes, not whole states, so they must be applied exactly once and without a gap. Each names its
+// state epoch and a sequence number. A repeated number is a retry and changes nothing. A skipped number fences the
+// writer, which must then load the state again.
 type queueTable struct {
 	groups     map[QueueGroup]*queueGroupState
 	names      int // bytes of all, with their labels

@@ -17,7 +17,13 @@ const reorderWait = 250 * time.Millisecond
 
 var errOvertaken = errors.New("the queue's previous write has not arrived")
 
-// QueueWriter stores the changes of one partition of a queue group, until another loads it.
+// QueueWriter is the right to store the changes of one partition of a queue group. The partition's leader gets it from
+// Load. It lasts until the next Load, by this leader or a later one, and its writes then fail with ErrQueueFenced. So a
+// successful write also proves that no other leader has loaded the queue and begun to lease its messages (rule 77).
+//
+// One task at a time calls Prepare, which numbers the writes. From feature level 7 on, the functions that it returns
+// may run concurrently, so that each waits for only one WAL write. The state's owner appends them in the order of their
+// numbers (see awaitTurn).
 type QueueWriter struct {
 	q       *Queues
 	room    int // changes in one command
@@ -105,7 +111,8 @@ func (p *statePartition) awaitTurn(sc *host.Scope, c *queueCommand) error {
 	return nil
 }
 
-// noteQueued follows the append of a write. The runtime's mutex is held.
+// noteQueued records that write c is on its way into the log, and wakes the later writes that wait in awaitTurn. Call
+// it right after the append, with the runtime's mutex held.
 func (p *statePartition) noteQueued(c *queueCommand) {
 	epoch, sequence := c.stateEpoch, c.sequence
 	p.queued[epoch] = max(p.queued[epoch], sequence)

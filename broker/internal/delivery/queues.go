@@ -25,8 +25,9 @@ var (
 // queueCallsMax bounds a broker's commands in flight. It is below what the owners' endpoint admits.
 const queueCallsMax = 2048
 
-// QueueEpochsMax is how many leader epochs with records may follow a lost tail before the queue is next loaded. A
-// declared queue with records is loaded in each epoch.
+// QueueEpochsMax is how many of the log's latest leader epochs a load sends. The owner uses them to find out whether
+// the log has lost its tail, so at most this many epochs with records may pass between such a loss and the next load. A
+// declared queue with records is loaded in every epoch.
 const QueueEpochsMax = 16
 
 // Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
@@ -191,7 +192,8 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 	return out, nil
 }
 
-// dropExpiredQueueGroups leaves what fails to the next round.
+// dropExpiredQueueGroups appends a deletion for each named group that has expired, and does not wait for it. The
+// command carries the time, so it spares a group whose expiry is extended first.
 func (p *statePartition) dropExpiredQueueGroups() {
 	now := p.s.h.Wall().UnixMilli()
 	_ = p.Do(func() {

@@ -10,6 +10,11 @@ import (
 )
 
 // store is the state of one partition of the state topic. It implements coordinator.Store.
+//
+// It is deterministic: the same commands always lead to the same state and verdicts, on the owner and in every replay.
+// Each load or reset of a partition takes a new state epoch, and a write must name the current one. That fences a
+// former leader, whose late write would otherwise bring back records that consumers have since acknowledged. It has no
+// lock of its own.
 type store struct {
 	groups    map[string][]Entry // sorted by key; never empty
 	lastEpoch uint64             // state epochs are never reused, not even after a deletion
@@ -63,7 +68,8 @@ func (s *store) execute(c *Command) []Result {
 
 func (s *store) groupIDs() []string { return slices.Sorted(maps.Keys(s.groups)) }
 
-// change resets, loads or writes one share-partition.
+// change resets, loads or writes one share-partition. An entry without a state epoch is a load. It takes a new epoch,
+// and keeps the stored progress if there is any.
 func (s *store) change(c *Command, e Entry) Result {
 	var old Entry
 	at, found := find(s.groups[c.Group], e.Key)

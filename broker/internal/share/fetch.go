@@ -62,7 +62,11 @@ type Fetched struct {
 	partition *sharePartition
 }
 
-// fetch is one call of Session.Fetch.
+// fetch is one call of Session.Fetch, and runs in the request's task as a replica.Poller. A pass reads the log without
+// the service's mutex, and then takes it to lock the records that are still available.
+//
+// The first pass that acquires records ends the poll, because a further pass would discard a response whose records are
+// locked. If the fetch fails after that, giveBack undoes the acquisitions without counting a delivery.
 type fetch struct {
 	*FetchRequest
 	m         *Session
@@ -92,7 +96,7 @@ func (m *Session) Fetch(sc *host.Scope, req *FetchRequest) ([]Fetched, error) {
 	if f.records > 0 {
 		window.Enter(s.h, window.ShareAcquired)
 	}
-	// A leader that was replaced unawares may offer records that were acknowledged since (rule 28).
+	// A leader that has been replaced without knowing it could offer records that were acknowledged since (rule 28).
 	if err == nil && f.records > 0 && !s.Storage.HoldsFence(sc) {
 		err = replica.ErrNotLeader
 	}

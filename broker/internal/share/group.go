@@ -25,6 +25,13 @@ const (
 )
 
 // group is what one broker has in memory for a share group. It exists, with its task, while it is in use.
+//
+// Request tasks change its share-partitions in memory and add them to pending. The group's task, "broker.share.group",
+// is the only one that sends their loads and writes to the state's owner, one command at a time. So the writes of a
+// share-partition arrive in order, and all acknowledgements made during one command share the next.
+//
+// The service's mutex guards its state. A fetch holds reading while it uses the consumer, and acquires that before the
+// mutex.
 type group struct {
 	s  *Service
 	id string
@@ -61,6 +68,7 @@ func (s *Service) group(id string) *group {
 	return g
 }
 
+// recordsLoaded wakes the group's fetches when the read-ahead has loaded records that one of them may be waiting for.
 func (g *group) recordsLoaded() {
 	g.s.mu.Lock()
 	defer g.s.mu.Unlock()
@@ -207,7 +215,8 @@ func (g *group) findInitialOffsets(sc *host.Scope, batch []*sharePartition, c gr
 	})
 }
 
-// sweep expires sessions, locks and idle share-partitions. It reports false if that was the end of the group.
+// sweep expires sessions, locks and idle share-partitions. If nothing is left, it removes the group and reports false,
+// which ends the group's task.
 func (g *group) sweep() bool {
 	s := g.s
 	s.mu.Lock()

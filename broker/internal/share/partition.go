@@ -19,6 +19,11 @@ func limitsOf(c groupconfig.Config) queue.Limits {
 }
 
 // sharePartition is the delivery state of one partition for one group, during one leader epoch and one state epoch.
+//
+// It is loading until queue is set, then open, and ended for good once err is set. While it is open, each change of
+// progress raises sequence, and durable follows when that write is stored. An acknowledgement is confirmed only once
+// durable has reached its sequence, so a record whose acknowledgement was confirmed is not delivered again by the next
+// leader. A fenced write ends the share-partition, and the next fetch loads a new one. The service's mutex guards it.
 type sharePartition struct {
 	key         delivery.Key
 	leaderEpoch int32
@@ -52,8 +57,8 @@ func (g *group) partition(key delivery.Key, leaderEpoch int32) *sharePartition {
 	return p
 }
 
-// modify changes the queue of a loaded share-partition. It has changed progress written, and wakes the long polls if
-// other records can be acquired than before.
+// modify expires the locks of a loaded share-partition and applies change to its queue. It schedules a write if the
+// progress has changed, and wakes the long polls if records have become available. s.mu is held.
 func (g *group) modify(p *sharePartition, change func(*queue.Queue)) {
 	before, could := p.queue.Next()
 	p.queue.Expire(g.s.h.Now())
@@ -66,7 +71,7 @@ func (g *group) modify(p *sharePartition, change func(*queue.Queue)) {
 	}
 }
 
-// write has the current progress stored.
+// write schedules a write of p's current progress. s.mu is held.
 func (g *group) write(p *sharePartition) {
 	p.version = p.queue.Version()
 	p.sequence++

@@ -25,7 +25,8 @@ type Deps struct {
 	State      *delivery.Service
 }
 
-// Service is one broker's part in the delivery to share groups.
+// Service delivers the records of the partitions that this broker leads to the members of share groups. Request tasks
+// and the groups' tasks all work under its one mutex, and release that while they read the log or write the state.
 type Service struct {
 	Deps
 	h            host.Host

@@ -88,7 +88,10 @@ type SessionRequest struct {
 	Connection    *host.Scope // a session ends with the connection that opened it
 }
 
-// Session is the partitions that one member reads from this broker.
+// Session is a share session (KIP-932): the partitions that one member reads from this broker. Each request must carry
+// the next session epoch, so a repeated or reordered request is rejected. Closing the session releases the member's
+// records, so that others need not wait for their locks to expire. The group's task does that too when the connection
+// has ended or the session has been idle. The service's mutex guards it.
 type Session struct {
 	g          *group
 	member     string
@@ -103,8 +106,10 @@ type Session struct {
 	closed        bool
 }
 
-// subscription keeps a new reader from a share-partition that was already in memory until a write has succeeded. The
-// stored state may have been reset while the group was empty, and then that write is fenced.
+// subscription is one partition of a session. If the share-partition was already in memory when the session added it,
+// the session gets no records from it until the write with this sequence has succeeded. An operator may have reset the
+// stored state while the group was empty, and that write is then fenced, so the member never reads from the outdated
+// position.
 type subscription struct {
 	partition *sharePartition
 	sequence  uint64

@@ -10,8 +10,10 @@ func (l *Length) fits(records, bytes int64) bool {
 	return l == nil || (l.Records < 0 || records <= l.Records) && (l.Bytes < 0 || bytes <= l.Bytes)
 }
 
-// admissions are the records that were admitted, and are not in the log yet. Any record that arrives is taken for the
-// oldest of them.
+// admissions are the records that a queue with a length limit has agreed to take, and that are not in the log yet.
+// Counting them keeps concurrent publishers from overfilling the queue together (rule 104). An admission does not
+// identify its record, so any record that arrives ends the oldest admission. One whose record never arrives ends after
+// admissionMs.
 type admissions struct {
 	pending []admission
 	bytes   int64
@@ -31,8 +33,9 @@ func (a *admissions) settle(end, now int64) {
 	a.end = end
 }
 
-// admit decides about Scan.Admit. It refuses a record only for those that wait, and stops at the first whose fate
-// depends on those that are on their way.
+// admit decides, in order, which of the records in Scan.Admit the queue has room for. It refuses a record only if the
+// records in the log already fill the queue. It stops at the first record that would fit only if some admitted ones
+// never arrived, and leaves that decision to a later scan.
 func (d *Dispatcher) admit(s *Scan, now int64) {
 	if d.lacksParkedWeights(s) {
 		return

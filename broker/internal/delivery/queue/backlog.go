@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// reservationMs lets a consumer's connection drain, or its turn at a shared prefetch come.
+// reservationMs is how long a record stays reserved after the consumers' room for it has gone. That gives a consumer's
+// connection time to drain, or lets it get its turn at a shared prefetch limit.
 const reservationMs = 1000
 
 // backlog lists the visible records of a queue with priorities or a length limit, instead of index.ready. It is not

@@ -17,8 +17,8 @@ var (
 )
 
 const (
-	// A record whose move has failed is left alone for as long as moves have been failing, within these bounds. So a
-	// single failure costs little time, and a target that stays away costs few writes.
+	// After a failed move, the record waits for as long as moves have been failing, within these bounds. So a single
+	// failure costs little time, and a target that stays unavailable costs few writes.
 	firstMoveRetryMs, moveRetryMs = 500, 5000
 	// moveFailuresEndMs is longer than a retry and its timeout. A failure after such a gap begins a new series.
 	moveFailuresEndMs = 60_000
@@ -50,7 +50,17 @@ func (f *moveFailures) add(offset, now int64) (pauseMs int64) {
 // Removals count the records that were finished without a copy, by reason.
 type Removals struct{ Accepted, Expired, Rejected, Exhausted, Purged, Trimmed, Overflowed int64 }
 
-// Dispatcher decides which records of one log are delivered, delayed, dropped or moved elsewhere.
+// Dispatcher is the state machine of one partition of a queue, on that partition's leader. It decides which records are
+// delivered, delayed, dropped, or moved elsewhere, as to a dead-letter queue. The package comment draws the
+// transitions.
+//
+// It changes its Ledger at once and collects each change for TakeChanges, so its state runs ahead of what is stored.
+// Its caller must not hand out a lease, confirm an acknowledgement or begin a move until the earlier changes are
+// durable. Otherwise the next leader, which sees only the stored Ledger, could lease a message to a second consumer or
+// bring back an accepted one (rule 77). A moving record is finished only when Moved reports a durable copy, so a crash
+// can duplicate it but not lose it (rule 79).
+//
+// It does no I/O and has no lock. The partition's leader serializes all calls, and passes the time in.
 type Dispatcher struct {
 	Ledger // change it through the Dispatcher only
 	index
@@ -118,6 +128,7 @@ func (d *Dispatcher) extend(end int64) {
 	d.Next = max(d.Next, end)
 }
 
+// set applies a change and queues it for the store. It asserts that the change reopens no finished record.
 func (d *Dispatcher) set(change Entry) {
 	if _, open := d.lease(change.Start); !invariant.Holds(open || change.Count < 0, invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "the change %v reopens a finished record", change)
@@ -153,7 +164,7 @@ func appendChange(list []Entry, e Entry) []Entry {
 	return append(list, e)
 }
 
-// finishAs returns how many of the records were unfinished.
+// finishAs finishes the records in r with the state Done or Purged, and returns how many of them were unfinished.
 func (d *Dispatcher) finishAs(r Range, state int32) int64 {
 	before := d.Next - d.open.size
 	if r.Len() > 0 {
@@ -222,14 +233,15 @@ func (d *Dispatcher) Accept(offset int64, count int32, rules Rules, now int64) e
 	return nil
 }
 
-// Withdraw accepts a record of the log, whether or not it was delivered.
+// Withdraw finishes a record as accepted, whether or not it was delivered.
 func (d *Dispatcher) Withdraw(offset int64) {
 	if d.IsUnfinished(offset) {
 		d.Removed.Accepted += d.finish(one(offset))
 	}
 }
 
-// Hide makes the lease of a record's latest delivery end ms from now.
+// Hide changes the lease of a record's latest delivery to end ms from now. With 0, the record is visible again at once.
+// count must be that of the latest delivery, so that a stale consumer cannot change another's lease (rule 78).
 func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now int64) error {
 	lease, open := d.lease(offset)
 	_, moving := d.moving[offset]
@@ -345,7 +357,8 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 	}
 }
 
-// countSpill rounds by 3% of the delay, which keeps a week's delays to some hundred counts.
+// countSpill counts a delayed record that has moved out of the log and returns at due. It rounds due up by at most 3%
+// of the delay, so that a week of delays needs only a few hundred counters.
 func (d *Dispatcher) countSpill(due, now int64) {
 	if due <= now {
 		return

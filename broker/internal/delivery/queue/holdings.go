@@ -14,7 +14,18 @@ type SyncResult struct {
 	Write, Stored uint64
 }
 
-// Holdings is a holder's own record of what it holds, and of the settlements that it must be able to repeat.
+// Holdings is the holder's side of the protocol with a partition's leader: the records that it holds, and the
+// settlements that it must be able to repeat. Holds is the leader's side.
+//
+// The holder calls Begin, sends the Sync, and passes the result to End. A settlement passes through three stages:
+//
+//	unsent    Settle has recorded it, and the next Sync carries it
+//	unstored  it was sent, but the leader's write of it may not be durable
+//	forgotten a result has shown that write to be durable (a Return needs no write, and is forgotten once sent)
+//
+// If a Sync fails, the next one is a report, with all held records and all unstored settlements. So neither a lost
+// response nor a new leader makes an acknowledged message return, or leaves a message held by nobody (rule 91).
+// Holdings has no lock; its user serializes the calls.
 type Holdings struct {
 	held     offsetSet
 	unsent   []Settlement
@@ -29,19 +40,20 @@ type sentSettlements struct {
 	list            []Settlement
 }
 
-// Held returns the number of records.
+// Held returns the number of records that the holder has.
 func (h *Holdings) Held() int64 { return h.held.size }
 
 // InSync reports whether the leader has applied the latest Sync.
 func (h *Holdings) InSync() bool { return h.synced == h.sequence && h.synced > 0 }
 
-// HasNews reports whether the leader lacks something.
+// HasNews reports whether a Sync is needed, because the leader has not applied the latest one or settlements are
+// unsent.
 func (h *Holdings) HasNews() bool { return !h.InSync() || len(h.unsent) > 0 }
 
 // Unstored reports whether any settlement may not be durable.
 func (h *Holdings) Unstored() bool { return len(h.unsent)+len(h.unstored) > 0 }
 
-// NextSequence returns that of the Sync that will carry what happens now.
+// NextSequence returns the sequence number of the next Sync, which carries the settlements that are made now.
 func (h *Holdings) NextSequence() uint64 { return h.sequence + 1 }
 
 // Applied returns the sequence up to which the leader knows what every Sync has said.

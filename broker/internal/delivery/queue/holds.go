@@ -7,20 +7,22 @@ import (
 	"github.com/weirmq/weir/internal/invariant"
 )
 
-// Holder is one broker epoch's session with one log. It holds records for the channels of that broker.
+// Holder identifies one broker epoch's session with one partition of a queue. It holds records on behalf of all the
+// channels of that broker, so that the leader tracks brokers and not individual consumers.
 type Holder struct {
 	Broker         int32
 	Epoch, Session int64
 }
 
-// Settlement ends holds. Repeating it changes nothing.
+// Settlement ends the holds on a range of records with one outcome, such as an acknowledgement or a rejection. Applying
+// it twice has the same effect as once, so a holder may repeat it.
 type Settlement struct {
 	Range
 	Count   int32 // of deliveries, this one included
 	Outcome Outcome
 }
 
-// Sync is what a holder tells the leader. It has one in flight.
+// Sync is a holder's request to the leader, which carries its settlements. A holder has one in flight at a time.
 type Sync struct {
 	StateEpoch  uint64
 	Sequence    uint64
@@ -42,14 +44,14 @@ func (s *Sync) End() (end int64) {
 	return end
 }
 
-// Verdict is what became of a Sync.
+// Verdict is the leader's decision on a Sync.
 type Verdict uint8
 
 // The verdicts.
 const (
 	Synced       Verdict = iota
-	ReportNeeded         // it changed nothing
-	HoldsLost            // the holder must close its channels
+	ReportNeeded         // the leader applied nothing; the holder must send a report next
+	HoldsLost            // others may have the holder's records by now, so it must close its channels
 )
 
 // Holding is what the leader knows of a holder.
@@ -69,7 +71,16 @@ type Holding struct {
 	dealtAt host.Time
 }
 
-// Holds are the records that holders have, and their turns for more.
+// Holds is the leader's record of which holder has which records, and of whose turn it is to get more. Holdings is its
+// counterpart on the holder's broker.
+//
+// A record has at most one holder. A hold has no deadline, and ends only with a settlement or with its holder, so a
+// long task is not delivered twice (rule 91). Holds are not stored, which spares a write for each delivery; only the
+// list of holders is. A new leader therefore starts without knowing what is held. Its caller must deliver nothing until
+// Known reports that every stored holder has reported or was evicted (rule 92).
+//
+// Syncs are applied in sequence. After a gap, only a report is accepted, which replaces all that the leader believed
+// about that holder. Holds is part of a Dispatcher, and its calls are serialized in the same way.
 type Holds struct {
 	d    *Dispatcher
 	list []*Holding // as Ledger.Holders
@@ -85,7 +96,7 @@ func (hs *Holds) init(d *Dispatcher) {
 	}
 }
 
-// All returns the holders. Evict leaves the result alone.
+// All returns the holders. Evict does not modify the returned slice, so the caller may evict while it iterates.
 func (hs *Holds) All() []*Holding { return hs.list }
 
 // Find returns nil for a holder that is not registered.
@@ -160,7 +171,8 @@ func (hs *Holds) drop(h *Holding, r Range) {
 	}
 }
 
-// undeliver is drop for records that have reached no consumer. They are still on their way to one.
+// undeliver is drop for records that never reached a consumer. They stay reserved for one, so that they do not count as
+// waiting in the queue (see Dispatcher.Reserve).
 func (hs *Holds) undeliver(h *Holding, r Range) {
 	for held := range h.held.within(r) {
 		for run := range hs.all.within(held) {
@@ -194,8 +206,9 @@ func (hs *Holds) settle(h *Holding, s Settlement, keep bool) {
 	}
 }
 
-// Evict removes a holder that has ended. Its records may or may not have reached a consumer, so that delivery does not
-// count. If it has not reported, they are any below the end of the log.
+// Evict removes a holder that has ended, and makes its records available again. They may or may not have reached a
+// consumer, so that delivery does not count, but Ledger.Uncertain rises to cover them. If the holder has not reported
+// since the load, it may have held any record below logEnd.
 func (hs *Holds) Evict(id Holder, logEnd int64) {
 	d := hs.d
 	i := slices.Index(d.Holders, id)

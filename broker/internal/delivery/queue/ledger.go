@@ -52,6 +52,10 @@ func (s *Summary) CountSpilled(now int64) (n int64) {
 }
 
 // Ledger is the stored state of a Dispatcher. Its size depends on the records in flight, not on the backlog.
+//
+// The leader and the state's owner each have a copy, and both change theirs with Apply. The owner gets the leader's
+// changes in order, so the stored copy always describes an earlier state of the leader, from which a new leader can
+// continue.
 type Ledger struct {
 	Next   int64 // offsets from here on have the zero Lease
 	Purged int64 // the log's end at the latest purge

@@ -44,10 +44,16 @@ func (a attempt) memory() int {
 	return attemptBytes + len(a.reached)*len(Target{})
 }
 
-// parking indexes the dead letters of a queue with Policy.Parks. They wait outside the consumers' line until every
-// target has a copy. Each is moving, or in exactly one of fresh, failed and due.
+// parking indexes the dead letters of a queue with Policy.Parks. They are set aside until every target has a copy, so
+// that a full or missing target neither loses them nor blocks the deliveries after them (rule 79). Each record is in
+// exactly one of these states:
 //
-// Only the mark in the Ledger is stored. After a load all are fresh again, so a target may get another copy.
+//	fresh   not attempted yet; it begins to move when the window of attempts has room
+//	moving  in Dispatcher.moving; success finishes the record, and a failure makes it failed
+//	failed  waits for the next round, which makes all failed records due
+//	due     is retried in the current round, before any fresh record
+//
+// Only the mark in the Ledger is stored. After a load all records are fresh again, so a target may get a second copy.
 type parking struct {
 	all    offsetSet
 	fresh  offsetSet // not attempted yet
@@ -115,7 +121,7 @@ func (p *parking) weigh(offset int64, r Record) {
 	}
 }
 
-// noteSuccess precedes the removal of a record whose move has succeeded.
+// noteSuccess records that a move has succeeded. Call it before the record is removed.
 func (p *parking) noteSuccess(offset int64, r Record) {
 	if p.attempts[offset].refused { // its target has room again, and may have more soon
 		p.pauseMs = 0
@@ -181,8 +187,8 @@ func (d *Dispatcher) ParkedMayMove() bool {
 	return found
 }
 
-// NoteAttempt precedes Moved for a parked record that stays. reached are all targets that have a copy by now, and
-// refused means that the others are full, or that there is none.
+// NoteAttempt records the result of a failed move of a parked record. Call it before Moved. reached lists all targets
+// that have a copy by now, so that the retry skips them. refused means that the others are full, or that there is none.
 func (d *Dispatcher) NoteAttempt(offset int64, reached []Target, refused bool) {
 	p := &d.parked
 	a, found := p.attempts[offset]

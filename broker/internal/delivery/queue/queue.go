@@ -52,7 +52,12 @@ type span struct {
 	status
 }
 
-// Queue is the delivery state of one log for one set of consumers.
+// Queue is the delivery state of one log for one set of consumers, such as a Kafka share group. Each offset is
+// available, held by one consumer until a deadline, or done. The package comment draws the transitions.
+//
+// A record has at most one holder, and a record that is done stays done. Every change goes through update, which
+// asserts both, so no record is given to two consumers at once or returns after its acknowledgement. Package share
+// calls it with its service's mutex held; it has no lock of its own.
 type Queue struct {
 	Limits Limits
 

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// Bid is what a holder asks for.
+// Bid is a holder's credit: how many records its consumers can take. Each Sync replaces it.
 type Bid struct {
 	// Credit is how many records one response may have, for so many Consumers. They have the same Priority.
 	Credit, Consumers int
@@ -36,7 +36,7 @@ func (r Rank) Precedes(other Rank) bool {
 	return r.Since < other.Since
 }
 
-// Ask replaces the holder's bid.
+// Ask replaces the holder's credit, and reduces its share to fit.
 func (h *Holding) Ask(bid Bid, now int64) {
 	if h.bid.Credit == 0 {
 		h.askedAt = now
@@ -48,7 +48,7 @@ func (h *Holding) Ask(bid Bid, now int64) {
 // Dealt returns how many records are the holder's share.
 func (h *Holding) Dealt() int { return h.dealt }
 
-// Collected ends a share, of which the holder has got n records.
+// Collected ends the holder's share after a response has given it n records, and takes those off its credit.
 func (h *Holding) Collected(n int, now int64) {
 	h.bid.Credit, h.bid.Room = max(0, h.bid.Credit-n), max(0, h.bid.Room-n)
 	h.dealt, h.askedAt = 0, now
@@ -121,8 +121,10 @@ func (hs *Holds) Demand() (sum Demand) {
 	return sum
 }
 
-// Deal shares out so many available records, one for each consumer in turn, and returns the holders that had no share
-// before. A share names no records, so each holder gets those that are first when it comes.
+// Deal divides the available records among the holders that have credit, round robin with one record for each consumer,
+// so that no broker takes everything while workers on another are idle (rule 93). It returns the holders that had no
+// share before, which the caller must notify. A share is only a count: each holder gets the records that are first in
+// the queue when it collects.
 func (hs *Holds) Deal(available int64, now host.Time) (called []Holder) {
 	demand, p := hs.Demand(), hs.precedence()
 	for left := int(min(available, int64(demand.Credit))) - demand.Dealt; left > 0; {
@@ -143,7 +145,8 @@ func (hs *Holds) Deal(available int64, now host.Time) (called []Holder) {
 	return called
 }
 
-// Withdraw takes the share and the credit from the holders that were called before a time, and have not come.
+// Withdraw takes the share and the credit away from the holders that were notified at or before a time and have not
+// collected, so that a slow broker keeps no messages from the others.
 func (hs *Holds) Withdraw(before host.Time) {
 	for _, h := range hs.list {
 		if h.dealt > 0 && h.dealtAt <= before {
@@ -152,7 +155,8 @@ func (hs *Holds) Withdraw(before host.Time) {
 	}
 }
 
-// Lapse takes the room from the holders that used up their credit before a time, and have not bid again.
+// Lapse forgets the room of the holders that used up their credit at or before a time and have not sent more. Otherwise
+// a silent holder with high-priority consumers would keep the others from being served.
 func (hs *Holds) Lapse(before int64) {
 	for _, h := range hs.list {
 		if h.bid.Credit == 0 && h.askedAt <= before {
