@@ -30,7 +30,10 @@ type Deps struct {
 	Admin      *admin.Admin
 }
 
-// Coordinator serves the transactional ids of this broker. It is the replica.Kind of the transaction log.
+// Coordinator is the transaction coordinator of the transactional ids whose log partitions this broker leads, and the
+// replica.Kind of the transaction log. A transaction is a two-phase commit. A logPart records its partitions and then
+// the decision; the markerSender then writes a marker to each of those partitions. Any task may call a Coordinator. It
+// has no lock of its own, because each of those parts has one.
 type Coordinator struct {
 	Deps
 	h           host.Host

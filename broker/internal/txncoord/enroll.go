@@ -131,7 +131,9 @@ func (c *Coordinator) serveEnroll(sc *host.Scope, _ *rpc.Peer, request []byte) (
 	return encodeEnrolled(c.EnrollLocal(sc, e)), nil
 }
 
-// callLimit holds one semaphore of enrollCallsMax for each broker.
+// callLimit limits this broker's enrollments in flight to each other broker to enrollCallsMax. A coordinator holds an
+// enrollment while the producer's previous transaction completes, so without the limit such calls could fill the
+// connection that the markers need. Any task may call it.
 type callLimit struct {
 	h       host.Host
 	mu      host.Mutex

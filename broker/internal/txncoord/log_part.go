@@ -29,6 +29,14 @@ const (
 )
 
 // logPart is one partition of the transaction log. It implements replica.Machine and coordinator.State.
+//
+// It keeps two copies of the state. Requests change machine at once, so that consecutive changes can share a WAL write.
+// durable follows in Persisted, and only it is used for markers and snapshots. So no marker is sent for a decision that
+// a failover could undo, which would let the next coordinator abort a transaction that some partitions have committed.
+//
+// Request tasks, the runtime's timers, the WAL's commit task and the marker sender all enter it under the runtime's
+// mutex. A new coordinator sends the markers of every decided transaction again, and partitions treat those that they
+// already have as duplicates.
 type logPart struct {
 	coordinator.Runtime[string, struct{}]
 	c       *Coordinator
@@ -149,7 +157,8 @@ func (p *logPart) flush() bool {
 }
 
 // attempt runs a request on the machine and waits until its outcome may be reported: the id's records are durable, and
-// no other coordinator has taken over (rules 28 and 29). With txn.ErrConcurrent it returns the gate to wait at.
+// no other coordinator has taken over (rules 28 and 29). With txn.ErrConcurrent it also returns a gate, which opens
+// when the previous transaction has completed or the partition has stopped.
 func (p *logPart) attempt(
 	sc *host.Scope, site callsite.Site, id string, request func(*txn.Machine) error,
 ) (*supervisor.Gate, error) {

@@ -35,7 +35,8 @@ const (
 	noBroker = -1
 )
 
-// delivery is the second phase of one transaction.
+// delivery is the second phase of one transaction: writing its commit or abort marker to each of its partitions. The
+// sender's tasks work on it concurrently, and the one that brings remaining to zero completes the transaction.
 type delivery struct {
 	part      *logPart
 	id        string
@@ -61,8 +62,13 @@ type brokerQueue struct {
 	tasks int
 }
 
-// markerSender delivers markers, batched by broker, until each is durable, its topic is deleted, or its coordinator
-// has stopped.
+// markerSender writes transaction markers to the leaders of their partitions, for all of this broker's coordinators. It
+// retries a marker until it is durable, the partition has fenced it, its topic is deleted, or its coordinator has
+// stopped. A marker that was simply dropped would leave its transaction open, and block read_committed consumers.
+//
+// Coordinators call send under their own mutex, so it only queues. The task "broker.txn.route" looks up each marker's
+// leader, again for every retry, and adds it to that broker's queue. Short-lived tasks send each queue in batches, so a
+// slow broker delays only its own markers. mu is never held during a call, nor while a coordinator's mutex is taken.
 type markerSender struct {
 	Deps
 	h host.Host

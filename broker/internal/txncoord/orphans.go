@@ -30,12 +30,16 @@ const (
 // A transaction opens only after its enrollment is durable, and completes only after its markers are. So if no
 // coordinator has it after it was seen open, it is an orphan or has ended meanwhile, and then the sweep's marker is a
 // duplicate.
+//
+// Without the sweep, such a transaction would hold back the partition's last stable offset for ever. The task
+// "broker.txn.orphans" runs it and owns seen; other tasks read only stuck.
 type orphanSweep struct {
 	c     *Coordinator
 	seen  map[markerWrite]sighting // by the marker that would abort the transaction
 	stuck atomic.Pointer[Stuck]    // those about which some coordinator cannot be asked
 }
 
+// sighting is what the sweep remembers of an open transaction from one pass to the next.
 type sighting struct {
 	askAt    host.Time
 	failedAt host.Time // of the first question without an answer since the last with one; 0 if there is none

@@ -40,6 +40,11 @@ type Record struct {
 }
 
 // Machine coordinates the transactional ids of one partition of the transaction log.
+//
+// The package comment draws its states and lists what the caller must do. Every change goes through write, which
+// asserts that the transition is legal. In particular, a decision to commit or abort is never reversed and a producer's
+// epoch never falls, so a fenced producer cannot end or extend its successor's transaction. Package txncoord calls it
+// with the mutex of the partition's runtime held.
 type Machine struct {
 	store     *Store // includes records that are not durable yet
 	maxBytes  int
