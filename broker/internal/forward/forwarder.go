@@ -58,7 +58,12 @@ type Deps struct {
 	Remote     *transfer.Budget // see AdmitRemote
 }
 
-// Forwarder is one broker's access to all partitions. It is safe for concurrent use.
+// Forwarder lets this broker append to, read from and call the leader of any partition. MQTT, AMQP, SQS and RocketMQ
+// clients stay on one broker, so it does for them what a Kafka client does for itself: it finds the leader and retries
+// across moves and failovers.
+//
+// It repeats a request whose outcome is unknown only if the request is idempotent, and reports a definite failure only
+// if no attempt can have taken effect (rule 71). Any task may use it.
 type Forwarder struct {
 	deps           Deps
 	h              host.Host

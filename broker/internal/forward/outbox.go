@@ -17,11 +17,21 @@ import (
 const (
 	// flightsMax is how many batches of a producer a partition remembers, and so how many can be retried.
 	flightsMax = 5
-	// Below spacingMin smaller batches cost more than they gain, and latencyMax forgets an outage.
+	// spacingMin is the shortest pause between batches; below it, smaller batches cost more than they gain. latencyMax
+	// caps the measured latency, so that an outage does not slow down the batches after it.
 	spacingMin, latencyMax = time.Millisecond, 200 * time.Millisecond
 )
 
-// outbox is the records on their way to one partition (rule 70). A task runs while there are any.
+// outbox sends the records that this broker publishes to one partition, as an idempotent Kafka producer would, so that
+// they are stored once and in order across moves and failovers (rule 70).
+//
+// Publishing tasks add records to waiting. One task, which runs while there are any, cuts them into batches with
+// consecutive sequence numbers. Up to flightsMax batches are in flight, each in a task of its own that retries the same
+// bytes, which the leader deduplicates. The outbox's task reports the outcomes in order, without holding p.mu.
+//
+// After a batch has failed, its sequence numbers may or may not be in the log. If the next batch reused them, the
+// leader could acknowledge it as a duplicate and never store it. So rewind switches to a new producer epoch, unless the
+// leader has definitely refused the batch and no other was in flight.
 type outbox struct {
 	p  *publisher
 	to Partition
@@ -48,7 +58,7 @@ func (o *outbox) spacing() time.Duration {
 	return max(o.latency/flightsMax*n*n/(last*last), spacingMin)
 }
 
-// flight is a batch that has its sequence.
+// flight is a batch that has been given its sequence numbers and whose outcome has not been reported yet.
 type flight struct {
 	entries  []entry
 	sequence int32
@@ -92,6 +102,8 @@ const (
 	completeFirst
 )
 
+// await blocks until the oldest batch has ended or the next may be sent, and says which. depth is how many may be in
+// flight. If no work is left, it marks the outbox as idle and returns endTask.
 func (o *outbox) await(depth int) step {
 	p := o.p
 	p.mu.Lock()
@@ -123,8 +135,9 @@ func (o *outbox) await(depth int) step {
 	return endTask
 }
 
-// take removes the entries of the next batch, or one that must not be sent, with the reason. Outcomes are in order, so
-// that one waits for the flights.
+// take removes the entries of the next batch from waiting. If the first entry must not be sent any more, it returns the
+// reason, and removes that entry alone. It leaves even that one while batches are in flight, because outcomes are
+// reported in order.
 func (o *outbox) take(maxBytes int) (taken []entry, abandoned error) {
 	o.p.mu.Lock()
 	defer o.p.mu.Unlock()
@@ -220,7 +233,8 @@ func (o *outbox) complete() {
 	}
 }
 
-// rewind gives up the flights behind one that has failed. They are in the log only if that one is.
+// rewind handles a failed batch and cancels the batches after it, which can be in the log only if the failed one is. If
+// its outcome is unknown, so is theirs. Otherwise their records are queued again.
 func (o *outbox) rewind(failed *flight) {
 	var later []entry
 	for _, f := range o.flights {

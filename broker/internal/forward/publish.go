@@ -90,7 +90,12 @@ func (f *Forwarder) PublishAndWait(
 	return results
 }
 
-// publisher is this broker's idempotent producer.
+// publisher is this broker's idempotent producer, which the clients of all forwarded protocols share. It keeps one
+// outbox for each partition in use, and the producer id and epoch with which an outbox starts.
+//
+// An outbox always starts at sequence 0, so it must start with an epoch that its partition has not seen; otherwise its
+// first batch could pass for a duplicate. So the publisher moves on to a new epoch whenever it drops an idle outbox, or
+// an outbox gives up the current epoch. Any task may call enqueue.
 type publisher struct {
 	f        *Forwarder
 	ids      session.ProducerIDs

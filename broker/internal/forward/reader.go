@@ -14,8 +14,9 @@ import (
 // pollMax bounds the long poll of one call.
 const pollMax = 10 * time.Second
 
-// Reader reads the committed records of partitions. One task uses it at a time. Leaders read ahead for it while it
-// reads in order, and forget it by themselves, so it needs no closing.
+// Reader reads the committed records of partitions, wherever their leaders are. One task uses it at a time. A leader
+// keeps a read-ahead for it while it reads in order, and drops that after a time without reads, so a Reader needs no
+// closing.
 type Reader struct {
 	f  *Forwarder
 	id int64

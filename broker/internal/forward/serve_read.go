@@ -23,6 +23,9 @@ const (
 )
 
 // cursors holds the read-ahead state of the Readers that use this broker's partitions.
+//
+// Each forwarded read is a separate request, so without it a Reader of a backlog would start cold every time. A request
+// takes its cursor out of idle and puts it back afterwards, so two requests never share one.
 type cursors struct {
 	f *Forwarder
 

@@ -40,7 +40,13 @@ const (
 	recordErrorsMax = 10_000
 )
 
-// produceCall is one Produce request between begin and finish.
+// produceCall is one Produce request between begin and finish. The connection's reader submits an append for each
+// partition and goes on to the next request. The appends complete in any order, mostly in the WAL's commit task, and
+// the last one completes done, for which the response waits. So a connection can have many requests in flight, and none
+// is acknowledged before all its batches have an outcome.
+//
+// If any outcome is unknown, the connection closes instead of responding, because an error code would tell the producer
+// that nothing was appended (rule 30).
 type produceCall struct {
 	acks   int16
 	topics []producedTopic
