@@ -15,6 +15,10 @@ import (
 
 // backlog is the task that reads the log for one feed: first the deliveries that a resumed session repeats, then the
 // partitions in which it is behind.
+//
+// A feed has at most one such task. It reads and matches without c.mu, and take discards the result if the cursor or
+// the subscriptions have changed meanwhile. rejoin holds both hub.mu and c.mu when it makes the feed live again, so the
+// tail cannot pass a message in between.
 type backlog struct {
 	c      *conn
 	reader *routing.Reader

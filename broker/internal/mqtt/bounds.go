@@ -9,7 +9,11 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// endQuery finds the end offsets of partitions. Callers that arrive during a query share the next one.
+// endQuery finds the end offsets of partitions, for any number of concurrent callers, with one query in flight. A fleet
+// that subscribes at once would otherwise send each leader one request for every device.
+//
+// A caller that arrives during a query waits for the next one. The query in flight may have read its offsets before the
+// call, and so could miss a record that was acknowledged in between. A task runs the queries while any caller waits.
 type endQuery struct {
 	hub        *hub
 	partitions []int32
@@ -86,8 +90,12 @@ func (q *endQuery) run(sc *host.Scope) {
 	}
 }
 
-// epochWatch notices when a log has lost records that this broker has seen, so that others take their offsets (rule
-// 96). Every offset that a feed has comes from a response that it has observed.
+// epochWatch notices when a log has lost records that this broker has already seen, so that new records will get the
+// same offsets. The feeds' cursors would skip those new records, so it ends the hub and with it the connections
+// (rule 96).
+//
+// Every task that reads a log or its bounds calls observe before it uses the result, so every offset that a feed has
+// comes from a response that was checked.
 type epochWatch struct {
 	hub *hub
 
@@ -101,7 +109,8 @@ func (w *epochWatch) init(h *hub) {
 	w.mu.Init(h.s.h)
 }
 
-// observe ends the hub after such a loss. Its sessions store the earlier epoch, and move back when they resume.
+// observe checks a response from a partition's leader against what was seen before. If the log has lost records, it
+// ends the hub. The sessions then store the earlier leader epoch, and move back to its end when they resume.
 func (w *epochWatch) observe(partition int32, got *routing.Result) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -116,7 +125,8 @@ func (w *epochWatch) observe(partition int32, got *routing.Result) error {
 	return nil
 }
 
-// origin returns nil below feature level 7.
+// origin returns the latest leader epoch that was seen in each log, which a session stores with its offsets. It returns
+// nil below feature level 7, where responses have no epochs.
 func (w *epochWatch) origin() *mqttsession.Origin {
 	w.mu.Lock()
 	defer w.mu.Unlock()

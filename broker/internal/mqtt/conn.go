@@ -45,7 +45,19 @@ var (
 	errDisconnected = errors.New("the client has disconnected")
 )
 
-// conn is one client connection. Its parts share its mutex.
+// conn is one MQTT client connection. Its parts share its mutex:
+//
+//	in     stores what the client publishes, and acknowledges it in order
+//	steps  runs the packets that have to wait, such as SUBSCRIBE, and those that must not overtake them
+//	feed   tracks which messages the client's subscriptions have yet to be sent
+//	out    writes packets, and tracks the deliveries that the client has not completed
+//	saver  stores the session at its owner, which may be another broker
+//
+// One task reads from the socket. The tasks of the parts exist only while they have work, so an idle device costs
+// little. The hub and the forwarder's callbacks take mu too, so it must never be held across I/O.
+//
+// Only the reading task closes the connection; other tasks call end to make it do so. It gives up the session last, so
+// that a will follows the client's own messages and the next connection resumes from the final progress.
 type conn struct {
 	*frontend.Conn
 	s         *Server
@@ -136,14 +148,15 @@ func (c *conn) setWriteDeadline(at host.Time) {
 	c.SetDeadlines(c.readDeadline, c.writeDeadline)
 }
 
-// end makes the reading task close the connection. The first reason counts.
+// end makes the reading task close the connection. Only the first call's reason is kept.
 func (c *conn) end(reason *mqttproto.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.endLocked(reason)
 }
 
-// suspend also interrupts the reading task, which may be waiting for another broker.
+// suspend ends the connection of a broker that cannot serve. Unlike end, it also interrupts the reading task, which may
+// be waiting for another broker.
 func (c *conn) suspend() {
 	c.end(errSuspended)
 	c.Cancel()
@@ -176,7 +189,8 @@ func (c *conn) await(sc *host.Scope, until host.Time, condition func() bool) err
 	return nil
 }
 
-// evict ends the connection for another of the same client, and waits for it to save its session.
+// evict ends the connection because the same client has connected again, and waits until it has saved its session.
+// After evictWait it aborts the connection instead.
 func (c *conn) evict(sc *host.Scope) {
 	c.end(errTakenOver)
 	if c.await(sc, c.s.h.Now().Add(evictWait), func() bool { return c.closed }) != nil {
@@ -242,7 +256,8 @@ func (c *conn) read() error {
 	}
 }
 
-// awaitRoom holds the reading up while too much of the client's earlier packets is unfinished.
+// awaitRoom pauses reading while too many of the client's earlier packets are unfinished, so that TCP slows the client
+// down instead of the broker's memory filling up.
 func (c *conn) awaitRoom() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -437,8 +452,8 @@ func (c *conn) isSettled() bool {
 	return len(c.in.pending) == 0 && !c.saver.running && !c.steps.running.Load()
 }
 
-// explain returns what to tell the client about the end of its connection, or nil if it has left. It logs that too,
-// because 3.1.1 cannot carry it.
+// explain returns the reason to give the client for the end of its connection, or nil if the client has left. It also
+// logs the reason, because MQTT 3.1.1 has no packet that could carry it.
 func (c *conn) explain(cause error, accepted bool) *mqttproto.Error {
 	why, _ := errors.AsType[*mqttproto.Error](cause)
 	switch {

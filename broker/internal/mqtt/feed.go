@@ -19,11 +19,19 @@ const (
 	shedAfter = 3 * time.Second
 )
 
-// feed is the messages that a connection's subscriptions have yet to be sent. c.mu guards it. A change of the
-// subscriptions holds hub.mu too.
+// feed tracks the messages that a connection's subscriptions have yet to be sent. It has a cursor in each partition of
+// the message topic, which is in one of two states:
 //
-// In each partition the feed is live, and gets records from the hub's tail, or behind, and reads them itself. Either
-// way it looks at each offset once, in order.
+//	live    the hub's tail task offers it each matching record
+//	behind  a backlog task reads the log for it, until the cursor has reached the tail again
+//
+// A live feed falls behind when it has no room for a message, or when its queue is dropped because the client takes
+// nothing. The messages are then read again from the log, so a slow subscriber loses none, holds little memory and
+// never delays the others. In both states the cursor passes the offsets in order, and only once a matching message is
+// in the queue.
+//
+// The sender takes messages from the queue, and the saver stores the position of the first unsent one (rule 73). c.mu
+// guards the feed. A change of the subscriptions holds hub.mu too.
 type feed struct {
 	c             *conn
 	subscriptions map[string]*subscription
@@ -92,7 +100,7 @@ func newDelivery(m *message, matches ...*subscription) (d delivery, covered bool
 	return d, d.message != nil
 }
 
-// offerLive takes a message from the tail, or falls behind at it. hub.mu is held.
+// offerLive queues a message from the tail. If there is no room, the feed falls behind at that message. hub.mu is held.
 func (f *feed) offerLive(m *message) {
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
@@ -184,7 +192,8 @@ func (f *feed) tick(now host.Time) {
 	}
 }
 
-// shed drops the queue, and falls behind at its first messages.
+// shed drops the queue, and moves each cursor back to its first dropped message, from where the backlog task reads
+// again. Shared messages are released to the other members.
 func (f *feed) shed() {
 	for _, d := range slices.Backward(f.queue) {
 		if d.lease == nil {
@@ -223,7 +232,7 @@ func (f *feed) firstUnsent() []int64 {
 	return next
 }
 
-// locked runs fn with both locks.
+// locked runs fn with hub.mu and c.mu held.
 func (f *feed) locked(fn func()) {
 	f.c.hub.mu.Lock()
 	defer f.c.hub.mu.Unlock()

@@ -144,7 +144,8 @@ func (s *sender) endRepeat(f *flight) {
 	s.repeats--
 }
 
-// abandon ends a repeat that cannot be sent. The client may know its identifier, so QoS 2 still releases that.
+// abandon ends a repeated delivery whose message cannot be sent again. The client may still remember the identifier of
+// a QoS 2 delivery, so that one gets a PUBREL.
 func (s *sender) abandon(f *flight) {
 	if f.QoS == 2 {
 		s.release(f)

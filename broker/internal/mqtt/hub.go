@@ -30,6 +30,15 @@ const (
 
 // hub is this broker's view of one layout of the topics. While it has subscribers, a task tails each partition of the
 // message topic for their filters, and offers the records to the feeds whose subscriptions match.
+//
+// All subscribers of a tenant on this broker share those reads, so the leader sends each message to this broker once
+// for all the subscribers that keep up. A tail task only offers a message and never waits for a feed, so one slow
+// client delays no other.
+//
+// Leaders send a tail only the records that may match its filters. A new subscription therefore calls announce, and
+// takes its position only when every tail is reading with its filter; otherwise the tail could pass messages for it
+// unseen (rule 95). The hub ends when one of its topics is deleted or changes its layout, and its connections end with
+// it.
 type hub struct {
 	layout
 	namespace tenant.Namespace
@@ -62,7 +71,7 @@ type tail struct {
 	interrupt func() // ends that read, unless nil
 }
 
-// subscription is immutable.
+// subscription is one filter of one connection. It is never modified, so tasks may use it without a lock.
 type subscription struct {
 	mqttsession.Subscription
 	feed   *feed
@@ -204,7 +213,8 @@ func (h *hub) readTail(sc *host.Scope, reader *routing.Reader, q routing.Query) 
 	return got, err
 }
 
-// prepare must precede every use of what was read.
+// prepare checks the leader epochs of a read, in case the log has lost its end (rule 96), and brings the retained store
+// up to date if the read needs that. Call it before using any of the records.
 func (h *hub) prepare(sc *host.Scope, partition int32, got *routing.Result) error {
 	err := h.epochs.observe(partition, got)
 	isRetained := func(r batch.Record) bool { return propertiesOf(&r).Retain }

@@ -26,7 +26,16 @@ const (
 	aliasesMax                  = 64
 )
 
-// inbox stores what a client publishes, and acknowledges it in order. c.mu guards it.
+// inbox stores the messages that a client publishes, and acknowledges each one once it is durable. Many may be in
+// flight, to different partitions, but the acknowledgements leave in the order of arrival, as MQTT requires. After a
+// message has failed in a way that no acknowledgement can report, none after it is acknowledged and the connection
+// ends, so that the client sends them again in order.
+//
+// A QoS 2 message of a persistent session goes through the saver instead of the forwarder. Its packet identifier and
+// its content are then stored in one command, so a crash can neither lose nor duplicate it (rule 74).
+//
+// The reading task or the sequencer adds messages, and the forwarder's or the saver's task completes them. c.mu guards
+// it.
 type inbox struct {
 	c        *conn
 	chain    forward.Chain
@@ -83,7 +92,7 @@ func (in *inbox) mayReceive() bool {
 	return true
 }
 
-// pendingTopics takes c.mu.
+// pendingTopics returns the topics of the messages that are not acknowledged yet. It takes c.mu.
 func (in *inbox) pendingTopics() (topics []string) {
 	in.c.mu.Lock()
 	defer in.c.mu.Unlock()
@@ -229,7 +238,9 @@ func (in *inbox) retainingWaits(qos byte) bool {
 	return !in.c.hub.retained.loaded.Load() || in.usesOutbox(qos) != in.retainsViaOutbox
 }
 
-// admitRetained also keeps retained messages in order, whichever broker appends them.
+// admitRetained returns why a message cannot be retained, or nil. Retained messages reach the log either from this
+// broker or through the session's outbox. When the client switches between the two, admitRetained first waits for its
+// pending messages, so that an older value cannot overwrite a newer one.
 func (in *inbox) admitRetained(m *inbound, content *mqttproto.Message) *mqttproto.Error {
 	c := in.c
 	if in.usesOutbox(m.qos) != in.retainsViaOutbox {
@@ -331,7 +342,8 @@ func pop[E any](queue *[]E) E {
 	return first
 }
 
-// complete records the outcome of a message, and acknowledges those whose turn has come.
+// complete records the outcome of a message, and acknowledges every finished message that has no unfinished one before
+// it. c.mu is held.
 func (in *inbox) complete(m *inbound, err *mqttproto.Error) {
 	c := in.c
 	m.done, m.err = true, err

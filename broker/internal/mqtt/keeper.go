@@ -31,6 +31,17 @@ const (
 
 // keeper is the task of a sessionPartition that acts for absent clients: it disconnects the sessions of brokers that
 // are gone, expires sessions, and appends the outbox.
+//
+// The outbox holds wills and QoS 2 messages, which must reach their topic exactly once. The keeper takes three steps
+// for each batch (rule 74):
+//
+//	seal       logs which messages the batch has, with a producer id and an epoch that no other batch has
+//	append     writes the batch to its topic
+//	forwarded  logs that the messages may leave the outbox
+//
+// If the partition moves or its broker crashes in between, the next keeper finds the sealed batch and appends the same
+// one, which the topic's leader recognizes as a duplicate. The keeper reads the store under the runtime's mutex, and
+// changes it only by logging commands.
 type keeper struct {
 	s *Server
 	p *sessionPartition
@@ -105,6 +116,8 @@ func (k *keeper) sweep(sc *host.Scope) (wakeAt host.Time, _ error) {
 	return wakeAt, k.log(sc, commands...)
 }
 
+// isGone reports whether a broker epoch has ended. An epoch that this broker's metadata does not show may merely be
+// new, so in that case isGone catches up with the controllers first.
 func (k *keeper) isGone(sc *host.Scope, b mqttsession.Broker) bool {
 	o := &k.s.owner
 	if o.isLive(b) {

@@ -178,7 +178,15 @@ func (o *owner) maintain(sc *host.Scope) {
 	}
 }
 
-// sessionPartition is one partition of SessionTopic. It executes a command when that is durable.
+// sessionPartition is one partition of SessionTopic, and the owner of the sessions whose client identifiers hash to it.
+// It logs each command and executes it only when it is durable, so all takeovers of a session have one order, which a
+// failover preserves.
+//
+// A connection takes a session in two steps. Prepare issues a ticket, and names the previous connection, which the new
+// one closes. Connect is then logged only with the latest ticket, and uses that up. So a delayed or repeated Connect
+// cannot take the session back from a newer connection (rule 72).
+//
+// Requests, the keeper and the WAL's commit task all use it under the runtime's mutex.
 type sessionPartition struct {
 	coordinator.Runtime[struct{}, []byte]
 	s                  *Server
@@ -429,7 +437,8 @@ func (p *sessionPartition) awaitOutbox(sc *host.Scope, client string) error {
 	}
 }
 
-// signal lets tasks wait for an event under a mutex that they cannot wait with.
+// signal lets tasks wait for a change of state that the runtime's mutex guards, on which they cannot wait themselves. A
+// waiter reads count, checks the state, and then passes the count to wait, so a fire in between is not missed.
 type signal struct {
 	mu    host.Mutex
 	cond  host.Cond
@@ -454,7 +463,7 @@ func (s *signal) count() uint64 {
 	return s.fired
 }
 
-// wait returns once the count is no longer seen.
+// wait returns once the count differs from seen.
 func (s *signal) wait(sc *host.Scope, seen uint64, until host.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

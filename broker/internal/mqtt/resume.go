@@ -63,7 +63,7 @@ func (r *resumption) findBounds(sc *host.Scope) (err error) {
 	return err
 }
 
-// hasLapsed reports whether the session may have been owed a message that is deleted.
+// hasLapsed reports whether retention has deleted messages that the session may have been due at QoS 1 or 2.
 func (r *resumption) hasLapsed() bool {
 	isOwed := func(s mqttsession.Subscription) bool { return !isShared(s) && mqttproto.Options(s.Options).QoS() > 0 }
 	if !r.sameLog || !slices.ContainsFunc(r.Subscriptions, isOwed) {
@@ -94,7 +94,8 @@ func (r *resumption) intactBelow(partition int32) int64 {
 	return min(bounds.End, bounds.EndOf(origin.Epochs[1+partition]))
 }
 
-// install needs both locks.
+// install restores the session's cursors, subscriptions, scans and unfinished deliveries in the connection. hub.mu and
+// c.mu are held.
 func (r *resumption) install() {
 	c, f, p := r.c, &r.c.feed, &r.Progress
 	ends := endsOf(r.bounds)

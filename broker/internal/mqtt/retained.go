@@ -45,6 +45,10 @@ var (
 
 // retainedStore is an index of RetainedTopic, with the messages that were last written or read. It loads on first use,
 // and follows the log from then on.
+//
+// One task follows the log, and connections read the index under mu. A SUBSCRIBE calls catchUp after it has joined the
+// tail, and a publisher stores the retained copy before the message. So each value reaches a new subscriber either from
+// this store or from the tail, and none is left with a stale one (rule 75).
 type retainedStore struct {
 	hub    *hub
 	end    endQuery

@@ -19,7 +19,8 @@ type correction struct {
 	due *place
 }
 
-// correct follows a delivery from the queue.
+// correct queues a correction if d is a retained message whose topic's stored value came from another partition. Call
+// it for each delivery that leaves the feed's queue.
 func (r *retainedFeed) correct(d delivery) {
 	h, m := r.c.hub, d.message
 	if !h.byPublisher || !m.Retain || d.lease != nil || r.c.feed.subscriptions[d.via.Filter] == nil {

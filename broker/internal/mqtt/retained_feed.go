@@ -15,7 +15,10 @@ const loadSpanMax = 1024
 // leader decodes half a megabyte, of whichever topics, which costs about as much as this many lookups.
 const denseMessagesMin = 32
 
-// retainedFeed is the retained messages that a connection has yet to be sent. c.mu guards it.
+// retainedFeed is the retained messages that a connection has yet to be sent. It keeps a scan, which is a position in
+// the retained store, for each new subscription, and not the messages themselves. So a filter that matches millions of
+// topics holds few of them in memory, and a resumed session can continue the scan. The sender takes these messages
+// before the feed's queue, whose values are newer. c.mu guards it.
 type retainedFeed struct {
 	c           *conn
 	scans       []mqttsession.Scan

@@ -26,7 +26,13 @@ var errSessionsFull = mqttproto.Errorf(mqttproto.QuotaExceeded,
 	"the broker that stores the session has no room for it, or for more of its user or tenant; "+
 		"delete unused sessions, raise --memory or add brokers")
 
-// saver keeps the stored session of a connection up to date, with one Update in flight. c.mu guards it.
+// saver keeps a connection's stored session up to date, by sending Update commands to the session's owner. It has one
+// in flight, in a task that runs while any is queued, and the changes made meanwhile share the next.
+//
+// Updates are numbered, and durable is the latest that is stored. A packet that promises something about the session,
+// such as a PUBREL or the PUBLISH of a QoS 2 delivery, waits in the sender until durable has reached its update. So a
+// resumed session never contradicts what the client was told (rule 73). The first failure, such as a takeover by
+// another connection, ends the connection, and no later update is sent. c.mu guards it.
 type saver struct {
 	c *conn
 	// claimed says that a Connect may have been logged. The reading task alone uses it.
@@ -115,8 +121,8 @@ func (sv *saver) prepare(sc *host.Scope, connect *mqttsession.Command) (mqttsess
 	})
 }
 
-// next returns the update that takes a further change of so many bytes, and sees to it that it is sent. It will carry
-// the progress as of then.
+// next returns the queued update to which the caller adds a change of this many bytes, and starts the task that sends
+// it if none runs. The update carries the feed's progress as of the moment when it is sent. c.mu is held.
 func (sv *saver) next(bytes int) *update {
 	last := len(sv.queue) - 1
 	if last < 0 || bytes > 0 && sv.queue[last].bytes+bytes > updateBytes {
@@ -143,7 +149,8 @@ func (sv *saver) saveSubscriptions(changes *mqttsession.Changes) uint64 {
 	return u.sequence
 }
 
-// barrier returns the sequence after which the progress as of now is durable; 0 if the session needs none.
+// barrier queues an update, and returns the sequence that durable must reach for the current progress to be stored. It
+// returns 0 for a session that is not persistent. c.mu is held.
 func (sv *saver) barrier() uint64 {
 	if !sv.c.persistent {
 		return 0

@@ -22,7 +22,12 @@ const (
 	senderLinger = 250 * time.Millisecond
 )
 
-// sender writes to the client, in a task that runs while there is something to write. c.mu guards it.
+// sender writes packets to the client, in a task that runs while there is something to write. That task collects
+// packets under c.mu and writes them without it, so a client that does not read blocks nobody else.
+//
+// It takes a message from the feed only while the client's window has room, and checks its expiry and its authorization
+// at that moment (rule 76). A resumed session's unfinished deliveries are repeated before any new one begins. Packets
+// in queue leave in order, each only once the session update that it depends on is durable. c.mu guards the sender.
 type sender struct {
 	c *conn
 
@@ -78,7 +83,7 @@ func (s *sender) pong(payload []byte) {
 	s.wake()
 }
 
-// wake makes the task look for work.
+// wake makes the sending task look for work, and starts that task if it is not running. c.mu is held.
 func (s *sender) wake() {
 	switch {
 	case s.stopped || s.due:

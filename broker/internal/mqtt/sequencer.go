@@ -23,8 +23,12 @@ const (
 	sharesAtOnce = 64
 )
 
-// sequencer executes the packets that have to wait for something, and those that must not overtake them. The reading
-// task goes on meanwhile, so that it sees pings, acknowledgements and a DISCONNECT. c.mu guards it.
+// sequencer executes the packets that have to wait for something, such as a SUBSCRIBE that needs the end offsets, in a
+// task of its own. While it runs, the reading task also hands it every PUBLISH, PUBREL and UNSUBSCRIBE, so that those
+// take effect in the order in which the client sent them.
+//
+// The reading task goes on meanwhile, so that it still sees pings, acknowledgements and a DISCONNECT. Otherwise a slow
+// leader would make the client's keep-alive fail. c.mu guards the sequencer.
 type sequencer struct {
 	c       *conn
 	running atomic.Bool // only the reading task sets it, and reads it without the lock
@@ -35,7 +39,7 @@ type sequencer struct {
 	failure error
 }
 
-// step has one packet.
+// step is one packet that waits in the sequencer: a PUBLISH, a SUBSCRIBE or UNSUBSCRIBE, or a PUBREL.
 type step struct {
 	publish   *mqttproto.Publish
 	subscribe *subscribeRequest
@@ -45,7 +49,7 @@ type step struct {
 
 func (q *sequencer) full() bool { return len(q.steps) >= queuedStepsMax || q.bytes >= queuedBytesMax }
 
-// add takes c.mu.
+// add queues a step, and starts the task if it is not running. It takes c.mu.
 func (q *sequencer) add(s step) {
 	q.c.mu.Lock()
 	defer q.c.mu.Unlock()
@@ -80,7 +84,8 @@ func (q *sequencer) take() (steps []step) {
 	return steps
 }
 
-// round is steps that had all arrived when it began, so they can share their queries and their write.
+// round is a run of steps that had all arrived when it began, so that they can share one query for the end offsets and
+// one write of the session. Only the sequencer's task uses it.
 type round struct {
 	c         *conn
 	failure   error

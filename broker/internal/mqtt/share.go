@@ -97,6 +97,11 @@ func (s *Server) createShare(sc *host.Scope, q bus.Queue, expiry uint32) error {
 }
 
 // share is the members of one shared subscription on this broker. Together they are one consumer of the queue group.
+//
+// Shared messages do not come from the hub's tail. The partition's leader hands each to one broker, as for a queue, and
+// the share passes it to one member that has room. The message is accepted when that member completes it, and released
+// to the others if the member leaves first, so none is lost with a connection. One task consumes and another renews the
+// queue group; both end with the last member.
 type share struct {
 	s     *Server
 	queue bus.Queue
@@ -108,7 +113,9 @@ type share struct {
 	current *shareConsumer
 }
 
-// shareConsumer is a share for as long as its queue group and its holds last.
+// shareConsumer is one subscription of a share to its queue group. If that fails, as when the group is deleted or the
+// holds are lost, the share starts a new one. The old one's channel stays open until its last lease has ended, so that
+// members can still settle the messages that they have.
 type shareConsumer struct {
 	*share
 	channel      bus.Channel
@@ -237,10 +244,12 @@ func (k *shareConsumer) release() {
 	}
 }
 
-// lose starts over. The members keep their connections, because QoS 1 allows a message to come twice.
+// lose ends the subscription after its holds were lost, so that the share starts a new one. The members keep their
+// connections, because QoS 1 allows a message to be delivered twice.
 func (k *shareConsumer) lose(err error) { k.subscription.Fail(err) }
 
-// Credit implements bus.Consumer. Room can also come from a write, which the share does not see.
+// Credit implements bus.Consumer. A member may also gain room when a write to its client ends, which wakes nobody here,
+// so the credit always asks for a retry after sharePause.
 func (k *shareConsumer) Credit() bus.Credit {
 	k.starved.Store(true)
 	credit := bus.Credit{RetryAfter: sharePause}
@@ -267,7 +276,8 @@ func (k *shareConsumer) hasMemory(members []*subscription, size int) bool {
 	})
 }
 
-// OverLimit implements bus.Consumer. No member holds enough to be the cause.
+// OverLimit implements bus.Consumer. It does nothing, because a member holds at most leasesMax messages and cannot be
+// what fills the limit.
 func (*shareConsumer) OverLimit() {}
 
 // Offer implements bus.Consumer.

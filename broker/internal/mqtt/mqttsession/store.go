@@ -15,6 +15,13 @@ import (
 )
 
 // Store is the sessions of one partition, and their outbox.
+//
+// A session has at most one holder, and only that connection's commands change it; those of an earlier one are fenced.
+// A repeated Update changes nothing. A will or a QoS 2 message enters the outbox in the same command that changes the
+// session, so no crash can separate the two (rules 72 and 74).
+//
+// Execution is deterministic, because the time is part of each command. The Store has no lock: its owner calls it under
+// the mutex of the partition's runtime, and checkpoints use a copy of their own.
 type Store struct {
 	sessions map[string]*Session
 	outbox   []Outgoing // by number

@@ -61,7 +61,11 @@ func (s spans) coarsen() spans {
 func (s spans) bytes() int { return indexKeyBytes + spanBytes*cap(s) }
 
 // index knows where the records of each key lie, in the parts of a log that were read since a reader first used the
-// key's shape. It does no I/O.
+// key's shape. It lets a subscriber that is catching up skip the messages of others.
+//
+// It may name too many offsets, but never too few: offsets that it has not seen for a shape, and keys that it has
+// evicted, count as possible matches. Otherwise a cursor would pass a message that nobody has looked at (rule 95). It
+// does no I/O, and ledLog.mu guards it.
 type index struct {
 	shapes []*indexedShape
 	spans  map[Key]spans

@@ -11,8 +11,10 @@ const (
 	keyWireBytes = 10
 )
 
-// Interest is the filters of one broker's subscribers. Leaders only ever add to their copies, so it starts a new
-// generation to drop keys. Its user serializes the calls.
+// Interest is the set of filters of one broker's subscribers, as its tails register them with the leaders. Within a
+// generation, keys are only added, so a leader that has the first n of them needs only the rest. Unused keys are
+// dropped by starting a new generation; until then they only select too many records, which is safe (rule 95). Its
+// user, the hub, serializes the calls.
 type Interest struct {
 	newID   func() []byte
 	uses    map[Key]keyUse
@@ -70,7 +72,8 @@ func (in *Interest) Remove(k Key) {
 	}
 }
 
-// Waste notes a record that nobody wanted. Unused keys go once they have cost as much as it does to register again.
+// Waste counts the bytes of a record that matched no subscription. Once such bytes have cost as much as registering all
+// keys again would, it starts a new generation without the unused keys.
 func (in *Interest) Waste(bytes int) {
 	if in.unused == 0 {
 		return
@@ -115,7 +118,8 @@ func newSelection(h host.Host, capacity int) *selection {
 
 func (s *selection) bytes() int64 { return 8 * int64(len(s.set.keys)) }
 
-// extend adds the keys that follow the first so many, unless it lacks some of those. It returns how many it has.
+// extend adds keys, which follow the first skipped keys of the generation. It adds nothing if it lacks some of those,
+// as a new leader does. It returns how many keys it has, so that the reader can send the rest.
 func (s *selection) extend(skipped int, keys []Key) (known int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

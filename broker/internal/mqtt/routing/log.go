@@ -64,7 +64,10 @@ func (c *chunk) find(offset int64) int {
 	return sort.Search(len(c.records), func(i int) bool { return c.records[i].Offset >= offset })
 }
 
-// ledLog is a partition during one leader epoch, with what its readers share.
+// ledLog is a partition that this broker leads, during one leader epoch, with what its readers share: the recently
+// decoded records and the index. Readers that want the same offset wait for one load, so many subscribers cost one
+// decoding. It ends with its epoch, because a later log may have other records at the same offsets. The tasks of
+// concurrent read requests use it, and release mu while they load.
 type ledLog struct {
 	*Router
 	partition *replica.Partition
