@@ -14,7 +14,14 @@ import (
 
 var errAckLost = wire.Errorf(wire.InternalError, "an acknowledgement may not have been stored")
 
-// channel is one channel of a connection.
+// channel is one channel of a connection. It numbers the messages that the client publishes (confirms) and those that
+// are delivered to it (window), and passes the client's acknowledgements on to the queues' leaders through held.
+//
+// A delivery stays in the window until the client settles it or the channel ends, which requeues it. A channel never
+// accepts a message that its client has not named, so closing it loses nothing (rule 87).
+//
+// The connection's reading task executes its methods. Deliveries, the outcomes of writes and the timeout task use the
+// fields that c.mu guards.
 type channel struct {
 	c    *conn
 	id   uint16
@@ -110,8 +117,9 @@ func (ch *channel) awaitConfirms() error {
 	return ch.c.await(ch.c.Scope, 0, func() bool { return !ch.confirming || ch.storing == 0 })
 }
 
-// stop ends all work of the channel. Afterwards nothing is sent on it unasked. It waits for no write: the channel's
-// messages and acknowledgements are stored in the background, and the connection's close waits for them (rule 87).
+// stop ends all work of the channel and requeues its unacknowledged deliveries. Afterwards no delivery or confirm is
+// sent on it. It waits for no write: the channel's messages and acknowledgements are stored in the background, and the
+// connection's close waits for them (rule 87).
 func (ch *channel) stop() error {
 	ch.closing = true
 	ch.dropArriving()
@@ -134,7 +142,8 @@ func (ch *channel) stopConsumers() {
 	})
 }
 
-// requeueAll follows stopConsumers.
+// requeueAll drops an open transaction and requeues every unacknowledged delivery. Call stopConsumers first, or the
+// channel's own consumers could receive those messages again.
 func (ch *channel) requeueAll() {
 	ch.discard()
 	ch.c.locked(func() {
@@ -143,7 +152,8 @@ func (ch *channel) requeueAll() {
 	})
 }
 
-// finish follows requeueAll. It returns once other consumers can get the requeued messages.
+// finish waits until the consumers have left and other consumers can get the requeued messages. Call it after
+// requeueAll.
 func (ch *channel) finish() error {
 	defer ch.held.Close()
 	defer ch.c.closedChannels.Add(ch.held.Channel)
@@ -295,7 +305,8 @@ func (ch *channel) acknowledge(tag uint64, multiple bool, v verdict) error {
 	return nil
 }
 
-// settle applies v to the deliveries in a part of the window that have a postponed verdict. c.mu is held.
+// settle applies v to those deliveries in part whose postponed verdict equals postponed, which is undecided outside a
+// commit. It removes them from the window, and wakes the consumers that were waiting for room. c.mu is held.
 func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	before := ch.window.open
 	var queue bus.Queue

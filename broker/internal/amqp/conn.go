@@ -38,7 +38,16 @@ var (
 	errLost = errors.New("the connection is lost")
 )
 
-// conn is one client connection.
+// conn is one AMQP client connection. One task reads frames and executes methods in order, and another writes the
+// output. Deliveries and the outcomes of published messages arrive from other tasks, which take mu and only queue
+// frames, so a client that does not read blocks none of them.
+//
+// Publishing does not wait for the write. Instead, reading pauses while storingBytesMax of messages have no outcome.
+// The connection sends connection.close-ok only once all its messages and acknowledgements are durable, and it ends
+// with an error if a message fails that no confirm can report. So a client that closes cleanly has lost nothing
+// (rule 87).
+//
+// mu also guards the connection's channels and consumers.
 type conn struct {
 	*frontend.Conn
 	s *Server
@@ -128,7 +137,8 @@ func (c *conn) await(sc *host.Scope, until host.Time, condition func() bool) err
 	return nil
 }
 
-// setReadDeadline precedes each read. A client that has sent something is alive, however slowly it reads.
+// setReadDeadline is called before each read. It extends the write deadline too, because a client that has sent
+// something is alive, however slowly it reads.
 func (c *conn) setReadDeadline(at host.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -138,13 +148,13 @@ func (c *conn) setReadDeadline(at host.Time) {
 	}
 }
 
-// extendWriteDeadline needs c.mu.
+// extendWriteDeadline gives the writing task another stallTimeout. c.mu is held.
 func (c *conn) extendWriteDeadline() {
 	c.writeDeadline = c.s.h.Now().Add(stallTimeout)
 	c.SetDeadlines(c.readDeadline, c.writeDeadline)
 }
 
-// end makes the reading task close the connection. The first reason counts.
+// end makes the reading task close the connection. Only the first call's reason is kept.
 func (c *conn) end(reason error) { c.locked(func() { c.endLocked(reason) }) }
 
 func (c *conn) endLocked(reason error) {
@@ -336,7 +346,8 @@ func (c *conn) flush(sc *host.Scope) error {
 	return cmp.Or(c.awaitStored(sc, func() bool { return c.storingBytes == 0 }), ackErr)
 }
 
-// cleanUp gives back what the connection holds in the cluster. It may be repeated.
+// cleanUp requeues the connection's unacknowledged messages, waits for its writes, and deletes its exclusive queues. It
+// may be repeated after an error.
 func (c *conn) cleanUp(channels []*channel) (err error) {
 	for _, ch := range channels { // all at once, before any wait for a leader
 		ch.requeueAll()

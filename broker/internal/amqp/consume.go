@@ -32,7 +32,13 @@ const (
 	memoryPatience, heavyShare = 10 * time.Second, 64
 )
 
-// consumer delivers the messages of a queue to a channel.
+// consumer is one basic.consume: it delivers the messages of a queue to a channel. Its subscription asks Credit how
+// many it can take and passes them to Offer. Both may run in any task, and take c.mu. Offer checks the credit again,
+// because other consumers of the channel may have used it meanwhile, so the prefetch limit is never exceeded.
+//
+// A consumer is also registered with its queue's leader, which needs that for exclusive consumers and auto-delete
+// queues. The registration expires unless it is renewed. A consumer is active until ended is set, and leaves only when
+// the tasks that start or renew it have finished, because a late renewal would register it again.
 type consumer struct {
 	ch    *channel
 	tag   string
@@ -49,10 +55,10 @@ type consumer struct {
 	// Guarded by c.mu.
 	source
 	owesReply bool
-	closing   bool // its channel is
+	closing   bool // its channel is closing
 	stopped   bool // by the client, or with its channel
 	seated    bool // its subscription needs no task
-	tasks     int  // that start or renew it; it leaves after the last
+	tasks     int  // running tasks that start or renew it
 	ended     bool
 	err       error // why it has ended
 	waitsFor  *starved
@@ -178,10 +184,11 @@ func (ch *channel) cancel(m *wire.Method) error {
 	return ch.reply(m, wire.Method{ID: wire.BasicCancelOK, Consumer: m.Consumer}, err)
 }
 
-// starved are consumers that have run out of credit. c.mu guards it.
+// starved lists the consumers that have run out of credit, and that wake resumes when there is room again. c.mu guards
+// it.
 type starved []*consumer
 
-// waitFor puts the consumer on a list, or on none.
+// waitFor moves the consumer to the list s, or off its list if s is nil. c.mu is held.
 func (k *consumer) waitFor(s *starved) {
 	if old := k.waitsFor; old != nil && old != s {
 		*old = slices.DeleteFunc(*old, func(other *consumer) bool { return other == k })

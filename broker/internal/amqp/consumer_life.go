@@ -31,7 +31,7 @@ func (k *consumer) stop() {
 	k.end(nil)
 }
 
-// end stops the deliveries. The first reason counts. c.mu is held.
+// end stops the deliveries. Only the first call's error is kept. c.mu is held.
 func (k *consumer) end(err error) {
 	if !k.ended {
 		k.ended, k.err = true, err
@@ -40,13 +40,14 @@ func (k *consumer) end(err error) {
 	}
 }
 
-// endTask needs c.mu.
+// endTask records that a task which started or renewed the consumer has finished. c.mu is held.
 func (k *consumer) endTask() {
 	k.tasks--
 	k.leaveIfDone()
 }
 
-// leaveIfDone waits for the tasks, because a late renewal would register the consumer again. c.mu is held.
+// leaveIfDone starts the consumer's leaving once it has ended and its last task has finished. Leaving earlier would let
+// a late renewal register it again. c.mu is held.
 func (k *consumer) leaveIfDone() {
 	if c := k.ch.c; k.ended && k.tasks == 0 {
 		until := c.s.h.Now().Add(bus.RenewedLease)
@@ -54,7 +55,8 @@ func (k *consumer) leaveIfDone() {
 	}
 }
 
-// leave tells the queue's leader, until the registration has run out by itself.
+// leave unregisters the consumer at its queue's leader and removes it from its channel. It stops trying at until, when
+// the registration has expired by itself.
 func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	ch, c := k.ch, k.ch.c
 	sc, cancel := sc.Child(until)
@@ -85,8 +87,9 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	}
 }
 
-// awaitSettlements precedes the consumer's leaving. It waits for a write only if a rejection that is lost in a failover
-// could take its dead letter along with the queue.
+// awaitSettlements waits, before the consumer leaves, until the leader has the channel's settlements. If leaving may
+// delete a queue that has a dead-letter exchange, it waits until they are durable: a failover could otherwise lose a
+// rejection, and the message would be deleted with the queue instead of being dead-lettered.
 func (k *consumer) awaitSettlements(sc *host.Scope) error {
 	if k.endsDeadLetters {
 		return k.ch.held.Flush(sc)

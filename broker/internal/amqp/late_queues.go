@@ -20,6 +20,10 @@ const (
 )
 
 // lateQueues deletes the exclusive queues that the controllers create after their connection has ended.
+//
+// A declaration that timed out may still be applied, and nobody would delete that queue while this broker's epoch lasts
+// (rule 88). A closing connection calls expect. One task, which runs while there are owners to watch, checks for their
+// queues every lateQueueCheck for up to lateQueueMax. mu guards the fields after it.
 type lateQueues struct {
 	h        host.Host
 	mu       host.Mutex

@@ -18,7 +18,9 @@ const (
 	failed
 )
 
-// confirms numbers the messages of a channel, and reports their outcomes in order. It does no I/O.
+// confirms numbers the messages that a channel publishes in confirm mode, and reports their outcomes in that order. The
+// writes go to different queues and finish in any order. An outcome waits for all earlier ones, because a basic.ack
+// with multiple set would otherwise confirm a message that is not stored yet. It does no I/O, and conn.mu guards it.
 type confirms struct {
 	reported uint64    // messages so far
 	outcomes []outcome // of the later ones
@@ -80,7 +82,10 @@ type unacked struct {
 	tick      uint32  // of its window, when it was delivered
 }
 
-// window numbers the deliveries of a channel, and keeps them until they are acknowledged. It does no I/O.
+// window assigns the delivery tags of a channel, keeps each delivery until it is settled, and derives the consumers'
+// credit from the prefetch limits. Tags only grow, so list stays sorted. A delivery is settled at most once, and a tag
+// that is unknown or already decided is an error, so one acknowledgement cannot finish another message. It does no I/O,
+// and conn.mu guards it.
 type window struct {
 	// Prefetch counts, of each new consumer and of all together. 0 is no limit.
 	each, shared int
@@ -164,7 +169,8 @@ func (w *window) rollBack() {
 	}
 }
 
-// remove passes to settle the deliveries in a part of the list that have a postponed verdict, which may be undecided.
+// remove takes out the deliveries in part whose postponed verdict equals postponed, and passes each one's receipt to
+// settle.
 func (w *window) remove(part []unacked, postponed verdict, settle func(bus.Queue, bus.Receipt)) {
 	for i := range part {
 		if u := &part[i]; u.from != nil && u.postponed == postponed {

@@ -86,7 +86,9 @@ func (ch *channel) serveContent(f wire.Frame) error {
 	return ch.publish(a)
 }
 
-// sync must come between the arrival of a message and its routing. One call serves all that have been read.
+// sync brings this broker's exchanges and bindings up to date with the controllers. Call it between the arrival of a
+// message and its routing, so that the message finds every binding that was confirmed before it was sent (rule 82). One
+// call covers all messages that have already been read from the socket.
 func (c *conn) sync() error {
 	if !c.in.synced {
 		c.in.synced = true
@@ -133,7 +135,9 @@ func (ch *channel) route(a *arriving) (err error) {
 	return unlessPredefined(a.exchange, err)
 }
 
-// publication is a message on its way to its queues.
+// publication is a published message from its admission until every copy of it has an outcome. It holds request memory
+// for that time. Its outcome is reported in exactly one way: by the commit of its transaction, by a confirm, or, if
+// there is neither, by ending the connection when it has failed for any reason but a full queue.
 type publication struct {
 	ch        *channel
 	charge    int64  // of request memory
@@ -271,8 +275,8 @@ func (c *conn) loseMessage(err error) {
 	c.endLocked(c.lost)
 }
 
-// endConfirms sends the channel's last confirms, because the client may reuse its number. From then on, the
-// connection answers for the messages that are still unconfirmed. c.mu is held.
+// endConfirms sends the channel's last confirms, because the client may reuse the channel's number. If a message that
+// is still unconfirmed fails afterwards, that ends the connection. c.mu is held.
 func (ch *channel) endConfirms() {
 	ch.reportOutcomes()
 	if ch.failedNumber > ch.confirms.reported { // its basic.nack was waiting for an earlier message

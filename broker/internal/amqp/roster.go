@@ -19,7 +19,12 @@ const (
 	crewMax = 32
 )
 
-// roster renews the registrations of a broker's consumers. Its mutex comes before that of a crew.
+// roster renews the registrations of all of a broker's AMQP consumers with their queues' leaders. A registration that
+// is not renewed expires, which is how a leader learns that a consumer's broker has died. With one roster, an idle
+// consumer needs no task of its own.
+//
+// One task, which runs while there are consumers, finds the renewals that are due and hands each to its queue's crew. A
+// consumer has at most one renewal in progress. The roster's mutex comes before that of a crew.
 type roster struct {
 	s *Server
 
@@ -116,7 +121,9 @@ func (r *roster) schedule(k *consumer, after time.Duration) {
 	k.renewAt = r.s.h.Now().Add(after)
 }
 
-// crew begins jobs in order, and has tasks only while it has jobs. Its mutex may be taken under any other.
+// crew is a small worker pool. It starts its jobs in order, on at most crewMax tasks, and has tasks only while it has
+// jobs. A job that waits for a silent leader therefore holds up neither the caller of add nor, below that limit, the
+// jobs after it. Jobs run without the mutex, so add may be called under any other lock.
 type crew struct {
 	s    *Server
 	name string
@@ -139,7 +146,7 @@ func (w *crew) add(job func(*host.Scope)) {
 	w.grow()
 }
 
-// grow needs w.mu.
+// grow starts another task if jobs are waiting and the limits allow it. w.mu is held.
 func (w *crew) grow() {
 	if len(w.jobs) == 0 || w.starting || w.tasks == crewMax {
 		return
@@ -153,7 +160,7 @@ func (w *crew) grow() {
 	})
 }
 
-// next returns nil if the task must end.
+// next takes the oldest job. If there is none it returns nil, and the calling task must end.
 func (w *crew) next(first bool) func(*host.Scope) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

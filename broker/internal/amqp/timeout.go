@@ -52,14 +52,18 @@ func (w *window) age() (passed time.Duration) {
 	return passed
 }
 
-// timeouts has the channels with deliveries that can time out. One task ages them all, while there are any.
+// timeouts enforces the acknowledgement timeout, so that a consumer that hangs does not keep its messages for ever. It
+// lists the channels that have deliveries which can time out. One task ages them all once per timeoutTick, and runs
+// only while the list is not empty. That task releases mu before it takes a connection's mutex, because deliveries take
+// the two in the opposite order.
 type timeouts struct {
 	mu       host.Mutex // comes after that of a conn
 	channels []*channel
 	running  bool
 }
 
-// watchTimeouts accompanies a delivery. c.mu is held.
+// watchTimeouts makes sure that the timeout task watches the channel. Call it for every delivery that needs an
+// acknowledgement. c.mu is held.
 func (ch *channel) watchTimeouts(from *source) {
 	if from.timeout == 0 {
 		return

@@ -147,7 +147,12 @@ func (in *input) discard(until host.Time) {
 	}
 }
 
-// output is what waits to be written. c.mu guards it.
+// output is the frames that wait to be written to a connection. Any task appends to frames under c.mu without blocking.
+// The writing task swaps that buffer for an empty one, and writes it without the mutex.
+//
+// Appending never fails, so the producers limit themselves: consumers have no credit while outputBytesMax is queued,
+// and reading pauses at as many bytes of replies. That bounds the memory of a client that does not read. After seal,
+// further frames are dropped, so nothing follows connection.close or connection.close-ok.
 type output struct {
 	c          *conn
 	wake       host.Cond // of the writing task
@@ -157,7 +162,7 @@ type output struct {
 	muted      map[uint16]bool // channels that have timed out, whose method in progress must not reply
 	charged    int             // to conn.deliveries
 	sealed     bool            // the last frame is queued
-	ended      bool            // the writing task has
+	ended      bool            // the writing task has ended
 
 	receiver *transfer.Peer
 	// large counts the large messages that were queued although the client memory was full, until they are written. That
@@ -192,7 +197,8 @@ func (out *output) sendContent(channel uint16, m *wire.Method, p *wire.Propertie
 	}
 }
 
-// queue takes frames with more appended.
+// queue installs frames, which is out.frames with further frames appended, and wakes the writing task. After seal it
+// drops them.
 func (out *output) queue(frames []byte) {
 	if !out.sealed {
 		out.charge(cap(frames) - cap(out.frames))
@@ -208,7 +214,7 @@ func (out *output) charge(bytes int) {
 	}
 }
 
-// seal makes what is queued the last.
+// seal ends the output: the writing task writes what is queued, and later frames are dropped.
 func (out *output) seal() {
 	out.sealed = true
 	out.wake.Signal()
@@ -300,7 +306,7 @@ func (out *output) nextChore(wroteAt host.Time) host.Time {
 	return at
 }
 
-// earlier takes 0 for never.
+// earlier returns the earlier of two times. An a of 0 means never.
 func earlier(a, b host.Time) host.Time {
 	if a == 0 {
 		return b
