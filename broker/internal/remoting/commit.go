@@ -16,7 +16,10 @@ const listAttemptsMax = 4
 
 var errListContended = refuse(codeBusy, "other consumers keep changing the group's failed retries; try again")
 
-// commits are offsets that are stored in one write.
+// commits are the offsets that one connection has received for one group and that are stored in one write. The reading
+// task adds to them under conn.mu, so a later offset for a queue replaces an earlier one. The first call that then gets
+// consumer.committing takes and writes them all, and the other calls share its outcome. Calls run concurrently, so
+// separate writes could otherwise store an older offset last.
 type commits struct {
 	offsets map[forward.Partition]int64
 

@@ -17,7 +17,9 @@ const (
 
 func transferTime(bytes int) time.Duration { return stallMax * time.Duration(1+bytes>>20) }
 
-// output is what waits to be written.
+// output is the frames that wait to be written to a connection. Any task adds to it under conn.mu without blocking, and
+// the writing task takes all of them for one write. Reading pauses while it exceeds outputBytesMax, so a client that
+// reads no responses cannot keep adding to it.
 type output struct {
 	wake    host.Cond
 	buffers [][]byte

@@ -29,6 +29,9 @@ const (
 
 // cursor is where the previous pull of a queue has ended. A pull takes 32 messages by default and a read returns whole
 // batches, so without it the same batch would be read again and again.
+//
+// A pull takes the cursor from its queue under conn.mu and puts it back afterwards, so concurrent pulls never share
+// one. It is only a cache: a pull at any other offset starts a new one.
 type cursor struct {
 	reader *forward.Reader
 	offset int64

@@ -103,7 +103,8 @@ func (p *pendingRetries) takeOver(q queueName, stored roster.Progress, memory cl
 	p.notePassed(q, stored.Offset)
 }
 
-// adopt adds the entries of another's list. A retry that has left the list was finished there, or ended by a reset.
+// adopt adds the entries of a list that another broker has stored. It drops the retries that were listed before and are
+// missing now, because that broker has finished them or a reset has ended them. p.mu is held.
 func (p *pendingRetries) adopt(q queueName, entries []*retry, memory clientmem.Share, now host.Time) {
 	p.remove(q.group, func(r *retry) bool {
 		hasLeft := r.queue == q && r.listed && r.state != retryRunning && !r.isAmong(entries)

@@ -50,6 +50,9 @@ type retry struct {
 	listed    bool // the stored list has been seen to have it
 }
 
+// retryState is the state of a retry. It starts as running, and ends when its copy is durable or its record is gone. A
+// failed attempt makes it failed, and the group's next commit makes it running again. If there is no room to keep it,
+// it is merged into the one overflowed retry of its queue.
 type retryState uint8
 
 const (
@@ -79,7 +82,7 @@ func newPendingRetries(h host.Host) *pendingRetries {
 	return p
 }
 
-// begin never refuses, because the calls in progress bound the running retries.
+// begin adds a running retry. It never refuses, because the limit on calls in progress bounds their number.
 func (p *pendingRetries) begin(r *retry, now host.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -166,7 +169,8 @@ func (p *pendingRetries) next(q queueName) *retry {
 	return nil
 }
 
-// limit returns what may be stored of a commit.
+// limit returns the offset that a commit may store: offset, or that of the queue's first pending retry if that is
+// lower.
 func (p *pendingRetries) limit(q queueName, offset int64, now host.Time) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,8 +184,9 @@ func (p *pendingRetries) limit(q queueName, offset int64, now host.Time) int64 {
 	return offset
 }
 
-// notePassed takes the group's stored offset, which a reset or a commit at another broker may have moved past a
-// retry. Commits still try to store that retry until it expires, but it must not move the offset back.
+// notePassed records the group's stored offset, which a reset or a commit at another broker may have moved past a
+// retry. Commits go on trying to store the copy of such a retry until it expires, but it no longer limits them, because
+// that would move the offset back. p.mu is held.
 func (p *pendingRetries) notePassed(q queueName, offset int64) {
 	p.remove(q.group, func(r *retry) bool { return r.queue == q && r.state == retryOverflowed && r.offset < offset })
 	for _, r := range p.groups[q.group] {

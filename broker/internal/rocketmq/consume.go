@@ -99,7 +99,8 @@ func (k *call) wanted(r *pb.ReceiveMessageRequest) (_ bus.Receive, err error) {
 	}, err
 }
 
-// poll is what a receive keeps of its request. It holds no request memory, so it has only parts that are checked.
+// poll is what a receive keeps of its request while it waits. The request's memory is released by then, so poll holds
+// only fields whose size has been checked.
 type poll struct {
 	topic  *pb.Resource
 	queue  bus.Queue // without the filter
@@ -183,7 +184,8 @@ func (k *call) await(p *poll) ([]bus.Delivery, error) {
 	}
 }
 
-// lease does not end with its call: nobody would learn the receipts, and the messages would stay hidden.
+// lease receives messages without waiting for any. It runs in the broker's scope and not the call's: if a canceled call
+// interrupted it, nobody would learn the receipts to give back, and the messages would stay hidden.
 func (k *call) lease(q bus.Queue, want bus.Receive) ([]bus.Delivery, error) {
 	sc, cancel := k.gateway.Supervisor.Root.Child(k.h.Now().Add(callMax))
 	defer cancel()

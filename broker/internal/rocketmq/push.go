@@ -24,7 +24,13 @@ const (
 	idBytesMax = 256
 )
 
-// pushConsumer is a client whose deliveries stay hidden for as long as its connection lasts.
+// pushConsumer is the broker's state for one push consumer on a connection. Such a client does not extend its own
+// leases, so the broker renews them while the connection lasts, for up to renewalMax. Otherwise a message that takes
+// long to process would be delivered a second time.
+//
+// If the client announces its termination, its messages are released at once. If the connection merely ends, the leases
+// run out, because the client may still acknowledge through another connection. The connection's calls run
+// concurrently, and share it under conn.mu.
 type pushConsumer struct {
 	leases     bus.Leases
 	usedAt     host.Time    // guarded by conn.mu
@@ -51,7 +57,7 @@ func (p *pushConsumer) watch(client bus.Client, q bus.Queue) {
 	p.watches[i] = next
 }
 
-// unwatch needs conn.mu.
+// unwatch ends all watches of the consumer's permissions. conn.mu is held.
 func (p *pushConsumer) unwatch() {
 	for _, w := range p.watches {
 		w.stop()
@@ -67,7 +73,9 @@ type assignment struct {
 	id       int32
 }
 
-// attempt is the latest receive of an assignment. A client that has missed the response repeats its id.
+// attempt is the latest receive of an assignment, with the receipts that it returned. A client that has missed the
+// response repeats the attempt's id, and beginPush then releases those messages. Otherwise their leases would be
+// renewed for hours although no client has them.
 type attempt struct {
 	of       assignment
 	id       string
@@ -136,7 +144,8 @@ func (c *conn) takeAttempt(of assignment) (last attempt) {
 	return last
 }
 
-// renew keeps a push consumer's deliveries hidden. It reports false if the consumer has gone.
+// renew starts renewing the leases of a push consumer's deliveries, and remembers the attempt. It reports false if the
+// consumer has gone.
 func (k *call) renew(p *poll, deliveries []bus.Delivery) bool {
 	if p.push == nil || len(deliveries) == 0 {
 		return true
@@ -157,7 +166,8 @@ func (k *call) renew(p *poll, deliveries []bus.Delivery) bool {
 	return true
 }
 
-// forgetAttempt precedes giving its messages back, after which their receipts are those of the next delivery.
+// forgetAttempt drops the attempt of a poll. Call it before giving the poll's messages back: their next delivery has
+// the same receipts, which a repeat of this attempt must not release.
 func (k *call) forgetAttempt(p *poll) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -179,7 +189,8 @@ func (k *call) terminate(*pb.NotifyClientTerminationRequest) (proto.Message, err
 	return &pb.StatusResponse{Status: statusOf(nil)}, nil
 }
 
-// end lets the leases run out. Their consumer may be working on, and acknowledge them through another connection.
+// end stops renewing the leases of the connection's push consumers, but does not release them. A consumer may still be
+// working on its messages, and acknowledge them through another connection.
 func (c *conn) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

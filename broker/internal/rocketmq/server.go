@@ -67,7 +67,9 @@ func (s *Server) Listen() error {
 // Start implements frontend.Frontend.
 func (*Server) Start() {}
 
-// conn is what the calls of one connection share.
+// conn is what the calls of one gRPC connection share. The calls run concurrently, and use its push consumers and their
+// attempts under mu. Once ended is set, no call starts to renew a lease, so no message stays hidden for a connection
+// that is gone.
 type conn struct {
 	*Server
 	nc *frontend.Conn

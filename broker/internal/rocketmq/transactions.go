@@ -60,7 +60,9 @@ func (k *call) endTransaction(r *pb.EndTransactionRequest) (proto.Message, error
 	return &pb.StatusResponse{Status: statusOf(nil)}, err
 }
 
-// commands is the broker's side of a Telemetry call, to which other tasks write checks.
+// commands is the broker's side of a Telemetry stream. The call's own task writes the settings to it, and other tasks
+// write the checks of unfinished transactions. The semaphore admits one write at a time, and closed stops those that
+// come after the call has ended, when the stream may no longer be used.
 type commands struct {
 	call    *call
 	writing host.Semaphore // held for each write; guards closed

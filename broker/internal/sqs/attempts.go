@@ -20,6 +20,10 @@ const (
 
 // attempts remembers what this broker's latest receives with a ReceiveRequestAttemptId returned. A client that repeats
 // one has lost the response, and its message groups would otherwise be blocked until the visibility timeout.
+//
+// The tasks of all connections share it under mu. It keeps two generations and drops the older when the newer is full,
+// which bounds its memory. It is not stored, so a repeat that reaches another broker, or comes after its entry was
+// dropped, is an ordinary receive.
 type attempts struct {
 	mu            host.Mutex
 	recent, older map[attemptKey]attempt

@@ -39,7 +39,10 @@ const (
 	idleMax = 365 * 24 * time.Hour
 )
 
-// conn serves the requests of one connection in turn.
+// conn serves the HTTP requests of one connection, one after the other, in one task. During a long poll, a second task
+// (the watcher) waits for the next byte from the client, and ends the poll if the client has gone. Otherwise the poll
+// would lease messages to nobody, and they would stay hidden until their visibility timeout. Only one of the two tasks
+// uses the reader at a time, so conn needs no lock.
 type conn struct {
 	*Server
 	nc     *frontend.Conn
@@ -94,7 +97,7 @@ func (c *conn) awaitRequest() error {
 	return err
 }
 
-// watch ends polls if the client goes away before its next request.
+// watch starts the watcher, which cancels c.polls if the client goes away before its next request.
 func (c *conn) watch() {
 	c.allow(idleMax, stallMax)
 	watcher := &host.Future[struct{}]{}

@@ -199,7 +199,7 @@ func deduplicated(q *bus.Info, m *message) bus.Message {
 	return r
 }
 
-// consumed returns a queue with the rules of the call's service.
+// consumed returns q with the delivery rules of the call's service, SQS or MNS.
 func (k *call) consumed(q *bus.Info) bus.Queue {
 	const receivesInPlace, inFlightMax = 3, 120_000
 	strict := q.FIFO || k.proto.strictReceipts

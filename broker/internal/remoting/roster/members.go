@@ -28,14 +28,24 @@ const (
 
 var errFull = replica.Explain(ErrRefused, "the coordinator's memory for clients is full; raise --memory")
 
-// report is all of one broker's members. The one with the highest epoch and number counts.
+// report lists all the members of a group that are connected to one broker. Of a broker's reports, the one with the
+// highest epoch and number counts, so a delayed one changes nothing.
 type report struct {
 	epoch, number int64
 	members       []string
 	expires       host.Time
 }
 
-// groupState is what a coordinator knows of a group during one tenure.
+// groupState is what a coordinator keeps in memory for a remoting group, during one unbroken tenure as its coordinator.
+// After a move or a failover the coordinator starts with a new one, because another may have changed the locks
+// meanwhile.
+//
+// Members are not stored: every broker reports its own. In a cluster, a new coordinator therefore returns no list until
+// gatherTime has passed, because clients divide the queues among the members listed, and a partial list would give one
+// queue to two of them. Locks are stored, and a new coordinator counts each as just renewed (rule 83).
+//
+// Service.mu guards it. A request that writes also holds writers, from reading the stored offsets until its write has
+// ended.
 type groupState struct {
 	tenure  groupcoord.Tenure
 	memory  clientmem.Share

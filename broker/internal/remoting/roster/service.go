@@ -40,7 +40,9 @@ type Deps struct {
 	WithinLimit func(group string, create func() error) error
 }
 
-// Service is one broker's part. It is safe for concurrent use.
+// Service is one broker's part in remoting groups. It reports this broker's members to their coordinators and forwards
+// their commits and locks, and it serves those requests for the groups that this broker coordinates. Any task may call
+// it.
 type Service struct {
 	deps     Deps
 	h        host.Host
