@@ -19,6 +19,11 @@ const (
 )
 
 // entry serves one route: it listens on the route's port, and keeps a link to the target.
+//
+// Its task binds the port and then connects, again whenever the link ends. Each client connection has tasks of its own,
+// which take the current link under mu. If the port or the target stays unavailable for declineAfter, the entry
+// declines the route, so that the zone's clients get another entry, or a direct address, instead of one that leads
+// nowhere.
 type entry struct {
 	r      *Router
 	target tunnel.Broker
@@ -72,7 +77,8 @@ func (e *entry) run(sc *host.Scope) {
 	}
 }
 
-// retry repeats an attempt until it succeeds, or the route or the broker ends. A long wait declines the route.
+// retry repeats an attempt until it succeeds, or the route or the broker ends. After declineAfter of failures it also
+// declines the route.
 func (e *entry) retry(sc *host.Scope, attempt func() error) (succeeded bool) {
 	h := e.r.h
 	for began := h.Now(); sc.Err() == nil && !e.r.Gateway.Supervisor.Draining(); {
@@ -106,7 +112,8 @@ func (e *entry) awaitLink(sc *host.Scope) *tunnel.Link {
 	return e.link
 }
 
-// decline has the target's route assigned elsewhere, until this broker could serve it.
+// decline adds the target to those that this broker's offer refuses, so that its route is assigned elsewhere. It starts
+// a task that withdraws the refusal once the port and the target are usable again, or the target is gone.
 func (e *entry) decline(reason error) {
 	r := e.r
 	r.mu.Lock()

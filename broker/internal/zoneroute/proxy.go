@@ -27,7 +27,12 @@ const (
 	keyProduce          = 0
 )
 
-// proxied is a client connection at its entry.
+// proxied is a client connection at its entry broker. One task copies requests into the tunnel, and another copies
+// responses out of it. The entry never responds to a request or repeats one, and any failure closes the connection, so
+// the client sees only what could also happen on a direct connection (rule 99).
+//
+// mu keeps those tasks from replacing the deadlines that a drain has set, which would let the connection outlast the
+// drain.
 type proxied struct {
 	h        host.Host
 	client   *frontend.Conn

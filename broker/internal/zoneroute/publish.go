@@ -21,7 +21,9 @@ const (
 	proposeMax     = 5 * time.Second
 )
 
-// publish keeps this broker's offer current and, on the first member, the routes.
+// publish is the task "zoneroute.publish", which keeps this broker's offer current. On the routing broker with the
+// lowest id it also assigns the routes. Each proposal names the version of the entities that it was planned from, so
+// metadata rejects one that was planned from an outdated table.
 func (r *Router) publish(sc *host.Scope) error {
 	rebalanceAt := r.h.Now().Add(rebalanceEvery)
 	var planned *table // needs no change
@@ -47,7 +49,8 @@ func (r *Router) publish(sc *host.Scope) error {
 	}
 }
 
-// offerChanges returns nothing only if this broker is a member of t.
+// offerChanges returns the change that brings this broker's offer up to date. An empty result implies that this broker
+// is a member of t, so t.members is not empty.
 func (r *Router) offerChanges(t *table) []*metadatapb.Entity {
 	o := offer{
 		Listener: r.listener.Name, Security: describeSecurity(r.listener.Security),

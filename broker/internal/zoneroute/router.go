@@ -40,7 +40,13 @@ type Deps struct {
 	ExpectRound func(end, until host.Time)
 }
 
-// Router is one broker's part in zone routing. It is a frontend.Frontend that must follow Kafka's.
+// Router is one broker's part in zone routing, which keeps the records of Kafka clients from crossing zones over the
+// network. It publishes this broker's offer, follows the routes in metadata, and runs an entry for each route that is
+// assigned to this broker. It is a frontend.Frontend that must come after Kafka's.
+//
+// The task "zoneroute.follow" alone replaces table and starts and stops entries. A published table is never modified,
+// so requests read it without a lock. Routing affects only cost and latency: a client without a route gets the broker's
+// direct address, and no rule of storage or fencing depends on it.
 type Router struct {
 	Deps
 	h        host.Host

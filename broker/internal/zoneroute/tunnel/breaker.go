@@ -13,7 +13,14 @@ const (
 	relapseWithin      = 10 * time.Second
 )
 
-// breaker is the circuit breaker for a link's relay objects. It does no I/O.
+// breaker is the circuit breaker for a link's relay objects. Without it, every batch of records would wait for the
+// store to time out before it was sent directly. It has three states:
+//
+//	closed     err is nil, and records may travel in relay objects
+//	open       after a failed object: records go directly, until testFrom
+//	half open  records still go directly, and the link sends empty test objects; one that arrives closes it
+//
+// It does no I/O, and Mux.mu guards it.
 type breaker struct {
 	err      error // why records go directly, or nil
 	pause    time.Duration
@@ -22,7 +29,8 @@ type breaker struct {
 
 func (b *breaker) wantsTest(now host.Time) bool { return b.err != nil && now >= b.testFrom }
 
-// observe takes the outcome of an object. Only a test ends a failure, because any other was sealed before that.
+// observe records the outcome of a relay object. Only a test object closes the breaker, because any other object was
+// sealed before the failure and says nothing about the present.
 func (b *breaker) observe(now host.Time, err error, isTest bool) {
 	switch {
 	case err == nil && isTest && b.wantsTest(now):

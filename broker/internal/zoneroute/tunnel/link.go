@@ -29,7 +29,12 @@ var (
 	errReplaced = errors.New("a newer route has replaced it")
 )
 
-// Link is one end of a route. It never resumes once it has ended.
+// Link is one end of the connection between an entry and a target for one route, and carries a Stream for each client.
+// One task sends its batches, with one call in flight, and another pings it while it is quiet. Mux.mu guards it.
+//
+// A link ends when silenceMax has passed since it sent its last successful call, and it never resumes. Every delivery
+// checks that first, through alive. Otherwise an entry that was paused could deliver an old Produce request long after
+// the client had retried elsewhere, and into its next transaction (rule 100). Ending a link resets all its streams.
 type Link struct {
 	m          *Mux
 	id         linkID
@@ -125,7 +130,8 @@ func (l *Link) addStream(id uint64, client host.Peer) *Stream {
 	return s
 }
 
-// alive checks for silence itself, because after a pause of the process any task may run first.
+// alive reports whether the link is usable, and ends it if it has been silent for too long. It cannot leave that to the
+// keep-alive task, because after a pause of the process any task may run first. Mux.mu is held.
 func (l *Link) alive() bool {
 	if l.err == nil && l.m.h.Now().Sub(l.heardAt) >= silenceMax {
 		l.end(errSilent)
@@ -187,7 +193,7 @@ func (l *Link) sendDirectly(segments ...outgoing) {
 	}
 	l.queue = append(l.queue, segments...)
 	for _, out := range segments {
-		out.from.sendStatus() // its credit travels for free
+		out.from.sendStatus() // the batch can carry the stream's latest credit at no extra cost
 	}
 }
 

@@ -46,7 +46,12 @@ type Config struct {
 	ExpectRound func(end, until host.Time)
 }
 
-// Mux owns the links of one broker epoch.
+// Mux owns the links of one broker epoch, both those for which it is the entry and those for which it is the target. As
+// a target it serves one link for each zone. It accepts a newer route's link only after it has ended the old one, so
+// that a request on the old route cannot arrive after its retry on the new one (rule 101).
+//
+// The tasks of client connections, of links and of the relay, and the RPC handlers, all work under mu, which also
+// guards every link and stream. None holds it across I/O.
 type Mux struct {
 	h   host.Host
 	cfg Config
@@ -198,7 +203,8 @@ func (m *Mux) serveConnect(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte,
 	return nil, m.acceptLink(sc, r)
 }
 
-// acceptLink replaces the link of a zone (rule 101).
+// acceptLink replaces the link of a zone (rule 101). Draining the old link releases the mutex, so it checks afterwards
+// that no newer request has arrived.
 func (m *Mux) acceptLink(sc *host.Scope, r connectRequest) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -36,7 +36,14 @@ const (
 
 var errChecksum = errors.New("the checksum does not match")
 
-// relay moves segments through the object store, in one object for all peers.
+// relay moves the segments that hold records through the object store, which avoids the charge for network traffic
+// between zones. It collects the segments for all peers in one open object, and seals that on a tick of the wall clock
+// or when it is full. A task for each sealed object stores it and sends each peer a notice of its byte range. The
+// peer's handler reads and delivers that range before it responds.
+//
+// The sender keeps every segment until its notice has succeeded. If the object is missing, corrupt or late, it sends
+// the segments directly, and the receiver drops the duplicates. So a fault of the store costs time and money, but never
+// bytes (rule 102). Mux.mu guards the relay, and is not held during a PUT or a GET.
 type relay struct {
 	m     *Mux
 	store *hedge.Store
@@ -70,7 +77,8 @@ func (r *relay) init(m *Mux) {
 	r.rounds.interval = m.cfg.Interval
 }
 
-// pays counts bytes of records, and reports whether they arrive fast enough to pay for relay objects.
+// pays counts size bytes of records, and reports whether the recent rate is high enough for relay objects to cost less
+// than sending directly (see Config.MinRate).
 func (r *relay) pays(size int) bool {
 	if now := r.m.h.Now(); now >= r.periodEnd {
 		r.previousBytes, r.periodBytes = r.periodBytes, 0
@@ -211,7 +219,7 @@ func (r *relay) settle(part *peerRange, err error) {
 	defer r.m.mu.Unlock()
 	for _, l := range part.links {
 		isTest := len(part.segments[l]) == 0
-		if !isTest && !slices.Contains(l.relaying, part) { // it has been resent, and its failure is no news
+		if !isTest && !slices.Contains(l.relaying, part) { // it was resent already, so the breaker ignores its outcome
 			release(part.segments[l])
 			continue
 		}

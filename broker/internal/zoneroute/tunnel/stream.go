@@ -11,6 +11,13 @@ import (
 var ErrDrained = errors.New("tunnel: the entry broker has stopped reading")
 
 // Stream is one end of a tunneled connection. It implements host.Conn.
+//
+// Its bytes travel in segments by two paths, directly and through relay objects, and so may arrive out of order or
+// twice. The receiving window puts them back in order, so the reader sees a prefix of what was written (rule 99). The
+// sender never exceeds the credit that the receiver has granted, so a client that stops reading blocks only its own
+// stream (rule 103).
+//
+// One task may read and one may write at a time. Mux.mu guards every field except unread.
 type Stream struct {
 	m      *Mux
 	link   *Link
@@ -189,6 +196,7 @@ func (s *Stream) grant() {
 	}
 }
 
+// sendStatus schedules the stream's credit and flags for the link's next batch. Mux.mu is held.
 func (s *Stream) sendStatus() {
 	if !s.statusDue && s.link.err == nil {
 		s.statusDue = true

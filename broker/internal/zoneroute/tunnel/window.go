@@ -19,7 +19,9 @@ const (
 
 var errNoCredit = errors.New("tunnel: the peer sent more than its credit")
 
-// window is the receiving half of a stream: it puts segments in order and grants credit. It does no I/O.
+// window is the receiving half of a stream. It holds back a segment until all earlier ones have arrived, drops
+// duplicates, and grants the credit that bounds its memory. The offsets keep the order consumed <= taken <= credit, and
+// credit never falls, because the sender may already have used it. It does no I/O, and Mux.mu guards it.
 type window struct {
 	waiting  []segment // by offset
 	taken    int64     // the end of the segments that take has returned
