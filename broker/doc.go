@@ -6,12 +6,15 @@
 // Each part imports only parts that are listed below it, and none refers to the Broker. The packages nested in a part
 // are its state machines, codecs and rules, which other parts may use too.
 //
+//	manager      lists and changes queues, exchanges, connections and sessions with a client's permissions
 //	kafka        Kafka's request decoding, one handler for each API
+//	zoneroute    the routes and tunnels that keep the records of Kafka clients in their zone
 //	mqtt         MQTT connections, sessions and retained messages
 //	amqp         AMQP 0-9-1 connections, channels and consumers
 //	sqs          the HTTP APIs of SQS and MNS
 //	rocketmq     RocketMQ's gRPC API
 //	remoting     RocketMQ's remoting protocol
+//	sqlfilter    the SQL92 message filters of RocketMQ's consumers
 //	queueing     queues and exchanges; the protocols call them through its package bus
 //	frontend     the listeners, connections and request memory of all protocols, and what tenants use
 //	access       login, ACLs and quotas for all protocols
