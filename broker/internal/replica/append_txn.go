@@ -20,7 +20,8 @@ func (a *Append) Enrollment() (e Enrollment, needed bool) {
 	return e, p.log.NeedsPermit(a.data)
 }
 
-// Permit lets Submit open the transaction that the coordinator has confirmed for e, unless its marker comes first.
+// Permit records that the transaction coordinator has confirmed the enrollment e, so that Submit may open the
+// transaction. The log still refuses the batch if the transaction's marker reaches it first.
 func (a *Append) Permit(e Enrollment, ordinal int64) {
 	a.permit.Granted, a.permit.Ordinal, a.permit.FromZero = true, ordinal, e.Add
 }
@@ -28,7 +29,8 @@ func (a *Append) Permit(e Enrollment, ordinal int64) {
 // Detach copies the prepared batch, so that the caller may reuse its buffer before Submit.
 func (a *Append) Detach() { a.data = slices.Clone(a.data) }
 
-// Defer notes that the prepared batch is not appended now, so that later batches cannot overtake its retry.
+// Defer records that the caller will not append the prepared batch now. The partition then keeps the producer's later
+// batches from overtaking the retry of this one.
 func (a *Append) Defer() {
 	ps := a.part.ps
 	ps.skipped.note(a.part.destination(), a.data, ps.h.Now())

@@ -46,7 +46,7 @@ func (p *Partition) Watch(parker host.Parker) (stop func()) {
 	return func() { p.unwatch(w) }
 }
 
-// VisitQueueBy has AwaitQueues return the partition at a time in Unix milliseconds, or before.
+// VisitQueueBy makes AwaitQueues return the partition no later than deadline, which is in Unix milliseconds.
 func (p *Partition) VisitQueueBy(deadline int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

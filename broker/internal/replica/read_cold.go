@@ -82,7 +82,7 @@ func (c *coldFetch) read(id stream.ID, from, limit int64, maxBytes int, strictMa
 	return read, err
 }
 
-// skip notes a stream for which the response has no room.
+// skip tells the Reader that the response had no room for a stream's records.
 func (c *coldFetch) skip(id stream.ID, from int64) {
 	if r := c.consumer.cold; r != nil {
 		r.Skip(id, from)

@@ -120,6 +120,8 @@ func (ps *Partitions) scanAborts(sc *host.Scope, key pageKey) ([]partition.Abort
 	return scan.spans, nil
 }
 
+// abortScan rebuilds the aborted transactions that have records below the offset to. It follows the log's batches in
+// order from next, and stands in for a page of the abort index that was lost in a gap.
 type abortScan struct {
 	next, to int64
 	open     map[int64]int64 // by producer: its first offset since its last marker, if that is below to
@@ -140,6 +142,8 @@ func (s *abortScan) add(b batch.Batch) {
 	}
 }
 
+// skipTo jumps over a gap that ends at offset. It counts every open transaction as aborted, because the gap may have
+// held its abort marker.
 func (s *abortScan) skipTo(offset int64) {
 	for _, producer := range slices.Sorted(maps.Keys(s.open)) {
 		s.spans = append(s.spans, partition.AbortSpan{Ref: producer, First: s.open[producer], Last: s.next})

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// cacheLoadsMax bounds the loads of one loadingCache at a time. A reader that gets no turn asks again.
+	// cacheLoadsMax bounds the concurrent loads of one loadingCache. Beyond it get starts none, and the fetch must ask
+	// again.
 	cacheLoadsMax    = 64
 	cacheLoadTimeout = 30 * time.Second
 	// cacheFailureFor is how long a failed load is reported before it is tried again.
@@ -20,8 +21,13 @@ const (
 	abortPagesCached = 2048
 )
 
-// loadingCache holds immutable values that fetches need but must not block for. It evicts by generation: when newer is
-// full it replaces older.
+// loadingCache holds immutable values that fetches need but must not block for, such as pages of the abort index. A
+// fetch calls get from its own task. On a miss the cache loads the value in a new task and wakes the waiting consumers
+// when that ends, so a slow store read for one partition does not hold back the other partitions of the request.
+// Fetches that miss the same entry share one load.
+//
+// The cache evicts by generation: when newer is full it replaces older. mu guards both maps, their entries and loads,
+// and is not held during a load.
 type loadingCache[K comparable, V any] struct {
 	ps         *Partitions
 	generation int

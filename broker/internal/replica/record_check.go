@@ -51,6 +51,11 @@ func (e *RecordErrors) add(index int32, err error) {
 }
 
 // recordChecker validates produced records within a memory limit that all producers share.
+//
+// Each append calls check from its own task before its batch enters the log. An uncompressed batch is scanned in place.
+// A compressed one first reserves the memory of its scanner, and waits if none is free, so that many producers of
+// highly compressed batches cannot exhaust the heap. A scan releases the small reservation before it asks for a large
+// one, so two scans never wait for each other's memory.
 type recordChecker struct {
 	h        host.Host
 	memory   host.Semaphore

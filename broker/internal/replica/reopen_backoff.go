@@ -15,8 +15,8 @@ const (
 	reopenForgetAfter = 2 * time.Minute
 )
 
-// reopenBackoff spaces the attempts to reopen each partition, by stream. Every attempt reads the store and may scan a
-// WAL, and one that fails leaves the partition waiting for the next.
+// reopenBackoff spaces the attempts to reopen each partition that failed to open, keyed by stream id. Every attempt
+// reads the store and may scan a WAL, so a partition that keeps failing must not be retried at full speed.
 type reopenBackoff map[uint64]reopenAttempts
 
 type reopenAttempts struct {

@@ -82,7 +82,9 @@ func (mgr *Manager) ChangedTraffic() (changed []load.Counters, ok bool) {
 	return changed, !reshaped
 }
 
-// activity lists the partitions that have had traffic.
+// activity lists the partitions that have had traffic since the last call of Manager.ChangedTraffic, so that a load
+// poll need not visit the idle ones. Appends and fetches add to it, each from its own task. A partition is in the list
+// exactly once while its traffic.listed is set, which lets all but the first request after a poll skip the lock.
 type activity struct {
 	mu         host.Mutex // guards the fields below
 	partitions []*Partition

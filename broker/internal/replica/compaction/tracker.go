@@ -70,7 +70,13 @@ const (
 	unmeasuredWaitMs = 60_000
 )
 
-// Tracker decides when one partition is cleaned. The zero value is ready for use.
+// Tracker decides when one partition is due for compaction. The zero value is ready for use. It has no lock, because
+// only the broker's compaction task uses it, and it does no I/O.
+//
+// The task first checks Waiting. If NeedsTimestamp says so, it reads the first dirty batch and passes its timestamp to
+// SetTimestamp. It then calls Plan, and reports the outcome of a cleaning with Committed or Failed. The Tracker keeps
+// that timestamp, so that checking an unchanged partition costs no store read, and backs off after failures, so that a
+// partition that cannot be compacted is not tried in every round.
 type Tracker struct {
 	seenAt    int64 // when the partition was first seen dirty since its last cleaning; 0 if it was not
 	cleaned   int64 // View.Cleaned at that time

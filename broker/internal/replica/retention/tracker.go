@@ -22,7 +22,12 @@ type View struct {
 	Now        int64 // Unix milliseconds
 }
 
-// Tracker follows one partition under one pair of limits.
+// Tracker works out how far retention may trim one partition. Its limits are fixed: when the topic's settings change,
+// the caller makes a new Tracker. Target only rises, and every record below it is outside the limits.
+//
+// The work is split so that most checks cost no I/O. The broker's retention task calls Advance under the partition's
+// lock, and has Scan read the log, without that lock, only for the partitions that are due. A Tracker has no lock of
+// its own, so these calls must not overlap.
 type Tracker struct {
 	age  ageLimit
 	size sizeLimit
