@@ -43,6 +43,10 @@ type ShareGroups interface {
 }
 
 // Service owns the partitions of StateTopic that this broker leads, and sends commands to the owners of all.
+//
+// The state of a group lives in one partition of StateTopic, whose leader is called the owner. The broker that delivers
+// a group's records is often another one, so it loads and stores the state through commands to the owner. Any task may
+// send one. A command whose response was lost may still have run, and SendWithRetry then sends it again.
 type Service struct {
 	Deps
 	h           host.Host

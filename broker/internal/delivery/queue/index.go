@@ -2,8 +2,8 @@ package queue
 
 import "slices"
 
-// index finds the records of a Ledger by their state, so that no call costs more for the records that it leaves alone.
-// It is not stored.
+// index finds the records of a Ledger by their state, so that the cost of a call depends on the records that it changes
+// and not on the size of the Ledger. It is derived from the Ledger and is not stored.
 type index struct {
 	// ready has the records below Ledger.Next that a Scan must look at. A Scan removes those that wait for something
 	// else, whose end adds them again.
@@ -26,7 +26,8 @@ type index struct {
 	keys   int                // offsets in groups
 }
 
-// yield is a record that has gone behind those that were below an offset.
+// yield is a record that has given up its turn after repeated deliveries, so that it does not block the queue. It is
+// delivered again after the records below the offset behind.
 type yield struct{ offset, behind int64 }
 
 // unkeyed is the Lease.Key of a record without a key. That of the others is odd.
@@ -118,7 +119,8 @@ func (x *index) leaveGroup(key uint64, r Range) {
 	}
 }
 
-// reconsider makes a record ready that may have waited for its key.
+// reconsider makes a record ready again that a Scan may have set aside behind another record with the same key. A
+// record that is leased, delayed or has yielded stays as it is.
 func (x *index) reconsider(offset int64) {
 	if !x.leased.has(offset) && !x.delayed.has(offset) && !x.yielded.has(offset) {
 		x.ready.add(one(offset))
@@ -143,7 +145,7 @@ func (x *index) setAside(offset int64) {
 	x.yielded.remove(one(offset))
 }
 
-// withdraw takes records out of the line.
+// withdraw removes records from the sets in which a Scan looks for candidates.
 func (x *index) withdraw(r Range) {
 	x.unlistUnread(r)
 	x.reserved.remove(r)

@@ -8,11 +8,12 @@ import (
 )
 
 const (
-	// firstStepMs rounds Lease.First, so that entries merge.
+	// firstStepMs is the step to which Lease.First is rounded down, so that neighbouring records get equal leases,
+	// which the ledger stores as one range.
 	firstStepMs = 100
-	// shortDelayMs is a delay that is not worth a move.
+	// shortDelayMs is the longest delay for which a record always waits in place, because moving it would not pay.
 	shortDelayMs = 1000
-	// groupLookAhead is among how many records Rules.GroupBatches looks for those of one key.
+	// groupLookAhead is how many records ahead Rules.GroupBatches looks for more records of the same key.
 	groupLookAhead = 1024
 )
 
@@ -54,7 +55,8 @@ const (
 	Overflowed
 )
 
-// Move asks the caller to append a copy of a record elsewhere, and then to call Dispatcher.Moved.
+// Move asks the caller to append a copy of a record elsewhere, such as to a dead-letter queue, and then to call
+// Dispatcher.Moved.
 type Move struct {
 	Offset int64
 	Reason Reason
@@ -63,8 +65,13 @@ type Move struct {
 // Log describes the record at an offset, and reports false if the caller must read it first.
 type Log func(offset int64) (Record, bool)
 
-// Scan is one search for deliverable records. A Dispatcher has one at a time, but may change in other ways between
-// the calls of Advance.
+// Scan is one search for deliverable records. The caller fills in the request, and calls Dispatcher.Advance until that
+// reports no missing offset.
+//
+// A Scan can pause because the Dispatcher does no I/O. When it needs a record that is not in memory, Advance returns
+// the offset, and the caller reads the record without holding the Dispatcher's lock, so that a slow read blocks no
+// acknowledgement. The caller runs one Scan per Dispatcher at a time, but the Dispatcher may change in other ways
+// between two calls of Advance.
 type Scan struct {
 	Policy
 	Mode     Mode
@@ -77,7 +84,8 @@ type Scan struct {
 	// Unconfirmed, unless 0, is when the oldest lease was taken that is not durable yet. No lease ends after that, so
 	// that a slow write does not hand a record to two consumers at once.
 	Unconfirmed int64
-	// AwaitedSince, unless 0, is since when a consumer has been waiting. No record expires on its way there.
+	// AwaitedSince, unless 0, is since when a consumer has been waiting. A record that was never delivered, and had not
+	// expired by then, does not count as expired.
 	AwaitedSince int64
 	// Departing says that the partition is about to get another leader, so no move may begin.
 	Departing bool
@@ -95,8 +103,8 @@ type Scan struct {
 	// WantsMoveDelayed means that the Scan has stopped for lack of Policy.MoveDelayed.
 	WantsMoveDelayed bool
 	Limit            Limit
-	// Behind means that it has left a part of the backlog unread, and Unordered that it has passed over priorities for
-	// lack of memory.
+	// Behind means that the Scan has left a part of the backlog unread. Unordered means that it has ignored priorities
+	// for lack of memory.
 	Behind, Unordered bool
 
 	begun    bool
@@ -127,7 +135,9 @@ func (s *Scan) wakeBy(at int64) {
 	}
 }
 
-// Advance continues a Scan until it is over, or log lacks a record. Then the caller reads that offset and calls again.
+// Advance continues a Scan until it is over, or until log lacks a record that it needs. In that case it returns the
+// record's offset and true; the caller must read the record and call Advance again. The caller must take s.Found and
+// s.Moves after every call, because the next call clears them.
 func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more bool) {
 	if !invariant.Holds(d.Holds.Known(), invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "a scan begins before all of the holders %v have reported", d.Holders)
@@ -247,7 +257,8 @@ func (d *Dispatcher) candidate(s *Scan) (offset int64, ok bool) {
 	return offset, ok
 }
 
-// examine decides about a candidate. It is repeated after the caller has read what is missing.
+// examine decides what happens to one candidate record. If it needs a record that log lacks, it returns that offset,
+// and Advance calls it again for the same candidate after the caller's read.
 func (d *Dispatcher) examine(s *Scan, offset int64, log Log, now int64) (missing int64, lacks bool) {
 	e := Entry{one(offset), d.leases.get(offset)}
 	if d.passes(s, e) {
@@ -279,7 +290,7 @@ func (d *Dispatcher) examine(s *Scan, offset int64, log Log, now int64) (missing
 	return 0, false
 }
 
-// passes reports whether a candidate can be left without reading it.
+// passes reports whether the Scan can skip a candidate without reading it from the log.
 func (d *Dispatcher) passes(s *Scan, e Entry) bool {
 	_, moving := d.moving[e.Start]
 	switch {
