@@ -47,7 +47,9 @@ type pendingMarker struct {
 	record []byte
 }
 
-// stepMarker handles EndTxn and the Persisted of its record, and reports whether ev was either.
+// stepMarker handles an EndTxn, and the Persisted event for its record. It reports whether ev was either. A marker is
+// applied to the store and answered only once it is durable, so pending offsets never become visible through a commit
+// that a crash could undo.
 func (c *Coordinator) stepMarker(now Now, ev Event, out []Effect) ([]Effect, bool) {
 	switch e := ev.(type) {
 	case EndTxn:

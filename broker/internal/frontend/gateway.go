@@ -71,6 +71,13 @@ type Config struct {
 }
 
 // Gateway owns the listeners and connections of a broker.
+//
+// Each listener has a task that accepts connections and checks them against the connection limits. Each admitted
+// connection gets a task that runs its protocol's Serve. The Gateway keeps every connection in conns until it closes,
+// so that it can end them all, whatever their protocol: Drain does so on a graceful stop, and Suspend when the node has
+// lost contact with its cluster, so that clients go to other brokers.
+//
+// Bind every listener before Accept, because sockets is read without a lock afterwards.
 type Gateway struct {
 	Supervisor *supervisor.Supervisor
 	Access     *access.Control

@@ -35,7 +35,13 @@ type sessionPartition struct {
 
 type watermarks struct{ high, lastStable, logStart int64 }
 
-// incrementalSession is one fetch session. It belongs to no connection.
+// incrementalSession is one fetch session (KIP-227). It remembers a client's partitions, so that requests and responses
+// carry only those that have changed.
+//
+// A session belongs to no connection, so the requests of two connections can use it at once, as when a client
+// reconnects during a long poll. The epoch orders them: each request advances it under mu, and respond refuses a
+// request that is no longer the latest. Otherwise the session would record as delivered a response that the client
+// never reads.
 type incrementalSession struct {
 	slot  sessionSlot // guarded by the cache's mutex
 	byID  bool
