@@ -64,6 +64,9 @@ type Deps struct {
 }
 
 // Server is one broker's MQTT front end. Without listeners it still stores sessions for other brokers.
+//
+// The Server holds what connections share: the memory limits, the hub of each tenant, and the newest connection of each
+// session. The Gateway runs each connection in a task of its own, and those tasks register under mu.
 type Server struct {
 	deps      Deps
 	h         host.Host

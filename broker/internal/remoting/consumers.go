@@ -23,7 +23,9 @@ const (
 	consumerBytes, entryBytes, filterGrowth = 10 << 10, 512, 32
 )
 
-// consumer is a connection's use of one group.
+// consumer is what one connection has of one consumer group: its membership, subscriptions, queues and the offset
+// commits that are not stored yet. conn.mu guards it. A task that stores commits holds committing during the write
+// instead, so that an older offset cannot overwrite a newer one.
 type consumer struct {
 	name              string                  // as stored
 	member            *roster.Member          // nil before a heartbeat, and for a broadcast consumer
@@ -42,7 +44,8 @@ type subscription struct {
 	err     error // instead of matches
 }
 
-// consumerOf needs c.mu.
+// consumerOf returns the connection's consumer for a group, and creates it if there is memory for it. The caller holds
+// c.mu.
 func (c *conn) consumerOf(group string) (*consumer, error) {
 	if c.groups[group] == nil {
 		if !c.state.grow(consumerBytes) {
@@ -195,7 +198,8 @@ func (c *conn) leave(sc *host.Scope, group string) bool {
 	return g.member != nil
 }
 
-// leaveAll follows the connection's last call. Locks stay, because their client may still trust them.
+// leaveAll leaves every group of a connection whose last request has ended. It releases no queue lock, because the
+// client may still be consuming in the belief that it holds them.
 func (c *conn) leaveAll() {
 	for _, group := range slices.Sorted(maps.Keys(c.producers)) {
 		c.stopListening(group)
@@ -273,7 +277,8 @@ func (k *call) lock() error {
 	return k.respondWith(object{"lockOKMQSet": locked})
 }
 
-// unlock waits for the one-way commit that precedes it, from which the next owner continues.
+// unlock releases a client's queue locks. It first stores the offsets that the client has committed without waiting for
+// a response, because the next owner of a queue continues from them.
 func (k *call) unlock() error {
 	r, err := k.readLockRequest()
 	if err != nil {

@@ -16,12 +16,14 @@ type Query struct {
 	Wait     time.Duration // for a record that is selected
 }
 
-// Reader belongs to one task. Below feature level 7 it reads every record.
+// Reader asks the leaders of partitions for the records that may match some keys. It belongs to one task. Below feature
+// level 7 leaders cannot filter, so it reads every record.
 type Reader struct {
 	router *Router
 	plain  *forward.Reader
 
-	// What the leader has of an Interest.
+	// interest is the Interest that the Reader tails, and known is how many of its keys the leader has, so that Tail
+	// sends only the rest.
 	interest [16]byte
 	known    int
 }

@@ -42,7 +42,13 @@ type Deps struct {
 	Memory clientmem.Share
 }
 
-// Router is one broker's part in selecting records, as a reader and as a leader.
+// Router lets the leader of a partition filter MQTT messages, so that a broker does not have to fetch every record to
+// serve a few subscriptions. Each broker has one, with two roles. Its Readers send their keys to the partition's
+// leader. As a leader, it answers from an index of each log that it was asked about (ledLog) and from the keys that
+// tailing readers have registered (interests).
+//
+// Any task may use it. Everything that it holds as a leader can be rebuilt: a sweep task drops idle indexes and
+// registrations, and a reader whose registration is gone sends its keys again.
 type Router struct {
 	deps     Deps
 	h        host.Host

@@ -54,7 +54,8 @@ func (r *leaderRead) poll(sc *host.Scope, parker host.Parker, until host.Time) e
 	}
 }
 
-// search goes on to the end of the log. Unless it is done, it has found nothing up to there.
+// search collects matching records from r.result.Next on. It reports done when the response should be sent. Otherwise
+// it has reached the end of the log without a match, and the caller may wait for more records.
 func (r *leaderRead) search(sc *host.Scope) (done bool, err error) {
 	got := &r.result.Fetched
 	got.Start, got.End, err = r.partition.Bounds()

@@ -10,10 +10,11 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// watchRetry is how soon watchers look for themselves again while their log cannot be read.
+// watchRetry is how often all watchers are woken, to check the log themselves, while follow cannot read it.
 const watchRetry = 250 * time.Millisecond
 
-// Watch is replica.Partition.Watch for the records that may match a key.
+// Watch unparks parker when a record that may match k is appended to p, until the caller calls stop. It is the
+// selective form of replica.Partition.Watch.
 func (r *Router) Watch(p *replica.Partition, k Key, parker host.Parker) (stop func()) {
 	w := &r.logOf(p).watchers
 	w.log.candidate([]Key{k}, 0) // so that the index follows the tail for its shape
@@ -21,7 +22,10 @@ func (r *Router) Watch(p *replica.Partition, k Key, parker host.Parker) (stop fu
 	return func() { w.remove(k, parker) }
 }
 
-// watchers share a task that reads the tail of a log, so that a record wakes only those that it is for.
+// watchers wakes the shared subscriptions that wait for new records in one log. A single task, follow, reads the tail
+// of the log and unparks only the watchers whose key may match a new record; without it, every append would wake every
+// subscription. The task runs while there is a watcher: the first add starts it and the last remove stops it. If it
+// cannot read the log it wakes all watchers, so that none sleeps through a record or a change of leader.
 type watchers struct {
 	log *ledLog
 

@@ -19,7 +19,11 @@ type Member struct {
 	Changed func()
 }
 
-// link is this broker's members of one group. It has a task.
+// link keeps a group's coordinator informed of the members that are connected to this broker. Service.mu guards it.
+//
+// Each link has a task, runLink, that sends the full list of members as a long poll, and calls their Changed when the
+// response shows that the group has changed. Join and Leave interrupt the poll so that a new report goes out at once.
+// Every report is complete, so a lost one, or a change of coordinator, is repaired by the next.
 type link struct {
 	members   []*Member
 	interrupt func() // ends the report in progress, which is out of date
@@ -58,7 +62,7 @@ func (s *Service) Members(sc *host.Scope, group string) ([]string, error) {
 	return got.members, err
 }
 
-// newReport needs s.mu.
+// newReport lists this broker's members of a group, under the next report number. The caller holds s.mu.
 func (s *Service) newReport(group string) *request {
 	s.reports++
 	r := &request{op: opReport, group: group, broker: s.deps.Member.NodeID}
@@ -71,7 +75,8 @@ func (s *Service) newReport(group string) *request {
 	return r
 }
 
-// runLink ends with one report of no members. If that is lost, the previous one expires.
+// runLink is the task of a link. When the last member has left, it sends one report without members and ends. If that
+// report is lost, the coordinator lets the previous one expire.
 func (s *Service) runLink(sc *host.Scope, group string, l *link) {
 	var known uint64
 	for last := false; !last && sc.Err() == nil; {
