@@ -35,7 +35,12 @@ const (
 	maxSkipped = 16
 )
 
-// Limiter is a token bucket with priorities.
+// Limiter is a token bucket with priorities. It divides one broker's bandwidth among the classes of traffic, so that
+// backlog reads and merges cannot crowd out tail fetches and uploads. Any task may call Wait.
+//
+// A transfer receives its bytes in small slices, and the waiters of a class take turns, so a large transfer does not
+// hold up a small one. The highest class that waits gets the next slice, except that a class which has been passed over
+// for maxSkipped slices goes first, so that none starves.
 type Limiter struct {
 	// Pacer works with and without a rate.
 	Pacer Pacer

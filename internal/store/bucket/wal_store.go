@@ -33,6 +33,10 @@ type WALStore struct {
 
 // WALStores are the separate WAL stores of one node. The metadata names each WAL's store by the id in that store's
 // marker, and no WAL is read from a store without that id (rule 48). The zero value has none.
+//
+// The check prevents a silent loss of records: in a wrong or emptied store a WAL has no objects, and recovery would
+// take it for empty. A node calls Verify and then Mark before its broker starts. Recovery and restores call Find before
+// they read a WAL from a separate store.
 type WALStores struct {
 	Data     Bucket
 	Own      *WALStore // where new WALs go; nil for the data store
