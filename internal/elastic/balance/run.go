@@ -29,6 +29,11 @@ const (
 )
 
 // Balancer carries out a Planner's decisions and keeps the history of moves.
+//
+// One task of a controller node calls Run. The Planner belongs to that task, and is replaced in each new Raft term,
+// because another leader may have moved partitions meanwhile. Each move is proposed in the term of the load view that
+// it was planned from, and names the partition's leader epoch, so neither a deposed leader nor an outdated plan can
+// begin one.
 type Balancer struct {
 	h      host.Host
 	leader Leader // set by Run

@@ -33,6 +33,11 @@ type Leader interface {
 }
 
 // Scaler runs the autoscaler on one controller.
+//
+// Run starts two tasks, which share the planner under mu: observe feeds it load views, and act asks it for a plan and
+// calls the fleet provider. The provider knows nothing of Raft terms, and a plan can be out of date by the time that it
+// runs. So before each action, perform confirms the leadership with a quorum and checks the action against current
+// metadata. It skips, for example, the termination of an instance that a recovery has come to need.
 type Scaler struct {
 	h      host.Host
 	leader Leader
