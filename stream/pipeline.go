@@ -31,6 +31,19 @@ type pipeline struct {
 	busyAt host.Time
 }
 
+// planning says whether the driver adds plans while it waits for the oldest PUT.
+type planning uint8
+
+const (
+	// planWhenReady adds a plan as soon as enough records are pending.
+	planWhenReady planning = iota
+	// planAfterChange follows an attempt that found nothing to upload. The driver first waits for pipeline.changed,
+	// because an immediate attempt would find nothing again and the driver would spin.
+	planAfterChange
+	// planNoMore follows a planning error. The driver waits only for the oldest PUT.
+	planNoMore
+)
+
 // next returns the oldest plan once its object is stored, or nil if there is nothing to upload. While it waits, it
 // starts further plans.
 func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
@@ -41,8 +54,9 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 	}
 	head := u.queue[0]
 	u.retryFailed(sc)
-	for extend, added := true, true; ; {
-		ended, err := u.wait(sc, what, extend, !added)
+	state := planWhenReady
+	for {
+		ended, err := u.wait(sc, what, state)
 		if err != nil {
 			return nil, err
 		}
@@ -51,8 +65,15 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 		}
 		// Later plans carry idle opening states along, so that those never pin a busy WAL. A planning error is
 		// reported when it recurs with an empty queue.
-		added, err = u.add(sc, takeStates)
-		extend = err == nil
+		added, err := u.add(sc, takeStates)
+		switch {
+		case err != nil:
+			state = planNoMore
+		case added:
+			state = planWhenReady
+		default:
+			state = planAfterChange
+		}
 	}
 	if head.put {
 		return head, nil
@@ -64,17 +85,19 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 	return nil, err
 }
 
-// wait blocks until the oldest PUT has ended or, if extend is set, another plan is ready. With stale set, the last
-// attempt at a plan found nothing, and wait needs news before it suggests another.
-func (u *pipeline) wait(sc *host.Scope, what scope, extend, stale bool) (ended bool, err error) {
+// wait blocks until the oldest PUT has ended or, if state allows it, another plan is ready.
+func (u *pipeline) wait(sc *host.Scope, what scope, state planning) (ended bool, err error) {
 	u.e.mu.Lock()
 	defer u.e.mu.Unlock()
-	for ; u.e.fenced == nil && u.queue[0].cancel != nil; stale = false {
-		if extend && !stale && u.ready(what) {
+	for u.e.fenced == nil && u.queue[0].cancel != nil {
+		if state == planWhenReady && u.ready(what) {
 			return false, nil
 		}
 		if err := u.changed.Wait(sc, 0); err != nil {
 			return false, err
+		}
+		if state == planAfterChange {
+			state = planWhenReady
 		}
 	}
 	return true, u.e.fenced
@@ -110,7 +133,7 @@ func (u *pipeline) objectBytes() int64 {
 	return min(most, max(usual+usual/4, share), u.e.windowPlanBytes())
 }
 
-// add makes a plan, queues it and starts its PUT.
+// add makes a plan, queues it and starts its PUT. It reports false if there is nothing to upload or planning failed.
 func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
 	u.e.moveWindow(sc) // more may have been evicted since the upload began
 	p, err := u.e.makePlan(sc, what)
@@ -130,8 +153,8 @@ func (u *pipeline) setQueue(queue []*plan) {
 	u.repin()
 }
 
-// repin derives from the queue what is planned of each range and what the log must keep. The caller must hold
-// Engine.mu.
+// repin recomputes from the queue how far each range is planned, and the oldest WAL position that a PUT may still read.
+// The WAL is not trimmed past that position. The caller must hold Engine.mu.
 func (u *pipeline) repin() {
 	u.e.pin, u.bytes = noPin, 0
 	for _, r := range u.e.owing {
@@ -162,6 +185,8 @@ func (u *pipeline) retryFailed(sc *host.Scope) {
 	}
 }
 
+// start begins one attempt to store p, in a new task. The PUT is conditional: if the key already holds different bytes,
+// a copy of this broker is running, and the engine stops committing (rule 41).
 func (u *pipeline) start(sc *host.Scope, p *plan) {
 	e := u.e
 	sc, cancel := sc.Child(0)
@@ -195,6 +220,8 @@ type clonedError struct{ error }
 
 func (e clonedError) Unwrap() []error { return []error{e.error, ErrFenced} }
 
+// finish records the outcome of a PUT and wakes the driver. The PUT's own task calls it. slow says that the PUT missed
+// the store's deadline.
 func (u *pipeline) finish(p *plan, err error, slow bool) {
 	e := u.e
 	e.mu.Lock()
@@ -234,7 +261,8 @@ func (u *pipeline) abandon(sc *host.Scope) error {
 	}
 	probe.Hit(probe.StreamKeyGivenUp)
 	plans := u.queue
-	u.setQueue(nil) // whatever the outcome below: a key that may have been given up can never be committed
+	// Empty the queue first, whatever the outcome below: a key that may have been given up must never be committed.
+	u.setQueue(nil)
 	u.e.trim()
 	var errs error
 	for _, p := range plans {
