@@ -34,7 +34,7 @@ func TestTopicsAndGroupsAgreeWithTheTableOnTypesAndDefaults(t *testing.T) {
 }
 
 func TestEverySettingWithoutAFlagIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/operate/configuration.md")
+	page, err := os.ReadFile("../../../../docs/reference/settings.md")
 	require.NoError(t, err)
 	names := slices.Clone(tuning)
 	for _, a := range clustersettings.Aliases {
