@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"time"
 )
 
 // Tag is the tagged field of DescribeCluster that carries a Request, and its Response.
@@ -35,6 +36,7 @@ const (
 	DeleteGroup   Op = "delete-group"   // Name and Topic, of a RocketMQ group
 	CreateVHost   Op = "create-vhost"   // Name
 	DeleteVHost   Op = "delete-vhost"   // Name
+	CreateQueue   Op = "create-queue"   // Name, Queue
 	Purge         Op = "purge"          // Name
 	Redrive       Op = "redrive"        // Name, To, Limit, Ends
 )
@@ -42,7 +44,7 @@ const (
 // Changes reports whether the operation has an effect, so that it must not be repeated after an unknown outcome.
 func (op Op) Changes() bool {
 	return op == Disconnect || op == DeleteSession || op == DeleteGroup || op == Purge || op == Redrive ||
-		op == CreateVHost || op == DeleteVHost
+		op == CreateVHost || op == DeleteVHost || op == CreateQueue
 }
 
 // Request is served by any broker, for the whole cluster. An empty filter selects everything.
@@ -62,6 +64,23 @@ type Request struct {
 
 	To   string  `json:"to,omitempty"`   // replaces the source of each dead letter
 	Ends []int64 `json:"ends,omitempty"` // Redriven.Ends of the previous step
+
+	Queue QueueSettings `json:"queue,omitzero"`
+}
+
+// QueueSettings are those of a new queue. Durations are nanoseconds in JSON. The zero value of each is its default.
+type QueueSettings struct {
+	FIFO        bool          `json:"fifo,omitempty"`
+	Lease       time.Duration `json:"lease,omitempty"`
+	Delay       time.Duration `json:"delay,omitempty"`
+	TTL         time.Duration `json:"ttl,omitempty"`
+	DeadLetter  string        `json:"deadLetter,omitempty"`  // the queue that takes the messages which this one gives up
+	MaxReceives int32         `json:"maxReceives,omitempty"` // how often a message is delivered before it is given up
+}
+
+// Creation is the result of CreateQueue.
+type Creation struct {
+	Created bool `json:"created"` // false if the queue existed with the same settings
 }
 
 // Encode returns JSON.
@@ -90,7 +109,7 @@ func DecodeRequest(data []byte) (r Request, _ error) {
 	return r, nil
 }
 
-// Response has an error, or the result of an operation: a Page, Usage, Redriven or nothing.
+// Response has an error, or the result of an operation: a Page, Usage, Creation, Redriven or nothing.
 type Response[T any] struct {
 	Err    *Error `json:"error,omitempty"`
 	Result T      `json:"result"`

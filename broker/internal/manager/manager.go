@@ -127,6 +127,8 @@ func (c *call) serve(sc *host.Scope) []byte {
 		return outcome(c.deleteSession(sc))
 	case manage.DeleteGroup:
 		return outcome(c.deleteGroup(sc))
+	case manage.CreateQueue:
+		return respond(c.createQueue(sc))
 	case manage.Purge:
 		return outcome(c.purge(sc))
 	case manage.Redrive:

@@ -129,6 +129,18 @@ func (c *call) queueName(sc *host.Scope) string {
 	return c.Name
 }
 
+func (c *call) createQueue(sc *host.Scope) (manage.Creation, error) {
+	settings := bus.DefaultSettings()
+	settings.FIFO = c.Queue.FIFO
+	settings.Lease = cmp.Or(c.Queue.Lease, settings.Lease)
+	settings.Delay = c.Queue.Delay
+	settings.TTL = c.Queue.TTL
+	settings.DeadLetter.Queue = c.Queue.DeadLetter
+	settings.DeadLetter.MaxReceives = c.Queue.MaxReceives
+	_, created, err := c.bus().Declare(sc, c.Name, settings)
+	return manage.Creation{Created: created}, err
+}
+
 func (c *call) purge(sc *host.Scope) error {
 	return c.bus().Purge(sc, bus.Queue{Name: c.queueName(sc)})
 }

@@ -16,7 +16,8 @@ import (
 )
 
 func queueCommand() *cobra.Command {
-	return manageGroup("queue", "List and purge queues, and move dead letters back", queueList, queuePurge, queueRedrive)
+	return manageGroup("queue", "Create, list and purge queues, and move dead letters back",
+		queueCreate, queueList, queuePurge, queueRedrive)
 }
 
 func queueList(conn *cli.ClientOptions) *cobra.Command {
