@@ -116,7 +116,9 @@ func TestConsoleInChromium(t *testing.T) {
 		name, view string
 		want       []string
 	}{
-		{"overview", "", []string{">2 of 2<", "controller (leader)", `<path class="series0" d="M`}},
+		{"overview", "", []string{
+			">2 of 2<", "controller (leader)", `<path class="series0" d="M`, "Estimated cost", "not a bill", "Prices: ",
+		}},
 		{"topics", "topics?topics.q=ORD", []string{"<bdi>orders<", "Topics <small>1<"}},
 		{"groups", "groups", []string{clitest.HostileName, "<bdi>workers<", ">42<"}},
 		{"group", "group?name=" + url.QueryEscape(clitest.HostileName),
@@ -124,7 +126,7 @@ func TestConsoleInChromium(t *testing.T) {
 		{"members", "group?name=billing", []string{"<bdi>orders: 0<"}},
 		{"records", "records?name=orders&from=48", []string{"oldest first <small>2<", ">null<"}},
 		{"moves", "moves", []string{"<bdi>partition count: ", "Balancer: "}},
-		{"cost", "cost", []string{"on-demand instances", "Kafka, tiered storage", "<bdi>orders<"}},
+		{"cost", "cost", []string{"on-demand instances", "Kafka, tiered storage", "<bdi>orders<", "not a bill"}},
 	} {
 		requireView(t, browser, d.Nodes()[i%3].HTTP, page.view, page.name, page.want)
 	}

@@ -100,7 +100,16 @@ function amounts(title, headings, rows) {
   };
 }
 
-const perMonth = cost => cost ? `${cost.currency} per month` : 'measuring…';
+const perMonth = cost => cost ? `${cost.currency} per month in a cloud` : 'measuring…';
+
+const notABill = 'The cost is an estimate, not a bill. It is what these nodes would cost on cloud instances, ' +
+  'even if they are idle or run on your own machine.';
+
+// The first two assumptions are the price table and the month. The others are about Kafka.
+const estimateNotes = ({cost}) => [
+  notABill, ...cost?.assumptions.slice(0, 2) ?? [],
+  'To use other prices, start the server with “--prices usd” or “--prices FILE”.',
+];
 
 export const views = {
   '': {title: 'Overview', parts: () => [
@@ -110,9 +119,9 @@ export const views = {
       ['Produced', rate(history.at(-1).in), `${rate(history.at(-1).out)} fetched`],
       ['Consumer lag', compact(history.at(-1).lag), `records, in ${plural(totals.groups, 'group')}`],
       ['Stored', bytes(totals.stored), 'updated each minute'],
-      ['Cost', money(cost?.weir), perMonth(cost)],
+      ['Estimated cost', money(cost?.weir), perMonth(cost)],
     ]),
-    charts(), nodes(10),
+    charts(), nodes(10), notes('About the estimated cost', estimateNotes),
   ]},
   nodes: {title: 'Nodes', parts: () => [nodes(50), listeners({})]},
   node: {parent: 'nodes', parts: name => [
@@ -171,22 +180,24 @@ export const views = {
   ]},
   cost: {title: 'Cost', parts: () => [
     tiles(({cost}) => [
-      ['weir', money(cost?.weir), perMonth(cost)], ['Kafka, same traffic', money(cost?.kafka), perMonth(cost)],
+      ['weir, estimated', money(cost?.weir), perMonth(cost)],
+      ['Kafka, estimated', money(cost?.kafka), cost ? `${cost.currency} per month, same traffic` : 'measuring…'],
       ['Kafka ÷ weir', cost?.weir ? `${(cost.kafka / cost.weir).toFixed(1)}×` : '–', 'without tiered storage'],
       ['Measured for', seconds(cost && Math.round(cost.seconds)),
         cost?.missing.length || cost?.zoneWarnings.length ? 'incomplete; see below' : ''],
     ]),
-    amounts('Monthly bill', () => ['Item', 'weir', 'Kafka, published method'],
+    amounts('Estimated monthly bill', () => ['Item', 'weir', 'Kafka, published method'],
       cost => cost.lines.map(l => [l.name, l.weir, l.kafka])),
-    amounts('Monthly totals by Kafka setup and zones',
+    amounts('Estimated monthly totals by Kafka setup and zones',
       cost => ['System', '1 zone', `${cost?.zones ?? 3} zones`, 'With follower fetching'],
       cost => cost.baselines.map(b => [b.name, b.oneZone, b.acrossZones, b.followerFetching])),
-    table('costs', 'Monthly cost by topic', [
+    table('costs', 'Estimated monthly cost by topic', [
       ['topic', 'Topic', (name, row) => row.partitions ? link('topic')(name) : text(name), 'wrap'],
       number('stored', 'Stored', bytes), number('weir', 'weir', money), number('kafka', 'Kafka', money),
     ], {sort: '-weir', size: 25, empty: 'Measuring…'}),
     zoneTraffic(),
     notes('Assumptions', ({cost}) => [
+      notABill,
       ...cost?.zoneWarnings.map(line => `Unknown zones: ${line}`) ?? [],
       ...cost?.missing.map(line => `Incomplete: ${line}`) ?? [], ...cost?.assumptions ?? [],
       'For your own prices or a longer period, run “weir cost”.',
