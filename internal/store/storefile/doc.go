@@ -1,5 +1,5 @@
 // Package storefile reads the Thanos-format YAML file that --objstore-config names, and resolves the paths in it
-// and in the server's other settings.
+// and in the server's other settings. A URL such as s3://bucket/prefix stands for such a file; see ParseURL.
 //
 // # States
 //

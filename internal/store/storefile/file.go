@@ -30,7 +30,8 @@ type File struct {
 	// Ignored describes content outside type, config and prefix; nil if there is none.
 	Ignored error
 
-	raw []byte
+	raw    []byte
+	source string // of the settings that a URL leaves out; "" for a file
 }
 
 // RewriteInterval is the least time that the store allows between two writes to one key; 0 if it has no such limit.
