@@ -23,7 +23,7 @@ func brokerCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "broker", Short: "List, drain, fence and forget the brokers of a cluster"}
 	list := &cobra.Command{
 		Use: "list", Short: "List brokers, their partitions and pending uploads",
-		Long: `List every broker in the cluster metadata.
+		Long: `List every broker in the cluster metadata, or a standalone server.
 
 PARTITIONS      partitions that the broker leads
 PENDING UPLOAD  ranges and records still only in its WALs, for partitions it no longer leads
@@ -67,6 +67,7 @@ If the broker is still reachable, drain or stop it instead.`,
 	fence.Flags().DurationVar(&fenceWait, "timeout", time.Minute, "how long to wait")
 	cmd.AddCommand(cli.WithJSON(list), drain, fence, brokerForgetCommand(&target))
 	target.Flags(cmd.PersistentFlags(), cli.DefaultClusterAddr)
+	serveStandalone(cmd, standaloneBroker)
 	return cmd
 }
 
@@ -111,55 +112,26 @@ func (c *clusterClient) brokers() (rows []brokerRow) {
 
 func brokerRows(s *metadata.State) []brokerRow {
 	var rows []brokerRow
-	for _, b := range s.Brokers() {
-		r := brokerRow{id: b.ID, epoch: b.Epoch, rack: b.Rack, state: stateOf(b)}
-		for _, e := range b.Endpoints {
-			r.kafka = e.Address()
-		}
-		for _, w := range s.HeldBy(b.ID, b.Epoch) {
-			if w.State == metadatapb.WalState_WAL_STATE_RECOVERING && !w.Resumed {
-				r.recovers++
-			} else {
-				r.partitions += w.OpenRanges
-			}
-			for _, o := range s.Owed(w.ID) {
-				r.owed++
-				r.records += o.To - o.From
-			}
-		}
-		rows = append(rows, r)
+	for _, b := range cli.Brokers(s) {
+		rows = append(rows, brokerRowOf(b))
 	}
 	return rows
 }
 
-func stateOf(b metadata.Broker) string {
-	switch {
-	case b.Deregistered:
-		return "left"
-	case !b.Live:
-		return "fenced"
-	case b.Draining:
-		return "draining"
+func brokerRowOf(b cli.BrokerStatus) brokerRow {
+	return brokerRow{
+		id: b.ID, epoch: b.Epoch, state: b.State, rack: b.Rack, kafka: b.Kafka,
+		partitions: b.Partitions, owed: b.PendingRanges, records: b.PendingRecords, recovers: b.RecoveringWALs,
 	}
-	return "live"
 }
 
-type brokerJSON struct {
-	ID             int32  `json:"id"`
-	Epoch          int64  `json:"epoch"`
-	State          string `json:"state"`
-	Rack           string `json:"rack"`
-	Kafka          string `json:"kafka"`
-	Partitions     int    `json:"partitions"`
-	PendingRanges  int    `json:"pendingRanges"`
-	PendingRecords int64  `json:"pendingRecords"`
-	RecoveringWALs int    `json:"recoveringWals"`
-}
-
-func brokersJSON(rows []brokerRow) []brokerJSON {
-	list := []brokerJSON{}
+func brokersJSON(rows []brokerRow) []cli.BrokerStatus {
+	list := []cli.BrokerStatus{}
 	for _, r := range rows {
-		list = append(list, brokerJSON{r.id, r.epoch, r.state, r.rack, r.kafka, r.partitions, r.owed, r.records, r.recovers})
+		list = append(list, cli.BrokerStatus{
+			ID: r.id, Epoch: r.epoch, State: r.state, Rack: r.rack, Kafka: r.kafka,
+			Partitions: r.partitions, PendingRanges: r.owed, PendingRecords: r.records, RecoveringWALs: r.recovers,
+		})
 	}
 	return list
 }

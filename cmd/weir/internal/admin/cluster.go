@@ -22,10 +22,10 @@ import (
 func clusterCommand() *cobra.Command {
 	var target cli.AdminTarget
 	var asJSON bool
-	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and manage a multi-node cluster"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Show the health of a server or cluster, and manage a cluster"}
 	status := &cobra.Command{
 		Use: "status", Short: "Show the controller leader and the state of each node",
-		Long: `Show every node known to the controllers.
+		Long: `Show every node known to the controllers, or a standalone server.
 
 Each controller reports its own RAFT, TERM and APPLIED; "no answer" marks an unreachable controller.
 The controller leader reports EPOCH, STATE, WALS, PARTITIONS (that the broker leads), LOAD and
@@ -48,6 +48,7 @@ quorum, offline partitions or a failing object store, and while a replaced contr
 	target.Flags(status.Flags(), cli.DefaultClusterAddr)
 	status.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.AddCommand(status, clusterRemoveCommand(), clusterUpgradeCommand(), clusterExplainCommand(), clusterUnpinCommand())
+	serveStandalone(cmd, standaloneCluster)
 	return cmd
 }
 
@@ -61,6 +62,7 @@ type clusterView struct {
 	Metadata    uint64 `json:"metadataBytes"`
 	MetadataMax uint64 `json:"metadataMaxBytes"`
 	Level       uint32 `json:"featureLevel"`
+	Standalone  bool   `json:"standalone,omitempty"`
 }
 
 // NodeView is one node. Numbers that nobody told are null in JSON.
@@ -213,6 +215,9 @@ func (n *NodeView) addBroker(b *api.Broker, sure bool) {
 }
 
 func (v *clusterView) print(w io.Writer) error {
+	if v.Standalone {
+		return v.printStandalone(w)
+	}
 	leader := "no leader"
 	if v.Leader >= 0 {
 		leader = fmt.Sprintf("node %d leads", v.Leader)

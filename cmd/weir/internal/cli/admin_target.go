@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -102,11 +103,18 @@ func WithControllers[T any](target AdminTarget, fn func(*host.Scope, host.Host) 
 	return OnHost(h, func(sc *host.Scope) (T, error) { return fn(sc, h) })
 }
 
+// ErrNoController is wrapped by the errors of ContactError. The command has not yet asked for any change.
+var ErrNoController = errors.New("no controller responds")
+
+// callPrefix matches what package rpc puts before the cause of a failed call, which means nothing to a user.
+var callPrefix = regexp.MustCompile(`call method \d+ of \S+: (rpc: unreachable: )?`)
+
 // ContactError explains a failure to reach the first controller.
 func ContactError(addr string, err error) error {
-	advice := "set --cluster to the --cluster-listen address of a controller"
+	advice := "set --cluster to the --cluster-listen address of a controller, which only a cluster has"
 	if strings.Contains(strings.ToLower(err.Error()), "tls") { // crypto/tls exports no types for most of its errors
 		advice = "check --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca"
 	}
-	return ConnectError{fmt.Errorf("contact the controller at %s: %w; %s", addr, err, advice)}
+	cause := callPrefix.ReplaceAllString(err.Error(), "")
+	return ConnectError{fmt.Errorf("%w at %s: %s; %s", ErrNoController, addr, cause, advice)}
 }

@@ -48,6 +48,7 @@ func startHTTP(
 	addConsoleUsers(mux, security, log, current)
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.Handle("GET "+UsagePath, UsageHandler(current))
+	mux.Handle("GET "+cli.StatusPath, statusHandler(current))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", cli.CmdlineHandler(os.Args))
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
