@@ -55,7 +55,7 @@ type Options struct {
 	Dir         string
 	Hosts       []string
 	Controllers int    // of the whole cluster; 0 for the default
-	Store       string // the object store's configuration file; "" for a directory on one machine
+	Store       string // the object store's URL or configuration file; "" for a directory on one machine
 	WAL         string // "" for the default
 	Budget      string // of the object WAL, as --wal-budget takes it; "" for the default
 	Routing     bool
@@ -210,6 +210,7 @@ config:
   endpoint: s3.eu-west-1.amazonaws.com
   region: eu-west-1
 
+A URL such as s3://weir/production works in place of the file.
 For several nodes on one machine, repeat one name instead, such as localhost`
 
 func (c *cluster) chooseStore(o Options) (err error) {
@@ -220,9 +221,16 @@ func (c *cluster) chooseStore(o Options) (err error) {
 	case path == "":
 		c.files[storeFile] = fmt.Appendf(nil, "type: FILESYSTEM\nconfig:\n  directory: %q\n", c.Shared+"/store")
 		return nil
-	}
-	if c.files[storeFile], err = yamlfile.ReadFile(path); err != nil {
-		return fmt.Errorf("--objstore-config: %w", err)
+	case storefile.IsURL(path):
+		file, err := storefile.ParseURL(path, os.Getenv)
+		if err != nil {
+			return fmt.Errorf("--objstore-config: %w", err)
+		}
+		c.files[storeFile] = file.YAML()
+	default:
+		if c.files[storeFile], err = yamlfile.ReadFile(path); err != nil {
+			return fmt.Errorf("--objstore-config: %w", err)
+		}
 	}
 	if err := c.checkStore(o); err != nil {
 		return fmt.Errorf("--objstore-config %s: %w", path, err)

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -31,7 +32,10 @@ func AcceptUnits(f *pflag.FlagSet) {
 			fl.Value = boolFlag{fl.Value}
 		case "string":
 			if pathUsage.MatchString(fl.Usage) || slices.Contains(directoryFlags, fl.Name) {
-				fl.Value = PathFlag{fl.Value, secretFlag.MatchString("-" + fl.Name)}
+				fl.Value = PathFlag{
+					Value: fl.Value, Secret: secretFlag.MatchString("-" + fl.Name),
+					Store: strings.HasSuffix(fl.Name, "objstore-config"),
+				}
 			}
 		}
 	})
@@ -89,6 +93,7 @@ var (
 type PathFlag struct {
 	pflag.Value
 	Secret bool // the value may be a secret in place of its file, and an error from Set would be shown with it
+	Store  bool // the value may be the URL of an object store
 }
 
 func (f PathFlag) Set(s string) error {
@@ -98,6 +103,8 @@ func (f PathFlag) Set(s string) error {
 		return f.Value.Set(path)
 	case f.Secret:
 		return f.Value.Set(s) // opening it fails
+	case f.Store && storefile.IsURL(s):
+		return f.Value.Set(s) // storefile.ParseURL refuses it without repeating it
 	}
 	return err
 }

@@ -30,7 +30,7 @@ type serverConfig struct {
 	MetaSize  cli.ByteSize  // of the ring with the metadata, on a controller
 	WALLinger time.Duration // the time that earns a token of the default request budget
 	UploadAge time.Duration // upload records this long after their append
-	ObjStore  string        // file with the Thanos objstore YAML; "" = file system under Data
+	ObjStore  string        // URL, or file with the Thanos objstore YAML; "" = file system under Data
 
 	AdoptStore bool // on the command line only, because it is meant for one start
 
@@ -91,7 +91,8 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	c.walCommit.lingerFlag(f, &c.WALLinger)
 	f.DurationVar(&c.UploadAge, "upload-age", 10*time.Second, "upload records this long after they are appended")
 	f.StringVar(&c.ObjStore, "objstore-config", "",
-		"object store configuration FILE in Thanos YAML (default: files under --data)")
+		"object store: a URL such as s3://bucket/prefix (also gs://, az://, oss:// and file://), or a configuration FILE "+
+			"in Thanos YAML (default: files under --data)")
 	f.BoolVar(&c.AdoptStore, "adopt-store", false,
 		"accept an object store that lacks this cluster's marker, giving up any records that it lacks; only as a flag")
 	for _, s := range c.sections() {
@@ -140,9 +141,9 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 		return err
 	}
 	return cmp.Or(
-		c.clouds.refuseUnlinkedStore("objstore-config", c.ObjStore),
-		c.clouds.refuseUnlinkedStore(walStoreFlag, c.walStore.file),
-		c.clouds.refuseUnlinkedStore(previousWALStoreFlag, c.walStore.previous),
+		c.clouds.checkStoreFlag("objstore-config", c.ObjStore),
+		c.clouds.checkStoreFlag(walStoreFlag, c.walStore.file),
+		c.clouds.checkStoreFlag(previousWALStoreFlag, c.walStore.previous),
 	)
 }
 

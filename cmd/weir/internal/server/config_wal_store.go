@@ -33,10 +33,10 @@ type walStoreSettings struct {
 }
 
 func (s *walStoreSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&s.file, walStoreFlag, "", "configuration FILE of a separate object store for object WALs, such as a "+
-		"low-latency bucket; the same store on every node (default: the store of --objstore-config)")
+	f.StringVar(&s.file, walStoreFlag, "", "URL or configuration FILE of a separate object store for object WALs, "+
+		"such as a low-latency bucket; the same store on every node (default: the store of --objstore-config)")
 	f.StringVar(&s.previous, previousWALStoreFlag, "",
-		"configuration FILE of the WAL store that the cluster is leaving; needed until every node has restarted")
+		"URL or configuration FILE of the WAL store that the cluster is leaving; needed until every node has restarted")
 	f.StringVar(&s.abandon, abandonWALStoreFlag, "",
 		"ID of a WAL store that is lost for good; gives up the records that were not uploaded from it")
 }
@@ -44,7 +44,7 @@ func (s *walStoreSettings) flags(f *pflag.FlagSet) {
 func (s *walStoreSettings) validate(c *serverConfig) (err error) {
 	switch {
 	case s.file != "" && s.file == s.previous:
-		return fmt.Errorf("--%s and --%s are the same file; give the old store's file as the second, or leave that out",
+		return fmt.Errorf("--%s and --%s are the same file or URL; give the old store as the second, or leave that out",
 			walStoreFlag, previousWALStoreFlag)
 	case s.file != "" && c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelRecovery:
 		return fmt.Errorf("--%s needs feature level %d; remove it or --max-feature-level",
@@ -102,10 +102,10 @@ func (c *serverConfig) openWALStore(
 	store, err := cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
 		store, err := c.clouds.buildStore(sc, h, file)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, fmt.Errorf("%s: %w", path, file.WithSource(err))
 		}
 		if err := c.probeWALStore(sc, h, store); err != nil {
-			return nil, err
+			return nil, file.WithSource(err)
 		}
 		return store, c.checkFencing(sc, h, store, role)
 	})

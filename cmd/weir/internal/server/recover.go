@@ -58,7 +58,8 @@ a volume that other brokers cannot reach is not lost.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.data, "data", "./weir-data", "data directory of a standalone server")
-	flags.StringVar(&f.objStore, "objstore-config", "", "object store FILE of a stopped standalone server that has one")
+	flags.StringVar(&f.objStore, "objstore-config", "",
+		"object store URL or FILE of a stopped standalone server that has one")
 	flags.BoolVar(&f.diskless, "diskless", false,
 		"use the metadata in --objstore-config, for a diskless server without its --data; a running one is fenced")
 	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to abandon")
@@ -88,7 +89,7 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 	}
 	if f.target.Addr == "" {
 		store := cli.FlagOrEnv(f.objStore, "objstore-config")
-		if err := f.clouds.refuseUnlinkedStore("objstore-config", store); err != nil {
+		if err := f.clouds.checkStoreFlag("objstore-config", store); err != nil {
 			return err
 		}
 		return f.onData(func(sc *host.Scope, h host.Host) error {
@@ -184,7 +185,8 @@ func (f *recoverFlags) onCluster(fn func(*host.Scope, host.Host, node.Operator) 
 		nobody := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}})
 		known, err := remote.Learn(sc, h, nobody, []string{f.target.Addr})
 		if err != nil {
-			return struct{}{}, cli.ContactError(f.target.Addr, err)
+			return struct{}{}, fmt.Errorf("%w. For a standalone server, give its --data instead",
+				cli.ContactError(f.target.Addr, err))
 		}
 		pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1, Cluster: rpc.Cluster(known.Cluster)}})
 		leases := lease.Config{}

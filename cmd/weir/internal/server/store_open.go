@@ -39,11 +39,11 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 	return cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
 		store, err := c.clouds.buildStore(sc, h, file)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", c.ObjStore, err)
+			return nil, fmt.Errorf("%s: %w", c.ObjStore, file.WithSource(err))
 		}
 		store, err = checkStore(sc, h, store, c.WAL == WALOfObjects, c.waits)
 		if err != nil {
-			return nil, err
+			return nil, file.WithSource(err)
 		}
 		return store, c.checkFencing(sc, h, store, dataStore)
 	})
@@ -76,9 +76,12 @@ func (c *serverConfig) startsNewCluster() bool {
 	return c.Form || c.forming.selects(c) || len(c.Join) == 0
 }
 
-// readStoreFile reads an object store configuration and resolves its directory. Unknown top-level keys are an error
+// readStoreFile reads an object store's URL or file, and resolves its directory. Unknown top-level keys are an error
 // if strict and otherwise a warning: an existing cluster's objects were written without them.
 func readStoreFile(h host.Host, path string, strict bool) (*storefile.File, error) {
+	if storefile.IsURL(path) {
+		return storefile.ParseURL(path, os.Getenv)
+	}
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the object store config: %w", err)

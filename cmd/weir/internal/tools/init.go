@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/internal/config/clusterinit"
 	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/internal/store/storefile"
 )
 
 type initFlags struct {
@@ -47,7 +49,7 @@ Nodes on different machines need a shared object store, and one of these WALs:
 	f := cmd.Flags()
 	f.StringVar(&o.Dir, "dir", profile.DefaultDir, "directory to write; new or empty, except with --add and --renew")
 	f.StringVar(&o.Store, "objstore-config", "",
-		"object store configuration FILE, copied to each node (default: a directory, on one machine only)")
+		"object store URL or configuration FILE, for each node (default: a directory, on one machine only)")
 	f.StringVar(&o.WAL, "wal", "", "volume or object (default: volume on one machine, object on several)")
 	f.StringVar(&o.Budget, "wal-budget", "", "with the object WAL: the PUTs a second that each broker may make, or none "+
 		"for a store without request fees, such as self-hosted S3 (default: 10, and none on a directory)")
@@ -88,9 +90,17 @@ func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(cmd.OutOrStdout(), report(result))
+	text := report(result)
+	if storefile.IsURL(o.Store) && !strings.HasPrefix(strings.ToLower(o.Store), "file:") {
+		text += urlNote
+	}
+	_, err = io.WriteString(cmd.OutOrStdout(), text)
 	return err
 }
+
+const urlNote = `Each node's store.yaml holds the settings of the URL, with an Azure or OSS key from this environment.
+For any other credentials, such as those of S3, each node looks in its own environment.
+`
 
 // shellPath joins a path and quotes it for a command that the user will paste.
 func shellPath(elements ...string) string { return cli.ShellQuote(filepath.Join(elements...)) }
