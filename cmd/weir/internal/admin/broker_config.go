@@ -102,7 +102,10 @@ func configAlter(conn *cli.ClientOptions) *cobra.Command {
 					err = cmp.Or(err, cli.KafkaError(r.Err, r.ErrMessage))
 				}
 				if err != nil {
-					return fmt.Errorf("alter the broker settings: %w", err)
+					return fmt.Errorf("alter the broker settings: %w", explainBrokerSetting(err, changedSettings(changes)))
+				}
+				if len(resets) > 0 {
+					warnOfUnknownResets(cmd, resets, brokerSettingNames(ctx, adm))
 				}
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), "altered the broker settings")
 				return err

@@ -74,7 +74,7 @@ milliseconds), %h{%k=%v } (each header), and escapes such as \t and \n.`,
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
 	cmd.MarkFlagsMutuallyExclusive("json", "format", "offsets")
 	cmd.MarkFlagsMutuallyExclusive("json", "format", "key-separator")
-	return cmd
+	return suggestTopics(&conn, firstArgument, cmd)
 }
 
 func consume(ctx context.Context, cmd *cobra.Command, conn *cli.ClientOptions, topic string, o *consumeOptions) error {
@@ -141,7 +141,11 @@ func (c *consumer) selectRecords(ctx context.Context, adm *kadm.Client, notices 
 	}
 	t, follow := topics[c.topic], !c.exit && len(c.partitions) == 0
 	if follow && errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-		fmt.Fprintf(notices, "topic %s does not exist; waiting for it\n", c.topic)
+		notice := fmt.Sprintf("topic %s does not exist; waiting for it", c.topic)
+		if hint := missingTopicHint(ctx, adm, []string{c.topic}); hint != "" {
+			notice += " (" + hint + ")"
+		}
+		fmt.Fprintln(notices, notice)
 		return opts, nil
 	}
 	partitions, err := kafkaops.SelectPartitions(t, c.partitions)

@@ -11,6 +11,9 @@
 //	bill*.go                   weir bill, the usage and charges of tenants
 //	cluster*.go                weir cluster
 //	broker*.go                 weir broker and weir config
+//	standalone.go              weir cluster and weir broker beside a standalone server, over HTTP
+//	queue*.go                  weir queue, weir exchange and weir vhost
+//	suggest.go                 the nearest topic or setting to a mistyped one
 //
 // The tests run these commands against a node in their own process. The tests of upgrades, in package main, call the
 // exported functions besides Commands.

@@ -39,7 +39,7 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 					err = kafkaops.CommitReset(ctx, adm, r.Group, changes)
 				}
 				if err != nil {
-					return fmt.Errorf("reset group %s: %w", cli.Printable(r.Group), err)
+					return fmt.Errorf("reset group %s: %w", cli.Printable(r.Group), explainMissingTopic(ctx, adm, err, r.Topics...))
 				}
 				rows := make([]resetRow, len(changes))
 				for i, change := range changes {

@@ -71,7 +71,7 @@ A topic that does not exist is created if the broker allows it.`,
 	f.DurationVar(&timeout, "timeout", time.Minute, "fail if a record is not acknowledged within this time")
 	f.StringVarP(&codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Int32VarP(&t.partition, "partition", "p", -1, "partition to write to (-1: use the partitioner)")
-	return cmd
+	return suggestTopics(&conn, firstArgument, cmd)
 }
 
 func produceOptions(codec string, partition int32) ([]kgo.Opt, error) {

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/internal/observe/health"
@@ -19,8 +22,10 @@ func topicCommand() *cobra.Command {
 	var conn cli.ClientOptions
 	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, move and delete topics"}
 	conn.Flags(cmd)
-	cmd.AddCommand(topicCreate(&conn), topicList(&conn), cli.WithJSON(topicDescribe(&conn)), topicAlter(&conn),
-		topicMove(&conn), topicDelete(&conn))
+	cmd.AddCommand(topicCreate(&conn), topicList(&conn), topicDelete(&conn))
+	for _, sub := range []*cobra.Command{cli.WithJSON(topicDescribe(&conn)), topicAlter(&conn), topicMove(&conn)} {
+		cmd.AddCommand(suggestTopics(&conn, firstArgument, sub))
+	}
 	return cmd
 }
 
@@ -39,7 +44,11 @@ func topicCreate(conn *cli.ClientOptions) *cobra.Command {
 			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				r, err := adm.CreateTopic(ctx, partitions, -1, configs, args[0])
 				if err != nil {
-					return fmt.Errorf("create topic %s: %w", args[0], cli.KafkaError(err, r.ErrMessage))
+					err = cli.KafkaError(err, r.ErrMessage)
+					if errors.Is(err, kerr.InvalidConfig) {
+						err = suggestSetting(err, slices.Sorted(maps.Keys(configs)), newTopicSettingNames(ctx, adm, args[0]))
+					}
+					return fmt.Errorf("create topic %s: %w", args[0], err)
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "created topic %s with %d partitions\n", args[0], r.NumPartitions)
 				return nil
@@ -223,7 +232,7 @@ func topicDelete(conn *cli.ClientOptions) *cobra.Command {
 				}
 				for _, r := range answers.Sorted() {
 					if r.Err != nil {
-						return fmt.Errorf("delete topic %s: %w", r.Topic, r.Err)
+						return fmt.Errorf("delete topic %s: %w", r.Topic, explainMissingTopic(ctx, adm, r.Err, r.Topic))
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "deleted topic %s\n", r.Topic)
 				}

@@ -3,12 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/internal/kafkaops"
@@ -32,6 +34,9 @@ func topicAlter(conn *cli.ClientOptions) *cobra.Command {
 				if len(changes) > 0 {
 					err = alterTopicConfigs(ctx, adm, args[0], changes)
 				}
+				if err == nil && len(resets) > 0 {
+					warnOfUnknownResets(cmd, resets, topicSettingNames(ctx, adm, args[0]))
+				}
 				if err == nil && cmd.Flags().Changed("partitions") {
 					err = growTopic(ctx, adm, args[0], partitions)
 				}
@@ -54,6 +59,9 @@ func alterTopicConfigs(ctx context.Context, adm *kadm.Client, topic string, chan
 	results, err := adm.AlterTopicConfigs(ctx, changes, topic)
 	for _, r := range results {
 		err = cmp.Or(err, cli.KafkaError(r.Err, r.ErrMessage))
+	}
+	if errors.Is(err, kerr.InvalidConfig) {
+		return suggestSetting(err, changedSettings(changes), topicSettingNames(ctx, adm, topic))
 	}
 	return err
 }

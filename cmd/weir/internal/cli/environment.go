@@ -124,6 +124,7 @@ func editDistance(a, b string) int {
 // FlagOnly are the flags that neither the environment nor the configuration file sets.
 var FlagOnly = map[string]bool{
 	"config": true, "help": true, "allow-faults": true, "adopt-store": true, "adopt-empty-store": true, "adopt-copy": true,
+	HelpAllFlag: true,
 }
 
 // BootstrapPasswordEnv has no flag, because other users can read a command line.

@@ -11,7 +11,8 @@ import (
 )
 
 // PrepareRoot gives the commands below root their common behaviour: profiles, units in flags, escaped output, signal
-// handling and warnings about unknown variables. The caller adds all commands first, and prints their errors.
+// handling, suggestions and warnings about unknown variables. The caller adds all commands first, and prints their
+// errors.
 func PrepareRoot(root *cobra.Command) {
 	root.SilenceUsage, root.SilenceErrors = true, true
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
@@ -19,11 +20,12 @@ func PrepareRoot(root *cobra.Command) {
 		escapeOutput(cmd)
 		WarnUnknownVariables(StderrLog(), cmd, os.Environ())
 	}
+	root.SetFlagErrorFunc(ExplainFlagError)
 	useProfilesBelow(root)
 	acceptUnitsBelow(root)
 	for _, c := range root.Commands() {
 		if !c.Runnable() { // cobra would answer a subcommand that is not there with help and status 0
-			c.Args, c.RunE = cobra.NoArgs, func(c *cobra.Command, _ []string) error { return c.Help() }
+			c.Args, c.RunE = noUnknownSubcommand, func(c *cobra.Command, _ []string) error { return c.Help() }
 		}
 	}
 }

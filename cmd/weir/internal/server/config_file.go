@@ -98,10 +98,10 @@ func settingHint(name string, f *pflag.FlagSet) string {
 	}
 	var names []string
 	f.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
-	if near := cli.NearestName(strings.ToLower(name), names); near != "" {
+	if near := cli.Suggest(strings.ToLower(name), names); near != "" {
 		return "did you mean " + near + "?"
 	}
-	return "see weir server --help"
+	return "see weir server --help-all"
 }
 
 func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
@@ -122,7 +122,7 @@ func settingValue(n *yaml.Node, flag *pflag.Flag) (string, error) {
 	case n.Kind == yaml.SequenceNode && flag.Value.Type() == listType:
 		return joinItems(n)
 	case n.Kind == yaml.MappingNode && flag.Value.Type() == listType:
-		return "", errors.New("takes one value or a list, not a mapping; see weir server --help")
+		return "", errors.New("takes one value or a list, not a mapping; see weir server --help-all")
 	case n.Kind != yaml.ScalarNode:
 		return "", errors.New("takes one value")
 	case isPath && strings.Contains(n.Value, "\n"):
@@ -152,10 +152,14 @@ func joinItems(list *yaml.Node) (string, error) {
 // warnLiteralPaths warns of each path that was not expanded because it exists as written.
 func warnLiteralPaths(log *slog.Logger, f *pflag.FlagSet) {
 	f.VisitAll(func(flag *pflag.Flag) {
-		if value, isPath := flag.Value.(cli.PathFlag); !isPath || value.Secret {
+		value, isPath := flag.Value.(cli.PathFlag)
+		path := flag.Value.String()
+		if !isPath || value.Secret || value.Store && storefile.IsURL(path) {
 			return
 		}
-		path := flag.Value.String()
+		if flag.Name == "data" && storefile.IsURL(path) {
+			log.Warn("--data is a local directory even if it looks like a URL; give a bucket as --objstore-config")
+		}
 		if expanded, err := storefile.ExpandHome(path); err == nil && expanded == path {
 			return
 		}

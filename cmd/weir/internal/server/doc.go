@@ -12,10 +12,11 @@
 //	config.go, config_file.go             the core settings; flags, variables and the YAML file
 //	config_section.go                     the steps that every other group of settings takes
 //	config_*.go, diskless.go              those groups
-//	store.go, store_open.go, volatile.go  the node's configuration and its object store
+//	store*.go, volatile.go                the node's configuration and its object store
 //	join.go, gossip.go                    addresses of other nodes
 //	memory*.go, fault.go                  the memory limit; fault plans
 //	http*.go, health.go, usage.go         the HTTP port, its token, the probes and /usage
+//	status.go                             /status, for weir cluster status beside a standalone server
 //	metrics*.go, console.go               Prometheus metrics and the web console
 //	fsck*.go, restore.go, recover*.go     offline checks and repair
 //

@@ -38,12 +38,13 @@ Each setting can be a flag, an environment variable (WEIR_UPLOAD_AGE for --uploa
 --config file, in that order of precedence. Sizes take a unit, such as 512MiB.
 
 On Ctrl-C or SIGTERM the node finishes in-flight requests, uploads all records and exits, so the next
-start needs no recovery. A second signal stops it immediately without losing acknowledged records.
-
-For testing, --fault-plan FILE injects disk, clock, network and object store faults on the schedule in
-FILE (see docs/format/fault-plan.md). It requires --allow-faults.`,
-		Args: cli.NoServerArgs,
+start needs no recovery. A second signal stops it immediately without losing acknowledged records.`,
+		Example: serverExamples,
+		Args:    cli.NoServerArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if wantsAllFlags(cmd) {
+				return cmd.Help()
+			}
 			if err := c.load(cmd.Flags()); err != nil {
 				return storefile.Redact(err)
 			}
@@ -54,7 +55,7 @@ FILE (see docs/format/fault-plan.md). It requires --allow-faults.`,
 		},
 	}
 	c.flags(cmd.Flags())
-	cmd.SetFlagErrorFunc(cli.RedactFlagError)
+	cmd.Flags().Bool(cli.HelpAllFlag, false, "help for server, with every flag")
 	cmd.SetUsageFunc(serverUsage)
 	cmd.PreRun = func(*cobra.Command, []string) { cli.ReloadOnHangup() }
 	return cmd

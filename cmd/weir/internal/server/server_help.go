@@ -8,11 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
 )
 
-// serverFlagGroups are the sections of weir server --help. A flag is listed at the first pattern that matches it.
+// serverFlagGroups are the sections of weir server --help-all; --help shows only the first. A flag is listed at the
+// first pattern that matches it.
 var serverFlagGroups = []struct{ title, patterns string }{
-	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help"},
+	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help help-all"},
 	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
 		"gossip-listen gossip-advertise max-feature-level"},
 	{"Zones and prices", "zone-* kubernetes-node prices"},
@@ -35,9 +38,32 @@ var serverFlagGroups = []struct{ title, patterns string }{
 
 const ungroupedFlags = "Other"
 
+const (
+	serverExamples = `  # Kafka on 127.0.0.1:9092, and the other protocols beside it
+  weir server --mqtt-listen 127.0.0.1:1883 --amqp-listen 127.0.0.1:5672 \
+    --sqs-listen 127.0.0.1:9324 --rocketmq-listen 127.0.0.1:8081
+
+  # Records in a bucket, with AWS_ACCESS_KEY_ID, AWS_REGION and so on from the environment
+  weir server --objstore-config s3://my-bucket/weir`
+
+	moreFlagsNote = `
+weir server --help-all also lists the flags for clusters, zones, listeners, security, the WAL, topic
+defaults, limits, autoscaling, tracing and recovery.
+`
+	faultPlanNote = `
+For testing, --fault-plan FILE injects disk, clock, network and object store faults on the schedule in
+FILE (see docs/format/fault-plan.md). It requires --allow-faults.
+`
+)
+
+func wantsAllFlags(cmd *cobra.Command) bool {
+	all, _ := cmd.Flags().GetBool(cli.HelpAllFlag) // serverCommand defines it
+	return all
+}
+
 // serverUsage is the usage function of weir server.
 func serverUsage(cmd *cobra.Command) error {
-	text := "Usage:\n  " + cmd.UseLine() + "\n"
+	text := "Usage:\n  " + cmd.UseLine() + "\n\nExamples:\n" + cmd.Example + "\n"
 	var listed []*pflag.Flag
 	section := func(title, patterns string) {
 		set := pflag.NewFlagSet(title, pflag.ContinueOnError)
@@ -54,10 +80,16 @@ func serverUsage(cmd *cobra.Command) error {
 			text += "\n" + title + ":\n" + set.FlagUsagesWrapped(120)
 		}
 	}
-	for _, group := range serverFlagGroups {
-		section(group.title, group.patterns)
+	if wantsAllFlags(cmd) {
+		for _, group := range serverFlagGroups {
+			section(group.title, group.patterns)
+		}
+		section(ungroupedFlags, "*")
+		text += faultPlanNote
+	} else {
+		section(serverFlagGroups[0].title, serverFlagGroups[0].patterns)
+		text += moreFlagsNote
 	}
-	section(ungroupedFlags, "*")
 	_, err := io.WriteString(cmd.OutOrStderr(), text)
 	return err
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestEveryServerFlagHasAGroup(t *testing.T) {
-	help := newCLI(t).Run("server --help")
+	help := newCLI(t).Run("server --help-all")
 	_, ungrouped, _ := strings.Cut(help, "\n"+ungroupedFlags+":\n")
 	require.Empty(t, ungrouped, "add these flags to serverFlagGroups")
 	listed := clitest.Submatches(`(?m)^ {6}--([\w-]+)`, help)
@@ -23,4 +23,13 @@ func TestEveryServerFlagHasAGroup(t *testing.T) {
 		}
 	})
 	require.ElementsMatch(t, defined, listed)
+}
+
+func TestServerHelpShowsOnlyTheCommonFlags(t *testing.T) {
+	for _, line := range []string{"server --help", "server -h", "help server"} {
+		help := newCLI(t).Run(line)
+		require.Equal(t, strings.Fields("config data listen advertise http objstore-config wal memory retention "+
+			"retention-bytes help-all"), clitest.Submatches(`(?m)^ {6}--([\w-]+)`, help), line)
+		require.Contains(t, help, "weir server --help-all also lists", line)
+	}
 }

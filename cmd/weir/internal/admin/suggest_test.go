@@ -1,0 +1,67 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
+)
+
+func TestAMistypedTopicOrSettingGetsASuggestion(t *testing.T) {
+	weir, addr := startCLI(t)
+	weir.Run("topic create orders")
+	weir.Run("config alter -c auto.create.topics.enable=false")
+	const orders = "UNKNOWN_TOPIC_OR_PARTITION: no such topic; did you mean orders?"
+	for _, c := range []struct{ line, want string }{
+		{"topic describe order", orders},
+		{"topic describe ORDERS", orders},
+		{"topic describe xyzzy", "no such topic; see weir topic list"},
+		{"topic alter ordres -p 2", orders},
+		{"topic alter ordres -c retention.ms=1d", "did you mean orders?"},
+		{"topic move order 0 1", orders},
+		{"topic delete order", orders},
+		{"consume order -e", orders},
+		{"group reset billing --topic orders,order --to end", orders},
+		{"topic create jobs -c retension.ms=1d", "did you mean retention.ms?"},
+		{"topic alter orders -c retention=1d", "did you mean retention.ms?"},
+		{"config alter -c log.retention.m=5", "did you mean log.retention.ms?"},
+		{"config alter -c default-partitions=5", "did you mean num.partitions?"},
+	} {
+		weir.Fails(c.line, c.want)
+	}
+	require.NotContains(t, weir.Run("topic list"), "jobs", "the search for a suggestion created the topic")
+	for _, line := range []string{"topic move orders 7 1", "topic alter orders -c retention.ms=soon"} {
+		_, err := weir.Try("", strings.Fields(line)...)
+		require.Error(t, err, line)
+		require.NotRegexp(t, "did you mean|no such topic", err.Error(), "the names are right")
+	}
+
+	for _, c := range []struct{ line, want string }{
+		{"topic alter orders --reset retention.m", "did you mean retention.ms?"},
+		{"config alter --reset log.retention.m", "did you mean log.retention.ms?"},
+		{"topic alter orders --reset retention.ms", ""},
+		{"config alter --reset log.retention.hours", ""},
+	} {
+		var warnings strings.Builder
+		root := rootCommand()
+		root.SetErr(&warnings)
+		_, err := clitest.Execute(root, "", strings.Fields(c.line+" -b "+addr)...)
+		require.NoError(t, err, c.line)
+		_, hint, _ := strings.Cut(warnings.String(), "is not a known setting; ")
+		require.Equal(t, c.want, strings.TrimSpace(hint), c.line)
+	}
+}
+
+func TestEveryClusterCommandHasAStandaloneAction(t *testing.T) {
+	for group, actions := range map[string]map[string]standaloneAction{
+		"cluster": standaloneCluster, "broker": standaloneBroker,
+	} {
+		cmd, _, err := rootCommand().Find([]string{group})
+		require.NoError(t, err)
+		for _, sub := range cmd.Commands() {
+			require.Contains(t, actions, sub.Name(), group)
+		}
+	}
+}
