@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,13 +39,41 @@ func TestTutorial(t *testing.T) {
 	blocks := clitest.Submatches("(?s)```console(\n.*?)```", string(page))
 	require.NotEmpty(t, blocks)
 	shell := startTutorialShell(t)
+	_, mqttPort, err := net.SplitHostPort(clitest.FreeAddr(t))
+	require.NoError(t, err)
+	local := strings.NewReplacer(
+		"1883", mqttPort,
+		"weir dev up", "weir dev up --base-port 0 --set memory=256MiB --set metadata-size=64MiB",
+	)
 	for _, block := range blocks {
+		if _, err := exec.LookPath("mosquitto_pub"); err != nil && strings.Contains(block, "mosquitto_pub") {
+			t.Log("skipping the MQTT section, as the page allows: mosquitto_pub is not installed")
+			continue
+		}
 		for _, step := range strings.Split(block, "\n$ ")[1:] {
 			command, want, _ := strings.Cut(step, "\n")
+			got := shell.run(t, local.Replace(command))
 			pattern := strings.ReplaceAll(regexp.QuoteMeta(clitest.SingleSpaced(want)), `\.\.\.`, ".*")
-			require.Regexp(t, "^"+pattern+"$", clitest.SingleSpaced(shell.run(t, command)), command)
+			require.Regexp(t, "^"+pattern+"$", clitest.SingleSpaced(got), command)
+			if strings.HasPrefix(command, "weir dev up") { // on the page, node 1 has the port of the earlier servers
+				brokers := clitest.Submatches(`--broker (\S+)`, got)
+				require.NotEmpty(t, brokers, got)
+				shell.run(t, "export WEIR_BROKER="+brokers[0])
+			}
 		}
 	}
+}
+
+// installWeir puts the command into a new directory. WEIR_BIN names another binary to test. It is a copy and not a
+// symbolic link, because weir dev starts its nodes by the resolved path, and TestMain must see the name weir there too.
+func installWeir(t *testing.T) (path string) {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	path = filepath.Join(t.TempDir(), "weir")
+	// Another process makes the copy: if this one had it open for writing while it forked, running it could fail.
+	output, err := exec.CommandContext(t.Context(), "cp", cmp.Or(os.Getenv("WEIR_BIN"), self), path).CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return path
 }
 
 type tutorialShell struct {
@@ -53,12 +82,10 @@ type tutorialShell struct {
 }
 
 // startTutorialShell starts a shell in an empty directory. Its servers use a free port and the smallest sizes.
-// WEIR_BIN names another binary to test.
 func startTutorialShell(t *testing.T) tutorialShell {
-	self, err := os.Executable()
-	require.NoError(t, err)
-	bin, addr := t.TempDir(), clitest.FreeAddr(t)
-	require.NoError(t, os.Symlink(cmp.Or(os.Getenv("WEIR_BIN"), self), filepath.Join(bin, "weir")))
+	weir := installWeir(t)
+	bin := filepath.Dir(weir)
+	addr := clitest.FreeAddr(t)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	cmd := exec.CommandContext(ctx, "sh")
@@ -77,6 +104,8 @@ func startTutorialShell(t *testing.T) tutorialShell {
 	t.Cleanup(func() {
 		cancel()
 		_ = cmd.Wait()
+		// A detached cluster has left the shell's process group. The command fails if none is running.
+		_ = exec.Command(weir, "dev", "down", "--dir", filepath.Join(cmd.Dir, "weir-dev")).Run()
 		if log, err := os.ReadFile(filepath.Join(cmd.Dir, "server.log")); err == nil && t.Failed() {
 			t.Logf("server.log:\n%s", log)
 		}
@@ -84,13 +113,14 @@ func startTutorialShell(t *testing.T) tutorialShell {
 	return tutorialShell{in, bufio.NewScanner(out)}
 }
 
-// run returns the output of a command, which must succeed. For a background command it waits for the first line.
+// run returns the output of a command, which must succeed. It waits until a server in the background is ready.
 func (s tutorialShell) run(t *testing.T, command string) string {
 	const statusPrefix = "exit status: "
 	_, err := fmt.Fprintf(s.in, "%s\necho %s$?\n", command, statusPrefix)
 	require.NoError(t, err)
 	var output strings.Builder
-	for ended := false; !ended || strings.HasSuffix(command, "&") && output.Len() == 0; {
+	starting := func() bool { return strings.HasSuffix(command, "&") && !strings.Contains(output.String(), "weir ready") }
+	for ended := false; !ended || starting(); {
 		require.True(t, s.out.Scan(), "the shell ended during %s", command)
 		if status, ok := strings.CutPrefix(s.out.Text(), statusPrefix); ok {
 			require.Equal(t, "0", status, "exit status of %s", command)
