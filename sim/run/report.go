@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/internal/mutant"
 )
 
 // Write prints the result for people. Its last line is the hash.
@@ -47,10 +48,10 @@ func (r *Result) Write(w io.Writer) error {
 	return err
 }
 
-// writeReplay says how to run it again. The tests run drawn settings only.
+// writeReplay says how to run it again. The tests run drawn settings only, and no mutant.
 func (r *Result) writeReplay(b *strings.Builder) {
 	fmt.Fprintf(b, "replay: %s\n", r.Replay())
-	if r.File != "" || r.load() != "" {
+	if r.File != "" || r.load() != "" || mutant.Active() != "" {
 		return
 	}
 	world := "./sim"

@@ -122,8 +122,12 @@ func (r *Result) load() string {
 
 // Replay is the command that runs the seed or the plan again.
 func (r *Result) Replay() string {
+	program := "weir"
+	if id := mutant.Active(); id != "" { // the ordinary binary would pass
+		program = fmt.Sprintf("%s=%s bin/weir-mutants", mutantEnv, id)
+	}
 	if r.File != "" {
-		return "weir sim replay " + r.File
+		return program + " sim replay " + r.File
 	}
 	world := r.World
 	if r.Settings != nil && r.Settings.Cluster != nil {
@@ -133,9 +137,9 @@ func (r *Result) Replay() string {
 		world = " --load " + r.load()
 	}
 	if r.Parted {
-		return fmt.Sprintf("weir sim sweep%s --seeds %d..%d", world, r.Seed, r.Seed)
+		return fmt.Sprintf("%s sim sweep%s --seeds %d..%d", program, world, r.Seed, r.Seed)
 	}
-	return fmt.Sprintf("weir sim run%s --seed %d", world, r.Seed)
+	return fmt.Sprintf("%s sim run%s --seed %d", program, world, r.Seed)
 }
 
 // fill takes over what a run came to.
