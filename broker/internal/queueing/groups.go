@@ -3,153 +3,207 @@ package queueing
 import (
 	"cmp"
 	"errors"
-	"strconv"
+	"fmt"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/internal/fanout"
 )
 
-// A consumer group is a named group with the rules of RocketMQ's:
-//
-//   - Each receive brings its own filter, and finishes the records that this rejects. The progress outlives a change.
-//   - Records with the same key are delivered in order. Those without one wait for nothing.
-//   - A record moves to the group's dead-letter topic when its last allowed lease has ended, at the next receive.
+// Groups creates, resets and deletes named groups.
+type Groups struct{ s *Service }
 
-const (
-	// defaultMaxReceives is RocketMQ's: one delivery and 16 retries.
-	defaultMaxReceives = 17
-
-	// TopicBodyMax is the largest body that a topic takes if this package has created it.
-	TopicBodyMax = 4 << 20
-	// headroom is what such a topic adds for keys and headers, and a dead-letter topic to the limit of its source.
-	headroom = 64 << 10
-)
-
-// GroupRules are the settings of a consumer group. They come from those of the share group with its name.
-type GroupRules struct {
-	MaxReceives int32
-	RetryAfter  time.Duration // 0 if the group has not set it
-	FromLatest  bool          // a new group skips the records that its topic has
+// Create makes a group that receives the records appended from now on, unless it exists; a consumer group starts
+// where its GroupRules say. With keep above 0 the group is deleted once nobody has called Create for so long.
+func (g Groups) Create(sc *host.Scope, q Queue, keep time.Duration) error {
+	s := g.s
+	t, group, err := g.find(sc, q)
+	if err != nil {
+		return err
+	}
+	if _, err := s.leader.Matcher(q.Filter); err != nil {
+		return err
+	}
+	if q.Consumer {
+		if err := s.admitConsumers(sc, s.cluster.Namespace(q.Group), q.Group, q.Name); err != nil {
+			return translate(err)
+		}
+	}
+	starts := make([]int64, len(t.Partitions))
+	if q.Consumer && !s.cluster.GroupRules(q.Group).FromLatest {
+		starts = nil
+	}
+	if err := fanout.Each(sc, s.cluster.Host, len(starts), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		_, starts[n], err = s.cluster.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
+		return err
+	}); err != nil {
+		return translate(err)
+	}
+	expires := int64(0)
+	if keep > 0 {
+		expires = s.cluster.wall() + keep.Milliseconds()
+	}
+	label := ""
+	if q.Consumer && group.Name[groupHashBytes:] != q.Group && s.cluster.Has(GroupLabels) {
+		label = q.Group
+	}
+	return stateError(s.cluster.State.CreateGroup(sc, group, label, starts, expires))
 }
 
-// GroupRules returns the settings of a consumer group, which need not exist.
-func (s *Service) GroupRules(group string) (rules GroupRules) {
-	s.deps.Member.Meta.Read(func(state *metadata.State) {
-		config := groupconfig.Lookup(state, group)
-		rules.MaxReceives = cmp.Or(int32(config.DeliveryLimit), defaultMaxReceives)
-		rules.RetryAfter, rules.FromLatest = config.RecordLock, groupconfig.AsksForLatest(state, group)
+// Skip finishes a group's records below an offset of each partition.
+func (g Groups) Skip(sc *host.Scope, q Queue, ends []int64) error {
+	_, r, err := g.s.cluster.address(sc, q)
+	if err != nil {
+		return err
+	}
+	return fanout.Each(sc, g.s.cluster.Host, len(ends), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+		if ends[n] > 0 {
+			_, err = callLeader(sc, g.s.cluster, r, rpcPurge{End: ends[n]}, int32(n))
+		}
+		return err
 	})
-	return rules
 }
 
-// deadLetterTopic returns the topic of a consumer group's dead letters. The right to read a group includes that to
-// fill it, so no client chooses the name.
-func deadLetterTopic(namespace tenant.Namespace, group string) string {
-	return TopicName(deadLetterName(namespace, group))
-}
-
-func deadLetterName(namespace tenant.Namespace, group string) string {
-	return namespace.Add(".DLQ." + namespace.Strip(group))
-}
-
-// consumerRules are what a request tells the leader of a consumer group.
-type consumerRules struct {
-	deadLetters string // a topic
-	maxReceives int32
-	onePerKey   bool
-}
-
-func (s *Service) rulesOf(q Queue) consumerRules {
-	if !q.Consumer {
-		return consumerRules{}
+// Delete removes a group, if it exists.
+func (g Groups) Delete(sc *host.Scope, q Queue) error {
+	s := g.s
+	t, group, err := g.find(sc, q)
+	if err != nil {
+		return err
 	}
-	name := deadLetterName(s.Namespace(q.Group), q.Group)
-	topic := TopicName(name)
-	if topic != name {
-		s.recordName(s.deps.Topics.Live(topic), name)
+	if err := s.cluster.State.DeleteGroup(sc, group); err != nil {
+		return stateError(err)
 	}
-	return consumerRules{deadLetters: topic, maxReceives: s.GroupRules(q.Group).MaxReceives}
+	// A leader learns of it only from a write, and would go on with the old progress in a group of the same name.
+	// That write fails, so the outcome of the call says nothing.
+	return fanout.Each(sc, s.cluster.Host, len(t.Partitions), callsAtOnce, func(sc *host.Scope, n int) error {
+		_, _ = callLeader(sc, s.cluster, rpcTarget{Topic: t.ID, Group: group.Name}, rpcSettle{}, int32(n))
+		return nil
+	})
 }
 
-// policy returns that of the request's queue or group.
-func (c *leaderCall) policy() *policy {
-	p := c.policyOf(c.t, c.group)
-	p.match, p.OnePerKey, p.Rules = c.match, c.consumer.onePerKey, c.rules
-	if c.consumer.deadLetters == "" {
-		return p
+func (g Groups) find(sc *host.Scope, q Queue) (*replica.Topic, delivery.QueueGroup, error) {
+	s := g.s
+	if q.Group == "" {
+		return nil, delivery.QueueGroup{}, invalid("the group needs a name")
 	}
-	p.FIFO, p.groupTopic, p.deadLetterPartitions = true, c.consumer.deadLetters, 1
-	if c.t.Name != p.groupTopic { // otherwise a dead letter would be appended again and again
-		p.MaxCount = c.consumer.maxReceives
-	}
-	// A long poll may outlive its consumer, and must not drop what the next one subscribes to.
-	if c.op == opAwait || c.op == opCallBack {
-		p.match = nil
-	}
-	return p
+	t, r, err := s.cluster.address(sc, q)
+	return t, delivery.QueueGroup{Topic: r.Topic, Name: r.Group}, err
 }
 
-// moveToGroupTopic continues beginMove for a dead letter of a consumer group.
-func (u *unit) moveToGroupTopic(sc *host.Scope, m move) {
-	t, err := u.findGroupTopic(sc, m.groupTopic)
-	failing.QueueUpkeep.For(m.groupTopic).Report(u.h.Log(), err)
+// Reset moves a consumer group to an offset of a partition. With an offset below 0 it deletes the group's progress
+// in the whole topic. It does nothing if the topic has no such group. A move needs feature level 7, and is
+// errors.ErrUnsupported below.
+func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offset int64) error {
+	s := g.s
+	if stored, err := s.cluster.State.HasState(sc); err != nil || !stored || s.cluster.CheckLevel() != nil {
+		return err
+	}
+	q := Queue{Name: topic, Group: group, Consumer: true}
+	_, r, err := s.cluster.address(sc, q)
+	switch {
+	case errors.Is(err, ErrInvalid): // no such topic has groups
+		return nil
+	case err != nil:
+	case offset < 0:
+		err = g.Delete(sc, q)
+	case s.cluster.Has(GroupReset):
+		_, err = callLeader(sc, s.cluster, r, rpcReset{Offset: min(offset, queue.MaxOffset)}, partition)
+	default:
+		_, err = callLeader(sc, s.cluster, r, rpcSettle{}, partition) // only finds out whether the group exists
+		err = cmp.Or(err, GroupReset.Refusal())
+	}
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// HasConsumers asks the leader of a partition whether its topic has a consumer group of that name.
+func (g Groups) HasConsumers(sc *host.Scope, group, topic string, partition int32) (bool, error) {
+	if stored, err := g.s.cluster.State.HasState(sc); err != nil || !stored {
+		return false, err
+	}
+	_, r, err := g.s.cluster.address(sc, Queue{Name: topic, Group: group, Consumer: true})
 	if err == nil {
-		m.to, m.groupTopic = forward.Partition{Topic: t.ID, Index: forward.PartitionOf(m.copy.Key, len(t.Partitions))}, ""
-		u.beginMove(m, nil)
-	} else if u.endMove(m.offset, false) && !u.deps.Supervisor.Draining() {
-		u.h.Log().Warn("failed to create a dead-letter topic; its messages stay with their group, and are tried again",
-			"topic", m.groupTopic, "error", err)
+		_, err = callLeader(sc, g.s.cluster, r, rpcSettle{}, partition)
+	}
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Local yields the consumer groups whose progress this broker stores, once for each of their topics. A long name
+// that has no label yet is shortened as in Service.Positions.
+func (g Groups) Local(yield func(group string) bool) {
+	for id, label := range g.s.cluster.State.Permanent { // the groups of MQTT expire
+		t := g.s.cluster.Topics.ByID(id.Topic)
+		if t == nil || t.Deleting || len(id.Name) < groupHashBytes {
+			continue
+		}
+		name := cmp.Or(label, id.Name[groupHashBytes:])
+		if (Queue{Group: name, Consumer: true}).storedName() != id.Name {
+			name = fmt.Sprintf("%s#%.4x", name, id.Name)
+		}
+		if !yield(name) {
+			return
+		}
 	}
 }
 
-func (u *unit) findGroupTopic(sc *host.Scope, name string) (t *replica.Topic, err error) {
-	if t = u.deps.Topics.Live(name); t == nil {
-		sc, cancel := sc.Child(u.h.Now().Add(adminTimeout))
-		defer cancel()
-		if err := u.creating.Acquire(sc, 1); err != nil {
-			return nil, err
+// LocalPositions is Service.Positions for one consumer group. It includes the partitions that it has yet to read.
+func (g Groups) LocalPositions(group string) (list []delivery.Position) {
+	name := Queue{Group: group, Consumer: true}.storedName()
+	for id, stored := range g.s.cluster.State.AllPositions {
+		t := g.s.cluster.Topics.ByID(id.Topic)
+		if id.Name != name || t == nil || t.Deleting {
+			continue
 		}
-		defer u.creating.Release(1)
-		limit := max(TopicBodyMax+headroom, u.partition.Config().MaxBatchBytes) + headroom
-		if t, err = u.createTopic(sc, name, 1, limit); err != nil {
-			return nil, err
+		first := len(list)
+		for n := range t.Partitions {
+			list = append(list, delivery.Position{Key: delivery.Key{Topic: t.ID, Partition: int32(n)}})
+		}
+		for _, p := range stored {
+			if t.Has(p.Partition) {
+				list[first+int(p.Partition)] = p
+			}
 		}
 	}
-	if t.Config().Compact {
-		return nil, invalid("the topic %s is compacted, so it cannot keep dead letters", t.Name)
+	return list
+}
+
+// stateError translates the error of a command that changes the state of a group.
+func stateError(err error) error {
+	if errors.Is(err, coordinator.ErrNotAvailable) {
+		return replica.Explain(replica.ErrUnknownOutcome, err.Error())
 	}
-	return t, nil
+	return translate(err)
+}
+
+// DeadLetterTopics returns those of all consumer groups.
+func (g Groups) DeadLetterTopics() (list []Info) {
+	for _, t := range g.s.cluster.Topics.All() {
+		if isGroupTopic(t) && !t.Deleting {
+			list = append(list, infoOf(t.Name, t.ID, queueOf(t)))
+		}
+	}
+	return list
 }
 
 // AutoCreate creates a plain topic as Kafka's clients can. It returns ErrNotFound if the cluster does not allow that.
 func (s *Service) AutoCreate(sc *host.Scope, name string) error {
-	if !s.deps.Admin.AutoCreates() {
+	if !s.cluster.Admin.AutoCreates() {
 		return notFound("topic", name)
 	}
-	sc, cancel := sc.Child(s.h.Now().Add(adminTimeout))
+	sc, cancel := sc.Child(s.cluster.Now().Add(adminTimeout))
 	defer cancel()
-	_, err := s.createTopic(sc, TopicName(name), admin.DefaultPartitions, TopicBodyMax+headroom)
+	_, err := s.cluster.createTopic(sc, TopicName(name), admin.DefaultPartitions, TopicBodyMax+headroom)
 	return err
-}
-
-// createTopic returns a plain topic, whoever has created it.
-func (s *Service) createTopic(sc *host.Scope, name string, partitions int32, maxBytes int) (*replica.Topic, error) {
-	if _, reserved := s.deps.Topics.Reserved(admin.NameKey(name)); reserved {
-		return nil, invalid("the name %s is reserved for an internal topic", name)
-	}
-	t, err := s.deps.Admin.CreateTopic(sc, &admin.TopicSpec{
-		Name: name, Partitions: partitions, AwaitDeletion: true,
-		Configs: []metadata.Config{{Key: "max.message.bytes", Value: strconv.Itoa(maxBytes)}},
-	})
-	if errors.Is(err, admin.ErrTopicExists) {
-		return s.find(sc, name)
-	}
-	return t, translate(err)
 }

@@ -124,7 +124,7 @@ func (k *call) readPoll() (p *poll, err error) {
 	}
 	p.filter, err = filterOf(r.FilterExpression)
 	if p.filter.Kind == sqlFilter { // each partition's leader compiles it
-		err = k.bus.RequireDeliveryLevel("an SQL filter")
+		err = k.bus.RequireSQLFilters()
 	}
 	if err != nil || !r.AutoRenew {
 		return p, err

@@ -78,10 +78,8 @@ type Bus struct{ service *queueing.Service }
 // New returns the Bus of a service.
 func New(service *queueing.Service) *Bus { return &Bus{service} }
 
-// RequireDeliveryLevel refuses a feature below feature level 7.
-func (b *Bus) RequireDeliveryLevel(feature string) error {
-	return queueing.RequireDeliveryLevel(b.service, feature)
-}
+// RequireSQLFilters fails until the cluster's feature level allows SQL filters.
+func (b *Bus) RequireSQLFilters() error { return b.service.RequireSQLFilters() }
 
 // RegisterFilter defines a Filter.Kind. Call it while the broker is constructed, and whether or not the front end is
 // enabled: filters run at the leaders of partitions.

@@ -1,0 +1,49 @@
+package queueing
+
+import (
+	"math/bits"
+
+	"github.com/weirmq/weir/broker/batch"
+)
+
+// A delayed message waits in its own queue, as an entry of the ledger. When a ledger has too many entries, further
+// ones wait in DelayTopic instead. Its partition k keeps a record for 2^k seconds at most, so each partition is a queue
+// whose records expire in order. A record enters the highest partition that fits its remaining delay, and then moves
+// down, or back to the end of its queue.
+
+// DelayTopic is the internal topic of delayed messages. From feature level 7 on, each tenant has its own.
+const DelayTopic = "__delay"
+
+// delayLevels is enough for DelayMax.
+const delayLevels = 20
+
+// delayLevel returns the partition for a record that is due in so many milliseconds, which are above 0.
+func delayLevel(remaining int64) int32 {
+	seconds := (remaining + 999) / 1000
+	return int32(min(bits.Len64(uint64(seconds)), delayLevels) - 1)
+}
+
+// nextHop returns the partition for the next part of a delay, and the rest. A message's path depends on its x-delay
+// alone, and not on how late it is, so messages with the same delay stay in order.
+func nextHop(delayMs int64) (level int32, leftMs int64) {
+	level = delayLevel(max(1, delayMs/1000*1000))
+	return level, max(0, delayMs-1000<<level)
+}
+
+// releaseTime returns when a record leaves a partition of the delay topic. One that was stamped by a clock far ahead
+// leaves at once, and is stamped anew: it would hold up those behind it.
+func releaseTime(r *batch.Record, level int32, now int64) int64 {
+	const aheadMs = 10_000
+	if r.Timestamp > now+aheadMs {
+		return now
+	}
+	due, latest := numberHeader(r, headerDue, 0), r.Timestamp+1000<<level
+	if header(r, headerLeft) == nil {
+		return max(1, min(due, latest))
+	}
+	// It keeps to its schedule unless clocks differ by over slackMs. stepMs is the coarsest rounding of a timer within a
+	// second: a record that has no timer must not overtake one that has.
+	const slackMs, stepMs = 1000, 8
+	at := max(1, min(due-numberHeader(r, headerLeft, 0), latest+slackMs))
+	return (at + stepMs - 1) / stepMs * stepMs
+}

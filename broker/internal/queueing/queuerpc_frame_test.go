@@ -1,0 +1,62 @@
+package queueing
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+)
+
+var (
+	sampleHeaders = []batch.Header{{Key: "null"}, {Key: "empty", Value: []byte{}}}
+	sampleRequest = &requestFrame{
+		op: opSettle, topic: [16]byte{1}, partitions: []int32{2, 3}, group: "g", filter: Filter{"kind", "a/#"},
+		max: 4, maxBytes: 5, leaseMs: 6, waitMs: 7, usage: Use{Renew, 11, true},
+		acks: []Ack{
+			{Receipt: Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10, Reject: true, Return: true},
+		},
+		records:  []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
+		extended: true, rules: Rules{YieldAfter: 1, RetriesFirstEvery: 2, LeasesMax: 3, HeadFirst: true},
+		hold: &holdRequest{holder: queue.Holder{Broker: 1, Epoch: 2, Session: -3}, flush: true, Sync: queue.Sync{
+			Sequence: 5, Held: []queue.Range{{End: 6}}, Settlements: []queue.Settlement{{Range: queue.Range{End: 7}, Count: 8}},
+		}},
+	}
+	sampleResponse = &responseFrame{
+		ready: true, verdicts: []verdict{notInFlight}, stats: Stats{1, 2, 3}, sent: []Sent{{Offset: 4, Duplicate: true}},
+		consumers: 8, extended: true, limit: queue.KeyLimit, hold: &holdResponse{leaderEpoch: 9, searched: true},
+		deliveries: []Delivery{{
+			Receipt: Receipt{Partition: 1, Offset: 2, Count: 3}, ID: MessageID{4}, Key: []byte{}, Body: []byte("b"),
+			Headers: sampleHeaders, DedupID: "d", Source: "s", SentAt: 5, FirstReceivedAt: 6, LeasedUntil: 7,
+			Uncertain: true, EarlierCount: 8,
+		}},
+	}
+)
+
+func TestMessagesSurviveTheWire(t *testing.T) {
+	request, err := decodeRequestFrame(sampleRequest.encode())
+	require.NoError(t, err)
+	require.Equal(t, sampleRequest, request)
+	response, err := decodeResponseFrame(sampleResponse.encode())
+	require.NoError(t, err)
+	require.Equal(t, sampleResponse, response)
+}
+
+func FuzzWire(f *testing.F) {
+	f.Add(sampleRequest.encode())
+	f.Add(sampleResponse.encode())
+	f.Fuzz(func(t *testing.T, p []byte) {
+		_, _ = decodeHolders(p)
+		if r, err := decodeRequestFrame(p); err == nil {
+			again, err := decodeRequestFrame(r.encode())
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+		if r, err := decodeResponseFrame(p); err == nil {
+			again, err := decodeResponseFrame(r.encode())
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+	})
+}
