@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
@@ -21,7 +21,7 @@ import (
 // is the namespace of her tenant.
 func (g *guarded) annReaches(names tenant.Namespace, queue string) bool {
 	g.t.Helper()
-	topic := names.Strip(queueing.TopicName(names.Add(queue)))
+	topic := names.Strip(queuedef.TopicName(names.Add(queue)))
 	ann := *g.queues
 	ann.user = "ann"
 	peeks := func(name string) bool {
@@ -59,14 +59,14 @@ func (g *guarded) assertCovers(names tenant.Namespace, pattern, queue string, co
 
 func TestACLsFollowTypedNames(t *testing.T) {
 	long := strings.Repeat("x", 252)
-	dotted := queueing.HostPrefix("eu.shop")
+	dotted := queuedef.HostPrefix("eu.shop")
 	for _, names := range []tenant.Namespace{"", tenant.NamespaceOf("a")} {
 		g := newGuarded(t, metadata.LevelNewest)
 		g.play(func(s scene) {
 			if names != "" {
 				s.changePayer("a", tenant.Create, setting(tenant.UserKeyPrefix+"ann", string(tenant.ACLAccess)))
 			}
-			for _, pattern := range []string{"vhost-eu.…", "exchange:vhost-eu.shop--x", queueing.HostPrefix("shop--2")} {
+			for _, pattern := range []string{"vhost-eu.…", "exchange:vhost-eu.shop--x", queuedef.HostPrefix("shop--2")} {
 				s.rule("allow ann TOPIC " + names.Add(pattern))
 			}
 			s.asAnn(func(c bus.Client, sc *host.Scope) {
@@ -74,7 +74,7 @@ func TestACLsFollowTypedNames(t *testing.T) {
 				assert.NoError(t, errorOf(hosts.Put(sc, bus.VirtualHost{Name: "eu.shop"})))
 				assert.NoError(t, errorOf(hosts.Put(sc, bus.VirtualHost{Name: "shop--2"})))
 				routes := hosts.Enter(bus.VirtualHost{Name: "eu.shop"}).Routes()
-				assert.NoError(t, errorOf(routes.Declare(sc, "x", bus.Routing{Type: queueing.Fanout})))
+				assert.NoError(t, errorOf(routes.Declare(sc, "x", bus.Routing{Type: bus.Fanout})))
 			})
 		})
 		for _, test := range []struct{ queue, covering, others string }{
@@ -84,12 +84,12 @@ func TestACLsFollowTypedNames(t *testing.T) {
 			{long, long[:230] + "…", long[:200] + "-…"},
 			{"vhost-shop--a.b@c", "vhost-shop--a.…", "vhost-shop--a-…"},
 			{dotted + "a.b@c", "vhost-eu.shop--a.… " + dotted + "…", "vhost-eu-…"},
-			{queueing.HostPrefix("shop--2") + "q", "", "vhost-shop--…"},
+			{queuedef.HostPrefix("shop--2") + "q", "", "vhost-shop--…"},
 			{"exchange:events", "", "exchange:events"},
 			{"mqtt:dev/1", "", "mqtt:dev/#"},
 		} {
 			g.declare(names.Add(test.queue), nil)
-			topic := names.Strip(queueing.TopicName(names.Add(test.queue)))
+			topic := names.Strip(queuedef.TopicName(names.Add(test.queue)))
 			for pattern := range strings.FieldsSeq(test.covering + " " + topic) {
 				g.assertCovers(names, pattern, test.queue, true)
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/metadata"
@@ -170,10 +170,10 @@ func TestTheDeadLetterStrategyHasPreconditions(t *testing.T) {
 // declareAsEarlierRelease stores what version 0.4.0 kept of parksForDLX.
 func (q *queues) declareAsEarlierRelease(name string) {
 	q.declare(name, func(s *bus.Settings) {
-		s.Attributes = map[string]string{queueing.AMQPType: "quorum"}
+		s.Attributes = map[string]string{queuedef.AMQPType: "quorum"}
 		s.TTL = 500 * time.Millisecond
 		s.DeadRoute = bus.DeadRoute{Enabled: true, Exchange: "dlx"}
-		s.Discipline.Overflow = queueing.RejectPublish
+		s.Discipline.Overflow = queuedef.RejectPublish
 	})
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
@@ -439,7 +439,7 @@ func TestAQueueWhoseDeadLettersCannotMoveStaysAndSaysWhy(t *testing.T) {
 
 func TestAnAMQPMessageExpiresInAQueueWithoutConsumers(t *testing.T) {
 	q := newQueues(t, 1)
-	q.declare(wireTopic, func(s *bus.Settings) { s.Attributes = map[string]string{queueing.AMQPType: "classic"} })
+	q.declare(wireTopic, func(s *bus.Settings) { s.Attributes = map[string]string{queuedef.AMQPType: "classic"} })
 	q.pass(time.Minute)
 	q.send(bus.Message{TTL: time.Second}, bus.Message{TTL: 2 * time.Minute}, bus.Message{})
 	q.pass(4 * time.Minute)
@@ -451,17 +451,17 @@ func TestANewLeaderKeepsOneOfTwoRivalConsumers(t *testing.T) {
 		t.Run(fmt.Sprint(exclusive), func(t *testing.T) {
 			q := newQueues(t, 2)
 			q.declare(wireTopic, nil)
-			use := func(action queueing.Action, consumer int) error {
+			use := func(action queuedef.Action, consumer int) error {
 				return q.try(func(c bus.Client, sc *host.Scope) error {
 					use := bus.Use{Action: action, Consumer: int64(consumer + 1), Exclusive: exclusive[consumer]}
 					return errorOf(c.Use(sc, q.queue, use))
 				})
 			}
-			require.NoError(t, use(queueing.Subscribe, 0))
+			require.NoError(t, use(queuedef.Subscribe, 0))
 			q.moveTo(q.via)
-			require.NoError(t, use(queueing.Subscribe, 1))
-			require.ErrorIs(t, use(queueing.Renew, 0), bus.ErrConflict)
-			require.NoError(t, use(queueing.Renew, 1))
+			require.NoError(t, use(queuedef.Subscribe, 1))
+			require.ErrorIs(t, use(queuedef.Renew, 0), bus.ErrConflict)
+			require.NoError(t, use(queuedef.Renew, 1))
 		})
 	}
 }

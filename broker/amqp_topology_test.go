@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/metadata"
@@ -245,11 +245,11 @@ func TestMonitoringBelowLevel7LeavesAnExpiringQueueAlone(t *testing.T) {
 	q.declare("expiring", func(s *bus.Settings) { s.Lifetime.Expires = 60_000 })
 	observe := func(name string) int {
 		return get(q, func(c bus.Client, sc *host.Scope) (int, error) {
-			return c.Use(sc, bus.Queue{Name: name}, bus.Use{Action: queueing.Observe})
+			return c.Use(sc, bus.Queue{Name: name}, bus.Use{Action: queuedef.Observe})
 		})
 	}
 	require.Zero(t, observe("lasting"))
-	require.Equal(t, queueing.UnknownConsumers, observe("expiring"))
+	require.Equal(t, queuedef.UnknownConsumers, observe("expiring"))
 	queuesAt(q.cluster, metadata.LevelDelivery)
 	require.Zero(t, observe("expiring"))
 }

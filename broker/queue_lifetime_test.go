@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
@@ -54,20 +54,20 @@ func TestAReturnOfUnknownOutcomeFailsNoAcknowledgement(t *testing.T) {
 func TestATemporaryQueueEndsWithItsLastConsumerOnAnyLeader(t *testing.T) {
 	q := newQueues(t, 3)
 	q.declare(wireTopic, func(s *bus.Settings) { s.Lifetime.AutoDelete = true })
-	use := func(action queueing.Action, consumer int64) int {
+	use := func(action queuedef.Action, consumer int64) int {
 		return get(q, func(c bus.Client, sc *host.Scope) (int, error) {
 			return c.Use(sc, q.queue, bus.Use{Action: action, Consumer: consumer})
 		})
 	}
 	describe := func(c bus.Client, sc *host.Scope) error { return errorOf(c.Describe(sc, wireTopic)) }
 	q.pass(2 * bus.RenewedLease)
-	require.Equal(t, 1, use(queueing.Subscribe, 1))
-	require.Equal(t, 2, use(queueing.Subscribe, 2))
+	require.Equal(t, 1, use(queuedef.Subscribe, 1))
+	require.Equal(t, 2, use(queuedef.Subscribe, 2))
 	q.moveTo(q.via)
-	require.Zero(t, use(queueing.Unsubscribe, 1), "the new leader has yet to hear of the other")
+	require.Zero(t, use(queuedef.Unsubscribe, 1), "the new leader has yet to hear of the other")
 	for range 5 {
 		q.pass(bus.RenewEvery)
-		require.Equal(t, 1, use(queueing.Renew, 2))
+		require.Equal(t, 1, use(queuedef.Renew, 2))
 	}
 	q.moveTo(q.other(q.via)) // and the consumer vanishes
 	q.pass(bus.RenewedLease / 2)

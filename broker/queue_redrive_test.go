@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
@@ -60,7 +60,7 @@ func TestRedriveLooksPastUrgentNewMessagesAndKeepsPriorities(t *testing.T) {
 	q.queue = deadQueue
 	send := func(body, priority string) {
 		q.send(bus.Message{
-			Body: []byte(body), Headers: []batch.Header{{Key: queueing.HeaderPriority, Value: []byte(priority)}},
+			Body: []byte(body), Headers: []batch.Header{{Key: queuedef.HeaderPriority, Value: []byte(priority)}},
 		})
 	}
 	send("old", "16")
@@ -88,7 +88,7 @@ func TestRedriveRestoresTheRoutingKey(t *testing.T) {
 	require.Zero(t, again.Moved)
 	require.ErrorContains(t, again.Refusal, "offset 0 stays")
 	back := q.receive(10, time.Minute, "a")[0]
-	_, routed := queueing.RoutedBy(back.Key, back.Headers)
+	_, routed := queuedef.RoutedBy(back.Key, back.Headers)
 	require.True(t, routed)
 	require.Equal(t, wireTopic, string(back.Key))
 }

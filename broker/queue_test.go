@@ -11,8 +11,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
@@ -160,7 +160,7 @@ func TestQueueDelaysBeyondTheLedgerWaitInTheDelayTopic(t *testing.T) {
 	sendDelayed()
 	q.purge()
 	require.Empty(t, q.drain(time.Minute), "a purge covers the delay topic")
-	require.NotZero(t, q.partition(queueing.DelayTopic, 4).LogStart)
+	require.NotZero(t, q.partition(queuedef.DelayTopic, 4).LogStart)
 }
 
 func TestDeadLettersMoveWithoutAConsumer(t *testing.T) {
@@ -276,7 +276,7 @@ func TestAFIFOQueueKeepsItsRecordsForTheDeduplicationWindow(t *testing.T) {
 	m := bus.Message{Body: []byte("a"), DedupID: "id"}
 	q.send(m)
 	q.drain(0)
-	q.pass(queueing.DedupWindow - time.Minute)
+	q.pass(queuedef.DedupWindow - time.Minute)
 	q.restartAll()
 	require.True(t, q.send(m)[0].Duplicate)
 	q.pass(2 * time.Minute)

@@ -23,15 +23,15 @@ func delivery() []Bug {
 		{HoldsForgotten, inQueue, "rule 92", "a new leader forgets which messages channels hold"},
 		{HoldsReturnLast, inQueue, "rule 92", "after a crash, the first message comes back behind the others"},
 		{HoldsCrashUnflagged, inQueue, "rule 92", "the messages of a crashed broker come back as new"},
-		{HoldsOutliveBroker, inQueueing, "rule 92", "a leader waits for the report of a broker epoch that has ended"},
+		{HoldsOutliveBroker, inLeader, "rule 92", "a leader waits for the report of a broker epoch that has ended"},
 		{HoldersNotCalled, inQueue, "rule 93", "idle consumers do not learn of new messages"},
-		{FirstConsumerTakesAll, inQueueing, "rule 93", "one consumer of a broker gets a whole burst"},
+		{FirstConsumerTakesAll, inConsumer, "rule 93", "one consumer of a broker gets a whole burst"},
 		{QueueRetriesStarve, inQueue, "rule 94", "an SQS message that keeps failing always comes first"},
 		{PrioritiesIgnored, inQueue, "rule 104", "a priority queue delivers in log order"},
 		{LengthDropsTooMany, inQueue, "rule 104", "a full queue drops a message that fits"},
 		{AdmissionsForgotten, inQueue, "rule 104", "messages on their way do not count toward a length limit"},
 		{ArrivalsUnreserved, inQueue, "rule 104", "a message with a TTL of 0 misses a waiting consumer"},
-		{StandbyServed, inQueueing, "rule 105", "a queue with a single active consumer serves all"},
+		{StandbyServed, inConsumer, "rule 105", "a queue with a single active consumer serves all"},
 	}
 }
 

@@ -19,25 +19,25 @@ const (
 
 func queueGroups() []Bug {
 	return []Bug{
-		{GroupFilterIgnored, inQueueing, "rule 83", "a consumer group gets the messages that its tags reject"},
-		{GroupFilterRestarts, inQueueing, "rule 83", "a consumer group starts anew with each filter"},
+		{GroupFilterIgnored, inLeader, "rule 83", "a consumer group gets the messages that its tags reject"},
+		{GroupFilterRestarts, inQueueDef, "rule 83", "a consumer group starts anew with each filter"},
 		{GroupStartsAtLatest, inQueueing, "rule 83", "a new consumer group skips the records that its topic has"},
-		{GroupKeyIgnored, inQueueing, "rule 83", "a consumer group delivers a message group in any order"},
+		{GroupKeyIgnored, inLeader, "rule 83", "a consumer group delivers a message group in any order"},
 		{GroupPushesWholeKey, inQueue, "rule 83", "a push consumer gets several messages of a message group at once"},
-		{GroupLimitIgnored, inQueueing, "rule 83", "a consumer group retries beyond its limit"},
-		{GroupFirstDeadDropped, inQueueing, "rule 83", "a dead letter is dropped while its topic does not exist"},
+		{GroupLimitIgnored, inLeader, "rule 83", "a consumer group retries beyond its limit"},
+		{GroupFirstDeadDropped, inLeader, "rule 83", "a dead letter is dropped while its topic does not exist"},
 		{TopicDelayShort, inQueueing, "rule 84", "a Kafka topic gets a delayed message after an eighth of its delay"},
 		{TopicDelayConfirmsSoon, inQueueing, "rule 84", "a delayed message is confirmed before it is durable"},
-		{HalfEndsTwice, inQueueing, "rule 84", "a commit appends a message whose transaction has ended"},
-		{HalfAppendedTwice, inQueueing, "rule 84", "one commit appends its message twice"},
-		{HalfCheckedOnce, inQueueing, "rule 84", "a half message is given up after one check"},
+		{HalfEndsTwice, inLeader, "rule 84", "a commit appends a message whose transaction has ended"},
+		{HalfAppendedTwice, inLeader, "rule 84", "one commit appends its message twice"},
+		{HalfCheckedOnce, inLeader, "rule 84", "a half message is given up after one check"},
 	}
 }
 
 // coveredQueueGroups need a subscription that changes its tags, after which no checker could say what was due.
 func coveredQueueGroups() []Guarded {
 	return []Guarded{
-		{Bug{GroupPollFilters, inQueueing, "rule 83", "a long poll drops the messages that its filter rejects"},
+		{Bug{GroupPollFilters, inLeader, "rule 83", "a long poll drops the messages that its filter rejects"},
 			"broker", "TestALongPollDropsNothingThatItsFilterRejects"},
 	}
 }

@@ -10,7 +10,7 @@ const (
 func internalCalls() []Bug {
 	return []Bug{
 		{MQTTOutboxFailureIgnored, inMQTT, "rule 74", "a will or QoS 2 message leaves the outbox although its append failed"},
-		{QueueMoveFailureIgnored, inQueueing, "rule 79", "a dead or delayed message is finished although its copy failed"},
-		{AMQPUnknownCopyConfirmed, inQueueing, "rule 82", "a message is confirmed although a copy's outcome is unknown"},
+		{QueueMoveFailureIgnored, inLeader, "rule 79", "a dead or delayed message is finished although its copy failed"},
+		{AMQPUnknownCopyConfirmed, inExchange, "rule 82", "a message is confirmed although a copy's outcome is unknown"},
 	}
 }

@@ -38,29 +38,33 @@ const (
 	inForward  = "broker/internal/forward"
 	inQueue    = "broker/internal/delivery/queue"
 	inQueueing = "broker/internal/queueing"
+	inConsumer = inQueueing + "/consumer"
+	inExchange = inQueueing + "/exchange"
+	inLeader   = inQueueing + "/leader"
+	inQueueDef = inQueueing + "/queuedef"
 )
 
 func queues() []Bug {
 	return []Bug{
 		{ForwardBatchRefused, inForward, "rule 70", "an oversized record fails the others of its batch"},
-		{QueueFanOutEarly, inQueueing, "rule 82", "a publication is confirmed when its first copy is durable"},
+		{QueueFanOutEarly, inExchange, "rule 82", "a publication is confirmed when its first copy is durable"},
 		{QueueLeaseUnstored, inQueue, "rule 77", "a new leader finds every lease ended"},
-		{QueueReplyBeforeDurable, inQueueing, "rule 77", "a lease or a deletion is confirmed before it is durable"},
+		{QueueReplyBeforeDurable, inLeader, "rule 77", "a lease or a deletion is confirmed before it is durable"},
 		{QueueStaleReceipt, inQueue, "rule 78", "the receipt of an earlier delivery changes a lease"},
 		{QueueDiscardsAtCount, inQueue, "rule 78", "a message is dropped after five deliveries"},
 		{QueueAcceptsBeforeMove, inQueue, "rule 79", "a dead letter is finished in its queue before its copy is stored"},
-		{QueueStartsAtLatest, inQueueing, "rule 81", "a queue without state starts at the end of its log"},
-		{QueueTrimsKafkaTopic, inQueueing, "rule 81", "the consumed records of a Kafka topic are deleted"},
-		{QueueTrimsLeased, inQueueing, "rule 81", "a queue deletes records that are delivered and not accepted"},
-		{QueueBindingsStale, inQueueing, "rule 82", "a broker routes by the bindings of its previous publication"},
-		{QueueReceiptOfAnyTopic, inQueueing, "rule 79", "a receipt works in another queue, or a recreated one"},
+		{QueueStartsAtLatest, inLeader, "rule 81", "a queue without state starts at the end of its log"},
+		{QueueTrimsKafkaTopic, inLeader, "rule 81", "the consumed records of a Kafka topic are deleted"},
+		{QueueTrimsLeased, inLeader, "rule 81", "a queue deletes records that are delivered and not accepted"},
+		{QueueBindingsStale, inExchange, "rule 82", "a broker routes by the bindings of its previous publication"},
+		{QueueReceiptOfAnyTopic, inQueueDef, "rule 79", "a receipt works in another queue, or a recreated one"},
 		{QueueKeyUnblocked, inQueue, "rule 77", "a FIFO message is delivered while its predecessor is leased"},
-		{QueueDedupForgotten, inQueueing, "rule 80", "a new leader does not read the deduplication ids"},
+		{QueueDedupForgotten, inLeader, "rule 80", "a new leader does not read the deduplication ids"},
 		{QueueDelayShort, inQueue, "rule 79", "a delayed message is delivered a second early"},
-		{QueueMovesTwice, inQueueing, "rule 79", "every dead letter and delayed message is stored twice"},
-		{MoveTaskSkipsHidden, inQueueing, "rule 79", "a move task completes while a message is hidden"},
-		{MoveTaskCopiesTwice, inQueueing, "rule 79", "a move task stores every message twice"},
-		{RedriveAcceptsUncopied, inQueueing, "rule 79", "a redrive finishes a message whose copy was not stored"},
+		{QueueMovesTwice, inLeader, "rule 79", "every dead letter and delayed message is stored twice"},
+		{MoveTaskSkipsHidden, inLeader, "rule 79", "a move task completes while a message is hidden"},
+		{MoveTaskCopiesTwice, inLeader, "rule 79", "a move task stores every message twice"},
+		{RedriveAcceptsUncopied, inLeader, "rule 79", "a redrive finishes a message whose copy was not stored"},
 		{ForwardReadsAborted, inForward, "rule 67", "the other protocols deliver aborted records"},
 	}
 }
@@ -68,7 +72,7 @@ func queues() []Bug {
 // coveredQueues need a lost response between brokers, thousands of clients, a lost tail, or settings that seeds lack.
 func coveredQueues() []Guarded {
 	return []Guarded{
-		{Bug{RedriveTakesLastLease, inQueueing, "rule 79", "a redrive uses up the delivery limit of an uncopied message"},
+		{Bug{RedriveTakesLastLease, inLeader, "rule 79", "a redrive uses up the delivery limit of an uncopied message"},
 			"broker", "TestAnInterruptedRedriveLosesNothing"},
 		{Bug{ForwardRetryResequenced, inForward, "rule 70", "a forwarded batch is retried under a new producer epoch"},
 			"broker", "TestForwardedRecordsAreStoredOnceAndInOrder"},

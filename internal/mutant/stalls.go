@@ -29,7 +29,7 @@ func stalls() []Bug {
 		{QueueLeaseRevived, inQueue, "rule 78", "a lease that has ended can be extended"},
 		{SQSAttemptChecksLast, "broker/internal/sqs", "rule 78", "a repeated receive returns a deleted message"},
 		{QueueWaiterNotWoken, inQueueing, "rule 77", "a long poll ends only at its timeout"},
-		{QueueIdleLeaseStays, inQueueing, "rule 77", "a lease ends only with the queue's next write"},
+		{QueueIdleLeaseStays, inLeader, "rule 77", "a lease ends only with the queue's next write"},
 		{QueueKeysPartlyLoaded, inQueue, "rule 77", "a new leader blocks only the first FIFO group of a leased batch"},
 		{LeaderDisowns, "broker/internal/kafka", "Kafka errors", "a leader refuses some produces with NOT_LEADER"},
 		{ProducerFencedEarly, "broker/internal/txncoord/txn", "Kafka errors", "some commits are refused before any timeout"},

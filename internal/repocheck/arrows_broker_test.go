@@ -161,25 +161,24 @@ var brokerArrows = map[string]arrow{
 		"metadata/metadatapb", "objectstore", "rpc",
 	}},
 
-	"broker/internal/rocketmq": {level: 52, may: []string{
+	"broker/internal/rocketmq": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/clientmem",
 		"broker/internal/frontend", "broker/internal/frontend/metering", "broker/internal/queueing/bus",
 		"broker/internal/replica", "broker/internal/stats", "host", "internal/config/clustersettings",
 		"internal/grpcwire", "internal/rocketmqpb", "internal/usage", "broker/internal/sqlfilter",
 	}},
 
-	"broker/internal/sqs": {level: 52, may: []string{
+	"broker/internal/sqs": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/frontend",
 		"broker/internal/queueing/bus", "broker/internal/replica", "host", "internal/config/clustersettings",
 		"internal/httpwire", "internal/usage",
 	}},
 
-	"broker/internal/amqp": {level: 53, may: []string{
+	"broker/internal/amqp": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
-		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
-		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/stats", "host",
-		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire", "internal/usage",
-		"broker/internal/session", "metadata",
+		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend", "broker/internal/queueing/bus",
+		"broker/internal/queueing/queuedef", "broker/internal/session", "broker/internal/stats", "host",
+		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire", "internal/usage", "metadata",
 	}},
 
 	"broker/internal/remoting/remotingwire": {level: 40},
@@ -189,13 +188,13 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/supervisor", "host", "internal/fieldcodec", "internal/tenant", "rpc",
 	}},
 
-	"broker/internal/remoting": {level: 52, may: []string{
+	"broker/internal/remoting": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
 		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
-		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/remoting/remotingwire",
-		"broker/internal/remoting/roster", "broker/internal/replica", "broker/internal/session",
-		"broker/internal/sqlfilter", "broker/internal/stats", "host", "internal/config/clustersettings",
-		"internal/fieldcodec", "internal/tenant", "metadata", "rpc",
+		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/queueing/queuedef",
+		"broker/internal/remoting/remotingwire", "broker/internal/remoting/roster", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/sqlfilter", "broker/internal/stats", "host",
+		"internal/config/clustersettings", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
 	}},
 
 	"broker/internal/mqtt/mqttproto": {level: 40},
@@ -207,34 +206,113 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "broker/partition", "host",
 		"internal/fieldcodec", "metadata", "rpc",
 	}},
-	"broker/internal/mqtt": {level: 53, may: []string{
+	"broker/internal/mqtt": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/access/sasl", "broker/internal/admin", "broker/internal/clientmem",
-		"broker/internal/coordinator", "broker/internal/forward", "broker/internal/frontend",
-		"broker/internal/mqtt/mqttproto", "broker/internal/mqtt/mqttsession", "broker/internal/queueing",
-		"broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
-		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "internal/tenant", "metadata",
-		"broker/internal/mqtt/routing", "internal/fanout", "internal/manage", "rpc", "stream",
+		"broker/internal/access/sasl", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
+		"broker/internal/forward", "broker/internal/frontend", "broker/internal/mqtt/mqttproto",
+		"broker/internal/mqtt/mqttsession", "broker/internal/mqtt/routing", "broker/internal/queueing/bus",
+		"broker/internal/queueing/queuedef", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
+		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "internal/fanout", "internal/manage",
+		"internal/tenant", "metadata", "rpc", "stream",
 	}},
 
-	"broker/internal/queueing": {level: 49, may: []string{
-		"broker/internal/access/acl",
-		"broker/batch", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/config/groupconfig",
+	"broker/internal/queueing/queuedef": {level: 47, may: []string{
+		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/config/topicconfig",
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica", "host", "internal/amqpwire",
+		"internal/tenant", "metadata",
+	}},
+
+	"broker/internal/queueing/queuerpc": {level: 48, may: []string{
+		"broker/batch", "broker/internal/delivery/queue", "broker/internal/queueing/queuedef", "broker/internal/replica",
+		"internal/fieldcodec", "metadata", "rpc",
+	}},
+
+	"broker/internal/queueing/cluster": {level: 49, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/config/groupconfig", "broker/internal/config/topicconfig",
+		"broker/internal/delivery", "broker/internal/delivery/queue", "broker/internal/forward",
+		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "host",
+		"internal/tenant", "metadata", "rpc",
+	}},
+
+	"broker/internal/queueing/consumer": {level: 50, may: []string{
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
+		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica", "host",
+		"metadata",
+	}},
+
+	"broker/internal/queueing/exchange": {level: 50, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/config/topicconfig", "broker/internal/delivery/queue",
+		"broker/internal/forward", "broker/internal/queueing/cluster", "broker/internal/queueing/queuedef",
+		"broker/internal/queueing/queuerpc", "broker/internal/replica", "host", "internal/amqpwire", "internal/fanout",
+		"internal/tenant", "metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/queueing/leader": {level: 51, may: []string{
+		"broker/batch", "broker/internal/clientmem", "broker/internal/config/topicconfig", "broker/internal/delivery",
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
+		"broker/internal/queueing/consumer", "broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc",
+		"broker/internal/replica", "host", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
+	}},
+
+	"broker/internal/queueing/queuedef": {level: 47, may: []string{
+		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/config/topicconfig",
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica", "host", "internal/amqpwire",
+		"internal/tenant", "metadata",
+	}},
+
+	"broker/internal/queueing/queuerpc": {level: 48, may: []string{
+		"broker/batch", "broker/internal/delivery/queue", "broker/internal/queueing/queuedef", "broker/internal/replica",
+		"internal/fieldcodec", "metadata", "rpc",
+	}},
+
+	"broker/internal/queueing/cluster": {level: 49, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/config/groupconfig", "broker/internal/config/topicconfig",
+		"broker/internal/delivery", "broker/internal/delivery/queue", "broker/internal/forward",
+		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "host",
+		"internal/tenant", "metadata", "rpc",
+	}},
+
+	"broker/internal/queueing/consumer": {level: 50, may: []string{
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
+		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica", "host",
+		"metadata",
+	}},
+
+	"broker/internal/queueing/exchange": {level: 50, may: []string{
+		"broker/batch", "broker/internal/admin", "broker/internal/config/topicconfig", "broker/internal/delivery/queue",
+		"broker/internal/forward", "broker/internal/queueing/cluster", "broker/internal/queueing/queuedef",
+		"broker/internal/queueing/queuerpc", "broker/internal/replica", "host", "internal/amqpwire", "internal/fanout",
+		"internal/tenant", "metadata", "metadata/metadatapb",
+	}},
+
+	"broker/internal/queueing/leader": {level: 51, may: []string{
+		"broker/batch", "broker/internal/clientmem", "broker/internal/config/topicconfig", "broker/internal/delivery",
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
+		"broker/internal/queueing/consumer", "broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc",
+		"broker/internal/replica", "host", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
+	}},
+
+	"broker/internal/queueing": {level: 52, may: []string{
+		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/clientmem",
 		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "host",
-		"broker/internal/stats", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata",
-		"metadata/metadatapb", "rpc", "internal/amqpwire",
+		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
+		"broker/internal/queueing/consumer", "broker/internal/queueing/exchange", "broker/internal/queueing/leader",
+		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "host",
+		"internal/fanout", "internal/tenant", "metadata", "rpc",
 	}},
 
-	"broker/internal/queueing/bus": {level: 50, may: []string{
+	"broker/internal/queueing/bus": {level: 53, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/admin", "broker/internal/forward", "broker/internal/queueing", "broker/internal/replica",
-		"host", "internal/tenant",
+		"broker/internal/admin", "broker/internal/forward", "broker/internal/queueing", "broker/internal/queueing/consumer",
+		"broker/internal/queueing/exchange", "broker/internal/queueing/leader", "broker/internal/queueing/queuedef",
+		"broker/internal/replica", "host", "internal/tenant",
 	}},
 
 	"internal/manage": {level: 2},
-	"broker/internal/manager": {level: 54, may: []string{
+	"broker/internal/manager": {level: 55, may: []string{
 		"broker/internal/access", "broker/internal/access/acl", "broker/internal/frontend", "broker/internal/groupcoord",
 		"broker/internal/mqtt", "broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session",
 		"host", "internal/fanout", "internal/manage", "internal/tenant", "internal/usage", "metadata", "rpc",

@@ -39,7 +39,7 @@ var libraries = map[string][]string{
 	"go.etcd.io/raft/v3":          {"controller"},
 
 	"github.com/google/btree": {
-		"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession", "broker/internal/queueing",
+		"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession", "broker/internal/queueing/exchange",
 	},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {

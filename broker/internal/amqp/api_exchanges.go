@@ -3,7 +3,6 @@ package amqp
 import (
 	"cmp"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -29,7 +28,7 @@ func defineExchange(vhost, name string, r bus.Routing) exchangeDefinition {
 
 func (d exchangeDefinition) method() *wire.Method {
 	return &wire.Method{
-		Exchange: d.Name, Text: cmp.Or(d.Type, queueing.Direct), Durable: d.durable(), AutoDelete: bool(d.AutoDelete),
+		Exchange: d.Name, Text: cmp.Or(d.Type, bus.Direct), Durable: d.durable(), AutoDelete: bool(d.AutoDelete),
 		Internal: bool(d.Internal), Args: d.Arguments,
 	}
 }
@@ -49,7 +48,7 @@ func (k *apiCall) exchangeIn(variable string) string {
 }
 
 func predefinedRow(vhost, name string) object {
-	return defineExchange(vhost, name, bus.Routing{Type: cmp.Or(bus.PredefinedType(name), queueing.Direct)}).row()
+	return defineExchange(vhost, name, bus.Routing{Type: cmp.Or(bus.PredefinedType(name), bus.Direct)}).row()
 }
 
 func (inv *inventory) exchangeRows() (rows []object) {

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -99,7 +99,7 @@ func listHosts(k *apiCall) (any, error) {
 
 func getHost(k *apiCall) (any, error) {
 	if !k.hosts.Visible(k.vhost) {
-		return nil, wire.Errorf(wire.AccessRefused, "this needs Describe on the topic %s", queueing.HostPrefix(k.vhost.Name))
+		return nil, wire.Errorf(wire.AccessRefused, "this needs Describe on the topic %s", queuedef.HostPrefix(k.vhost.Name))
 	}
 	return hostRow(k.vhost), nil
 }

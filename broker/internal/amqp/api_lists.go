@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -99,13 +99,13 @@ func (k *apiCall) inventory(withRoutes bool, keep func(bindingDefinition) bool) 
 	wanted := func(v bus.VirtualHost) bool { return k.vhost.Name == "" || k.vhost.Name == v.Name }
 	byPrefix := map[string]bus.VirtualHost{}
 	for _, v := range k.hosts.All() {
-		byPrefix[queueing.HostPrefix(v.Name)] = v
+		byPrefix[queuedef.HostPrefix(v.Name)] = v
 		if wanted(v) && k.hosts.Visible(v) {
 			inv.hosts = append(inv.hosts, v)
 		}
 	}
 	locate := func(name string) (_ bus.VirtualHost, strip func(string) string) {
-		prefix := queueing.HostPrefixOf(name)
+		prefix := queuedef.HostPrefixOf(name)
 		if byPrefix[prefix].Name == "" {
 			prefix = ""
 		}

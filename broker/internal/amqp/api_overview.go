@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -51,7 +51,7 @@ func getOverview(k *apiCall) (any, error) {
 	sum(objects, "consumers")
 	objects["queues"], objects["exchanges"] = int64(len(queues)), int64(len(inv.exchangeRows()))
 	var types []object
-	for _, name := range []string{queueing.Direct, queueing.Fanout, queueing.Headers, queueing.Topic, delayedType} {
+	for _, name := range []string{bus.Direct, bus.Fanout, bus.Headers, bus.Topic, delayedType} {
 		types = append(types, object{"name": name, "enabled": true})
 	}
 	return object{

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/fanout"
@@ -87,7 +87,7 @@ func (q *hostedQueue) define() queueDefinition {
 	}
 	d := q.Discipline
 	if q.Parks() { // feature level 6 did not store the overflow
-		d.Overflow = queueing.RejectPublish
+		d.Overflow = queuedef.RejectPublish
 	}
 	strategy := strategyOf(&q.Settings)
 	add(strategy != noStrategy, strategyArgument, wire.String(strategy))
@@ -131,14 +131,14 @@ func (k *apiCall) addCounts(rows []object) error {
 		row := rows[i]
 		client, q := k.hosts.Enter(bus.VirtualHost{Name: row["vhost"].(string)}), bus.Queue{Name: row["name"].(string)}
 		stats, statsErr := client.Stats(sc, q)
-		consumers, err := client.Use(sc, q, bus.Use{Action: queueing.Observe})
+		consumers, err := client.Use(sc, q, bus.Use{Action: queuedef.Observe})
 		row["messages_ready"], row["messages_unacknowledged"] = stats.Visible, stats.InFlight
 		row["messages"] = stats.Visible + stats.InFlight
-		if string(row["arguments"].(wire.Table).Get(strategyArgument).Data) == queueing.AtLeastOnce {
+		if string(row["arguments"].(wire.Table).Get(strategyArgument).Data) == queuedef.AtLeastOnce {
 			row["messages_dlx"] = stats.Delayed
 			row["messages"] = stats.Visible + stats.InFlight + stats.Delayed
 		}
-		if consumers != queueing.UnknownConsumers {
+		if consumers != queuedef.UnknownConsumers {
 			row["consumers"] = int64(consumers)
 		}
 		if err := unlessNotFound(cmp.Or(statsErr, err)); err != nil {

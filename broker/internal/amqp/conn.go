@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/probe"
@@ -65,7 +65,7 @@ type conn struct {
 	channels map[uint16]*channel
 	method   wire.Method // the latest
 	// closedChannels has the acknowledgements that the connection's close has to wait for.
-	closedChannels queueing.ClosedChannels
+	closedChannels bus.ClosedChannels
 
 	mu                          host.Mutex // guards the fields below
 	changed                     host.Cond

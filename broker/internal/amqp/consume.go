@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
@@ -134,7 +134,7 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	var info bus.Info
 	if m.Queue == replyTo {
 		set := bus.DefaultSettings()
-		set.MaxBytes, set.Attributes = queueing.AMQPBodyMax, map[string]string{typeAttribute: "classic"}
+		set.MaxBytes, set.Attributes = queuedef.AMQPBodyMax, map[string]string{typeAttribute: "classic"}
 		set.Lifetime = bus.Lifetime{Owner: c.owner, AutoDelete: true}
 		info, _, err = c.create(c.uniqueName(replyTo+"."), set)
 	} else {
@@ -153,14 +153,14 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	k.queue, k.counted = queueOf(&info), isQuorum(&info)
 	k.timeout = cmp.Or(k.timeout, c.s.timeoutFor(&info))
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
-	err = k.tell(c.Scope, queueing.Subscribe)
+	err = k.tell(c.Scope, queuedef.Subscribe)
 	if errors.Is(err, bus.ErrConflict) {
 		return wire.Errorf(wire.AccessRefused, "queue '%s' in exclusive use", info.Name)
 	}
 	return err
 }
 
-func (k *consumer) tell(sc *host.Scope, action queueing.Action) error {
+func (k *consumer) tell(sc *host.Scope, action queuedef.Action) error {
 	use := k.use
 	use.Action = action
 	_, err := k.ch.c.bus.Use(sc, k.queue, use)
@@ -206,7 +206,7 @@ func (k *consumer) Credit() bus.Credit {
 	ch, c := k.ch, k.ch.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	credit, crowded := ch.window.credit(&k.source, queueing.BatchMax), c.crowded()
+	credit, crowded := ch.window.credit(&k.source, queuedef.BatchMax), c.crowded()
 	switch {
 	case k.ended || c.out.sealed:
 		return bus.Credit{}

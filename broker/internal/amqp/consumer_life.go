@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -64,7 +64,7 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	k.subscription.Leave()
 	if !errors.Is(k.err, bus.ErrNotFound) {
 		_ = k.awaitSettlements(sc)           // the channel's close reports a failure
-		_ = k.tell(sc, queueing.Unsubscribe) // otherwise it runs out
+		_ = k.tell(sc, queuedef.Unsubscribe) // otherwise it runs out
 	}
 	c.s.roster.remove(k)
 	c.release(k.bytes)
@@ -108,7 +108,7 @@ func (k *consumer) renew() time.Duration {
 		return bus.RenewEvery
 	}
 	defer c.locked(k.endTask)
-	err := k.tell(k.scope, queueing.Renew)
+	err := k.tell(k.scope, queuedef.Renew)
 	if err == nil && seated {
 		err = k.subscription.Refresh(k.scope)
 	}

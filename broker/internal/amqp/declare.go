@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/probe"
@@ -21,7 +21,7 @@ const (
 	reservedPrefix = "amq."
 	// The attributes of a queue that AMQP has declared. They decide whether another declaration is equivalent.
 	durableAttribute = "amqp.durable"
-	typeAttribute    = queueing.AMQPType
+	typeAttribute    = queuedef.AMQPType
 	// quorumDeliveryLimit is RabbitMQ's default x-delivery-limit.
 	quorumDeliveryLimit = 20
 	// deletionPause spaces the attempts to declare a queue whose leader is deleting it.
@@ -96,12 +96,12 @@ func (t *topology) lookUp(name string) (bus.Info, error) {
 // settingsOf returns the settings that a queue.declare asks for.
 func (t *topology) settingsOf(m *wire.Method) (bus.Settings, error) {
 	set := bus.DefaultSettings()
-	set.MaxBytes = queueing.AMQPBodyMax
+	set.MaxBytes = queuedef.AMQPBodyMax
 	set.Attributes = map[string]string{durableAttribute: strconv.FormatBool(m.Durable), typeAttribute: "classic"}
 	if t.vhost.QueueType != "" && m.Durable && !m.Exclusive && !m.AutoDelete {
 		set.Attributes[typeAttribute] = t.vhost.QueueType
 	}
-	set.Attributes[queueing.AMQPTimed] = "true"
+	set.Attributes[queuedef.AMQPTimed] = "true"
 	set.Lifetime.AutoDelete = m.AutoDelete
 	if m.Exclusive {
 		set.Lifetime.Owner = t.owner
@@ -140,8 +140,8 @@ func setArgument(set *bus.Settings, name string, v wire.Value) error {
 	case "x-dead-letter-routing-key":
 		route.ReplaceKey, route.Key, valid = true, text, isName
 	case strategyArgument:
-		set.Attributes[queueing.AMQPStrategy] = text
-		valid = isName && (text == queueing.AtLeastOnce || text == "at-most-once")
+		set.Attributes[queuedef.AMQPStrategy] = text
+		valid = isName && (text == queuedef.AtLeastOnce || text == "at-most-once")
 	case "x-delivery-limit": // it counts the deliveries after the first; a negative one is none
 		route.MaxReceives, valid = int32(max(0, min(n, math.MaxInt32-2)+1)), isInt
 	case timeoutArgument:
@@ -160,9 +160,9 @@ func setArgument(set *bus.Settings, name string, v wire.Value) error {
 }
 
 // setDiscipline ignores an unknown argument, as RabbitMQ does, and the harmless ones of docs/reference/amqp-options.md.
-func setDiscipline(d *queueing.Discipline, name string, v wire.Value) (valid bool) {
+func setDiscipline(d *queuedef.Discipline, name string, v wire.Value) (valid bool) {
 	n, isInt := v.Int()
-	bound, isBound := queueing.Bound{Set: true, Max: n}, isInt && n >= 0
+	bound, isBound := queuedef.Bound{Set: true, Max: n}, isInt && n >= 0
 	switch name {
 	case "x-max-priority":
 		d.MaxPriority = bound
@@ -175,7 +175,7 @@ func setDiscipline(d *queueing.Discipline, name string, v wire.Value) (valid boo
 		return isBound
 	case "x-overflow":
 		d.Overflow = string(v.Data)
-		return slices.Contains([]string{queueing.DropHead, queueing.RejectPublish, queueing.RejectPublishDLX}, d.Overflow)
+		return slices.Contains([]string{queuedef.DropHead, queuedef.RejectPublish, queuedef.RejectPublishDLX}, d.Overflow)
 	case "x-single-active-consumer":
 		d.SingleActive = v.IsTrue()
 		return v.Kind == wire.KindBool

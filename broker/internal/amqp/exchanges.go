@@ -7,7 +7,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -28,7 +27,7 @@ func routingOf(m *wire.Method) (bus.Routing, error) {
 	if r.Delayed {
 		r.Type = string(m.Args.Get(delayedArgument).Data)
 	}
-	known := slices.Contains([]string{queueing.Direct, queueing.Fanout, queueing.Topic, queueing.Headers}, r.Type)
+	known := slices.Contains([]string{bus.Direct, bus.Fanout, bus.Topic, bus.Headers}, r.Type)
 	switch predefined := bus.PredefinedType(m.Exchange); {
 	case m.Exchange == "":
 		return r, errDefaultExchange

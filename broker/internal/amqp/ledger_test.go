@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -92,7 +92,7 @@ func TestAHeaderFrameNeverExceedsTheLimit(t *testing.T) {
 		for _, header := range []batch.Header{
 			{Key: "own", Value: filler.Data},
 			{
-				Key:   queueing.HeaderProperties,
+				Key:   queuedef.HeaderProperties,
 				Value: (&wire.Properties{wire.Headers: wire.Table{}.With("h", filler)}).Append(nil),
 			},
 		} {
@@ -109,8 +109,8 @@ func FuzzAnyRecordCanBeDelivered(f *testing.F) {
 	f.Add([]byte{}, []byte("[]"), "", uint32(frameMax-40))
 	f.Fuzz(func(t *testing.T, properties, deaths []byte, name string, size uint32) {
 		d := bus.Delivery{Receipt: bus.Receipt{Count: 2}, Key: []byte(name), Headers: []batch.Header{
-			{Key: queueing.HeaderProperties, Value: properties}, {Key: queueing.HeaderDeaths, Value: deaths},
-			{Key: queueing.HeaderExchange, Value: []byte(name)}, {Key: name, Value: make([]byte, size%(2*frameMax))},
+			{Key: queuedef.HeaderProperties, Value: properties}, {Key: queuedef.HeaderDeaths, Value: deaths},
+			{Key: queuedef.HeaderExchange, Value: []byte(name)}, {Key: name, Value: make([]byte, size%(2*frameMax))},
 		}}
 		p := describe(&wire.Method{}, &source{counted: true}, &d)
 		require.LessOrEqual(t, len(wire.AppendContent(nil, 1, &p, nil, frameMax)), frameMax)

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
@@ -64,8 +64,8 @@ func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
 			return m, err
 		}
 	}
-	m.Headers = append(m.Headers, batch.Header{Key: queueing.HeaderExchange, Value: []byte(a.exchange)},
-		batch.Header{Key: queueing.HeaderProperties, Value: p.Append(nil)})
+	m.Headers = append(m.Headers, batch.Header{Key: queuedef.HeaderExchange, Value: []byte(a.exchange)},
+		batch.Header{Key: queuedef.HeaderProperties, Value: p.Append(nil)})
 	return m, nil
 }
 
@@ -74,11 +74,11 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 	rest := wire.Table{}
 	for name, v := range table.All {
 		switch {
-		case v.Kind != wire.KindString && (string(name) == queueing.HeaderCC || string(name) == queueing.HeaderBCC):
+		case v.Kind != wire.KindString && (string(name) == queuedef.HeaderCC || string(name) == queuedef.HeaderBCC):
 			keys := slices.Collect(v.Elements)
 			isLong := func(key wire.Value) bool { return len(key.Data) > wire.ShortMax }
-			if v.Kind != wire.KindArray || len(keys) > queueing.CopyKeysMax || slices.ContainsFunc(keys, isLong) {
-				return nil, precondition("the header %s must be an array of at most %d routing keys", name, queueing.CopyKeysMax)
+			if v.Kind != wire.KindArray || len(keys) > queuedef.CopyKeysMax || slices.ContainsFunc(keys, isLong) {
+				return nil, precondition("the header %s must be an array of at most %d routing keys", name, queuedef.CopyKeysMax)
 			}
 			rest = rest.With(string(name), v)
 		case v.Kind == wire.KindString && len(m.Headers) < headersMax && utf8.Valid(name) &&
@@ -95,19 +95,19 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 // Any protocol may have written the record.
 func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties) {
 	m.Redelivered, m.Key = d.Count > 1 || d.Uncertain, from.queue.Name
-	exchange, routed := queueing.RoutedBy(d.Key, d.Headers)
+	exchange, routed := queuedef.RoutedBy(d.Key, d.Headers)
 	m.Exchange = exchange
 	if routed {
 		m.Key = string(d.Key)
 	}
 	// A header frame that exceeds the limit would end the connection of every consumer in turn.
 	const propertiesMax, tableBytes, fieldBytes = frameMax - wire.FrameOverhead - 12, 4, 6
-	encoded := headerOf(d, queueing.HeaderProperties)
+	encoded := headerOf(d, queuedef.HeaderProperties)
 	if len(encoded) > propertiesMax || p.Decode(encoded) != nil {
 		p = wire.Properties{wire.DeliveryMode: {2}} // persistent
 		encoded = p.Append(nil)
 	}
-	table := wire.Table(slices.Clip(p[wire.Headers])).Without(queueing.HeaderBCC)
+	table := wire.Table(slices.Clip(p[wire.Headers])).Without(queuedef.HeaderBCC)
 	room := propertiesMax - len(encoded)
 	if table == nil {
 		room -= tableBytes
@@ -120,7 +120,7 @@ func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties)
 		}
 	}
 	var history wire.Table
-	if deaths := queueing.Deaths(headerOf(d, queueing.HeaderDeaths)); len(deaths) > 0 {
+	if deaths := queuedef.Deaths(headerOf(d, queuedef.HeaderDeaths)); len(deaths) > 0 {
 		p[wire.Expiration], history = nil, historyOf(deaths)
 	}
 	if from.counted && d.Count > 1 {
@@ -143,7 +143,7 @@ func headerOf(d *bus.Delivery, key string) []byte {
 }
 
 // historyOf returns the headers in which RabbitMQ describes a dead letter.
-func historyOf(deaths []queueing.Death) wire.Table {
+func historyOf(deaths []queuedef.Death) wire.Table {
 	var entries []wire.Value
 	for _, d := range deaths {
 		keys := []wire.Value{wire.String(d.Key)}
@@ -158,7 +158,7 @@ func historyOf(deaths []queueing.Death) wire.Table {
 		}
 		entries = append(entries, entry.Value())
 	}
-	return queueing.SummarizeDeaths(deaths).With("x-death", wire.Array(entries...))
+	return queuedef.SummarizeDeaths(deaths).With("x-death", wire.Array(entries...))
 }
 
 // replaceFields returns fields, and those of table that have other names.

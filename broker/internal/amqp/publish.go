@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	protocol "github.com/weirmq/weir/internal/window" // window is a type here
 )
@@ -63,8 +63,8 @@ func (ch *channel) serveContent(f wire.Frame) error {
 		if err != nil {
 			return err
 		}
-		if size > queueing.AMQPBodyMax {
-			return precondition("message size %d is larger than max size %d", size, queueing.AMQPBodyMax)
+		if size > queuedef.AMQPBodyMax {
+			return precondition("message size %d is larger than max size %d", size, queuedef.AMQPBodyMax)
 		}
 		if err := ch.c.awaitPublishQuota(); err != nil { // before the body takes memory
 			return err
@@ -175,7 +175,7 @@ func (ch *channel) store(a *arriving) error {
 		ch.sendReturn(a)
 	}
 	c.locked(func() { c.unstored.add(a.route.Targets().Queues()) })
-	routes.Publish(a.route, &a.message, atOnce, queueing.Outcomes{Copy: c.copyEnded, Message: p.done})
+	routes.Publish(a.route, &a.message, atOnce, bus.Outcomes{Copy: c.copyEnded, Message: p.done})
 	if a.route.Queues() == 0 {
 		p.done(nil)
 	}
@@ -185,7 +185,7 @@ func (ch *channel) store(a *arriving) error {
 func (ch *channel) sendReturn(a *arriving) {
 	var properties wire.Properties
 	_ = properties.Decode(a.content[:a.bodyAt]) // messageOf has checked them
-	properties[wire.Headers] = wire.Table(properties[wire.Headers]).Without(queueing.HeaderBCC)
+	properties[wire.Headers] = wire.Table(properties[wire.Headers]).Without(queuedef.HeaderBCC)
 	ch.c.locked(func() {
 		ch.c.out.sendContent(ch.id, &wire.Method{
 			ID: wire.BasicReturn, Code: wire.NoRoute, Text: wire.NoRoute.Name(), Exchange: a.exchange, Key: a.key,
@@ -232,7 +232,7 @@ func (p *publication) complete(err error) {
 		c.Flow.Acknowledged(1)
 	}
 	result := stored
-	full := errors.Is(err, queueing.ErrFull)
+	full := errors.Is(err, queuedef.ErrFull)
 	switch {
 	case err == nil:
 		c.Counters.MessagesIn.Add(1)

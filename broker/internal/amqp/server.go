@@ -7,7 +7,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -99,7 +98,7 @@ var codes = []struct {
 	code wire.Code
 }{
 	{bus.ErrNotFound, wire.NotFound}, {bus.ErrDenied, wire.AccessRefused},
-	{queueing.ErrInternalExchange, wire.AccessRefused}, {bus.ErrThrottled, wire.ResourceError},
+	{bus.ErrInternalExchange, wire.AccessRefused}, {bus.ErrThrottled, wire.ResourceError},
 	{bus.ErrOverLimit, wire.ResourceError},
 	{bus.ErrInvalid, wire.PreconditionFailed}, {bus.ErrConflict, wire.PreconditionFailed},
 	{bus.ErrLimit, wire.PreconditionFailed}, {bus.ErrTooLarge, wire.PreconditionFailed},

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 )
 
 const (
@@ -20,40 +20,40 @@ func applyStrategy(set *bus.Settings) {
 	if !set.DeadRoute.Enabled {
 		return
 	}
-	strategy := cmp.Or(set.Attributes[queueing.AMQPStrategy], noStrategy)
-	set.Attributes[queueing.AMQPStrategy] = strategy
-	if strategy == queueing.AtLeastOnce && set.Discipline.Overflow == queueing.RejectPublish {
-		set.Attributes[queueing.AMQPParks] = "true"
+	strategy := cmp.Or(set.Attributes[queuedef.AMQPStrategy], noStrategy)
+	set.Attributes[queuedef.AMQPStrategy] = strategy
+	if strategy == queuedef.AtLeastOnce && set.Discipline.Overflow == queuedef.RejectPublish {
+		set.Attributes[queuedef.AMQPParks] = "true"
 	}
 }
 
 // strategyOf returns the argument that would declare a queue again, or noStrategy.
 func strategyOf(set *bus.Settings) string {
 	if set.Parks() {
-		return queueing.AtLeastOnce
+		return queuedef.AtLeastOnce
 	}
-	return cmp.Or(set.Attributes[queueing.AMQPStrategy], noStrategy)
+	return cmp.Or(set.Attributes[queuedef.AMQPStrategy], noStrategy)
 }
 
 // checkNewStrategy refuses a classic queue in which at-least-once would have no effect. RabbitMQ refuses the argument
 // for every classic queue.
 func checkNewStrategy(set *bus.Settings) error {
-	if strategyOf(set) == queueing.AtLeastOnce && !set.Parks() && set.Attributes[typeAttribute] != "quorum" {
+	if strategyOf(set) == queuedef.AtLeastOnce && !set.Parks() && set.Attributes[typeAttribute] != "quorum" {
 		return precondition("invalid arg '%s': at-least-once needs x-dead-letter-exchange, and x-overflow set to %s",
-			strategyArgument, queueing.RejectPublish)
+			strategyArgument, queuedef.RejectPublish)
 	}
 	return nil
 }
 
 // checkSameStrategy accepts any strategy for a queue whose first declaration is unknown.
 func checkSameStrategy(want *bus.Settings, info *bus.Info) error {
-	if info.Attributes[queueing.AMQPStrategy] == "" {
+	if info.Attributes[queuedef.AMQPStrategy] == "" {
 		return nil
 	}
 	arguments := func(set *bus.Settings) []argument {
-		overflow := queueing.DropHead
+		overflow := queuedef.DropHead
 		if set.Parks() {
-			overflow = queueing.RejectPublish
+			overflow = queuedef.RejectPublish
 		}
 		return []argument{{strategyArgument, strategyOf(set)}, {"x-overflow", overflow}}
 	}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
@@ -31,7 +31,7 @@ func timeoutOf(info *bus.Info) time.Duration {
 
 // timeoutFor returns that of a queue's deliveries, or 0.
 func (s *Server) timeoutFor(info *bus.Info) time.Duration {
-	if info.Attributes[queueing.AMQPTimed] == "" {
+	if info.Attributes[queuedef.AMQPTimed] == "" {
 		return timeoutOf(info)
 	}
 	return cmp.Or(timeoutOf(info), max(0, cmp.Or(s.listeners.AMQPConsumerTimeout, defaultTimeout)))

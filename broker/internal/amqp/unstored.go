@@ -24,7 +24,7 @@ func (u *unstoredCopies) add(queues []metadata.UUID) {
 	}
 }
 
-// copyEnded implements queueing.Outcomes.Copy.
+// copyEnded implements exchange.Outcomes.Copy.
 func (c *conn) copyEnded(queue metadata.UUID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

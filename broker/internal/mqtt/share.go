@@ -11,8 +11,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/routing"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
@@ -63,7 +63,7 @@ func (f *shareFilter) Read(sc *host.Scope, from forward.Partition, offset int64,
 	got, err := f.router.NewReader().Read(sc, routing.Query{From: from, Offset: offset, MaxBytes: limit}, f.key)
 	if int64(2*len(got.Records)) < got.Next-offset { // the group keeps them, and must not keep the rest of their batches
 		for i := range got.Records {
-			if routing.SizeOf(&got.Records[i]) <= queueing.OrdinaryBytesMax { // all groups share a large one
+			if routing.SizeOf(&got.Records[i]) <= queuedef.OrdinaryBytesMax { // all groups share a large one
 				got.Records[i] = copyRecord(got.Records[i])
 			}
 		}
@@ -276,7 +276,7 @@ func (k *shareConsumer) Offer(deliveries []bus.Delivery) int {
 	for i := range deliveries {
 		d := &deliveries[i]
 		record := batch.Record{Offset: d.Offset, Timestamp: d.SentAt, Value: d.Body, Headers: d.Headers}
-		if size := routing.SizeOf(&record); size > queueing.OrdinaryBytesMax && !k.hasMemory(members, size) {
+		if size := routing.SizeOf(&record); size > queuedef.OrdinaryBytesMax && !k.hasMemory(members, size) {
 			k.refused.Store(&refusedMessage{size: size, at: k.s.h.Now()})
 			return i
 		}

@@ -11,14 +11,16 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/cluster"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
 // describe returns everything about a topic, in maps of its own.
-func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) Info {
-	info := infoOf(topic, id, cmp.Or(configs.Queue(), plainQueue))
+func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) queuedef.Info {
+	info := queuedef.InfoOf(topic, id, cmp.Or(configs.Queue(), queuedef.PlainQueue))
 	info.Tags = configs.QueueTags()
 	if info.Attributes == nil {
 		info.Attributes = map[string]string{}
@@ -27,8 +29,9 @@ func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) Inf
 }
 
 // sameSettings ignores tags, and parts of a millisecond.
-func sameSettings(a, b Settings) bool {
-	x, y := configOf(a), configOf(b)
+func sameSettings(a, b queuedef.Settings) bool {
+	x := queuedef.ConfigOf(a)
+	y := queuedef.ConfigOf(b)
 	return x.Lease == y.Lease && x.Wait == y.Wait && sameStorage(x, y) && a.DeadLetter == b.DeadLetter &&
 		a.DeadRoute == b.DeadRoute && a.Lifetime == b.Lifetime && a.Discipline == b.Discipline &&
 		maps.Equal(a.Attributes, b.Attributes)
@@ -52,24 +55,25 @@ const (
 
 // Declare creates a queue, and reports what it did. If the name is taken it returns what exists: with ErrConflict
 // if that is a plain topic or has other settings.
-func (s *Service) Declare(sc *host.Scope, name string, set Settings) (Info, Effect, error) {
+func (s *Service) Declare(sc *host.Scope, name string, set queuedef.Settings) (queuedef.Info, Effect, error) {
 	if err := checkNewQueue(s, name, &set); err != nil {
-		return Info{}, NoEffect, err
+		return queuedef.Info{}, NoEffect, err
 	}
-	topic := TopicName(name)
-	sc, cancel := sc.Child(s.cluster.Now().Add(adminTimeout))
+	topic := queuedef.TopicName(name)
+	sc, cancel := sc.Child(s.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
 	for {
 		switch info, err := s.Describe(sc, name); {
-		case errors.Is(err, ErrNotFound):
+		case errors.Is(err, queuedef.ErrNotFound):
 		case err != nil:
-			return Info{}, NoEffect, err
+			return queuedef.Info{}, NoEffect, err
 		case info.Plain:
-			return info, NoEffect, replica.Explain(ErrConflict, fmt.Sprintf("%s exists as a Kafka topic", topic))
+			return info, NoEffect, replica.Explain(queuedef.ErrConflict, fmt.Sprintf("%s exists as a Kafka topic", topic))
 		case info.AdoptsParking(&set):
 			return info, AdoptedParking, adoptParking(sc, s, &info)
 		case !sameSettings(info.Settings, set):
-			return info, NoEffect, replica.Explain(ErrConflict, fmt.Sprintf("the queue %q exists with other settings", name))
+			return info, NoEffect, replica.Explain(queuedef.ErrConflict,
+				fmt.Sprintf("the queue %q exists with other settings", name))
 		case s.reachesDeadLetters(name, set.DeadLetter.Queue):
 			return info, NoEffect, nil
 		default:
@@ -81,33 +85,34 @@ func (s *Service) Declare(sc *host.Scope, name string, set Settings) (Info, Effe
 			return describe(t.Name, t.ID, t.Configs), Created, nil
 		}
 		if !errors.Is(err, admin.ErrTopicExists) {
-			return Info{}, NoEffect, translate(err)
+			return queuedef.Info{}, NoEffect, cluster.Translate(err)
 		}
 	}
 }
 
-func checkNewQueue(s *Service, name string, set *Settings) error {
-	if _, reserved := s.cluster.Topics.Reserved(admin.NameKey(TopicName(name))); reserved {
-		return invalid("the name %s is reserved for an internal topic", name)
+func checkNewQueue(s *Service, name string, set *queuedef.Settings) error {
+	if _, reserved := s.cluster.Topics.Reserved(admin.NameKey(queuedef.TopicName(name))); reserved {
+		return queuedef.Invalid("the name %s is reserved for an internal topic", name)
 	}
-	return cmp.Or(checkName("queue", name), set.check(name))
+	return cmp.Or(queuedef.CheckName("queue", name), set.Check(name))
 }
 
 // reachesDeadLetters is false if a queue's dead-letter queue was deleted and created anew.
 func (s *Service) reachesDeadLetters(name, deadLetters string) bool {
-	source, target := s.cluster.Topics.Live(TopicName(name)), s.cluster.Topics.Live(TopicName(deadLetters))
-	return source == nil || target == nil || slices.Equal(queueOf(source).DeadLetterID, target.ID[:])
+	source := s.cluster.Topics.Live(queuedef.TopicName(name))
+	target := s.cluster.Topics.Live(queuedef.TopicName(deadLetters))
+	return source == nil || target == nil || slices.Equal(queuedef.QueueOf(source).DeadLetterID, target.ID[:])
 }
 
 // reconnectDeadLetters makes a repeated declaration reach a dead-letter queue that was deleted and created anew.
-func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string, by Grantor) error {
-	grant := func(set *Settings) error {
+func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string, by queuedef.Grantor) error {
+	grant := func(set *queuedef.Settings) error {
 		set.Grantor = by
 		return nil
 	}
-	_, err := s.Alter(sc, name, grant, func(current DeadLetter) error {
+	_, err := s.Alter(sc, name, grant, func(current queuedef.DeadLetter) error {
 		if current.Queue != deadLetters { // the caller may write only to the one that it named
-			return ErrConflict
+			return queuedef.ErrConflict
 		}
 		return nil
 	})
@@ -115,38 +120,39 @@ func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string,
 }
 
 // topicSpecOf returns the topic of a new queue.
-func topicSpecOf(sc *host.Scope, s *Service, name string, set Settings) (_ *admin.TopicSpec, err error) {
-	q := configOf(set)
+func topicSpecOf(sc *host.Scope, s *Service, name string, set queuedef.Settings) (_ *admin.TopicSpec, err error) {
+	q := queuedef.ConfigOf(set)
 	if q.Temporary() && s.cluster.Admin.CheckDeletionEnabled() != nil {
-		return nil, replica.Explain(ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
+		return nil, replica.Explain(queuedef.ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
 	}
 	if err := s.cluster.FitToLevel(q); err != nil {
 		return nil, err
 	}
-	q.Grantor = s.cluster.grantorToStore(q.DeadLetter, set.Grantor)
-	q.Created = max(1, s.cluster.wall())
+	q.Grantor = s.cluster.GrantorToStore(q.DeadLetter, set.Grantor)
+	q.Created = max(1, s.cluster.Wall())
 	q.Modified = q.Created
-	topic := TopicName(name)
+	topic := queuedef.TopicName(name)
 	if topic != name {
 		q.Name = name
 	}
-	if q.DeadLetterID, err = s.cluster.findDeadLetterID(sc, q.DeadLetter); err != nil {
+	if q.DeadLetterID, err = s.cluster.FindDeadLetterID(sc, q.DeadLetter); err != nil {
 		return nil, err
 	}
 	spec := &admin.TopicSpec{
 		Name: topic, Partitions: 1, AwaitDeletion: true,
-		Configs: topicconfig.QueueTopicFor(max(q.MaxBytes, BodyMax)), Queue: topicconfig.Overrides{}.WithQueue(q, set.Tags),
+		Configs: topicconfig.QueueTopicFor(max(q.MaxBytes, queuedef.BodyMax)),
+		Queue:   topicconfig.Overrides{}.WithQueue(q, set.Tags),
 	}
 	return spec, nil
 }
 
-func (s *Service) create(sc *host.Scope, name string, set Settings) (*replica.Topic, error) {
+func (s *Service) create(sc *host.Scope, name string, set queuedef.Settings) (*replica.Topic, error) {
 	spec, err := topicSpecOf(sc, s, name, set)
 	if err != nil {
 		return nil, err
 	}
 	t, err := s.cluster.Admin.CreateTopic(sc, spec)
-	if errors.Is(err, admin.ErrTopicName) && s.cluster.Has(ExactNames) { // only to Kafka are '.' and '_' the same
+	if errors.Is(err, admin.ErrTopicName) && s.cluster.Has(cluster.ExactNames) { // only to Kafka are '.' and '_' the same
 		spec.Queue = append(spec.Queue, metadata.Config{Key: metadata.ExactNameConfig, Value: "true"})
 		return s.cluster.Admin.CreateTopic(sc, spec)
 	}
@@ -154,55 +160,55 @@ func (s *Service) create(sc *host.Scope, name string, set Settings) (*replica.To
 }
 
 // Describe returns a queue or a plain topic. While the controllers respond, it has every change that was confirmed.
-func (s *Service) Describe(sc *host.Scope, name string) (Info, error) {
-	if s.cluster.Topics.Live(TopicName(name)) != nil { // otherwise find catches up
-		_ = s.cluster.catchUp(sc)
+func (s *Service) Describe(sc *host.Scope, name string) (queuedef.Info, error) {
+	if s.cluster.Topics.Live(queuedef.TopicName(name)) != nil { // otherwise find catches up
+		_ = s.cluster.CatchUp(sc)
 	}
-	t, err := s.cluster.find(sc, name)
+	t, err := s.cluster.Find(sc, name)
 	if err != nil {
-		return Info{}, err
+		return queuedef.Info{}, err
 	}
-	if s.cluster.isOrphan(queueOf(t)) { // its leader may not have noticed, and its next owner wants the name
-		return Info{}, cmp.Or(s.Lifetimes().drop(sc, t), notFound("queue", name))
+	if s.cluster.IsOrphan(queuedef.QueueOf(t)) { // its leader may not have noticed, and its next owner wants the name
+		return queuedef.Info{}, cmp.Or(s.Lifetimes().drop(sc, t), queuedef.NotFound("queue", name))
 	}
 	return describe(t.Name, t.ID, t.Configs), nil
 }
 
 // Cached is Describe from what this broker knows, without Tags. The caller must not change the Attributes.
-func (s *Service) Cached(sc *host.Scope, name string) (Info, error) {
-	t, err := s.cluster.find(sc, name)
+func (s *Service) Cached(sc *host.Scope, name string) (queuedef.Info, error) {
+	t, err := s.cluster.Find(sc, name)
 	if err != nil {
-		return Info{}, err
+		return queuedef.Info{}, err
 	}
-	return infoOf(t.Name, t.ID, queueOf(t)), nil
+	return queuedef.InfoOf(t.Name, t.ID, queuedef.QueueOf(t)), nil
 }
 
 // List returns by name the declared queues that begin with prefix, as Cached does.
-func (s *Service) List(sc *host.Scope, prefix string) (list []Info) {
-	_ = s.cluster.catchUp(sc) // without the controllers, nothing has changed
+func (s *Service) List(sc *host.Scope, prefix string) (list []queuedef.Info) {
+	_ = s.cluster.CatchUp(sc) // without the controllers, nothing has changed
 	for _, t := range s.cluster.Topics.All() {
 		q := t.Config().Queue
 		if q.Declared() && !t.Internal && !t.Deleting && strings.HasPrefix(cmp.Or(q.Name, t.Name), prefix) {
-			list = append(list, infoOf(t.Name, t.ID, q))
+			list = append(list, queuedef.InfoOf(t.Name, t.ID, q))
 		}
 	}
-	slices.SortFunc(list, func(a, b Info) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(list, func(a, b queuedef.Info) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }
 
 // Alter changes settings atomically. mayTarget is asked before dead letters go elsewhere, or under other conditions.
 // The errors of both functions are returned unchanged.
 func (s *Service) Alter(
-	sc *host.Scope, name string, change func(*Settings) error, mayTarget func(DeadLetter) error,
-) (info Info, _ error) {
-	sc, cancel := sc.Child(s.cluster.Now().Add(adminTimeout))
+	sc *host.Scope, name string, change func(*queuedef.Settings) error, mayTarget func(queuedef.DeadLetter) error,
+) (info queuedef.Info, _ error) {
+	sc, cancel := sc.Child(s.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
-	if err := s.cluster.catchUp(sc); err != nil {
-		return Info{}, err
+	if err := s.cluster.CatchUp(sc); err != nil {
+		return queuedef.Info{}, err
 	}
-	t, err := s.cluster.find(sc, name)
+	t, err := s.cluster.Find(sc, name)
 	if err != nil {
-		return Info{}, err
+		return queuedef.Info{}, err
 	}
 	var refused error
 	err = s.cluster.Admin.RewriteConfig(sc, t.ID, func(stored topicconfig.Overrides) (topicconfig.Overrides, error) {
@@ -211,7 +217,7 @@ func (s *Service) Alter(
 			return nil, refused
 		}
 		var q *topicconfig.Queue
-		if q, refused = s.altered(sc, name, cmp.Or(stored.Queue(), plainQueue), set, mayTarget); refused != nil {
+		if q, refused = s.altered(sc, name, cmp.Or(stored.Queue(), queuedef.PlainQueue), set, mayTarget); refused != nil {
 			return nil, refused
 		}
 		next := stored.WithQueue(q, set.Tags)
@@ -219,41 +225,50 @@ func (s *Service) Alter(
 		return next, nil
 	})
 	if err != nil {
-		return Info{}, cmp.Or(refused, translate(err))
+		return queuedef.Info{}, cmp.Or(refused, cluster.Translate(err))
 	}
 	return info, nil
 }
 
 // altered returns what to store for a queue that had old.
 func (s *Service) altered(
-	sc *host.Scope, name string, old *topicconfig.Queue, set Settings, mayTarget func(DeadLetter) error,
+	sc *host.Scope, name string, old *topicconfig.Queue, set queuedef.Settings, mayTarget func(queuedef.DeadLetter) error,
 ) (_ *topicconfig.Queue, err error) {
-	q := configOf(set)
-	q.Moves, q.Prioritized, q.Discipline = old.Moves, old.Prioritized, old.Discipline
+	q := queuedef.ConfigOf(set)
+	q.Moves = old.Moves
+	q.Prioritized = old.Prioritized
+	q.Discipline = old.Discipline
 	q.Discipline.Immediate = q.Discipline.Immediate && q.TTL == old.TTL
-	q.Name, q.Created, q.Modified, q.DeadLetterID = old.Name, old.Created, s.cluster.wall(), old.DeadLetterID
-	q.Consumed, q.Bindings, q.Grantor = old.Consumed, old.Bindings, old.Grantor
+	q.Name = old.Name
+	q.Created = old.Created
+	q.Modified = s.cluster.Wall()
+	q.DeadLetterID = old.DeadLetterID
+	q.Consumed = old.Consumed
+	q.Bindings = old.Bindings
+	q.Grantor = old.Grantor
 	switch {
 	case q.FIFO != old.FIFO:
-		return nil, invalid("whether a queue is FIFO is fixed when it is created")
+		return nil, queuedef.Invalid("whether a queue is FIFO is fixed when it is created")
 	case !old.Declared() && !sameStorage(q, old):
-		return nil, invalid("%s is a Kafka topic: it has no delay, and its own retention and size limit", name)
+		return nil, queuedef.Invalid("%s is a Kafka topic: it has no delay, and its own retention and size limit", name)
 	}
-	if err := set.check(name); err != nil {
+	if err := set.Check(name); err != nil {
 		return nil, err
 	}
-	if set.DeadLetter != (DeadLetter{old.DeadLetter, old.MaxReceives, old.MoveExpired}) {
+	before := queuedef.DeadLetter{Queue: old.DeadLetter, MaxReceives: old.MaxReceives, Expired: old.MoveExpired}
+	if set.DeadLetter != before {
 		if err := mayTarget(set.DeadLetter); err != nil {
 			return nil, err
 		}
-		q.Grantor = s.cluster.grantorToStore(q.DeadLetter, set.Grantor)
-		q.DeadLetterID, err = s.cluster.findDeadLetterID(sc, q.DeadLetter)
+		q.Grantor = s.cluster.GrantorToStore(q.DeadLetter, set.Grantor)
+		q.DeadLetterID, err = s.cluster.FindDeadLetterID(sc, q.DeadLetter)
 		return q, err
 	}
 	// Setting the same dead-letter queue again must reach one that was deleted and created anew.
-	if id, err := s.cluster.findDeadLetterID(sc, q.DeadLetter); err == nil && !slices.Equal(id, q.DeadLetterID) &&
+	if id, err := s.cluster.FindDeadLetterID(sc, q.DeadLetter); err == nil && !slices.Equal(id, q.DeadLetterID) &&
 		mayTarget(set.DeadLetter) == nil {
-		q.DeadLetterID, q.Grantor = id, s.cluster.grantorToStore(q.DeadLetter, set.Grantor)
+		q.DeadLetterID = id
+		q.Grantor = s.cluster.GrantorToStore(q.DeadLetter, set.Grantor)
 	}
 	return q, nil
 }
@@ -261,17 +276,17 @@ func (s *Service) altered(
 // Delete removes a declared queue with its messages. Its dead letters get the time of a failover to move. The queue
 // stays in use meanwhile, so the caller's condition is tested after that wait.
 func (s *Service) Delete(sc *host.Scope, name string, condition func() error) error {
-	sc, cancel := sc.Child(s.cluster.Now().Add(forward.Timeout + adminTimeout))
+	sc, cancel := sc.Child(s.cluster.Now().Add(forward.Timeout + cluster.AdminTimeout))
 	defer cancel()
-	if err := s.cluster.catchUp(sc); err != nil {
+	if err := s.cluster.CatchUp(sc); err != nil {
 		return err
 	}
-	t, err := s.cluster.find(sc, name)
+	t, err := s.cluster.Find(sc, name)
 	if err != nil {
 		return err
 	}
 	if !t.Config().Queue.Declared() {
-		return invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
+		return queuedef.Invalid("%s is a Kafka topic, which cannot be deleted as a queue; use weir topic delete", t.Name)
 	}
 	if err := s.Lifetimes().awaitDeadLetters(sc, t, forward.Timeout); err != nil {
 		return err
@@ -282,23 +297,24 @@ func (s *Service) Delete(sc *host.Scope, name string, condition func() error) er
 	return s.Lifetimes().deleteTopic(sc, t)
 }
 
-func adoptParking(sc *host.Scope, s *Service, info *Info) error {
+func adoptParking(sc *host.Scope, s *Service, info *queuedef.Info) error {
 	t := s.cluster.Topics.ByID(info.ID)
 	if t == nil {
-		return notFound("queue", info.Name)
+		return queuedef.NotFound("queue", info.Name)
 	}
-	return s.cluster.rewrite(sc, t, func(q *topicconfig.Queue) error {
+	return s.cluster.Rewrite(sc, t, func(q *topicconfig.Queue) error {
 		if q.Attributes == nil {
 			q.Attributes = map[string]string{}
 		}
-		q.Attributes[AMQPParks] = "true"
+		q.Attributes[queuedef.AMQPParks] = "true"
 		return nil
 	})
 }
 
-// warnOfIdleStrategy follows the creation of a queue. RabbitMQ also accepts such a declaration with a warning.
-func warnOfIdleStrategy(h host.Host, name string, set *Settings) {
-	if set.Policy().Strategy == AtLeastOnce && !set.Parks() {
+// warnOfIdleStrategy logs that a new queue's dead-letter strategy has no effect. RabbitMQ also accepts such a
+// declaration with a warning.
+func warnOfIdleStrategy(h host.Host, name string, set *queuedef.Settings) {
+	if set.Policy().Strategy == queuedef.AtLeastOnce && !set.Parks() {
 		h.Log().Warn("the dead-letter strategy at-least-once has no effect; "+
 			"it needs x-dead-letter-exchange, and x-overflow set to reject-publish", "queue", name)
 	}

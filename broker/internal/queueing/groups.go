@@ -11,6 +11,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/cluster"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/queueing/queuerpc"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
@@ -21,7 +24,7 @@ type Groups struct{ s *Service }
 
 // Create makes a group that receives the records appended from now on, unless it exists; a consumer group starts
 // where its GroupRules say. With keep above 0 the group is deleted once nobody has called Create for so long.
-func (g Groups) Create(sc *host.Scope, q Queue, keep time.Duration) error {
+func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) error {
 	s := g.s
 	t, group, err := g.find(sc, q)
 	if err != nil {
@@ -32,46 +35,46 @@ func (g Groups) Create(sc *host.Scope, q Queue, keep time.Duration) error {
 	}
 	if q.Consumer {
 		if err := s.admitConsumers(sc, s.cluster.Namespace(q.Group), q.Group, q.Name); err != nil {
-			return translate(err)
+			return cluster.Translate(err)
 		}
 	}
 	starts := make([]int64, len(t.Partitions))
 	if q.Consumer && !s.cluster.GroupRules(q.Group).FromLatest {
 		starts = nil
 	}
-	if err := fanout.Each(sc, s.cluster.Host, len(starts), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+	if err := fanout.Each(sc, s.cluster.Host, len(starts), cluster.CallsAtOnce, func(sc *host.Scope, n int) (err error) {
 		_, starts[n], err = s.cluster.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
 		return err
 	}); err != nil {
-		return translate(err)
+		return cluster.Translate(err)
 	}
 	expires := int64(0)
 	if keep > 0 {
-		expires = s.cluster.wall() + keep.Milliseconds()
+		expires = s.cluster.Wall() + keep.Milliseconds()
 	}
 	label := ""
-	if q.Consumer && group.Name[groupHashBytes:] != q.Group && s.cluster.Has(GroupLabels) {
+	if q.Consumer && group.Name[queuedef.GroupHashBytes:] != q.Group && s.cluster.Has(cluster.GroupLabels) {
 		label = q.Group
 	}
 	return stateError(s.cluster.State.CreateGroup(sc, group, label, starts, expires))
 }
 
 // Skip finishes a group's records below an offset of each partition.
-func (g Groups) Skip(sc *host.Scope, q Queue, ends []int64) error {
-	_, r, err := g.s.cluster.address(sc, q)
+func (g Groups) Skip(sc *host.Scope, q queuedef.Queue, ends []int64) error {
+	_, r, err := g.s.cluster.Address(sc, q)
 	if err != nil {
 		return err
 	}
-	return fanout.Each(sc, g.s.cluster.Host, len(ends), callsAtOnce, func(sc *host.Scope, n int) (err error) {
+	return fanout.Each(sc, g.s.cluster.Host, len(ends), cluster.CallsAtOnce, func(sc *host.Scope, n int) (err error) {
 		if ends[n] > 0 {
-			_, err = callLeader(sc, g.s.cluster, r, rpcPurge{End: ends[n]}, int32(n))
+			_, err = cluster.Call(sc, g.s.cluster, r, queuerpc.Purge{End: ends[n]}, int32(n))
 		}
 		return err
 	})
 }
 
 // Delete removes a group, if it exists.
-func (g Groups) Delete(sc *host.Scope, q Queue) error {
+func (g Groups) Delete(sc *host.Scope, q queuedef.Queue) error {
 	s := g.s
 	t, group, err := g.find(sc, q)
 	if err != nil {
@@ -82,18 +85,18 @@ func (g Groups) Delete(sc *host.Scope, q Queue) error {
 	}
 	// A leader learns of it only from a write, and would go on with the old progress in a group of the same name.
 	// That write fails, so the outcome of the call says nothing.
-	return fanout.Each(sc, s.cluster.Host, len(t.Partitions), callsAtOnce, func(sc *host.Scope, n int) error {
-		_, _ = callLeader(sc, s.cluster, rpcTarget{Topic: t.ID, Group: group.Name}, rpcSettle{}, int32(n))
+	return fanout.Each(sc, s.cluster.Host, len(t.Partitions), cluster.CallsAtOnce, func(sc *host.Scope, n int) error {
+		_, _ = cluster.Call(sc, s.cluster, queuerpc.Target{Topic: t.ID, Group: group.Name}, queuerpc.Settle{}, int32(n))
 		return nil
 	})
 }
 
-func (g Groups) find(sc *host.Scope, q Queue) (*replica.Topic, delivery.QueueGroup, error) {
+func (g Groups) find(sc *host.Scope, q queuedef.Queue) (*replica.Topic, delivery.QueueGroup, error) {
 	s := g.s
 	if q.Group == "" {
-		return nil, delivery.QueueGroup{}, invalid("the group needs a name")
+		return nil, delivery.QueueGroup{}, queuedef.Invalid("the group needs a name")
 	}
-	t, r, err := s.cluster.address(sc, q)
+	t, r, err := s.cluster.Address(sc, q)
 	return t, delivery.QueueGroup{Topic: r.Topic, Name: r.Group}, err
 }
 
@@ -105,21 +108,21 @@ func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offs
 	if stored, err := s.cluster.State.HasState(sc); err != nil || !stored || s.cluster.CheckLevel() != nil {
 		return err
 	}
-	q := Queue{Name: topic, Group: group, Consumer: true}
-	_, r, err := s.cluster.address(sc, q)
+	q := queuedef.Queue{Name: topic, Group: group, Consumer: true}
+	_, r, err := s.cluster.Address(sc, q)
 	switch {
-	case errors.Is(err, ErrInvalid): // no such topic has groups
+	case errors.Is(err, queuedef.ErrInvalid): // no such topic has groups
 		return nil
 	case err != nil:
 	case offset < 0:
 		err = g.Delete(sc, q)
-	case s.cluster.Has(GroupReset):
-		_, err = callLeader(sc, s.cluster, r, rpcReset{Offset: min(offset, queue.MaxOffset)}, partition)
+	case s.cluster.Has(cluster.GroupReset):
+		_, err = cluster.Call(sc, s.cluster, r, queuerpc.Reset{Offset: min(offset, queue.MaxOffset)}, partition)
 	default:
-		_, err = callLeader(sc, s.cluster, r, rpcSettle{}, partition) // only finds out whether the group exists
-		err = cmp.Or(err, GroupReset.Refusal())
+		_, err = cluster.Call(sc, s.cluster, r, queuerpc.Settle{}, partition) // only finds out whether the group exists
+		err = cmp.Or(err, cluster.GroupReset.Refusal())
 	}
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, queuedef.ErrNotFound) {
 		return nil
 	}
 	return err
@@ -130,11 +133,11 @@ func (g Groups) HasConsumers(sc *host.Scope, group, topic string, partition int3
 	if stored, err := g.s.cluster.State.HasState(sc); err != nil || !stored {
 		return false, err
 	}
-	_, r, err := g.s.cluster.address(sc, Queue{Name: topic, Group: group, Consumer: true})
+	_, r, err := g.s.cluster.Address(sc, queuedef.Queue{Name: topic, Group: group, Consumer: true})
 	if err == nil {
-		_, err = callLeader(sc, g.s.cluster, r, rpcSettle{}, partition)
+		_, err = cluster.Call(sc, g.s.cluster, r, queuerpc.Settle{}, partition)
 	}
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, queuedef.ErrNotFound) {
 		return false, nil
 	}
 	return err == nil, err
@@ -145,11 +148,11 @@ func (g Groups) HasConsumers(sc *host.Scope, group, topic string, partition int3
 func (g Groups) Local(yield func(group string) bool) {
 	for id, label := range g.s.cluster.State.Permanent { // the groups of MQTT expire
 		t := g.s.cluster.Topics.ByID(id.Topic)
-		if t == nil || t.Deleting || len(id.Name) < groupHashBytes {
+		if t == nil || t.Deleting || len(id.Name) < queuedef.GroupHashBytes {
 			continue
 		}
-		name := cmp.Or(label, id.Name[groupHashBytes:])
-		if (Queue{Group: name, Consumer: true}).storedName() != id.Name {
+		name := cmp.Or(label, id.Name[queuedef.GroupHashBytes:])
+		if (queuedef.Queue{Group: name, Consumer: true}).StoredName() != id.Name {
 			name = fmt.Sprintf("%s#%.4x", name, id.Name)
 		}
 		if !yield(name) {
@@ -160,7 +163,7 @@ func (g Groups) Local(yield func(group string) bool) {
 
 // LocalPositions is Service.Positions for one consumer group. It includes the partitions that it has yet to read.
 func (g Groups) LocalPositions(group string) (list []delivery.Position) {
-	name := Queue{Group: group, Consumer: true}.storedName()
+	name := queuedef.Queue{Group: group, Consumer: true}.StoredName()
 	for id, stored := range g.s.cluster.State.AllPositions {
 		t := g.s.cluster.Topics.ByID(id.Topic)
 		if id.Name != name || t == nil || t.Deleting {
@@ -184,14 +187,14 @@ func stateError(err error) error {
 	if errors.Is(err, coordinator.ErrNotAvailable) {
 		return replica.Explain(replica.ErrUnknownOutcome, err.Error())
 	}
-	return translate(err)
+	return cluster.Translate(err)
 }
 
 // DeadLetterTopics returns those of all consumer groups.
-func (g Groups) DeadLetterTopics() (list []Info) {
+func (g Groups) DeadLetterTopics() (list []queuedef.Info) {
 	for _, t := range g.s.cluster.Topics.All() {
-		if isGroupTopic(t) && !t.Deleting {
-			list = append(list, infoOf(t.Name, t.ID, queueOf(t)))
+		if queuedef.IsGroupTopic(t) && !t.Deleting {
+			list = append(list, queuedef.InfoOf(t.Name, t.ID, queuedef.QueueOf(t)))
 		}
 	}
 	return list
@@ -200,10 +203,11 @@ func (g Groups) DeadLetterTopics() (list []Info) {
 // AutoCreate creates a plain topic as Kafka's clients can. It returns ErrNotFound if the cluster does not allow that.
 func (s *Service) AutoCreate(sc *host.Scope, name string) error {
 	if !s.cluster.Admin.AutoCreates() {
-		return notFound("topic", name)
+		return queuedef.NotFound("topic", name)
 	}
-	sc, cancel := sc.Child(s.cluster.Now().Add(adminTimeout))
+	sc, cancel := sc.Child(s.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
-	_, err := s.cluster.createTopic(sc, TopicName(name), admin.DefaultPartitions, TopicBodyMax+headroom)
+	_, err := s.cluster.CreateTopic(sc, queuedef.TopicName(name), admin.DefaultPartitions,
+		queuedef.TopicBodyMax+queuedef.Headroom)
 	return err
 }

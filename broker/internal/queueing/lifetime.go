@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/cluster"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/queueing/queuerpc"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
@@ -17,21 +20,21 @@ type Lifetimes struct{ s *Service }
 func (s *Service) Lifetimes() Lifetimes { return Lifetimes{s} }
 
 // NewSession returns an Owner on this broker. Its Session is unique in the cluster.
-func (l Lifetimes) NewSession() Owner { return l.s.cluster.NewSession() }
+func (l Lifetimes) NewSession() queuedef.Owner { return l.s.cluster.NewSession() }
 
 // Use returns how many consumers the queue has afterwards. If that ends its Lifetime, it is deleted first.
-func (l Lifetimes) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error) {
-	t, r, err := l.s.cluster.address(sc, q)
+func (l Lifetimes) Use(sc *host.Scope, q queuedef.Queue, use queuedef.Use) (consumers int, _ error) {
+	t, r, err := l.s.cluster.Address(sc, q)
 	if err != nil {
 		return 0, err
 	}
-	if use.Action == Observe && !l.s.cluster.Has(Observers) { // the leader may not know that action
-		if queueOf(t).Lifetime.Expires > 0 {
-			return UnknownConsumers, nil
+	if use.Action == queuedef.Observe && !l.s.cluster.Has(cluster.Observers) { // the leader may not know that action
+		if queuedef.QueueOf(t).Lifetime.Expires > 0 {
+			return queuedef.UnknownConsumers, nil
 		}
-		use.Action = Touch
+		use.Action = queuedef.Touch
 	}
-	got, err := callLeader(sc, l.s.cluster, r, rpcUse{Use: use}, 0)
+	got, err := cluster.Call(sc, l.s.cluster, r, queuerpc.Use{Use: use}, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -39,20 +42,20 @@ func (l Lifetimes) Use(sc *host.Scope, q Queue, use Use) (consumers int, _ error
 }
 
 // Disown deletes the queues of an owner.
-func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
+func (l Lifetimes) Disown(sc *host.Scope, owner queuedef.Owner) error {
 	s := l.s
 	if err := s.routes.Sync(sc); err != nil {
 		return err
 	}
-	refresh, cancel := sc.Child(s.cluster.Now().Add(adminTimeout))
+	refresh, cancel := sc.Child(s.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
 	s.cluster.Topics.Refresh(refresh) // a queue whose creation has timed out may still be opening
 	if refresh.Err() != nil {
 		return replica.Explain(forward.ErrUnavailable, "waiting for this broker to open its partitions")
 	}
 	owned := s.routes.QueuesOf(owner)
-	return fanout.Each(sc, s.cluster.Host, len(owned), callsAtOnce, func(sc *host.Scope, i int) error {
-		if err := l.drop(sc, owned[i]); !errors.Is(err, ErrNotFound) {
+	return fanout.Each(sc, s.cluster.Host, len(owned), cluster.CallsAtOnce, func(sc *host.Scope, i int) error {
+		if err := l.drop(sc, owned[i]); !errors.Is(err, queuedef.ErrNotFound) {
 			return err
 		}
 		return nil
@@ -60,19 +63,19 @@ func (l Lifetimes) Disown(sc *host.Scope, owner Owner) error {
 }
 
 // HasQueues reports whether this broker knows a queue of an owner. It does not block.
-func (l Lifetimes) HasQueues(owner Owner) bool {
+func (l Lifetimes) HasQueues(owner queuedef.Owner) bool {
 	return len(l.s.routes.QueuesOf(owner)) > 0
 }
 
 // awaitDeadLetters has a queue's leader move them, again and again. After an error the queue must stay.
 func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience time.Duration) error {
-	if !queueOf(t).DeadRoute.Enabled {
+	if !queuedef.QueueOf(t).DeadRoute.Enabled {
 		return nil
 	}
 	wait, cancel := sc.Child(l.s.cluster.Now().Add(patience))
 	defer cancel()
-	_, err := callLeader(wait, l.s.cluster, rpcTarget{Topic: t.ID}, rpcMoveDeadLetters{}, 0)
-	if err == nil || errors.Is(err, ErrNotFound) {
+	_, err := cluster.Call(wait, l.s.cluster, queuerpc.Target{Topic: t.ID}, queuerpc.MoveDeadLetters{}, 0)
+	if err == nil || errors.Is(err, queuedef.ErrNotFound) {
 		return nil
 	}
 	return replica.Explain(forward.ErrUnavailable,
@@ -81,7 +84,7 @@ func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience t
 
 // drop deletes a queue whose lifetime has ended.
 func (l Lifetimes) drop(sc *host.Scope, t *replica.Topic) error {
-	if err := l.awaitDeadLetters(sc, t, leaderTimeout); err != nil {
+	if err := l.awaitDeadLetters(sc, t, queuerpc.LeaderTimeout); err != nil {
 		return err
 	}
 	return l.deleteTopic(sc, t)
@@ -90,7 +93,7 @@ func (l Lifetimes) drop(sc *host.Scope, t *replica.Topic) error {
 // deleteTopic deletes the topic of a declared queue, and the exchanges that existed only for it.
 func (l Lifetimes) deleteTopic(sc *host.Scope, t *replica.Topic) error {
 	s := l.s
-	sc, cancel := sc.Child(s.cluster.Now().Add(adminTimeout))
+	sc, cancel := sc.Child(s.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
 	mark, err := s.cluster.Admin.MarkDeleting(sc, t.Name, t.ID)
 	if err == nil {
@@ -99,5 +102,5 @@ func (l Lifetimes) deleteTopic(sc *host.Scope, t *replica.Topic) error {
 	if err == nil {
 		s.routes.ForgetQueue(sc, t)
 	}
-	return translate(err)
+	return cluster.Translate(err)
 }

@@ -7,14 +7,15 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/cluster"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/queueing/queuerpc"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 )
 
-const (
-	// pollsMax is how many long polls keep a request in flight. The leaders of further ones call back.
-	pollsMax = forward.CallsMax / 4
-)
+// pollsMax is how many long polls keep a request in flight. The leaders of further ones call back.
+const pollsMax = forward.CallsMax / 4
 
 // The ends of a round of long polls.
 var (
@@ -22,27 +23,32 @@ var (
 	errNotReady = errors.New("no message is visible")
 )
 
-// longPolls lets one of this broker's receivers long-poll for each queue, so that a message wakes one and not all.
+// longPolls lets only one of this broker's receivers long-poll for each queue, while the others wait for their turn. So
+// a new message wakes one receiver and not all, and the leaders see a number of polls that does not grow with the
+// clients. Receive and Await call it from the tasks of clients. A poll leases nothing, so ending one never hides a
+// message.
 type longPolls struct {
-	cluster  *Client
+	cluster  *cluster.Client
 	polls    atomic.Int64
 	mu       host.Mutex // guards the fields below, and users and interrupt of every turn
 	byQueue  map[string]*pollSlot
 	watching bool // a task waits for the broker to drain
 }
 
+// pollSlot is the right to long-poll for one queue. It exists while a receiver has it or waits for it.
 type pollSlot struct {
 	held      host.Semaphore
 	users     int
 	interrupt func() // ends the holder's long poll
 }
 
-func (lp *longPolls) init(c *Client) {
-	lp.cluster, lp.byQueue = c, map[string]*pollSlot{}
+func (lp *longPolls) init(c *cluster.Client) {
+	lp.cluster = c
+	lp.byQueue = map[string]*pollSlot{}
 	lp.mu.Init(c.Host)
 }
 
-// join returns the turn of a queue, and whether this is the first use of any.
+// join returns the slot of a queue, and whether this is the broker's first long poll.
 func (lp *longPolls) join(key string) (_ *pollSlot, first bool) {
 	lp.mu.Lock()
 	defer lp.mu.Unlock()
@@ -53,7 +59,8 @@ func (lp *longPolls) join(key string) (_ *pollSlot, first bool) {
 		lp.byQueue[key] = t
 	}
 	t.users++
-	first, lp.watching = !lp.watching, true
+	first = !lp.watching
+	lp.watching = true
 	return t, first
 }
 
@@ -83,7 +90,8 @@ func (lp *longPolls) interrupts() (list []func()) {
 	return list
 }
 
-// endPollsOnDrain interrupts the holders of turns. Their successors see for themselves that the broker drains.
+// endPollsOnDrain interrupts the running polls when the broker begins to drain. The receivers that poll next see that
+// for themselves.
 func (lp *longPolls) endPollsOnDrain(sc *host.Scope) {
 	if lp.cluster.Supervisor.AwaitDraining(sc, 0) == nil {
 		for _, interrupt := range lp.interrupts() {
@@ -93,7 +101,7 @@ func (lp *longPolls) endPollsOnDrain(sc *host.Scope) {
 }
 
 // await reports whether another receive is worth trying, as soon as it is, and false at until.
-func (lp *longPolls) await(sc *host.Scope, r rpcTarget, receive rpcReceive, until host.Time) bool {
+func (lp *longPolls) await(sc *host.Scope, r queuerpc.Target, receive queuerpc.Receive, until host.Time) bool {
 	if lp.cluster.Now() >= until {
 		return false
 	}
@@ -111,28 +119,29 @@ func (lp *longPolls) await(sc *host.Scope, r rpcTarget, receive rpcReceive, unti
 	defer t.held.Release(1)
 	lp.setInterrupt(t, cancel)
 	defer lp.setInterrupt(t, nil)
-	op := rpcAwait{For: receive, WaitMs: awaitMax.Milliseconds()}
+	op := queuerpc.Await{For: receive, WaitMs: queuerpc.AwaitMax.Milliseconds()}
 	for sc.Err() == nil && !lp.cluster.Supervisor.Draining() {
 		switch err := lp.pollLeaders(sc, r, op); {
-		case errors.Is(err, errReady), errors.Is(err, ErrNotFound):
+		case errors.Is(err, errReady), errors.Is(err, queuedef.ErrNotFound):
 			return true
 		case !errors.Is(err, errNotReady): // the receive reports it
-			return lp.cluster.Host.Sleep(sc, awaitRetry) == nil
+			return lp.cluster.Host.Sleep(sc, queuerpc.AwaitRetry) == nil
 		}
 	}
 	return false
 }
 
-// pollLeaders returns what the first leader responds.
-func (lp *longPolls) pollLeaders(sc *host.Scope, r rpcTarget, op rpcAwait) error {
-	groups := lp.cluster.byLeader(r.Topic)
+// pollLeaders polls all leaders of a queue, and returns errReady, errNotReady or the failure of the first that
+// responds.
+func (lp *longPolls) pollLeaders(sc *host.Scope, r queuerpc.Target, op queuerpc.Await) error {
+	groups := lp.cluster.ByLeader(r.Topic)
 	polls := lp.polls.Add(int64(len(groups)))
 	defer lp.polls.Add(-int64(len(groups)))
-	if lp.cluster.Has(CallBacks) && (polls > pollsMax || host.Buggify(lp.cluster.Host, "broker.queue.callback")) {
+	if lp.cluster.Has(cluster.CallBacks) && (polls > pollsMax || host.Buggify(lp.cluster.Host, "broker.queue.callback")) {
 		return lp.awaitCallBack(sc, r, op, groups)
 	}
 	return fanout.Each(sc, lp.cluster.Host, len(groups), len(groups), func(sc *host.Scope, i int) error {
-		got, err := callLeader(sc, lp.cluster, r, op, groups[i]...)
+		got, err := cluster.Call(sc, lp.cluster, r, op, groups[i]...)
 		switch {
 		case err != nil:
 			return err
@@ -144,16 +153,16 @@ func (lp *longPolls) pollLeaders(sc *host.Scope, r rpcTarget, op rpcAwait) error
 }
 
 // awaitCallBack is pollLeaders without a request in flight.
-func (lp *longPolls) awaitCallBack(sc *host.Scope, r rpcTarget, poll rpcAwait, groups [][]int32) error {
+func (lp *longPolls) awaitCallBack(sc *host.Scope, r queuerpc.Target, poll queuerpc.Await, groups [][]int32) error {
 	parker := lp.cluster.Host.Parker() // not released: after a kill, the task that waits on it may outlast this one
-	id, stop := lp.cluster.Wakeups.listen(parker.Unpark)
+	id, stop := lp.cluster.Wakeups.Listen(parker.Unpark)
 	defer stop()
-	lp.cluster.Wakeups.watchBrokers()
-	op := rpcCallBack{Await: poll, Holder: id}
-	until := lp.cluster.Now().Add(awaitMax)
+	lp.cluster.Wakeups.WatchBrokers()
+	op := queuerpc.CallBack{Await: poll, Holder: id}
+	until := lp.cluster.Now().Add(queuerpc.AwaitMax)
 	return fanout.Each(sc, lp.cluster.Host, len(groups)+1, len(groups)+1, func(sc *host.Scope, i int) error {
 		if i < len(groups) {
-			_, err := callLeader(sc, lp.cluster, r, op, groups[i]...)
+			_, err := cluster.Call(sc, lp.cluster, r, op, groups[i]...)
 			return err
 		}
 		if parker.Park(sc, until) != nil {

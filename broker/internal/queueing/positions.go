@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -24,16 +25,16 @@ func (s *Service) Positions() (list []Position) {
 		if t == nil || t.Deleting || t.Internal {
 			continue
 		}
-		name := cmp.Or(queueOf(t).Name, t.Name)
+		name := cmp.Or(queuedef.QueueOf(t).Name, t.Name)
 		if id.Name != "" { // groups of one name may differ in their filters
-			hash := id.Name[:min(groupHashBytes, len(id.Name))]
+			hash := id.Name[:min(queuedef.GroupHashBytes, len(id.Name))]
 			name = fmt.Sprintf("%s#%.4x", strings.ToValidUTF8(id.Name[len(hash):], "?"), hash)
 		}
 		stored[t.ID] = true
 		list = append(list, Position{name, t.Name, partitions})
 	}
 	for _, t := range s.cluster.Topics.All() {
-		q := queueOf(t)
+		q := queuedef.QueueOf(t)
 		if q.Declared() && !t.Deleting && !t.Internal && !stored[t.ID] && s.cluster.State.Reports(t, "") {
 			list = append(list, Position{cmp.Or(q.Name, t.Name), t.Name, []delivery.Position{{Key: delivery.Key{Topic: t.ID}}}})
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
@@ -14,20 +16,20 @@ const topicHashDigits, hostHashDigits = 32, 8
 // NamesOf returns all names of a topic resource, so that ACLs decide alike whether a request names a queue or its
 // topic. For an ordinary name it takes no lock and does not allocate.
 func (s *Service) NamesOf(resource string) acl.Names {
-	name := withoutNamespace(resource)
+	name := queuedef.WithoutNamespace(resource)
 	switch {
 	case strings.HasPrefix(name, acl.MQTTPrefix):
 		return acl.Names{Typed: resource}
-	case strings.HasPrefix(name, ExchangePrefix):
-		return s.namesInHost(resource, name[len(ExchangePrefix):])
+	case strings.HasPrefix(name, queuedef.ExchangePrefix):
+		return s.namesInHost(resource, name[len(queuedef.ExchangePrefix):])
 	}
-	topic := TopicName(resource)
+	topic := queuedef.TopicName(resource)
 	if topic == resource && endsInHash(topic, topicHashDigits) {
 		if t := s.cluster.Topics.ByName(topic); t != nil {
-			resource = Resource(cmp.Or(queueOf(t).Name, topic))
+			resource = queuedef.Resource(cmp.Or(queuedef.QueueOf(t).Name, topic))
 		}
 	}
-	names := s.namesInHost(resource, withoutNamespace(resource))
+	names := s.namesInHost(resource, queuedef.WithoutNamespace(resource))
 	if topic != resource {
 		names.Stored[1] = acl.StoredName{Text: topic, HashEnd: len(topic)}
 	}
@@ -38,20 +40,21 @@ func (s *Service) NamesOf(resource string) acl.Names {
 // resource from where that prefix would begin.
 func (s *Service) namesInHost(resource, tail string) acl.Names {
 	names := acl.Names{Typed: resource}
-	prefix := HostPrefixOf(tail)
-	label := strings.TrimSuffix(prefix, hostEnd)
+	prefix := queuedef.HostPrefixOf(tail)
+	label := strings.TrimSuffix(prefix, queuedef.HostEnd)
 	head := strings.TrimSuffix(resource, tail)
-	var v VirtualHost
+	var v exchange.VirtualHost
 	if endsInHash(label, hostHashDigits) {
 		v = s.routes.HostWithPrefix(tenant.Of(resource).Add(prefix))
 	}
 	switch {
 	case v.Name != "":
-		names.Typed = head + HostResource(v.Name) + tail[len(prefix):]
+		names.Typed = head + queuedef.HostResource(v.Name) + tail[len(prefix):]
 		names.Stored[0] = acl.StoredName{Text: resource, HashEnd: len(head) + len(label)}
-	case prefix == tail && strings.HasPrefix(label, hostStart): // the virtual host itself, which need not exist yet
-		stored := head + HostPrefix(label[len(hostStart):])
-		names.Stored[0] = acl.StoredName{Text: stored, HashEnd: len(stored) - len(hostEnd)}
+	// The virtual host itself, which need not exist yet.
+	case prefix == tail && strings.HasPrefix(label, queuedef.HostStart):
+		stored := head + queuedef.HostPrefix(label[len(queuedef.HostStart):])
+		names.Stored[0] = acl.StoredName{Text: stored, HashEnd: len(stored) - len(queuedef.HostEnd)}
 	}
 	return names
 }

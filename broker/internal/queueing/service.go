@@ -7,6 +7,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/cluster"
+	"github.com/weirmq/weir/broker/internal/queueing/consumer"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/leader"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
@@ -30,7 +35,7 @@ type Deps struct {
 	Memory     clientmem.Share
 	Counters   *stats.QueueCounters
 	// MayWrite reports whether a user may write to a topic now.
-	MayWrite func(user Grantor, topic string) bool
+	MayWrite func(user queuedef.Grantor, topic string) bool
 	// TakesDeadLetters reports whether a queue with those attributes accepts the dead letters of another.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 	RedriveAs        RedriveFunc
@@ -46,13 +51,13 @@ type Deps struct {
 type Service struct {
 	Counters     *stats.QueueCounters
 	Groups       Groups
-	Transactions *Transactions
-	MoveTasks    *MoveTasks
+	Transactions *leader.Transactions
+	MoveTasks    *leader.MoveTasks
 
-	cluster        *Client
-	consumers      *feeds
-	routes         *Routes
-	leader         *leader
+	cluster        *cluster.Client
+	consumers      *consumer.Manager
+	routes         *exchange.Routes
+	leader         *leader.Leader
 	longPolls      longPolls
 	admitConsumers func(sc *host.Scope, names tenant.Namespace, group, topic string) error
 }
@@ -61,18 +66,18 @@ type Service struct {
 func New(deps Deps) *Service {
 	s := &Service{Counters: deps.Counters, admitConsumers: deps.AdmitConsumers}
 	s.Groups = Groups{s}
-	s.cluster = clusterNew(clusterDeps{
+	s.cluster = cluster.New(cluster.Deps{
 		Supervisor: deps.Supervisor, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
 		Partitions: deps.Partitions, Admin: deps.Admin, Forwarder: deps.Forwarder, State: deps.State,
 		Counters: deps.Counters, MayWrite: deps.MayWrite, TakesDeadLetters: deps.TakesDeadLetters,
 	})
 	s.longPolls.init(s.cluster)
-	s.consumers = consumerNew(s.cluster, s)
-	s.routes = exchangeNew(s.cluster, forExchanges{s})
-	s.leader = leaderNew(leaderDeps{
+	s.consumers = consumer.New(s.cluster, s)
+	s.routes = exchange.New(s.cluster, forExchanges{s})
+	s.leader = leader.New(leader.Deps{
 		Cluster: s.cluster, Exchanges: s.routes, Queues: forLeader{s}, Consumers: s.consumers,
 		Memory: deps.Memory, SweepEvery: deps.SweepEvery,
-		RedriveAs: func(sc *host.Scope, by Grantor, want Redrive) (Redriven, error) {
+		RedriveAs: func(sc *host.Scope, by queuedef.Grantor, want leader.Redrive) (leader.Redriven, error) {
 			return deps.RedriveAs(sc, s, by, want)
 		},
 	})
@@ -83,7 +88,7 @@ func New(deps Deps) *Service {
 }
 
 // RegisterFilter defines a Filter.Kind. Call it while the broker is constructed.
-func (s *Service) RegisterFilter(kind string, compile func(expression string) (Matcher, error)) {
+func (s *Service) RegisterFilter(kind string, compile func(expression string) (queuedef.Matcher, error)) {
 	s.leader.RegisterFilter(kind, compile)
 }
 
@@ -100,7 +105,7 @@ func (s *Service) Start() { s.leader.Start() }
 func (s *Service) Loaded() int { return s.leader.Loaded() }
 
 // RedriveFunc performs a step with the permissions and quotas that a user has now. A denial is ErrInvalid.
-type RedriveFunc func(*host.Scope, *Service, Grantor, Redrive) (Redriven, error)
+type RedriveFunc func(*host.Scope, *Service, queuedef.Grantor, leader.Redrive) (leader.Redriven, error)
 
 // Stop waits briefly until this broker has told the leaders that its consumers hold nothing. Call it after all
 // channels have closed.
@@ -110,13 +115,13 @@ func (s *Service) Stop(sc *host.Scope) { s.consumers.Stop(sc) }
 func (s *Service) CheckLevel() error { return s.cluster.CheckLevel() }
 
 // RequireSQLFilters fails until every broker can evaluate an SQL filter.
-func (s *Service) RequireSQLFilters() error { return s.cluster.Require(SQLFilters) }
+func (s *Service) RequireSQLFilters() error { return s.cluster.Require(cluster.SQLFilters) }
 
 // Namespace returns the tenant that a stored name belongs to, or "".
 func (s *Service) Namespace(stored string) tenant.Namespace { return s.cluster.Namespace(stored) }
 
 // GroupRules returns the settings of a consumer group, which need not exist.
-func (s *Service) GroupRules(group string) GroupRules { return s.cluster.GroupRules(group) }
+func (s *Service) GroupRules(group string) queuedef.GroupRules { return s.cluster.GroupRules(group) }
 
 // NoteStall tells operators why a queue keeps messages back.
 func (s *Service) NoteStall(name, why string) { s.cluster.NoteStall(name, why) }
@@ -125,18 +130,20 @@ func (s *Service) NoteStall(name, why string) { s.cluster.NoteStall(name, why) }
 func (s *Service) Stall() string { return s.cluster.Stall() }
 
 // NewChannel returns a channel that holds nothing. After onLoss, the caller must close its client's channel.
-func (s *Service) NewChannel(onLoss func(error)) *Channel { return s.consumers.NewChannel(onLoss) }
+func (s *Service) NewChannel(onLoss func(error)) *consumer.Channel {
+	return s.consumers.NewChannel(onLoss)
+}
 
 // NewLeases returns leases that hold nothing.
-func (s *Service) NewLeases() *Leases { return s.consumers.NewLeases() }
+func (s *Service) NewLeases() *consumer.Leases { return s.consumers.NewLeases() }
 
 // Routes returns the exchanges that route by keys or headers, as AMQP's do.
-func (s *Service) Routes() *Routes { return s.routes }
+func (s *Service) Routes() *exchange.Routes { return s.routes }
 
 // Exchanges returns the exchanges with named bindings, which are the topics of MNS.
-func (s *Service) Exchanges() Exchanges { return s.routes.Exchanges() }
+func (s *Service) Exchanges() exchange.Exchanges { return s.routes.Exchanges() }
 
 // Redrive performs one step of moving a queue's dead letters back; see leader.Leader.Redrive.
-func (s *Service) Redrive(sc *host.Scope, want Redrive, guard RedriveGuard) (Redriven, error) {
+func (s *Service) Redrive(sc *host.Scope, want leader.Redrive, guard leader.RedriveGuard) (leader.Redriven, error) {
 	return s.leader.Redrive(sc, want, guard)
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -87,8 +87,8 @@ func (k *call) refuseMix() error {
 // RefuseGRPCGroup is the reverse of refuseMix, for stored names. A group without a retry topic has never committed, so
 // its gRPC clients do not depend on the group coordinator.
 func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
-	t := s.Topics.Live(queueing.TopicName(topic))
-	retries := queueing.TopicName(names.Add(weirName(retryPrefix) + names.Strip(group)))
+	t := s.Topics.Live(queuedef.TopicName(topic))
+	retries := queuedef.TopicName(names.Add(weirName(retryPrefix) + names.Strip(group)))
 	if t == nil || s.Topics.Live(retries) == nil || !s.Member.HasLevel(metadata.LevelDelivery) {
 		return nil
 	}

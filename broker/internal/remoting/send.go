@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/replica"
 )
@@ -58,7 +59,7 @@ func delayOf(p wire.Properties, now int64) (time.Duration, error) {
 		case "TIMER_DELIVER_MS":
 			ms -= now
 		}
-		if err != nil || ms > queueing.DelayMax.Milliseconds() {
+		if err != nil || ms > queuedef.DelayMax.Milliseconds() {
 			return 0, refuse(codeIllegal, "the property %s is %.40q; expected an integer, at most 7 days ahead", name, text)
 		}
 		return time.Duration(max(ms, 0)) * time.Millisecond, nil

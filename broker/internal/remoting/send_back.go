@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 )
 
 // idBytesMax bounds what a pending retry keeps of a message's id. Those of RocketMQ's clients have up to 56 bytes.
@@ -173,7 +173,7 @@ func (k *call) namedRetry() (*retry, error) {
 			return nil, answered(refuse(codeInvalid, "the field offset is %d, which names a message of no topic", b.position))
 		}
 		at = position{partition: p.Index, offset: inStream.offset}
-		if queueing.TopicName(k.stored(topic)) != t.Name {
+		if queuedef.TopicName(k.stored(topic)) != t.Name {
 			topic = clientName(k.client.Namespace.Strip(t.Name))
 		}
 	}
@@ -183,7 +183,7 @@ func (k *call) namedRetry() (*retry, error) {
 	if err := k.authorize(topic, acl.Read); err != nil {
 		return nil, err
 	}
-	return b.retryAt(queueName{group, queueing.TopicName(k.stored(topic)), at.partition}, topic, at.offset), nil
+	return b.retryAt(queueName{group, queuedef.TopicName(k.stored(topic)), at.partition}, topic, at.offset), nil
 }
 
 func (b *sendBack) retryAt(q queueName, topic string, offset int64) *retry {

@@ -7,8 +7,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
@@ -110,7 +110,7 @@ func (k *call) groupTopic(name string) (*replica.Topic, error) {
 
 func (k *call) create(name string, partitions, maxBytes int32) (*replica.Topic, error) {
 	t, err := k.client.Admin().CreateTopic(k.sc, &admin.TopicSpec{
-		Name: queueing.TopicName(k.stored(name)), Partitions: partitions, AwaitDeletion: true,
+		Name: queuedef.TopicName(k.stored(name)), Partitions: partitions, AwaitDeletion: true,
 		Configs: []metadata.Config{{Key: "max.message.bytes", Value: decimal(maxBytes)}},
 	})
 	if errors.Is(err, admin.ErrTopicExists) {

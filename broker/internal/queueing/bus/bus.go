@@ -11,55 +11,71 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/consumer"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// The types of package queueing, which documents them.
+// The types of package queueing and its parts, which document them.
 type (
-	Settings   = queueing.Settings
-	DeadLetter = queueing.DeadLetter
-	Info       = queueing.Info
-	Queue      = queueing.Queue
-	Filter     = queueing.Filter
-	Matcher    = queueing.Matcher
-	MatchFunc  = queueing.MatchFunc
-	Selector   = queueing.Selector
-	Message    = queueing.Message
-	MessageID  = queueing.MessageID
-	Sent       = queueing.Sent
-	Receive    = queueing.Receive
-	Delivery   = queueing.Delivery
-	Receipt    = queueing.Receipt
-	Ack        = queueing.Ack
-	Stats      = queueing.Stats
-	Exchange   = queueing.Exchange
-	Binding    = queueing.Binding
+	Settings   = queuedef.Settings
+	DeadLetter = queuedef.DeadLetter
+	Info       = queuedef.Info
+	Queue      = queuedef.Queue
+	Filter     = queuedef.Filter
+	Matcher    = queuedef.Matcher
+	MatchFunc  = queuedef.MatchFunc
+	Selector   = queuedef.Selector
+	Message    = queuedef.Message
+	MessageID  = queuedef.MessageID
+	Sent       = queuedef.Sent
+	Receive    = queuedef.Receive
+	Delivery   = queuedef.Delivery
+	Receipt    = queuedef.Receipt
+	Ack        = queuedef.Ack
+	Stats      = queuedef.Stats
+	Exchange   = exchange.Exchange
+	Binding    = exchange.Binding
 
-	DeadRoute  = queueing.DeadRoute
-	Lifetime   = queueing.Lifetime
-	Owner      = queueing.Owner
-	Routing    = queueing.Routing
-	Use        = queueing.Use
-	GroupRules = queueing.GroupRules
-	Rules      = queueing.Rules
-	Consumer   = queueing.Consumer
-	Credit     = queueing.Credit
+	DeadRoute  = queuedef.DeadRoute
+	Lifetime   = queuedef.Lifetime
+	Owner      = queuedef.Owner
+	Routing    = exchange.Routing
+	Use        = queuedef.Use
+	GroupRules = queuedef.GroupRules
+	Rules      = queuedef.Rules
+	Consumer   = consumer.Consumer
+	Credit     = consumer.Credit
+
+	ClosedChannels = consumer.ClosedChannels
+	Outcomes       = exchange.Outcomes
+)
+
+// The types of a Routing.
+const (
+	Direct  = exchange.Direct
+	Fanout  = exchange.Fanout
+	Topic   = exchange.Topic
+	Headers = exchange.Headers
 )
 
 // The errors.
 var (
-	ErrNotFound    = queueing.ErrNotFound
-	ErrConflict    = queueing.ErrConflict
-	ErrInvalid     = queueing.ErrInvalid
-	ErrLimit       = queueing.ErrLimit
-	ErrOverLimit   = queueing.ErrOverLimit
-	ErrReceipt     = queueing.ErrReceipt     // it is of no delivery from this queue
-	ErrNotInFlight = queueing.ErrNotInFlight // the lease has ended, or the message was received again or accepted
+	ErrNotFound    = queuedef.ErrNotFound
+	ErrConflict    = queuedef.ErrConflict
+	ErrInvalid     = queuedef.ErrInvalid
+	ErrLimit       = queuedef.ErrLimit
+	ErrOverLimit   = queuedef.ErrOverLimit
+	ErrReceipt     = queuedef.ErrReceipt     // it is of no delivery from this queue
+	ErrNotInFlight = queuedef.ErrNotInFlight // the lease has ended, or the message was received again or accepted
 	ErrTooLarge    = batch.ErrTooLarge
 	ErrDenied      = access.ErrDenied
 	ErrThrottled   = errors.New("the client has exceeded its quota")
+
+	ErrInternalExchange = exchange.ErrInternalExchange
 
 	// ErrUnavailable is worth a retry. It includes a feature level that is too low.
 	ErrUnavailable    = forward.ErrUnavailable
@@ -70,7 +86,7 @@ var (
 const throttleMax = 5 * time.Second
 
 // DefaultSettings returns the settings to start from.
-func DefaultSettings() Settings { return queueing.DefaultSettings() }
+func DefaultSettings() Settings { return queuedef.DefaultSettings() }
 
 // Bus is one broker's queues, as clients see them.
 type Bus struct{ service *queueing.Service }
@@ -102,7 +118,7 @@ type Client struct {
 	client     *access.Client
 	authorized bool
 	hostPrefix string           // of its virtual host
-	dryRun     *queueing.DryRun // see Hosts.DryRun
+	dryRun     *exchange.DryRun // see Hosts.DryRun
 }
 
 // begin admits a call that needs op on a topic resource.
@@ -133,16 +149,16 @@ func (c Client) authorize(call string, op acl.Operation, resource string) error 
 	return c.client.Authorize(call, op, acl.Topic, resource)
 }
 
-func (c Client) grantor() queueing.Grantor {
+func (c Client) grantor() queuedef.Grantor {
 	if c.client == nil {
-		return queueing.Grantor{}
+		return queuedef.Grantor{}
 	}
-	return queueing.Grantor{Principal: c.client.Principal, Host: c.client.Host, Namespace: string(c.client.Namespace)}
+	return queuedef.Grantor{Principal: c.client.Principal, Host: c.client.Host, Namespace: string(c.client.Namespace)}
 }
 
 // MayWrite returns queueing.Deps.MayWrite. A user who was not recorded has what ACLs grant to everyone.
-func MayWrite(control *access.Control) func(queueing.Grantor, string) bool {
-	return func(by queueing.Grantor, topic string) bool {
+func MayWrite(control *access.Control) func(queuedef.Grantor, string) bool {
+	return func(by queuedef.Grantor, topic string) bool {
 		id := access.Identity{Principal: by.Principal, Host: by.Host, Namespace: tenant.Namespace(by.Namespace)}
 		return control.Client(id).Permissions().May(acl.Write, acl.Topic, topic)
 	}

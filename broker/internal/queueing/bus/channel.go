@@ -3,13 +3,14 @@ package bus
 import (
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/consumer"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
-// Channel is queueing.Channel for one client. Settling needs no permission and charges no quota.
+// Channel is consumer.Channel for one client. Settling needs no permission and charges no quota.
 type Channel struct {
-	*queueing.Channel
+	*consumer.Channel
 	c Client
 }
 
@@ -18,17 +19,17 @@ func (c Client) NewChannel(onLoss func(error)) Channel {
 	return Channel{c.service.NewChannel(onLoss), c}
 }
 
-// Settle is queueing.Channel.Settle for the client's name of a queue.
+// Settle is consumer.Channel.Settle for the client's name of a queue.
 func (ch Channel) Settle(q Queue, acks ...Ack) { ch.Channel.Settle(ch.c.storedQueue(q), acks...) }
 
-// Flush is queueing.Channel.Flush with the client's names in its error.
+// Flush is consumer.Channel.Flush with the client's names in its error.
 func (ch Channel) Flush(sc *host.Scope) error { return ch.c.hide(ch.Channel.Flush(sc)) }
 
-// AwaitApplied is queueing.Channel.AwaitApplied with the client's names in its error.
+// AwaitApplied is consumer.Channel.AwaitApplied with the client's names in its error.
 func (ch Channel) AwaitApplied(sc *host.Scope) error { return ch.c.hide(ch.Channel.AwaitApplied(sc)) }
 
-// FlushClosed is queueing.ClosedChannels.Flush with the client's names in its error.
-func (c Client) FlushClosed(sc *host.Scope, closed *queueing.ClosedChannels) error {
+// FlushClosed is consumer.ClosedChannels.Flush with the client's names in its error.
+func (c Client) FlushClosed(sc *host.Scope, closed *consumer.ClosedChannels) error {
 	return c.hide(closed.Flush(sc))
 }
 
@@ -46,9 +47,9 @@ func (ch Channel) Get(sc *host.Scope, q Queue) ([]Delivery, error) {
 // NoteStall tells operators why the front end takes no messages from a queue.
 func (ch Channel) NoteStall(q Queue, why string) { ch.c.service.NoteStall(ch.c.stored(q.Name), why) }
 
-// Subscription is queueing.Subscription for one client. Each delivery needs Read, and waits for the quotas.
+// Subscription is consumer.Subscription for one client. Each delivery needs Read, and waits for the quotas.
 type Subscription struct {
-	*queueing.Subscription
+	*consumer.Subscription
 	Consumer
 	c     Client
 	topic string
@@ -57,33 +58,33 @@ type Subscription struct {
 }
 
 // Subscribe returns a Subscription that does nothing until Run or Start. It fails once the client may not read.
-func (ch Channel) Subscribe(q Queue, consumer Consumer) *Subscription {
+func (ch Channel) Subscribe(q Queue, receiver Consumer) *Subscription {
 	stored := ch.c.storedQueue(q)
-	sub := &Subscription{Consumer: consumer, c: ch.c, topic: queueing.Resource(stored.Name)}
+	sub := &Subscription{Consumer: receiver, c: ch.c, topic: queuedef.Resource(stored.Name)}
 	sub.Subscription = ch.Channel.Subscribe(stored, sub)
 	sub.unwatch = ch.c.WatchConsumer(q, sub.Fail)
 	return sub
 }
 
-// Leave is queueing.Subscription.Leave.
+// Leave is consumer.Subscription.Leave.
 func (sub *Subscription) Leave() {
 	sub.unwatch()
 	sub.Subscription.Leave()
 }
 
-// Run is queueing.Subscription.Run with the client's names in its error.
+// Run is consumer.Subscription.Run with the client's names in its error.
 func (sub *Subscription) Run(sc *host.Scope) error {
 	defer sub.unwatch()
 	return sub.c.hide(sub.Subscription.Run(sc))
 }
 
-// Start is queueing.Subscription.Start with the client's names in its errors.
-func (sub *Subscription) Start(sc *host.Scope, onFail func(error)) (seated bool, _ error) {
-	seated, err := sub.Subscription.Start(sc, func(err error) { onFail(sub.c.hide(err)) })
-	return seated, sub.c.hide(err)
+// Start is consumer.Subscription.Start with the client's names in its errors.
+func (sub *Subscription) Start(sc *host.Scope, onFail func(error)) (joined bool, _ error) {
+	joined, err := sub.Subscription.Start(sc, func(err error) { onFail(sub.c.hide(err)) })
+	return joined, sub.c.hide(err)
 }
 
-// Refresh is queueing.Subscription.Refresh with the client's names in its error.
+// Refresh is consumer.Subscription.Refresh with the client's names in its error.
 func (sub *Subscription) Refresh(sc *host.Scope) error {
 	return sub.c.hide(sub.Subscription.Refresh(sc))
 }

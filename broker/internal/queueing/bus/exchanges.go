@@ -6,12 +6,13 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
 // CopiesAtOnce bounds the copies that Publish has in memory.
-const CopiesAtOnce = queueing.CopiesAtOnce
+const CopiesAtOnce = exchange.CopiesAtOnce
 
 // DeclareExchange creates an exchange, and reports whether it did. If one exists with other attributes, it returns that
 // with ErrConflict. It needs Create.
@@ -80,7 +81,7 @@ func (c Client) Bind(sc *host.Scope, exchange string, b Binding) (created bool, 
 	if err := c.begin(sc, "Bind", acl.Read, c.exchangeResource(exchange)); err != nil {
 		return false, err
 	}
-	if err := c.authorize("Bind", acl.Write, queueing.Resource(b.Queue)); err != nil {
+	if err := c.authorize("Bind", acl.Write, queuedef.Resource(b.Queue)); err != nil {
 		return false, err
 	}
 	created, err := c.service.Exchanges().Bind(sc, exchange, b, c.grantor())
@@ -110,7 +111,7 @@ func (c Client) AlterBinding(sc *host.Scope, exchange, binding string, attribute
 		return err
 	}
 	err := c.service.Exchanges().AlterBinding(sc, exchange, binding, attributes, func(queue string) error {
-		return c.authorize("AlterBinding", acl.Write, queueing.Resource(queue))
+		return c.authorize("AlterBinding", acl.Write, queuedef.Resource(queue))
 	})
 	c.logChange("AlterBinding", exchange, "subscription "+binding, err)
 	return c.hide(err)
@@ -123,7 +124,7 @@ func (c Client) Unbind(sc *host.Scope, exchange, binding string) error {
 		return err
 	}
 	err := c.service.Exchanges().Unbind(sc, exchange, binding, func(queue string) error {
-		return c.authorize("Unbind", acl.Write, queueing.Resource(queue))
+		return c.authorize("Unbind", acl.Write, queuedef.Resource(queue))
 	})
 	c.logChange("Unbind", exchange, "subscription "+binding, err)
 	return c.hide(err)

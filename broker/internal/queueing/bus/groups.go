@@ -4,18 +4,18 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
 // TopicBodyMax is the largest body that a topic of EnsureTopic takes.
-const TopicBodyMax = queueing.TopicBodyMax
+const TopicBodyMax = queuedef.TopicBodyMax
 
 // EnsureTopic returns nil if a topic or a queue exists, which needs Describe. As Kafka's Metadata does, it creates a
 // plain topic if the cluster's auto.create.topics.enable allows that and the client has Create.
 func (c Client) EnsureTopic(sc *host.Scope, name string) error {
 	name = c.stored(name)
-	topic := queueing.Resource(name)
+	topic := queuedef.Resource(name)
 	if err := c.begin(sc, "DescribeTopic", acl.Describe, topic); err != nil {
 		return err
 	}

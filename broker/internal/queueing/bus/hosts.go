@@ -5,33 +5,34 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
 
-// VirtualHost is queueing.VirtualHost.
-type VirtualHost = queueing.VirtualHost
+// VirtualHost is exchange.VirtualHost.
+type VirtualHost = exchange.VirtualHost
 
 // Hosts is a Client's view of its tenant's virtual hosts. Convert the Client to obtain it. Only one that has entered
 // none can delete.
 //
-// The ACL resource of a virtual host is queueing.HostResource. Entering needs no permission, because each
+// The ACL resource of a virtual host is queuedef.HostResource. Entering needs no permission, because each
 // queue and exchange has its own.
 type Hosts Client
 
-func (h Hosts) stored() queueing.Hosts { return h.service.Routes().Hosts(h.client.Namespace) }
+func (h Hosts) stored() exchange.Hosts { return h.service.Routes().Hosts(h.client.Namespace) }
 
-// Canonical returns queueing.DefaultHost for the name of the client's tenant, which stands for it.
+// Canonical returns queuedef.DefaultHost for the name of the client's tenant, which stands for it.
 func (h Hosts) Canonical(name string) string {
 	if name != "" && name == h.client.Namespace.Name() {
-		return queueing.DefaultHost
+		return queuedef.DefaultHost
 	}
 	return name
 }
 
 func (h Hosts) resource(name string) string {
-	return h.client.Namespace.Add(queueing.HostResource(name))
+	return h.client.Namespace.Add(queuedef.HostResource(name))
 }
 
 // Get returns a virtual host as this broker knows it. Routes.Sync makes that current.
@@ -42,12 +43,12 @@ func (h Hosts) All() []VirtualHost { return h.stored().List() }
 
 // Visible reports whether the client may describe a virtual host.
 func (h Hosts) Visible(v VirtualHost) bool {
-	return v.Name == queueing.DefaultHost || Client(h).mayDescribe(h.resource(v.Name))
+	return v.Name == queuedef.DefaultHost || Client(h).mayDescribe(h.resource(v.Name))
 }
 
 // Enter returns a Client whose names are those of a virtual host.
 func (h Hosts) Enter(v VirtualHost) Client {
-	h.hostPrefix = queueing.HostPrefix(v.Name)
+	h.hostPrefix = queuedef.HostPrefix(v.Name)
 	return Client(h)
 }
 
@@ -76,7 +77,7 @@ func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
 // may be gone, and the call can be repeated.
 func (h Hosts) Delete(sc *host.Scope, name string) error {
 	c := Client(h)
-	if h.Canonical(name) == queueing.DefaultHost {
+	if h.Canonical(name) == queuedef.DefaultHost {
 		return replica.Explain(ErrInvalid, "the virtual host / cannot be deleted, because the other protocols share it")
 	}
 	if err := cmp.Or(c.begin(sc, "DeleteVirtualHost", acl.Delete, h.resource(name)), c.Routes().Sync(sc)); err != nil {

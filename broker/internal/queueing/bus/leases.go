@@ -2,41 +2,42 @@ package bus
 
 import (
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/consumer"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
 // The timing of Leases and of a consumer's Use.
 const (
-	RenewedLease = queueing.RenewedLease
-	RenewEvery   = queueing.RenewEvery
+	RenewedLease = queuedef.RenewedLease
+	RenewEvery   = queuedef.RenewEvery
 )
 
-// Leases are queueing.Leases for one client. They need no permission and charge no quota: give them only the receipts
+// Leases are consumer.Leases for one client. They need no permission and charge no quota: give them only the receipts
 // that the client's Receive has returned.
 type Leases struct {
-	*queueing.Leases
+	*consumer.Leases
 	c Client
 }
 
 // NewLeases returns Leases that hold nothing.
 func (c Client) NewLeases() Leases { return Leases{c.service.NewLeases(), c} }
 
-// Hold is queueing.Leases.Hold for the client's name of a queue.
+// Hold is consumer.Leases.Hold for the client's name of a queue.
 func (l Leases) Hold(q Queue, deliveries []Delivery) { l.Leases.Hold(l.c.storedQueue(q), deliveries) }
 
-// Settle is queueing.Leases.Settle for the client's name of a queue.
+// Settle is consumer.Leases.Settle for the client's name of a queue.
 func (l Leases) Settle(q Queue, acks ...Ack) { l.Leases.Settle(l.c.storedQueue(q), acks...) }
 
-// Release is queueing.Leases.Release for the client's name of a queue.
+// Release is consumer.Leases.Release for the client's name of a queue.
 func (l Leases) Release(q Queue) { l.Leases.Release(l.c.storedQueue(q)) }
 
-// Forget is queueing.Leases.Forget for the client's name of a queue.
+// Forget is consumer.Leases.Forget for the client's name of a queue.
 func (l Leases) Forget(sc *host.Scope, q Queue, acks ...Ack) error {
 	return l.Leases.Forget(sc, l.c.storedQueue(q), acks...)
 }
 
-// Flush is queueing.Leases.Flush with the client's names in its error.
+// Flush is consumer.Leases.Flush with the client's names in its error.
 func (l Leases) Flush(sc *host.Scope) error { return l.c.hide(l.Leases.Flush(sc)) }
 
 // Await reports whether a Receive is worth trying, as soon as it is, and false at until or when the broker drains. That
@@ -53,12 +54,12 @@ func (c Client) NewSession() Owner { return c.service.Lifetimes().NewSession() }
 func (c Client) Use(sc *host.Scope, q Queue, use Use) (consumers int, err error) {
 	q = c.storedQueue(q)
 	switch use.Action {
-	case queueing.Touch, queueing.Observe:
+	case queuedef.Touch, queuedef.Observe:
 		err = c.beginOn(sc, "DescribeQueue", acl.Describe, q)
-	case queueing.Subscribe:
+	case queuedef.Subscribe:
 		err = c.beginOn(sc, "Consume", acl.Read, q)
-	case queueing.Renew:
-		err = c.authorize("Consume", acl.Read, queueing.Resource(q.Name))
+	case queuedef.Renew:
+		err = c.authorize("Consume", acl.Read, queuedef.Resource(q.Name))
 	}
 	if err != nil {
 		return 0, err

@@ -8,25 +8,27 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/leader"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
 // MoveTask is a redrive that runs in the background.
-type MoveTask = queueing.MoveTask
+type MoveTask = leader.MoveTask
 
 // The constants of package queueing for a MoveTask.
 const (
-	MoveTasksKept = queueing.MoveTasksKept
-	MoveRunning   = queueing.MoveRunning
+	MoveTasksKept = leader.MoveTasksKept
+	MoveRunning   = leader.MoveRunning
 )
 
 // StartMove returns the id of a new task. Each of its steps is a Redrive with the client's permissions and quotas.
 func (d DeadLetters) StartMove(sc *host.Scope, queue, to string, rate int) (string, error) {
 	c := Client(d)
 	queue = c.stored(queue)
-	if err := c.begin(sc, "StartMoveTask", acl.Read, queueing.Resource(queue)); err != nil {
+	if err := c.begin(sc, "StartMoveTask", acl.Read, queuedef.Resource(queue)); err != nil {
 		return "", err
 	}
 	task := MoveTask{To: c.stored(to), Rate: rate, Grantor: c.grantor()}
@@ -40,7 +42,7 @@ func (d DeadLetters) StartMove(sc *host.Scope, queue, to string, rate int) (stri
 func (d DeadLetters) CancelMove(sc *host.Scope, queue, id string) (int64, error) {
 	c := Client(d)
 	queue = c.stored(queue)
-	if err := c.begin(sc, "CancelMoveTask", acl.Read, queueing.Resource(queue)); err != nil {
+	if err := c.begin(sc, "CancelMoveTask", acl.Read, queuedef.Resource(queue)); err != nil {
 		return 0, err
 	}
 	moved, err := c.service.MoveTasks.Cancel(sc, queue, id)
@@ -52,7 +54,7 @@ func (d DeadLetters) CancelMove(sc *host.Scope, queue, id string) (int64, error)
 func (d DeadLetters) Moves(sc *host.Scope, queue string) ([]MoveTask, error) {
 	c := Client(d)
 	queue = c.stored(queue)
-	if err := c.begin(sc, "ListMoveTasks", acl.Describe, queueing.Resource(queue)); err != nil {
+	if err := c.begin(sc, "ListMoveTasks", acl.Describe, queuedef.Resource(queue)); err != nil {
 		return nil, err
 	}
 	tasks, err := c.service.MoveTasks.List(sc, queue)
@@ -64,7 +66,7 @@ func (d DeadLetters) Moves(sc *host.Scope, queue string) ([]MoveTask, error) {
 
 // RedriveAs returns queueing.Deps.RedriveAs.
 func RedriveAs(control *access.Control) queueing.RedriveFunc {
-	return func(sc *host.Scope, s *queueing.Service, by queueing.Grantor, want Redrive) (Redriven, error) {
+	return func(sc *host.Scope, s *queueing.Service, by queuedef.Grantor, want Redrive) (Redriven, error) {
 		id := access.Identity{Principal: by.Principal, Host: by.Host, Namespace: tenant.Namespace(by.Namespace)}
 		client := control.Absent(id, by.StoredUser)
 		if err := client.CheckStanding(); err != nil {

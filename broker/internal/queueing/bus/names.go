@@ -2,7 +2,7 @@ package bus
 
 import (
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
@@ -74,10 +74,10 @@ func (c Client) hide(err error) error {
 // resource is the same for every client, so an ACL on the prefix "exchange:" covers no tenant's exchange.
 func (c Client) exchangeResource(stored string) string {
 	if stored == "" {
-		return c.stored(queueing.ExchangePrefix)
+		return c.stored(queuedef.ExchangePrefix)
 	}
 	owner := tenant.Of(stored)
-	return owner.Add(queueing.ExchangePrefix + owner.Strip(stored))
+	return owner.Add(queuedef.ExchangePrefix + owner.Strip(stored))
 }
 
 // beginWrite waits for the client's quota, unless its tenant has no room.

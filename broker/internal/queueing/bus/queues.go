@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
@@ -22,7 +23,7 @@ const (
 
 // Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
 // if that is a plain topic or has other settings, tags aside. It needs Create, and Write on the dead-letter queue. Any
-// name of up to queueing.NameMax bytes is allowed; see queueing.TopicName.
+// name of up to queuedef.NameMax bytes is allowed; see queuedef.TopicName.
 func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, created bool, _ error) {
 	key := admin.NameKey(c.hostPrefix + name)
 	if key == admin.NameKey(MQTTTopic) || key == admin.NameKey(MQTTRetainedTopic) {
@@ -30,7 +31,7 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 			"the name %s is reserved for MQTT's messages; choose another, or receive from it without creating it", name))
 	}
 	name, s.DeadLetter.Queue = c.stored(name), c.stored(s.DeadLetter.Queue)
-	if err := c.beginCreation(sc, "DeclareQueue", queueing.Resource(name)); err != nil {
+	if err := c.beginCreation(sc, "DeclareQueue", queuedef.Resource(name)); err != nil {
 		return Info{}, false, err
 	}
 	if err := c.authorizeTarget("DeclareQueue", s.DeadLetter); err != nil {
@@ -52,7 +53,7 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	case effect == queueing.ReconnectedDeadLetters:
 		c.logChange("AlterQueue", name, "connect to the new dead-letter queue "+s.DeadLetter.Queue, err)
 	case effect == queueing.AdoptedParking:
-		c.logChange("AlterQueue", name, "dead-letter strategy "+queueing.AtLeastOnce, err)
+		c.logChange("AlterQueue", name, "dead-letter strategy "+queuedef.AtLeastOnce, err)
 	case created || err != nil:
 		c.logChange("CreateQueue", name, describeSettings(s), err)
 	}
@@ -64,13 +65,13 @@ func (c Client) authorizeTarget(call string, target DeadLetter) error {
 	if target.Queue == "" {
 		return nil
 	}
-	return c.authorize(call, acl.Write, queueing.Resource(target.Queue))
+	return c.authorize(call, acl.Write, queuedef.Resource(target.Queue))
 }
 
 // Describe returns a queue or a plain topic, with every change that was confirmed before. It needs Describe.
 func (c Client) Describe(sc *host.Scope, name string) (Info, error) {
 	name = c.stored(name)
-	if err := c.begin(sc, "DescribeQueue", acl.Describe, queueing.Resource(name)); err != nil {
+	if err := c.begin(sc, "DescribeQueue", acl.Describe, queuedef.Resource(name)); err != nil {
 		return Info{}, err
 	}
 	info, err := c.service.Describe(sc, name)
@@ -84,7 +85,7 @@ func (c Client) Cached(sc *host.Scope, name string) (Info, error) {
 	if err := c.service.CheckLevel(); err != nil {
 		return Info{}, err
 	}
-	if err := c.authorize("DescribeQueue", acl.Describe, queueing.Resource(name)); err != nil {
+	if err := c.authorize("DescribeQueue", acl.Describe, queuedef.Resource(name)); err != nil {
 		return Info{}, err
 	}
 	info, err := c.service.Cached(sc, name)
@@ -95,7 +96,7 @@ func (c Client) Cached(sc *host.Scope, name string) (Info, error) {
 // returned. It needs AlterConfigs. Changing DeadLetter also needs Read, and Write on the dead-letter queue.
 func (c Client) Alter(sc *host.Scope, name string, change func(*Settings) error) (Info, error) {
 	name = c.stored(name)
-	topic := queueing.Resource(name)
+	topic := queuedef.Resource(name)
 	if err := c.begin(sc, "AlterQueue", acl.AlterConfigs, topic); err != nil {
 		return Info{}, err
 	}
@@ -130,7 +131,7 @@ func (c Client) Delete(sc *host.Scope, name string) error {
 // DeleteIf is Delete, unless condition returns an error right before the deletion.
 func (c Client) DeleteIf(sc *host.Scope, name string, condition func() error) error {
 	name = c.stored(name)
-	if err := c.begin(sc, "DeleteQueue", acl.Delete, queueing.Resource(name)); err != nil {
+	if err := c.begin(sc, "DeleteQueue", acl.Delete, queuedef.Resource(name)); err != nil {
 		return err
 	}
 	err := c.service.Delete(sc, name, condition)
@@ -156,7 +157,7 @@ func (c Client) List(sc *host.Scope, prefix string) ([]Info, error) {
 		return nil, err
 	}
 	list := slices.DeleteFunc(c.service.List(sc, c.storedPrefix(prefix)), func(q Info) bool {
-		return !c.mayDescribe(queueing.Resource(q.Name))
+		return !c.mayDescribe(queuedef.Resource(q.Name))
 	})
 	for i := range list {
 		list[i] = c.visibleInfo(list[i])
@@ -176,7 +177,7 @@ func (c Client) Stats(sc *host.Scope, q Queue) (Stats, error) {
 
 // beginOn is begin for a Queue. As in Kafka, a group also needs Read on the group.
 func (c Client) beginOn(sc *host.Scope, call string, op acl.Operation, q Queue) error {
-	if err := c.begin(sc, call, op, queueing.Resource(q.Name)); err != nil {
+	if err := c.begin(sc, call, op, queuedef.Resource(q.Name)); err != nil {
 		return err
 	}
 	if q.Group == "" || c.authorized {
@@ -238,7 +239,7 @@ func (c Client) StartSend(sc *host.Scope, name string, messages []Message, done 
 }
 
 func (c Client) beginSend(sc *host.Scope, stored string, messages []Message) error {
-	if err := c.begin(sc, "Send", acl.Write, queueing.Resource(stored)); err != nil {
+	if err := c.begin(sc, "Send", acl.Write, queuedef.Resource(stored)); err != nil {
 		return err
 	}
 	if err := c.beginWrite(sc); err != nil {
@@ -318,10 +319,10 @@ func (c Client) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
 
 // The priorities of MNS.
 const (
-	HeaderPriority  = queueing.HeaderPriority
-	DefaultPriority = queueing.DefaultPriority
-	PriorityMax     = queueing.PriorityMax
+	HeaderPriority  = queuedef.HeaderPriority
+	DefaultPriority = queuedef.DefaultPriority
+	PriorityMax     = queuedef.PriorityMax
 )
 
 // PriorityOf returns that of a message's headers.
-func PriorityOf(headers []batch.Header) int64 { return queueing.PriorityOf(headers) }
+func PriorityOf(headers []batch.Header) int64 { return queuedef.PriorityOf(headers) }

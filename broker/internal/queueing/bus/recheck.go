@@ -2,13 +2,13 @@ package bus
 
 import (
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
 // readRights returns what consuming from a queue needs. It takes stored names.
 func readRights(q Queue) []access.Right {
-	rights := []access.Right{access.ReadTopic(queueing.Resource(q.Name))}
+	rights := []access.Right{access.ReadTopic(queuedef.Resource(q.Name))}
 	if q.Group != "" {
 		rights = append(rights, access.ReadGroup(q.Group))
 	}

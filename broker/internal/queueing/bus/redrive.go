@@ -6,14 +6,14 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/leader"
 	"github.com/weirmq/weir/host"
 )
 
 // The types of DeadLetters.Redrive.
 type (
-	Redrive  = queueing.Redrive
-	Redriven = queueing.Redriven
+	Redrive  = leader.Redrive
+	Redriven = leader.Redriven
 )
 
 // toSources stands in the log for a redrive without a destination.

@@ -8,7 +8,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
@@ -18,8 +19,8 @@ import (
 const defaultExchange = "amq.default"
 
 var predefined = map[string]string{
-	"amq.direct": queueing.Direct, "amq.fanout": queueing.Fanout, "amq.topic": queueing.Topic,
-	"amq.headers": queueing.Headers, "amq.match": queueing.Headers,
+	"amq.direct": exchange.Direct, "amq.fanout": exchange.Fanout, "amq.topic": exchange.Topic,
+	"amq.headers": exchange.Headers, "amq.match": exchange.Headers,
 }
 
 // Predefined returns the names that have a PredefinedType.
@@ -29,10 +30,10 @@ func Predefined() []string { return slices.Sorted(maps.Keys(predefined)) }
 // and is ErrNotFound until then.
 func PredefinedType(exchange string) string { return predefined[exchange] }
 
-// Routes is queueing.Routes for one client.
+// Routes is exchange.Routes for one client.
 type Routes struct {
 	c      Client
-	routes *queueing.Routes
+	routes *exchange.Routes
 }
 
 // Routes returns the exchanges that route by key.
@@ -46,7 +47,7 @@ func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
 	names := c.service.Namespace(stored) + tenant.Namespace(route.HostPrefix) // as the queue's leader resolves them
 	resource := c.exchangeResource(names.Add(cmp.Or(route.Exchange, defaultExchange)))
 	if route.Exchange == "" && route.ReplaceKey && route.Key != "" {
-		resource = queueing.Resource(names.Add(route.Key))
+		resource = queuedef.Resource(names.Add(route.Key))
 	}
 	if err := c.authorize("DeclareQueue", acl.Write, resource); err != nil {
 		return err
@@ -67,7 +68,7 @@ func (c Client) authorizeAnyQueue(names tenant.Namespace) error {
 	typed := strings.TrimSuffix(c.service.NamesOf(names.Add(anyQueue)).Typed, anyQueue)
 	rights := c.client.Permissions()
 	for _, prefix := range []string{string(names), typed} { // ACLs may use either name of a virtual host
-		if denial := rights.DenialUnder(acl.Write, prefix, queueing.ExchangePrefix, acl.MQTTPrefix); denial != nil {
+		if denial := rights.DenialUnder(acl.Write, prefix, queuedef.ExchangePrefix, acl.MQTTPrefix); denial != nil {
 			rights.LogDenial("DeclareQueue", acl.Write, acl.Topic, denial.Name)
 			return replica.Explain(ErrDenied, "the user is denied Write on some queues, which dead letters could reach "+
 				"through the default exchange; set x-dead-letter-routing-key, or use another exchange")
@@ -131,7 +132,7 @@ func (r Routes) beginBinding(sc *host.Scope, call string, e Edge) error {
 	if e.ToExchange {
 		return r.c.authorize(call, acl.Write, r.c.exchangeResource(e.Destination))
 	}
-	return r.c.authorize(call, acl.Write, queueing.Resource(e.Destination))
+	return r.c.authorize(call, acl.Write, queuedef.Resource(e.Destination))
 }
 
 // Bind adds a binding. It needs Read on the exchange and Write on the destination.
@@ -189,7 +190,7 @@ func (r Routes) Sync(sc *host.Scope) error { return r.routes.Sync(sc) }
 // Route is where a message goes. The zero value is nowhere.
 type Route struct {
 	resources []string // that the client must be allowed to write
-	queues    queueing.Targets
+	queues    exchange.Targets
 }
 
 // ReachesQueue is false if the message goes nowhere, or only waits for a delay.
@@ -199,24 +200,24 @@ func (r Route) ReachesQueue() bool { return r.queues.ReachQueue() }
 func (r Route) Queues() int { return r.queues.Len() }
 
 // Targets returns where the copies go.
-func (r Route) Targets() queueing.Targets { return r.queues }
+func (r Route) Targets() exchange.Targets { return r.queues }
 
-// Route is queueing.Routes.Route. It needs Write on the exchange or, if that is "", on the queue of each key.
-func (r Routes) Route(exchange string, m *Message) (route Route, err error) {
-	exchange = r.c.stored(exchange)
-	if exchange != "" {
-		route.resources = []string{r.c.exchangeResource(exchange)}
+// Route is exchange.Routes.Route. It needs Write on the exchange or, if name is "", on the queue of each key.
+func (r Routes) Route(name string, m *Message) (route Route, err error) {
+	name = r.c.stored(name)
+	if name != "" {
+		route.resources = []string{r.c.exchangeResource(name)}
 	} else {
-		for _, key := range queueing.RoutingKeys(m) {
+		for _, key := range exchange.RoutingKeys(m) {
 			if key != "" { // no queue has that name
-				route.resources = append(route.resources, queueing.Resource(r.c.stored(key)))
+				route.resources = append(route.resources, queuedef.Resource(r.c.stored(key)))
 			}
 		}
 	}
 	if err := r.Check(route); err != nil {
 		return Route{}, err
 	}
-	route.queues, err = r.routes.Route(r.c.namespace(), exchange, m)
+	route.queues, err = r.routes.Route(r.c.namespace(), name, m)
 	return route, r.c.hide(err)
 }
 
@@ -236,8 +237,8 @@ func (r Routes) Check(route Route) error {
 	return nil
 }
 
-// Publish is queueing.Routes.Publish. It charges the produce quota for each copy.
-func (r Routes) Publish(route Route, m *Message, atOnce int, report queueing.Outcomes) {
+// Publish is exchange.Routes.Publish. It charges the produce quota for each copy.
+func (r Routes) Publish(route Route, m *Message, atOnce int, report exchange.Outcomes) {
 	if done := report.Message; r.c.namespace() != "" {
 		report.Message = func(err error) { done(r.c.hide(err)) }
 	}

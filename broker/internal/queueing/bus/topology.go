@@ -1,14 +1,15 @@
 package bus
 
 import (
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/exchange"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 
-// Edge is queueing.Edge.
-type Edge = queueing.Edge
+// Edge is exchange.Edge.
+type Edge = exchange.Edge
 
-// Walk is queueing.Routes.Walk for what the client may describe. A binding needs that for both its ends.
+// Walk is exchange.Routes.Walk for what the client may describe. A binding needs that for both its ends.
 func (r Routes) Walk(sc *host.Scope, exchange func(name string, _ Routing), binding func(Edge)) error {
 	c := r.c
 	if err := c.admit(sc); err != nil {
@@ -33,14 +34,14 @@ func (r Routes) Walk(sc *host.Scope, exchange func(name string, _ Routing), bind
 }
 
 func (r Routes) mayDescribeEnds(stored Edge) bool {
-	destination := queueing.Resource(stored.Destination)
+	destination := queuedef.Resource(stored.Destination)
 	if stored.ToExchange {
 		destination = r.c.exchangeResource(stored.Destination)
 	}
 	return r.c.mayDescribe(r.c.exchangeResource(stored.Exchange)) && r.c.mayDescribe(destination)
 }
 
-// Find is queueing.Routes.Find among the bindings that Walk visits.
+// Find is exchange.Routes.Find among the bindings that Walk visits.
 func (r Routes) Find(sc *host.Scope, e Edge) ([]Edge, error) {
 	e.Exchange, e.Destination = r.c.stored(e.Exchange), r.c.stored(e.Destination)
 	if err := r.c.admit(sc); err != nil || !r.mayDescribeEnds(e) {

@@ -6,18 +6,19 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/broker/internal/queueing"
+	"github.com/weirmq/weir/broker/internal/queueing/leader"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
 
 // The types of Transactions.
 type (
-	Half  = queueing.Half
-	Check = queueing.Check
+	Half  = leader.Half
+	Check = leader.Check
 )
 
-// Transactions is queueing.Transactions for a Client. Convert the Client to obtain it. Preparing, ending and being
+// Transactions is leader.Transactions for a Client. Convert the Client to obtain it. Preparing, ending and being
 // asked about a message all need Write on its topic.
 type Transactions Client
 
@@ -25,7 +26,7 @@ type Transactions Client
 func (t Transactions) Prepare(sc *host.Scope, m *Half) (position int64, _ error) {
 	c, stored := Client(t), *m
 	stored.Topic = c.stored(m.Topic)
-	if err := c.begin(sc, "Send", acl.Write, queueing.Resource(stored.Topic)); err != nil {
+	if err := c.begin(sc, "Send", acl.Write, queuedef.Resource(stored.Topic)); err != nil {
 		return 0, err
 	}
 	if err := c.beginWrite(sc); err != nil {
@@ -44,19 +45,19 @@ func (t Transactions) End(sc *host.Scope, position int64, id string, commit bool
 		return err
 	}
 	err := c.service.Transactions.End(sc, c.grantor(), position, id, commit)
-	if errors.Is(err, queueing.ErrNotProducer) {
+	if errors.Is(err, queuedef.ErrNotProducer) {
 		return replica.Explain(ErrDenied, err.Error())
 	}
 	return c.hide(err)
 }
 
 // Listen offers the client for the checks of a producer group. One that has begun may still reach it after stop.
-func (t Transactions) Listen(group string, send queueing.Checker) (stop func()) {
+func (t Transactions) Listen(group string, send leader.Checker) (stop func()) {
 	c := Client(t)
 	return c.service.Transactions.Listen(c.namespace(), group, func(sc *host.Scope, stored *Check) bool {
 		check := *stored
 		check.Topic = c.visible(stored.Topic)
-		right := access.WriteTopic(queueing.Resource(stored.Topic))
+		right := access.WriteTopic(queuedef.Resource(stored.Topic))
 		allowed := c.authorized || c.client.Recheck("CheckTransaction", right) == nil
 		return allowed && send(sc, &check)
 	})

@@ -1,0 +1,172 @@
+package leader
+
+import (
+	"cmp"
+	"math"
+	"sort"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/queueing/queuerpc"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+const (
+	// settlementDelay lets the settlements that nobody waits for share a write.
+	settlementDelay = 100 * time.Millisecond
+	// reportPatience is after how long a missing report counts as a stall. A dead broker is fenced by then.
+	reportPatience = 30 * time.Second
+	// distributorRetry spaces the rounds of a distributor after a failure.
+	distributorRetry = 250 * time.Millisecond
+	// arrivalsMax is how many of the latest appends a partition queue knows the time of.
+	arrivalsMax = 64
+)
+
+// arrival is when the records of a range became deliverable, in Unix milliseconds.
+type arrival struct {
+	queue.Range
+	at int64
+}
+
+// noteArrivals records that the records up to end are deliverable from now on, which is when their TTL starts. It does
+// so only while a distributor runs, because nothing else looks at the log often enough. pq.mu is held.
+func (pq *partitionQueue) noteArrivals(end int64) {
+	if pq.distributor != nil && end > pq.seenEnd {
+		pq.arrivals = pq.arrivals[max(0, len(pq.arrivals)+1-arrivalsMax):]
+		pq.arrivals = append(pq.arrivals, arrival{queue.Range{Start: pq.seenEnd, End: end}, pq.cluster.Wall()})
+	}
+	pq.seenEnd = max(pq.seenEnd, end)
+}
+
+// arrivalOf returns when the record at an offset became deliverable, or 0 if that is unknown. pq.mu is held.
+func (pq *partitionQueue) arrivalOf(offset int64) int64 {
+	i := sort.Search(len(pq.arrivals), func(i int) bool { return pq.arrivals[i].End > offset })
+	if i == len(pq.arrivals) || pq.arrivals[i].Start > offset {
+		return 0
+	}
+	return pq.arrivals[i].at
+}
+
+// distribute shares out the deliverable records, and calls their holders. It returns queue.Scan.WakeAt.
+func (pq *partitionQueue) distribute(sc *host.Scope, p *policy) (wakeAt int64, _ error) {
+	demand := pq.demand()
+	if demand.Credit == demand.Dealt {
+		return 0, nil
+	}
+	s := &search{policy: p, mode: queue.Look, max: 1, maxBytes: math.MaxInt, counts: true}
+	s.until = pq.cluster.Now().Add(queuerpc.SearchTimeout)
+	if demand.Holders > 1 {
+		s.max = min(demand.Credit, queuedef.BatchMax)
+	}
+	err := pq.scan(sc, s)
+	pq.do(func() { pq.cluster.Wakeups.Send(pq.state.Holds.Deal(s.available, pq.cluster.Now())...) })
+	return s.wakeAt, err
+}
+
+// startDistributor starts the distributor's task, unless it runs. pq.mu is held.
+func (pq *partitionQueue) startDistributor() {
+	if pq.distributor == nil {
+		parker := pq.cluster.Host.Parker()
+		pq.distributor = parker
+		pq.cluster.Go("broker.queue.deal", func(sc *host.Scope) { distributor{pq}.run(sc, parker) })
+		pq.cluster.Wakeups.WatchBrokers()
+	}
+}
+
+// distributor is the task that shares the messages of a partition queue among its holders, which are the brokers whose
+// consumers read it. It runs from the first holder's registration until the last has left. In each round it reserves a
+// share for each holder with credit and wakes that holder, which then collects its share with a sync. Without shares,
+// the holder that responds first would get every message. A share that is not collected in time goes to the others, so
+// a silent broker cannot keep messages back.
+type distributor struct{ queue *partitionQueue }
+
+// run performs rounds until no holder is left. If the partition queue ends first, it wakes the holders, so that they
+// report to its successor.
+func (d distributor) run(sc *host.Scope, parker host.Parker) {
+	pq := d.queue
+	stopWatch := pq.partition.Watch(parker)
+	selective := false
+	defer func() { stopWatch() }()
+	pq.evictWhere(pq.cluster.EpochHasEnded) // the broker's watch skips a partition queue that is loading
+	for began := pq.cluster.Now(); sc.Err() == nil; {
+		_, end, err := pq.partition.Bounds()
+		t := pq.cluster.Topics.ByID(pq.partition.TopicID())
+		if err != nil || t == nil {
+			pq.fail(errUnloaded)
+		}
+		match, known, more := d.beginRound(end)
+		if !more {
+			return
+		}
+		if selector, selects := match.(queuedef.Selector); selects && !selective {
+			stopWatch()
+			stopWatch = selector.Watch(pq.partition, parker)
+			selective = true
+		}
+		pause := queuerpc.SyncEvery
+		if known {
+			pause = d.distributeRound(sc, t, match)
+		} else if pq.cluster.Now().Sub(began) >= reportPatience {
+			pq.noteStall("waits for a broker to report the messages that its consumers hold")
+		}
+		if selective { // to pass the records of others before retention deletes them
+			pause = min(cmp.Or(pause, time.Minute), time.Minute)
+		}
+		_ = parker.Park(sc, d.nextRound(pause)) // the loop tests every reason
+	}
+}
+
+// beginRound takes back uncollected shares, and stores the settlements that are due. known says that every holder has
+// reported what it holds. Unless more is true, the distributor must end.
+func (d distributor) beginRound(logEnd int64) (_ queuedef.Matcher, known, more bool) {
+	pq := d.queue
+	pq.mu.Lock()
+	defer pq.mu.Unlock()
+	if pq.err != nil || len(pq.state.Holders) == 0 {
+		pq.cluster.Wakeups.Send(pq.state.Holders...)
+		pq.distributor = nil
+		pq.arrivals = nil
+		return nil, false, false
+	}
+	now := pq.cluster.Now()
+	pq.noteArrivals(logEnd)
+	pq.state.Holds.Withdraw(now.Add(-queuerpc.CollectTimeout))
+	pq.state.Holds.Lapse(pq.cluster.Wall() - queuerpc.CollectTimeout.Milliseconds())
+	if pq.commitAt != 0 && now >= pq.commitAt {
+		pq.commitAt = 0
+		pq.commitLocked()
+	}
+	return pq.match, pq.state.Holds.Known(), true
+}
+
+// distributeRound shares out what is deliverable now. It returns how long it will take until a delay or a lease ends,
+// or 0 if none is running.
+func (d distributor) distributeRound(sc *host.Scope, t *replica.Topic, match queuedef.Matcher) time.Duration {
+	pq := d.queue
+	p := pq.leader.policyOf(t, pq.group)
+	p.match = match
+	switch wakeAt, err := pq.distribute(sc, p); {
+	case err != nil:
+		return distributorRetry
+	case wakeAt != 0:
+		return pq.leader.timeTo(wakeAt)
+	}
+	return 0
+}
+
+func (d distributor) nextRound(pause time.Duration) (at host.Time) {
+	pq := d.queue
+	pq.do(func() {
+		if demand := pq.state.Holds.Demand(); demand.Dealt > 0 || demand.Credit == 0 && demand.Room > 0 {
+			pause = min(cmp.Or(pause, queuerpc.CollectTimeout), queuerpc.CollectTimeout)
+		}
+		at = pq.commitAt
+	})
+	if pause == 0 {
+		return at
+	}
+	next := pq.cluster.Now().Add(pause)
+	return min(next, cmp.Or(at, next))
+}

@@ -1,0 +1,186 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+)
+
+// lifetimeCheck is how often a leader looks whether the owner or the consumers of a temporary queue have vanished.
+const lifetimeCheck = 5 * time.Second
+
+// usage is what the leader of a queue's first partition knows of the queue's clients, and decides when a temporary
+// queue ends. Consumers register and renew through queuerpc.Use, and a registration that is not renewed runs out.
+// Nothing of it is stored. So a new leader waits until completeAt for the consumers to renew, or it would delete a
+// queue that is in use. Once deleting is set, it refuses new consumers. It does no I/O, and Leader.mu guards it.
+type usage struct {
+	consumers  map[int64]registration
+	expiresAt  host.Time // no registration ends earlier
+	usedAt     host.Time
+	completeAt host.Time // until then, consumers that an earlier leader knew may be missing
+	consumed   bool
+	deleting   bool
+}
+
+type registration struct {
+	until     host.Time
+	exclusive bool
+}
+
+func newUsage(q *topicconfig.Queue, now host.Time) *usage {
+	u := &usage{consumers: map[int64]registration{}, usedAt: now, completeAt: now, consumed: q.Consumed}
+	if q.Consumed {
+		u.completeAt = now.Add(queuedef.RenewedLease)
+	}
+	return u
+}
+
+// expire forgets the consumers whose brokers have fallen silent, and counts the exclusive ones that are left.
+func (u *usage) expire(now host.Time) (exclusive int) {
+	if len(u.consumers) > 1 && now < u.expiresAt { // an exclusive consumer is alone
+		return 0
+	}
+	u.expiresAt = now.Add(queuedef.RenewedLease)
+	for consumer, r := range u.consumers {
+		if r.until <= now {
+			delete(u.consumers, consumer)
+			continue
+		}
+		u.expiresAt = min(u.expiresAt, r.until)
+		if r.exclusive {
+			exclusive++
+		}
+	}
+	return exclusive
+}
+
+func (u *usage) apply(use queuedef.Use, now host.Time) error {
+	if u.deleting {
+		return replica.Explain(queuedef.ErrNotFound, "the queue is being deleted")
+	}
+	if use.Action == queuedef.Observe {
+		u.expire(now)
+		return nil
+	}
+	u.usedAt = now
+	_, known := u.consumers[use.Consumer]
+	delete(u.consumers, use.Consumer) // a request may be repeated
+	registers := use.Action == queuedef.Subscribe || use.Action == queuedef.Renew
+	if use.Action != queuedef.Renew || !known {
+		exclusive := u.expire(now)
+		if registers && (exclusive > 0 || use.Exclusive && len(u.consumers) > 0) {
+			return replica.Explain(queuedef.ErrConflict, "the queue is in exclusive use")
+		}
+	}
+	if registers {
+		u.consumers[use.Consumer] = registration{now.Add(queuedef.RenewedLease), use.Exclusive}
+		u.consumed = true
+	}
+	return nil
+}
+
+// endsAt returns when a queue is to be deleted unless it is used before, or 0.
+func (u *usage) endsAt(life queuedef.Lifetime, now host.Time) host.Time {
+	u.expire(now)
+	switch {
+	case len(u.consumers) > 0:
+		u.usedAt = now
+	case life.AutoDelete && u.consumed:
+		return u.completeAt
+	case life.Expires > 0:
+		return max(u.completeAt, u.usedAt.Add(time.Duration(life.Expires)*time.Millisecond))
+	}
+	return 0
+}
+
+// withUsage calls do under the leader's mutex.
+func (l *Leader) withUsage(t *replica.Topic, p *replica.Partition, do func(u *usage, now host.Time)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.cluster.Now()
+	if l.usages[p] == nil {
+		l.usages[p] = newUsage(queuedef.QueueOf(t), now)
+		l.startSweeping()
+	}
+	do(l.usages[p], now)
+}
+
+func dependsOnUse(life queuedef.Lifetime) bool { return life.AutoDelete || life.Expires > 0 }
+
+func (c *leaderCall) use(sc *host.Scope, use queuedef.Use) (consumers int, err error) {
+	if !c.cluster.Storage.CanServeReads() {
+		return 0, replica.ErrNotLeader
+	}
+	c.leader.withUsage(c.t, c.first, func(u *usage, now host.Time) {
+		err = u.apply(use, now)
+		consumers = len(u.consumers)
+	})
+	switch q := queuedef.QueueOf(c.t); {
+	case err != nil || !dependsOnUse(q.Lifetime):
+	// So that the next leader waits for the consumer, but not for ever.
+	case use.Action == queuedef.Subscribe && !q.Consumed:
+		err = c.cluster.Rewrite(sc, c.t, func(q *topicconfig.Queue) error {
+			q.Consumed = true
+			return nil
+		})
+	case use.Action == queuedef.Unsubscribe:
+		_, err = c.leader.reviewLifetime(sc, c.t, c.first)
+	}
+	return consumers, err
+}
+
+// reviewLifetime deletes a temporary queue whose time has come, and otherwise schedules its next visit.
+func (l *Leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Partition) (deleted bool, _ error) {
+	if p.Index != 0 || t.Deleting {
+		return false, nil
+	}
+	q := queuedef.QueueOf(t)
+	due := l.cluster.IsOrphan(q)
+	wait := lifetimeCheck
+	serving := l.cluster.Storage.CanServeReads()
+	if !due && dependsOnUse(q.Lifetime) {
+		l.withUsage(t, p, func(u *usage, now host.Time) {
+			if !serving { // renewals are refused too
+				u.completeAt = now.Add(queuedef.RenewedLease)
+			}
+			if at := u.endsAt(q.Lifetime, now); at != 0 {
+				due = at <= now
+				wait = min(wait, at.Sub(now))
+				u.deleting = due
+			}
+		})
+	}
+	if !due {
+		p.VisitQueueBy(l.cluster.Wall() + queuedef.AtLeastMs(wait))
+		return false, nil
+	}
+	err := l.queues.Drop(sc, t)
+	if err != nil {
+		l.withUsage(t, p, func(u *usage, now host.Time) { u.deleting, u.completeAt = false, now.Add(queuedef.RenewedLease) })
+		p.VisitQueueBy(l.cluster.Wall() + visitRetryMs)
+	}
+	return err == nil, err
+}
+
+// sweepUsages drops the usages of partitions that have closed, and those that say nothing.
+func (l *Leader) sweepUsages() {
+	l.mu.Lock()
+	partitions := slices.SortedFunc(maps.Keys(l.usages), comparePartitions)
+	l.mu.Unlock()
+	for _, p := range partitions {
+		_, _, closed := p.Bounds()
+		temporary := p.Config().Queue.Temporary()
+		l.mu.Lock()
+		u := l.usages[p]
+		u.expire(l.cluster.Now())
+		if closed != nil || !temporary && len(u.consumers) == 0 {
+			delete(l.usages, p)
+		}
+		l.mu.Unlock()
+	}
+}

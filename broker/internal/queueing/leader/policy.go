@@ -1,0 +1,123 @@
+package leader
+
+import (
+	"cmp"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/queueing/cluster"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
+
+// policy is what a search needs to know of its queue.
+type policy struct {
+	queue.Policy
+	settings   *topicconfig.Queue
+	attributes queuedef.Policy // decoded from settings
+	name       string
+	names      tenant.Namespace // of name
+	relay      bool             // it is the delay topic
+	halves     bool             // it is a topic of half messages
+	match      queuedef.Matcher // nil for all records
+	// groupTopic is the dead-letter topic of a consumer group, which is created when the first one moves.
+	groupTopic string
+
+	deadLetters          metadata.UUID
+	deadLetterPartitions int
+	stampsCounts         bool          // dead letters get HeaderReceives
+	delays               metadata.UUID // the delay topic, with MoveDelayed
+}
+
+func (l *Leader) policyOf(t *replica.Topic, group string) *policy {
+	q := queuedef.QueueOf(t)
+	if group != "" {
+		q = queuedef.PlainQueue
+	}
+	p := &policy{settings: q, attributes: queuedef.PolicyOf(q), name: cmp.Or(q.Name, t.Name), relay: t.Internal}
+	p.names = l.cluster.Namespace(p.name)
+	p.FIFO = q.FIFO
+	p.MoveExpired = p.relay
+	p.applyDiscipline()
+	p.MoveEagerly = q.Declared() && host.Buggify(l.cluster.Host, "broker.queue.spill")
+	if q.DeadLetter != "" {
+		p.deadLetters = l.cluster.ResolveTarget(q.DeadLetter, q.DeadLetterID, q.Grantor, p.names.Strip(p.name))
+	}
+	if q.DeadLetter != "" && l.cluster.Exists(p.deadLetters) {
+		p.MaxCount = q.MaxReceives
+		p.MoveExpired = q.MoveExpired
+		p.deadLetterPartitions = 1
+		if target := l.cluster.Topics.ByID(p.deadLetters); target != nil {
+			p.deadLetterPartitions = len(target.Partitions)
+		}
+	}
+	switch limit := cmp.Or(q.DeadRoute.MaxReceives, q.DeadRoute.DefaultReceives); {
+	case q.DeadRoute.Enabled:
+		p.MaxCount = cmp.Or(limit, queue.Rejected)
+		p.MoveExpired = true
+		p.Parks = p.attributes.Parks
+	case limit > 0 && q.DeadLetter == "":
+		p.MaxCount = limit
+		p.DropExhausted = true
+	}
+	p.stampsCounts = q.DeadLetter != "" && l.cluster.Has(cluster.ReceiveCounts)
+	if delays := l.cluster.Topics.Live(l.cluster.DelayTopicOf(p.names)); delays != nil && delays.Internal {
+		p.MoveDelayed = true
+		p.delays = delays.ID
+	}
+	return p
+}
+
+// policy returns the policy of the queue or group that the request names.
+func (c *leaderCall) policy() *policy {
+	p := c.leader.policyOf(c.t, c.target.Group)
+	p.match = c.match
+	p.OnePerKey = c.target.Consumer.OnePerKey
+	p.Rules = c.target.Rules
+	if c.target.Consumer.DeadLetters == "" {
+		return p
+	}
+	p.FIFO = true
+	p.groupTopic = c.target.Consumer.DeadLetters
+	p.deadLetterPartitions = 1
+	if c.t.Name != p.groupTopic { // otherwise a dead letter would be appended again and again
+		p.MaxCount = c.target.Consumer.MaxReceives
+	}
+	// A long poll may outlive its consumer, and must not drop what the next one subscribes to.
+	if c.isLongPoll {
+		p.match = nil
+	}
+	return p
+}
+
+func (p *policy) applyDiscipline() {
+	q := p.settings
+	p.Prioritized = q.HasPriorities()
+	p.OldestEvery = p.attributes.OldestEvery
+	if d := &q.Discipline; d.Limited() {
+		p.Length = &queue.Length{Records: d.MaxLength.Or(-1), Bytes: d.MaxBytes.Or(-1)}
+		p.DropHead = !d.Rejects()
+	}
+}
+
+// promptCount is the MaxCount that applies without a receive. As in SQS, a message moves to a dead-letter queue only
+// when it would be delivered again, so that a slow consumer can still accept it.
+func (p *policy) promptCount() int32 {
+	if p.MaxCount > 0 && (p.settings.DeadLetter != "" || p.groupTopic != "") {
+		return queue.Rejected
+	}
+	return p.MaxCount
+}
+
+// isOthersRetry reports whether a record has returned from the dead letters of another consumer group.
+func (p *policy) isOthersRetry(r *batch.Record) bool {
+	if p.groupTopic == "" {
+		return false
+	}
+	from := queuedef.HeaderValue(r, headerRetry)
+	return from != nil && string(from) != queuedef.WithoutNamespace(p.groupTopic)
+}

@@ -1,0 +1,50 @@
+package queuedef
+
+import (
+	"math/bits"
+
+	"github.com/weirmq/weir/broker/batch"
+)
+
+// A delayed message waits in its own queue, as an entry of the ledger. When a ledger has too many entries, further
+// ones wait in DelayTopic instead. Its partition k keeps a record for 2^k seconds at most, so each partition is a queue
+// whose records expire in order. A record enters the highest partition that fits its remaining delay, and then moves
+// down, or back to the end of its queue.
+
+// DelayTopic is the internal topic of delayed messages. From feature level 7 on, each tenant has its own.
+const DelayTopic = "__delay"
+
+// DelayLevels is enough for DelayMax.
+const DelayLevels = 20
+
+// DelayLevel returns the partition for a record that is due in so many milliseconds, which are above 0.
+func DelayLevel(remaining int64) int32 {
+	seconds := (remaining + 999) / 1000
+	return int32(min(bits.Len64(uint64(seconds)), DelayLevels) - 1)
+}
+
+// NextHop returns the partition for the next part of a delay, and the rest. A message's path depends on its x-delay
+// alone, and not on how late it is, so messages with the same delay stay in order.
+func NextHop(delayMs int64) (level int32, leftMs int64) {
+	level = DelayLevel(max(1, delayMs/1000*1000))
+	return level, max(0, delayMs-1000<<level)
+}
+
+// ReleaseTime returns when a record leaves a partition of the delay topic. One that was stamped by a clock far ahead
+// leaves at once, and is stamped anew: it would hold up those behind it.
+func ReleaseTime(r *batch.Record, level int32, now int64) int64 {
+	const aheadMs = 10_000
+	if r.Timestamp > now+aheadMs {
+		return now
+	}
+	due := NumberHeader(r, HeaderDue, 0)
+	latest := r.Timestamp + 1000<<level
+	if HeaderValue(r, HeaderLeft) == nil {
+		return max(1, min(due, latest))
+	}
+	// It keeps to its schedule unless clocks differ by over slackMs. stepMs is the coarsest rounding of a timer within a
+	// second: a record that has no timer must not overtake one that has.
+	const slackMs, stepMs = 1000, 8
+	at := max(1, min(due-NumberHeader(r, HeaderLeft, 0), latest+slackMs))
+	return (at + stepMs - 1) / stepMs * stepMs
+}

@@ -1,0 +1,59 @@
+package queuedef
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/tenant"
+)
+
+// A consumer group is a named group with the rules of RocketMQ's:
+//
+//   - Each receive brings its own filter, and finishes the records that this rejects. The progress outlives a change.
+//   - Records with the same key are delivered in order. Those without one wait for nothing.
+//   - A record moves to the group's dead-letter topic when its last allowed lease has ended, at the next receive.
+
+const (
+	// TopicBodyMax is the largest body that a topic takes if a queue or a group has had it created.
+	TopicBodyMax = 4 << 20
+	// Headroom is what such a topic adds for keys and headers, and a dead-letter topic to the limit of its source.
+	Headroom = 64 << 10
+)
+
+// GroupRules are the settings of a consumer group. They come from those of the share group with its name.
+type GroupRules struct {
+	MaxReceives int32
+	RetryAfter  time.Duration // 0 if the group has not set it
+	FromLatest  bool          // a new group skips the records that its topic has
+}
+
+// GroupHashBytes begin the stored name of a group. The start of its own name follows, for monitoring.
+const GroupHashBytes = 16
+
+// StoredName returns the name under which package delivery stores the progress of a named group.
+func (q Queue) StoredName() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", q.Group, q.Filter.Kind, q.Filter.Expression))
+	if q.Consumer {
+		sum = sha256.Sum256(fmt.Appendf(nil, "%q", q.Group))
+	}
+	return fmt.Sprintf("%s%.100s", sum[:GroupHashBytes], q.Group)
+}
+
+// deadLetterTopic returns the topic of a consumer group's dead letters. The right to read a group includes that to
+// fill it, so no client chooses the name.
+func deadLetterTopic(namespace tenant.Namespace, group string) string {
+	return TopicName(DeadLetterName(namespace, group))
+}
+
+// DeadLetterName returns the name by which clients know a consumer group's dead-letter topic.
+func DeadLetterName(namespace tenant.Namespace, group string) string {
+	return namespace.Add(".DLQ." + namespace.Strip(group))
+}
+
+// IsGroupTopic reports whether a topic has the dead letters of a consumer group.
+func IsGroupTopic(t *replica.Topic) bool {
+	return strings.HasPrefix(WithoutNamespace(t.Name), deadLetterTopic("", "")) && !QueueOf(t).Declared()
+}
