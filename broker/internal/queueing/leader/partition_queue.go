@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/delivery"
@@ -38,6 +39,8 @@ type partitionQueue struct {
 	leader  *Leader
 	cluster *cluster.Client
 	memory  clientmem.Share // of its queue
+
+	hasHadClient atomic.Bool
 
 	scanning host.Semaphore // held for a queue.Scan; guards windows
 	windows  windows

@@ -94,8 +94,15 @@ func (c *leaderCall) perform(sc *host.Scope, operation queuerpc.Operation) (queu
 	return nil, queuedef.Invalid("unknown queue operation %d", operation)
 }
 
+// partitionQueueOf returns a partition queue for a client's request. The first client of a FIFO queue's partition queue
+// also starts the read of the deduplication ids. After a failover they are in the object store, and the next send,
+// however much later it comes, would otherwise wait for that read.
 func (c *leaderCall) partitionQueueOf(p *replica.Partition) *partitionQueue {
-	return c.leader.partitionQueue(p, c.target.Group, true)
+	pq := c.leader.partitionQueue(p, c.target.Group, true)
+	if queuedef.QueueOf(c.t).FIFO && !pq.hasHadClient.Swap(true) {
+		c.leader.dedupTable(c.t, p)
+	}
+	return pq
 }
 
 // served returns the request's partitions that are open here.
