@@ -255,45 +255,6 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/replica", "host", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
 	}},
 
-	"broker/internal/queueing/queuedef": {level: 47, may: []string{
-		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/config/topicconfig",
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica", "host", "internal/amqpwire",
-		"internal/tenant", "metadata",
-	}},
-
-	"broker/internal/queueing/queuerpc": {level: 48, may: []string{
-		"broker/batch", "broker/internal/delivery/queue", "broker/internal/queueing/queuedef", "broker/internal/replica",
-		"internal/fieldcodec", "metadata", "rpc",
-	}},
-
-	"broker/internal/queueing/cluster": {level: 49, may: []string{
-		"broker/batch", "broker/internal/admin", "broker/internal/config/groupconfig", "broker/internal/config/topicconfig",
-		"broker/internal/delivery", "broker/internal/delivery/queue", "broker/internal/forward",
-		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "host",
-		"internal/tenant", "metadata", "rpc",
-	}},
-
-	"broker/internal/queueing/consumer": {level: 50, may: []string{
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
-		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica", "host",
-		"metadata",
-	}},
-
-	"broker/internal/queueing/exchange": {level: 50, may: []string{
-		"broker/batch", "broker/internal/admin", "broker/internal/config/topicconfig", "broker/internal/delivery/queue",
-		"broker/internal/forward", "broker/internal/queueing/cluster", "broker/internal/queueing/queuedef",
-		"broker/internal/queueing/queuerpc", "broker/internal/replica", "host", "internal/amqpwire", "internal/fanout",
-		"internal/tenant", "metadata", "metadata/metadatapb",
-	}},
-
-	"broker/internal/queueing/leader": {level: 51, may: []string{
-		"broker/batch", "broker/internal/clientmem", "broker/internal/config/topicconfig", "broker/internal/delivery",
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
-		"broker/internal/queueing/consumer", "broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc",
-		"broker/internal/replica", "host", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
-	}},
-
 	"broker/internal/queueing": {level: 52, may: []string{
 		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/clientmem",
 		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
