@@ -11,17 +11,18 @@ import (
 )
 
 // rule is an API's declaration of what its sender must be authorized for. It runs before the handler, and may refuse
-// the request, withhold resources from the handler, and amend the response.
+// the request, withhold resources (remove them from the request, so that the handler never sees them), and amend the
+// response.
 type rule func(*gate)
 
-// gate is one request of a sender whom ACLs restrict.
+// gate holds the state of authorizing one request whose sender is restricted by ACLs. The rules of the API fill it in.
 type gate struct {
 	permissions
 	sc         *host.Scope
 	req        kmsg.Request
-	refusal    kmsg.Response // if set, the handler does not run
-	amendments []func(kmsg.Response)
-	caughtUp   bool
+	refusal    kmsg.Response         // if set, the handler does not run
+	amendments []func(kmsg.Response) // changes to the handler's response, in order
+	caughtUp   bool                  // topicName has already caught up with the controllers for this request
 }
 
 // guarded puts each API's rule in front of its handler. An API without a rule serves only unrestricted senders.
@@ -58,7 +59,7 @@ func guarded(table []api) []api {
 type apiAccess struct {
 	rules []rule
 	// direct skips the gate. It is for public APIs, and for handlers that call permissionsOf themselves: the data path,
-	// and those that page or create topics on the way.
+	// and handlers that return their results in pages or create topics automatically.
 	direct bool
 }
 
@@ -81,7 +82,7 @@ func (g *gate) handleAndAmend(handler finish, c *call) (reply, error) {
 	r = r.await()
 	header := 8 // length and correlation id
 	if c.req.IsFlexible() {
-		header++
+		header++ // the empty tag section of a flexible header
 	}
 	resp := c.req.ResponseKind()
 	if err := resp.ReadFrom(slices.Concat(r.bufs...)[header:]); err != nil {
@@ -109,8 +110,8 @@ func (g *gate) require(op acl.Operation, t acl.ResourceType, name string) {
 	}
 }
 
-// withhold removes the elements that check rejects from a list of the request. It adds their errors to the response's
-// list of the given name, unless the whole request fails.
+// withhold removes the elements that check rejects from a list of the request. It adds an error for each to the
+// response's list field that is named results, unless the whole request fails.
 func (g *gate) withhold(list reflect.Value, results string, check func(element reflect.Value) Code) {
 	denied := reflect.New(fieldOf(g.req.ResponseKind(), results).Type()).Elem()
 	kept := 0
@@ -173,14 +174,14 @@ func onTransactionalID(g *gate) {
 	g.require(acl.Write, acl.TransactionalID, textOf(fieldOf(g.req, "TransactionalID")))
 }
 
-// onTopics withholds the request's topics that lack op.
+// onTopics withholds the request's topics on which the sender may not perform op.
 func onTopics(op acl.Operation) rule {
 	return func(g *gate) {
 		g.withhold(fieldOf(g.req, "Topics"), "Topics", func(t reflect.Value) Code { return g.checkTopic(op, t) })
 	}
 }
 
-// onGroups withholds the request's groups that lack op.
+// onGroups withholds the request's groups on which the sender may not perform op.
 func onGroups(op acl.Operation) rule {
 	return func(g *gate) {
 		g.withhold(fieldOf(g.req, "Groups", "GroupIDs"), "Groups", func(element reflect.Value) Code {

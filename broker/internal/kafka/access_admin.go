@@ -37,8 +37,8 @@ func ifDeletionEnabled(g *gate) {
 	g.refusal = refuseDisabledDeletion(g.s, g.req.(*kmsg.DeleteTopicsRequest))
 }
 
-// onDeletedTopics withholds the topics that lack Delete. Only a sender who may describe a topic learns its name, or
-// that it does not exist.
+// onDeletedTopics withholds (removes from the request, with an error each) the topics that the sender may not delete.
+// Only a sender who may describe a topic learns its name, or that it does not exist.
 func onDeletedTopics(g *gate) {
 	req := g.req.(*kmsg.DeleteTopicsRequest)
 	for _, name := range req.TopicNames {
@@ -47,7 +47,7 @@ func onDeletedTopics(g *gate) {
 	req.TopicNames = nil
 	g.withhold(fieldOf(req, "Topics"), "Topics", func(element reflect.Value) Code {
 		t := element.Addr().Interface().(*kmsg.DeleteTopicsRequestTopic)
-		if (t.Topic == nil) == (t.TopicID == [16]byte{}) {
+		if (t.Topic == nil) == (t.TopicID == [16]byte{}) { // exactly one of name and id is required
 			return codeInvalidRequest
 		}
 		name, code := g.topicName(element)
@@ -70,7 +70,8 @@ func onDeletedTopics(g *gate) {
 	})
 }
 
-// onConfigResources withholds the resources that lack op. Those that are not topics or groups belong to the cluster.
+// onConfigResources withholds the resources on which the sender may not perform op. Those that are not topics or groups
+// belong to the cluster.
 func onConfigResources(op acl.Operation) rule {
 	return func(g *gate) {
 		g.withhold(fieldOf(g.req, "Resources"), "Resources", func(r reflect.Value) Code {
@@ -89,6 +90,7 @@ func onConfigResources(op acl.Operation) rule {
 	}
 }
 
+// limitClusterOperations reduces the authorized operations in a DescribeCluster response to those of the sender.
 func limitClusterOperations(g *gate) {
 	if g.req.(*kmsg.DescribeClusterRequest).IncludeClusterAuthorizedOperations {
 		amend(g, func(resp *kmsg.DescribeClusterResponse) {

@@ -20,7 +20,7 @@ var identifyingFields = []string{
 // unknownFields are -1 in an error result.
 var unknownFields = []string{"Offset", "EndOffset", "StartOffset", "LowWatermark", "NodeID", "Port"}
 
-// repeatsErrors lists the APIs whose top-level error also stands in each result.
+// repeatsErrors lists the APIs whose top-level error is repeated in each result.
 var repeatsErrors = []kmsg.Key{kmsg.ElectLeaders, kmsg.AlterPartitionAssignments, kmsg.DescribeUserSCRAMCredentials}
 
 // errorResponse refuses a whole request: with the top-level error code if its version has one, and otherwise with an
@@ -30,6 +30,7 @@ func errorResponse(req kmsg.Request, code Code) kmsg.Response {
 	if top := fieldOf(resp, "ErrorCode"); top.IsValid() {
 		before := resp.AppendTo(nil)
 		top.SetInt(int64(code))
+		// The encoding changes only if this version of the response has the top-level field.
 		if !bytes.Equal(before, resp.AppendTo(nil)) && !slices.Contains(repeatsErrors, kmsg.Key(req.Key())) {
 			return resp
 		}
@@ -66,7 +67,7 @@ func userErrors(req *kmsg.AlterUserSCRAMCredentialsRequest, code Code) []kmsg.Al
 	return once(results, func(r *kmsg.AlterUserSCRAMCredentialsResponseResult) string { return r.User })
 }
 
-// fillLists adds an error to each list of result for every element in the list of that name in asked.
+// fillLists pairs the list fields of result and asked by name, and adds an error result for every element asked for.
 func fillLists(result, asked reflect.Value, code Code) {
 	for i := range result.NumField() {
 		list, elements := result.Field(i), asked.FieldByName(result.Type().Field(i).Name)
@@ -104,7 +105,8 @@ func appendError(results, asked reflect.Value, code Code) {
 	if own.IsValid() {
 		own.SetInt(int64(code))
 	}
-	// The error stands at the outermost level that can hold it. A quota's Entity identifies its result.
+	// The error goes in the outermost structure that has an error code, so nested lists are filled only if this one has
+	// none. The exception is a quota's Entity list, which is copied because it identifies the result.
 	if asked.Kind() == reflect.Struct && (!own.IsValid() || result.FieldByName("Entity").IsValid()) {
 		fillLists(result, asked, code)
 	}

@@ -19,7 +19,8 @@ var (
 	describeGroups     = needs(onGroups(acl.Describe), redactGroups)
 )
 
-// onCoordinatorKeys withholds the keys of FindCoordinator that the sender may not describe.
+// onCoordinatorKeys removes from a FindCoordinator request, with an error each, the keys that the sender may not
+// describe.
 func onCoordinatorKeys(g *gate) {
 	req := g.req.(*kmsg.FindCoordinatorRequest)
 	check := func(key string) Code {
@@ -126,8 +127,8 @@ func onGroupOffsets(g *gate) {
 	})
 }
 
-// redactOffsets removes the topics that the sender may not describe from a listing. If the request named them, they
-// become errors.
+// redactOffsets removes the topics that the sender may not describe from a listing, which is the response to a request
+// for all of a group's topics. If the request named its topics, those become errors instead.
 func (g *gate) redactOffsets(topics reflect.Value, listing bool) {
 	kept := 0
 	for i := range topics.Len() {

@@ -41,7 +41,8 @@ func onAddedPartitions(g *gate) {
 	}
 }
 
-// onTransactions withholds the ids that lack Describe, and omits the topics that lack it.
+// onTransactions is the rule of DescribeTransactions. It fails the transactional ids that the sender may not describe,
+// and omits from the response the topics that the sender may not describe.
 func onTransactions(g *gate) {
 	g.withhold(fieldOf(g.req, "TransactionalIDs"), "TransactionStates", func(id reflect.Value) Code {
 		return g.check(acl.Describe, acl.TransactionalID, id.String())

@@ -20,13 +20,13 @@ import (
 // Produce (key 0), v3–13; advertised from v0, because librdkafka otherwise stops compressing
 // (KAFKA-18659). v0–2 are refused by closing the connection.
 //
-// Behavior: one record batch v2 a partition, validated record by record and appended as it is: only
-// base offset, leader epoch and a wrong maximum timestamp are written. The append happens in the reader
-// task, so requests of one connection are pipelined; the answer waits for the ack condition (PROTOCOL
-// rule 6). Every acks value waits for the same; acks=0 gets no answer. A request that waited for room
-// until its own timeout is answered REQUEST_TIMED_OUT and never appended afterwards; what a new idempotent
-// producer sent behind it is out of order until it comes again. A failure after the bytes were handed to the
-// WAL has an unknown outcome and closes the connection (rule 30).
+// Behavior: one record batch v2 per partition, validated record by record and appended as it is: only base offset,
+// leader epoch and a wrong maximum timestamp are written. The append happens in the reader task, so requests of one
+// connection are pipelined; the answer waits for the ack condition (PROTOCOL rule 6). Every acks value has the same
+// condition; acks=0 gets no answer. A request that waited for space in the WAL until its own timeout is answered
+// REQUEST_TIMED_OUT and never appended afterwards; if its producer is idempotent and new to the partition, the later
+// batches are rejected as out of order until that one is sent again. A failure after the bytes were handed to the WAL
+// has an unknown outcome and closes the connection (rule 30).
 //
 // Version notes: v5 log start offset; v7 zstd; v8 record errors and message; v9 flexible; v10 current
 // leader and node endpoints (KIP-951); v11 TRANSACTION_ABORTABLE; v12 adds the partition to the transaction
@@ -51,23 +51,24 @@ type produceCall struct {
 	acks   int16
 	topics []producedTopic
 	done   host.Future[struct{}]
-	until  host.Time
+	until  host.Time // the end of the request's timeout
 
-	recordErrors int // of all items so far; reader task only
+	recordErrors int // the invalid records that all items so far report; reader task only
 
 	// The WAL refers to this state until the appends complete. With acks=0, a timeout or a closed connection, that is
-	// after the call has ended, so the last of the references releases the call's overhead.
+	// after the call has ended, so the last of the references releases overhead, the request memory that is charged for
+	// this state.
 	references atomic.Int32 // the call, its enrolling task, and each submitted append that has not completed
 	pipeline   *frontend.Pipeline
 	memory     *frontend.RequestMemory
 	overhead   int64
 
-	oneTopic [1]producedTopic // topics of most requests
+	oneTopic [1]producedTopic // with oneItem, saves a request for one partition two allocations
 	oneItem  [1]produceItem
 
 	mu      host.Mutex // guards the fields below and the outcome of every item
-	pending int        // items without an outcome, and one while the request is being begun
-	unknown error      // an item whose outcome is not known: hang up
+	pending int        // the items without an outcome, plus one until endBeginning
+	unknown error      // the first unknown outcome of an item; it closes the connection
 }
 
 type producedTopic struct {
@@ -83,19 +84,22 @@ type produceItem struct {
 	partition int32
 	prepared  bool // the append is to be submitted
 	submitted bool // the append is one of call.references
-	late      bool // the partition was about to open
+	late      bool // the partition was about to open, so appendLate handles the item
 
-	// The outcome, guarded by call.mu.
+	// The outcome, guarded by call.mu. settled means that the item has one; the first outcome stays.
 	settled    bool
 	code       Code
 	text       string
 	invalid    []replica.RecordError
-	hint       hint // who leads instead, once the answer is made
+	hint       hint // the current leader after a leadership error; set by leaders
 	base       int64
 	appendTime int64 // ms, -1 unless the broker stamped the records
 	logStart   int64
 }
 
+// beginProduce validates a request's batches and submits their appends, in the connection's reader task. A batch that
+// opens a transaction in its partition is enrolled first: the transaction coordinator confirms that the partition is in
+// the transaction. See enrollments for how requests wait for that without being reordered.
 func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	req := c.req.(*kmsg.ProduceRequest)
 	defer clear(req.Topics) // they point into a read buffer, which a waiting request must not keep alive
@@ -118,6 +122,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 		p.pending += len(req.Topics[i].Partitions)
 	}
 	opening := p.shape(s, sc, c)
+	// A task takes over if the request would have to wait for the coordinator or for an earlier request's task.
 	if overlaps && !opening && (earlier.pending() || p.needsEnrollment()) {
 		earlier.start(s, sc, c)
 		return nil
@@ -172,7 +177,7 @@ func (p *produceCall) preparedItems(yield func(*produceItem) bool) {
 	}
 }
 
-// dropReference reports whether it has dropped the last one.
+// dropReference drops one of p.references, and reports whether it was the last.
 func (p *produceCall) dropReference() bool { return p.references.Add(-1) == 0 }
 
 // release drops a reference other than the call's.
@@ -182,15 +187,16 @@ func (p *produceCall) release() {
 	}
 }
 
-// lessLocked takes one off what the answer waits for; p.mu is held.
+// lessLocked decrements p.pending, and completes p.done at zero; p.mu is held.
 func (p *produceCall) lessLocked() {
 	if p.pending--; p.pending == 0 {
 		p.done.Complete(struct{}{}, nil)
 	}
 }
 
-// shape lays out the response and validates each batch. Outside a transaction it appends the batch at once, while it is
-// in the CPU cache. It reports whether some partitions are about to open; those are late.
+// shape lays out the response and validates each batch. Outside a transaction it appends the batch at once, while the
+// batch is in the CPU cache. It reports whether some partitions are about to open on this broker. Their items are
+// marked late and left to appendLate, and the items after the first of them are only prepared.
 func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 	req, sender := c.req.(*kmsg.ProduceRequest), permissionsOf(s, c)
 	byID := c.version >= produceTopicID
@@ -249,9 +255,11 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 	return opening
 }
 
-// appendLate appends to the partitions that were about to open, when the others have their records.
+// appendLate appends to the partitions that were about to open, after the batches of the other partitions have been
+// submitted. It waits for them to open, for at most replica.ArrivalWait.
 func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
-	// From now on: the request may have been long on its way, and the records of the others have waited for room.
+	// The wait counts from now, not from the request's arrival: reading the request and submitting the other batches may
+	// have taken long.
 	req, until := c.req.(*kmsg.ProduceRequest), min(p.until, s.h.Now().Add(replica.ArrivalWait))
 	rules := batch.Rules{Zstd: c.version >= zstdFrom}
 	for i := range req.Topics {
@@ -303,7 +311,7 @@ func finishProduce(s *Server, sc *host.Scope, c *call) (reply, error) {
 	} else if err != nil {
 		return reply{}, err
 	}
-	leaders := p.leaders(s, c) // before the lock, which comes last of all
+	leaders := p.leaders(s, c) // before p.mu, which is last in the lock order
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unknown != nil {
@@ -313,8 +321,8 @@ func finishProduce(s *Server, sc *host.Scope, c *call) (reply, error) {
 	return reply{bufs: c.one[:]}, nil
 }
 
-// leaders names who leads the partitions that were asked for here and are led elsewhere. Every item has
-// its outcome by now.
+// leaders gives each item that failed because of its leader or leader epoch a hint at the current leader (KIP-951), and
+// returns those leaders' endpoints. Every item has its outcome by now.
 func (p *produceCall) leaders(s *Server, c *call) []session.Endpoint {
 	if c.version < produceHint {
 		return nil
@@ -335,7 +343,8 @@ func (p *produceCall) leaders(s *Server, c *call) []session.Endpoint {
 	return s.endpoints(c, hints)
 }
 
-// hangUpUnheard closes the connection when an acks=0 request failed, the only way to say so.
+// hangUpUnheard closes the connection if an acks=0 request has failed. Such a request has no response, so that is the
+// only way to tell the client.
 func (p *produceCall) hangUpUnheard() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -350,8 +359,8 @@ func (p *produceCall) hangUpUnheard() error {
 	return nil
 }
 
-// timeOut settles what has no outcome yet; the records are framed, so their outcome is unknown to the
-// client, as REQUEST_TIMED_OUT says.
+// timeOut fails the items that have no outcome yet with REQUEST_TIMED_OUT. Their records may be in the WAL already and
+// may still become durable, which that code allows.
 func (p *produceCall) timeOut() {
 	for i := range p.topics {
 		for j := range p.topics[i].items {
@@ -360,7 +369,7 @@ func (p *produceCall) timeOut() {
 	}
 }
 
-// prepare checks the batch for its partition, or settles the item if code says that there is none.
+// prepare checks the batch for its partition, or settles the item with code if that is an error.
 func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code, records []byte, rules batch.Rules) {
 	if code != codeNone {
 		it.settle(code)
@@ -411,8 +420,9 @@ func unserved(code Code) bool {
 	return false
 }
 
-// noteUnserved remembers the batch of partition j of rt, which is not served here; t is its topic, nil if that is not
-// known.
+// noteUnserved remembers that the batch for partition j of rt was rejected because the partition is not served here
+// now, so that its producer's later batches cannot overtake it once the partition opens. t is the topic, or nil if it
+// is unknown.
 func (s *Server) noteUnserved(c *call, t *replica.Topic, rt *kmsg.ProduceRequestTopic, j int, rules batch.Rules) {
 	if c.hidesTopic(s, rt.TopicID) {
 		return // the note would hold up another tenant's producer of the same id

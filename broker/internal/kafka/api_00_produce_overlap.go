@@ -15,8 +15,9 @@ const overlapMax = 8
 //
 // In transaction version 2 the first batch for a partition adds it to the transaction, and that takes a write of the
 // coordinator. If the reader waited for it, five requests with new partitions would take five writes in a row. So each
-// such request gets a task, which enrolls at once, but appends only after the task before it has. Any other Produce
-// request waits in the reader for the last task. Hence appends keep the order of the requests.
+// such request gets a task, which enrolls (asks the coordinator to add the partitions) at once, but appends only after
+// the task before it has. Any other Produce request waits in the reader for the last task. Hence appends keep the order
+// of the requests.
 //
 // Only the reader task uses it.
 type enrollments struct {
@@ -42,7 +43,8 @@ func (e *enrollments) await(sc *host.Scope) error {
 }
 
 // mayOverlap reports whether a request may be appended by a task. Its records are then copied, so they must be charged
-// in full. With acks=0 it may not, because the client's clean close would cancel the task.
+// in full to the request memory, whose charge for one request stops at half of its size. A request with acks=0 may not,
+// because the client's clean close would cancel the task. Nor may one that would exceed overlapMax.
 func (e *enrollments) mayOverlap(c *call) bool {
 	req := c.req.(*kmsg.ProduceRequest)
 	adds := req.TransactionID != nil && c.version >= produceAdds

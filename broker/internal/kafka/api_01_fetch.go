@@ -18,18 +18,19 @@ import (
 
 // Fetch (key 1), v4–18.
 //
-// Behavior: whole batches from the one that holds the fetch offset on, up to the high watermark; at least
-// one batch in the answer even when it is larger than the limits (KIP-74). It long-polls until min_bytes
-// are available, max_wait has passed, a partition has an error, or another request arrives behind it on the
-// connection. An incremental request (KIP-227) is expanded to all partitions of its session, and its response omits
-// those that are unchanged. An offset below the log start offset or above the high watermark is
-// OFFSET_OUT_OF_RANGE; at the high watermark the answer is empty. So it is for records that are still loading. If
-// only lost offsets follow the fetch offset, the answer is a batch without records that takes the last of them.
+// Behavior: whole batches from the one that holds the fetch offset on, up to the high watermark; at least one batch in
+// the answer even when it is larger than the limits (KIP-74). It long-polls until min_bytes are available, max_wait has
+// passed, a partition has an error, or a request other than a Fetch arrives behind it on the connection. An incremental
+// request (KIP-227) is expanded to all partitions of its session, and its response omits those that are unchanged. An
+// offset below the log start offset or above the high watermark is OFFSET_OUT_OF_RANGE; at the high watermark the
+// answer is empty. The answer is also empty while the records are still being loaded into memory. If only lost offsets
+// follow the fetch offset, the answer is a batch without records that moves the consumer past them.
 //
-// With read_committed it ends at the last stable offset and lists the aborted transactions that overlap it (rule 67).
+// With read_committed the answer ends at the last stable offset and lists the aborted transactions that overlap it
+// (rule 67).
 //
-// Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (74, 75); v12 flexible; v13 topic ids;
-// v15 replica state; from v12 on the current leader, from v16 on node endpoints (KIP-951).
+// Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (error codes 74 and 75); v12 flexible; v13
+// topic ids; v15 replica state; from v12 on the current leader, from v16 on node endpoints (KIP-951).
 //
 // A fetch is prefix-consistent, not linearizable: it shows a prefix of the log that only grows.
 
@@ -39,28 +40,36 @@ const (
 	readCommitted = 1
 )
 
-// fetchCall is one Fetch request at work.
+// fetchCall is one Fetch request in progress. It builds the response in passes: each pass reads all requested
+// partitions, and a long poll discards the result and makes another pass when a partition changes.
+//
+// A response normally points at records where they lie: in slabs (the WAL's buffers, which hold the newest records and
+// which appends need too), or in the memory for cold reads (records loaded because no slab has them). A slow client
+// would pin that memory, so when responses hold too much of it, the records are copied instead. Copies count against
+// the server's copyMemory. When that is full, a copy is cut to copiedBytesLeast. A single larger batch cannot be cut,
+// and takes outbound memory, the broker's budget for responses that are being sent, for which the fetch may have to
+// wait.
 type fetchCall struct {
 	srv      *Server
 	c        *call
 	req      *kmsg.FetchRequest
 	topics   []fetchedTopic
-	reads    []*stream.Read
+	reads    []*stream.Read // the reads that the response points into; held until release
 	records  [][]byte       // of all partitions, in the order of the answer
-	lent     [][]byte       // buffers that records were copied to
-	copied   int64          // bytes of copies, counted
-	outbound *transfer.Hold // the connection's copied, once this call has used it
-	wanted   int            // bytes of a batch that was left out for lack of memory
-	bytes    int
-	asked    int // partitions
+	lent     [][]byte       // pooled buffers that records were copied to; release returns them
+	copied   int64          // bytes of copies that count against srv.copies
+	outbound *transfer.Hold // the connection's outbound memory; nil until admitBatch needs it
+	wanted   int            // size of a batch that this pass left out for lack of outbound memory, or 0
+	bytes    int            // of records in the response
+	asked    int            // the number of requested partitions
 	fetch    replica.Fetch
-	crowded  bool // copy what is read: answers hold too many slabs
-	cut      bool // read no more: answers hold too much of what is cold
-	failed   bool // a partition has an error: answer at once
+	crowded  bool // responses hold too many slabs, so this pass copies all that it reads
+	cut      bool // a read was cut for lack of memory; once the response has records, the pass adds no more
+	failed   bool // a partition has an error other than ErrMoving, so the response is sent at once
 	version  int16
 
 	available int             // bytes that count towards min_bytes
-	served    servedPartition // the last one that gave records before one was skipped
+	served    servedPartition // the last partition that gave records before skipped was set
 	skipped   bool            // a partition had records, but the response had no room for them
 }
 
@@ -95,7 +104,7 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 		f.release()
 		return reply{}, err
 	}
-	if f.bytes > 0 && overFetchQuota(c) { // other connections have used it up during the long poll
+	if f.bytes > 0 && overFetchQuota(c) { // other connections have used up the quota during the long poll
 		f.release()
 		return throttledFetch(c, use), nil
 	}
@@ -134,7 +143,8 @@ func countPartitions(req *kmsg.FetchRequest) (n int) {
 	return n
 }
 
-// leaders names who leads the partitions that were asked for here and are led elsewhere.
+// leaders gives each partition that failed because of its leader or leader epoch a hint at the current leader
+// (KIP-951). It returns those leaders' endpoints if the response's version has a field for them.
 func (f *fetchCall) leaders() []session.Endpoint {
 	if f.version < fetchFlexible {
 		return nil
@@ -159,9 +169,9 @@ func (f *fetchCall) leaders() []session.Endpoint {
 	return list
 }
 
-// disown takes back what was gathered: others may lead these partitions by now, and have moved their high watermarks
-// on. Who is told nothing but an old mark and no records would also never look for them, and who is told that there
-// is no such offset would begin anew elsewhere in the log.
+// disown replaces the gathered results with NOT_LEADER_OR_FOLLOWER. This broker may have been fenced, so other brokers
+// may lead the partitions by now and have higher watermarks. A client that got a stale watermark and no records would
+// never look for the new leader, and one that got a false OFFSET_OUT_OF_RANGE would reset its position.
 func (f *fetchCall) disown() {
 	f.release()
 	f.bytes = 0
@@ -180,6 +190,7 @@ func (f *fetchCall) disown() {
 // Pass implements replica.Poller.
 func (f *fetchCall) Pass(sc *host.Scope) (replica.Progress, error) {
 	err := f.gather(sc)
+	// If the response is empty only because a batch found no outbound memory, wait for that memory and read again.
 	for err == nil && f.wanted > 0 && f.bytes == 0 {
 		if f.outbound.Resize(sc, f.srv.h.Now().Add(copyWaitMax), f.wanted, f.wanted) != nil {
 			return replica.Progress{Final: true}, sc.Err() // the client fetches again
@@ -193,7 +204,8 @@ func (f *fetchCall) Pass(sc *host.Scope) (replica.Progress, error) {
 	if f.req.MaxBytes > 0 {
 		minBytes = min(minBytes, f.maxBytes())
 	}
-	// A client closes its session with a request for nothing. A long poll must not keep memory that others wait for.
+	// Respond at once if a partition has failed, if the request names no partition (which is how a client closes its
+	// session), or if the response holds outbound memory, which a long poll must not keep while others wait for it.
 	final := f.failed || f.asked == 0 || f.outbound.Bytes() > 0
 	return replica.Progress{Bytes: f.bytes, Final: final, Enough: f.available >= minBytes}, err
 }
@@ -212,7 +224,7 @@ func (f *fetchCall) WakeWith(p host.Parker) {
 	}
 }
 
-// release gives back what the answer pointed to.
+// release frees the reads, buffers and memory that the response holds. It may be called repeatedly.
 func (f *fetchCall) release() {
 	for _, r := range f.reads {
 		r.Release()
@@ -228,7 +240,8 @@ func (f *fetchCall) release() {
 	f.reads, f.lent, f.records = f.reads[:0], nil, f.records[:0]
 }
 
-// reserve makes room for an answer, so that a partition costs no allocation.
+// reserve sets f.asked and returns a result for each requested partition. It sizes the call's slices in advance, so
+// that a partition costs no allocation.
 func (f *fetchCall) reserve() []fetchedPart {
 	n := countPartitions(f.req)
 	if f.asked = n; f.topics == nil {
@@ -242,21 +255,24 @@ func (f *fetchCall) reserve() []fetchedPart {
 const (
 	// copiedBytesMax bounds an answer that is copied because answers hold too many slabs.
 	copiedBytesMax = 1 << 20
-	// copiedBytesLeast is what of it is copied, if it is not one batch, when copies hold too much as well.
+	// copiedBytesLeast is the size to which a read is cut when copyMemory is full. The first batch is never cut.
 	copiedBytesLeast = 16 << 10
-	// copyWaitMax is how long a fetch waits for the memory of one larger batch. Clients time out after 30 s.
+	// copyWaitMax is how long a fetch waits for outbound memory for a batch above copiedBytesLeast. Clients time out after
+	// 30 s.
 	copyWaitMax = 5 * time.Second
 )
 
-// crowded reports whether answers that clients are slow to take hold so many slabs that appends may soon
-// find none.
+// crowded reports whether responses that clients have not read yet hold so many slabs that appends may soon find none.
+// The limit is a quarter of the slabs, not counting those whose memory is lent to client state.
 func (s *Server) crowded() bool {
 	borrowed := int(s.counters.ClientMemoryBorrowed.Load() / int64(s.cfg.Slabs.SlabBytes()))
 	return s.cfg.Slabs.Held(wal.HolderAnswer) > (s.cfg.Slabs.Slabs()-borrowed)/4
 }
 
-// take puts a read into the answer: by reference, or copied when the slabs are needed or the pieces small. When answers
-// that clients are slow to take hold too much of what is cold, it is the beginning of it, copied.
+// take puts a read into the response and takes over releasing it. The response points into the read, except in three
+// cases, which copy the records. In the order of the code: responses hold too much of the memory for cold reads, and
+// only the read's beginning is copied; responses hold too many slabs; or the read consists of many small pieces. If the
+// copy finds no memory (f.wanted is set), the partition gets no records.
 func (f *fetchCall) take(read *stream.Read, out *fetchedPart) {
 	from, kept := len(f.records), false
 	if !f.crowded && !read.Keep() {
@@ -286,8 +302,8 @@ func (f *fetchCall) take(read *stream.Read, out *fetchedPart) {
 	out.records = f.records[from:len(f.records):len(f.records)]
 }
 
-// copy returns the read's bytes, and of a large one only its beginning when copies hold too much. If even that
-// has no room, it sets f.wanted.
+// copy returns a copy of the read's bytes. If copyMemory is full, it first cuts the read to copiedBytesLeast. If one
+// larger batch remains and outbound memory has no room for it, copy sets f.wanted and returns nil.
 func (f *fetchCall) copy(read *stream.Read) []byte {
 	if !f.mayCopy(read) {
 		probe.Hit(probe.BrokerFetchCopiesFull)
@@ -308,7 +324,7 @@ func (f *fetchCall) admitBatch(bytes int) bool {
 	return f.outbound.TryResize(bytes)
 }
 
-// copyHold returns the connection's hold of outbound memory.
+// copyHold returns the connection's reservation of outbound memory, which it creates on first use.
 func (c *call) copyHold() *transfer.Hold {
 	conn := c.conn
 	if conn.copied == nil {
@@ -318,7 +334,7 @@ func (c *call) copyHold() *transfer.Hold {
 	return conn.copied
 }
 
-// mayCopy counts a copy of the read, if there is room for it.
+// mayCopy charges a copy of the read to the server's copyMemory, and reports whether there was room.
 func (f *fetchCall) mayCopy(read *stream.Read) bool {
 	ok := f.srv.copies.take(int64(read.Bytes))
 	if ok {
@@ -327,7 +343,8 @@ func (f *fetchCall) mayCopy(read *stream.Read) bool {
 	return ok
 }
 
-// copyMemory is what the copies in answers to Fetch take together, in bytes. Nobody waits for it.
+// copyMemory limits the bytes of copied records in all Fetch and ShareFetch responses together. Nobody waits for it: a
+// fetch that finds it full copies less.
 type copyMemory struct {
 	most int64
 	held atomic.Int64

@@ -66,8 +66,9 @@ func handleListOffsets(s *Server, sc *host.Scope, c *call) (reply, error) {
 	return encode(c, resp), nil
 }
 
-// GapsTag is weir's own tagged field on a partition of ListOffsets. If the request has it, the response lists the
-// partition's gaps in it, each as its first offset and the offset after it, in 8 big-endian bytes.
+// GapsTag is weir's own tagged field on a partition of ListOffsets. If the request has it, the response's field lists
+// the partition's gaps (ranges of offsets without records). A gap is two big-endian 8-byte integers: its first offset
+// and the offset after its last.
 const GapsTag = 0x7765
 
 func addGaps(s *Server, q *replica.OffsetQuery, asked, response *kmsg.Tags) {

@@ -15,14 +15,14 @@ import (
 
 // Metadata (key 3), v0–13.
 //
-// Behavior: the live brokers, the cluster id, and the topics asked for. null means all topics (v1+), an empty
-// list none; in v0 an empty list means all. An unknown topic is created when the broker's setting and the
-// request (v4+) allow it; an invalid name is INVALID_TOPIC_EXCEPTION and never a new topic. One that
-// cannot be created yet, as while a topic of its name is being deleted, is LEADER_NOT_AVAILABLE at once. The
-// replicas after the leader are candidate leaders (replicaSets), and all in sync. That a topic is unknown the
-// controllers are asked about first, and if they do not answer it is LEADER_NOT_AVAILABLE. A partition whose leader is
-// not live is LEADER_NOT_AVAILABLE, and its first replica is offline and its whole ISR. The controller is the live
-// broker of the lowest id: all answer alike.
+// Behavior: the live brokers, the cluster id, and the topics asked for. null means all topics (v1+), an empty list
+// none; in v0 an empty list means all. An unknown topic is created when the broker's setting and the request (v4+)
+// allow it; an invalid name is INVALID_TOPIC_EXCEPTION and never a new topic. One that cannot be created yet, as while
+// a topic of its name is being deleted, is LEADER_NOT_AVAILABLE at once. The replicas after the leader are candidate
+// leaders (replicaSets), and all in sync. Before the broker reports a topic as unknown, it catches up with the
+// controllers; if they do not answer, the topic is LEADER_NOT_AVAILABLE. A partition whose leader is not live is
+// LEADER_NOT_AVAILABLE, and its first replica is offline and its whole ISR. The response names the live broker with the
+// lowest id as the controller, so that all brokers give the same answer.
 //
 // Version notes: v1 controller id, internal flag; v2 cluster id; v5 offline replicas; v7 leader epoch;
 // v8 authorized operations; v10 topic ids; v13 top-level error code.
@@ -123,14 +123,14 @@ func (f foundTopic) describe(sets *replicaSets) kmsg.MetadataResponseTopic {
 type topicFinder struct {
 	s           *Server
 	sender      permissions
-	create      bool
+	create      bool // unknown topics are created automatically
 	created     admin.AutoCreated
-	asked, late bool
+	asked, late bool // asked: the catch-up has been tried; late: it failed
 }
 
 func (d *topicFinder) find(sc *host.Scope, want *kmsg.MetadataRequestTopic) foundTopic {
 	t, code := d.metadataTopic(want)
-	if unknownTopic(int16(code)) && !d.asked { // here: it may have been created through another broker
+	if unknownTopic(int16(code)) && !d.asked { // it may have been created through another broker
 		d.asked, d.late = true, d.s.Topics.CatchUp(sc) != nil
 		t, code = d.metadataTopic(want)
 	}
@@ -194,6 +194,7 @@ func (d *topicFinder) autoCreate(name string) (*replica.Topic, Code) {
 		created, err := d.created.Topic(name)
 		return created, codeOf(err)
 	}
+	// Report the topic as unknown, not as denied, unless a successful catch-up has shown that it is not being created.
 	if _, pending := d.s.Topics.PendingID(name); pending || !d.asked || d.late {
 		return nil, codeUnknownTopicOrPartition
 	}
@@ -210,7 +211,7 @@ func describeTopic(sets *replicaSets, t *replica.Topic) kmsg.MetadataResponseTop
 		p.Partition, p.Leader, p.LeaderEpoch = int32(i), ref.Leader, ref.LeaderEpoch
 		switch {
 		case t.ReadOnly(p.Partition):
-			p.Leader = session.ControllerID(sets.live) // to be read from
+			p.Leader = session.ControllerID(sets.live) // consumers need some broker to read from
 			p.Replicas = sets.of(t, p.Partition, p.Leader)
 			p.ISR = p.Replicas[:1] // it takes no writes
 		case !sets.isLive(ref.Leader) || ref.Offline != "":

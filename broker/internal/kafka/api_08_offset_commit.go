@@ -21,10 +21,10 @@ import (
 
 // OffsetCommit (key 8), v2–10.
 //
-// Behavior: one record for all partitions of the request; answered when it is durable (rule 29). A member
-// of an older generation is refused; generation -1 is a commit outside group management. A topic that does not
-// exist is UNKNOWN_TOPIC_OR_PARTITION: what was kept for it would be found by the next topic of that name. So is a
-// partition that the topic does not have. In a cluster a request that names topics (below v10) waits until the broker
+// Behavior: one record for all partitions of the request; answered when it is durable (rule 29). A member of an older
+// generation is refused; generation -1 is a commit outside group management. A topic that does not exist is
+// UNKNOWN_TOPIC_OR_PARTITION: an offset stored for it would apply to the next topic of that name. A partition that the
+// topic does not have gets the same error. In a cluster a request that names topics (below v10) waits until the broker
 // knows which topic has the name now.
 //
 // Version notes: v2–4 retention time (ignored below feature level 4, which cannot store it); v6 leader epoch; v7 static
@@ -100,8 +100,10 @@ func (s *Server) resolveOffsets(sc *host.Scope, c *call, req *kmsg.OffsetCommitR
 	topics []kmsg.OffsetCommitResponseTopic, offsets []group.Offset, asked []*kmsg.OffsetCommitResponseTopicPartition,
 ) {
 	byID := req.Version >= 10
-	// In a cluster a name may be another topic's by now, and what is kept for the one before is not found.
+	// In a cluster the topic may have been deleted and created again, and an offset stored under the old topic's id would
+	// never be found. So a request by name catches up with the controllers first.
 	stale := !byID && c.catchUp(s, sc) != nil
+	// late means that the request has had its one attempt to catch up.
 	late, expires := !byID, s.offsetExpiry(req)
 	topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -112,7 +114,7 @@ func (s *Server) resolveOffsets(sc *host.Scope, c *call, req *kmsg.OffsetCommitR
 		t, code := s.commitsTo(rt, byID)
 		unseen := code == codeUnknownTopicOrPartition || code == codeUnknownTopicID || code == codeNone && lacks(t, rt)
 		if !late && unseen {
-			late = true // another broker may have said that it is there
+			late = true // another broker may have told the client that the topic or partition exists
 			if s.Topics.CatchUp(sc) == nil {
 				t, code = s.commitsTo(rt, byID)
 			}
@@ -145,16 +147,17 @@ func (s *Server) resolveOffsets(sc *host.Scope, c *call, req *kmsg.OffsetCommitR
 	return topics, offsets, asked
 }
 
-// offsetExpiry is the value of group.Offset.Expires for the offsets of a request.
+// offsetExpiry returns group.Offset.Expires for the offsets of a request, in Unix milliseconds. It is 0 if the request
+// has no retention time of its own, or the feature level cannot store one.
 func (s *Server) offsetExpiry(req *kmsg.OffsetCommitRequest) int64 {
 	if req.Version > 4 || req.RetentionTimeMillis == -1 || !s.Member.HasLevel(metadata.LevelElastic) {
 		return 0
 	}
 	now := s.h.Wall().UnixMilli()
-	return max(1, now+min(req.RetentionTimeMillis, math.MaxInt64-1-now)) // the last value is for remoting groups
+	return max(1, now+min(req.RetentionTimeMillis, math.MaxInt64-1-now)) // MaxInt64 is for RocketMQ remoting groups
 }
 
-// commitsTo is the topic that a request commits offsets of, if it is there.
+// commitsTo finds the topic whose offsets rt commits.
 func (s *Server) commitsTo(rt *kmsg.OffsetCommitRequestTopic, byID bool) (*replica.Topic, Code) {
 	if !byID && rt.Topic == "" {
 		return nil, codeInvalidTopic

@@ -72,7 +72,8 @@ func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {
 	return encode(c, resp), nil
 }
 
-// ensureCoordinatorTopic creates an internal topic if necessary. Only a final error has a text.
+// ensureCoordinatorTopic creates an internal topic if necessary. It returns a text only with an error that the client
+// should not retry.
 func ensureCoordinatorTopic(s *Server, sc *host.Scope, name string) (code Code, text string) {
 	sc, cancel := s.within(sc, 0)
 	defer cancel()

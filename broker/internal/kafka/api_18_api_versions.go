@@ -10,19 +10,22 @@ import (
 
 // ApiVersions (key 18), v0–5.
 //
-// Behavior: lists exactly the ranges of [apis]. The response header is always v0, whatever the request's
-// version (KIP-511). An unsupported request version is answered in v0 encoding with UNSUPPORTED_VERSION
-// and the whole list, so that the client can come again; see unsupportedAPIVersions.
+// Behavior: lists exactly the ranges of [apis]. The response header is always v0, whatever the request's version
+// (KIP-511). An unsupported request version is answered in v0 encoding with UNSUPPORTED_VERSION and the whole list, so
+// that the client can retry with a supported version; see unsupportedAPIVersions.
 //
-// Version notes: v3 client software name and version, which Kafka validates, and features; v5 the cluster and node
-// that the client means to reach (KIP-1242), which are REBOOTSTRAP_REQUIRED if they are not this broker's.
+// Version notes: v3 client software name and version, which Kafka validates, and features; v5 the cluster and node that
+// the client means to reach (KIP-1242), with the error REBOOTSTRAP_REQUIRED if they are not this broker's.
 func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ApiVersionsRequest)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	named := softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)
 	switch {
+	// From v3 on, the software name and version must be well formed. The cluster id and the node id must be given together
+	// or not at all; they are nil and -1 when absent, as they always are below v5.
 	case c.version >= 3 && !named, (req.ClusterID == nil) != (req.NodeID == -1):
 		resp.ErrorCode = int16(codeInvalidRequest)
+	// The client meant to reach another cluster or node. With zone routing it may know this broker by a second id.
 	case req.ClusterID != nil && (*req.ClusterID != s.Member.ClusterID.Base64() || req.NodeID != addressedID(s, c)):
 		resp.ErrorCode = int16(codeRebootstrapRequired)
 	default:
@@ -35,6 +38,7 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	return encode(c, resp), nil
 }
 
+// softwareName is Kafka's pattern for both the name and the version of a client's software.
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$`)
 
 func (s *Server) fillAPIVersions(resp *kmsg.ApiVersionsResponse) {

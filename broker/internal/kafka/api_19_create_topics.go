@@ -18,14 +18,14 @@ import (
 
 // CreateTopics (key 19), v2–7.
 //
-// Behavior: one result a topic. -1 partitions means the default; a replication factor of -1 or from 1 on is
-// taken, because the object store and not a number of brokers keeps the data. With replica assignments, the first
-// available replica of each partition leads it, and the partition is pinned there.
-// An unknown setting is INVALID_CONFIG. After success Metadata shows the topic at once. validate_only
-// checks everything and creates nothing. The topics are created concurrently, for timeout_ms: what is not done by
-// then is REQUEST_TIMED_OUT. More than admin.CreatedTopicsMax topics are all POLICY_VIOLATION, as in Kafka.
+// Behavior: one result per topic. -1 partitions means the default. A replication factor of -1, or any of at least 1, is
+// accepted, because the object store keeps the data, not a number of brokers. With replica assignments, the first
+// available replica of each partition leads it, and the partition is pinned there. An unknown setting is
+// INVALID_CONFIG. After success Metadata shows the topic at once. validate_only checks everything and creates nothing.
+// The topics are created concurrently, for timeout_ms: what is not done by then is REQUEST_TIMED_OUT. More than
+// admin.CreatedTopicsMax topics are all POLICY_VIOLATION, as in Kafka.
 //
-// Version notes: v4 defaults by -1; v5 the answer echoes settings; v7 topic id.
+// Version notes: v4 allows -1 for the defaults; v5 the answer echoes settings; v7 topic id.
 func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.CreateTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
@@ -61,8 +61,8 @@ func handleCreateTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 // echoedSettingsBytes is the memory that the settings of one topic take in a response.
 const echoedSettingsBytes = 4 << 10
 
-// echoSettings lists the settings of each created topic. A list costs more than the rest of a creation, so consecutive
-// topics with the same overrides share one.
+// echoSettings lists the settings of each created topic. Building a list costs more than the rest of a creation, so
+// consecutive topics with the same overrides share one.
 func echoSettings(
 	topics []kmsg.CreateTopicsResponseTopic, overrides []topicconfig.Overrides, cluster *clustersettings.Effective,
 ) {

@@ -11,11 +11,11 @@ import (
 
 // DeleteTopics (key 20), v1–6.
 //
-// Behavior: MarkDeleting, then every owner stops appending and confirms, then the topic and its streams
-// leave metadata, and only then the answer (PROTOCOL rule 37). Its objects become garbage as their last
-// live entries go; their bytes follow in the background. All topics of the request are marked concurrently, and
-// then waited for, until timeout_ms; one that is not gone by then is REQUEST_TIMED_OUT, and goes.
-// A topic that is named twice is INVALID_REQUEST and stays. Without delete.topic.enable, every topic is refused.
+// Behavior: the topic is marked as deleting, every leader stops appending and confirms that, and the topic and its
+// streams leave metadata. Only then is the answer sent (PROTOCOL rule 37). Objects that have no live entries left are
+// deleted in the background. All topics of the request are marked concurrently, and then waited for, until timeout_ms;
+// one that is not gone by then is REQUEST_TIMED_OUT, but its deletion continues. A topic that is named twice is
+// INVALID_REQUEST and stays. Without delete.topic.enable, every topic is refused.
 //
 // Version notes: v3 TOPIC_DELETION_DISABLED in place of INVALID_REQUEST; v5 error message; v6 topic ids.
 func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -26,7 +26,8 @@ func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	sc, cancel := s.within(sc, req.TimeoutMillis)
 	defer cancel()
-	unsure := s.Admin.CatchUp(sc) != nil  // without it what is found is deleted, and what is not may be there
+	// If the catch-up fails, known topics are still deleted, but an unknown one may exist and is REQUEST_TIMED_OUT.
+	unsure := s.Admin.CatchUp(sc) != nil
 	for _, name := range req.TopicNames { // below v6
 		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
 	}
@@ -44,6 +45,7 @@ func handleDeleteTopics(s *Server, sc *host.Scope, c *call) (reply, error) {
 	}
 	target := func(d *deletion) topicRef { return d.target }
 	spelling := func(t *kmsg.DeleteTopicsRequestTopic) topicRef { return refOf(t.Topic, t.TopicID) }
+	// count says how often the request means each topic, and spelled how often it uses the very same name or id.
 	count, spelled := occurrences(resolved, target), occurrences(req.Topics, spelling)
 	resolved = once(resolved, target)
 	resp.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(resolved))
@@ -104,7 +106,7 @@ type deletion struct {
 	target topicRef
 }
 
-// markRequested marks one topic of the request for deletion, and returns the index of that.
+// markRequested marks one topic of the request for deletion, and returns its result and the metadata index of the mark.
 func (s *Server) markRequested(
 	sc *host.Scope, by *access.Client, name string, id [16]byte, byID bool,
 ) (kmsg.DeleteTopicsResponseTopic, uint64) {

@@ -78,7 +78,8 @@ func addPartitionsToTxn(
 	return topics
 }
 
-// resolveTxnPartitions returns the valid partitions of want, and for every partition its code if some are invalid.
+// resolveTxnPartitions returns the valid partitions of want, and a code for every partition. The codes are the response
+// if any partition is invalid, so a valid one has OPERATION_NOT_ATTEMPTED.
 func resolveTxnPartitions(
 	s *Server, version int16, want *kmsg.AddPartitionsToTxnRequestTransaction,
 ) (valid []txn.Partition, codes []Code) {

@@ -46,7 +46,8 @@ func handleTxnOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	return encode(c, resp), nil
 }
 
-// plainCommit returns the OffsetCommit request that has the same offsets as req.
+// plainCommit returns the OffsetCommit request that has the same offsets as req. Its version is one with the same
+// fields: 10 has topic ids, 9 leader epochs, and 5 neither.
 func plainCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	plain := &kmsg.OffsetCommitRequest{Version: 9}
 	if req.Version >= 6 {

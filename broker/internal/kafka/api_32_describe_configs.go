@@ -70,7 +70,7 @@ func handleDescribeConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	return encode(c, resp), nil
 }
 
-// wanted: a list of names that is null or empty asks for all.
+// wanted reports whether a request for names includes name. A null or empty list asks for all.
 func wanted(names []string, name string) bool {
 	if len(names) == 0 {
 		return true

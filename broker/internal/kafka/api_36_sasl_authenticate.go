@@ -25,7 +25,7 @@ var errNoHandshake = errors.New("SaslAuthenticate must follow a successful SaslH
 
 func saslFailure(c *call, code Code, err error) reply {
 	if errors.Is(err, sasl.ErrCredentials) {
-		err = sasl.ErrCredentials
+		err = sasl.ErrCredentials // the client is not told why its credentials were rejected
 	}
 	resp := c.req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	resp.ErrorCode, resp.ErrorMessage = int16(code), kmsg.StringPtr("Authentication failed: "+err.Error())

@@ -37,7 +37,7 @@ func handleCreateDelegationToken(s *Server, _ *host.Scope, c *call) (reply, erro
 		code = codeTokenAuthFailed
 	}
 	resp.ErrorCode = int16(code)
-	if code != codeTokenAuthDisabled { // Kafka's controller sends that one, and leaves these 0
+	if code != codeTokenAuthDisabled { // in Kafka the controller sends that code, and leaves the timestamps 0
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
 	}
 	return encode(c, resp), nil

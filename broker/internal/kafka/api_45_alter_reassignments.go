@@ -11,10 +11,10 @@ import (
 //
 // Behavior: to reassign a partition is to move it to the first broker named, because the object store keeps the data.
 // The others must be registered and distinct, and are only stored for Metadata to report. A first broker that cannot
-// take the partition is INVALID_REPLICA_ASSIGNMENT. A move that has begun is not turned around: another target is
-// REASSIGNMENT_IN_PROGRESS, and so is null, which would cancel it; null without one is NO_REASSIGNMENT_IN_PROGRESS.
-// The owner itself is no move. The answer leaves when the move has begun; ListPartitionReassignments tells when it is
-// over.
+// take the partition is INVALID_REPLICA_ASSIGNMENT. A move that has begun cannot be changed: another target is
+// REASSIGNMENT_IN_PROGRESS, and so is a null list, which would cancel it. A null list without a move is
+// NO_REASSIGNMENT_IN_PROGRESS. Naming the current leader moves nothing. The answer is sent when the move has begun;
+// ListPartitionReassignments tells when it is over.
 //
 // Version notes: v1 whether the number of replicas may change (KIP-860); if not, a list of another length is
 // INVALID_REPLICATION_FACTOR.
@@ -24,7 +24,7 @@ func handleAlterReassignments(s *Server, sc *host.Scope, c *call) (reply, error)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	sc, cancel := s.within(sc, req.TimeoutMillis)
 	defer cancel()
-	// What is asked for may have been made through another broker a moment ago.
+	// The topics may have been created through another broker a moment ago.
 	late := s.Admin.CatchUp(sc) != nil
 	var moves []requestedMove
 	for _, rt := range req.Topics {

@@ -15,7 +15,8 @@ import (
 // AlterClientQuotas (key 49), v0–1.
 //
 // Behavior: sets and removes quotas, all or none for each entity. An entity that is named twice is INVALID_REQUEST and
-// stays unchanged. So is a quota that the broker does not enforce: controller_mutation_rate, and any for an IP address.
+// stays unchanged. A quota that the broker does not enforce is INVALID_REQUEST too: controller_mutation_rate, and any
+// for an IP address.
 func handleAlterClientQuotas(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.AlterClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)

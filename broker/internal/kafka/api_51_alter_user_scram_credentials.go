@@ -40,10 +40,10 @@ func handleAlterUserScramCredentials(s *Server, sc *host.Scope, c *call) (reply,
 
 var errUnknownMechanism = errors.New("unknown SCRAM mechanism")
 
-// AccessKeyTag is weir's own tagged field for access keys. In AlterUserScramCredentials, an upsertion that has it
-// creates a key, whose "ID SECRET" the result has in it, and a deletion deletes the key whose id it holds. Both have
-// mechanism 0, which older brokers refuse. If a DescribeUserScramCredentials request has it, each result lists the
-// user's keys in it, as lines of "ID CREATED_MILLIS".
+// AccessKeyTag is weir's own tagged field for access keys. In AlterUserScramCredentials, an upsertion with the field
+// creates a key, and the result's field holds "ID SECRET". A deletion with the field deletes the key whose id the field
+// holds. Both have mechanism 0, which older brokers refuse. If a DescribeUserScramCredentials request has the field,
+// each result's field lists the user's keys, as lines of "ID CREATED_MILLIS".
 const AccessKeyTag = 0x7766
 
 func accessKeyTag(tags *kmsg.Tags) (value string, found bool) {

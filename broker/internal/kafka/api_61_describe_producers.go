@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// describedProducersMax bounds the producers in one response, beyond its last partition.
+// describedProducersMax bounds the producers in one response. The partition that crosses it is still listed in full.
 const describedProducersMax = 1 << 20
 
 var errTooManyProducers = replica.Explain(replica.ErrPolicy,
@@ -65,7 +65,7 @@ func (s *Server) producersOf(sc *host.Scope, ref partitionRef, until host.Time) 
 	return nil, err
 }
 
-// machineOf returns the machine of a partition that is open here, of an internal topic too.
+// machineOf returns the replica.Machine (the state) of a partition that is open here, even if its topic is internal.
 func (s *Server) machineOf(sc *host.Scope, ref partitionRef, until host.Time) (replica.Machine, error) {
 	t, err := s.lookup(ref.topic, [16]byte{}, false)
 	if err != nil {

@@ -60,7 +60,7 @@ func describedConsumer(m *group.DescribedConsumer) kmsg.ConsumerGroupDescribeRes
 		Assignment: describedAssignment(m.Assignment), TargetAssignment: describedAssignment(m.Target),
 	}
 	if !m.Classic {
-		out.MemberType = 1
+		out.MemberType = 1 // the consumer protocol; 0 is the classic one
 	}
 	return out
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	shareFetchBytesMax = 8 << 20 // of one response, except for its first batch
-	acquireRecordLimit = 1
+	acquireRecordLimit = 1       // the acquire mode that never exceeds max_records (KIP-1206)
 )
 
 // ShareFetch (key 78), v1–2.

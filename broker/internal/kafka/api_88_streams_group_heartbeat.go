@@ -19,7 +19,8 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// Kafka's defaults for what clients need to report warm-up tasks, which its sticky assignor does not use either.
+// Kafka's defaults for the settings that clients need in order to report on warm-up tasks. weir assigns no such tasks,
+// and neither does Kafka's sticky assignor.
 const (
 	taskOffsetIntervalMs  = 60_000
 	acceptableRecoveryLag = 10_000
@@ -146,7 +147,7 @@ func admitStreamsJoin(
 }
 
 // createStreamsTopics creates a topology's internal topics as CreateTopics would, and returns what to add to the status
-// about a failure. A topic that is not done in time, or that another member has created, is none.
+// about a failure. A topic that is not done in time, or that another member has created, does not count as a failure.
 func createStreamsTopics(sc *host.Scope, sender permissions, topics []streamsgroup.InternalTopic) string {
 	var denied []string
 	for _, t := range topics {

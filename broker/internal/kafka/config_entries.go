@@ -52,7 +52,8 @@ func describeSetting(
 	return e
 }
 
-// appendBrokerLayers appends by precedence what the dynamic defaults, the flags and weir say about a broker setting.
+// appendBrokerLayers appends the values of a broker setting, highest precedence first: the dynamic default under its
+// name and aliases, the flag's value if that is not the default, and builtIn.
 func appendBrokerLayers(layers []configLayer, name, builtIn string, cluster *clustersettings.Effective) []configLayer {
 	addDynamic := func(name string) {
 		if v, ok := cluster.Dynamic.Get(name); ok {
@@ -118,7 +119,8 @@ func brokerConfigEntries(s *Server) (entries []configEntry) {
 	return entries
 }
 
-// describeBrokerSetting gives an alias the synonyms of its setting and, unless it is set itself, that one's value.
+// describeBrokerSetting describes a cluster-wide setting. An alias (another name for a setting) gets the synonyms of
+// that setting and, unless the alias is set itself, that setting's value.
 func describeBrokerSetting(s topicconfig.Setting, cluster *clustersettings.Effective) configEntry {
 	s.Synonym = s.Name
 	i := slices.IndexFunc(clustersettings.Aliases, func(a clustersettings.Alias) bool { return a.Name == s.Name })

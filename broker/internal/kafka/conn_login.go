@@ -23,7 +23,7 @@ var errLoginFailed = errors.New("broker: authentication failed")
 // saslSession is the SASL state of a connection. Only the reader task uses it.
 type saslSession struct {
 	mechanism sasl.Mechanism // empty until the first login succeeds
-	loginBy   host.Time      // bounds all reads until then, and is 0 afterwards
+	loginBy   host.Time      // the deadline of all reads until the first login succeeds; 0 afterwards
 	expires   host.Time      // 0 for never
 }
 
@@ -48,7 +48,8 @@ func (c *conn) identify() error {
 
 func (c *conn) usesSASL() bool { return c.client.Listener.Security.RequiresLogin() }
 
-// checkSession runs before a request with that key is read. It reports whether it consumed the request for a login.
+// checkSession runs before a request with that key is read. It runs a login if the connection has not logged in yet or
+// the request is a SaslHandshake, and then reports that it has consumed the request.
 func (c *conn) checkSession(key int16) (consumed bool, err error) {
 	switch {
 	case !c.usesSASL():
@@ -170,7 +171,7 @@ func (l *login) step(sc *host.Scope, message []byte) (response []byte, lifetime 
 	return response, session.Lifetime, nil
 }
 
-// respond queues a response. A failure ends the connection after it.
+// respond queues a response. If failure is not nil, the connection ends after that response.
 func (l *login) respond(call *call, r reply, failure error) error {
 	call.refused, call.done = r, true
 	if err := l.enqueue(call); err != nil || failure == nil {

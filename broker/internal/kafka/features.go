@@ -20,8 +20,8 @@ const (
 	keyStreamsGroupHeartbeat  = 88
 )
 
-// kafkaFeatures are Kafka's features. Each is supported if its API is served, and is at its highest level from a
-// feature level on.
+// kafkaFeatures are Kafka's features. Each is supported if the API with its key is served. It is finalized at max once
+// the cluster's feature level has reached from, and is 0 before.
 var kafkaFeatures = []struct {
 	name string
 	max  int16

@@ -9,7 +9,8 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// awaitPace delays a backlog reader's fetch until its turn. A request behind the fetch ends the wait.
+// awaitPace delays the fetch of a consumer that reads a backlog until the broker's pacer, which limits the bandwidth of
+// such consumers, lets it continue. The wait ends early if a request other than a Fetch arrives or the broker drains.
 func (c *conn) awaitPace(sc *host.Scope) (err error) {
 	h, until := c.srv.h, c.pace.ResumeAt()
 	if until == 0 || h.Now() >= until {
@@ -37,8 +38,9 @@ type servedPartition struct {
 	partition int32
 }
 
-// next returns the position of the partition after p among all of req, or 0 if req lacks p. A paced response is filled
-// from there: it may have room for one partition only, and a client that keeps its order would starve the others.
+// next returns the index of the partition after p, counting through all topics of req, or 0 if req lacks p. A paced
+// response is filled from there: it may have room for one partition only, so a client that always lists its partitions
+// in the same order would otherwise get records of the first one alone.
 func (p servedPartition) next(req *kmsg.FetchRequest) (position int) {
 	for i := range req.Topics {
 		t := &req.Topics[i]

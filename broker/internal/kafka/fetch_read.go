@@ -16,7 +16,7 @@ import (
 // fetchReplicaState is the first version that has the replica id in ReplicaState.
 const fetchReplicaState = 15
 
-// maxBytes is the request's limit within the broker's.
+// maxBytes returns the request's limit on the response size, capped by the broker's fetch.max.bytes.
 func (f *fetchCall) maxBytes() int {
 	limit := f.srv.Topics.AppliedSettings().Int(clustersettings.FetchBytes)
 	if f.req.MaxBytes <= 0 {
@@ -36,6 +36,7 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 	f.wanted = 0
 	budget := min(f.maxBytes(), f.srv.Partitions.FetchBudget())
 	first := 0
+	// If pacing limits the response, begin after the partition at which the previous response ended, and wrap around.
 	if paced := max(f.c.conn.pacedBytes(len(parts)), int(f.req.MinBytes)); paced < budget {
 		budget, first = paced, f.c.conn.served.next(f.req)
 	}
@@ -62,7 +63,8 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 	return err
 }
 
-// gatherRange reads the partitions at the positions [from, to) among all of the request.
+// gatherRange reads the partitions with the indexes [from, to), counting through all topics of the request. budget is
+// the limit for the whole response.
 func (f *fetchCall) gatherRange(sc *host.Scope, from, to, budget int) error {
 	for i := 0; i < len(f.req.Topics) && to > 0; i++ {
 		rt := &f.req.Topics[i]
@@ -97,7 +99,8 @@ func (f *fetchCall) findTopic(rt *kmsg.FetchRequestTopic) (*replica.Topic, Code)
 	return f.srv.find(rt.Topic, rt.TopicID, byID)
 }
 
-// fetchPart answers for one partition with at most budget bytes, but one batch if nothing was found yet.
+// fetchPart fills in the result for one partition, with at most budget bytes of records. While the response is empty,
+// the first batch may exceed that (KIP-74). code is the outcome of looking up the topic.
 func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want *kmsg.FetchRequestTopicPartition,
 	out *fetchedPart, budget int) error {
 	out.partition = want.Partition
@@ -110,6 +113,7 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 		Partition: want.Partition, LeaderEpoch: -1, Offset: want.FetchOffset,
 		MaxBytes: min(f.c.conn.partitionBytes(want.PartitionMaxBytes), budget), Strict: f.bytes > 0,
 		Committed: f.req.IsolationLevel == readCommitted,
+		// Only watermarks if the response has records and is full or short of memory, or if a batch awaits memory.
 		NoRecords: (budget <= 0 || f.cut) && f.bytes > 0 || f.wanted > 0,
 	}
 	if f.version >= 9 {
@@ -118,6 +122,7 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 	got, err := f.fetch.Read(t, &read)
 	out.highWatermark, out.lastStable, out.logStart = got.HighWatermark, got.LastStable, got.LogStart
 	if err != nil {
+		// A partition that is moving does not end the long poll, which waits briefly to learn the next leader.
 		out.code, f.failed = codeOf(err), f.failed || !errors.Is(err, replica.ErrMoving)
 		return sc.Err()
 	}
@@ -129,7 +134,8 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 		out.aborted = []partition.Aborted{}
 	}
 	f.skipped = f.skipped || got.Truncated && out.size == 0
-	// As in Kafka, a partition counts with what it has, up to its limit, even if whole batches do not fill that.
+	// As in Kafka, a partition that has more records than were returned counts towards min_bytes with its whole limit,
+	// even if whole batches do not fill that limit.
 	if f.available += out.size; got.Truncated {
 		f.available += max(0, int(want.PartitionMaxBytes)-out.size)
 	}

@@ -28,9 +28,9 @@ type sessionPartition struct {
 	offset      int64
 	maxBytes    int32
 	leaderEpoch int32
-	reported    watermarks
-	current     bool // reported is valid: the client has had a response, and the latest was no error
-	forgotten   bool
+	reported    watermarks // as of the latest response
+	current     bool       // reported is valid: the client has had a response, and the latest was no error
+	forgotten   bool       // the client has dropped the partition; forget removes it from order
 }
 
 type watermarks struct{ high, lastStable, logStart int64 }
@@ -44,8 +44,8 @@ type watermarks struct{ high, lastStable, logStart int64 }
 // never reads.
 type incrementalSession struct {
 	slot  sessionSlot // guarded by the cache's mutex
-	byID  bool
-	owner string // the principal that opened it; for any other it does not exist
+	byID  bool        // its requests name topics by id
+	owner string      // the principal that opened it; for any other it does not exist
 
 	mu    host.Mutex // guards the fields below; taken before the cache's
 	epoch int32      // of the next request
@@ -71,7 +71,7 @@ func (s *incrementalSession) update(req *kmsg.FetchRequest) {
 	if req.SessionEpoch != openSessionEpoch && len(req.ForgottenTopics) > 0 {
 		s.forget(req.ForgottenTopics)
 	}
-	s.epoch = s.epoch%math.MaxInt32 + 1
+	s.epoch = s.epoch%math.MaxInt32 + 1 // wraps from MaxInt32 to 1, because 0 opens a session
 }
 
 func (s *incrementalSession) forget(topics []kmsg.FetchRequestForgottenTopic) {

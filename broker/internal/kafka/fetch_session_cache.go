@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// sessionEvictAfter is Kafka's default.
+	// sessionEvictAfter is how long a session must be unused before it may be evicted. It is Kafka's default.
 	sessionEvictAfter = 2 * time.Minute
-	// memoryPerSessionPartition is the request memory for which the cache may hold one partition.
+	// memoryPerSessionPartition sizes the cache: it may hold one partition for every so many bytes of request memory.
 	memoryPerSessionPartition = 1 << 10
-	// sessionPartitionBytes is about what that partition takes of the client memory.
+	// sessionPartitionBytes is about what a cached partition takes of the client memory.
 	sessionPartitionBytes = 200
-	// sessionTopicNameMax is the longest valid topic name. A session stores no longer one.
+	// sessionTopicNameMax is the longest valid topic name. A request with a longer name gets no session.
 	sessionTopicNameMax = 249
 	// sessionFetchesMax bounds a session's concurrent fetches, each of which copies all its partitions. A client has one,
 	// and perhaps another on a connection that it has abandoned.
@@ -56,7 +56,7 @@ type sessionSlot struct {
 	fetches    int // in progress
 }
 
-// sessionUse is the part that a session has in one request. The zero value is a sessionless fetch.
+// sessionUse is the session that one request uses. The zero value is a sessionless fetch.
 type sessionUse struct {
 	session *incrementalSession
 	epoch   int32 // of the session after the request
@@ -104,7 +104,8 @@ func (c *sessionCache) begin(req *kmsg.FetchRequest, principal string, n tenant.
 	return sessionUse{s, s.epoch}, codeNone
 }
 
-// enter counts a fetch until leave. It removes a session that has too many, and reports false.
+// enter counts a fetch of s as in progress until leave. If s has sessionFetchesMax fetches already, enter removes the
+// session and reports false.
 func (c *sessionCache) enter(s *incrementalSession) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,6 +210,7 @@ func (c *sessionCache) makeRoomLocked(n tenant.Namespace, sessions, partitions i
 	if sessions > maxSessions || partitions > maxPartitions {
 		return false
 	}
+	// A tenant (n is not empty) that grows must also stay within its part of what is free.
 	fits := func(more, free, held int) bool {
 		return more <= free && (n == "" || more <= 0 || int64(more) <= clientmem.TenantPart(int64(free), int64(held)))
 	}

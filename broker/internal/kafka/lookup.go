@@ -5,7 +5,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 )
 
-// lookup finds a topic by id where the request's version names topics so, else by name.
+// lookup finds a topic by id if byID is set, and otherwise by name. A topic that is being deleted is unknown.
 func (s *Server) lookup(name string, id [16]byte, byID bool) (*replica.Topic, error) {
 	if byID {
 		if t := s.Topics.ByID(id); t != nil && !t.Deleting {
@@ -34,8 +34,8 @@ func findWritable(sender permissions, name string, id [16]byte, byID bool) (*rep
 	return t, code
 }
 
-// findReadable finds a topic whose records the sender may read. An internal topic of records holds those of every
-// user, so an ACL on all topics is not enough for it.
+// findReadable finds a topic whose records the sender may read. A topic that only brokers write holds records of every
+// user, so reading it also needs ClusterAction; an ACL on all topics is not enough.
 func findReadable(sender permissions, name string, id [16]byte, byID bool) (*replica.Topic, Code) {
 	t, code := sender.findTopic(acl.Read, name, id, byID)
 	if t != nil && t.BrokerOnly() && sender.check(acl.ClusterAction, acl.Cluster, acl.ClusterName) != codeNone {

@@ -23,7 +23,7 @@ type callMeter struct {
 
 	throttle       *throttle // nil if the cluster has no quotas
 	limits         quota.Limits
-	throttledUntil host.Time // 0 within quota
+	throttledUntil host.Time // when the latest of its overdrawn quotas is paid off; 0 if none is overdrawn
 	throttledBy    quota.Kind
 	refused        bool // over its quota: it is not charged, and no records are appended or returned
 	hasTurn        bool // a fetch that is served even if its quota is overdrawn

@@ -24,8 +24,8 @@ var denialCodes = [...]Code{
 // principal returns the authenticated principal of the request's connection, such as "User:alice".
 func (c *call) principal() string { return c.identity.Principal }
 
-// permissions is what the sender of a request may do, in Kafka's error codes. Obtaining it and asking it take no lock
-// and do not allocate.
+// permissions is what the sender of a request may do, in Kafka's error codes. Neither permissionsOf nor a query takes a
+// lock or allocates.
 type permissions struct {
 	access.Permissions
 	s      *Server

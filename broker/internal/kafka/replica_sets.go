@@ -89,8 +89,9 @@ func (r *replicaSets) fill(list []int32, factor int) []int32 {
 	return list
 }
 
-// successors yields all live brokers, one from each rack in turn. It starts at the leader's rack and at the leader's
-// place in each, so that replicas are spread as evenly as leaders are. With oneRack it yields only that rack.
+// successors yields all live brokers, one from each rack in turn. It starts at the leader's rack and in each rack at
+// the index that the leader has in its own, so that replicas are spread as evenly as leaders are. With oneRack it
+// yields only that rack.
 func (r *replicaSets) successors(leader int32) iter.Seq[int32] {
 	zones := r.byZone()
 	firstZone, place, longest := 0, 0, 0
@@ -142,7 +143,8 @@ func changesFactor(t *replica.Topic, n int32, replicas []int32) bool {
 	return len(replicas) != factor
 }
 
-// storeReplicaLists stores the lists of the reassignments that have succeeded in resp, and fails those if it cannot.
+// storeReplicaLists stores the replica list of each reassignment that resp reports as successful. If storing fails, it
+// puts the error in those results.
 func storeReplicaLists(
 	s *Server, sc *host.Scope, req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse,
 ) {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// field is one of a request's, or several that have a fixed size together.
+// field describes the wire format of one field of a request, or of a run of fixed-size fields.
 type field struct {
 	kind byte    // s: string, b: bytes, [: list of structures, (: list of single values, ?: nullable structure, 0: fixed
 	size int     // of a fixed-size field
@@ -28,8 +28,8 @@ func laidOut(apis []api) []api {
 	return apis
 }
 
-// structLayout returns the untagged fields of v, a structure within req that holds default values. It takes a directly
-// nested structure for a tagged field; TestEveryRequestIsCheckedToItsEnd fails for an API where that is wrong.
+// structLayout returns the untagged fields of v, a structure within req that holds default values. It assumes that a
+// directly nested structure is a tagged field; TestEveryRequestIsCheckedToItsEnd fails for an API where that is wrong.
 func structLayout(req kmsg.Request, v reflect.Value) (fields []field) {
 	for i := range v.NumField() {
 		isVersion := i == 0 && v.Type() == reflect.TypeOf(req).Elem()

@@ -11,7 +11,8 @@ import (
 const (
 	requestOverhead = 768
 	elementOverhead = 384 // for each topic, partition or other element of a list
-	// exemptOverheadMax is what a request other than a fetch may take as part of its connection: about 2,700 elements.
+	// exemptOverheadMax is the most overhead that goes uncharged for a request, other than a fetch, that is alone on its
+	// connection: about 2,700 elements.
 	exemptOverheadMax = 1 << 20
 )
 
@@ -37,8 +38,8 @@ func (c *conn) awaitRoom(key int16, size int64) error {
 func (c *call) acquireMemory(size, elements int) error {
 	conn := c.conn
 	overhead := requestOverhead + elements*elementOverhead
-	// One request counts as part of its connection, or idle long polls would fill the request memory. A Produce
-	// request does not, because its state can outlive its response.
+	// The overhead of a request that is alone on its connection is normally not charged, or idle long polls would fill the
+	// request memory. That of a Produce request always is, because its state can outlive its response.
 	if c.key != int16(kmsg.Produce) && conn.client.Pipeline.Empty() {
 		overhead = c.loneOverhead(size, overhead)
 	}
@@ -53,8 +54,9 @@ func (c *call) acquireMemory(size, elements int) error {
 	return nil
 }
 
-// loneOverhead returns what is charged of the overhead of a request that is alone on its connection. Such a request may
-// use the reserve of the request memory, so many elements must not get it more of that than many bytes would.
+// loneOverhead returns how much overhead to charge to a request that is alone on its connection: none for a fetch, or
+// up to exemptOverheadMax. Such a request may use the reserve of the request memory, so size and overhead together are
+// capped at the largest request size. Many elements then get no more of the reserve than many bytes would.
 func (c *call) loneOverhead(size, overhead int) int {
 	if c.isFetch() || overhead <= exemptOverheadMax {
 		return 0

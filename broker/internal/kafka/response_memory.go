@@ -10,23 +10,24 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 )
 
-// A small request can ask for a response as large as the broker's state. Its handler reserves outbound memory before
-// it builds that response, so that a burst of such requests takes turns. Fetch and ShareFetch have rules of their own.
+// A small request can ask for a response as large as the broker's state. Its handler reserves outbound memory (the
+// broker's budget for responses that are being sent) before it builds that response, so that a burst of such requests
+// takes turns. Fetch and ShareFetch have rules of their own.
 
 const (
-	// unchargedMax is up to which size a response counts as part of its connection.
+	// unchargedMax is the size up to which a response needs no outbound memory.
 	unchargedMax = 64 << 10
 	// reserveWaitMax is the default request timeout of clients, which have given up by then.
 	reserveWaitMax = 30 * time.Second
 	// responseCopies is how often the contents of a response exist at once: as structures, encoded, and in the buffer
 	// that the encoding has outgrown or in the copy that authorization amends.
 	responseCopies = 3
-	// entryBytes is all of that for a partition or a similar entry of a list, without its names.
+	// entryBytes is the memory of all those copies for one partition or a similar entry of a list, without its names.
 	entryBytes = 256
 	// nameListBytes is for a name in a list that grows by doubling.
 	nameListBytes = 32
-	// unknownTotal is the size to which a large response may grow when it is built piece by piece. It keeps those
-	// that wait for more out of the room for small transfers.
+	// unknownTotal is the final size that is announced for a large response that is built piece by piece. It keeps such a
+	// response, while it waits for more memory, out of the part that is set aside for small transfers.
 	unknownTotal = math.MaxInt32
 )
 
@@ -69,7 +70,7 @@ func (c *call) tryReserve(bytes int) bool {
 func reserveFor[T any](c *call, part *T) error { return c.reserve(responseBytes(part)) }
 
 // buildReserved is for a part of a response whose size is known only once it is built. If there is no room for the
-// part, it drops it, waits, and builds it again. So build must change nothing.
+// part, buildReserved drops the part, waits for memory, and builds it again. So build must change nothing.
 func buildReserved[T any](c *call, build func() T) (T, error) {
 	var none T
 	part := build()
@@ -84,14 +85,14 @@ func buildReserved[T any](c *call, build func() T) (T, error) {
 	return build(), nil
 }
 
-// listing is a copy of all that a broker has of one kind, or the error that stands for it.
+// listing is a copy of all the broker's entries of one kind, such as its groups, or the error that prevented the copy.
 type listing[T any] struct {
 	entries []T
 	code    Code
 }
 
-// listReserved is buildReserved for a listing. Listings are copied one at a time, because many tasks could
-// otherwise each have most of one.
+// listReserved is buildReserved for a listing. Listings are copied one at a time, because many tasks could otherwise
+// each hold most of a copy that is not charged yet.
 func listReserved[T any](c *call, list func() ([]T, error)) (listing[T], error) {
 	turn := &c.conn.srv.listingTurn
 	return buildReserved(c, func() listing[T] {

@@ -14,6 +14,11 @@ import (
 	"github.com/weirmq/weir/internal/zone"
 )
 
+// This file is the Kafka side of zone routing, which keeps a client's traffic in its zone. For a broker in another
+// zone, the client is given the address of an entry broker in its own, which relays the connection through a tunnel. A
+// fallback is an extra broker in a Metadata response, with the id zone.FallbackIDBase plus a real broker's id and that
+// broker's direct address.
+
 const (
 	// A consumer has one fetch in flight for each broker, and a tunnel makes its round trip about tunnelSlowdown times
 	// as long. So its responses have to be larger for the same throughput.
@@ -37,7 +42,8 @@ func (c *call) clientZone() string {
 	return c.conn.client.Zone()
 }
 
-// onFallback reports whether the client takes this broker for another one, which lists no partitions or groups.
+// onFallback reports whether the client knows this broker by its fallback id. The client then takes it for a separate
+// broker, so it must list no partitions or groups.
 func (c *call) onFallback() bool { return c.conn != nil && c.conn.client.OnFallback() }
 
 // addressedID returns the id by which the call's client knows this broker.
@@ -97,8 +103,9 @@ func carriesRecords(key int16) bool {
 	return key == int16(kmsg.Produce) || key == keyFetch || key == int16(kmsg.ShareFetch)
 }
 
-// checkRoute runs after a request that carriesRecords has been queued. Java's client keeps an open connection
-// whatever address it is given later.
+// checkRoute returns errRerouted once a direct connection has had a zone route for long enough. The broker has to close
+// the connection, because Java's client keeps an open one whatever address it is given later. It runs after a request
+// that carriesRecords has been queued.
 func (c *conn) checkRoute(now host.Time) error {
 	router := c.srv.Router
 	switch {
@@ -123,7 +130,8 @@ func (c *conn) writev(bufs [][]byte) (int64, error) {
 	return c.nc.Writev(bufs)
 }
 
-// partitionBytes returns the limit for a partition of which a Fetch asks so many bytes.
+// partitionBytes returns the byte limit for one partition of a Fetch: what the client asked for, but at least
+// tunnelPartitionBytes through a tunnel.
 func (c *conn) partitionBytes(asked int32) int {
 	if c.tunnel != nil && asked > 0 {
 		return max(int(asked), tunnelPartitionBytes)
@@ -131,7 +139,7 @@ func (c *conn) partitionBytes(asked int32) int {
 	return int(asked)
 }
 
-// pacedBytes returns the size of a backlog reader's next response.
+// pacedBytes returns the most bytes that pacing allows in the connection's next Fetch response.
 func (c *conn) pacedBytes(partitions int) int {
 	budget := c.pace.Budget(partitions)
 	if c.tunnel != nil {

@@ -37,7 +37,7 @@ var (
 	errShareLevel   = errors.New(session.NeedsLevel("a share group", metadata.LevelTransactions))
 )
 
-// shareErrorCodes comes before errorCodes. The texts of its errors are meant for clients.
+// shareErrorCodes is searched before errorCodes. The texts of its errors are meant for clients.
 var shareErrorCodes = []struct {
 	err  error
 	code Code
@@ -88,6 +88,7 @@ func (s *Server) shareSession(c *call, group, member *string, req share.SessionR
 		// Any client that may describe the group sees its member ids, so sessions and locks belong to the principal too.
 		req.Member = strconv.Quote(principal) + *member
 	} else if strings.HasPrefix(*member, `"`) {
+		// An anonymous client must not be able to spell the quoted principal of another client.
 		req.Member = `""` + *member
 	}
 	return s.Shares.Session(&req)
@@ -122,6 +123,7 @@ func (x *shareAcks) add(key delivery.Key, first, last int64, types []int8) {
 			a.Err = invalidShareRequest("acknowledgement type %d is not allowed in this request", t)
 			return
 		}
+		// A single type covers all offsets from first to last. Otherwise type j covers the one offset first+j.
 		r := queue.Range{Start: first + int64(j), End: last + 1 - int64(len(types)-1-j)}
 		if n := len(a.Acks); j > 0 && a.Acks[n-1].Outcome == ackOutcomes[t] {
 			a.Acks[n-1].End = r.End
@@ -164,8 +166,8 @@ func (h hint) fields() (int32, int32) {
 	return h.leader, h.epoch
 }
 
-// groupByTopic calls add with the position of each key's topic in the response, which is new if it equals the number
-// of topics so far.
+// groupByTopic calls add for each key, with the position of the key's topic in the response and the key's index. Topics
+// are numbered in order of first appearance, so a position equal to the number of topics so far means a new topic.
 func groupByTopic(keys []delivery.Key, add func(topic, i int)) {
 	positions := map[[16]byte]int{}
 	for i, key := range keys {

@@ -31,7 +31,8 @@ func (l *groupLimit) init(h host.Host) {
 	l.turn.Init(h, 1)
 }
 
-// withinGroupLimit makes a request that would create one group too many POLICY_VIOLATION.
+// withinGroupLimit wraps a handler, so that a request that would take a tenant over its limit of groups fails with
+// POLICY_VIOLATION.
 func withinGroupLimit(handler finish) finish {
 	return func(s *Server, sc *host.Scope, c *call) (reply, error) {
 		t := c.identity.Tenant()

@@ -13,8 +13,9 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// A tenant's request gets stored names before it is authorized, and its response loses the prefix when it is encoded.
-// Handlers and the authorizer see stored names only, so a name that this file misses is denied.
+// A tenant's topics, groups and transactional ids are stored under names that begin with its namespace prefix. The
+// names in its request get that prefix before the request is authorized, and those in the response lose it when the
+// response is encoded. Handlers and the authorizer see stored names only, so a name that this file misses is denied.
 
 // tenantAPIs are those that a tenant may send. All others are CLUSTER_AUTHORIZATION_FAILED.
 var tenantAPIs = []kmsg.Key{
@@ -114,7 +115,7 @@ func elementOf(t reflect.Type) reflect.Type {
 // renamer adds or removes the prefix of a tenant.
 type renamer struct {
 	namespace tenant.Namespace
-	outward   bool
+	outward   bool // remove the prefix, for a response
 }
 
 // structure changes the fields of v. It replaces nullable strings and lists of strings or bytes instead of writing
@@ -145,8 +146,8 @@ func (r renamer) field(v reflect.Value, kind nameKind) {
 	case *[]string:
 		*field = convertAll(*field, func(name string) string { return r.text(name, kind) })
 	case *[]byte:
-		// The protocol type is not in every message. What is another protocol's and decodes by chance is changed back
-		// on its way out.
+		// The protocol type is not in every message. If another protocol's bytes happen to decode as the consumer protocol's,
+		// they are renamed too, and the response undoes that.
 		rename := func(topic string) string { return r.text(topic, holdsTopics) }
 		if kind == holdsSubscription {
 			*field = group.RenameSubscription(*field, rename)
@@ -169,7 +170,7 @@ func (r renamer) text(text string, kind nameKind) string {
 	case r.namespace.Owns(text):
 		return r.namespace.Strip(text)
 	}
-	return "" // an operator has brought it into the tenant's group
+	return "" // a name outside the namespace, which an operator has brought into the tenant's group
 }
 
 // enterNamespace turns the names of a tenant's request into stored ones, or refuses an API without a rule.

@@ -24,9 +24,9 @@ const (
 const overQuotaText = "the client's quota is used up; nothing was appended; retry after the throttle time"
 
 // throttle enforces quotas on one connection as in KIP-219: a request over quota is served, its response has the
-// throttle time, and the connection is muted for that long. Muting does not restrain a client that opens another
-// connection, so a connection's first request waits until the quota is no longer overdrawn, and a fetch gets no records
-// while it is.
+// throttle time, and the connection is muted (the broker takes no further request from it) for that long. Muting does
+// not restrain a client that opens another connection, so a connection's first request waits until the quota is no
+// longer overdrawn, and a fetch gets no records while it is.
 type throttle struct {
 	host.Conn
 	c *conn
@@ -35,12 +35,12 @@ type throttle struct {
 	table    *quota.Table
 	client   quota.Client
 	limits   quota.Limits
-	resolved host.Time
-	joined   quota.Limits           // the buckets whose debt the connection has taken on
+	resolved host.Time              // when limits was last looked up
+	joined   quota.Limits           // the buckets that the connection has used before; see join
 	refusing [quota.Kinds]host.Time // until then the requests behind a refused one are refused too
 
 	mutedUntil [quota.Kinds]atomic.Int64 // host.Time
-	fetchTurn  atomic.Int64              // host.Time from which one fetch is owed after a refusal; 0 = none
+	fetchTurn  atomic.Int64              // host.Time after which one fetch may exceed the quota; 0 = none
 }
 
 // newThrottle puts a throttle between c's socket and its read buffer.
@@ -50,7 +50,8 @@ func newThrottle(c *conn) *throttle {
 	return t
 }
 
-// resolve updates the limits for a client. It takes the ledger's lock once per quota.LimitsValid.
+// resolve updates the limits for a client. The lookup takes a shared lock, so it is repeated only when the quotas or
+// the client change, or after quota.LimitsValid.
 func (t *throttle) resolve(now host.Time, client quota.Client) {
 	q := &t.c.srv.access.Quotas
 	table := q.Table()
@@ -82,6 +83,9 @@ func (t *throttle) admit(call *call) error {
 	}
 	turn := slices.Max(turns[:])
 	behindRefused := now < t.refusing[quota.Request] || produce && now < t.refusing[quota.Produce]
+	// Refuse a request that follows a refused one. Also refuse one that would have to wait, if the wait is longer than its
+	// client allows or waiting requests hold too much memory. On success TryAcquire takes memory, which is released after
+	// the wait below.
 	if behindRefused || turn > now && (turn.Sub(now) > patience(call) || !s.quotaWaits.TryAcquire(call.bytes)) {
 		call.meter.refused = true
 		for k := range turns {
@@ -96,6 +100,7 @@ func (t *throttle) admit(call *call) error {
 	case !call.meter.refused && turn > now:
 		defer s.quotaWaits.Release(call.bytes)
 		return t.hold(call, turns)
+	// A refused Produce or Fetch goes on to its handler, which responds without appending or returning records.
 	case !call.meter.refused || produce || call.key == keyFetch:
 		return nil
 	case call.key == keyAPIVersions: // it costs little, and tells a new client how long to wait
@@ -105,8 +110,9 @@ func (t *throttle) admit(call *call) error {
 		user, call.clientID, t.refusing[quota.Request].Sub(now).Round(time.Second))
 }
 
-// join returns when the earlier usage of a quota is paid for if the connection is new to it, and otherwise 0.
-// Connections that already share the quota are muted instead, which does not count towards request timeouts.
+// join returns, the first time that the connection uses a quota's bucket, when the bucket's earlier usage is paid off.
+// Later it returns 0: a connection that already shares the quota is muted instead, which does not count towards request
+// timeouts.
 func (t *throttle) join(k quota.Kind) host.Time {
 	b := t.limits[k]
 	if b == nil || b == t.joined[k] {
@@ -164,8 +170,8 @@ func (t *throttle) charge(call *call, k quota.Kind, now host.Time, units float64
 }
 
 // Read implements host.Conn. It holds back what it reads into the connection's buffer while the connection is muted.
-// Waiting after the read lets the broker notice a client that disconnects. A request that has its memory is read past
-// that buffer, without waiting.
+// Waiting after the read lets the broker notice a client that disconnects. The rest of a request that already has its
+// memory is read into another buffer, and is not held back.
 func (t *throttle) Read(p []byte) (int, error) {
 	n, err := t.Conn.Read(p)
 	if in := &t.c.in; n > 0 && in.hi < len(in.buf) && &p[0] == &in.buf[in.hi] {
@@ -272,12 +278,13 @@ func (t *throttle) respond(call *call, r reply) reply {
 	if size == 0 { // acks=0
 		return r
 	}
+	// The header is the length and the correlation id, and in flexible versions one byte for an empty tag section.
 	header, flexible := 8, call.req.IsFlexible() && call.key != keyAPIVersions
 	if flexible {
 		header++
 	}
 	millis := int32((wait + time.Millisecond - 1) / time.Millisecond)
-	if fetch { // it is the first field, and the records must not be copied
+	if fetch { // the throttle time is the first field, and re-encoding would copy the records
 		binary.BigEndian.PutUint32(r.bufs[0][header:], uint32(millis))
 		return r
 	}

@@ -73,7 +73,7 @@ func alterConfigs(s *Server, sc *host.Scope, list []alteration, validateOnly boo
 		case stale:
 			a.fail(codeRequestTimedOut, "the controllers did not respond; nothing was changed")
 		default:
-			a.fail(codeRequestTimedOut, "the request timed out; nothing was changed") // until its turn comes
+			a.fail(codeRequestTimedOut, "the request timed out; nothing was changed") // stays if Each never gets to it
 			valid = append(valid, a)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // all requests before it, and may block. A nil reply closes the connection.
 type finish func(s *Server, sc *host.Scope, c *call) (reply, error)
 
-// begin starts a request in the connection's reader task, before the next request is read. What it
-// aliases of the request's bytes must be used up when it returns.
+// begin starts a request in the connection's reader task, before the next request is read. It must keep no reference to
+// the request's bytes after it returns.
 type begin func(s *Server, sc *host.Scope, c *call) error
 
 // api is one supported request kind: the version range this broker serves (at most Apache Kafka 4.4's)
@@ -25,10 +25,11 @@ type api struct {
 	finish    finish
 	access    apiAccess
 	tenant    *tenantRule // nil: tenants are refused
-	layouts   [][]field   // of requests, from min on
+	layouts   [][]field   // the wire layout of the request, for each version from min on
 }
 
-// apis lists every key this broker serves, by key. It is read only.
+// apis lists every key this broker serves, by key. It is read only. namespaced adds the handling of tenants, guarded
+// the authorization, and laidOut the layouts.
 var apis = laidOut(guarded(namespaced([]api{
 	{key: 0, min: 3, max: 13, advertise: 0, begin: beginProduce, finish: finishProduce, access: byHandler},
 	{key: 1, min: 4, max: 18, advertise: 4, finish: handleFetch, access: byHandler},
