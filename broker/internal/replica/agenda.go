@@ -38,7 +38,7 @@ type agenda struct {
 
 // agendaEntry is a partition's place in one agenda.
 type agendaEntry struct {
-	woken atomic.Bool
+	woken atomic.Bool // the partition is in agenda.woken
 
 	// Guarded by agenda.mu.
 	index    int32 // in the queue, plus one; 0 if it is not there
@@ -82,7 +82,7 @@ func (a *agenda) take(now int64) []*Partition {
 	slices.SortStableFunc(parts, func(p, q *Partition) int {
 		return cmp.Or(cmp.Compare(p.ID, q.ID), cmp.Compare(p.Epoch, q.Epoch))
 	})
-	parts = slices.Compact(parts) // a partition may be both
+	parts = slices.Compact(parts) // a partition may be both woken and due
 	a.visits.Add(uint64(len(parts)))
 	return parts
 }
@@ -96,7 +96,7 @@ func (a *agenda) pop(now int64) []*Partition {
 		parts = append(parts, heap.Pop(q).(*Partition))
 	}
 	for _, p := range parts {
-		q.entry(p).woken.Store(false) // before the visit, which may miss what happens from now on
+		q.entry(p).woken.Store(false) // before the visit, so that an event during it wakes the partition again
 	}
 	return parts
 }

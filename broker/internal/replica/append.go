@@ -15,7 +15,8 @@ import (
 )
 
 // Append adds one record batch to a partition: call Prepare and, if it succeeds, Submit. The caller owns the value, so
-// that an append allocates nothing, and must not copy or reuse it. It is the stream's draft of the entry.
+// that an append allocates nothing, and must not copy or reuse it. It implements stream.Draft, the callbacks through
+// which the stream writes the batch to the WAL.
 //
 // An append passes through these steps:
 //
@@ -30,7 +31,7 @@ import (
 // because recovery may still find the batch (rule 30).
 type Append struct {
 	Done Completion
-	// NoWait fails the append at once while the partition moves, instead of once the next leader is known.
+	// NoWait fails the append at once while the partition moves, instead of holding it until the next leader is known.
 	NoWait bool
 	// BrokerStamped exempts the batch from the topic's timestamp bounds, which guard against the clocks of producers.
 	// Its client has no say in the timestamps, and may have been promised that the records will be stored.
@@ -44,13 +45,13 @@ type Append struct {
 	size    int32 // of the batch, once placed
 	part    *Partition
 	data    batch.Batch // aliases the caller's bytes until Submit returns
-	refused error       // why the partition does not take it, as far as this broker knows
+	refused error       // why Place rejected the batch; refuse reports it after checking the fence
 
-	permit partition.Permit // to open a transaction
+	permit partition.Permit // the coordinator's permission to open a transaction; see Permit
 
-	base, end, appendTime int64 // once placed or known as a duplicate
+	base, end, appendTime int64 // set once the batch is placed or known to be a duplicate
 
-	commit tracing.Operation // once durable, with tracing
+	commit tracing.Operation // the WAL commit that made the batch durable, if tracing is on
 }
 
 var _ stream.SplitDraft = (*Append)(nil)
@@ -69,6 +70,8 @@ type Appended struct {
 	LogStart   int64
 }
 
+// errNotAppended is how Place tells the stream to write nothing. Place has then completed, parked or refused the
+// append, or left it waiting as a duplicate. Clients never see this error.
 var errNotAppended = errors.New("broker: completed without an append")
 
 // Prepare checks a batch for p against the format and the topic's settings, and may rewrite its timestamps. A
@@ -113,7 +116,7 @@ func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records 
 // verifyProduced is batch.Verify with Kafka's classification: an old format or an incomplete batch is invalid, which
 // is final, and not corrupt, which clients retry.
 func verifyProduced(records []byte, rules batch.Rules) (batch.Batch, error) {
-	const lengthEnd = 12
+	const lengthEnd = 12 // a batch begins with its base offset (8 bytes) and its length (4)
 	b, err := batch.Verify(records, rules)
 	switch raw := batch.Batch(records); {
 	case errors.Is(err, batch.ErrMagic) && (raw.Magic() == 0 || raw.Magic() == 1),
@@ -183,9 +186,9 @@ func (a *Append) skip(b batch.Batch, err error) {
 	a.fail(err)
 }
 
-// refuse fails an append that the partition's producer state has rejected. It first checks the fence: if another broker
-// has taken over, the batches that the producer has sent there would look like a gap in its sequence numbers here, and
-// the producer would get a false, fatal error instead of ErrNotLeader (rule 28).
+// refuse fails an append that the partition's producer state has rejected. It first checks the fence, that is, whether
+// another broker has taken over. If one has, the batches that the producer has sent there would look like a gap in its
+// sequence numbers here, and the producer would get a false, fatal error instead of ErrNotLeader (rule 28).
 func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 	if !ps.storage.HoldsFence(sc) {
 		probe.Hit(probe.BrokerRefusalUnsure)
@@ -209,7 +212,8 @@ func (a *Append) Size() int { return len(a.data) }
 func (a *Append) Bytes() []byte { return a.data }
 
 // Place implements stream.Draft. It checks the batch against the producer state, assigns its offsets and copies it into
-// dst. It runs under the WAL's lock, so it must not block.
+// dst. A producer that the partition does not know (d.Unknown) must also fit in memory, and must not overtake an
+// earlier batch of its own that was turned away. It runs under the WAL's lock, so it must not block.
 func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	p := a.part
 	p.mu.Lock()
@@ -290,7 +294,8 @@ func (a *Append) Durable(err error) {
 		a.commit = *p.commit
 	}
 	p.wakeLocked()
-	if _, marker := a.Done.(markerDone); marker && p.closed != nil { // a stop may have sealed the range below it
+	// A shutdown may have sealed the range below a transaction marker, so its outcome is unknown.
+	if _, marker := a.Done.(markerDone); marker && p.closed != nil {
 		a.fail(classify(ErrUnknownOutcome, p.closed))
 		return
 	}

@@ -36,7 +36,9 @@ func (a *Append) Defer() {
 	ps.skipped.note(a.part.destination(), a.data, ps.h.Now())
 }
 
-// writeFence appends the marker that the batch may need before it. If that fails, the log refuses the batch.
+// writeFence appends the marker that must precede a batch that opens a transaction, if the partition may have expired
+// its producer (see partition.Log.Fence). If that fails, the log refuses the batch. The marker has nothing to do with
+// the fencing of brokers.
 func (a *Append) writeFence(sc *host.Scope, until host.Time) {
 	p := a.part
 	p.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// Lookup returns partition n of t if it is open here. If it is about to open, arriving says since when, and Await can
-// wait for it; otherwise arriving is 0.
+// Lookup returns partition n of t if it is open here. If it is about to open, arriving is when this broker learned of
+// that, and Await can wait for the partition; otherwise arriving is 0.
 func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, err error) {
 	if p, err = t.partition(n); err != nil {
 		if arriving = ts.arrives(t, n); arriving == 0 {
@@ -51,7 +51,9 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 	}
 }
 
-// arrives returns since when partition n of t is being opened here, or about to be; 0 if it is not.
+// arrives returns when this broker learned that partition n of t is to open here, or 0 if the partition is not about
+// to. It may know that from a replica that is opening, from a state that the previous leader has handed over, or from a
+// move in metadata.
 func (ts *Topics) arrives(t *Topic, n int32) host.Time {
 	if !t.Has(n) || t.Coordinator {
 		return 0
@@ -81,7 +83,7 @@ func (ts *Topics) noteMoves(moves []metadata.Move, index uint64) {
 	ts.comingMu.Lock()
 	defer ts.comingMu.Unlock()
 	for id, c := range ts.coming {
-		if c.index < applied { // the index that requests use shows what became of it
+		if c.index < applied { // the published view is newer, and shows the outcome of the move
 			delete(ts.coming, id)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// sharedShadow is the stream.SharedShadow of an open partition: its producer state as of the end of the last planned
-// upload, from which checkpoints are encoded. A checkpoint must match its own offset, whereas the leader's state is
-// already further ahead (rule 65).
+// sharedShadow is the stream.SharedShadow of an open partition. A shadow is the partition's producer state as of the
+// end of the last planned upload, from which checkpoints are encoded. A checkpoint must match its own offset, whereas
+// the leader's state is already further ahead (rule 65).
 //
 // To save memory, the shadow shares its producer entries with the leader. The uploading task calls it while appends go
 // on, so every method takes Partition.mu.
@@ -50,7 +50,8 @@ func (s *sharedShadow) Size() int {
 	return s.shadow.Size()
 }
 
-// checkpointBytesPerPass is how much of a checkpoint a compacted partition earns with each retention pass.
+// checkpointBytesPerPass spaces out the checkpoints of a compacted partition: it waits one retention pass for every so
+// many bytes of its state.
 const checkpointBytesPerPass = 1 << 10
 
 // checkpointWait counts the retention passes during which uploaded records have been waiting above the checkpoint at

@@ -21,7 +21,8 @@ import (
 
 const (
 	compactionReadBytes = 4 << 20
-	// compactionJobTime is how long a job takes further partitions, while the finished ones wait for its commit.
+	// compactionJobTime is for how long a job starts on further partitions. A job cleans several partitions into shared
+	// objects and commits them together, so the finished ones wait meanwhile.
 	compactionJobTime = 5 * time.Second
 	// compactionJobPartitions is how many partitions a job plans at most. They are read together.
 	compactionJobPartitions = 500
@@ -61,7 +62,7 @@ func (t *compactionTask) run(sc *host.Scope) error {
 				ps.h.Log().Warn("log compaction needs feature level 4; run weir cluster upgrade")
 			}
 			warned = true
-			ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()) // or it would keep closed partitions in memory
+			ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()) // or the agenda would keep closed partitions
 			continue
 		}
 		if warned {
@@ -79,8 +80,9 @@ func (t *compactionTask) run(sc *host.Scope) error {
 	return nil
 }
 
-// view returns a partition as it is now, without a plan, or nil if it has nothing to compact. The View's extents are
-// valid until the next call.
+// view returns a cleaning (one compaction of a partition) that has its spans but no plan yet, and the partition's
+// current state. Both are nil if there is nothing to compact now. It wakes the partition for the next pass if only time
+// can change that. The View's extents are valid until the next call.
 func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	config, lastStable, ok := p.compactionSettings()
 	v := &compaction.View{Settings: config.Compaction, Now: p.ps.h.Wall().UnixMilli()}
@@ -95,6 +97,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	var spans []metadata.Span
 	p.ps.meta.Read(func(s *metadata.State) {
 		v.Compaction, v.Limit = s.Compaction(id), min(s.CompactionLimit(id), lastStable)
+		// There is work if some records are not compacted yet, or if all are and tombstones are waiting to expire.
 		if v.Cleaned < v.Limit || v.Cleaned == v.Limit && len(v.Marks) > 0 {
 			t.extents, v.LogStart = s.AppendExtents(t.extents[:0], id)
 			v.Extents, spans = t.extents, s.Spans(id, v.Limit)
@@ -294,7 +297,7 @@ func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) 
 		}
 		read, err := c.scanner.Read(c.sc, c.p.ID, from, limit, compactionReadBytes)
 		if trim, ok := errors.AsType[*stream.OutOfRangeError](err); ok && trim.LogStart < to {
-			from = trim.LogStart // starting over would never finish beside steady retention
+			from = trim.LogStart // skip what was trimmed; starting over might never finish while retention runs
 			continue
 		} else if err != nil {
 			return err
@@ -304,6 +307,7 @@ func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) 
 		}
 		for i := 0; i < len(read.Chunks) && from < to && err == nil; i++ {
 			e := entryOf(&read.Chunks[i])
+			// Whether this batch was aborted is not known yet. The outer loop moves the window and reads it again.
 			if e.Base >= c.aborts.set.Known {
 				from = e.Base
 				break
@@ -326,6 +330,7 @@ func (c *partCleaning) Keep(span metadata.Span, e compaction.Entry) error {
 
 // finish reads the outcome of the job's commit from metadata.
 func (c *partCleaning) finish(err error) {
+	// An unchanged version means that metadata has not applied this cleaning.
 	if c.p.syncCompacted().Version == c.entry.Version {
 		c.p.compactionFailed(c.sc, cmp.Or(err, errCompactionStale))
 		return

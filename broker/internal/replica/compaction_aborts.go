@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// abortWindowPages is how many pages of the abort index a cleaning holds at a time, unless one offset needs more.
+	// abortWindowPages is how many pages of the abort index (the partition's list of aborted transactions, stored in its
+	// log) a cleaning holds at a time, unless one offset needs more.
 	abortWindowPages = 256
 	// abortPageReads is how many of them it reads at once. Each read takes a block from the memory for cold reads.
 	abortPageReads = 8
@@ -29,7 +30,7 @@ func (w *abortWindow) cover(sc *host.Scope, p *Partition, from, limit int64) err
 	index, durable := p.abortIndex()
 	to := max(limit, from+1)
 	pages := map[partition.AbortSpan][]partition.AbortSpan{}
-	var scanned []partition.AbortSpan // in place of the pages that lie in a gap
+	var scanned []partition.AbortSpan // aborts found by scanning the log, in place of pages that were lost in a gap
 
 	for { // once for each level of the index
 		var missing []pageKey

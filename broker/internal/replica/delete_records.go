@@ -38,6 +38,7 @@ func (ps *Partitions) DeleteRecords(sc *host.Scope, deletions []RecordDeletion) 
 // because that frees space for the upload when the store is full.
 func (t *trimmer) deleteRecords(sc *host.Scope, pending []*RecordDeletion) {
 	for uploading := false; ; {
+		// settle also records the outcome in each deletion that it removes.
 		if pending = slices.DeleteFunc(pending, (*RecordDeletion).settle); len(pending) == 0 {
 			return
 		}

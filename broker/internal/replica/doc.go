@@ -4,11 +4,13 @@
 //
 // [Topics] finds topics and partitions. [Append] deduplicates a batch, assigns its offsets and reports when it is
 // durable. [Consumer.Fetch] runs [Fetch.Read], and [Consumer.Poll] also waits for records. [Partitions] finds offsets
-// and deletes records. These operations check the fence themselves and return the errors in errors.go.
+// and deletes records. These operations check the fence (that no other broker has taken over from this one) themselves
+// and return the errors in errors.go.
 //
 // # Lifecycle
 //
-// The [Manager] follows metadata and creates a [Replica] for each range that this broker leads:
+// The [Manager] follows metadata and creates a [Replica] for each range (the part of a partition's stream that is
+// written in one leader epoch) that this broker leads:
 //
 //	opening ─▶ open ─▶ drained ─▶ sealed ─▶ yielded ─▶ closed
 //	   └──▶ broken: the stream is unreadable

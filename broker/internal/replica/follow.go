@@ -18,7 +18,7 @@ func (mgr *Manager) follow(sc *host.Scope) error {
 	for {
 		index, err := mgr.meta.Wait(sc, seen, reopenAt)
 		if err != nil && (sc.Err() != nil || !errors.Is(err, host.ErrTimeout)) {
-			return nil // watch sees it too
+			return nil // the metadata service or the broker has ended, which is handled elsewhere
 		}
 		seen = max(seen, index)
 		err = mgr.followOnce(sc, seen)
@@ -102,7 +102,7 @@ type seenPartition struct {
 	left remains // what can be read nevertheless
 	home int32   // the broker whose WAL its last range is on
 
-	repaired bool // it could not be opened for lack of an object, and is to be tried again
+	repaired bool // it failed to open for lack of an object, and is to be tried again
 }
 
 // look returns what has changed in metadata after the index since: the topics that changed as a whole, the changed
@@ -124,7 +124,7 @@ func look(
 	return changed, moved, absent, all
 }
 
-// seeTopics shows all topics.
+// seeTopics copies all topics out of the metadata.
 func seeTopics(s *metadata.State) []seenTopic {
 	topics := s.Topics()
 	list := make([]seenTopic, len(topics))
@@ -156,7 +156,8 @@ func seePartition(s *metadata.State, v metadata.Partition) seenPartition {
 	return seen
 }
 
-// holeText says why a stream's last range is offline.
+// holeText says why a stream is offline: the reason of its last hole (unreadable offsets) whose loss no operator has
+// accepted.
 func holeText(st metadata.Stream) string {
 	for i := len(st.Holes) - 1; i >= 0; i-- {
 		if h := st.Holes[i]; !h.Accepted {
@@ -216,6 +217,8 @@ func (mgr *Manager) assign(t, before *Topic, seen *seenPartition, c *change) {
 		if p := ref.Replica.partition(); p != nil && before.config != t.config {
 			p.setConfig(t.config)
 		}
+		// A partition that failed to open stays offline until it has a new range, another loss is accepted, or its missing
+		// object may be back.
 		if was.Broken && same && was.givenUp == v.GivenUp && !seen.repaired {
 			ref.Offline, ref.Broken, ref.needsObject = cmp.Or(was.Offline, ref.Offline), true, was.needsObject
 			ref.remains = remains{logStart: v.LogStart, end: was.remains.end}

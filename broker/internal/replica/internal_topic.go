@@ -23,7 +23,7 @@ type InternalTopic struct {
 
 	// Kind is the coordinator whose log the topic holds. Without one it holds ordinary records: see Topic.BrokerOnly.
 	Kind Kind
-	// Configs are the settings of a topic without a Kind. The cluster's defaults apply to the others.
+	// Configs are the settings of a topic without a Kind. The cluster's defaults apply to settings that it omits.
 	Configs []metadata.Config
 	Queue   []metadata.Config // see admin.TopicSpec
 

@@ -24,9 +24,10 @@ type Kind interface {
 // metadata names the next leader. The Snapshot becomes the next leader's opening state, so it must reflect exactly the
 // records below end; otherwise that leader could store a retried batch twice (rule 26).
 type Machine interface {
-	// Restore loads the state at the start of the range, and returns the encoding that the range is to begin with.
+	// Restore loads the state at the start of the range, and returns its encoding, which is written as the range's first
+	// entry.
 	Restore(snapshot []byte) ([]byte, error)
-	// Serve is called after Restore, once that state is durable and Replica.Stream is set.
+	// Serve is called after Restore, once the restored state is durable and Replica.Stream is set.
 	Serve()
 	// Drain stops new appends, because the range is about to be sealed for a move.
 	Drain()

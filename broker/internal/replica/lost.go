@@ -16,7 +16,8 @@ const reopenEvery = time.Second
 // resumeAttemptMax is how long an attempt to resume a recovery may take, with the retries of its store requests.
 const resumeAttemptMax = 5 * time.Minute
 
-// reopenRepaired opens the partitions that could not be opened for lack of an object that is back, or was given up.
+// reopenRepaired tries again to open the partitions that failed for lack of an object, once that object is back or its
+// loss has been accepted.
 func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
 	if mgr.storage.Scrubber.Quiet() {
 		return nil
@@ -34,6 +35,7 @@ func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
 	if len(waiting) > 0 {
 		blocked := mgr.storage.Scrubber.Blocked()
 		waiting = slices.DeleteFunc(waiting, func(a Assignment) bool { return blocked[a.stream] })
+		// admit also counts the attempt, for the partition's backoff.
 		waiting = slices.DeleteFunc(waiting, func(a Assignment) bool { return !mgr.reopens.admit(a.stream, now) })
 	}
 	if len(waiting) == 0 {
@@ -60,7 +62,8 @@ func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
 	return mgr.schedule.apply(sc, c)
 }
 
-// Outdater is the shadow of a coordinator that must not trust what it knew before lost records.
+// Outdater is the shadow (the state that is replayed from the log for checkpoints) of a coordinator that must not trust
+// what it knew before lost records.
 type Outdater interface {
 	stream.Shadow
 	// Outdate is called once, after the last record before the loss.
@@ -110,7 +113,8 @@ func lostUpTo(s *metadata.State, id uint64) (offset int64) {
 	return offset
 }
 
-// LostState reports whether a part of a partition's state was ever given up with an object. That need not leave a gap.
+// LostState reports whether a part of a partition's state was ever in an object whose loss was accepted. Such a loss
+// need not leave a gap in the offsets.
 func (ts *Topics) LostState(topic metadata.UUID, n int32) (lost bool) {
 	ts.meta.Read(func(s *metadata.State) {
 		p, _ := s.Partition(topic, n)

@@ -38,7 +38,7 @@ type Manager struct {
 	internal map[string]*streamKind // by topic name
 
 	// Used by the follow task only.
-	shape    uint64 // of metadata, that topics reflects
+	shape    uint64 // metadata's Shape as of the last change that topics reflects
 	configs  configCache
 	reopens  reopenBackoff
 	deleting map[metadata.UUID]*topicNews // topics that a task deletes
@@ -186,7 +186,8 @@ func (mgr *Manager) forgetTopics(sc *host.Scope, gone ...*Topic) error {
 	return nil
 }
 
-// reportOffline logs the partitions that are offline because of a hole, and the reason. It runs at each start.
+// reportOffline logs the partitions that are offline because of a hole (unreadable offsets), and the reason. It runs at
+// each start.
 func (mgr *Manager) reportOffline() {
 	type offline struct {
 		topic string

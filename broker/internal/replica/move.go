@@ -92,7 +92,7 @@ func (mv *mover) driveMoves(sc *host.Scope) error {
 			}
 		}
 		if _, err := mv.meta.Wait(sc, seen, 0); err != nil {
-			return nil // watch sees it too
+			return nil // the metadata service or the broker has ended, which is handled elsewhere
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 	mv.sup.InjectDelay(sc, "broker.move.handover")
 	task := failing.Move.For(fmt.Sprint("stream ", m.Stream))
 	defer task.Report(mv.h.Log(), nil)
-	told := int32(-1)
+	told := int32(-1) // the target that the state was last sent to; -1 for none
 	retry := backoff.Exponential{Min: movePauseMin, Max: movePauseMax}
 	for {
 		now, still := mv.moveOf(m)

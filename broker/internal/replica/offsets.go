@@ -90,7 +90,7 @@ func (ps *Partitions) findOffset(sc *host.Scope, until host.Time, q *OffsetQuery
 	return nil
 }
 
-// listOffset answers for one partition, or adds it to lookups if that may need the store.
+// listOffset answers q from memory, or adds it to lookups if it asks by timestamp, which may need the store.
 func (p *Partition) listOffset(q *OffsetQuery, lookups *timestampLookups) error {
 	p.syncLogStart()
 	m, err := p.marks(q.LeaderEpoch, q.Committed)
@@ -139,7 +139,8 @@ func (p *Partition) epochAt(offset int64) int32 {
 	return p.log.EpochAt(offset)
 }
 
-// epochEnd answers for one partition.
+// epochEnd returns the leader epoch and end offset that OffsetForLeaderEpoch reports for the epoch asked. current is
+// the leader epoch that the client expects.
 func (p *Partition) epochEnd(current, asked int32) (int32, int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,7 +182,7 @@ func (l timestampLookups) run(h host.Host, sc *host.Scope) error {
 	})
 }
 
-// find finds the first record at or after the timestamp, or that with the largest one for MaxTimestamp.
+// find finds the first record at or after the timestamp, or, for MaxTimestamp, the record with the largest timestamp.
 func (l *timestampLookup) find(sc *host.Scope, decoding *host.Mutex) error {
 	p, ts, m, out := l.part, l.query.Target, l.marks, &l.query.Found
 	search := timestampSearch{stream: p.Stream, start: m.logStart, end: m.end, decoding: decoding}

@@ -17,10 +17,10 @@ import (
 // partition.
 
 const (
-	// parkedMax bounds the appends that one sealed partition keeps; more are answered at once.
+	// parkedMax bounds the appends that one sealed partition parks; further ones fail at once.
 	parkedMax = 4096
-	// ArrivalWait bounds how long a request waits for partitions to open here, and how long after such an opening became
-	// known requests do so.
+	// ArrivalWait bounds how long a request waits for partitions to open here, and no request waits longer than that after
+	// this broker learned of the opening.
 	ArrivalWait = time.Second
 )
 

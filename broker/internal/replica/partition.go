@@ -50,9 +50,9 @@ type Partition struct {
 
 	producers producerAccount
 
-	appended    int64 // bytes made durable since it opened
-	unconfirmed []unconfirmedTrim
-	queueVisit  int64 // its deadline in the queue agenda; 0 if it has none
+	appended    int64             // bytes made durable since it opened
+	unconfirmed []unconfirmedTrim // trims that were proposed with an unknown outcome
+	queueVisit  int64             // its deadline in the queue agenda; 0 if it has none
 	traffic     traffic
 	commit      *tracing.Operation // see Storage.TracedCommit
 }
@@ -87,8 +87,8 @@ func (p *Partition) limits() *topicConfig {
 	return p.config
 }
 
-// errOriginalInFlight is why a duplicate's outcome is unknown: no error may be answered for records that may
-// be in the log, nor success before they are (rules 29, 30).
+// errOriginalInFlight is why a duplicate's outcome is unknown. Its original may still reach the log, so the broker may
+// report neither an error nor, before the original is durable, success (rules 29, 30).
 var errOriginalInFlight = errors.New(
 	"the partition was closed while the original of this duplicate batch was in flight")
 
@@ -200,6 +200,7 @@ func (p *Partition) Close(reason error) {
 func (p *Partition) Snapshot(end int64) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// A closed partition no longer raises its high watermark, so that may be below end.
 	told := p.log.HighWatermark() == end || p.closed != nil // a closed part looks no further
 	invariant.Check(p.log.LogEnd() == end && told, invariant.SealFinal,
 		"stream %d epoch %d is sealed at %d, its log ends at %d and is acknowledged to %d",

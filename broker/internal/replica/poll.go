@@ -17,15 +17,17 @@ type Poller interface {
 	Discard()
 	// Interrupted reports whether the wait should end, as when the broker drains.
 	Interrupted() bool
-	// WakeWith names the parker to unpark when Interrupted, or anything but the logs that Pass depends on, changes. A
-	// pass follows it. It is called only if the poll waits, and then again with nil.
+	// WakeWith gives the Poller a parker to unpark when the result of Interrupted changes, or when anything else that Pass
+	// depends on does; the poll watches the partitions itself. WakeWith is called only if the poll waits. A pass follows
+	// that call, and a call with nil ends the poll.
 	WakeWith(p host.Parker)
 }
 
 // Progress is the outcome of one pass.
 type Progress struct {
 	Bytes int // of records in the response
-	// Final ends the poll at once: the response has an error, or leases that another pass would lose.
+	// Final ends the poll at once: the response has an error, or holds something that another pass would lose, such as
+	// leases on messages.
 	Final bool
 	// Enough ends the poll once it is no longer worth waiting for partitions that are loading, opening or moving.
 	Enough bool
@@ -129,16 +131,18 @@ func (lp *longPoll) complete() bool {
 		return true
 	case lp.Prompt:
 		return now >= lp.Until || f.movesUntil != 0 && now >= f.movesUntil
+	// The next leader of a moving partition is about to be known.
 	case now < f.movesUntil:
 		return false
-	case f.arriving > 0 && now >= lp.openBy:
+	case f.arriving > 0 && now >= lp.openBy: // a partition has taken too long to open
 		return true
-	case f.arriving > 0 && bytes == 0: // a client that is told at once that it is not open asks again at once
+	case f.arriving > 0 && bytes == 0: // a client that is told at once that a partition is not open retries at once
 		return false
-	case now < f.waitUntil(bytes, f.partitions):
+	case now < f.waitUntil(bytes, f.partitions): // records are still being loaded
 		return false
 	}
-	// The read-ahead window may never hold enough, and a partition that cannot be watched does not grow.
+	// Two kinds of response do not wait until they have enough: one with records from the read-ahead window, which may
+	// never hold enough, and one with records only from partitions that cannot be watched, which do not grow.
 	return lp.latest.Enough || f.hasCold() || !f.canWatch() && bytes > 0 || now >= lp.Until
 }
 

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// steadyIdleMax is how long a producer must also have been idle by its leader's monotonic clock, unless the
-	// expiration is shorter. It outlasts a client's retries, so a wall clock that jumps ahead duplicates nothing.
+	// steadyIdleMax is a second condition for expiring a producer: besides being expired by the wall clock, it must have
+	// been idle this long by its leader's monotonic clock, or for the expiration if that is shorter. It outlasts a
+	// client's retries, so a wall clock that jumps ahead duplicates nothing.
 	steadyIdleMax = 10 * time.Minute
 	// sweepsPerExpiration limits how often a partition's producers are searched for expired ones.
 	sweepsPerExpiration = 8
 	refusalWarningEvery = time.Minute
-	// compatibleAdmitted is how many producers a partition admits below feature level 6, whatever their memory. Expiry
-	// then leaves MaxProducers, so newcomers need room above those.
+	// compatibleAdmitted is how many producers a partition admits below feature level 6, whatever their memory. At those
+	// levels expiry never reduces a partition below MaxProducers, so newcomers need room above those.
 	compatibleAdmitted = 2 * partition.MaxProducers
 )
 
@@ -126,7 +127,8 @@ func (k *producerKeeper) chargeLocked(p *Partition) {
 	}
 }
 
-// isShort reports whether producers should be packed. Until then, busy ones are spared the unpacking.
+// isShort reports whether memory is short enough for producers to be packed, that is, kept in a compact encoding. Until
+// then they stay unpacked, which spares busy ones the decoding.
 func (k *producerKeeper) isShort() bool { return !k.memory.FitsLeaving(2, 0) }
 
 // packQuiet packs the producers of partitions that have had no append since memory became short.
@@ -143,7 +145,7 @@ func (k *producerKeeper) packQuiet() {
 	}
 }
 
-// PartOf returns a share of the client memory as the partition's topic uses it.
+// PartOf returns s with the partition's tenant and topic as the owners to which bytes are charged.
 func (p *Partition) PartOf(s clientmem.Share) clientmem.Share {
 	return s.For(clientmem.OwnerOf(tenant.Of(p.name)), clientmem.OwnerOf(p.name))
 }
@@ -217,7 +219,8 @@ func (k *producerKeeper) sweep(p *Partition, policy expiryPolicy) {
 	if policy.compatible && count < partition.MaxProducers { // none can expire until more have arrived
 		earliest = now.Wall
 	}
-	// A producer that arrives next may expire before those with timestamps in the future.
+	// Wait until the earliest producer expires, but no longer than one expiration: a producer that arrives next may expire
+	// before those with timestamps in the future.
 	const waitMaxMs = 365 * 24 * 3_600_000 // so that no sum overflows
 	waitMs := min(max(min(earliest, now.Wall), since.Wall)-since.Wall, waitMaxMs)
 	k.enqueueLocked(p, max(time.Duration(waitMs)*time.Millisecond, min(expiration/sweepsPerExpiration, steadyIdleMax)))

@@ -127,8 +127,8 @@ type Consumed struct {
 	Offset    int64
 }
 
-// TrimConsumed deletes those of the records that are uploaded. Unlike DeleteRecords it starts no upload for the rest,
-// so that queues cost no more store requests than topics.
+// TrimConsumed deletes the consumed records as far as they are uploaded. Unlike DeleteRecords it starts no upload for
+// the rest, so that queues cost no more store requests than topics.
 func (ps *Partitions) TrimConsumed(sc *host.Scope, list []Consumed) error {
 	trims := make([]trim, len(list))
 	for i, c := range list {

@@ -19,7 +19,7 @@ type Consumer struct {
 	wake func()
 	cold *stream.Reader // nil until a read misses the tail cache
 
-	emptied map[stream.ID]Gap // the batches without records that the latest read of a stream began with
+	emptied map[stream.ID]Gap // for each stream, the empty batches that its latest read skipped; see readVisible
 }
 
 // NewConsumer returns a consumer that lives as long as sc. It calls wake when records have been loaded.
@@ -38,29 +38,31 @@ type Fetch struct {
 	Pace *Pace
 
 	// Of the latest pass.
-	partitions int             // that it was to read
-	arriving   int             // partitions that are about to open here
-	movesUntil host.Time       // until then it is worth waiting for the outcome of a move
-	parts      []partitionRead // those that can be watched
-	logs       []Readable      // … and those of the offsets topic
-	latest     *stream.Read    // what was read of the last of parts
-	outOfRange bool
+	partitions int                  // how many partitions the pass was to read
+	arriving   int                  // partitions that are about to open here
+	movesUntil host.Time            // until then it is worth waiting for the outcome of a move
+	parts      []partitionRead      // the open partitions that it read, which a long poll can watch
+	logs       []Readable           // the same for partitions of the offsets topic
+	latest     *stream.Read         // the records read from the last of parts
+	outOfRange bool                 // a requested offset was out of range, which takes a stricter check of the fence
 	truncated  bool                 // a partition has more records than the response
 	aborts     partition.AbortIndex // of the partition that is being read
 
+	// What a long poll is registered with, between watch and unwatch.
 	waiter        fetchWaiter
 	watched       []partitionRead
 	watchedLogs   []Readable
-	watchesTopics bool
+	watchesTopics bool // it is also woken when any partition opens
 }
 
 // hintWait is how long a fetch waits for the outcome of a move, which normally takes a few milliseconds. Without the
 // wait, the client would learn that this broker no longer leads, but not which broker does.
 const hintWait = 200 * time.Millisecond
 
-// Fetch calls gather, which reads through f and returns how many record bytes it kept. Before that it waits for a
-// lapsed lease, but not past leaseBy. After an error the caller must discard what it read. ErrNotLeader means that the
-// broker may have been fenced, so that watermarks and out-of-range errors may be stale too (rule 28).
+// Fetch calls gather, which reads through f and returns how many record bytes it kept. If the broker's lease has
+// lapsed, Fetch first waits for its renewal, but not past leaseBy. After an error the caller must discard what it read.
+// ErrNotLeader means that the broker may have been fenced, so that watermarks and out-of-range errors may be stale too
+// (rule 28).
 func (c *Consumer) Fetch(f *Fetch, leaseBy host.Time, gather func() (int, error)) error {
 	ps := c.ps
 	f.consumer, f.began = c, ps.h.Now()
@@ -183,8 +185,8 @@ func endsBefore(read *stream.Read, limit int64) bool {
 }
 
 // place validates the leader epoch and the offset, and fills in the partition's watermarks. Once the next leader may be
-// serving, the watermarks here may be stale (rule 28). It then returns ErrMoving, and the fetch waits up to hintWait to
-// learn the next leader.
+// serving, the watermarks here may be stale (rule 28). place then returns ErrMoving, and the fetch waits up to hintWait
+// to learn the next leader.
 func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

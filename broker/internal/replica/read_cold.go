@@ -12,8 +12,8 @@ import (
 
 // How long a Fetch waits for loads, whatever its max wait. Clients give up 10 s after their max wait, or later.
 const (
-	// coldWait applies while the response is empty, and coldOnlyWait if every partition is loading as well, or the
-	// first partition of a OneShot request is.
+	// coldWait applies while the response is empty. coldOnlyWait applies instead if every partition is loading, or if the
+	// first partition with records of a OneShot request is.
 	coldWait     = time.Second
 	coldOnlyWait = 5 * time.Second
 	// slowConsumerWait applies to a consumer whose loads expire between its requests, even if the response has records.
@@ -27,18 +27,18 @@ const (
 type coldFetch struct {
 	consumer     *Consumer
 	began        host.Time
-	slowConsumer bool
-	// OneShot is a request without a max wait. Its client may take an empty response for the end of the log, so the
+	slowConsumer bool // loaded records have expired before this consumer asked for them
+	// OneShot marks a request without a max wait. Its client may take an empty response for the end of the log, so the
 	// first partition that has records is waited for (KIP-74).
 	OneShot bool
 
 	// Of the latest pass over the request's partitions.
-	loading int  // partitions
-	first   bool // one of them is the first partition with records of a OneShot request
-	missed  bool // a partition has records that the response lacks
-	taken   []coldRecords
-	last    *stream.Read // the latest read, if the Reader served it
-	lastID  stream.ID
+	loading int           // how many partitions are waiting for a load
+	first   bool          // one of them is the first partition with records of a OneShot request
+	missed  bool          // a partition has records that the response lacks
+	taken   []coldRecords // what the response holds from the Reader
+	last    *stream.Read  // the latest read, if the Reader served it
+	lastID  stream.ID     // the stream of last
 }
 
 // coldRecords is what a response holds of one stream from the Reader.
@@ -113,8 +113,8 @@ func (c *coldFetch) waitUntil(bytes, partitions int) host.Time {
 	return 0
 }
 
-// finish moves the Reader past the response, so that it loads more while the client works. It returns how many of
-// the response's bytes are cold.
+// finish moves the Reader past the response, so that it loads more while the client works. It returns how many of the
+// response's bytes came from the Reader.
 func (c *coldFetch) finish() (bytes int) {
 	if c.missed {
 		probe.Hit(probe.BrokerFetchNotNow)

@@ -9,6 +9,11 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
+// A read_committed response must list the aborted transactions that overlap its records. They come from the partition's
+// abort index, whose newest entries are in memory and whose older ones are in pages that are stored in the log, inside
+// transaction markers. If a page was lost in a gap, a scan of the log stands in for it. A chunk is one stored batch of
+// a read.
+
 // resolveAborts sets out.Aborted from f.aborts. It cuts out.Records before the first batch whose aborted transactions
 // are not known yet, and starts to load the pages of the abort index that would tell.
 func (f *Fetch) resolveAborts(id stream.ID, out *ReadResult) error {
@@ -52,7 +57,8 @@ func (f *Fetch) resolveAborts(id stream.ID, out *ReadResult) error {
 	return f.cutUnresolved(out, keep, failure)
 }
 
-// cutUnresolved keeps the first chunks of out.Records. If there are none, the fetch fails or waits for a load.
+// cutUnresolved keeps the first keep chunks of out.Records. If keep is 0, the partition fails if failure is set, and
+// otherwise counts as loading.
 func (f *Fetch) cutUnresolved(out *ReadResult, keep int, failure error) error {
 	if f.cutRead(out, keep); keep > 0 {
 		return nil
@@ -65,8 +71,8 @@ func (f *Fetch) cutUnresolved(out *ReadResult, keep int, failure error) error {
 }
 
 // listAborted returns the aborted transactions that overlap chunks[:keep], which is the longest prefix that a client
-// can filter correctly (rule 67). It leaves out one of which compaction or a loss has removed both records and marker:
-// the client would wait for that marker and drop the producer's later records.
+// can filter correctly (rule 67). It leaves out a transaction whose records and marker have both been removed by
+// compaction or a loss: the client would wait for that marker and drop the producer's later records.
 //
 // The list follows the transactions' first batches in chunks, because KafkaJS takes one entry for each record.
 func listAborted(chunks []stream.Chunk, set partition.AbortSet) (list []partition.Aborted, keep int) {

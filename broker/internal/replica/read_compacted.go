@@ -59,7 +59,7 @@ func isEmpty(ch *stream.Chunk) bool {
 }
 
 // restoreMarker returns a marker in place of an emptied control batch at the end of a log. Its transaction has no
-// records left. If it was aborted, it is among the newest aborts, which need no page.
+// records left. If the transaction was aborted, it is among the newest entries of the abort index, which are in memory.
 func restoreMarker(empty batch.Batch, aborts *partition.AbortIndex) batch.Batch {
 	offset := empty.BaseOffset()
 	newest := aborts.Find(offset, offset+1, func(partition.AbortSpan) []partition.AbortSpan { return nil })

@@ -58,10 +58,11 @@ func (ts *Topics) skipGaps(id stream.ID, from int64) int64 {
 	return from
 }
 
-// endOfLeadingGap returns where a read from the log start offset must end. A restore that lacks a checkpoint lowers
-// that offset by one, into a gap, and the next batch may begin with deleted records. A consumer drops those only if it
-// asks for the offset after the gap, so this read must end there. A longer gap ends where a batch begins, and some
-// clients would not get past an empty batch beyond their position (rule 67).
+// endOfLeadingGap returns where a read from the log start offset must end. That is limit, unless the log begins with a
+// gap of exactly one offset. A restore that lacks a checkpoint leaves such a gap when it lowers the log start offset by
+// one, and the next batch may then begin with deleted records. A consumer drops those only if it asks for the offset
+// after the gap, so this read must end there. A longer gap ends where a batch begins, and some clients would not get
+// past an empty batch beyond their position (rule 67).
 func (p *Partition) endOfLeadingGap(logStart, limit int64) int64 {
 	if p.startsWithoutGap.Load() {
 		return limit
@@ -73,9 +74,9 @@ func (p *Partition) endOfLeadingGap(logStart, limit int64) int64 {
 	return limit
 }
 
-// bridgeGap fills an empty read if only gaps lie between want.Offset and limit. A consumer moves its position only
-// past a batch, so it gets an empty one, as compaction leaves them. That batch takes just the last offset, because a
-// gap may be longer than a batch can span.
+// bridgeGap fills an empty read if only gaps lie between want.Offset and limit. A consumer moves its position only past
+// a batch, so it gets an empty batch like those that compaction leaves. That batch covers just the last offset, because
+// a gap may be longer than a batch can span.
 func (p *Partition) bridgeGap(read *stream.Read, want *ReadRequest, limit int64) {
 	if len(read.Chunks) > 0 || want.Strict && want.MaxBytes < batch.HeaderSize {
 		return
@@ -83,7 +84,7 @@ func (p *Partition) bridgeGap(read *stream.Read, want *ReadRequest, limit int64)
 	if p.ps.topics.skipGaps(p.ID, want.Offset) < limit {
 		return
 	}
-	// The epoch at limit never ends below it, so the consumer's truncation check passes.
+	// The batch gets the leader epoch at limit, which never ends below limit, so the consumer's truncation check passes.
 	empty := batch.Empty(limit-1, p.epochAt(limit))
 	read.Chunks = append(read.Chunks, stream.Chunk{Base: limit - 1, Count: 1, Data: empty})
 	read.Bytes = len(empty)
@@ -92,8 +93,8 @@ func (p *Partition) bridgeGap(read *stream.Read, want *ReadRequest, limit int64)
 // abortScanBytes is how much scanAborts reads at a time.
 const abortScanBytes = 1 << 20
 
-// scanAborts finds in the log what a lost page of the abort index told about some offsets. A transaction that runs
-// into a gap counts as aborted, because the gap may have held its abort.
+// scanAborts scans the log for the aborted transactions with records in [key.from, key.to), in place of a lost page of
+// the abort index. A transaction that runs into a gap counts as aborted, because the gap may have held its abort.
 func (ps *Partitions) scanAborts(sc *host.Scope, key pageKey) ([]partition.AbortSpan, error) {
 	scan := abortScan{next: key.from, to: key.to, open: map[int64]int64{}, spans: []partition.AbortSpan{}}
 	for end := key.ref.Last + 1; scan.next < end && (scan.next < key.to || len(scan.open) > 0); {
@@ -107,7 +108,7 @@ func (ps *Partitions) scanAborts(sc *host.Scope, key pageKey) ([]partition.Abort
 		}
 		empty := len(read.Chunks) == 0
 		for _, ch := range read.Chunks {
-			if ch.Base > scan.next && ps.topics.skipGaps(key.id, ch.Base-1) >= ch.Base { // not left by compaction
+			if ch.Base > scan.next && ps.topics.skipGaps(key.id, ch.Base-1) >= ch.Base { // a gap, not compaction
 				scan.skipTo(ch.Base)
 			}
 			scan.add(ch.Data)

@@ -11,7 +11,8 @@ import (
 // buggifiedResponseBytes makes the small responses of a simulation wait as large ones do.
 const buggifiedResponseBytes = 1 << 20
 
-// Pace is the pacing state of one client connection. One task uses it at a time.
+// Pace is the pacing state of one client connection. Pacing limits the bandwidth of consumers that read a backlog, so
+// that they do not slow down producers. One task uses it at a time.
 type Pace struct {
 	h     host.Host
 	pacer *bandwidth.Pacer
@@ -27,15 +28,15 @@ func (ps *Partitions) NewPace() Pace { return Pace{h: ps.h, pacer: &ps.storage.B
 // ResumeAt returns when the connection's next fetch may begin.
 func (p *Pace) ResumeAt() host.Time { return p.pacer.ResumeAt(&p.flow, p.h.Now()) }
 
-// Waited counts a wait for ResumeAt.
+// Waited records that the connection has waited d for ResumeAt.
 func (p *Pace) Waited(d time.Duration) { p.pacer.Waited(d) }
 
 // Budget returns how many bytes a response for so many partitions may have now.
 func (p *Pace) Budget(partitions int) int { return p.pacer.Budget(&p.flow, p.h.Now(), partitions) }
 
-// sent books the latest pass of f, which has bytes of records.
+// sent reports to the pacer the response that the latest pass of f has built, with so many bytes of records.
 func (p *Pace) sent(f *Fetch, bytes int) {
-	if !f.canWatch() && bytes == 0 { // it says nothing about the consumer's position
+	if !f.canWatch() && bytes == 0 { // such a response says nothing about the consumer's position
 		return
 	}
 	now := p.h.Now()
@@ -69,7 +70,8 @@ func (p *Pace) inflow(parts []partitionRead) (bytes int64) {
 	return bytes
 }
 
-// paceLoad is the stream.Reader's view of the pacer.
+// paceLoad is called by the consumer's stream.Reader when it extends its read-ahead by so many bytes. It returns when
+// the Reader may extend it again.
 func (c *Consumer) paceLoad(bytes int64) host.Time {
 	h := c.ps.h
 	if host.Buggify(h, "broker.fetch.paced") {

@@ -30,7 +30,7 @@ const (
 // and is not held during a load.
 type loadingCache[K comparable, V any] struct {
 	ps         *Partitions
-	generation int
+	generation int // how many entries newer holds before it replaces older
 	load       func(*host.Scope, K) (V, error)
 
 	mu           host.Mutex
@@ -101,7 +101,8 @@ func (c *loadingCache[K, V]) settle(e *cached[V], value V, err error) (waiting [
 type pageKey struct {
 	id  stream.ID
 	ref partition.AbortSpan
-	// If the page lies in a gap, it is replaced by the aborted transactions that have records at these offsets.
+	// Both are 0 unless the page was lost in a gap. The key then stands for the aborted transactions that have records in
+	// [from, to).
 	from, to int64
 }
 

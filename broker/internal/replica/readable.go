@@ -26,7 +26,7 @@ type Readable interface {
 	Unwatch(p host.Parker)
 }
 
-// readable returns the log of partition n of the offsets topic, for a client that expects a leader epoch, or -1.
+// readable returns the log of partition n of the offsets topic, for a client that expects leaderEpoch; -1 accepts any.
 func (t *Topic) readable(n, leaderEpoch int32) (Readable, error) {
 	if !t.Has(n) {
 		return nil, ErrUnknownPartition
@@ -53,7 +53,7 @@ func (f *Fetch) readOffsetsTopic(t *Topic, want *ReadRequest) (ReadResult, error
 	if err != nil {
 		return out, err
 	}
-	request := *want // through the interface, want itself would escape, and every partition of a fetch would allocate
+	request := *want // a copy, or want would escape through the interface and allocate for every partition
 	// A read may scan the whole index, so a fetch that repeats the partition gets its records once.
 	request.NoRecords = request.NoRecords || slices.Contains(f.logs, log)
 	batches, end, err := log.Read(&request)

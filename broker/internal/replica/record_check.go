@@ -87,6 +87,8 @@ func (c *recordChecker) check(
 		return 0, err
 	}
 	now := c.h.Wall().UnixMilli()
+	// Two made-up records with the batch's extreme values stand for all. Only if one of them fails is the batch scanned
+	// again, to list the invalid records.
 	earliest := batch.RecordInfo{Timestamp: all.MinTimestamp, Size: all.MaxSize, NullKey: all.NullKey}
 	latest := batch.RecordInfo{Timestamp: all.MaxTimestamp}
 	if checkRecord(config, b, earliest, now) == nil && checkRecord(config, b, latest, now) == nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// remains is what can still be read of an offline partition: everything below its first hole (rule 38). The partition
-// accepts no appends. A read at or past the hole gets an error and never an empty response, which a consumer would take
-// for the end of the log.
+// remains is what can still be read of an offline partition: everything below its first hole, a range of offsets that
+// is recorded as unreadable (rule 38). The partition accepts no appends. A read at or past the hole gets an error and
+// never an empty response, which a consumer would take for the end of the log.
 type remains struct {
 	logStart int64
 	end      int64 // of what can be read; the hole begins there
@@ -31,7 +31,8 @@ func belowHole(st *metadata.Stream) remains {
 	return r
 }
 
-// remains returns what is left of partition n, nil unless it is offline and something is.
+// remains returns what can still be read of partition n. It is nil unless the partition is offline and has records
+// below its hole.
 func (t *Topic) remains(n int32) *remains {
 	if n < 0 || int(n) >= len(t.Partitions) || t.Coordinator {
 		return nil
@@ -58,7 +59,7 @@ func (f *Fetch) readRemains(t *Topic, want *ReadRequest, out *ReadResult) error 
 	}
 	id := stream.ID(t.Partitions[want.Partition].stream)
 	read, err := f.readRecords(t.Name, id, want, r.end)
-	if read != nil && read.Bytes == 0 && !want.Strict { // below the hole and yet not there
+	if read != nil && read.Bytes == 0 && !want.Strict { // the offset is below the hole, but has no record
 		read.Release()
 		return ErrStorage
 	}

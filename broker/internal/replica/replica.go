@@ -39,13 +39,13 @@ type Replica struct {
 
 	opened      openGate      // open has ended, with its error
 	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening
-	needsObject bool          // it is broken for lack of an object, or of an upload that waited for one
+	needsObject bool          // it is broken because an object is missing or corrupt, or holds up an earlier WAL's upload
 	broken      string        // why the stream cannot be opened
 	departure   departure
 
 	openMu host.Mutex // guards the fields below
 	cancel func()     // ends the opening; nil unless one is under way
-	ended  bool
+	ended  bool       // close has been called
 }
 
 // openGate is a supervisor.Gate that frees its memory once it has opened without an error.

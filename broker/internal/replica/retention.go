@@ -32,7 +32,7 @@ type retentionLimits struct {
 
 func (t *Topic) retentionLimits(settings *clustersettings.Effective) retentionLimits {
 	c := t.config.Config
-	if t.config.cluster != settings { // the trim will name their version
+	if t.config.cluster != settings { // the trim names the version of settings, so it must use their defaults
 		c = topicconfig.Resolve(t.Configs, topicconfig.ServerDefaults(settings))
 	}
 	return retentionLimits{c.RetentionMs, c.RetentionBytes, t.config.version}
@@ -60,7 +60,7 @@ type retentionTask struct {
 
 	settings   *clustersettings.Effective // of the current pass
 	enforcing  bool                       // the feature level allows trims
-	compacting bool
+	compacting bool                       // the compaction task has been started
 }
 
 func (r *retentionTask) run(sc *host.Scope) error {
@@ -78,8 +78,8 @@ func (r *retentionTask) run(sc *host.Scope) error {
 	return nil
 }
 
-// adopt wakes every partition after a change that concerns them all. It does not wait for the follow task to pass new
-// defaults on, because that may be waiting for the space which they free.
+// adopt wakes every partition when the cluster's settings or enforcing have changed. It does not wait for the follow
+// task to pass new defaults on, because that task may be waiting for the very space that they would free.
 func (r *retentionTask) adopt(settings *clustersettings.Effective, enforcing bool) {
 	if settings == r.settings && enforcing == r.enforcing {
 		return
@@ -104,6 +104,7 @@ func (r *retentionTask) pass(sc *host.Scope) {
 	due := r.ps.agendas[retentionAgenda].take(now)
 	failure := r.confirmTrims(sc, due)
 	r.report(sc, failure)
+	// visit also schedules each partition's next visit, and passes compacted ones on to compaction.
 	due = slices.DeleteFunc(due, func(p *Partition) bool { return !r.visit(p, now) })
 	for parts := range slices.Chunk(due, trimsPerCommand) {
 		err := errors.Join(r.scan(sc, parts), r.trim(sc, parts, r.settings.Version))

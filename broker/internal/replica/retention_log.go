@@ -11,7 +11,8 @@ import (
 // expiryLogEvery is the least time between two lines about one topic under the same limits.
 const expiryLogEvery = 10 * time.Minute
 
-// expiryLog reports what retention deletes: at once the first time, and then in sums. Only the retention task uses it.
+// expiryLog reports what retention deletes: a topic's first deletion at once, and later ones as a sum every
+// expiryLogEvery. Only the retention task uses it.
 type expiryLog struct {
 	h      host.Host
 	topics map[string]*expiry

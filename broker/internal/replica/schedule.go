@@ -44,7 +44,8 @@ func (s standalone) apply(sc *host.Scope, c *change) error {
 	if err != nil {
 		return err
 	}
-	// Requests may have committed offsets during the deletion. They do not see the next topic of that name yet.
+	// Forget again, because requests may have committed offsets during the deletion. This comes before publish, while no
+	// request can see a new topic of the same name.
 	if err := mgr.forgetTopics(sc, c.gone...); err != nil {
 		return err
 	}
@@ -62,8 +63,8 @@ func (s standalone) delete(sc *host.Scope, _ *change) error {
 			return err
 		}
 	}
-	// Before the confirmation: after it the name is free for a topic that must not find these offsets, and a
-	// crash would leave nobody to forget them.
+	// Forget the committed offsets before confirming the deletion. Afterwards the name is free for a new topic, which must
+	// not find them, and a crash would leave nobody to forget them.
 	if err := mgr.forgetTopics(sc, leaving...); err != nil {
 		return err
 	}

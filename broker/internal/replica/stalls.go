@@ -52,8 +52,8 @@ func (k stallKey) compare(o stallKey) int {
 }
 
 type stall struct {
-	due   host.Time // it is a problem if it is still asked for then
-	asked host.Time // most recently
+	due   host.Time // a request for the offset from this time on counts as stalled
+	asked host.Time // when the offset was last requested
 }
 
 func (s *stalls) init(h host.Host) {
@@ -63,6 +63,7 @@ func (s *stalls) init(h host.Host) {
 
 // observe notes the outcome of one read.
 func (s *stalls) observe(t *Topic, want *ReadRequest, out *ReadResult, err error) {
+	// patience is how long the offset may go unserved before that is a problem. A storage error is one at once.
 	var patience time.Duration
 	switch {
 	case errors.Is(err, ErrStorage):

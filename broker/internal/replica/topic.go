@@ -32,9 +32,9 @@ type Assignment struct {
 	Leader      int32 // -1: nobody
 	LeaderEpoch int32
 	Home        int32    // the broker whose WAL its last range is on
-	Broken      bool     // offline because it could not be opened; it is not tried again before a loss is accepted
-	needsObject bool     // … or, if it is Broken for lack of an object, before that is back
-	givenUp     int      // losses of it that were accepted
+	Broken      bool     // it failed to open, and is not tried again until a loss is accepted
+	needsObject bool     // it is Broken for lack of an object, and is also tried when that is back
+	givenUp     int      // how many losses of its data an operator has accepted
 	Offline     string   // why it is not served anywhere; "" if it is
 	remains     remains  // what can be read although it is offline
 	Replica     *Replica // nil unless this broker serves it
@@ -55,7 +55,7 @@ type topicIndex struct {
 // nameLog collects the names of the topics that have changed, until reading all topics is about as cheap.
 type nameLog struct {
 	names    []string
-	complete bool
+	complete bool // names has every change since the last take; if not, it is empty
 }
 
 func (l *nameLog) add(t *Topic, topics int) {
@@ -79,8 +79,8 @@ func (x *topicIndex) init() {
 	x.byName, x.byID, x.unready = map[string]*Topic{}, map[metadata.UUID]*Topic{}, map[metadata.UUID]*Topic{}
 }
 
-// change takes out the topics that are gone and puts in those that have changed. The cost is that of these and of
-// what is marked for deletion, however many topics there are.
+// change takes out the topics that are gone and puts in those that have changed. Its cost depends only on those topics
+// and the ones marked for deletion, not on the number of all topics.
 func (x *topicIndex) change(next, gone []*Topic) {
 	if len(next) == 0 && len(gone) == 0 {
 		return
@@ -130,7 +130,7 @@ func (t *Topic) hasUnready() bool {
 	})
 }
 
-// served is how many more parts are served with a change than without.
+// served returns by how much a change raises the number of record partitions that this broker serves.
 func (x *topicIndex) served(next, gone []*Topic) (more int64) {
 	for _, t := range next {
 		more += t.servedCount() - x.byID[t.ID].servedCount()
@@ -154,7 +154,7 @@ func (t *Topic) servedCount() (n int64) {
 	return n
 }
 
-// served appends the parts of t to list.
+// served appends this broker's record partitions of t, open or not, to list.
 func (t *Topic) served(list []*Partition) []*Partition {
 	for i := range t.Partitions {
 		if p := t.Partitions[i].Replica.partition(); p != nil {
@@ -216,7 +216,7 @@ func DefaultReplicationFactor(minInsyncReplicas int) int {
 	return min(minInsyncReplicas+1, math.MaxInt16)
 }
 
-// partition returns the part that serves partition n of t, or the error that says why there is none.
+// partition returns partition n of t if it is open on this broker, or the error that says why it is not.
 func (t *Topic) partition(n int32) (*Partition, error) {
 	if !t.Has(n) {
 		return nil, ErrUnknownPartition
@@ -225,11 +225,11 @@ func (t *Topic) partition(n int32) (*Partition, error) {
 	switch {
 	case t.Coordinator:
 		return nil, ErrInternalTopic // not written over the wire; see readable for reads
-	case ref.Offline != "": // also while the range is still here: what lies behind its hole is taken away
+	case ref.Offline != "": // even if the replica is still open here, because the records after the hole are withdrawn
 		return nil, ErrStorage
 	case ref.Replica != nil && ref.Replica.IsOpen():
 		return ref.Replica.partition(), nil
-	default: // not yet, not any more, or nobody does: LEADER_NOT_AVAILABLE is for Metadata, a Java consumer throws it
+	default: // never LEADER_NOT_AVAILABLE, which is for Metadata: a Java consumer throws on it
 		return nil, ErrNotLeader
 	}
 }
@@ -289,7 +289,8 @@ func (t *Topic) Replicas(list []*Replica) []*Replica {
 	return list
 }
 
-// dropBroken takes out the parts that could not be opened.
+// dropBroken removes the replicas that failed to open because their streams are unreadable, and marks their partitions
+// Broken.
 func (t *Topic) dropBroken() {
 	for i := range t.Partitions {
 		ref := &t.Partitions[i]

@@ -80,6 +80,7 @@ func (mgr *Manager) deleteTopic(sc *host.Scope, t *Topic, news *topicNews) error
 	if err := t.endReplicas(sc); err != nil {
 		return err
 	}
+	// since is when this broker found the deletion ready, or 0 while it is not.
 	for since := host.Time(0); ; {
 		if err := mgr.sealDeleted(sc, t); err != nil {
 			return err

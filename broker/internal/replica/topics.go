@@ -88,15 +88,16 @@ func (ts *Topics) ByID(id [16]byte) *Topic {
 	return ts.index.byID[metadata.UUID(id)]
 }
 
-// All returns every topic by name.
+// All returns every topic, sorted by name.
 func (ts *Topics) All() []*Topic {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	return ts.index.list()
 }
 
-// TakeChanges returns by name the topics that have changed since the last call, and the names that are free now. With
-// all, it returns every topic instead. The calls are shared, so only the group coordinator makes them.
+// TakeChanges returns the topics that have changed since the last call, sorted by name, and the names that are free
+// now. If all is true, changed holds every topic instead. Each change is returned only once, so only the group
+// coordinator may call it.
 func (ts *Topics) TakeChanges() (changed []*Topic, gone []string, all bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -114,7 +115,7 @@ func (ts *Topics) TakeChanges() (changed []*Topic, gone []string, all bool) {
 	return changed, gone, false
 }
 
-// Unready returns by name the topics with a partition that is opening on this broker, or has failed to open.
+// Unready returns, sorted by name, the topics with a partition that is opening on this broker, or has failed to open.
 func (ts *Topics) Unready() []*Topic {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -126,7 +127,7 @@ func (ts *Topics) Unready() []*Topic {
 	return slices.SortedFunc(maps.Values(ts.index.unready), compareTopics)
 }
 
-// leavingTopics returns those marked for deletion by name: each is looked after until it is gone.
+// leavingTopics returns the topics that are marked for deletion, sorted by name.
 func (ts *Topics) leavingTopics() []*Topic {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

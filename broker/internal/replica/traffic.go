@@ -88,7 +88,7 @@ func (mgr *Manager) ChangedTraffic() (changed []load.Counters, ok bool) {
 type activity struct {
 	mu         host.Mutex // guards the fields below
 	partitions []*Partition
-	reshaped   bool
+	reshaped   bool // partitions have opened or closed since the last poll, so the list is incomplete
 }
 
 // note must follow every change of p's counters. It takes the lock once per partition and poll.
@@ -105,7 +105,8 @@ func (a *activity) note(p *Partition) {
 // on a broker that nobody polls.
 func (a *activity) reshape() { a.restart(true) }
 
-// restart returns the list and begins another. Counters that are read after it include every change that is unlisted.
+// restart returns the list and begins another. It clears the listed flags before the caller reads the counters, so
+// every change is either in those counters or in the next list.
 func (a *activity) restart(reshaping bool) (partitions []*Partition, reshaped bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -129,8 +129,9 @@ func (p *Partition) takeUnconfirmed() []unconfirmedTrim {
 	return taken
 }
 
-// confirm proposes the unconfirmed trims of parts again. Once metadata has answered, the first copy can change nothing:
-// the trim is applied, or its settings are outdated for good. So the partition need not watch for it.
+// confirm proposes the unconfirmed trims of parts again. Once metadata has answered the repetition, the original
+// command can change nothing even if it arrives later: the trim is applied, or its settings are outdated for good. So
+// the partition need not watch for the original.
 func (t *trimmer) confirm(sc *host.Scope, parts []*Partition) (err error) {
 	bySettings := map[uint64][]trim{}
 	for _, p := range parts {

@@ -29,9 +29,9 @@ type Log interface {
 type Plan struct {
 	// Spans are the offsets that may be rewritten, from the log start offset on, below the last stable offset.
 	Spans []metadata.Span
-	// Cleaned is the offset up to which earlier cleanings have come.
+	// Cleaned is the offset up to which earlier cleanings have compacted the log.
 	Cleaned int64
-	// MapUntil is the offset up to which this one should come.
+	// MapUntil is the offset up to which this cleaning should map keys, and so compact.
 	MapUntil int64
 	// NewestTimestamp ends the cleaning before the first uncompacted batch with a later timestamp.
 	NewestTimestamp int64
@@ -59,7 +59,8 @@ type Cleaner struct {
 // errStop ends a scan early.
 var errStop = errors.New("compaction: end of the scan")
 
-// cleaning is one run of a Cleaner.
+// cleaning is one run of a Cleaner. Plan.Cleaned is where the run starts to map keys, and Result.Cleaned how far it has
+// come.
 type cleaning struct {
 	Plan
 	Result
@@ -68,7 +69,9 @@ type cleaning struct {
 	keys   *keyMap
 	end    int64 // of the last batch that was mapped
 
-	unmarked map[int64]bool // producers that had records after their last marker: whether any is in the output
+	// unmarked has the producers that had transactional records after their last marker. The value says whether the output
+	// keeps any of those records.
+	unmarked map[int64]bool
 }
 
 // Clean writes the compacted form of a prefix of log.
@@ -147,10 +150,11 @@ func (r *cleaning) rewrite() error {
 		err := r.log.Scan(s.Start, to, func(e Entry) error {
 			r.Rewritten, r.ReadBytes = true, r.ReadBytes+uint64(len(e.Data))
 			if !r.open(e) {
-				horizon = 0 // it may hold an older value for any later tombstone, or need a later marker
+				horizon = 0 // nothing later may expire: this batch may hold an older value, or need its marker
 				return r.log.Keep(s, e)
 			}
 			b, err := r.retain(e, s.Start, horizon)
+			// An emptied batch is dropped, unless it is the last of its span.
 			if err != nil || b.Count() == 0 && e.End < to {
 				return err
 			}

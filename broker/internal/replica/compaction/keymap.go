@@ -6,6 +6,7 @@ import (
 	"math/bits"
 )
 
+// slotBytes is the size of a slot.
 const slotBytes = 24
 
 // digest is the first 128 bits of the SHA-256 of a secret salt and a key. Producers cannot construct collisions.
@@ -19,10 +20,11 @@ type slot struct {
 // keyMap maps keys to their latest offsets in a fixed amount of memory, by linear probing.
 type keyMap struct {
 	slots []slot
-	room  int    // for further keys
+	room  int    // how many more keys fit; the table is filled to 91%
 	input []byte // the salt, with capacity for a key
 
-	// superseded has a bit for each offset from first on, as far as it reaches. It spares those records a second lookup.
+	// superseded has a bit for each offset from first on, as far as it reaches. The bit is set if a later record has the
+	// same key, which spares the rewrite a second lookup.
 	first      int64
 	superseded []byte
 }
@@ -49,6 +51,7 @@ func (m *keyMap) bit(offset int64) (at *byte, mask byte) {
 func (m *keyMap) find(key []byte) (*slot, digest) {
 	sum := sha256.Sum256(append(m.input, key...))
 	d := digest{binary.LittleEndian.Uint64(sum[:]), binary.LittleEndian.Uint64(sum[8:])}
+	// The high word of the product scales the digest to an index without a division.
 	i, _ := bits.Mul64(d[0], uint64(len(m.slots)))
 	for m.slots[i].next != 0 && m.slots[i].key != d {
 		if i++; i == uint64(len(m.slots)) {

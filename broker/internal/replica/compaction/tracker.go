@@ -63,8 +63,9 @@ const (
 
 	// RetryMax is the longest pause after a compaction that failed.
 	RetryMax = retryMaxMs * time.Millisecond
-	// Timestamps carry segment.ms across moves and restarts. spanWaitMs keeps a load of historical records, whose
-	// timestamps span far more, from being compacted as it arrives.
+	// A partition also counts as rolled when its uncompacted timestamps span segment.ms, because the time that it has
+	// waited restarts with each move and restart. spanWaitMs is the least wait in that case. It keeps a load of historical
+	// records, whose timestamps span far more, from being compacted as it arrives.
 	spanWaitMs = 600_000
 	// unmeasuredWaitMs is how long a partition waits for the merger to count the bytes of objects from feature level 2.
 	unmeasuredWaitMs = 60_000
@@ -80,16 +81,17 @@ const (
 type Tracker struct {
 	seenAt    int64 // when the partition was first seen dirty since its last cleaning; 0 if it was not
 	cleaned   int64 // View.Cleaned at that time
-	known     bool  // the next two fields are set
-	offset    int64 // the first dirty one
+	known     bool  // offset and timestamp are set
+	offset    int64 // the first dirty (uncompacted) offset
 	timestamp int64 // of the batch there
 
 	unfinished int64 // where a cleaning that filled its map meant to end
-	retryAt    int64
-	retryMs    int64
+	retryAt    int64 // the end of the backoff after a failure, in Unix milliseconds
+	retryMs    int64 // the length of that backoff
 }
 
-// Waiting reports whether the partition is backing off after a failure.
+// Waiting reports whether the partition is backing off after a failure. A wall clock that has jumped back ends the
+// backoff instead of prolonging it.
 func (t *Tracker) Waiting(now int64) bool { return now < t.retryAt && t.retryAt-now <= t.retryMs }
 
 // NeedsTimestamp reports whether SetTimestamp must precede Plan. A trim alone costs no read, unless it has removed a
@@ -115,10 +117,13 @@ func (t *Tracker) Plan(v *View) (p Plan, due bool) {
 			p.MapUntil = v.Limit
 		}
 	}
+	// A cleaning is due if it has new records to map, or expired tombstones that are still in the log.
 	return p, p.MapUntil > v.FirstDirty() || p.TombstoneHorizon > v.LogStart && v.LogStart < v.Limit
 }
 
-// dirtyEnough follows Kafka, which compacts only the segments that have rolled.
+// dirtyEnough reports whether the uncompacted records justify a cleaning: the oldest has passed max.compaction.lag.ms,
+// or the dirty ratio is reached and Kafka would have rolled their segment. weir has no segments, but Kafka compacts
+// only those that have rolled.
 func (t *Tracker) dirtyEnough(v *View) bool {
 	s, waited := &v.Settings, v.Now-t.seenAt
 	bytes, newest := v.dirty()

@@ -47,16 +47,17 @@ func (s schedule) pop(target, cutoff int64) (schedule, int64) {
 // without timestamps expire with the next batch that has one, or else by the time at which a scan reached them.
 type ageLimit struct {
 	ms        int64
-	target    int64
+	target    int64    // every record below has expired
 	scanned   int64    // every batch below has expired or has no timestamp
-	upcoming  schedule // from scanned on
-	unstamped schedule // from target to scanned
+	upcoming  schedule // when the offsets from scanned on will expire
+	unstamped schedule // the same for the batches without timestamps, from target to scanned
 }
 
 // slack is how long an expired record may wait for the rest of its extent.
 func (a *ageLimit) slack() int64 { return min(a.ms/2, maxAgeSlackMs) }
 
-// advance applies the schedules and reports whether they have run out before the end of the log.
+// advance applies the schedules and reports whether a scan is needed, because they have run out before the end of the
+// log.
 func (a *ageLimit) advance(v View) bool {
 	if a.ms < 0 {
 		return false

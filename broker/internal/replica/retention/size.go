@@ -22,12 +22,13 @@ func (s *sizeLimit) slack() int64 { return min(s.bytes/16, maxSizeSlack) }
 
 func (s *sizeLimit) due(v View) bool { return s.bytes >= 0 && v.Appended > s.checkAt }
 
-// scan counts from the newest end, because the size of the oldest extent includes what was already trimmed from it.
+// scan raises the target to the end of the newest extent that is not needed to keep s.bytes. It counts from the newest
+// end, because the size of the oldest extent includes what was already trimmed from it.
 func (s *sizeLimit) scan(sc *host.Scope, log Log, v View) error {
 	from := max(v.Start, s.target)
 	stack := slices.Collect(log.Extents(from, v.End))
 	complete := from >= v.End || len(stack) > 0 && stack[len(stack)-1].End >= v.End
-	room := s.bytes
+	room := s.bytes // the bytes that are still to be kept
 	for len(stack) > 0 {
 		x := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
