@@ -23,9 +23,10 @@ import (
 //
 //	write the fence word → read metadata → scan → sync → MarkHole, SealRecovered
 //
-// The fence comes first, so that an earlier writer that is merely paused cannot acknowledge a record that the scan has
-// missed (rule 7). The sync comes before the results are used, so that no client sees a record that exists only in the
-// page cache (rule 18).
+// The fence word is the holder's generation, which is stored on the volume and reread by the writer after each sync. It
+// comes first, so that an earlier writer that is merely paused cannot acknowledge a record that the scan has missed
+// (rule 7). The sync comes before the results are used, so that no client sees a record that exists only in the page
+// cache (rule 18).
 func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) error {
 	own.streams = streams
 	own.manifests = manifest.NewReader(own.h, own.traffic.streams, own.member.ClusterID,
@@ -49,7 +50,7 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	if err != nil {
 		return err
 	}
-	if !own.cfg.ObjectWAL { // which has nothing of earlier runs
+	if !own.cfg.ObjectWAL { // an object WAL is always new, and has nothing of earlier runs
 		own.noteRecovery(chosen, rec)
 	}
 	w := &heldWAL{id: own.WALID, gen: own.walGen, log: own.Log}
@@ -64,14 +65,15 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	own.held.hold(w)
 	own.up.Store(true)            // before any partition opens: other brokers may need its pending records to open theirs
 	own.quarantine.acceptLosses() // the partitions that open next start after the accepted gaps
-	// Entries after a hole cannot be uploaded, and may keep the whole WAL from being trimmed. The partitions that open
-	// next need space there, so the quarantine starts first.
+	// Entries after a hole (unreadable offsets) cannot be uploaded, and may keep the whole WAL from being trimmed. The
+	// partitions that open next need space there, so the quarantine, which copies those entries out of the WAL, starts
+	// first.
 	own.sup.Go("broker.quarantine", own.quarantineLoop)
 	own.deployment.startRecoveries()
 	return nil
 }
 
-// walFile is where the ring of a WAL lies on its volume.
+// walFile returns the name of a WAL's ring (its circular file) on its volume.
 func walFile(id metadata.UUID) string { return "ring-" + id.String() }
 
 // releaseUnfit releases the WALs that were never opened and whose size or kind differs from what this start asks for,
@@ -84,7 +86,7 @@ func (own *Storage) releaseUnfit(sc *host.Scope, held []metadata.WAL) ([]metadat
 			fit = append(fit, w)
 			continue
 		}
-		if _, err := own.volumes.removeWAL(sc, w); err != nil { // as its holder still (rule 9)
+		if _, err := own.volumes.removeWAL(sc, w); err != nil { // while this broker is still its holder (rule 9)
 			return nil, fmt.Errorf("remove a WAL that was never opened: %w", err)
 		}
 		if err := own.volumes.releaseFresh(sc, w); err != nil {
@@ -134,7 +136,7 @@ func (own *Storage) setLog(log Log) {
 	own.vital.Store(&heldWAL{log: log})
 }
 
-// openRing takes the volume's fence, formats a fresh WAL, and scans (rules 7, 10, 18).
+// openRing writes the volume's fence word, formats the WAL if it is fresh, and scans it (rules 7, 10, 18).
 func (own *Storage) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*wal.Recovery, error) {
 	var err error
 	if own.fence, err = wal.TakeFence(own.h, vol, walFile(w.ID)+fenceSuffix, own.WALID, w.Generation); err != nil {
@@ -236,7 +238,7 @@ func (own *Storage) recoverStreams(sc *host.Scope, w *heldWAL, rec *wal.Recovery
 // recovers.
 func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	cfg := own.cfg.Stream
-	if _, objects := w.log.(*objectLog); objects && cfg.ColdBytes > 0 { // what an upload reads back must fit what is kept
+	if _, objects := w.log.(*objectLog); objects && cfg.ColdBytes > 0 { // what an upload reads back must fit in memory
 		cfg.ObjectBytes = min(cfg.ObjectBytes, cfg.ColdBytes/2)
 		cfg.MaxPendingBytes = own.maxPendingBytes()
 		cfg.UploadBytes = min(cfg.UploadBytes, cfg.ObjectBytes, cfg.MaxPendingBytes/4)
@@ -252,7 +254,7 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 }
 
 // rangesOn lists the ranges whose records a scan of the WAL may find. It leaves out those of the WAL's current
-// generation: they were assigned to its holder, perhaps while that was starting, and have no entries yet.
+// generation: they were assigned to its holder, perhaps while the holder was starting, and have no entries yet.
 func rangesOn(s *metadata.State, id metadata.UUID) []stream.RangeInfo {
 	var out []stream.RangeInfo
 	w, _ := s.WAL(id)
@@ -280,6 +282,7 @@ func knownHole(st *metadata.Stream, r *metadata.Range) *stream.HoleError {
 		if r.End != metadata.Open && (to == metadata.Open || to > r.End) {
 			to = r.End
 		}
+		// The hole belongs to this range, lies above what is uploaded, and is not empty after the clipping above.
 		if h.LeaderEpoch == r.LeaderEpoch && h.WAL == r.WAL && h.From >= r.Committed && (to == metadata.Open || from < to) {
 			return &stream.HoleError{ID: stream.ID(st.ID), Epoch: stream.Epoch(h.LeaderEpoch), From: from, To: to, Why: h.Why}
 		}

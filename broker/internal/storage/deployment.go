@@ -14,7 +14,7 @@ import (
 type deployment interface {
 	// acquire returns those of the resumable WALs that this run may write.
 	acquire(sc *host.Scope, held []metadata.WAL) ([]metadata.WAL, error)
-	// assignOwners gives an owner to the partitions that have none after recovery.
+	// assignOwners gives an owner (a leader) to the partitions that have none after recovery.
 	assignOwners(sc *host.Scope) error
 	// startRecoveries begins to recover the WALs of fenced brokers.
 	startRecoveries()
@@ -85,7 +85,7 @@ type clustered struct {
 }
 
 func (d clustered) acquire(sc *host.Scope, held []metadata.WAL) ([]metadata.WAL, error) {
-	if !d.own.cfg.ObjectWAL { // polling its fence would cost store requests, and heartbeats report the fencing too
+	if !d.own.cfg.ObjectWAL { // polling an object WAL's fence would cost store requests; heartbeats report fencing too
 		d.own.sup.Go("broker.fence", d.own.watchFence)
 	}
 	d.own.stall.start()

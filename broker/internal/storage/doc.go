@@ -7,7 +7,7 @@
 //	volumes     attaching and deleting the volumes of WALs
 //	peers       states and pending uploads, read from and served to other brokers
 //	Handovers   states that previous leaders sent ahead of a move
-//	quarantine  copies of WAL data that lies behind a hole
+//	quarantine  copies of WAL data that lies after a hole (unreadable offsets)
 //	catalog     metadata as a stream engine needs it
 //
 // After Open any task may call a Storage. Its mutexes are leaves: no other lock of the broker is taken under them.

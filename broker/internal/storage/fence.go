@@ -7,9 +7,10 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// HoldsFence reports whether this broker still holds its WAL's fence and its lease. A request that must be linearizable
-// and appends nothing reads its result first and calls HoldsFence afterwards (rule 28). Without that check, a broker
-// that was paused and replaced would return state that the new leader has since changed.
+// HoldsFence reports whether this broker still holds its WAL's fence (no other broker has taken the WAL over) and its
+// lease. A request that must be linearizable and appends nothing reads its result first and calls HoldsFence afterwards
+// (rule 28). Without that check, a broker that was paused and replaced would return state that the new leader has since
+// changed.
 //
 // Any task may call it. It reads the volume or the store, so the caller must hold no mutex. A lost fence fails the WAL,
 // and with it the broker.

@@ -10,7 +10,7 @@ import (
 // heldWAL is a WAL that this broker holds: its own, or one that it is recovering for a fenced broker or an earlier run.
 type heldWAL struct {
 	id      wal.UUID
-	gen     int64 // at which it is held
+	gen     int64 // the WAL generation at which this broker holds it
 	log     Log
 	engine  *stream.Engine
 	catalog *catalog
@@ -33,9 +33,9 @@ func newHeldWALs(h host.Host) *heldWALs {
 	return hw
 }
 
-// heldLog returns the WAL with this id if its records can be served from here. If it is absent although metadata names
-// this broker as its holder, its scan has not finished yet. If metadata names no holder any more because the WAL was
-// released, its records are in objects.
+// heldLog returns the WAL with this id if its records can be served from here. If the WAL is absent although metadata
+// names this broker as its holder, its scan has not finished yet. If metadata names no holder any more because the WAL
+// was released, its records are in objects.
 func (hw *heldWALs) heldLog(id wal.UUID) (*heldWAL, bool) {
 	hw.mu.Lock()
 	defer hw.mu.Unlock()

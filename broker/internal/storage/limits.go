@@ -9,8 +9,9 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// MaxState returns the size up to which a machine may let its snapshot grow. It rises with the feature level, and from
-// LevelTransactions on does not depend on the WAL. It must not be called within a metadata read.
+// MaxState returns the size up to which a replica's state (a partition's or a coordinator's snapshot) may grow. It
+// rises with the feature level, and from LevelTransactions on does not depend on the WAL. It must not be called within
+// a metadata read.
 func (own *Storage) MaxState() int {
 	if own.level() < metadata.LevelTransactions {
 		return own.Log.MaxEntry()
@@ -27,7 +28,7 @@ func (own *Storage) sparseCheckpoints(stream.ID) bool {
 func (own *Storage) admitSplit(size int) error {
 	const (
 		walShare    = 4 // the WAL must hold a whole batch while it is half full
-		memoryShare = 8 // that of the block cache, through which the batch is read
+		memoryShare = 8 // the block cache, through which the batch is read, gets this fraction of --memory
 		mib         = 1 << 20
 	)
 	need := (size + mib - 1) / mib

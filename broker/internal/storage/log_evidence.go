@@ -15,10 +15,11 @@ import (
 )
 
 // A WAL whose newest records are lost looks like one that ends earlier. Only evidence kept elsewhere tells the two
-// apart (rule 56).
+// apart (rule 56). There are two kinds: a hint, which is a small file with the position up to which the WAL is durable,
+// and a report of that position to metadata.
 
 const (
-	// hintSuffix follows the name of a ring in that of its hint.
+	// hintSuffix is appended to the name of a WAL's file to name its hint.
 	hintSuffix = ".durable"
 	// The hint of an object WAL is in the data directory. Each run replaces that of the run before.
 	objectHintVolume = "node"

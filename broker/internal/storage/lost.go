@@ -11,7 +11,8 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// repairEvery is no longer than the scrub's period, so that a state is saved before an operator can give it up.
+// repairEvery is no longer than the period of the scrub (the search for lost objects), so that a partition's state is
+// uploaded again before an operator can accept its loss.
 const repairEvery = time.Second
 
 var _ stream.DamageCatalog = (*catalog)(nil)
@@ -40,7 +41,8 @@ func (r Repairs) RunScrub(sc *host.Scope) error {
 	return tasks.Wait()
 }
 
-// retryUploads resumes the uploads that waited for a state whose object is back, or was given up.
+// retryUploads resumes the uploads that waited for a state in a lost object, once that object is back or its loss is
+// accepted.
 func (r Repairs) retryUploads() {
 	for _, e := range r.own.held.engines() {
 		if e.Stats().RefusedRanges > 0 {
@@ -82,7 +84,7 @@ func holdsNewestState(s *metadata.State, x metadata.Extent) bool {
 }
 
 // ResumeRecovery finishes the WALs of earlier runs that a standalone broker could not upload at its start, for lack of
-// an object. The recoveries of a cluster wait for that in the background.
+// an object. In a cluster it does nothing, because recoveries there wait for the object in the background.
 func (r Repairs) ResumeRecovery(sc *host.Scope) error {
 	if d, alone := r.own.deployment.(standalone); alone {
 		return d.recoverer.settleOthers(sc)
@@ -101,12 +103,13 @@ func (r Repairs) AwaitsRecovery(id stream.ID) bool {
 	if slices.ContainsFunc(st.Holes, func(h metadata.Hole) bool { return !h.Accepted }) {
 		return false // no retry helps until an operator accepts it
 	}
+	// Look for a range on an unrecovered WAL that is not uploaded to its end.
 	return slices.ContainsFunc(d.recoverer.unfinished(), func(w metadata.WAL) bool {
 		return slices.ContainsFunc(st.Ranges, func(x metadata.Range) bool { return x.WAL == w.ID && x.Frontier < x.End })
 	})
 }
 
-// engines returns the streams of every WAL that this broker holds.
+// engines returns the stream engine of every WAL that this broker holds.
 func (hw *heldWALs) engines() (list []*stream.Engine) {
 	hw.mu.Lock()
 	defer hw.mu.Unlock()

@@ -58,7 +58,7 @@ func (k mergeKeys) Release(sc *host.Scope, sequences []uint64, committed bool) {
 	for _, seq := range sequences {
 		low = release(seq)
 	}
-	_ = k.raise(sc, low) // after a failure, the next key that is released raises the low sequence
+	_ = k.raise(sc, low) // after a failure, the next release tries again to raise the lowest key that may commit
 }
 
 var _ stream.ManifestCatalog = (*catalog)(nil)
@@ -82,7 +82,7 @@ func (c *catalog) Expand(sc *host.Scope, id stream.ID, loc stream.Location) ([]s
 	var children []stream.Location
 	for _, p := range placements {
 		wanted := !p.IsCheckpoint() && p.Start < loc.End && p.End > loc.Start
-		if loc.Start == loc.End {
+		if loc.Start == loc.End { // an empty location asks for a checkpoint
 			wanted = p.IsCheckpoint() && p.Start == loc.Start && stream.Epoch(p.LeaderEpoch) == loc.Epoch
 		}
 		if wanted {

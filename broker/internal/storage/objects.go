@@ -8,8 +8,9 @@ import (
 )
 
 // Object WALs (rules 19 and 20) are never resumed: each run of a broker creates a new one. The recoverer of an earlier
-// run's WAL fences it with a tombstone and uploads its records. In a cluster, any broker may do that in the background;
-// a standalone broker does it before it serves. The collector deletes the objects of a released WAL.
+// run's WAL fences it with a tombstone (an empty object that ends the WAL) and uploads its records. In a cluster, any
+// broker may do that in the background; a standalone broker does it before it serves. The collector deletes the objects
+// of a released WAL.
 
 // objectWALPuts is how many objects an object WAL has in flight at most: 128 MiB, or 640 MB/s at 200 ms per PUT. They
 // are sent from the WAL's slabs, so a small share of memory allows fewer.
@@ -42,7 +43,7 @@ func (own *Storage) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery,
 	return &wal.Recovery{}, nil
 }
 
-// ExpectRound is objectwal.Log.ExpectRound. A WAL on a volume has no budget, and so nothing to keep for a round.
+// ExpectRound is objectwal.Log.ExpectRound. It does nothing for a WAL on a volume, which has no budget of PUT requests.
 func (own *Storage) ExpectRound(end, until host.Time) {
 	if objects, ok := own.Log.(*objectLog); ok {
 		objects.ExpectRound(end, until)

@@ -23,8 +23,8 @@ type observer struct {
 // SetTraces reports uploads and store reads to traces. Call it before Open.
 func (own *Storage) SetTraces(traces *tracing.Recorder) { own.observer.traces = traces }
 
-// TracedCommit returns where a draft's Durable method finds its WAL commit, or nil without tracing. No other task may
-// read it.
+// TracedCommit returns where an append's Durable method finds the WAL commit that it is part of, or nil without
+// tracing. Only the WAL's commit task, which calls Durable, may read it.
 func (own *Storage) TracedCommit() *tracing.Operation {
 	if own.observer.traces == nil {
 		return nil

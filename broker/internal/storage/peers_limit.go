@@ -20,7 +20,7 @@ const (
 //
 // A holder sends its response even if the reader has given up. Partitions often move because their broker's link is
 // saturated, and unlimited retries would keep it so: each response would queue behind abandoned ones and be late too.
-// So an abandoned read counts as in flight for twice as long again as it had waited.
+// So a read that is abandoned after a time t counts as in flight for another 2t.
 //
 // Every task that reads from another broker's WAL calls do, which blocks while readsPerHolder reads of that holder are
 // in flight (rule 27). The mutex is not held during the call.
@@ -39,7 +39,7 @@ type holderEpoch struct {
 
 type peerRead struct {
 	from    holderEpoch
-	expires host.Time // 0 while its caller waits
+	expires host.Time // when it stops counting as in flight; 0 while its caller waits
 }
 
 func newReadLimiter(h host.Host) *readLimiter {

@@ -30,6 +30,7 @@ func (r *recovery) walStore(sc *host.Scope) (store objectstore.Store, err error)
 // divides an eighth of its memory among its recoveries. One that does not serve yet can spare a quarter, because its
 // requests and caches hold nothing.
 func (r *recovery) cacheShare() int64 {
+	// ColdBytes is normally a sixteenth of the broker's memory.
 	sixteenth := cmp.Or(r.rc.cfg.Stream.ColdBytes, recoveredCache)
 	if host.Buggify(r.rc.h, "broker.recover.small-cache") { // simulated backlogs seldom exceed the usual size
 		sixteenth /= 64
@@ -42,8 +43,8 @@ func (r *recovery) cacheShare() int64 {
 }
 
 // passOn assigns a WAL whose store this broker lacks to a broker that writes to that store, or else to the WAL's
-// creator, which was refused at its start unless it has the store. A broker that writes to the store keeps the WAL, so
-// that a store without its marker is not passed round for ever.
+// creator, which cannot have started without that store. A broker that writes to the store keeps the WAL, so that a
+// store without its marker is not passed round for ever.
 func (r *recovery) passOn(sc *host.Scope) bool {
 	var candidates []int32
 	r.rc.meta.Read(func(s *metadata.State) {
@@ -56,6 +57,7 @@ func (r *recovery) passOn(sc *host.Scope) bool {
 	if slices.Contains(candidates, r.rc.member.NodeID) {
 		return false
 	}
+	// handTo reassigns the WAL, so this stops at the first broker that takes it.
 	return slices.ContainsFunc(append(candidates, r.w.Broker), func(id int32) bool { return r.handTo(sc, id) })
 }
 

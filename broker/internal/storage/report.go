@@ -15,8 +15,9 @@ const (
 	reportDelay  = 10 * time.Millisecond // the durable position moves only after wal.Config.Committed has returned
 )
 
-// reporter records the WAL's durable position in the metadata when writes resume, without delaying them. The cluster
-// marker follows, so a snapshot of the idle volume is stale long before the next upload (rule 57).
+// reporter records the WAL's durable position in the metadata when writes resume, without delaying them. The report
+// also updates the cluster marker in the object store, so a snapshot of the volume from its idle time is recognised as
+// stale long before the next upload (rule 57).
 //
 // Otherwise a server that was started from such a snapshot would pass for current, and would reuse the offsets of the
 // records written since. The WAL's commit task calls committed, which only queues a token. The task "broker.report"
@@ -45,6 +46,7 @@ func (r *reporter) committed(began host.Time, bytes int) {
 
 func (r *reporter) run(sc *host.Scope) error {
 	h := r.own.h
+	// paid is when the reports so far would have ended at one per reportPeriod. It may run ahead by a burst.
 	for paid := h.Now(); sc.Err() == nil; {
 		if _, err := r.resumed.Pop(sc); err != nil {
 			break

@@ -20,11 +20,11 @@ import (
 const (
 	stallCheckEvery = time.Second
 	canCommitWait   = 3 * time.Second
-	// commitSlow is from when a WAL write in progress shows that a broker cannot commit.
+	// commitSlow is how long a WAL write may be in progress before the broker answers that it cannot commit.
 	commitSlow = 2 * time.Second
 )
 
-// The requests of peer.MethodCanCommit that have a store tested.
+// The one-byte requests of peer.MethodCanCommit that make the other broker test a store. An empty one tests none.
 const (
 	testWALStore  = 1
 	testDataStore = 2 // the response repeats it, because an older release tests its WAL store instead
@@ -33,11 +33,11 @@ const (
 // stall is one way in which a broker can be stuck: its WAL does not finish a write, or the object store does not
 // respond. One task of the stallWatch sets alone, and the heartbeats read it through exceeded.
 type stall struct {
-	length  func() time.Duration // so far; 0 if there is none
-	limit   time.Duration        // on its length, while another broker can commit
-	request []byte               // that asks another broker
+	length  func() time.Duration // how long the stall has lasted; 0 if there is none
+	limit   time.Duration        // how long it may last while another broker can commit
+	request []byte               // what is sent to ask another broker
 	inRack  bool                 // only a broker of this one's rack counts
-	alone   atomic.Bool          // it lasts, and another broker can commit
+	alone   atomic.Bool          // the stall continues, and another broker can commit
 }
 
 func (s *stall) exceeded() bool { return s.alone.Load() && s.length() > s.limit }
@@ -90,7 +90,7 @@ func (w *stallWatch) start() {
 // is not enough: when a shared outage ends, some broker recovers first, and the rest would give up their leases.
 func (w *stallWatch) run(sc *host.Scope, s *stall) error {
 	var since host.Time // from when the witness has been able to commit
-	witness := 0
+	witness := 0        // selects the broker to ask; the next one is tried after each failure
 	for w.own.h.Sleep(sc, stallCheckEvery) == nil {
 		switch {
 		case s.length() < s.limit/2:
@@ -161,8 +161,8 @@ func (w *stallWatch) serveCanCommit(sc *host.Scope, _ *rpc.Peer, request []byte)
 	return response, err
 }
 
-// probeStore writes and deletes a test object. It outlives the request and retries until it succeeds, because health
-// reports failing writes until one does, and an idle broker makes no other.
+// probeStore writes and deletes a test object. It outlives the request and retries until it succeeds, because the
+// health report shows failing writes until one succeeds, and an idle broker makes no other write.
 func (w *stallWatch) probeStore(sc *host.Scope, store objectstore.Store) error {
 	key := fmt.Sprintf("probe/broker-%d", w.own.member.NodeID) // fixed, so that failed deletions leave one object
 	for store.Put(sc, key, objectstore.BytesBody([]byte{0})) != nil {
@@ -181,7 +181,7 @@ type deniedPuts struct{ objectstore.Store }
 func (s deniedPuts) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	err := s.Store.PutIfAbsent(sc, key, body)
 	if errors.Is(err, objectstore.ErrDenied) {
-		return errors.New(err.Error())
+		return errors.New(err.Error()) // deliberately not wrapped, so that it no longer matches ErrDenied
 	}
 	return err
 }

@@ -15,9 +15,9 @@ const (
 	flushMax = 20 * time.Second
 	// uncommittedMax bounds the uploads that follow a flush whose commit got no answer.
 	uncommittedMax = 5 * time.Second
-	// askMax bounds how long a stop waits for the controllers of a cluster, each time.
+	// askMax bounds each step of a stop that waits for remote controllers or for an object WAL's store.
 	askMax = 10 * time.Second
-	// rescueMax bounds the upload of what a dead WAL had acknowledged.
+	// rescueMax bounds the upload of the records that a WAL had acknowledged before it failed.
 	rescueMax = 30 * time.Second
 )
 
@@ -27,7 +27,7 @@ const (
 func (own *Storage) Close(sc *host.Scope) error {
 	errUpload := own.flush(sc)
 	var errSeal error
-	if errUpload == nil || errors.Is(errUpload, stream.ErrRefused) { // then all others are uploaded
+	if errUpload == nil || errors.Is(errUpload, stream.ErrRefused) { // with ErrRefused, all other ranges are uploaded
 		errSeal = own.bounded(sc, own.sealAll)
 	}
 	errEngine := own.Engine.Close()
@@ -76,8 +76,8 @@ func (own *Storage) flush(sc *host.Scope) error {
 	return err
 }
 
-// uploadUncommitted puts into the bucket what a flush without controller quorum left, for a restore. It has its own
-// deadline, because the flush may have used up the stop's.
+// uploadUncommitted uploads the records that a flush could not commit for lack of a controller quorum, so that a
+// restore from the bucket finds them. It has its own deadline, because the flush may have used up the stop's.
 func (own *Storage) uploadUncommitted() {
 	sc, cancel := own.sup.Root.Child(own.h.Now().Add(uncommittedMax))
 	defer cancel()

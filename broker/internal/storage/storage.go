@@ -157,7 +157,7 @@ func (own *Storage) Resumable() (held []metadata.WAL) {
 	return held
 }
 
-// StateFor returns the state of a stream at exactly start, where its range of that epoch begins (rule 26). It
+// StateFor returns the state of a stream at exactly start, where its range of that leader epoch begins (rule 26). It
 // retries until the state is available or sc ends.
 func (own *Storage) StateFor(
 	sc *host.Scope, id stream.ID, epoch int32, start int64, turns *StateLimiter,

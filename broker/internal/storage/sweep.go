@@ -23,8 +23,9 @@ func (vs *volumes) sweepLoop(sc *host.Scope) error {
 	return nil
 }
 
-// lateCreateWait is the least time between the two deletions of a volume whose WAL was never opened. Its create may
-// have timed out and take effect after the first. With the default sweep interval they are an hour apart.
+// lateCreateWait is the least time between the two deletions of a volume whose WAL was never opened. The call that
+// creates the volume may have timed out, and may take effect after the first deletion. With the default sweep interval
+// they are an hour apart.
 const lateCreateWait = 30 * time.Second
 
 // leftovers has the released WALs that a sweep saw, each with the time at which its volume was first deleted, or 0.
@@ -48,6 +49,8 @@ func (vs *volumes) sweepReleased(sc *host.Scope, before leftovers) leftovers {
 			deletedAt, seen := before[w.ID]
 			left[w.ID] = deletedAt
 			maker, _ := s.Broker(w.Broker)
+			// Delete this broker's own WALs at startup. Otherwise delete only a WAL that the previous sweep saw too, and that is
+			// this broker's, or that of a broker that is not live if this one looks after others.
 			if own && before == nil || seen && (own || others && !maker.Live) {
 				list = append(list, w)
 			}
