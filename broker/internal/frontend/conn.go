@@ -35,8 +35,8 @@ type Conn struct {
 
 	readsContinuously bool // see Protocol
 
-	followsMetadata bool // see Protocol
-	shed            atomic.Bool
+	followsMetadata bool        // see Protocol
+	shed            atomic.Bool // Shed or Dismiss is ending the connection
 	suspended       atomic.Bool
 	onSuspend       hook
 
@@ -49,7 +49,7 @@ type Conn struct {
 	unmatchedReported atomic.Bool // see reportUnmatchedZone
 
 	in, out                   atomic.Int64 // bytes
-	collectedIn, collectedOut int64        // the part that zoneMeter has; guarded by Gateway.mu
+	collectedIn, collectedOut int64        // the part that zoneMeter has counted; guarded by Gateway.mu
 }
 
 // hook is a function that a front end may set while the Gateway calls it.

@@ -16,7 +16,7 @@ var (
 )
 
 // AwaitAccepting reports whether the Gateway serves clients, and so can verify logins. A broker counts as started a
-// moment before its task calls Accept, so this waits for that.
+// moment before its task calls Accept, so AwaitAccepting waits for that call.
 func (g *Gateway) AwaitAccepting(sc *host.Scope) bool {
 	for !g.accepting.Load() && !g.Supervisor.Draining() {
 		if g.h.Sleep(sc, acceptRetry) != nil {
@@ -34,7 +34,7 @@ func (g *Gateway) Exchange(sc *host.Scope, peer host.Peer, request []byte, limit
 	c.mu.Init(g.h)
 	c.changed.Init(g.h, &c.mu)
 	defer c.end()
-	kafka := g.sockets[0].protocol // it binds first
+	kafka := g.sockets[0].protocol // Kafka's listener is bound first
 	protocol := kafka
 	protocol.Serve = func(conn *Conn) {
 		c.mu.Lock()
@@ -84,7 +84,7 @@ func (c *exchangeConn) end() {
 	}
 }
 
-// Read holds back the end of the input, which would cancel the request.
+// Read blocks after the request until the connection ends, because an EOF would cancel the request.
 func (c *exchangeConn) Read(p []byte) (int, error) {
 	if c.request.Len() > 0 {
 		return c.request.Read(p)

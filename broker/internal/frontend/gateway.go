@@ -85,7 +85,8 @@ type Gateway struct {
 	Transfers  Transfers
 	Meter      *metering.Meter
 
-	// crowdingPollBytes is the request memory from which on a connection's long polls end early, or 0.
+	// crowdingPollBytes is how much request memory a connection must hold for its long polls to end early. With 0, none
+	// do. See EndCrowdingWaits.
 	crowdingPollBytes atomic.Int64
 
 	h        host.Host
@@ -271,7 +272,7 @@ func (g *Gateway) admitAs(c *Conn, s *socket) {
 	})
 }
 
-// add reports whether the connection is suspended from its start.
+// add registers a connection, and reports whether it is suspended from its start.
 func (g *Gateway) add(c *Conn) (suspended bool) {
 	c.subnetZone = g.subnets.Locate(c.description.Address)
 	c.reportUnmatchedZone()

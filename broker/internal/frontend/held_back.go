@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// budgetSampleEvery is as long as the period over which a connection is judged.
+	// budgetSampleEvery equals the period over which a holdback.Tracker judges a connection.
 	budgetSampleEvery = 5 * time.Second
 	softwareBytesMax  = 128
 )

@@ -12,17 +12,20 @@ import (
 const (
 	// tlsBytes is what the record buffers of TLS add to Protocol.ConnBytes.
 	tlsBytes = 40 << 10
-	// So many connections need no room in the client memory: one for each requestBytesPerConn of the request memory,
-	// within these bounds. Otherwise a broker whose caches are idle would refuse an ordinary number of clients, and state
-	// that is stored could lock out its owners. The least leaves room for working clients beside 10,000 idle ones.
+	// Some connections are admitted even if the client memory (the budget for the state of all clients) is full: one for
+	// each requestBytesPerConn of the request memory, within these bounds. Otherwise a broker whose caches are idle would
+	// refuse an ordinary number of clients, and stored state could lock out the clients that own it. The minimum leaves
+	// room for working clients beside 10,000 idle ones.
 	connsAdmittedMin    = 11_000
 	connsAdmittedMax    = 16_000
 	requestBytesPerConn = 8 << 10
-	// Those connections count for at most this multiple of their reserved part, which makes a quarter of the client
-	// memory. Otherwise idle connections, even before login, could lock out new producers and groups.
+	// Those connections are charged at most this multiple of the part that is reserved for connections, which comes to a
+	// quarter of the client memory. Otherwise idle connections, even before login, could lock out new producers and
+	// groups.
 	connsCountedMax = 4
-	// Clients never get these of the process's open files, so that the WAL, the object store, other nodes and health
-	// probes still can. The share grows with the limit, because larger brokers have more peers.
+	// Of the process's open file limit, filesReserved plus one in filesReservedShare are kept from clients, for the WAL,
+	// the object store, other nodes and health probes. The share grows with the limit, because larger brokers have more
+	// peers.
 	filesReserved, filesReservedShare = 192, 16
 )
 

@@ -52,7 +52,8 @@ func (g *Gateway) Conns() []*Conn {
 	return slices.DeleteFunc(g.openConns(), (*Conn).isInternal)
 }
 
-// isInternal is true for a request of Exchange, and for the entry of a tunnel, whose target lists and meters it.
+// isInternal reports whether the connection is a request of Exchange, or one that this broker only relays to another
+// broker, which lists and meters it.
 func (c *Conn) isInternal() bool {
 	_, exchange := c.Conn.(*exchangeConn)
 	return exchange || c.role == entry

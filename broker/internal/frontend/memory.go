@@ -17,11 +17,11 @@ import (
 type RequestMemory struct {
 	size  int64
 	all   host.Semaphore
-	whole *RequestMemory // of which this is a tenant's part, or nil
+	whole *RequestMemory // for a tenant's part, the budget of all clients; otherwise nil
 
-	used              atomic.Int64 // of all
-	waiting           atomic.Int32 // tasks in Acquire or Pipeline.AwaitRoom, also of the parts
-	unsent, allUnsent atomic.Int64 // without and with the parts
+	used              atomic.Int64 // the bytes that are taken from all
+	waiting           atomic.Int32 // tasks in Acquire or Pipeline.AwaitRoom, including those of tenants' parts
+	unsent, allUnsent atomic.Int64 // see AddUnsent; allUnsent includes the tenants' parts
 
 	h     host.Host
 	mu    host.Mutex // guards parts
@@ -54,8 +54,8 @@ func (m *RequestMemory) For(client *access.Client) *RequestMemory {
 
 func tenantPart(budget int64) int64 { return budget - budget/4 }
 
-// OwnersOf returns for whom the state of a client counts. Anonymous clients differ by their address, and by the user
-// name that they have given, if any.
+// OwnersOf returns the tenant and the user to whom a client's state is charged. Anonymous clients differ by their
+// address, and by the user name that they have given, if any.
 func OwnersOf(client *access.Client, givenName string) (tenantOwner, user clientmem.Owner) {
 	name := client.Principal
 	if name == access.Anonymous {
@@ -70,7 +70,8 @@ func (m *RequestMemory) AddUnsent(bytes int64) {
 	cmp.Or(m.whole, m).allUnsent.Add(bytes)
 }
 
-// Unsent returns the bytes by which to judge a poll: those of all tenants, unless its own has only a small part.
+// Unsent returns the bytes of unwritten responses that a poll should take into account: those of all clients, unless
+// m's own are only a small part of them. A quiet tenant is then not slowed down by the others.
 func (m *RequestMemory) Unsent() int64 {
 	own, all := m.unsent.Load(), cmp.Or(m.whole, m).allUnsent.Load()
 	if own < min(all, m.size/4)/16 {

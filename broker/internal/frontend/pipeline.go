@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/internal/transfer"
 )
 
-// fairMultiple is how many times as much request memory a pipeline may hold as it leaves to other pipelines.
+// fairMultiple limits a pipeline to this many times the request memory that it leaves free for other pipelines.
 const fairMultiple = 7
 
 // Pipeline accounts for the RequestMemory of a connection that sends further requests before it has its responses.

@@ -46,8 +46,8 @@ func (g *Gateway) hasStalled(since *atomic.Int64) bool {
 	return at != 0 && g.h.Now().Sub(at) >= transfer.Patience
 }
 
-// heaviest returns the connections without which the others hold at most budget bytes, and the least that one of them
-// holds. That is 0 if all fit.
+// heaviest returns the connections with the largest charges, without which the others hold at most budget bytes, and
+// the smallest charge among those returned. It returns nil and 0 if all fit. It overwrites conns.
 func heaviest(conns []*Conn, budget int64) (_ []*Conn, chargedMin int64) {
 	charges := make([]int64, len(conns))
 	for i, c := range conns {

@@ -15,7 +15,7 @@ const (
 )
 
 // Shed closes the listeners whose clients do not follow metadata, and ends their connections one by one, as Drain ends
-// them all at once. It returns by until.
+// them all at once. It returns no later than until.
 func (g *Gateway) Shed(sc *host.Scope, until host.Time) {
 	for _, s := range g.sockets {
 		if !s.protocol.FollowsMetadata {

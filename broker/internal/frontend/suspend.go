@@ -57,6 +57,6 @@ func (g *Gateway) abortAfterGrace(sc *host.Scope, conns ...*Conn) {
 // again. The front end must begin no further request, and must not report one in progress as refused.
 func (c *Conn) Suspended() bool { return c.suspended.Load() }
 
-// OnSuspend sets what tells the client that Suspended has become true. The function must not block. It is not called
-// for a connection that was suspended before, so check Suspended afterwards.
+// OnSuspend sets the function that tells the client once Suspended has become true. The function must not block. It is
+// not called for a connection that was suspended before, so check Suspended afterwards.
 func (c *Conn) OnSuspend(tell func()) { c.onSuspend.Store(&tell) }

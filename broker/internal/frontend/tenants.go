@@ -9,10 +9,10 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// Admit makes the connection that of a client, after each login or else after Identify. It counts towards the client's
-// tenant until Close, and is aborted if the client loses its standing. The error is access.ErrTenantLimit or
-// access.ErrDenied, with a text for the client. Any task may call it. With Protocol.MetersRequests it takes no lock
-// unless the tenant changes.
+// Admit assigns the connection to a client. Call it after each login, or else after Identify. The connection counts
+// towards the client's tenant until Close, and is ended if the client's access is revoked (see AbortRevoked). The error
+// is access.ErrTenantLimit or access.ErrDenied, with a text for the client. Any task may call it. With
+// Protocol.MetersRequests, Admit takes no lock unless the tenant changes.
 func (c *Conn) Admit(client *access.Client) error {
 	if previous := c.client.Load(); namespaceOf(previous) != client.Namespace {
 		if err := c.gateway.changeTenant(c, client); err != nil {

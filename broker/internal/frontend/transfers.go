@@ -8,7 +8,8 @@ import (
 	"github.com/weirmq/weir/internal/transfer"
 )
 
-// Transfers is the memory of what travels at the pace of clients. The budgets are separate so that a task may wait for
+// Transfers holds the memory budgets for bytes that are being received or sent, which takes as long as the client makes
+// it. A connection reserves from a budget through a transfer.Hold. The budgets are separate so that a task may wait for
 // one while it holds an earlier one: Logins or Inbound, then the RequestMemory, then Remote, then Outbound.
 type Transfers struct {
 	Logins   *transfer.Budget // what arrives before its sender is authenticated
@@ -43,7 +44,8 @@ func transferOwner(client *access.Client) string {
 	return client.Host
 }
 
-// NewPeer returns the measure of one direction of the connection, which is aborted if it stalls while others wait.
+// NewPeer returns a transfer.Peer that measures the progress of one direction of the connection. The connection is
+// aborted if it stalls while others wait for its memory.
 func (c *Conn) NewPeer(patience time.Duration) *transfer.Peer {
 	return transfer.NewPeer(c.gateway.h, patience, c.evict)
 }

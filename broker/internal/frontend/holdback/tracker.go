@@ -81,7 +81,7 @@ type Tracker struct {
 	lastStall   stall
 
 	current  sample
-	lastPeak int    // of the previous period
+	lastPeak int    // the peak of inFlight in the previous period
 	verdict  Report // on the previous period
 }
 
@@ -99,7 +99,7 @@ type sample struct {
 	acked  int
 
 	stalls  int
-	stalled time.Duration // their parts before the acknowledgement
+	stalled time.Duration // the sum of the stalls' parts before the acknowledgement
 	// By how much each stall has differed from the one before, in sum.
 	lengthJitter, reactionJitter time.Duration
 }
@@ -217,8 +217,9 @@ func (p *sample) judge(elapsed time.Duration) Report {
 	if share(p.unread) >= unreadShare {
 		return Report{Cause: Unread}
 	}
+	// A client that waits for acknowledgements reacts to them more regularly than it sends. One on a timer does not.
 	followsAcks := p.reactionJitter <= p.lengthJitter
-	// While the broker does not read, the silence is its own.
+	// Silence while the broker does not read is not the client's doing, so that time is subtracted.
 	if p.stalls < stallsMin || share(p.stalled-p.unread) < stalledShare || !followsAcks {
 		return Report{}
 	}

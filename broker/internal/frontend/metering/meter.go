@@ -47,8 +47,8 @@ type Tenants interface {
 	StoredBytes(tenant.Namespace) int64
 }
 
-// Tab counts the traffic of one connection. The zero value counts until Meter.Open says whose it is, so a login is part
-// of its connection.
+// Tab counts the traffic of one connection. The zero value already counts, before Meter.Open says whose traffic it is,
+// so a login is charged with its connection.
 type Tab struct {
 	requests, in, out atomic.Int64
 	free              atomic.Bool // its client has no tenant
@@ -56,7 +56,7 @@ type Tab struct {
 	// Guarded by Meter.mu.
 	closed bool
 	tenant string    // empty unless it is open
-	since  host.Time // up to when its time has been collected
+	since  host.Time // connection time up to here has been charged
 	index  int       // in Meter.tabs
 }
 
@@ -84,7 +84,7 @@ type Meter struct {
 
 	mu      host.Mutex // guards the fields below
 	running bool
-	hour    usage.Hour // that usage counts in
+	hour    usage.Hour // the hour to which usage is charged now
 	ledger  usage.Ledger
 	pace    pace
 	tabs    []*Tab

@@ -10,7 +10,8 @@ import (
 
 const monthReadBytes = 1 << 20
 
-// monthView follows the current month's partition, but only while somebody asks.
+// monthView holds the totals that have been read from the current month's partition of the usage topic. It reads on
+// only when Month is called.
 type monthView struct {
 	rows    atomic.Pointer[[]usage.Row] // nil until the partition has been read to its end
 	reading atomic.Bool
@@ -30,8 +31,8 @@ type TenantMonth struct {
 	StoredBytes *int64 // at the latest sample; nil if that did not include the tenant
 }
 
-// Month returns the usage of all brokers, if this broker is the recorder. It does no I/O: it returns what has been
-// read, which is nothing at first, and starts to read on.
+// Month returns the usage of all brokers, if this broker is the recorder (see recorderPartition). It does no I/O: it
+// returns what has been read, which is nothing at first, and starts to read on.
 func (m *Meter) Month() (list []TenantMonth) {
 	epoch, topic := m.recorderEpoch(), m.topic()
 	if epoch == notLeader || topic == nil {

@@ -10,11 +10,13 @@ import (
 )
 
 const (
-	// writesPerSample makes a minute. Samples are all that a cluster of idle tenants writes.
+	// writesPerSample is how many write intervals lie between two samples: a minute by default. Samples are all that a
+	// cluster of idle tenants writes.
 	writesPerSample = 6
-	// sampleGapMax is the longest time that two samples vouch for.
+	// sampleGapMax is the longest time that is charged for between two samples.
 	sampleGapMax = 10 * time.Minute
-	// The leader of recorderPartition of the usage topic samples stored bytes, and reports to the console.
+	// The broker that leads recorderPartition of the usage topic is the recorder. It samples stored bytes, and reports to
+	// the console.
 	recorderPartition = 0
 	notLeader         = -1
 )
@@ -32,7 +34,7 @@ func (m *Meter) sampleRegularly(sc *host.Scope) error {
 		period := m.deps.Every // nothing is charged before a recorder's first sample, so that must come soon
 		if len(m.deps.Tenants.Table().Tenants) > 0 {
 			m.mu.Lock()
-			m.wake() // it creates the topic
+			m.wake() // the task that it starts creates the topic
 			m.mu.Unlock()
 			if m.SampleStorage(sc) {
 				period *= writesPerSample
@@ -74,6 +76,7 @@ func (m *Meter) SampleStorage(sc *host.Scope) bool {
 	ms := min(next.at.Sub(last.at), sampleGapMax).Milliseconds()
 	for _, t := range tenants {
 		bytes := min(last.bytes[t.Name], next.bytes[t.Name])
+		// This is bytes*ms/1000, split so that the product does not overflow.
 		m.charge(last.hour, t.Name, usage.Counts{StoredByteSeconds: uint64(bytes/1000*ms + bytes%1000*ms/1000)})
 	}
 	return true
