@@ -9,6 +9,11 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
+// Admission bounds the memory of records that are read for clients: a reader reserves memory (a transfer.Hold) before
+// it gets records. It cannot know their size in advance, so it tells the leader how much room it has. If the records
+// are larger, the leader withholds them, which means that it sends only their size, and the reader asks again once it
+// has reserved that much.
+
 const (
 	// freeBytesMax is the largest read that needs no admission, so that ordinary messages never wait for large ones.
 	freeBytesMax = 16 << 10
@@ -16,14 +21,15 @@ const (
 	readCopies = 2
 	// heldWaitMax bounds the long poll of a read that holds memory. Its records exist, and may only need loading.
 	heldWaitMax = time.Second
-	// decompressionsMax bounds the admitted reads that decompress at a time. Only that tells how large their records are.
+	// decompressionsMax bounds the admitted reads that decompress at a time. The size of their records is not known until
+	// they are decompressed.
 	decompressionsMax = 2
 )
 
 // Admission is the memory in which a client's records are read.
 type Admission struct {
 	Hold   *transfer.Hold // of Deps.Responses; the caller releases it
-	Beside int            // bytes of earlier records that the caller still has
+	Beside int            // bytes of earlier records that the caller still has, and that Hold must cover too
 	Until  host.Time      // ends a wait for memory
 }
 
@@ -58,7 +64,8 @@ func (f *Forwarder) TryAdmit(a Admission, bytes int) bool {
 // AdmitRemote returns the memory for messages that another broker is to deliver, or nil if there is none by until.
 //
 // It waits for room in Deps.Responses, which slow consumers fill, but keeps only memory of Deps.Remote. The leader
-// needs its own Deps.Responses to read the messages, so two brokers that kept theirs could wait for each other.
+// needs its own Deps.Responses to read the messages, so two brokers that both kept memory of Deps.Responses could wait
+// for each other.
 func (f *Forwarder) AdmitRemote(sc *host.Scope, owner string, bytes int, until host.Time) *transfer.Hold {
 	remote := Admission{Hold: f.deps.Remote.NewHold(owner, nil), Until: until}
 	response := Admission{Hold: f.NewHold(owner), Until: until}
@@ -70,9 +77,9 @@ func (f *Forwarder) AdmitRemote(sc *host.Scope, owner string, bytes int, until h
 	return remote.Hold
 }
 
-// ReadAdmitted is Read for callers whose number clients decide. A long poll holds no memory. If it finds more than a
-// little, the leader sends only the size, and the Reader asks again once that is admitted. With transfer.ErrNoRoom it
-// still returns the bounds of the log.
+// ReadAdmitted is Read within the memory of an Admission, for readers of which clients can start any number. A long
+// poll at the end of the log holds no memory. If it finds more than freeBytes, the leader sends only the size, and the
+// Reader asks again once that is admitted. With transfer.ErrNoRoom, ReadAdmitted still returns the bounds of the log.
 func (r *Reader) ReadAdmitted(
 	sc *host.Scope, a Admission, from Partition, offset int64, maxBytes int, wait time.Duration,
 ) (Fetched, error) {
@@ -103,7 +110,8 @@ func (r *Reader) ReadAdmitted(
 		}
 		r.start, r.end = got.Start, got.End
 		size := max(withheld, SizeOf(got.Records))
-		// Records that turn out too large are dropped and read again. If they waited, every reader could have some.
+		// Records that turn out too large are dropped and read again. If readers kept them while they waited for memory,
+		// every reader could hold records that are not counted.
 		if withheld == 0 && a.Hold.TryResize(f.charge(a, size)) {
 			r.expected = size
 			return got, nil

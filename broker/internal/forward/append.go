@@ -14,7 +14,8 @@ import (
 
 // AppendAccepted stores a batch that the caller has built, and returns its base offset once it is durable. The caller
 // has checked the records against max.message.bytes when it accepted them, so a lower limit does not refuse them now. A
-// batch with a producer id is retried after an unknown outcome; the caller then owes that producer's part of rule 70.
+// batch with a producer id is retried after an unknown outcome; the caller must then manage that producer's sequence
+// numbers and epochs as rule 70 requires.
 func (f *Forwarder) AppendAccepted(sc *host.Scope, site callsite.Site, to Partition, b batch.Batch) (int64, error) {
 	body := append(to.appendTo(make([]byte, 0, partitionBytes+len(b))), b...)
 	return f.send(sc, Request{Site: site, To: to, Endpoint: f.acceptedAppends, Body: body})
@@ -33,14 +34,15 @@ func (f *Forwarder) send(sc *host.Scope, r Request) (base int64, _ error) {
 	return base, nil
 }
 
-// reorderWait is how long a leader keeps a batch that has overtaken the one before.
+// reorderWait is how long a leader holds back a batch that has overtaken its producer's previous batch.
 const reorderWait = 250 * time.Millisecond
 
 // leaderAppend is a forwarded batch at the leader.
 type leaderAppend struct {
 	append replica.Append
 	done   host.Future[int64]
-	// following means that the batch before may not have arrived. A partition would take any for a producer's first.
+	// following means that the producer's previous batch may not have arrived yet. The leader must wait for it, because a
+	// partition accepts any sequence number from a producer that it does not know.
 	following bool
 }
 

@@ -72,7 +72,7 @@ type Forwarder struct {
 
 	appends, acceptedAppends, followingAppends, reads, offsets *Endpoint
 
-	submitted supervisor.Notifier // of forwarded batches
+	submitted supervisor.Notifier // notified after each forwarded batch is submitted; see following
 
 	publisher publisher
 	cursors   cursors
@@ -200,7 +200,8 @@ type Request struct {
 	// noticed sooner.
 	Wait time.Duration
 
-	// previous, unless nil, is set once the batch before that of an append is stored.
+	// previous, unless nil, becomes true once the producer's previous batch is stored. Until then the append goes to
+	// followingAppends, so that it cannot overtake that batch.
 	previous *atomic.Bool
 	// exhausted is set by an attempt that fails with callsite.ErrLastAttempt.
 	exhausted bool
@@ -220,12 +221,13 @@ func (f *Forwarder) Call(sc *host.Scope, r Request) ([]byte, error) {
 		unknown = unknown || errors.Is(err, replica.ErrUnknownOutcome) || errors.Is(err, replica.ErrTimeout)
 		temporary := isTemporary(err)
 		hasTime := f.h.Now() < until && !r.exhausted
+		// After an attempt with an unknown outcome, only an idempotent request may be repeated.
 		if temporary && (r.Idempotent || !unknown) && hasTime && delays.Wait(sc, f.h) == nil {
 			continue
 		}
 		switch {
 		case unknown:
-			// A refusal proves nothing about the earlier attempt, so it must not be matched.
+			// A later refusal proves nothing about the earlier attempt, so only its text is kept: errors.Is must not match it.
 			return nil, replica.Explain(replica.ErrUnknownOutcome, "the operation may have taken effect: "+err.Error())
 		case temporary:
 			return nil, replica.Explain(ErrUnavailable, "waiting for the partition's leader: "+err.Error())

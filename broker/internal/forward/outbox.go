@@ -45,13 +45,14 @@ type outbox struct {
 	// Used by the task only.
 	producer producer
 	sequence int32
-	narrowed int           // records per batch since one was refused; 0 is no limit
+	narrowed int           // the most records per batch, after a batch was refused; 0 is no limit
 	flights  []*flight     // oldest first
 	latency  time.Duration // of the latest batch
 }
 
-// spacing is the pause before the next batch. It grows with those in flight: a burst then leaves in time for one WAL
-// write, and a steady stream is spread so that there is always room for the next batch.
+// spacing is the pause before the next batch. It grows with those in flight: the first batches of a burst then leave
+// close together and share one WAL write, and a steady stream is spread so that there is always room for the next
+// batch.
 func (o *outbox) spacing() time.Duration {
 	const last = flightsMax - 1
 	n := time.Duration(len(o.flights))
@@ -64,7 +65,7 @@ type flight struct {
 	sequence int32
 	sentAt   host.Time
 	cancel   func()
-	stored   *atomic.Bool
+	stored   *atomic.Bool // the batch is durable; the next batch's Request.previous
 
 	// Guarded by publisher.mu.
 	ended bool
@@ -117,6 +118,7 @@ func (o *outbox) await(depth int) step {
 		}
 		now, sendAt := p.f.h.Now(), host.Time(0)
 		stuck := now.Sub(o.flights[0].sentAt) >= attemptTimeout // a batch behind it would share its unknown outcome
+		// Send more only if the oldest batch is not stuck, there is room in flight, and the next record is still wanted.
 		if !stuck && len(o.flights) < depth && len(o.waiting) > 0 && o.waiting[0].abandoned(now) == nil {
 			sendAt = o.flights[len(o.flights)-1].sentAt.Add(o.spacing())
 			if now >= sendAt {
@@ -136,8 +138,8 @@ func (o *outbox) await(depth int) step {
 }
 
 // take removes the entries of the next batch from waiting. If the first entry must not be sent any more, it returns the
-// reason, and removes that entry alone. It leaves even that one while batches are in flight, because outcomes are
-// reported in order.
+// reason, and removes that entry alone. While batches are in flight it removes nothing in that case, because outcomes
+// are reported in order.
 func (o *outbox) take(maxBytes int) (taken []entry, abandoned error) {
 	o.p.mu.Lock()
 	defer o.p.mu.Unlock()
@@ -224,6 +226,7 @@ func (o *outbox) complete() {
 		return
 	}
 	o.latency = min(o.p.f.h.Now().Sub(first.sentAt), latencyMax)
+	// After a success the limit doubles, or is lifted if the batch did not reach it.
 	if len(first.entries) < o.narrowed {
 		o.narrowed = 0
 	}
@@ -249,7 +252,7 @@ func (o *outbox) rewind(failed *flight) {
 		// A batch may be in the log or on its way. With its sequence, the next one could pass for its duplicate.
 		o.p.abandonEpoch(o)
 	}
-	if refused { // find the record that is at fault, so that it fails no other client's
+	if refused { // halve the batches to find the record at fault, so that it fails no other client's records
 		o.narrowed = max(1, n/2)
 	}
 	switch {

@@ -26,9 +26,9 @@ const (
 	outboxIdle = 5 * time.Minute
 )
 
-// Window returns how much of a broker's request memory one connection may fill with messages that are not stored yet.
-// A write to the object WAL takes up to 130 ms, so the smallest window allows 60 MB/s. One above the largest would only
-// delay the other publishers of its partitions.
+// Window returns how much of a broker's request memory one connection may fill with messages that are not stored yet. A
+// write to the object WAL takes up to 130 ms, so the smallest window allows 60 MB/s. A window above the largest would
+// only delay the other publishers of its partitions.
 func Window(requestMemory int64) int {
 	const smallest, largest, part = 8 << 20, 32 << 20, 8
 	return int(min(max(requestMemory/part, smallest), largest))
@@ -56,7 +56,7 @@ type Chain struct{ broken atomic.Bool }
 // Break fails the records of the chain that are not yet sent.
 func (c *Chain) Break() { c.broken.Store(true) }
 
-// Publish queues records and returns at once. One that the topic refuses fails alone.
+// Publish queues records and returns at once. A record that the topic refuses fails alone.
 func (f *Forwarder) Publish(p *Publication) { f.publisher.enqueue(p) }
 
 // Published is the outcome of one record.
@@ -201,7 +201,7 @@ func (p *publisher) retire() {
 	}
 }
 
-// abandoned returns why the entry must not be sent any more.
+// abandoned returns why the entry must not be sent any more, or nil if it may be.
 func (e entry) abandoned(now host.Time) error {
 	switch {
 	case e.Chain != nil && e.Chain.broken.Load():
@@ -233,8 +233,8 @@ func (p *publisher) identify(sc *host.Scope, o *outbox) error {
 	return err
 }
 
-// adopt starts an outbox with the current producer, which becomes fresh if there is none. It reports whether that is
-// valid.
+// adopt starts an outbox at sequence 0 with the current producer. If there is no current producer, fresh becomes it.
+// adopt reports whether the outbox now has a valid producer.
 func (p *publisher) adopt(o *outbox, fresh producer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -60,10 +60,11 @@ type readRequest struct {
 	offset   int64
 	maxBytes int
 	wait     time.Duration
-	room     int // unless 0, the leader withholds batches that together are larger
+	room     int // unless 0, the leader sends only the size of batches that together exceed it
 }
 
-// withheldBytes is the length of the size that takes the place of withheld batches. No batch is as short.
+// withheldBytes is the length of the size that a response has in place of batches that exceed readRequest.room. No
+// batch is as short, so the length tells the two apart.
 const withheldBytes = 8
 
 func encodeWithheld(at Fetched, size int) []byte {
@@ -95,7 +96,7 @@ func (r *Reader) decode(response []byte, q readRequest) (Fetched, error) {
 	return got, err
 }
 
-// readError is the error of a Call that changes nothing, whatever its outcome.
+// readError turns an unknown outcome into ErrUnavailable, because a read changes nothing whatever its outcome.
 func readError(err error) error {
 	if errors.Is(err, replica.ErrUnknownOutcome) {
 		return replica.Explain(ErrUnavailable, "the partition's leader did not respond")
@@ -103,7 +104,8 @@ func readError(err error) error {
 	return err
 }
 
-// decodeFetched decodes batches until the records have maxBytes. skipped is why the last of them was left out.
+// decodeFetched decodes batches until the records have maxBytes. It stops after a batch that it cannot decode, leaves
+// out that batch's records, and returns the reason as skipped.
 func decodeFetched(response []byte, offset int64, maxBytes int) (got Fetched, skipped, err error) {
 	rest, err := cutNumbers(response, &got.Next, &got.Start, &got.End)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// readBytesMax bounds a response, except for its first batch, and forwardedBatchMax bounds that, within what rpc
-	// carries.
+	// readBytesMax bounds a response, except for its first batch. forwardedBatchMax bounds that batch, so that it fits in
+	// an rpc response.
 	readBytesMax      = 4 << 20
 	forwardedBatchMax = 48 << 20
 	// cursorIdle is how long a leader keeps the read-ahead of a Reader that does not come back.
@@ -204,6 +204,7 @@ func (r *leaderRead) Pass(*host.Scope) (replica.Progress, error) {
 		r.fetch.Took(got.Records)
 		r.f.traffic.read.Add(uint64(size))
 	}
+	// The response is three 8-byte numbers, followed by the batches.
 	r.response = appendNumbers(make([]byte, 0, 3*8+size), next, got.LogStart, got.LastStable)
 	for _, b := range batches {
 		r.response = append(r.response, b...)
