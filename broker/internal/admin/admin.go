@@ -69,7 +69,7 @@ func refusalKind(r metadatapb.Refusal) error {
 	case metadatapb.Refusal_REFUSAL_NO_TARGET, metadatapb.Refusal_REFUSAL_FENCED:
 		return ErrNoLeader
 	case metadatapb.Refusal_REFUSAL_FULL:
-		return replica.ErrPolicy // to try again changes nothing, and the message says what does
+		return replica.ErrPolicy // a retry would not help; the message says what would
 	default:
 		return session.ErrRefused
 	}

@@ -26,7 +26,8 @@ func TopicOverrides(name string, stored []metadata.Config) topicconfig.Overrides
 	return withInternalPolicy(stored)
 }
 
-// settingsToStore adds the policy of a coordinator's topic whose name alone does not tell that it is one.
+// settingsToStore adds internalPolicy to the settings of a coordinator's topic. The offsets topic is the exception:
+// TopicOverrides recognises it by name and adds the policy on reading.
 func (a *Admin) settingsToStore(name string, id metadata.UUID, settings []metadata.Config) topicconfig.Overrides {
 	if name == replica.OffsetsTopic || !replica.IsInternal(name, id) || a.isBrokerOnly(name, id) {
 		return settings

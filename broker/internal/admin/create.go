@@ -56,14 +56,14 @@ type TopicSpec struct {
 	Partitions    int32      // or DefaultPartitions
 	Assignment    Assignment // nil: the controllers place the partitions
 	Configs       []metadata.Config
-	AwaitDeletion bool // waits for the end of a topic on its way out whose name this is, or collides with it
+	AwaitDeletion bool // wait for the deletion of a topic with the same or a colliding name, instead of failing
 
-	ReplicationFactor int32 // not above 0: the default
+	ReplicationFactor int32 // 0 or less means the default
 
 	// Queue is the settings that make the topic a queue. They come from the broker, and are not checked.
 	Queue []metadata.Config
 
-	internal bool // the broker asks for it, not a client
+	internal bool // the broker itself creates the topic, not a client
 }
 
 // CheckTopic returns why CreateTopic would reject the topic, as far as this broker knows. It replaces DefaultPartitions
@@ -124,7 +124,7 @@ func CheckConfigs(configs []metadata.Config) (topicconfig.Overrides, error) {
 // CheckNewName returns why no topic can be created with that name.
 func (a *Admin) CheckNewName(name string) error { return a.checkNewName(name, false) }
 
-// checkNewName allows a collision if the name is exact.
+// checkNewName is CheckNewName. With exact, the name may collide with another that differs only in '.' and '_'.
 func (a *Admin) checkNewName(name string, exact bool) error {
 	if err := CheckTopicName(name); err != nil {
 		return replica.Explain(ErrTopicName, err.Error())
@@ -188,7 +188,7 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 			replica.Explain(replica.ErrTimeout, "the controller did not respond; the topic may or may not have been created")
 	}
 	if err := refusal(res); err != nil {
-		// Whoever hears that the topic exists must not be told afterwards that it does not.
+		// Wait for this broker's view: a client that is told that the topic exists must not be told next that it does not.
 		if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 			return nil, replica.Explain(replica.ErrTimeout, res.GetDetail())
 		}
@@ -212,11 +212,12 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 	return nil, replica.Explain(replica.ErrUnknownPartition, "the topic was deleted immediately after creation")
 }
 
-// errStillDeleting is wrapped by why a topic is not created.
+// errStillDeleting is wrapped by the error for a name that a topic being deleted still has.
 var errStillDeleting = errors.New("is still being deleted; nothing was created")
 
-// proposeTopic proposes a topic. Whoever asks for a topic on its way out is told that there is none, so its name is
-// not said to be taken: who is patient waits for its end, others get errStillDeleting.
+// proposeTopic proposes a new topic. Clients are told that a topic that is being deleted does not exist, so its name
+// must not be reported as taken either. If such a topic is in the way, proposeTopic waits for its deletion if patient
+// is set, and otherwise returns errStillDeleting.
 func (a *Admin) proposeTopic(
 	sc *host.Scope, cmd *metadatapb.CreateTopic, patient bool,
 ) (*metadatapb.Result, error) {
@@ -229,7 +230,7 @@ func (a *Admin) proposeTopic(
 		known := false
 		a.meta.Read(func(s *metadata.State) { t, known = s.TopicInTheWay(cmd.GetName()) })
 		switch {
-		case !known: // deleted between the refusal and the look
+		case !known: // the other topic was deleted after the refusal
 			if err := a.member.Sync(sc); err != nil {
 				return nil, err
 			}
@@ -269,7 +270,8 @@ func (a *Admin) AutoCreates() bool {
 type CreateFunc func(*host.Scope, *TopicSpec) (*replica.Topic, error)
 
 // AutoCreate creates the topics that a client asked for by name, the first CreatedTopicsMax of them, or finds those
-// that another client created. Whoever asks asks again, so nothing is waited for that another request has to finish.
+// that another client created. Such clients retry by themselves, so it does not wait for what another request has
+// begun, such as a deletion.
 func (a *Admin) AutoCreate(sc *host.Scope, names []string, create CreateFunc) AutoCreated {
 	names = names[:min(len(names), CreatedTopicsMax)]
 	created := make(AutoCreated, len(names))
@@ -322,7 +324,7 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 	t := a.topics.Live(want.Topic)
 	switch {
 	case t == nil:
-		if _, soon := a.topics.PendingID(want.Topic); soon { // whoever created it must not hear that it is not there
+		if _, soon := a.topics.PendingID(want.Topic); soon { // its creator must not be told that it does not exist
 			return replica.Explain(ErrNoLeader, "the topic is not available yet")
 		}
 		return replica.ErrUnknownPartition
@@ -354,7 +356,7 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 			"the controller did not respond; the partitions may or may not have been created")
 	}
 	if err := refusal(res); err != nil {
-		// Whoever hears that the topic is on its way out must not be shown it afterwards.
+		// Wait for this broker's view: a client that is told that the topic is being deleted must not see it afterwards.
 		if a.topics.AwaitApplied(sc, res.GetIndex()) != nil {
 			return replica.Explain(replica.ErrTimeout, "the partitions were not created")
 		}

@@ -50,7 +50,7 @@ func (a *Admin) MarkDeleting(sc *host.Scope, name string, id metadata.UUID) (uin
 
 // AwaitDeleted waits until a topic that MarkDeleting has marked is gone. After ErrTimeout the deletion goes on.
 func (a *Admin) AwaitDeleted(sc *host.Scope, id metadata.UUID, mark uint64) error {
-	// First the mark, because a topic that requests do not see yet is not gone.
+	// Wait for the mark first, because a topic that is too new for requests to see would look as if it were gone.
 	if a.topics.AwaitApplied(sc, mark) != nil || a.topics.AwaitGone(sc, id) != nil {
 		return replica.ErrTimeout
 	}

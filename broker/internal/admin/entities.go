@@ -18,8 +18,9 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// AlterEntities atomically stores the entities that plan derives from the current table, and starts over if another
-// request changes them first. plan must not block. If it returns no entities, nothing is proposed.
+// AlterEntities atomically stores the entities (metadata's named lists of settings, such as a group's) that plan
+// derives from the current table, and starts over if another request changes them first. plan must not block. If it
+// returns no entities, nothing is proposed.
 func (a *Admin) AlterEntities(sc *host.Scope, plan func(*metadata.Entities) ([]*metadatapb.Entity, error)) error {
 	for {
 		var err error
@@ -88,7 +89,7 @@ type BrokerConfigChange struct {
 	Replace bool // the changes start from the flags' values
 }
 
-// OnlyDeletes reports whether the changes would leave a broker without settings as it is.
+// OnlyDeletes reports whether every change is a deletion, so that the changes have no effect where nothing is set.
 func (c BrokerConfigChange) OnlyDeletes() bool {
 	return !slices.ContainsFunc(c.Changes, func(c topicconfig.Change) bool { return c.Op != topicconfig.Delete })
 }

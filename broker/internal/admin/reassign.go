@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// reassignTries is how often a move is begun anew when the partition has got another owner meanwhile.
+// reassignTries bounds the attempts to begin a move while the partition's leader keeps changing.
 const reassignTries = 5
 
 // CheckReassignment returns an error if the partition does not exist or a replica list is given and invalid.
@@ -59,7 +59,7 @@ func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas
 		}
 		switch res.GetRefusal() {
 		case metadatapb.Refusal_REFUSAL_LEADER_EPOCH, metadatapb.Refusal_REFUSAL_SEALED, metadatapb.Refusal_REFUSAL_MOVING:
-			continue // seen too early
+			continue // this broker's metadata was out of date
 		case metadatapb.Refusal_REFUSAL_NO_TARGET:
 			return replica.Explain(ErrAssignment, res.GetDetail())
 		case metadatapb.Refusal_REFUSAL_OWED:
@@ -72,7 +72,7 @@ func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas
 	return replica.Explain(ErrNoLeader, cmp.Or(res.GetDetail(), "the partition keeps changing its leader; retry"))
 }
 
-// reassigned is what metadata says of a partition and of its move.
+// reassigned returns a partition from metadata, and its move if it has one.
 func (a *Admin) reassigned(topic string, n int32) (v metadata.Partition, m metadata.Move, moving, known bool) {
 	a.meta.Read(func(s *metadata.State) {
 		t, there := s.TopicByName(topic)

@@ -12,7 +12,8 @@ import (
 )
 
 // partitionLimit returns why the tenant of a topic cannot have so many more partitions, as far as this broker knows.
-// Otherwise it returns the limit that the controllers have to check, or nil. With 0 more it counts nothing.
+// Otherwise it returns the limit that the controllers have to check, or nil. If more is 0, it does not compare the
+// tenant's partitions with the limit.
 func (a *Admin) partitionLimit(topic string, more int32) (limit *metadatapb.PartitionLimit, err error) {
 	if tenant.Of(topic) == "" {
 		return nil, nil
