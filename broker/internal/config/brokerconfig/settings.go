@@ -14,7 +14,8 @@ import (
 // Settings lists every setting that can be altered, sorted by name. It is read-only.
 var Settings = collect()
 
-// tuning is accepted without effect, because deployment tools and guides set it beside the settings that matter.
+// tuning lists Kafka settings that weir accepts without effect, because deployment tools and guides set them beside the
+// settings that matter.
 var tuning = []string{
 	"background.threads", "follower.replication.throttled.rate", "leader.replication.throttled.rate",
 	"log.cleaner.backoff.ms", "log.cleaner.threads", "log.retention.check.interval.ms", "num.io.threads",
@@ -23,7 +24,7 @@ var tuning = []string{
 	"replica.fetch.response.max.bytes", "transaction.state.log.min.isr", "transaction.state.log.replication.factor",
 }
 
-// Listed reports whether a broker describes a setting although nobody has set it.
+// Listed reports whether a broker describes a setting even if nobody has set it.
 func Listed(name string) bool { return !slices.Contains(tuning, name) }
 
 func collect() (list []topicconfig.Setting) {
@@ -71,7 +72,7 @@ func domain(t topicconfig.Type, expected string, parse func(string) (int64, bool
 	})
 }
 
-// canonical spells a value as a topic's own would be stored.
+// canonical returns a value in the spelling in which a topic setting of the same type would be stored.
 func canonical(t topicconfig.Type, text string) string {
 	switch t {
 	case topicconfig.Int, topicconfig.Long:
