@@ -43,7 +43,8 @@ type Config struct {
 // need no cache.
 func Lookup(s *metadata.State, group string) Config { return resolve(s.Entities().Get(Kind, group)) }
 
-// AsksForLatest reports whether a group has set share.auto.offset.reset to latest, for those whose default differs.
+// AsksForLatest reports whether a group has explicitly set share.auto.offset.reset to latest. Config cannot tell that
+// from the default, which callers with another default need to.
 func AsksForLatest(s *metadata.State, group string) bool {
 	value, _ := topicconfig.Overrides(s.Entities().Get(Kind, group)).Get(offsetReset)
 	return value == "latest"

@@ -66,6 +66,7 @@ var Settings = []topicconfig.Setting{
 	inherited(streamsSession, "45000", sessionRange, "How long a streams group keeps a member without a heartbeat."),
 }
 
+// own returns a setting that only a group can set: no broker setting supplies its default.
 func own(name, value string, domain topicconfig.Domain, doc string) topicconfig.Setting {
 	return topicconfig.Setting{Name: name, Synonym: name, Default: value, Domain: domain, Doc: doc}
 }
