@@ -20,7 +20,7 @@ const (
 
 // Queue is how a topic is served as a queue. Times are in milliseconds. It is immutable once it is in a Config.
 type Queue struct {
-	Name     string `json:"name,omitempty"`    // if it is not the topic's
+	Name     string `json:"name,omitempty"`    // the queue's name, if it is not the topic's
 	Created  int64  `json:"created,omitempty"` // only if the topic was created as a queue
 	Modified int64  `json:"modified,omitempty"`
 
@@ -59,7 +59,7 @@ type Discipline struct {
 	MaxBytes     Bound  `json:"maxBytes,omitzero"`  // of the bodies
 	Overflow     string `json:"overflow,omitempty"` // "" acts as DropHead
 	SingleActive bool   `json:"singleActive,omitempty"`
-	Immediate    bool   `json:"immediate,omitempty"` // its TTL is 0, for which Queue.TTL stands in
+	Immediate    bool   `json:"immediate,omitempty"` // its TTL is 0, which Queue.TTL cannot express
 }
 
 // The values of Discipline.Overflow.
@@ -75,7 +75,7 @@ type Bound struct {
 	Max int64 `json:"max"`
 }
 
-// Or returns the limit, or none without one.
+// Or returns the limit if it is set, and otherwise the argument none.
 func (b Bound) Or(none int64) int64 {
 	if b.Set {
 		return b.Max
@@ -105,7 +105,7 @@ type DeadRoute struct {
 	// DefaultReceives stands for MaxReceives in a queue that was declared without one. From feature level 7, both
 	// also apply without Enabled, and then drop the message.
 	DefaultReceives int32 `json:"defaultReceives,omitempty"`
-	// HostPrefix is that of the virtual host in which the names are resolved.
+	// HostPrefix is the prefix of the virtual host in which the names are resolved.
 	HostPrefix string `json:"hostPrefix,omitempty"`
 }
 
@@ -142,10 +142,11 @@ type Binding struct {
 // Temporary reports whether the queue has a Lifetime. q may be nil.
 func (q *Queue) Temporary() bool { return q != nil && q.Lifetime != Lifetime{} }
 
-// Declared reports whether the topic was created as a queue, so that its consumed records may be deleted. q may be nil.
+// Declared reports whether the topic was created as a queue, so that its consumed records may be deleted. Any other
+// topic is called plain. q may be nil.
 func (q *Queue) Declared() bool { return q != nil && q.Created != 0 }
 
-// AMQPType is the attribute that every queue has which AMQP has declared.
+// AMQPType is the name of the attribute with the queue's type. Every queue that was declared through AMQP has it.
 const AMQPType = "amqp.type"
 
 // MayExpire reports whether the queue's messages may have a TTL. In AMQP each can bring its own.
@@ -161,12 +162,13 @@ const (
 	EarlyBatchMax = 1<<20 + headerBytes
 )
 
-// DelayQueue returns the settings of the topics of delayed messages. The TTL makes appends cause visits.
+// DelayQueue returns the queue settings of the topics of delayed messages. The TTL is there only so that each append
+// schedules a maintenance visit by the leader.
 func DelayQueue() *Queue { return &Queue{Created: 1, TTL: 1} }
 
-// QueueTopic returns the other settings of a declared queue. The queue deletes its own records, so no default of the
-// cluster may. A batch holds the largest message with the headers that delays and dead letters add. Delays and
-// TTLs count from timestamps, so the leader sets those.
+// QueueTopic returns the Kafka settings of a declared queue's topic. The queue deletes its own records, so they turn
+// off retention and compaction, whatever the cluster's defaults. A batch holds the largest message with the headers
+// that delays and dead letters add. Delays and TTLs count from timestamps, so the leader sets those.
 func QueueTopic() Overrides { return QueueTopicFor(1 << 20) }
 
 // QueueTopicFor is QueueTopic for another size of the largest body.
@@ -178,7 +180,7 @@ func QueueTopicFor(bodyBytes int) Overrides {
 	}
 }
 
-// Queue returns nil for a topic without queue settings.
+// Queue decodes the queue settings of a topic. It returns nil for a topic without any.
 func (o Overrides) Queue() *Queue {
 	value, set := o.Get(queueSettings)
 	if !set {
@@ -191,7 +193,7 @@ func (o Overrides) Queue() *Queue {
 	return q
 }
 
-// QueueTags returns a new map.
+// QueueTags returns the tags of a queue, in a new map.
 func (o Overrides) QueueTags() map[string]string {
 	tags := map[string]string{}
 	if value, set := o.Get(queueTags); set {
@@ -213,8 +215,8 @@ func (o Overrides) WithQueue(q *Queue, tags map[string]string) Overrides {
 	return next
 }
 
-// KeepQueue returns next, which a client's changes made of o, with the settings that belong to o's queue. It refuses
-// changes of those.
+// KeepQueue keeps Kafka's requests from changing the settings that a queue depends on. next is the result of applying
+// changes to o. KeepQueue refuses a change of such a setting, and otherwise returns next with o's values for them.
 func (o Overrides) KeepQueue(next Overrides, changes []Change) (Overrides, error) {
 	q := o.Queue()
 	if q == nil {
