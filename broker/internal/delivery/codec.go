@@ -12,6 +12,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 )
 
+// Commands, results and snapshots are all encoded as frames (docs/format/share-state.md). A frame begins with frameHead
+// bytes: the magic byte, the version, the Kind, a zero, and the length of the body as a big-endian uint32. The body
+// follows, mostly as varints. The frame ends with the CRC-32C of all that, in frameTail bytes.
+
 // Key names a topic partition.
 type Key struct {
 	Topic     [16]byte
@@ -31,7 +35,8 @@ type Entry struct {
 	queue.Progress
 }
 
-// started reports whether a stored entry has a start offset. Otherwise it only marks its topic's last partition.
+// started reports whether a stored entry has a start offset. An entry without one only marks the last partition that
+// its topic had when the group subscribed (see start.go).
 func (e *Entry) started() bool { return e.StateEpoch != 0 }
 
 // Kind is the type of a frame.
@@ -62,11 +67,12 @@ const (
 type Command struct {
 	Kind    Kind
 	Group   string
-	limit   uint64 // of the store's size; the owner sets it, so that replay does not depend on configuration
+	limit   uint64 // the most bytes that the store may have; logged, so that replay does not depend on configuration
 	Entries []Entry
 }
 
-// Verdict is what became of an entry of a command.
+// Verdict is what became of an entry of a command. Fenced refuses an outdated load or write, Full an entry for which
+// the store has no room, Absent one whose subject does not exist, and NoGroup one of a group that does not exist.
 type Verdict uint8
 
 const (
@@ -75,10 +81,10 @@ const (
 	Full
 	Absent
 	NoGroup
-	overLimit // in a response only
+	overLimit // the tenant has too many groups; only in a response to a queue's command
 )
 
-// Result is the owner's response to one entry of a command. That of a load carries the stored state.
+// Result is the owner's response to one entry of a command. The result of a load carries the stored state.
 type Result struct {
 	Verdict Verdict
 	Entry
@@ -103,7 +109,8 @@ var (
 
 func beginFrame(k Kind) []byte { return []byte{frameMagic, frameVersion, byte(k), 0, 0, 0, 0, 0} }
 
-// extendIf sets the version of a frame that has no state of queues yet.
+// extendIf raises the version of a frame to extendedVersion if extended is set. Call it before appending any state of
+// queues, whose encoding depends on the version.
 func extendIf(extended bool, frame []byte) []byte {
 	if extended {
 		frame[1] = max(frame[1], extendedVersion)
@@ -128,7 +135,7 @@ func endFrame(p []byte) []byte {
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
 
-// openFrame checks the frame that p consists of.
+// openFrame checks that p is exactly one frame, and returns its kind and a reader of its body.
 func openFrame(p []byte) (Kind, *reader, error) {
 	if len(p) < frameHead+frameTail || p[0] != frameMagic || p[3] != 0 {
 		return 0, nil, fmt.Errorf("%w: no frame header", errCorrupt)
@@ -239,6 +246,7 @@ func (r *reader) number(most uint64) uint64 {
 	return v
 }
 
+// count reads the length of a list or a string, which cannot exceed the bytes that are left.
 func (r *reader) count() int { return int(r.number(uint64(len(r.p)))) }
 
 func (r *reader) bytes(n int) []byte {

@@ -1,7 +1,8 @@
 // Package delivery stores how far share groups and queues have come in their partitions. It delivers nothing itself:
 // packages share and queueing do, on a partition's leader, with the state machines of package queue.
 //
-// All progress of a group is in one partition of StateTopic, whose log holds commands and whose checkpoint is a store
+// All progress of a group is in one partition of StateTopic. The leader of that partition is called the owner of the
+// state. The partition's log holds commands, and its checkpoint is a snapshot of the resulting store
 // (docs/format/share-state.md). Every load and reset assigns a new state epoch, and a write must name the current one.
 // A load with an older leader epoch is refused. So once a new leader has read the progress, no earlier leader can
 // change it.

@@ -22,8 +22,8 @@ func (p Position) Remaining(end int64) int64 {
 	return n
 }
 
-// AllPositions yields the share groups whose state is on this broker. It does not check the fence, so it is for
-// monitoring only.
+// AllPositions yields the share groups whose state is on this broker. It does not check that the broker still owns that
+// state, so it is for monitoring only.
 func (s *Service) AllPositions(yield func(group string, positions []Position) bool) {
 	for _, p := range s.router.Open() {
 		var ids []string
@@ -88,8 +88,8 @@ func (t *queueTable) positions(id QueueGroup, now int64) (list []Position) {
 	return list
 }
 
-// Reports tells whether AllPositions would yield a group on this broker if it had state. Until there is a state topic,
-// the leader of the first partition of t stands in.
+// Reports tells whether this broker is the one to report a group of the topic t: whether AllPositions would yield the
+// group here if it had state. Until the state topic exists, the leader of t's first partition reports it.
 func (q *Queues) Reports(t *replica.Topic, name string) bool {
 	if q.s.router.Topic() == nil {
 		return t.Partitions[0].Replica != nil

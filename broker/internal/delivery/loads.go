@@ -29,7 +29,8 @@ type recentLoads struct {
 	rotateAt          host.Time
 }
 
-// admit records an attempt, and reports whether no later one has come first. Attempt 0 has no number.
+// admit records the number of an attempt, and reports false if a later attempt has arrived before it. 0 stands for a
+// load without a number, which is always admitted.
 func (l *recentLoads) admit(key loadKey, attempt uint64, now host.Time) bool {
 	if attempt == 0 {
 		return true
@@ -67,7 +68,7 @@ func (s *Service) nextLoadAttempt() uint64 {
 
 func (c *Command) loads(e *Entry) bool { return c.Kind == KindUpdate && e.StateEpoch == 0 }
 
-// numberLoads prepares a command for one attempt.
+// numberLoads gives the loads of a command new attempt numbers. Call it before each attempt to send the command.
 func (s *Service) numberLoads(c *Command) {
 	for i := range c.Entries {
 		if e := &c.Entries[i]; c.loads(e) {
@@ -105,7 +106,8 @@ func (c *queueCommand) takeLoadAttempt() loadAttempt {
 	return attempt
 }
 
-// overtaken reports whether a retry has arrived before any of the attempts. The runtime's mutex is held.
+// overtaken records the attempts, and reports whether a retry has arrived before any of them. The runtime's mutex is
+// held.
 func (p *statePartition) overtaken(attempts ...loadAttempt) bool {
 	now := p.s.h.Now()
 	for _, a := range attempts {

@@ -66,7 +66,7 @@ type statePartition struct {
 	queued   map[uint64]uint64 // by state epoch, the sequence of a queue's latest write that is not durable yet
 	loads    recentLoads
 
-	arrivals supervisor.Notifier // of queued
+	arrivals supervisor.Notifier // notified when queued changes by a new write
 
 	starting host.Semaphore // held while start offsets are chosen and stored
 
@@ -138,7 +138,7 @@ func (p *statePartition) submit(sc *host.Scope, c *Command) ([]Result, error) {
 
 // log appends a command, and returns its results once it is durable.
 func (p *statePartition) log(sc *host.Scope, c *Command) ([]Result, error) {
-	limit := p.s.Storage.Log.MaxEntry() // the next range begins with the snapshot
+	limit := p.s.Storage.Log.MaxEntry() // the store's snapshot must fit one WAL entry
 	c.limit = uint64(limit)
 	attempts := c.takeLoadAttempts()
 	record := c.Encode()
@@ -154,6 +154,7 @@ func (p *statePartition) log(sc *host.Scope, c *Command) ([]Result, error) {
 	})
 }
 
+// describe returns the stored progress of a group. It fails if this broker may have been replaced as the owner.
 func (p *statePartition) describe(sc *host.Scope, group string) (results []Result, err error) {
 	if err = p.Do(func() { results = p.store.describe(group) }); err == nil && !p.s.Storage.HoldsFence(sc) {
 		err = coordinator.ErrNotCoordinator
@@ -185,7 +186,8 @@ func (s *Service) serveState(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 	return EncodeResults(results), err
 }
 
-// update stores the first state of a group only if the group exists. Otherwise no DeleteGroups could remove it.
+// update executes a KindUpdate or a KindSubscribe. It stores the first state of a group only if the group exists at its
+// coordinator, because otherwise no DeleteGroups request could remove that state.
 func (p *statePartition) update(sc *host.Scope, c *Command) ([]Result, error) {
 	s, known := p.s, false
 	if err := p.Do(func() { known = len(p.store.groups[c.Group]) > 0 }); err != nil {
@@ -229,6 +231,7 @@ func (p *statePartition) forgetDeletedTopics(sc *host.Scope) {
 			topics = p.store.topics()
 		}
 	})
+	// keepMissing removes the topics that exist from topics, and reports whether any are left.
 	keepMissing := func() bool {
 		p.s.Member.Meta.Read(func(s *metadata.State) {
 			topics = slices.DeleteFunc(topics, func(e Entry) bool { return s.TopicName(e.Topic) != "" })

@@ -27,6 +27,8 @@ func appendFlag(p []byte, flag bool) []byte {
 	return append(p, 0)
 }
 
+// appendQueueEntries appends the number of entries, and then the entries. It adds 2 to each Lease.Count, so that
+// queue.Purged and queue.Done, which are negative, fit an unsigned varint.
 func appendQueueEntries(frame []byte, entries iter.Seq[queue.Entry]) []byte {
 	start, count := len(frame), uint64(0)
 	for e := range entries {
@@ -85,7 +87,8 @@ func (r *reader) summary() queue.Summary {
 	return s
 }
 
-// needsExtension is false for every ledger that only commands of version 1 have changed.
+// needsExtension reports whether a ledger has a summary or keys, which only extendedVersion can encode. It is false for
+// every ledger that only commands of version 1 have changed.
 func needsExtension(l *queue.Ledger) bool { return !l.IsZero() || l.HasKeys() }
 
 func appendLedger(frame []byte, l *queue.Ledger) []byte {
@@ -176,9 +179,11 @@ func decodeQueueCommand(p []byte) (queueCommand, error) {
 	return c, r.finish()
 }
 
-// appendTo ends a snapshot. An empty table adds nothing, so that releases before feature level 6 can read it.
+// appendTo appends the table as the last part of a snapshot. An empty table adds nothing, so that releases before
+// feature level 6 can read the snapshot.
 func (t *queueTable) appendTo(p []byte) []byte {
 	ids := t.ids()
+	// The first pass finds the frame's version, on which the encoding of every group depends.
 	for _, id := range ids {
 		p = labelIf(t.groups[id].label != "", p)
 		for _, x := range t.groups[id].partitions {

@@ -26,23 +26,24 @@ func (g QueueGroup) compare(other QueueGroup) int {
 // key chooses the partition of the state topic.
 func (g QueueGroup) key() string { return string(g.Topic[:]) + g.Name }
 
-// queueCommand is a record of the log, and a request to its owner. Each kind leaves the other fields zero.
+// queueCommand is a record of the log, and a request to its owner. The comment of each field names the kinds of command
+// that use it. The other kinds leave it zero.
 type queueCommand struct {
 	kind  Kind
 	group QueueGroup
 
 	partition   int32                  // load, write
 	leaderEpoch int32                  // load
-	epochs      []partition.EpochStart // load: the log's latest, ascending
+	epochs      []partition.EpochStart // load: the latest leader epochs of the queue's log, ascending
 	stateEpoch  uint64                 // write
-	sequence    uint64                 // write
+	sequence    uint64                 // write; a request to load has its attempt number here
 	changes     []queue.Entry          // write
 	expires     int64                  // create, delete
 	starts      []int64                // create: by partition
 	label       string                 // create
 
-	extended  bool           // it has the keys of its changes, and the fields below
-	pipelined bool           // write: the one before may still be on its way
+	extended  bool           // the frame has the keys of the changes, and the fields below
+	pipelined bool           // write: the previous write may still be on its way
 	summary   *queue.Summary // write: replaces the stored one, unless nil; load: holders to add
 }
 
@@ -53,9 +54,9 @@ type queueCommand struct {
 // writer, which must then load the state again.
 type queueTable struct {
 	groups     map[QueueGroup]*queueGroupState
-	names      int // bytes of all, with their labels
-	partitions int
-	ledgers    int // bytes
+	names      int // the bytes of all groups' names and labels
+	partitions int // of all groups
+	ledgers    int // the estimated heap of all ledgers, in bytes
 }
 
 type queueGroupState struct {
@@ -102,6 +103,7 @@ func (t *queueTable) remove(id QueueGroup) {
 	delete(t.groups, id)
 }
 
+// count adds a group to the table's totals if sign is 1, and takes it off if sign is -1.
 func (t *queueTable) count(id QueueGroup, sign int) {
 	t.names += sign * (len(id.Name) + len(t.groups[id].label))
 	for _, p := range t.groups[id].partitions {
@@ -151,13 +153,14 @@ func (s *store) executeQueue(c *queueCommand) Result {
 			g.label = c.label
 			t.names += len(c.label)
 		}
-	case g != nil && g.expires <= c.expires:
+	case g != nil && g.expires <= c.expires: // a deletion, which spares a group that expires later than c says
 		t.remove(c.group)
 	}
 	return Result{}
 }
 
-// loadQueue fences earlier writers. A partition without state starts at offset 0.
+// loadQueue returns the ledger of a partition, and gives it a new state epoch, which fences earlier writers. A
+// partition without state starts at offset 0.
 func (s *store) loadQueue(c *queueCommand) Result {
 	t := &s.queues
 	if t.groups[c.group] == nil {
@@ -209,7 +212,7 @@ func (t *queueTable) truncate(p *queuePartition, epochs []partition.EpochStart) 
 	t.ledgers += p.memory()
 }
 
-// target returns the partition of a write, or nil if that is fenced.
+// target returns the partition that a write changes, or nil if the write is fenced.
 func (t *queueTable) target(c *queueCommand) *queuePartition {
 	g := t.groups[c.group]
 	if g == nil {

@@ -26,8 +26,8 @@ var errOvertaken = errors.New("the queue's previous write has not arrived")
 // numbers (see awaitTurn).
 type QueueWriter struct {
 	q       *Queues
-	room    int // changes in one command
-	command queueCommand
+	room    int          // how many changes fit one command
+	command queueCommand // the template of its commands, with the latest sequence number
 	latest  *atomic.Bool // whether the latest write is stored
 	crowded atomic.Bool
 }

@@ -35,7 +35,7 @@ const QueueEpochsMax = 16
 type Queues struct {
 	s        *Service
 	calls    host.Semaphore
-	sending  atomic.Int32   // commands that have one of calls, or wait for it
+	sending  atomic.Int32   // the commands that hold a place in calls, or wait for one
 	creating host.Semaphore // see submitWithinLimit
 }
 
@@ -69,7 +69,8 @@ func (q *Queues) DeleteGroup(sc *host.Scope, g QueueGroup) error {
 
 // queueResult is the owner's response.
 type queueResult struct {
-	verdict    Verdict
+	verdict Verdict
+	// crowded means that the owner is short of memory, so the leader should track fewer records.
 	crowded    bool
 	stateEpoch uint64
 	ledger     queue.Ledger
@@ -79,7 +80,8 @@ func (q *Queues) send(sc *host.Scope, site callsite.Site, c *queueCommand) (queu
 	return q.sendEncoded(sc, site, c.group, c.encode)
 }
 
-// sendEncoded calls encode for each attempt.
+// sendEncoded sends a command to the owner of a group's state, and retries for up to StateTimeout. It calls encode for
+// each attempt, and turns a refusing verdict into an error.
 func (q *Queues) sendEncoded(
 	sc *host.Scope, site callsite.Site, g QueueGroup, encode func() []byte,
 ) (queueResult, error) {
@@ -170,6 +172,7 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 			p.Reply(token, []Result{{Verdict: Fenced}})
 			return
 		}
+		// newcomers is the memory that is free for new groups, and growth the memory for those that exist.
 		newcomers, growth := p.account.FreeFor(p.topicName(c.group))
 		large := p.store.queues.memory() > limit
 		out.crowded = large || growth == 0

@@ -72,7 +72,8 @@ const (
 	// CallTimeout bounds one call to another broker, and StateTimeout how long a client's request waits for the state.
 	CallTimeout  = 5 * time.Second
 	StateTimeout = 15 * time.Second
-	// OfferTimeout is how long a heartbeat waits for its subscription to be stored below feature level 6.
+	// OfferTimeout is how long a share group's heartbeat waits for its subscription to be stored below feature level 6.
+	// After a failure, the group's first fetch stores it instead.
 	OfferTimeout = time.Second
 )
 
@@ -161,7 +162,8 @@ func RetryDelays() backoff.Exponential {
 	return backoff.Exponential{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond}
 }
 
-// SendWithRetry fails with admin.ErrUnusable or coordinator.ErrNotAvailable. After the latter, c may have run.
+// SendWithRetry repeats Send for up to StateTimeout. It fails with admin.ErrUnusable or coordinator.ErrNotAvailable.
+// After the latter, c may have run.
 func (s *Service) SendWithRetry(sc *host.Scope, c *Command) ([]Result, error) {
 	sc, cancel := sc.Child(s.h.Now().Add(StateTimeout))
 	defer cancel()

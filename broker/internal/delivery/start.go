@@ -51,7 +51,8 @@ func (p *statePartition) subscribe(sc *host.Scope, c *Command) ([]Result, error)
 	return results, nil
 }
 
-// markLastPartitions logs KindSubscribe for those of the topics that exist. It reports whether all had room.
+// markLastPartitions logs a KindSubscribe with the last partition of each of the topics that still exists. It reports
+// whether the store had room for all of them.
 func (p *statePartition) markLastPartitions(sc *host.Scope, group string, topics []Entry) (bool, error) {
 	c := &Command{Kind: KindSubscribe, Group: group}
 	for _, e := range topics {
@@ -86,8 +87,8 @@ func (p *statePartition) highestPartition(group string, topic metadata.UUID) (n 
 	return n, err
 }
 
-// startAndSubmit executes an update or a reset after it has stored the start offsets that its new share-partitions
-// depend on. If that fails for a topic, only those of that topic are refused.
+// startAndSubmit executes an update or a reset, after it has stored the start offsets that the command's new
+// share-partitions depend on. If that fails for a topic, only the entries of that topic are refused.
 func (p *statePartition) startAndSubmit(sc *host.Scope, c *Command) ([]Result, error) {
 	var unknown []Entry // loads above the highest partition with state, the highest of each topic first
 	if err := p.Do(func() {
@@ -146,7 +147,9 @@ func submitExcept(
 	return results, nil
 }
 
-// start gives a group state for the partition of a load, or for a higher one.
+// start makes sure that a group has state for the partition of load, or for a higher one. If the group has no state in
+// the topic, start first stores the boundary. Partitions above the boundary then get state that starts at offset 0.
+// until bounds the call to another leader, which is needed below feature level 6.
 func (p *statePartition) start(sc *host.Scope, until host.Time, group string, load Entry) (Verdict, error) {
 	// Read the topic before the state, so that it has no partition that was added after the first state was stored.
 	topic := p.s.Topics.ByID(load.Topic)
@@ -166,7 +169,8 @@ func (p *statePartition) start(sc *host.Scope, until host.Time, group string, lo
 		last = p.s.shareGroups.LastPartitionStart(lookup, group, topic, load)
 		cancel()
 	}
-	// A second load of a partition would fence the leader that made the first.
+	// One task at a time stores start offsets, because a second load of a partition would fence the leader that made the
+	// first.
 	if err := p.starting.Acquire(sc, 1); err != nil {
 		return Fenced, err
 	}

@@ -18,7 +18,7 @@ import (
 type store struct {
 	groups    map[string][]Entry // sorted by key; never empty
 	lastEpoch uint64             // state epochs are never reused, not even after a deletion
-	size      uint64             // an upper bound of the snapshot's
+	size      uint64             // an upper bound of the snapshot's size, in bytes
 	runs      int                // of all entries
 	queues    queueTable         // not part of size and runs
 }
@@ -118,7 +118,9 @@ func (s *store) adds(c *Command, e *Entry) bool {
 	return !found && (c.Kind == KindUpdate && e.StateEpoch == 0 || c.Kind == KindReset || c.Kind == KindSubscribe)
 }
 
-// put stores e if it fits. New share-partitions get half of the room, so that the others can still record progress.
+// put stores e at an index of its group's list, and reports false if it does not fit. replaces says that the index has
+// the entry's old state. New share-partitions may fill only half of the room, so that the others can still record
+// progress. A replacement that does not grow always fits.
 func (s *store) put(c *Command, e Entry, at int, replaces bool) bool {
 	list, size, limit := s.groups[c.Group], s.size+e.Size(), c.limit/2
 	if replaces {
@@ -151,6 +153,7 @@ func inTopics(entries []Entry) func(*Entry) bool {
 // deleteWhere deletes share-partitions of a group and returns their topics.
 func (s *store) deleteWhere(id string, match func(*Entry) bool) map[[16]byte]bool {
 	topics := map[[16]byte]bool{}
+	// The predicate also takes each deleted entry off the store's totals.
 	list := slices.DeleteFunc(s.groups[id], func(e Entry) bool {
 		if !match(&e) {
 			return false

@@ -10,7 +10,8 @@ import (
 var errTenantGroups = replica.Explain(ErrQueuesFull, "the tenant has as many consumer groups and shared subscriptions "+
 	"as it may; delete unused ones, or ask the operator to raise --"+tenant.Groups.Flag()+" with weir tenant alter")
 
-// submitWithinLimit is submitQueue, but refuses a tenant one named group too many on this broker.
+// submitWithinLimit is submitQueue, but refuses to create a named group if its tenant has reached its limit. It counts
+// only the groups whose state is on this broker.
 func (q *Queues) submitWithinLimit(
 	sc *host.Scope, p *statePartition, c *queueCommand, record []byte,
 ) (queueResult, error) {
@@ -34,7 +35,8 @@ func (q *Queues) submitWithinLimit(
 	return p.submitQueue(sc, c, record)
 }
 
-// limitingTenant returns the tenant of a command that creates a group, if it has a limit on those.
+// limitingTenant returns the tenant of a command that creates a new group, if that tenant has a limit on groups.
+// Otherwise it returns nil.
 func (q *Queues) limitingTenant(p *statePartition, c *queueCommand) (owner *tenant.Tenant) {
 	if c.kind != kindQueueCreate {
 		return nil
@@ -51,7 +53,8 @@ func (q *Queues) limitingTenant(p *statePartition, c *queueCommand) (owner *tena
 	return owner
 }
 
-// topicName returns the stored name that says whose a queue group is, or "" if this broker does not know its topic.
+// topicName returns the stored name of a queue group's topic, whose prefix identifies the tenant. It returns "" if this
+// broker does not know the topic.
 func (p *statePartition) topicName(g QueueGroup) string {
 	if t := p.s.Topics.ByID(g.Topic); t != nil {
 		return t.Name
