@@ -57,17 +57,19 @@ func (q *Queue) Acquire(req Request, batches []Batch) []Delivery {
 type acquisition struct {
 	Request
 	limits  Limits
-	room    int64 // in the window
+	room    int64 // how many more records may be in flight
 	slack   int64 // by how much the current batch may exceed room
-	cap     int64 // of taken, even within a batch
-	taken   int64
+	cap     int64 // the limit of taken, which applies even within a batch
+	taken   int64 // the records acquired so far
 	stopped bool
 
 	ranges     []Range
-	next       []status // of ranges
+	next       []status // the new status of each of ranges
 	deliveries []Delivery
 }
 
+// begin prepares for the next batch. Unless the request is exact, a batch that begins within the in-flight limit may
+// exceed that limit.
 func (a *acquisition) begin() {
 	if a.slack = 0; a.Exact {
 		a.cap = min(a.cap, a.Max)
@@ -76,7 +78,8 @@ func (a *acquisition) begin() {
 	}
 }
 
-// offer takes what the limits allow of an available range whose records were delivered so many times.
+// offer takes as much of an available range as the limits allow. Its records have had delivered deliveries so far. A
+// gap, or a range that has reached the delivery limit, becomes done instead.
 func (a *acquisition) offer(r Range, delivered int16, gap bool) {
 	if gap || delivered >= a.limits.Deliveries { // the limit may have been lowered
 		a.ranges, a.next = append(a.ranges, r), append(a.next, status{done: true})
@@ -91,11 +94,13 @@ func (a *acquisition) offer(r Range, delivered int16, gap bool) {
 	if n > 0 {
 		a.take(Range{r.Start, r.Start + n}, delivered+1)
 	}
-	// Records that fill the window may lie above undelivered ones, and only their redelivery makes room.
+	// An acquisition that has taken nothing goes on. The records that fill the in-flight limit may lie above undelivered
+	// ones, and only their redelivery makes room.
 	a.stopped = n < r.Len() && a.taken > 0
 }
 
-// suspectCap returns how many records an acquisition may have if one of them was delivered so many times before.
+// suspectCap returns how many records an acquisition may have if one of them has had delivered deliveries. From half of
+// the delivery limit on, each further delivery halves the number, and the last delivery is of that record alone.
 func (a *acquisition) suspectCap(delivered int16) int64 {
 	limit := a.limits.Deliveries
 	suspect := max(2, limit-limit/2)

@@ -20,8 +20,11 @@ type admissions struct {
 	end     int64 // of the log, at the latest admission
 }
 
+// admission is the room for one record: its Record.Weight, and when the room is given up, in Unix milliseconds.
 type admission struct{ weight, until int64 }
 
+// settle ends one admission for each record that was appended since the last call, and those that have timed out. end
+// is the log's end.
 func (a *admissions) settle(end, now int64) {
 	for ; len(a.pending) > 0 && (a.end < end || a.pending[0].until <= now); a.end++ {
 		a.bytes -= a.pending[0].weight
@@ -42,9 +45,10 @@ func (d *Dispatcher) admit(s *Scan, now int64) {
 	}
 	a, b := &d.admissions, &d.backlog
 	a.settle(s.End, now)
+	// room is how many more records the consumers can take on arrival. Those would not count towards the limit.
 	waiting, room := b.counted.size, int64(d.Holds.Demand().Room)-d.reserved.size
 	bytes := b.bytes
-	if s.Behind { // the unread records are taken to be like the others
+	if s.Behind { // the unread records are assumed to have the average size of the others
 		unread := d.ready.size + max(0, s.End-d.Next)
 		bytes += bytes / max(waiting, 1) * unread
 		waiting += unread

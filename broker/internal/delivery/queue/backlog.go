@@ -9,19 +9,22 @@ import (
 // connection time to drain, or lets it get its turn at a shared prefetch limit.
 const reservationMs = 1000
 
-// backlog lists the visible records of a queue with priorities or a length limit, instead of index.ready. It is not
-// stored: after a load, scans read the records again. A record that returns is also read again, so that no size is kept
-// for each.
+// backlog has the visible records of a queue with priorities or a length limit. Such a queue must read every record
+// before it knows which comes first, or whether it is full. To list a record is to move it from index.ready to the
+// backlog, once a scan has read its priority and size.
+//
+// The backlog is not stored: after a load, scans read the records again. A record that becomes visible again is also
+// read again, so that the backlog need not keep the size of each.
 type backlog struct {
 	all    offsetSet
 	levels []*level // highest priority first
 
-	counted offsetSet // all, less those that were reserved for a consumer
-	bytes   int64     // the sum of their Record.Weight
-	stale   bool      // bytes includes records that have left
+	counted offsetSet // those of all that count towards the length limit: the ones not reserved for a consumer
+	bytes   int64     // the sum of Record.Weight over counted
+	stale   bool      // bytes still includes records that have left, so the next Scan must list all again
 
-	leaving offsetSet // moving because the queue was too long
-	read    int       // bytes, since a Scan last went on to deliver
+	leaving offsetSet // records that are moving because the queue was too long
+	read    int       // the bytes listed since a Scan last ended; see listingBytes
 	taken   int64     // deliveries so far
 }
 
@@ -64,7 +67,8 @@ func (d *Dispatcher) unlist(offset int64, r Record) {
 	d.unlistUnread(one(offset))
 }
 
-// unlistUnread makes the listed records of a range ready.
+// unlistUnread moves the listed records of a range back to ready. It does not know their weights, so it may mark the
+// backlog as stale.
 func (x *index) unlistUnread(r Range) {
 	b := &x.backlog
 	if b.all.size == 0 {
@@ -111,9 +115,9 @@ func (b *backlog) memory() int {
 // Listed returns how many records another load would have to read again.
 func (d *Dispatcher) Listed() int64 { return d.backlog.all.size }
 
-// Reserve notes the records that have arrived below end, before the holders' room changes. Those for which a consumer
-// had room are reserved: they count as delivered on arrival, however many arrive in one write (rule 104). A reservation
-// outlasts that room by reservationMs.
+// Reserve notes the records that have arrived below end. Call it before the holders' room changes. A record for which a
+// consumer had room on its arrival is reserved: it counts as delivered at once, and so not towards a length limit or a
+// TTL of 0, however many records arrive in one write (rule 104). A reservation outlasts that room by reservationMs.
 func (d *Dispatcher) Reserve(end, now int64) {
 	room := int64(d.Holds.Demand().Room)
 	switch {
@@ -125,6 +129,7 @@ func (d *Dispatcher) Reserve(end, now int64) {
 		d.keepReserved(room)
 		d.reservedUntil = 0
 	}
+	// The records that were waiting before have the first claim on the room. The new ones get the rest.
 	start := max(d.arrived, d.Next)
 	waiting := d.ready.size + d.backlog.all.size + start - d.Next
 	d.reserved.add(Range{start, min(end, start+room-waiting)})

@@ -2,13 +2,17 @@ package queue
 
 import "github.com/weirmq/weir/internal/invariant"
 
+// This file is the scan of a queue with priorities or a length limit. It alternates between three steps: listReady
+// reads new records into the backlog, shed removes those that exceed the length limit, and nextListed picks the record
+// to deliver next.
+
 const (
 	// listingBytes is how much a Scan lists before it delivers, so that a long backlog is served while it is read after
 	// a load. A record counts for at most listingRecordBytes, so that a few large ones are still put in order.
 	listingBytes, listingRecordBytes = 8 << 20, 64 << 10
 	// crowdedBacklogBytes is the memory that a backlog gets with Policy.Crowded.
 	crowdedBacklogBytes = 1 << 20
-	// priorityRunsMax bounds the stored state, in which each record that has overtaken another leaves a gap.
+	// priorityRunsMax bounds the runs of the stored state. Each record that overtakes another may split a run.
 	priorityRunsMax = 1 << 18
 )
 
@@ -45,6 +49,7 @@ func (d *Dispatcher) advanceListed(s *Scan, log Log, now int64) (missing int64, 
 		}
 		d.examineListed(s, offset, r, now)
 	}
+	// The records that the Scan has examined and left visible return to the backlog.
 	for _, u := range s.unlisted {
 		if _, moving := d.moving[u.offset]; !moving && d.ready.has(u.offset) {
 			d.list(u.offset, u.Record)
@@ -74,6 +79,7 @@ func (d *Dispatcher) listReady(s *Scan, log Log, now int64) (missing int64, lack
 		case moving || d.Holds.all.has(offset):
 			d.setAside(offset)
 		case s.examined.has(offset):
+		// A record beyond the backlog's end stays unread if memory is short, or if this Scan has listed enough.
 		case isFurther && s.Crowded && b.memory() >= crowdedBacklogBytes:
 			s.Behind, s.Unordered = true, true
 			return 0, false
@@ -92,6 +98,7 @@ func (d *Dispatcher) listReady(s *Scan, log Log, now int64) (missing int64, lack
 	return 0, false
 }
 
+// listOrDecide adds a record to the backlog, unless it is a gap, is still delayed, or has used up its deliveries.
 func (d *Dispatcher) listOrDecide(s *Scan, e Entry, r Record, now int64) {
 	d.backlog.read += min(r.Size, listingRecordBytes)
 	switch {
@@ -99,7 +106,7 @@ func (d *Dispatcher) listOrDecide(s *Scan, e Entry, r Record, now int64) {
 		d.finish(Range{e.Start, e.Start + r.Gap})
 	case r.Due > now && e.Count == 0, s.exhausts(e.Lease):
 		d.decide(s, e, r, now)
-		if s.stopped && d.backlog.all.size > 0 { // it cannot move yet, which ends only the listing
+		if s.stopped && d.backlog.all.size > 0 { // the record cannot move yet; that ends the listing, but not the Scan
 			s.stopped, d.backlog.read = false, listingBytes
 			s.examined.add(e.Range)
 		}
@@ -108,8 +115,8 @@ func (d *Dispatcher) listOrDecide(s *Scan, e Entry, r Record, now int64) {
 	}
 }
 
-// shed drops or moves records from the head until the queue fits its Length. If dead letters cannot keep up, the queue
-// stays too long, and its consumers are served.
+// shed drops or moves records from the head until the queue fits its Length. If the moves of dead letters cannot keep
+// up, shed stops early: the queue stays too long, and its consumers are still served.
 func (d *Dispatcher) shed(s *Scan, log Log, now int64) (missing int64, lacks bool) {
 	b := &d.backlog
 	for s.DropHead && !b.stale && !s.Length.fits(b.counted.size, b.bytes) && d.canMove(s) {
@@ -137,7 +144,8 @@ func (d *Dispatcher) shed(s *Scan, log Log, now int64) (missing int64, lacks boo
 	return 0, false
 }
 
-// nextListed returns the record whose turn it is. A Tidy stops at the head, and then at the oldest of the others.
+// nextListed returns the record whose turn it is: normally the first of the highest priority. A Tidy looks only as far
+// as the first deliverable record in that order and then, if there are several priorities, the oldest one.
 func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 	b := &d.backlog
 	switch {
@@ -146,7 +154,7 @@ func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 	case s.Mode != Tidy && d.limit(&s.Policy) != NoLimit:
 		return d.firstTracked()
 	case len(b.levels) > 1 && (d.Runs() >= priorityRunsMax || s.Crowded && d.Runs() >= crowdedEntries):
-		s.Unordered = true // the oldest records close the gaps
+		s.Unordered = true // delivering the oldest records merges the runs
 		return b.all.from(0)
 	case s.tidied > 0, s.OldestEvery > 0 && (b.taken+1)%s.OldestEvery == 0:
 		return b.all.from(0)
@@ -154,7 +162,8 @@ func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 	return b.head(&offsetSet{})
 }
 
-// firstTracked prefers a listed record whose delivery takes no more memory.
+// firstTracked is for a queue at its memory limit. It returns the first listed record that already has a Lease, because
+// its delivery takes no more memory, or else the oldest listed record.
 func (d *Dispatcher) firstTracked() (offset int64, found bool) {
 	for p := range d.leases.within(everything) {
 		offset, found = d.backlog.all.from(p.Start)
@@ -165,6 +174,8 @@ func (d *Dispatcher) firstTracked() (offset int64, found bool) {
 	return d.backlog.all.from(0)
 }
 
+// examineListed takes a record out of the backlog, and decides what happens to it. If it stays visible, it is noted in
+// s.unlisted, and advanceListed lists it again at the end.
 func (d *Dispatcher) examineListed(s *Scan, offset int64, r Record, now int64) {
 	if r.Gap > 0 {
 		d.finish(Range{offset, offset + r.Gap})
@@ -180,7 +191,7 @@ func (d *Dispatcher) examineListed(s *Scan, offset int64, r Record, now int64) {
 	if s.Mode != Look {
 		d.backlog.taken += s.found.size - before
 	}
-	if !s.inOrder {
+	if !s.inOrder { // a Tidy has stopped at this record
 		s.inOrder = true
 		s.tidied++
 	}

@@ -68,8 +68,8 @@ type Dispatcher struct {
 	// Removed grows until the caller resets it.
 	Removed Removals
 
-	changes        []Entry
-	summaryChanged bool
+	changes        []Entry          // since the last TakeChanges
+	summaryChanged bool             // since the last TakeChanges
 	moving         map[int64]Record // by offset; a crash forgets them, and the moves begin again
 	movingBytes    int
 	moveFailures   moveFailures
@@ -90,7 +90,8 @@ func NewDispatcher(l Ledger) *Dispatcher {
 	return d
 }
 
-// TakeChanges returns the changes since the last call. The Summary is nil unless it has changed, and follows them.
+// TakeChanges returns the changes since the last call. summary is nil unless the Summary has changed. The caller stores
+// it after the changes.
 func (d *Dispatcher) TakeChanges() (changes []Entry, summary *Summary) {
 	if d.summaryChanged {
 		summary = new(d.Summary)
@@ -112,7 +113,8 @@ func (d *Dispatcher) Memory() int {
 	return d.Ledger.Memory() + d.memory() + 2*d.Holds.all.memory() + cap(d.changes)*changeBytes + d.movingBytes
 }
 
-// Count classifies the unfinished records below Next, as of the latest Scan. It leaves out the dead ones.
+// Count classifies the unfinished records below Next, as of the latest Scan. It leaves out the dead letters that have
+// yet to move: rejected, overflowed and parked records.
 func (d *Dispatcher) Count() (visible, inFlight, delayed int64) {
 	inFlight, delayed = d.leased.size+d.Holds.all.size, d.delayed.size
 	return d.open.size - inFlight - delayed - d.rejected.size - d.backlog.leaving.size - d.Parked(), inFlight, delayed
@@ -121,7 +123,8 @@ func (d *Dispatcher) Count() (visible, inFlight, delayed int64) {
 // HasHidden reports whether any record waits for the end of a lease or a delay, or to move again.
 func (d *Dispatcher) HasHidden() bool { return d.timers.pieces > 0 }
 
-// extend lists the records below end. That needs no write, because their state stays the same.
+// extend raises Next to end, and makes the records below it ready for scans. That needs no write, because their state
+// stays the same.
 func (d *Dispatcher) extend(end int64) {
 	d.open.add(Range{d.Next, end})
 	d.ready.add(Range{d.Next, end})
@@ -136,6 +139,7 @@ func (d *Dispatcher) set(change Entry) {
 	d.overwrite(change)
 }
 
+// overwrite is set without the assertion. It updates the Ledger and the index.
 func (d *Dispatcher) overwrite(change Entry) {
 	d.extend(change.Start)
 	for old := range d.leases.within(change.Range) {
@@ -152,7 +156,8 @@ func (d *Dispatcher) overwrite(change Entry) {
 	d.changes = appendChange(d.changes, change)
 }
 
-// appendChange drops a predecessor that e overwrites, and merges e with an equal one.
+// appendChange appends e to a list of changes. It drops the last change if e overwrites it, and extends the last change
+// if e continues it with the same Lease.
 func appendChange(list []Entry, e Entry) []Entry {
 	if n := len(list); n > 0 && list[n-1].Range == e.Range && list[n-1].Count >= 0 {
 		list = list[:n-1]
@@ -218,8 +223,9 @@ func (d *Dispatcher) Reset(offset int64) {
 	d.indexed = 0
 }
 
-// Accept finishes a record that was delivered at least count times. Unless the rules are strict, a consumer whose
-// lease has ended has still done the work.
+// Accept acknowledges a record, which finishes it. count is the delivery count in the consumer's receipt, and may be
+// that of an earlier delivery. Unless rules.StrictReceipts is set, Accept succeeds even after the lease has ended,
+// because the consumer has still done the work. Accepting a finished record succeeds without effect.
 func (d *Dispatcher) Accept(offset int64, count int32, rules Rules, now int64) error {
 	lease, open := d.lease(offset)
 	switch {
@@ -252,6 +258,7 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now 
 		return ErrNotInFlight
 	case d.Holds.all.has(offset):
 		return ErrNotInFlight
+	// A lease cannot be extended once the record is moving or, without LateExtensions, once the lease has ended.
 	case ms > 0 && (moving || lease.Until <= now && !rules.LateExtensions):
 		return ErrNotInFlight
 	}
@@ -280,7 +287,8 @@ func (d *Dispatcher) reject(offset int64, keep bool) {
 	}
 }
 
-// Return undoes a delivery whose receipt has reached no consumer, unless there has been another.
+// Return undoes a delivery whose receipt has reached no consumer, so that it does not count. It does nothing if the
+// record has been delivered again since.
 func (d *Dispatcher) Return(offset int64, count int32) {
 	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count {
 		lease.Count, lease.Until = count-1, 0
@@ -288,8 +296,8 @@ func (d *Dispatcher) Return(offset int64, count int32) {
 	}
 }
 
-// deadline returns the time ms after now, or 0 for none. It rounds up by at most 1% and a second, so that entries
-// merge.
+// deadline returns the time ms after now, or 0 if ms is not above 0. It rounds up by at most 1% of ms, and at most a
+// second, so that neighbouring records get equal leases and share an entry.
 func deadline(now, ms int64) int64 {
 	if ms <= 0 {
 		return 0
@@ -297,7 +305,7 @@ func deadline(now, ms int64) int64 {
 	return roundUp(now+ms, min(ms/100, 1000))
 }
 
-// roundUp adds at most slack to reach a multiple of a power of two.
+// roundUp rounds n up to a multiple of the largest power of two that does not exceed slack.
 func roundUp(n, slack int64) int64 {
 	step := int64(1) << (bits.Len64(uint64(max(slack, 1))) - 1)
 	return (n + step - 1) / step * step
@@ -316,8 +324,8 @@ func (d *Dispatcher) trackSpent(count int32) {
 	}
 }
 
-// NextExhausted returns a time before which no record is visible that was delivered at least count times, and false
-// if there is no such record.
+// NextExhausted looks at the records that were delivered at least count times. It returns when the first of their
+// leases ends (0 if one has no lease), and false if there is no such record.
 func (d *Dispatcher) NextExhausted(count int32) (at int64, found bool) {
 	d.trackSpent(count)
 	at = math.MaxInt64

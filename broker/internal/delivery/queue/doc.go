@@ -1,5 +1,6 @@
 // Package queue tracks the delivery of a log's records to competing consumers. It does no I/O, reads no clock and
-// knows no wire protocol.
+// knows no wire protocol. To accept a record is to acknowledge it. A record that will never be delivered again is done,
+// or finished; until then it is open, or unfinished.
 //
 // # Locks
 //

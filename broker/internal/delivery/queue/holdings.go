@@ -10,7 +10,8 @@ import (
 type SyncResult struct {
 	Verdict    Verdict
 	StateEpoch uint64
-	// Write stores the holder's settlements so far, and Stored is the latest durable write, in that state epoch.
+	// Write is the number of the leader's write that stores the holder's settlements so far, and Stored is that of its
+	// latest durable write. Both numbers are valid only within StateEpoch.
 	Write, Stored uint64
 }
 
@@ -35,6 +36,8 @@ type Holdings struct {
 	sequence, synced uint64 // of the latest Sync, and of the latest that the leader has applied
 }
 
+// sentSettlements are the settlements of the Sync with a sequence number. write is the leader's write that stores them,
+// or 0 until a result has named it.
 type sentSettlements struct {
 	sequence, write uint64
 	list            []Settlement
@@ -56,7 +59,7 @@ func (h *Holdings) Unstored() bool { return len(h.unsent)+len(h.unstored) > 0 }
 // NextSequence returns the sequence number of the next Sync, which carries the settlements that are made now.
 func (h *Holdings) NextSequence() uint64 { return h.sequence + 1 }
 
-// Applied returns the sequence up to which the leader knows what every Sync has said.
+// Applied returns the sequence number up to which the leader has applied every Sync, though perhaps only in memory.
 func (h *Holdings) Applied() uint64 { return h.synced }
 
 // Stored returns the sequence up to which every Sync has taken effect durably.
@@ -67,7 +70,8 @@ func (h *Holdings) Stored() uint64 {
 	return h.synced
 }
 
-// Take adds a record of the response that End has just accepted.
+// Take records that the holder has received the record at an offset. Call it after End has accepted the response that
+// brought the record.
 func (h *Holdings) Take(offset int64) {
 	if !invariant.Holds(!h.held.has(offset), invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "offset %d is delivered to the holder that has it", offset)
@@ -112,7 +116,9 @@ func (h *Holdings) Begin() Sync {
 
 // End takes the result of the latest Sync, and returns what it means for the holder.
 func (h *Holdings) End(r SyncResult) Verdict {
-	if r.StateEpoch < h.stateEpoch { // a later leader may rely on a report
+	// The result comes from an earlier leader than one that has responded before. The later leader may rely on a report,
+	// so the holder must not take records that the report lacks.
+	if r.StateEpoch < h.stateEpoch {
 		return HoldsLost
 	}
 	h.stateEpoch = r.StateEpoch

@@ -57,18 +57,19 @@ const (
 // Holding is what the leader knows of a holder.
 type Holding struct {
 	Holder
-	// Sequence is that of its latest Sync, and 0 before its first report.
+	// Sequence is the number of the holder's latest Sync, and 0 before its first report.
 	Sequence uint64
 
-	// The caller's numbers of the writes that store its registration and its settlements, and of one that it waits for.
+	// These are numbers of writes, which only the caller uses. Registration stores that the holder exists, Settled stores
+	// its settlements so far, and the holder must be woken when Awaited is durable (0 for none).
 	Registration, Settled, Awaited uint64
 
 	held offsetSet
 
 	bid     Bid
-	askedAt int64 // Unix milliseconds
-	dealt   int   // of credit
-	dealtAt host.Time
+	askedAt int64     // when it last gained credit or collected records, in Unix milliseconds
+	dealt   int       // its share: the records that Deal has set aside for it
+	dealtAt host.Time // when it got that share
 }
 
 // Holds is the leader's record of which holder has which records, and of whose turn it is to get more. Holdings is its
@@ -83,10 +84,10 @@ type Holding struct {
 // about that holder. Holds is part of a Dispatcher, and its calls are serialized in the same way.
 type Holds struct {
 	d    *Dispatcher
-	list []*Holding // as Ledger.Holders
-	all  offsetSet  // unfinished
+	list []*Holding // in the order of Ledger.Holders
+	all  offsetSet  // the unfinished records that any holder has
 
-	turn, turnUsed int // whose turn it is in list, and for how many of its consumers it is over
+	turn, turnUsed int // whose turn it is in list, and how many records that holder has got in this turn
 }
 
 func (hs *Holds) init(d *Dispatcher) {
@@ -116,9 +117,10 @@ func (hs *Holds) Known() bool {
 func (hs *Holds) Apply(id Holder, s *Sync, keep bool) Verdict {
 	h := hs.Find(id)
 	switch {
+	// The Sync is a repeated or late one, or it is no report and does not directly follow the last.
 	case h != nil && s.Sequence <= h.Sequence, !s.Report && (h == nil || s.Sequence != h.Sequence+1):
 		return ReportNeeded
-	case h == nil && len(s.Held) > 0:
+	case h == nil && len(s.Held) > 0: // the holder was evicted
 		return HoldsLost
 	case h == nil:
 		h = &Holding{Holder: id}
@@ -138,6 +140,7 @@ func (hs *Holds) Apply(id Holder, s *Sync, keep bool) Verdict {
 	return Synced
 }
 
+// restore gives a holder the unfinished records of a range that it has reported.
 func (hs *Holds) restore(h *Holding, r Range) {
 	hs.d.extend(r.End)
 	for run := range hs.d.open.within(r) {

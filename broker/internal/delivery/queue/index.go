@@ -5,8 +5,8 @@ import "slices"
 // index finds the records of a Ledger by their state, so that the cost of a call depends on the records that it changes
 // and not on the size of the Ledger. It is derived from the Ledger and is not stored.
 type index struct {
-	// ready has the records below Ledger.Next that a Scan must look at. A Scan removes those that wait for something
-	// else, whose end adds them again.
+	// ready has the records below Ledger.Next that a Scan must look at. A Scan removes a record that waits for something,
+	// such as an earlier record of its key. The end of that wait adds the record again.
 	ready offsetSet
 
 	backlog  backlog
@@ -16,21 +16,22 @@ type index struct {
 	timers                    rangeMap[*offsetSet] // the hidden records by Lease.Until
 	leased, delayed, rejected offsetSet
 
-	yielded offsetSet // instead of ready
-	yields  []yield   // oldest first; those that are not in yielded are stale
+	yielded offsetSet // the records that have yielded (see yield); they are not in ready
+	yields  []yield   // oldest first; an entry is stale if its record is not in yielded
 
 	spentAt int32
 	spent   offsetSet // the records with at least spentAt deliveries, unless that is 0
 
-	groups map[uint64][]int64 // the unfinished offsets of each key, ascending
-	keys   int                // offsets in groups
+	groups map[uint64][]int64 // with Policy.FIFO, the unfinished offsets of each key, ascending
+	keys   int                // the number of offsets in groups
 }
 
 // yield is a record that has given up its turn after repeated deliveries, so that it does not block the queue. It is
 // delivered again after the records below the offset behind.
 type yield struct{ offset, behind int64 }
 
-// unkeyed is the Lease.Key of a record without a key. That of the others is odd.
+// unkeyed is the Lease.Key of a record without a key. A record with a key has an odd Lease.Key, and 0 means that the
+// key is not known.
 const unkeyed = 2
 
 func keyOf(r Record) uint64 {
@@ -73,7 +74,7 @@ func (x *index) add(e Entry) {
 	timer.add(e.Range)
 }
 
-// remove undoes add for records that get another Lease, except that they stay in ready.
+// remove undoes add for the records of e, which are about to get the Lease next. It leaves them in ready.
 func (x *index) remove(e Entry, next Lease) {
 	if e.Until == parkedUntil {
 		x.parked.remove(e.Range)

@@ -7,8 +7,8 @@ const Purged = -2
 
 // Lease is the state of an unfinished record. Times are Unix milliseconds. The zero value was never delivered.
 type Lease struct {
-	Count int32  // of deliveries, less one that is held; in a change it may be Done or Purged
-	Until int64  // when it is visible again
+	Count int32  // deliveries so far, without one that is held now; in a change it may be Done or Purged
+	Until int64  // when it is visible again; 0 if it has no lease or delay (see also parkedUntil)
 	First int64  // when it was first delivered
 	Key   uint64 // with Policy.FIFO, so that a load need not read the record; see keyOf
 }
@@ -30,7 +30,8 @@ func (e Entry) Valid() bool {
 // Summary is the part of a Ledger that is small, and is written whole. Its slices are never changed in place.
 type Summary struct {
 	Holders []Holder // all that may hold records
-	// Uncertain is the offset below which a holder that has vanished may have delivered records.
+	// Uncertain is the offset below which a holder that has vanished may have delivered records. Their Lease.Count may
+	// therefore be too low.
 	Uncertain int64
 	Spilled   []Spill // ascending
 }
@@ -38,7 +39,8 @@ type Summary struct {
 // IsZero reports whether there is nothing to store.
 func (s *Summary) IsZero() bool { return len(s.Holders)+len(s.Spilled) == 0 && s.Uncertain == 0 }
 
-// Spill counts delayed records that wait outside the log, and have returned by a time.
+// Spill counts delayed records that were moved out of the log, to the delay topic. Count of them return by the time
+// Due, in Unix milliseconds.
 type Spill struct{ Due, Count int64 }
 
 // CountSpilled returns how many delayed records wait outside the log.
@@ -62,7 +64,7 @@ type Ledger struct {
 	Summary
 
 	open   offsetSet       // the unfinished records below Next
-	leases rangeMap[Lease] // of those
+	leases rangeMap[Lease] // the state of the records in open
 }
 
 // Clone returns a Ledger that later changes of l leave alone.
@@ -70,7 +72,7 @@ func (l *Ledger) Clone() Ledger {
 	return Ledger{l.Next, l.Purged, l.Summary, l.open.clone(), l.leases.clone()}
 }
 
-// Entries yields the unfinished records below Next, ascending. Neighbors that touch differ.
+// Entries yields the unfinished records below Next, ascending. Adjacent entries have different leases.
 func (l *Ledger) Entries(yield func(Entry) bool) {
 	for run := range l.open.within(everything) {
 		for run.Len() > 0 {
@@ -93,7 +95,7 @@ func (l *Ledger) HasKeys() bool {
 	return false
 }
 
-// Runs is at least the number of runs of unfinished records.
+// Runs returns an upper bound of the number of runs of consecutive unfinished records.
 func (l *Ledger) Runs() int { return l.open.runs() }
 
 // Memory estimates the bytes of heap.
@@ -146,7 +148,8 @@ func (l *Ledger) lease(offset int64) (Lease, bool) {
 	return l.leases.get(offset), l.open.has(offset)
 }
 
-// IsUnfinished is true for the offsets that the log has yet to reach too.
+// IsUnfinished reports whether the record at an offset may still be delivered. That includes the offsets that the log
+// has yet to reach.
 func (l *Ledger) IsUnfinished(offset int64) bool { return l.unfinishedFrom(offset) == offset }
 
 // unfinishedFrom returns the lowest unfinished offset at or above another.

@@ -6,17 +6,18 @@ import (
 	"github.com/weirmq/weir/internal/invariant"
 )
 
-// parkedUntil is the Lease.Until that marks a parked record. To version 0.4.0 it is a lease that ended long ago, so
-// such a leader finds the record dead again, and the mark needs no feature level.
+// parkedUntil is the Lease.Until that marks a parked record: a dead letter that stays in its queue, hidden from
+// consumers, until its targets have taken it. A leader of version 0.4.0 reads the mark as a lease that ended long ago,
+// and so finds the record dead again. The mark therefore needs no feature level.
 const parkedUntil = 1
 
 const (
-	// Each round of retries reads its records again, so only a window of the parked records is attempted. The window
-	// has the bounds of all moves, but always takes attemptsMin records, as many as RabbitMQ's does.
+	// Each round of retries reads its records again, so only a window of the parked records is attempted. attemptsMax and
+	// attemptBytesMax bound the window, but it always takes attemptsMin records, as many as RabbitMQ's does.
 	attemptsMin = 32
 
-	// The pause between rounds doubles while no retry succeeds. Large records lengthen it, to spare the store, but it
-	// stays below the 30 s for which health shows a failure.
+	// The pause between rounds doubles while no retry succeeds. Large records lengthen it, to spare the object store. It
+	// stays below the 30 s for which a health report shows a failure, so that the report does not flicker.
 	retryPauseMinMs = 100
 	retryPauseMaxMs = 20_000
 	retryBytesPerMs = 4 << 10
@@ -32,7 +33,7 @@ type Target [16]byte
 type attempt struct {
 	bytes   int      // of the record
 	reached []Target // these have a durable copy; never changed in place
-	shared  bool     // reached is also another attempt's
+	shared  bool     // another attempt has the same reached slice, so its memory is not counted again
 	refused bool     // the latest move found no room or no route, as opposed to an outage
 }
 
@@ -61,15 +62,15 @@ type parking struct {
 	due    offsetSet // of the current round
 
 	attempts      map[int64]attempt
-	attemptBytes  int
-	attemptMemory int
-	lastReached   []Target
+	attemptBytes  int      // the size of the records in attempts
+	attemptMemory int      // the heap that attempts takes
+	lastReached   []Target // the latest attempt.reached, which the next attempt may share
 
 	pauseMs int64 // 0 after a retry has succeeded
 	retryAt int64 // 0 until the next round is scheduled
 
 	weight    int64     // the sum of Record.Weight, without the unweighed records
-	unweighed offsetSet // these must be read before a limit of bytes can admit anything
+	unweighed offsetSet // records of unknown weight, which must be read before a byte limit can admit anything
 }
 
 func (p *parking) add(r Range) {
@@ -78,7 +79,8 @@ func (p *parking) add(r Range) {
 	p.unweighed.add(r)
 }
 
-// remove forgets parked records. Unless the caller has taken their weight off, the others are weighed again.
+// remove forgets parked records. If the weight of one is still part of p.weight, the sum becomes unknown, and all other
+// records must be weighed again. noteSuccess avoids that.
 func (p *parking) remove(r Range) {
 	unweighedBefore := p.unweighed.size
 	for _, set := range [...]*offsetSet{&p.all, &p.fresh, &p.failed, &p.due, &p.unweighed} {
@@ -176,7 +178,8 @@ func (d *Dispatcher) Parked() int64 { return d.parked.all.size }
 // RetryParked ends the pause before the next round.
 func (d *Dispatcher) RetryParked() { d.parked.beginRound() }
 
-// ParkedMayMove reports whether a parked record has its turn, or has failed for another reason than a refusal.
+// ParkedMayMove reports whether another attempt could move a parked record: one is ready for its attempt, or the latest
+// attempt of one has not ended in a refusal.
 func (d *Dispatcher) ParkedMayMove() bool {
 	for _, a := range d.parked.attempts {
 		if !a.refused {
@@ -241,7 +244,8 @@ func (d *Dispatcher) Reached(offset int64) (reached []Target, parked bool) {
 	return a.reached, parked
 }
 
-// advanceParked begins the moves that are due. Only a Tidy for which no publisher waits spends time on that.
+// advanceParked begins the moves of parked records that are due. It does so only in a Tidy without Scan.Admit, so that
+// it keeps no consumer or publisher waiting.
 func (d *Dispatcher) advanceParked(s *Scan, log Log, now int64) (missing int64, more bool) {
 	if s.Mode != Tidy || len(s.Admit) > 0 {
 		return 0, false

@@ -4,9 +4,11 @@ package queue
 const (
 	// KeysMax is how many unfinished records of a FIFO queue are looked at to find a key that is free, as in SQS.
 	KeysMax = 120_000
-	// DelayRunsMax is the number of leases and delays from which delayed records are moved out of the log.
+	// DelayRunsMax is the number of ranges with leases or delays from which further delayed records move out of the log,
+	// to the delay topic.
 	DelayRunsMax = 2048
-	// With Policy.Crowded, a queue still gets so many entries in all, and so many for delays.
+	// These replace the limits while memory is short (Policy.Crowded): the entries that a queue may track in all, and the
+	// lower DelayRunsMax.
 	crowdedEntries, crowdedDelayRuns = 4096, 32
 
 	// moveBytes is the memory of a move besides its record, and movingBytesMin the least Policy.MovingBytes.
@@ -18,9 +20,9 @@ const (
 // Rules are the choices in which queue services differ. With the zero value a record keeps its place, batches follow
 // the log, and only memory limits the records in flight.
 type Rules struct {
-	// YieldAfter is the number of deliveries from which a record goes behind those that wait; 0 is never.
+	// YieldAfter is the number of deliveries after which a record goes behind the others that wait; 0 is never.
 	YieldAfter int32
-	// RetriesFirstEvery, unless 0, lets one receive in so many begin with the records that have gone behind.
+	// RetriesFirstEvery, unless 0, makes every nth receive begin with the records that YieldAfter has sent behind.
 	RetriesFirstEvery int32
 	// LeasesMax, unless 0, is how many records may be leased.
 	LeasesMax int32
@@ -43,18 +45,18 @@ type Policy struct {
 	// FIFO withholds a record while another with its key is in flight, or an earlier one is unfinished, unless the same
 	// Scan delivers both. It must never change.
 	FIFO          bool
-	OnePerKey     bool  // with FIFO, not even the same Scan delivers both
-	MaxCount      int32 // a record moves when so many of its deliveries have ended; 0 is never
-	DropExhausted bool  // it is dropped instead
-	MoveExpired   bool  // otherwise expired records are dropped
+	OnePerKey     bool  // with FIFO, a Scan delivers at most one record of each key
+	MaxCount      int32 // a record becomes a dead letter when this many of its deliveries have ended; 0 is never
+	DropExhausted bool  // a record that has reached MaxCount is dropped, and not moved
+	MoveExpired   bool  // expired records are moved, and not dropped
 	MoveDelayed   bool  // there is a place for delayed records to wait
 	MoveEagerly   bool  // delayed records go there however few they are; for simulations
 	Crowded       bool  // memory is short
 	MovingBytes   int   // the memory for records on their way to another partition
 
-	// These exclude FIFO.
+	// These cannot be combined with FIFO.
 	Prioritized bool    // records go by Record.Priority
-	OldestEvery int64   // unless 0, one delivery in so many is of the oldest record instead
+	OldestEvery int64   // unless 0, every nth delivery takes the oldest record, whatever its priority
 	Length      *Length // nil for none
 	DropHead    bool    // beyond Length, records leave as expired ones do; otherwise Scan.Admit enforces it
 	Parks       bool    // dead records wait aside until they have moved, and count toward Length; excludes DropHead
@@ -76,10 +78,10 @@ const (
 	MemoryLimit
 )
 
-// limit returns what forbids tracking another record.
+// limit returns the limit that keeps the queue from tracking another record, or NoLimit.
 func (d *Dispatcher) limit(p *Policy) Limit {
 	runs := d.Runs()
-	if p.Prioritized { // deliveries close the other gaps
+	if p.Prioritized { // priorities split the open records into runs that only more deliveries can merge
 		runs = d.Holds.all.runs()
 	}
 	switch {

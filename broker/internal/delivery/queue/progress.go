@@ -11,7 +11,7 @@ const Done = -1
 // Run is a number of consecutive offsets with the same stored state.
 type Run struct {
 	Length     int64
-	Deliveries int16 // that have ended without success, or Done
+	Deliveries int16 // how many deliveries have ended without success, or Done
 }
 
 // Progress is the part of a queue's state that outlives its process. Offsets after the last run were never delivered.
@@ -70,7 +70,8 @@ func (q *Queue) Progress() Progress {
 	return p
 }
 
-// stored returns the Run.Deliveries of a status.
+// stored returns the Run.Deliveries of a status. It leaves out the delivery of a held record, because locks are not
+// stored.
 func (s status) stored() int16 {
 	switch {
 	case s.done:

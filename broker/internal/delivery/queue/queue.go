@@ -62,8 +62,8 @@ type Queue struct {
 	Limits Limits
 
 	spans   []span // contiguous from the floor to math.MaxInt64; neighbors differ, and the first is not done
-	spare   []span
-	trimmed int64
+	spare   []span // the previous spans, whose memory update reuses
+	trimmed int64  // the highest start that Trim was given
 	version uint64
 }
 

@@ -21,7 +21,8 @@ type piece[V comparable] struct {
 	value V
 }
 
-// rangeMap gives each number a value, and stores the ranges whose value is not zero.
+// rangeMap gives each number a value, and stores only the ranges whose value is not zero. It keeps them sorted, in
+// chunks of about chunkMax or fewer, so that a change copies one chunk and not the whole map.
 type rangeMap[V comparable] struct {
 	chunks [][]piece[V] // ascending and not empty; pieces that touch differ
 	pieces int
@@ -54,7 +55,7 @@ func (m *rangeMap[V]) end() int64 {
 	return last[len(last)-1].End
 }
 
-// first returns the start of r that has one value, which may be zero.
+// first returns the longest beginning of r in which all numbers have the same value, which may be zero.
 func (m *rangeMap[V]) first(r Range) piece[V] {
 	switch p, found := m.from(r.Start); {
 	case !found:
@@ -123,7 +124,8 @@ func (m *rangeMap[V]) join(c int, end int64) []piece[V] {
 	return list
 }
 
-// store replaces a chunk. An idle queue keeps no memory of its busiest moment.
+// store replaces chunk c with list, and splits or drops it as needed. It gives spare capacity back, so that an idle
+// queue does not keep the memory of its busiest moment.
 func (m *rangeMap[V]) store(c int, list []piece[V]) {
 	switch half := len(list) / 2; {
 	case m.pieces == 0:
@@ -160,7 +162,8 @@ const (
 	fullWord = math.MaxUint64
 )
 
-// offsetSet is a bitmap in which equal words form ranges, so both a long run and scattered offsets are small.
+// offsetSet is a set of offsets. It is a bitmap of 64-bit words, in which bit b of word w stands for the offset 64*w+b.
+// Consecutive equal words are stored as one range, so both a long run and scattered offsets take little memory.
 type offsetSet struct {
 	words rangeMap[uint64]
 	size  int64
@@ -168,6 +171,7 @@ type offsetSet struct {
 	fragments int64
 }
 
+// fragmentsOf returns the number of runs of set bits in a word, or 0 for a full word.
 func fragmentsOf(word uint64) int64 {
 	if word == fullWord {
 		return 0
@@ -260,7 +264,7 @@ func (s *offsetSet) within(r Range) iter.Seq[Range] {
 	}
 }
 
-// runs is at least the number of runs.
+// runs returns an upper bound of the number of runs of consecutive members.
 func (s *offsetSet) runs() int { return int(s.fragments) + s.words.pieces }
 
 func (s *offsetSet) memory() int {

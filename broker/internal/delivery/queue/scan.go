@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// firstStepMs is the step to which Lease.First is rounded down, so that neighbouring records get equal leases,
-	// which the ledger stores as one range.
+	// firstStepMs is the step to which Lease.First is rounded down, so that neighbouring records share one range.
 	firstStepMs = 100
 	// shortDelayMs is the longest delay for which a record always waits in place, because moving it would not pay.
 	shortDelayMs = 1000
@@ -19,11 +18,11 @@ const (
 
 // Record is what a Scan needs to know of the log at an offset.
 type Record struct {
-	Gap     int64 // above 0: so many offsets have nothing to deliver, and the other fields are unused
+	Gap     int64 // above 0: this many offsets have nothing to deliver, and the other fields are unused
 	Key     uint64
 	Unkeyed bool // even with Policy.FIFO it waits for no other record, and none waits for it
 	Size    int
-	Due     int64 // it is not delivered before
+	Due     int64 // it is not delivered before this time, in Unix milliseconds
 	Expires int64 // 0 is never
 
 	Immediate bool  // it expires unless a consumer had room when it arrived
@@ -39,8 +38,8 @@ const (
 	Take   Mode = iota // lease the records
 	Hold               // give them to Scan.Holder
 	Look               // only find them
-	Tidy               // find none: stop at the first, but go on to every record that has reached Policy.MaxCount
-	Survey             // find none: only delay those that no Scan has passed, so that they can be counted
+	Tidy               // deliver none: stop at the first deliverable record, but handle all that have reached MaxCount
+	Survey             // deliver none: only find the delayed ones among the records that no Scan has passed
 )
 
 // Reason is why a record moves.
@@ -108,12 +107,12 @@ type Scan struct {
 	Behind, Unordered bool
 
 	begun    bool
-	at       int64 // in the log
-	yieldAt  int   // in Dispatcher.yields
-	follower int64 // comes next, out of turn, unless it is 0
+	at       int64 // the offset from which it looks for the next record
+	yieldAt  int   // the index of the next entry of Dispatcher.yields
+	follower int64 // unless 0, the next record of the key just delivered, which is examined out of turn
 	found    offsetSet
 	bytes    int
-	inOrder  bool // it goes on along the log
+	inOrder  bool // it still walks along the log; if false, only yielded or exhausted records are left
 	stopped  bool
 
 	searched    bool // only the parked records are left
@@ -122,7 +121,7 @@ type Scan struct {
 	// With a backlog:
 	unlisted []unlisted
 	examined offsetSet // their offsets
-	listed   int64     // records that were left when it last asked for one
+	listed   int64     // the size of the backlog when the Scan last paused to read a listed record
 	tidied   int       // records at which a Tidy has stopped
 }
 
@@ -170,6 +169,7 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 	return missing, more
 }
 
+// advanceInOrder is Advance for a queue without priorities or a length limit.
 func (d *Dispatcher) advanceInOrder(s *Scan, log Log, now int64) (missing int64, more bool) {
 	for !s.stopped {
 		offset, ok := d.candidate(s)
@@ -181,6 +181,7 @@ func (d *Dispatcher) advanceInOrder(s *Scan, log Log, now int64) (missing int64,
 		if missing, more = d.examine(s, offset, log, now); more {
 			return missing, true
 		}
+		// Move on in whichever source the candidate came from: the follower, the yields, or the log.
 		switch {
 		case isFollower && s.follower == offset:
 			s.follower = 0
@@ -230,7 +231,8 @@ func (d *Dispatcher) learnKeys(s *Scan, log Log, end int64) (missing int64, lack
 	return 0, false
 }
 
-// candidate returns the next visible record.
+// candidate returns the next record to examine: the follower if there is one, else the next in log order. A record that
+// has yielded comes first once those that it went behind have had their turn, or by Rules.RetriesFirstEvery.
 func (d *Dispatcher) candidate(s *Scan) (offset int64, ok bool) {
 	if s.follower != 0 && d.ready.has(s.follower) {
 		return s.follower, true
@@ -265,7 +267,7 @@ func (d *Dispatcher) examine(s *Scan, offset int64, log Log, now int64) (missing
 		return 0, false
 	}
 	if s.GroupBatches && s.Max > 1 && s.Mode == Take && s.follower == 0 && d.limit(&s.Policy) == NoLimit {
-		// It reads far enough to fill a batch from each of as many keys as take turns in one, and uses what is in memory.
+		// Look ahead for records of the same key: use those in memory, and read at most Max*Max offsets ahead.
 		missing, lacks = d.learnKeys(s, log, min(s.End, offset+groupLookAhead))
 		lacks = lacks && missing < offset+int64(s.Max*s.Max)
 		if lacks || d.unfinishedFrom(offset) != offset {
@@ -290,7 +292,8 @@ func (d *Dispatcher) examine(s *Scan, offset int64, log Log, now int64) (missing
 	return 0, false
 }
 
-// passes reports whether the Scan can skip a candidate without reading it from the log.
+// passes reports whether the Scan can skip a candidate without reading it from the log. It also acts on the reason: it
+// sets the record aside, makes it yield, or stops the Scan at a limit.
 func (d *Dispatcher) passes(s *Scan, e Entry) bool {
 	_, moving := d.moving[e.Start]
 	switch {
@@ -311,12 +314,15 @@ func (d *Dispatcher) passes(s *Scan, e Entry) bool {
 	return true
 }
 
+// mustYield reports whether a record has had so many deliveries that it must go behind the others. In a FIFO queue only
+// the first record of a key yields.
 func (d *Dispatcher) mustYield(s *Scan, e Entry) bool {
 	return s.YieldAfter > 0 && e.Count >= s.YieldAfter && !s.exhausts(e.Lease) && !d.yielded.has(e.Start) &&
 		(!isKey(e.Key) || d.groups[e.Key][0] == e.Start)
 }
 
-// waitsForKey reports whether another record with the same key withholds a candidate.
+// waitsForKey reports whether a candidate must wait for another record of its key. It sets aside one that waits for an
+// earlier record.
 func (d *Dispatcher) waitsForKey(s *Scan, e Entry) bool {
 	if !isKey(e.Key) {
 		return false
@@ -334,7 +340,8 @@ func (d *Dispatcher) waitsForKey(s *Scan, e Entry) bool {
 	return true
 }
 
-// anyInFlight stops at the first record of a key that was never delivered, because no later one was.
+// anyInFlight reports whether one of a key's records is leased or held. It stops at the first that was never delivered,
+// because no later one was.
 func (d *Dispatcher) anyInFlight(group []int64) bool {
 	for _, offset := range group {
 		if d.leased.has(offset) || d.Holds.all.has(offset) {
@@ -347,6 +354,7 @@ func (d *Dispatcher) anyInFlight(group []int64) bool {
 	return false
 }
 
+// decide delays, parks, drops, moves or offers a record that has been read.
 func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 	if !invariant.Holds(!d.leased.has(e.Start), invariant.DeliveryTransition) {
 		invariant.Fail(invariant.DeliveryTransition, "a scan at %d takes %v, which is leased", now, e)
@@ -386,6 +394,7 @@ func (d *Dispatcher) hasExpired(s *Scan, e Entry, r Record, now int64) bool {
 	return r.Expires != 0 && r.Expires <= now && !awaited
 }
 
+// canMove reports whether another move may begin. Unless the partition is departing, one move is always allowed.
 func (d *Dispatcher) canMove(s *Scan) bool {
 	if s.Departing {
 		return false
@@ -407,6 +416,7 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 	s.Moves = append(s.Moves, m)
 }
 
+// delay hides a record until it is due, or moves it to the delay topic if the ledger has too many entries.
 func (d *Dispatcher) delay(s *Scan, e Entry, r Record, now int64) {
 	room := d.leases.pieces < crowdedDelayRuns || d.leases.pieces < DelayRunsMax && !s.Crowded
 	switch {
@@ -423,6 +433,7 @@ func (d *Dispatcher) delay(s *Scan, e Entry, r Record, now int64) {
 	}
 }
 
+// offer adds a deliverable record to the Scan's results, and leases or holds it if the mode says so.
 func (d *Dispatcher) offer(s *Scan, e Entry, r Record, now int64) {
 	if s.SizeMax > 0 && r.Size > s.SizeMax {
 		d.withhold(s, r)
@@ -438,7 +449,7 @@ func (d *Dispatcher) offer(s *Scan, e Entry, r Record, now int64) {
 		if e.Count == 0 || e.First == 0 {
 			e.First = now / firstStepMs * firstStepMs
 		}
-		e.Count = min(e.Count, Rejected-2) + 1
+		e.Count = min(e.Count, Rejected-2) + 1 // the count never reaches Rejected
 		e.Until = deadline(now, s.LeaseMs)
 		d.set(e)
 	case Hold:

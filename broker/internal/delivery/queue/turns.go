@@ -10,9 +10,11 @@ import (
 
 // Bid is a holder's credit: how many records its consumers can take. Each Sync replaces it.
 type Bid struct {
-	// Credit is how many records one response may have, for so many Consumers. They have the same Priority.
+	// Credit is how many records the next response may have, and Consumers is how many consumers share them. Those
+	// consumers all have the same Priority.
 	Credit, Consumers int
-	// Room is how many records all its consumers could take. While some is left, the holder bids again.
+	// Room is how many records all of the holder's consumers could take, including those without credit in this Sync.
+	// While room is left, the holder will send another Bid.
 	Room int
 	Rank
 }
@@ -20,7 +22,8 @@ type Bid struct {
 // Rank orders consumers (rule 105).
 type Rank struct {
 	Priority int32
-	// In a queue with a single active consumer: when it subscribed, which is above 0, and whether it has been served.
+	// Since and Active are set only in a queue with a single active consumer. Since is when the consumer subscribed, and
+	// is above 0. Active says that it has been served.
 	Since  int64
 	Active bool
 }
@@ -56,9 +59,9 @@ func (h *Holding) Collected(n int, now int64) {
 
 // precedence says which holders may be served.
 type precedence struct {
-	priority int32 // the highest that has room
-	single   bool
-	active   *Holding // if single; nil while a consumer that has lost that place holds records
+	priority int32    // the highest priority among the holders with room
+	single   bool     // the queue has a single active consumer
+	active   *Holding // if single, its holder; nil while the consumer that it replaces still holds records
 }
 
 func (hs *Holds) precedence() precedence {
@@ -85,7 +88,8 @@ func (p precedence) serves(h *Holding) bool {
 	return h.bid.Priority == p.priority
 }
 
-// Claim reports whether the holder's consumers may be served now. A single consumer is active from then on.
+// Claim reports whether the holder's consumers may be served now. In a queue with a single active consumer, a
+// successful claim also marks the holder's consumer as active.
 func (hs *Holds) Claim(h *Holding) bool {
 	p := hs.precedence()
 	h.bid.Active = h.bid.Active || h == p.active
@@ -94,7 +98,7 @@ func (hs *Holds) Claim(h *Holding) bool {
 
 // Demand is what the holders have asked for.
 type Demand struct {
-	Holders, Credit, Dealt int   // of those with credit that may be served
+	Holders, Credit, Dealt int   // the holders that have credit and may be served, and their sums
 	Since                  int64 // see Scan.AwaitedSince
 	Outranked              int   // the other holders with credit
 	Room                   int   // of all consumers, or of the single active one
