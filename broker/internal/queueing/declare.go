@@ -18,7 +18,11 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// describe returns everything about a topic, in maps of its own.
+// This file creates, describes, alters and deletes queues. A declared queue is a topic that was created as a queue. A
+// plain topic is an ordinary Kafka topic: clients can read it as a queue too, but cannot delete it as one.
+
+// describe returns the Info of a topic, with its tags. The maps in the result are new and not nil, so the caller may
+// change them.
 func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) queuedef.Info {
 	info := queuedef.InfoOf(topic, id, cmp.Or(configs.Queue(), queuedef.PlainQueue))
 	info.Tags = configs.QueueTags()
@@ -28,7 +32,8 @@ func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) que
 	return info
 }
 
-// sameSettings ignores tags, and parts of a millisecond.
+// sameSettings reports whether two declarations are of the same queue. It ignores tags, and compares durations in whole
+// milliseconds.
 func sameSettings(a, b queuedef.Settings) bool {
 	x := queuedef.ConfigOf(a)
 	y := queuedef.ConfigOf(b)
@@ -49,12 +54,12 @@ type Effect uint8
 const (
 	NoEffect Effect = iota
 	Created
-	AdoptedParking
-	ReconnectedDeadLetters
+	AdoptedParking         // an existing queue now keeps its dead letters until their targets take them
+	ReconnectedDeadLetters // an existing queue now uses its dead-letter queue, which was created anew
 )
 
-// Declare creates a queue, and reports what it did. If the name is taken it returns what exists: with ErrConflict
-// if that is a plain topic or has other settings.
+// Declare creates a queue, and reports what it did. If the name is taken, it returns the existing queue or topic. The
+// error is then ErrConflict if that is a plain topic, or a queue with other settings.
 func (s *Service) Declare(sc *host.Scope, name string, set queuedef.Settings) (queuedef.Info, Effect, error) {
 	if err := checkNewQueue(s, name, &set); err != nil {
 		return queuedef.Info{}, NoEffect, err
@@ -62,6 +67,7 @@ func (s *Service) Declare(sc *host.Scope, name string, set queuedef.Settings) (q
 	topic := queuedef.TopicName(name)
 	sc, cancel := sc.Child(s.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
+	// The loop repeats only if another client creates the topic between Describe and create.
 	for {
 		switch info, err := s.Describe(sc, name); {
 		case errors.Is(err, queuedef.ErrNotFound):
@@ -97,21 +103,23 @@ func checkNewQueue(s *Service, name string, set *queuedef.Settings) error {
 	return cmp.Or(queuedef.CheckName("queue", name), set.Check(name))
 }
 
-// reachesDeadLetters is false if a queue's dead-letter queue was deleted and created anew.
+// reachesDeadLetters reports whether the queue name still has the topic id of its dead-letter queue. It returns false
+// only if the dead-letter queue was deleted and created anew.
 func (s *Service) reachesDeadLetters(name, deadLetters string) bool {
 	source := s.cluster.Topics.Live(queuedef.TopicName(name))
 	target := s.cluster.Topics.Live(queuedef.TopicName(deadLetters))
 	return source == nil || target == nil || slices.Equal(queuedef.QueueOf(source).DeadLetterID, target.ID[:])
 }
 
-// reconnectDeadLetters makes a repeated declaration reach a dead-letter queue that was deleted and created anew.
+// reconnectDeadLetters stores the new topic id of a dead-letter queue that was deleted and created anew. It records by
+// as the user on whose authority the dead letters go there.
 func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string, by queuedef.Grantor) error {
 	grant := func(set *queuedef.Settings) error {
 		set.Grantor = by
 		return nil
 	}
 	_, err := s.Alter(sc, name, grant, func(current queuedef.DeadLetter) error {
-		if current.Queue != deadLetters { // the caller may write only to the one that it named
+		if current.Queue != deadLetters { // the user's rights were checked only for the queue that it named
 			return queuedef.ErrConflict
 		}
 		return nil
@@ -119,7 +127,7 @@ func (s *Service) reconnectDeadLetters(sc *host.Scope, name, deadLetters string,
 	return err
 }
 
-// topicSpecOf returns the topic of a new queue.
+// topicSpecOf returns the specification of the topic for a new queue. It creates nothing.
 func topicSpecOf(sc *host.Scope, s *Service, name string, set queuedef.Settings) (_ *admin.TopicSpec, err error) {
 	q := queuedef.ConfigOf(set)
 	if q.Temporary() && s.cluster.Admin.CheckDeletionEnabled() != nil {
@@ -129,7 +137,7 @@ func topicSpecOf(sc *host.Scope, s *Service, name string, set queuedef.Settings)
 		return nil, err
 	}
 	q.Grantor = s.cluster.GrantorToStore(q.DeadLetter, set.Grantor)
-	q.Created = max(1, s.cluster.Wall())
+	q.Created = max(1, s.cluster.Wall()) // 0 would mean a plain topic
 	q.Modified = q.Created
 	topic := queuedef.TopicName(name)
 	if topic != name {
@@ -152,29 +160,35 @@ func (s *Service) create(sc *host.Scope, name string, set queuedef.Settings) (*r
 		return nil, err
 	}
 	t, err := s.cluster.Admin.CreateTopic(sc, spec)
-	if errors.Is(err, admin.ErrTopicName) && s.cluster.Has(cluster.ExactNames) { // only to Kafka are '.' and '_' the same
+	// Kafka refuses a name that differs from another only in '.' and '_'. Queues may have such names, so the second
+	// attempt turns that check off.
+	if errors.Is(err, admin.ErrTopicName) && s.cluster.Has(cluster.ExactNames) {
 		spec.Queue = append(spec.Queue, metadata.Config{Key: metadata.ExactNameConfig, Value: "true"})
 		return s.cluster.Admin.CreateTopic(sc, spec)
 	}
 	return t, err
 }
 
-// Describe returns a queue or a plain topic. While the controllers respond, it has every change that was confirmed.
+// Describe returns a queue or a plain topic. If the controllers respond, the result has every change that was confirmed
+// before the call. If the queue is exclusive to a session whose broker has ended, Describe deletes the queue and
+// reports ErrNotFound.
 func (s *Service) Describe(sc *host.Scope, name string) (queuedef.Info, error) {
-	if s.cluster.Topics.Live(queuedef.TopicName(name)) != nil { // otherwise find catches up
+	if s.cluster.Topics.Live(queuedef.TopicName(name)) != nil { // otherwise Find catches up by itself
 		_ = s.cluster.CatchUp(sc)
 	}
 	t, err := s.cluster.Find(sc, name)
 	if err != nil {
 		return queuedef.Info{}, err
 	}
-	if s.cluster.IsOrphan(queuedef.QueueOf(t)) { // its leader may not have noticed, and its next owner wants the name
+	// The queue's leader may not have noticed yet that the owner is gone, and a new owner may want to declare the name.
+	if s.cluster.IsOrphan(queuedef.QueueOf(t)) {
 		return queuedef.Info{}, cmp.Or(s.Lifetimes().drop(sc, t), queuedef.NotFound("queue", name))
 	}
 	return describe(t.Name, t.ID, t.Configs), nil
 }
 
-// Cached is Describe from what this broker knows, without Tags. The caller must not change the Attributes.
+// Cached is Describe from this broker's copy of the metadata, which may be behind. It leaves out Tags. The caller must
+// not change the Attributes.
 func (s *Service) Cached(sc *host.Scope, name string) (queuedef.Info, error) {
 	t, err := s.cluster.Find(sc, name)
 	if err != nil {
@@ -183,7 +197,7 @@ func (s *Service) Cached(sc *host.Scope, name string) (queuedef.Info, error) {
 	return queuedef.InfoOf(t.Name, t.ID, queuedef.QueueOf(t)), nil
 }
 
-// List returns by name the declared queues that begin with prefix, as Cached does.
+// List returns the declared queues whose names begin with prefix, sorted by name. Each Info is as Cached returns it.
 func (s *Service) List(sc *host.Scope, prefix string) (list []queuedef.Info) {
 	_ = s.cluster.CatchUp(sc) // without the controllers, nothing has changed
 	for _, t := range s.cluster.Topics.All() {
@@ -196,8 +210,8 @@ func (s *Service) List(sc *host.Scope, prefix string) (list []queuedef.Info) {
 	return list
 }
 
-// Alter changes settings atomically. mayTarget is asked before dead letters go elsewhere, or under other conditions.
-// The errors of both functions are returned unchanged.
+// Alter applies change to the settings of a queue, atomically. change may be called repeatedly. If the settings for
+// dead letters change, mayTarget must approve the new ones. Alter returns the errors of both functions unchanged.
 func (s *Service) Alter(
 	sc *host.Scope, name string, change func(*queuedef.Settings) error, mayTarget func(queuedef.DeadLetter) error,
 ) (info queuedef.Info, _ error) {
@@ -230,7 +244,8 @@ func (s *Service) Alter(
 	return info, nil
 }
 
-// altered returns what to store for a queue that had old.
+// altered checks the new settings of a queue, and returns the form in which to store them. It keeps the fields of old
+// that Alter cannot change.
 func (s *Service) altered(
 	sc *host.Scope, name string, old *topicconfig.Queue, set queuedef.Settings, mayTarget func(queuedef.DeadLetter) error,
 ) (_ *topicconfig.Queue, err error) {
@@ -238,7 +253,7 @@ func (s *Service) altered(
 	q.Moves = old.Moves
 	q.Prioritized = old.Prioritized
 	q.Discipline = old.Discipline
-	q.Discipline.Immediate = q.Discipline.Immediate && q.TTL == old.TTL
+	q.Discipline.Immediate = q.Discipline.Immediate && q.TTL == old.TTL // a new TTL replaces a TTL of 0
 	q.Name = old.Name
 	q.Created = old.Created
 	q.Modified = s.cluster.Wall()
@@ -264,7 +279,8 @@ func (s *Service) altered(
 		q.DeadLetterID, err = s.cluster.FindDeadLetterID(sc, q.DeadLetter)
 		return q, err
 	}
-	// Setting the same dead-letter queue again must reach one that was deleted and created anew.
+	// The settings for dead letters are unchanged. If the dead-letter queue was deleted and created anew, and the user may
+	// write to it, the queue is connected to the new one.
 	if id, err := s.cluster.FindDeadLetterID(sc, q.DeadLetter); err == nil && !slices.Equal(id, q.DeadLetterID) &&
 		mayTarget(set.DeadLetter) == nil {
 		q.DeadLetterID = id
@@ -273,8 +289,9 @@ func (s *Service) altered(
 	return q, nil
 }
 
-// Delete removes a declared queue with its messages. Its dead letters get the time of a failover to move. The queue
-// stays in use meanwhile, so the caller's condition is tested after that wait.
+// Delete removes a declared queue with its messages. It first waits for the dead letters that have yet to pass through
+// the queue's dead-letter exchange, long enough to outlast a failover. The queue stays in use meanwhile, so Delete
+// calls condition after that wait, and keeps the queue if condition returns an error.
 func (s *Service) Delete(sc *host.Scope, name string, condition func() error) error {
 	sc, cancel := sc.Child(s.cluster.Now().Add(forward.Timeout + cluster.AdminTimeout))
 	defer cancel()
@@ -297,6 +314,8 @@ func (s *Service) Delete(sc *host.Scope, name string, condition func() error) er
 	return s.Lifetimes().deleteTopic(sc, t)
 }
 
+// adoptParking turns on parking in an existing queue, which from then on keeps each dead letter until its targets have
+// taken it. See queuedef.Settings.AdoptsParking.
 func adoptParking(sc *host.Scope, s *Service, info *queuedef.Info) error {
 	t := s.cluster.Topics.ByID(info.ID)
 	if t == nil {

@@ -19,11 +19,14 @@ import (
 	"github.com/weirmq/weir/internal/fanout"
 )
 
-// Groups creates, resets and deletes named groups.
+// Groups creates, resets and deletes named groups. A named group reads an ordinary Kafka topic as a queue, with
+// progress of its own. A consumer group, in this file, is a named group with RocketMQ's rules (see
+// queuedef.Queue.Consumer), and not a Kafka consumer group.
 type Groups struct{ s *Service }
 
-// Create makes a group that receives the records appended from now on, unless it exists; a consumer group starts
-// where its GroupRules say. With keep above 0 the group is deleted once nobody has called Create for so long.
+// Create makes a group, unless it exists. The group receives the records that are appended from now on, except that a
+// consumer group starts where its GroupRules say. If keep is above 0, the group is deleted once nobody has called
+// Create for that long.
 func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) error {
 	s := g.s
 	t, group, err := g.find(sc, q)
@@ -40,7 +43,7 @@ func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) err
 	}
 	starts := make([]int64, len(t.Partitions))
 	if q.Consumer && !s.cluster.GroupRules(q.Group).FromLatest {
-		starts = nil
+		starts = nil // every partition starts at offset 0
 	}
 	if err := fanout.Each(sc, s.cluster.Host, len(starts), cluster.CallsAtOnce, func(sc *host.Scope, n int) (err error) {
 		_, starts[n], err = s.cluster.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(n)})
@@ -52,6 +55,7 @@ func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) err
 	if keep > 0 {
 		expires = s.cluster.Wall() + keep.Milliseconds()
 	}
+	// The stored name has only the beginning of a long name. The label then keeps the whole name, for listings.
 	label := ""
 	if q.Consumer && group.Name[queuedef.GroupHashBytes:] != q.Group && s.cluster.Has(cluster.GroupLabels) {
 		label = q.Group
@@ -59,7 +63,7 @@ func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) err
 	return stateError(s.cluster.State.CreateGroup(sc, group, label, starts, expires))
 }
 
-// Skip finishes a group's records below an offset of each partition.
+// Skip makes a group pass over the records below an offset in each partition. ends has those offsets, by partition.
 func (g Groups) Skip(sc *host.Scope, q queuedef.Queue, ends []int64) error {
 	_, r, err := g.s.cluster.Address(sc, q)
 	if err != nil {
@@ -83,8 +87,8 @@ func (g Groups) Delete(sc *host.Scope, q queuedef.Queue) error {
 	if err := s.cluster.State.DeleteGroup(sc, group); err != nil {
 		return stateError(err)
 	}
-	// A leader learns of it only from a write, and would go on with the old progress in a group of the same name.
-	// That write fails, so the outcome of the call says nothing.
+	// A leader learns of the deletion only when one of its writes fails. Until then it would use the old progress for a
+	// new group of the same name. An empty Settle forces such a write, so its error is expected.
 	return fanout.Each(sc, s.cluster.Host, len(t.Partitions), cluster.CallsAtOnce, func(sc *host.Scope, n int) error {
 		_, _ = cluster.Call(sc, s.cluster, queuerpc.Target{Topic: t.ID, Group: group.Name}, queuerpc.Settle{}, int32(n))
 		return nil
@@ -100,9 +104,9 @@ func (g Groups) find(sc *host.Scope, q queuedef.Queue) (*replica.Topic, delivery
 	return t, delivery.QueueGroup{Topic: r.Topic, Name: r.Group}, err
 }
 
-// Reset moves a consumer group to an offset of a partition. With an offset below 0 it deletes the group's progress
-// in the whole topic. It does nothing if the topic has no such group. A move needs feature level 7, and is
-// errors.ErrUnsupported below.
+// Reset moves a consumer group to an offset of a partition. With an offset below 0 it deletes the group's progress in
+// the whole topic. It does nothing if the topic has no such group. Below feature level 7, a move fails with
+// errors.ErrUnsupported.
 func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offset int64) error {
 	s := g.s
 	if stored, err := s.cluster.State.HasState(sc); err != nil || !stored || s.cluster.CheckLevel() != nil {
@@ -111,7 +115,7 @@ func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offs
 	q := queuedef.Queue{Name: topic, Group: group, Consumer: true}
 	_, r, err := s.cluster.Address(sc, q)
 	switch {
-	case errors.Is(err, queuedef.ErrInvalid): // no such topic has groups
+	case errors.Is(err, queuedef.ErrInvalid): // this kind of topic cannot have groups
 		return nil
 	case err != nil:
 	case offset < 0:
@@ -146,7 +150,7 @@ func (g Groups) HasConsumers(sc *host.Scope, group, topic string, partition int3
 // Local yields the consumer groups whose progress this broker stores, once for each of their topics. A long name
 // that has no label yet is shortened as in Service.Positions.
 func (g Groups) Local(yield func(group string) bool) {
-	for id, label := range g.s.cluster.State.Permanent { // the groups of MQTT expire
+	for id, label := range g.s.cluster.State.Permanent { // this leaves out MQTT's groups, which expire
 		t := g.s.cluster.Topics.ByID(id.Topic)
 		if t == nil || t.Deleting || len(id.Name) < queuedef.GroupHashBytes {
 			continue
@@ -161,7 +165,8 @@ func (g Groups) Local(yield func(group string) bool) {
 	}
 }
 
-// LocalPositions is Service.Positions for one consumer group. It includes the partitions that it has yet to read.
+// LocalPositions returns the progress of one consumer group in the topics for which this broker stores it. It has an
+// entry for every partition of those topics, even if the group has yet to read the partition.
 func (g Groups) LocalPositions(group string) (list []delivery.Position) {
 	name := queuedef.Queue{Group: group, Consumer: true}.StoredName()
 	for id, stored := range g.s.cluster.State.AllPositions {
@@ -190,7 +195,7 @@ func stateError(err error) error {
 	return cluster.Translate(err)
 }
 
-// DeadLetterTopics returns those of all consumer groups.
+// DeadLetterTopics returns the dead-letter topics of all consumer groups.
 func (g Groups) DeadLetterTopics() (list []queuedef.Info) {
 	for _, t := range g.s.cluster.Topics.All() {
 		if queuedef.IsGroupTopic(t) && !t.Deleting {
@@ -200,7 +205,8 @@ func (g Groups) DeadLetterTopics() (list []queuedef.Info) {
 	return list
 }
 
-// AutoCreate creates a plain topic as Kafka's clients can. It returns ErrNotFound if the cluster does not allow that.
+// AutoCreate creates an ordinary Kafka topic, as a Kafka client's first use of a name can. It returns ErrNotFound if
+// the cluster does not allow that.
 func (s *Service) AutoCreate(sc *host.Scope, name string) error {
 	if !s.cluster.Admin.AutoCreates() {
 		return queuedef.NotFound("topic", name)

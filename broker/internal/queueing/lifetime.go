@@ -16,19 +16,22 @@ import (
 // Lifetimes tells the leaders of queues about their clients, and deletes queues.
 type Lifetimes struct{ s *Service }
 
-// Lifetimes returns those of the cluster's queues.
+// Lifetimes returns the part of s that tracks the use of queues and deletes them.
 func (s *Service) Lifetimes() Lifetimes { return Lifetimes{s} }
 
 // NewSession returns an Owner on this broker. Its Session is unique in the cluster.
 func (l Lifetimes) NewSession() queuedef.Owner { return l.s.cluster.NewSession() }
 
-// Use returns how many consumers the queue has afterwards. If that ends its Lifetime, it is deleted first.
+// Use tells the leader of a queue what a client does with it, and returns how many consumers the queue has afterwards.
+// If the use ends the queue's Lifetime, as the last consumer of an auto-delete queue does by leaving, the queue is
+// deleted before Use returns.
 func (l Lifetimes) Use(sc *host.Scope, q queuedef.Queue, use queuedef.Use) (consumers int, _ error) {
 	t, r, err := l.s.cluster.Address(sc, q)
 	if err != nil {
 		return 0, err
 	}
-	if use.Action == queuedef.Observe && !l.s.cluster.Has(cluster.Observers) { // the leader may not know that action
+	// An older leader may not know Observe. Touch also returns the count, but would postpone the expiry of a queue.
+	if use.Action == queuedef.Observe && !l.s.cluster.Has(cluster.Observers) {
 		if queuedef.QueueOf(t).Lifetime.Expires > 0 {
 			return queuedef.UnknownConsumers, nil
 		}
@@ -41,7 +44,7 @@ func (l Lifetimes) Use(sc *host.Scope, q queuedef.Queue, use queuedef.Use) (cons
 	return got.Consumers, nil
 }
 
-// Disown deletes the queues of an owner.
+// Disown deletes the exclusive queues of an owner, which is a client's session.
 func (l Lifetimes) Disown(sc *host.Scope, owner queuedef.Owner) error {
 	s := l.s
 	if err := s.routes.Sync(sc); err != nil {
@@ -67,7 +70,8 @@ func (l Lifetimes) HasQueues(owner queuedef.Owner) bool {
 	return len(l.s.routes.QueuesOf(owner)) > 0
 }
 
-// awaitDeadLetters has a queue's leader move them, again and again. After an error the queue must stay.
+// awaitDeadLetters asks the leader of a queue to pass all its dead letters to its dead-letter exchange, and waits up to
+// patience for that. After an error some may be left, so the caller must not delete the queue.
 func (l Lifetimes) awaitDeadLetters(sc *host.Scope, t *replica.Topic, patience time.Duration) error {
 	if !queuedef.QueueOf(t).DeadRoute.Enabled {
 		return nil

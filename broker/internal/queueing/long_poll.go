@@ -14,10 +14,11 @@ import (
 	"github.com/weirmq/weir/internal/fanout"
 )
 
-// pollsMax is how many long polls keep a request in flight. The leaders of further ones call back.
+// pollsMax is how many requests this broker's long polls may keep in flight. Beyond that, a poll asks its leaders to
+// call back instead.
 const pollsMax = forward.CallsMax / 4
 
-// The ends of a round of long polls.
+// The outcomes of one round of long polls. They are errors so that the first to arrive cancels the round's other calls.
 var (
 	errReady    = errors.New("a message is visible")
 	errNotReady = errors.New("no message is visible")
@@ -29,8 +30,8 @@ var (
 // message.
 type longPolls struct {
 	cluster  *cluster.Client
-	polls    atomic.Int64
-	mu       host.Mutex // guards the fields below, and users and interrupt of every turn
+	polls    atomic.Int64 // the calls to leaders that the current polls need; see pollsMax
+	mu       host.Mutex   // guards the fields below, and users and interrupt of every pollSlot
 	byQueue  map[string]*pollSlot
 	watching bool // a task waits for the broker to drain
 }
@@ -38,7 +39,7 @@ type longPolls struct {
 // pollSlot is the right to long-poll for one queue. It exists while a receiver has it or waits for it.
 type pollSlot struct {
 	held      host.Semaphore
-	users     int
+	users     int    // the receivers that have the slot or wait for it
 	interrupt func() // ends the holder's long poll
 }
 
@@ -48,7 +49,8 @@ func (lp *longPolls) init(c *cluster.Client) {
 	lp.mu.Init(c.Host)
 }
 
-// join returns the slot of a queue, and whether this is the broker's first long poll.
+// join returns the slot of a queue, and counts the caller as its user until leave. first is true only for the broker's
+// first long poll, whose caller must start endPollsOnDrain.
 func (lp *longPolls) join(key string) (_ *pollSlot, first bool) {
 	lp.mu.Lock()
 	defer lp.mu.Unlock()
@@ -90,8 +92,8 @@ func (lp *longPolls) interrupts() (list []func()) {
 	return list
 }
 
-// endPollsOnDrain interrupts the running polls when the broker begins to drain. The receivers that poll next see that
-// for themselves.
+// endPollsOnDrain interrupts the running polls when the broker begins to drain, which is the first step of its
+// shutdown. Later polls check for draining themselves.
 func (lp *longPolls) endPollsOnDrain(sc *host.Scope) {
 	if lp.cluster.Supervisor.AwaitDraining(sc, 0) == nil {
 		for _, interrupt := range lp.interrupts() {
@@ -100,7 +102,8 @@ func (lp *longPolls) endPollsOnDrain(sc *host.Scope) {
 	}
 }
 
-// await reports whether another receive is worth trying, as soon as it is, and false at until.
+// await waits until another receive is worth trying, and then returns true. It returns false at the time until, or when
+// the broker drains.
 func (lp *longPolls) await(sc *host.Scope, r queuerpc.Target, receive queuerpc.Receive, until host.Time) bool {
 	if lp.cluster.Now() >= until {
 		return false
@@ -124,7 +127,7 @@ func (lp *longPolls) await(sc *host.Scope, r queuerpc.Target, receive queuerpc.R
 		switch err := lp.pollLeaders(sc, r, op); {
 		case errors.Is(err, errReady), errors.Is(err, queuedef.ErrNotFound):
 			return true
-		case !errors.Is(err, errNotReady): // the receive reports it
+		case !errors.Is(err, errNotReady): // a failure, which the caller's next receive will report
 			return lp.cluster.Host.Sleep(sc, queuerpc.AwaitRetry) == nil
 		}
 	}
@@ -152,7 +155,8 @@ func (lp *longPolls) pollLeaders(sc *host.Scope, r queuerpc.Target, op queuerpc.
 	})
 }
 
-// awaitCallBack is pollLeaders without a request in flight.
+// awaitCallBack is pollLeaders without a request in flight. Each leader replies at once, and sends a wakeup when it has
+// a message. groups has the partitions of each leader.
 func (lp *longPolls) awaitCallBack(sc *host.Scope, r queuerpc.Target, poll queuerpc.Await, groups [][]int32) error {
 	parker := lp.cluster.Host.Parker() // not released: after a kill, the task that waits on it may outlast this one
 	id, stop := lp.cluster.Wakeups.Listen(parker.Unpark)
@@ -160,6 +164,7 @@ func (lp *longPolls) awaitCallBack(sc *host.Scope, r queuerpc.Target, poll queue
 	lp.cluster.Wakeups.WatchBrokers()
 	op := queuerpc.CallBack{Await: poll, Holder: id}
 	until := lp.cluster.Now().Add(queuerpc.AwaitMax)
+	// One task calls each leader, and one more waits for the wakeup.
 	return fanout.Each(sc, lp.cluster.Host, len(groups)+1, len(groups)+1, func(sc *host.Scope, i int) error {
 		if i < len(groups) {
 			_, err := cluster.Call(sc, lp.cluster, r, op, groups[i]...)

@@ -16,8 +16,8 @@ type Position struct {
 	Partitions   []delivery.Position
 }
 
-// Positions returns the queues and groups that this broker reports. Together, the brokers report each once. It does not
-// check the fence, so it is for monitoring only.
+// Positions returns the progress of the queues and groups whose state this broker stores, so that all brokers together
+// report each once. It does not check that the broker still owns that state, so it is for monitoring only.
 func (s *Service) Positions() (list []Position) {
 	stored := map[metadata.UUID]bool{}
 	for id, partitions := range s.cluster.State.AllPositions {
@@ -33,6 +33,7 @@ func (s *Service) Positions() (list []Position) {
 		stored[t.ID] = true
 		list = append(list, Position{name, t.Name, partitions})
 	}
+	// A queue that has no stored state yet is reported at offset 0, by the broker that would store its state.
 	for _, t := range s.cluster.Topics.All() {
 		q := queuedef.QueueOf(t)
 		if q.Declared() && !t.Deleting && !t.Internal && !stored[t.ID] && s.cluster.State.Reports(t, "") {

@@ -15,10 +15,16 @@ import (
 	"github.com/weirmq/weir/internal/fanout"
 )
 
+// This file has the consumer's side of a queue, as the client's broker serves it: each call goes to the leaders of the
+// queue's partitions. A receive leases messages, which hides them from other consumers for a time. To settle a message
+// is to end or change its lease, and to accept it is to acknowledge it, which removes it from the queue.
+
+// receiveBytesMax bounds the messages of one receive or peek. The first message may exceed it.
 const receiveBytesMax = 4 << 20
 
-// Receive leases messages, and returns once the leases are durable. It returns none when the wait is over or the broker
-// drains, with ErrOverLimit if that is why.
+// Receive leases messages, and returns once the leases are durable. If no message is visible, it waits for one. It
+// returns no messages when the wait is over or the broker begins to shut down. If one of the queue's limits kept the
+// last attempt from finding messages, the error is then ErrOverLimit.
 func (s *Service) Receive(sc *host.Scope, q queuedef.Queue, want queuedef.Receive) ([]queuedef.Delivery, error) {
 	t, r, err := s.cluster.Address(sc, q)
 	if err != nil {
@@ -45,9 +51,11 @@ func (s *Service) Receive(sc *host.Scope, q queuedef.Queue, want queuedef.Receiv
 	until := s.cluster.Now().Add(wait)
 	for first := true; ; first = false {
 		deliveries, err := s.collect(sc, r, ask)
+		// If the queue had been deleted and created anew before this call, the receive starts again on the new queue.
 		if first && s.cluster.Replaced(sc, t, err) {
 			return s.Receive(sc, q, want)
 		}
+		// ErrOverLimit does not end the wait, because other consumers may settle their messages meanwhile.
 		if len(deliveries) > 0 || err != nil && !errors.Is(err, queuedef.ErrOverLimit) {
 			return deliveries, err
 		}
@@ -57,8 +65,9 @@ func (s *Service) Receive(sc *host.Scope, q queuedef.Queue, want queuedef.Receiv
 	}
 }
 
-// Await reports whether a Receive is worth trying, as soon as it is, and false at until. It leases nothing, so unlike
-// a Receive it can be canceled without hiding a message.
+// Await waits until a Receive is worth trying, and then returns true. That includes a Receive that would report an
+// error. Await returns false at the time until, or when the broker begins to shut down. It leases nothing, so unlike a
+// Receive it can be canceled without hiding a message.
 func (s *Service) Await(sc *host.Scope, q queuedef.Queue, until host.Time) bool {
 	_, r, err := s.cluster.Address(sc, q)
 	return err != nil || s.longPolls.await(sc, r, queuerpc.Receive{}, until)
@@ -71,7 +80,7 @@ func checkMax(n int) error {
 	return nil
 }
 
-// Peek returns up to limit messages that Receive would, without leasing them.
+// Peek returns up to limit of the messages that Receive would return, without leasing them.
 func (s *Service) Peek(sc *host.Scope, q queuedef.Queue, limit int) ([]queuedef.Delivery, error) {
 	t, r, err := s.cluster.Address(sc, q)
 	if err := cmp.Or(err, checkMax(limit)); err != nil {
@@ -88,18 +97,19 @@ func (s *Service) Peek(sc *host.Scope, q queuedef.Queue, limit int) ([]queuedef.
 	return deliveries, err
 }
 
-// collect returns the messages of the first leader that has some. A leader that is unavailable fails the call only if
-// all are.
+// collect asks the queue's leaders one after another, and returns the messages of the first that has some. It skips a
+// leader that is unavailable, and fails for that reason only if all leaders are. If no leader has messages and one of
+// them has reached a limit, the error is ErrOverLimit.
 func (s *Service) collect(sc *host.Scope, r queuerpc.Target, ask askFunc) ([]queuedef.Delivery, error) {
 	groups := s.cluster.ByLeader(r.Topic)
-	var last, overLimit error
+	var last, overLimit error // the errors of the last unavailable leader, and of the first that is at a limit
 	answered := false
 	for _, partitions := range groups {
 		got, err := ask(sc, partitions, len(groups) > 1)
 		switch {
 		case err == nil && len(got.Deliveries) > 0:
 			for i := range got.Deliveries {
-				got.Deliveries[i].Topic = r.Topic
+				got.Deliveries[i].Topic = r.Topic // the reply leaves the topic out of the receipts
 			}
 			return got.Deliveries, nil
 		case err == nil:
@@ -122,7 +132,8 @@ func (s *Service) collect(sc *host.Scope, r queuerpc.Target, ask askFunc) ([]que
 // askFunc asks one leader for the messages of its partitions. oneOfSeveral says that the queue has further leaders.
 type askFunc func(sc *host.Scope, partitions []int32, oneOfSeveral bool) (queuerpc.ReceiveReply, error)
 
-// askLeader gives up early on one of several leaders, so that a silent one does not hide the messages of the others.
+// askLeader makes one call to a leader. If the queue has several leaders, it gives up after LeaderTimeout, so that a
+// silent leader does not keep the client from the messages of the others.
 func (s *Service) askLeader(
 	sc *host.Scope, to queuerpc.Target, op queuerpc.Returning[queuerpc.ReceiveReply],
 	partitions []int32, oneOfSeveral bool,
@@ -135,13 +146,16 @@ func (s *Service) askLeader(
 	return cluster.Call(sc, s.cluster, to, op, partitions...)
 }
 
-// askAdmitted is askLeader that asks again for a withheld message. Without memory for that it returns no messages.
+// askAdmitted is askLeader for a receive, and keeps large messages within this broker's memory. A leader on another
+// broker withholds a large message: it replies with only the message's size. askAdmitted then reserves that much
+// memory, and asks again. If it cannot get the memory in time, it returns no messages.
 func (s *Service) askAdmitted(
 	sc *host.Scope, to queuerpc.Target, op queuerpc.Receive, partitions []int32, oneOfSeveral bool,
 ) (queuerpc.ReceiveReply, error) {
 	s.cluster.LimitSize(&op.Size, to.Topic, partitions[0])
 	got, err := s.askLeader(sc, to, op, partitions, oneOfSeveral)
-	for err == nil && got.Withheld > 0 { // another consumer may take the message, and the next may be larger
+	// This is a loop because another consumer may take the message meanwhile, and the next one may be larger.
+	for err == nil && got.Withheld > 0 {
 		hold := s.cluster.AdmitWithheld(sc, &op.Size, to.Topic, got.Withheld, op.Max)
 		if hold == nil {
 			return got, sc.Err()
@@ -152,14 +166,16 @@ func (s *Service) askAdmitted(
 	return got, err
 }
 
-// Settle applies acknowledgements in order, and returns an error for each, which is nil once its effect is durable.
+// Settle applies acknowledgements, in order within each partition. It returns an error for each, which is nil if the
+// effect of that acknowledgement is durable. If the second result is an error, none was applied.
 func (s *Service) Settle(sc *host.Scope, q queuedef.Queue, acks []queuedef.Ack) ([]error, error) {
 	if len(acks) > queuedef.BatchMax {
 		return nil, queuedef.Invalid("a batch has at most %d acknowledgements", queuedef.BatchMax)
 	}
 	t, r, err := s.cluster.Address(sc, q)
 	if err == nil && slices.ContainsFunc(acks, func(a queuedef.Ack) bool { return !a.IsOf(t) }) {
-		if err = s.cluster.CatchUp(sc); err == nil { // the queue or the partition may be a moment old
+		// A receipt names a topic or a partition that this broker does not know, perhaps because it was just created.
+		if err = s.cluster.CatchUp(sc); err == nil {
 			t, r, err = s.cluster.Address(sc, q)
 		}
 	}
@@ -167,11 +183,11 @@ func (s *Service) Settle(sc *host.Scope, q queuedef.Queue, acks []queuedef.Ack) 
 		return nil, err
 	}
 	errs := make([]error, len(acks))
-	byPartition := map[int32][]int{}
+	byPartition := map[int32][]int{} // indexes into acks
 	for i, a := range acks {
 		if errs[i] = a.Check(q.Name, t); errs[i] == nil {
 			byPartition[a.Partition] = append(byPartition[a.Partition], i)
-			errs[i] = forward.ErrUnavailable // until it is tried
+			errs[i] = forward.ErrUnavailable // the outcome if the call is never made
 		}
 	}
 	partitions := slices.Sorted(maps.Keys(byPartition))
@@ -193,18 +209,19 @@ func (s *Service) Settle(sc *host.Scope, q queuedef.Queue, acks []queuedef.Ack) 
 	return errs, nil
 }
 
-// Stats asks the leaders of a queue for its numbers.
+// Stats asks the leaders of a queue how many messages are visible, in flight and delayed.
 func (s *Service) Stats(sc *host.Scope, q queuedef.Queue) (queuedef.Stats, error) {
 	return s.count(sc, q, queuerpc.Stats{})
 }
 
-// CountVisible is Stats.Visible at a cost that does not grow with the backlog. It may include delayed messages.
+// CountVisible returns Stats.Visible at a cost that does not grow with the backlog. It reads no messages ahead, so it
+// may count delayed ones as visible.
 func (s *Service) CountVisible(sc *host.Scope, q queuedef.Queue) (int64, error) {
 	stats, err := s.count(sc, q, queuerpc.CountVisible{})
 	return stats.Visible, err
 }
 
-// count sums the numbers of all partitions.
+// count runs op at every partition of a queue, and adds up the replies.
 func (s *Service) count(
 	sc *host.Scope, q queuedef.Queue, op queuerpc.Returning[queuerpc.StatsReply],
 ) (sum queuedef.Stats, _ error) {
@@ -226,17 +243,19 @@ func (s *Service) count(
 	return sum, nil
 }
 
-// Purge accepts every message that was confirmed before.
+// Purge removes from a queue every message whose send was confirmed before the call, as if it had been acknowledged.
 func (s *Service) Purge(sc *host.Scope, q queuedef.Queue) error {
 	return s.purge(sc, q, func(end int64) queuerpc.Returning[queuerpc.Done] { return queuerpc.Purge{End: end} })
 }
 
-// PurgeUnleased is Purge for the messages that no consumer holds.
+// PurgeUnleased is Purge, but spares the messages that a consumer has leased or holds, and the dead letters that have
+// yet to move.
 func (s *Service) PurgeUnleased(sc *host.Scope, q queuedef.Queue) error {
 	return s.purge(sc, q, func(end int64) queuerpc.Returning[queuerpc.Done] { return queuerpc.PurgeUnleased{End: end} })
 }
 
-// purge names the end of each log in its request, so that a repetition which arrives late takes no later messages.
+// purge reads the end offset of each partition, and sends the leader the operation that below makes for that offset.
+// The request names the offset so that a retry which arrives late removes no newer messages.
 func (s *Service) purge(
 	sc *host.Scope, q queuedef.Queue, below func(end int64) queuerpc.Returning[queuerpc.Done],
 ) error {

@@ -14,7 +14,8 @@ import (
 const topicHashDigits, hostHashDigits = 32, 8
 
 // NamesOf returns all names of a topic resource, so that ACLs decide alike whether a request names a queue or its
-// topic. For an ordinary name it takes no lock and does not allocate.
+// topic. The typed name is the one that users write. A stored name is one that the broker has derived from it, by
+// shortening it and adding a hash. For an ordinary name NamesOf takes no lock and does not allocate.
 func (s *Service) NamesOf(resource string) acl.Names {
 	name := queuedef.WithoutNamespace(resource)
 	switch {
@@ -36,8 +37,8 @@ func (s *Service) NamesOf(resource string) acl.Names {
 	return names
 }
 
-// namesInHost returns a resource with the typed and the stored prefix of its virtual host. tail is the end of the
-// resource from where that prefix would begin.
+// namesInHost returns the names of a resource in a virtual host: one with the host's name as users type it, and one
+// with the prefix that the broker stores. tail is the end of the resource, from where that prefix would begin.
 func (s *Service) namesInHost(resource, tail string) acl.Names {
 	names := acl.Names{Typed: resource}
 	prefix := queuedef.HostPrefixOf(tail)

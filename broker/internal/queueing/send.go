@@ -20,10 +20,17 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// SendMax is how many messages one Send takes. They share their writes, which those of several calls in a row cannot.
+// A send has two steps. planSend checks each message and chooses its partition, and carryOut appends the records. The
+// destination is either a declared queue (a topic that was created as a queue) or a plain topic (an ordinary Kafka
+// topic). A declared queue stores a delayed message at once, and hides it until it is due. A delayed message for a
+// plain topic waits in an internal topic instead, the delay topic.
+
+// SendMax is the most messages that one Send takes. It is large because the messages of one call can share a write,
+// whereas each of several calls in a row waits for a write of its own.
 const SendMax = 10_000
 
-// Send stores messages in order, and returns an outcome for each. After an error none was stored.
+// Send stores messages in order, and returns an outcome for each. If Send itself returns an error, it has stored no
+// message.
 func (s *Service) Send(sc *host.Scope, name string, messages []queuedef.Message) ([]queuedef.Sent, error) {
 	t, err := s.prepareSend(sc, name, messages)
 	if err != nil {
@@ -34,8 +41,9 @@ func (s *Service) Send(sc *host.Scope, name string, messages []queuedef.Message)
 	return s.resendIfReplaced(sc, name, plan)
 }
 
-// StartSend is Send with a callback, which must not block. It does not wait for messages that go straight to one
-// partition, and reports whether that is so. Otherwise it has called done when it returns.
+// StartSend is Send with a callback, done, which must not block. If all valid messages go straight to one partition
+// (the queue is not FIFO, and none needs the delay topic), StartSend returns true without waiting, and done is called
+// once the messages have their outcomes. Otherwise StartSend calls done itself, and then returns false.
 func (s *Service) StartSend(
 	sc *host.Scope, name string, messages []queuedef.Message, done func([]queuedef.Sent, error),
 ) (later bool) {
@@ -52,6 +60,7 @@ func (s *Service) StartSend(
 	}
 	to := forward.Partition{Topic: t.ID, Index: slices.Sorted(maps.Keys(plan.byPartition))[0]}
 	out := plan.byPartition[to.Index]
+	// The forwarder calls stored once for each record, in order. The call for the last record completes the send.
 	stored := func(i int, offset int64, err error) {
 		out.Results[i].Offset = offset
 		out.Results[i].Err = cluster.Translate(err)
@@ -63,14 +72,18 @@ func (s *Service) StartSend(
 			done(plan.results, nil)
 			return
 		}
+		// resendIfReplaced may block, which this callback must not, so it gets a task of its own.
 		s.cluster.Host.Go(sc, "broker.queue.resend", func(sc *host.Scope) { done(s.resendIfReplaced(sc, name, plan)) })
 	}
+	// The Chain keeps later records of this call from overtaking one that has failed.
 	s.cluster.Forwarder.Publish(&forward.Publication{
 		Site: callsite.AppendSent, To: to, Records: out.Records, Chain: &forward.Chain{}, Done: stored,
 	})
 	return true
 }
 
+// prepareSend checks the number of messages and returns the queue's topic. If a message has an MNS priority, it also
+// turns on the queue's priorities, which changes the cluster's metadata.
 func (s *Service) prepareSend(sc *host.Scope, name string, messages []queuedef.Message) (*replica.Topic, error) {
 	if len(messages) > SendMax {
 		return nil, queuedef.Invalid("a batch has at most %d messages", SendMax)
@@ -82,8 +95,9 @@ func (s *Service) prepareSend(sc *host.Scope, name string, messages []queuedef.M
 	return t, s.cluster.PrepareForPriorities(sc, t, messages)
 }
 
-// resendIfReplaced returns the outcomes of a plan that has been carried out. If it has failed only because its queue
-// was created anew, the messages go to the new one.
+// resendIfReplaced returns the outcomes of a plan that has been carried out. If the send has failed because its queue
+// was deleted and created anew, resendIfReplaced sends the messages to the new queue. It does so only if no message can
+// have been stored, so that it never makes a duplicate.
 func (s *Service) resendIfReplaced(sc *host.Scope, name string, plan *sendPlan) ([]queuedef.Sent, error) {
 	results := plan.results
 	mayBeStored := func(m queuedef.Sent) bool { return m.Err == nil || errors.Is(m.Err, replica.ErrUnknownOutcome) }
@@ -100,20 +114,23 @@ type sendPlan struct {
 	topic       *replica.Topic
 	fifo        bool
 	messages    []queuedef.Message
-	results     []queuedef.Sent
-	byPartition map[int32]*cluster.Outgoing
-	delayed     []int // the indexes of those that wait in the delay topic
+	results     []queuedef.Sent             // one for each message
+	byPartition map[int32]*cluster.Outgoing // the records to append; their Results point into results
+	delayed     []int                       // the indexes of the messages that go to the delay topic
 }
 
+// planSend checks each message against the queue settings q, and chooses its partition in t. It does no I/O. An invalid
+// message gets its error at once, and does not affect the others.
 func (s *Service) planSend(t *replica.Topic, q *topicconfig.Queue, messages []queuedef.Message) *sendPlan {
 	results := make([]queuedef.Sent, len(messages))
 	byPartition := map[int32]*cluster.Outgoing{}
-	var delayed []int // for a plain topic
+	var delayed []int // only a plain topic has any
+	// The messages without a key all go to one partition, so that they stay in order.
 	unkeyed := int32(s.cluster.Pick(len(t.Partitions)))
 	for i := range messages {
 		m := &messages[i]
 		sent := &results[i]
-		sent.Offset = -1
+		sent.Offset = -1 // not stored
 		sent.Partition = unkeyed
 		if sent.Err = queuedef.CheckMessage(q, m); sent.Err != nil {
 			continue
@@ -136,13 +153,15 @@ func (s *Service) planSend(t *replica.Topic, q *topicconfig.Queue, messages []qu
 		}
 		out.Records = append(out.Records, record)
 		out.Results = append(out.Results, sent)
-		sent.Err = cluster.ErrBehindFailure // until it is tried
+		sent.Err = cluster.ErrBehindFailure // the outcome if the append is never tried
 	}
 	return &sendPlan{
 		topic: t, fifo: q.FIFO, messages: messages, results: results, byPartition: byPartition, delayed: delayed,
 	}
 }
 
+// carryOut appends the records of a plan, to several partitions at once, and returns when every message has its outcome
+// in plan.results.
 func (s *Service) carryOut(sc *host.Scope, plan *sendPlan) {
 	t := plan.topic
 	partitions := slices.Sorted(maps.Keys(plan.byPartition))
@@ -154,8 +173,9 @@ func (s *Service) carryOut(sc *host.Scope, plan *sendPlan) {
 	s.sendDelayed(sc, t, plan.delayed, plan.messages, plan.results)
 }
 
-// sendDelayed stores some messages for a plain topic in the delay topic. Its readers could not all skip them until they
-// are due.
+// sendDelayed stores the messages at indexes, which are meant for the plain topic t, in the delay topic. They cannot
+// wait in t itself, because Kafka's consumers would read them before they are due. The leader of the delay topic
+// appends each message to t when it is due.
 func (s *Service) sendDelayed(
 	sc *host.Scope, t *replica.Topic, indexes []int, messages []queuedef.Message, results []queuedef.Sent,
 ) {
@@ -170,7 +190,7 @@ func (s *Service) sendDelayed(
 		err = replica.Explain(forward.ErrUnavailable, fmt.Sprintf("waiting for the topic %s: %v", name, err))
 	}
 	for _, i := range indexes {
-		results[i].Err = cmp.Or(err, cluster.ErrBehindFailure) // until it is tried
+		results[i].Err = cmp.Or(err, cluster.ErrBehindFailure) // the outcome if the append is never tried
 	}
 	if err != nil {
 		return
@@ -180,6 +200,7 @@ func (s *Service) sendDelayed(
 		sent := &results[indexes[n]]
 		delay := queuedef.AtLeastMs(*m.Delay)
 		id := queuedef.MessageID(s.cluster.Member.NewID())
+		// The record's headers say when it is due, and which partition it goes to then.
 		home := forward.Partition{Topic: t.ID, Index: sent.Partition}
 		r := batch.Record{Key: m.Key, Value: m.Body, Headers: append(slices.Clip(m.Headers),
 			batch.Header{Key: queuedef.HeaderID, Value: hex.AppendEncode(nil, id[:])},
@@ -189,6 +210,7 @@ func (s *Service) sendDelayed(
 		if sent.Err = queuedef.CheckForLater(t, &r); sent.Err != nil {
 			return nil
 		}
+		// Until the cluster has the feature, some brokers apply a lower size limit to the delay topic.
 		if queuedef.SizeOf(&r) > topicconfig.EarlyBatchMax && !s.cluster.Has(cluster.LargeDelayedMessages) {
 			sent.Err = cluster.LargeDelayedMessages.Refusal()
 			return nil

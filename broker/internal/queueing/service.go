@@ -36,10 +36,10 @@ type Deps struct {
 	Counters   *stats.QueueCounters
 	// MayWrite reports whether a user may write to a topic now.
 	MayWrite func(user queuedef.Grantor, topic string) bool
-	// TakesDeadLetters reports whether a queue with those attributes accepts the dead letters of another.
+	// TakesDeadLetters reports whether a queue with those attributes accepts dead letters from the queue source.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 	RedriveAs        RedriveFunc
-	// AdmitConsumers returns why a topic must not get a consumer group of that name.
+	// AdmitConsumers returns an error if the topic must not get a consumer group of that name.
 	AdmitConsumers func(sc *host.Scope, names tenant.Namespace, group, topic string) error
 	// SweepEvery is how often consumed and expired records are deleted, and idle queues unloaded.
 	SweepEvery time.Duration
@@ -101,10 +101,11 @@ func (s *Service) Register(server *rpc.Server) {
 // Start begins the work that needs no consumer, once the broker serves.
 func (s *Service) Start() { s.leader.Start() }
 
-// Loaded returns how many partitions of queue groups this broker holds in memory.
+// Loaded returns for how many pairs of a group and a partition this broker has the delivery state in memory.
 func (s *Service) Loaded() int { return s.leader.Loaded() }
 
-// RedriveFunc performs a step with the permissions and quotas that a user has now. A denial is ErrInvalid.
+// RedriveFunc performs one step of a redrive (moving dead letters back) with the permissions and quotas that a user has
+// now. It reports a missing permission as ErrInvalid.
 type RedriveFunc func(*host.Scope, *Service, queuedef.Grantor, leader.Redrive) (leader.Redriven, error)
 
 // Stop waits briefly until this broker has told the leaders that its consumers hold nothing. Call it after all
@@ -129,7 +130,8 @@ func (s *Service) NoteStall(name, why string) { s.cluster.NoteStall(name, why) }
 // Stall describes the latest stall on this broker, or returns "".
 func (s *Service) Stall() string { return s.cluster.Stall() }
 
-// NewChannel returns a channel that holds nothing. After onLoss, the caller must close its client's channel.
+// NewChannel returns a channel that holds no messages yet. If onLoss is called, the channel's messages may be delivered
+// again, and the caller must close its client's channel.
 func (s *Service) NewChannel(onLoss func(error)) *consumer.Channel {
 	return s.consumers.NewChannel(onLoss)
 }
