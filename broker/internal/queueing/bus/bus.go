@@ -115,8 +115,8 @@ func (b *Bus) Authorized(c *access.Client) Client {
 // Client is the bus for one client. Each call charges the client's request quota, so the front end must not.
 type Client struct {
 	service    *queueing.Service
-	client     *access.Client
-	authorized bool
+	client     *access.Client   // nil if the broker itself is the caller
+	authorized bool             // the front end has checked the rights, so ACLs are skipped
 	hostPrefix string           // of its virtual host
 	dryRun     *exchange.DryRun // see Hosts.DryRun
 }
@@ -129,6 +129,7 @@ func (c Client) begin(sc *host.Scope, call string, op acl.Operation, resource st
 	return c.authorize(call, op, resource)
 }
 
+// admit checks the feature level, waits for the client's request quota, and charges one request to it.
 func (c Client) admit(sc *host.Scope) error {
 	if err := c.service.CheckLevel(); err != nil {
 		return err
@@ -149,6 +150,8 @@ func (c Client) authorize(call string, op acl.Operation, resource string) error 
 	return c.client.Authorize(call, op, acl.Topic, resource)
 }
 
+// grantor returns the client's identity, as it is stored with a setting that makes the broker write on the client's
+// behalf.
 func (c Client) grantor() queuedef.Grantor {
 	if c.client == nil {
 		return queuedef.Grantor{}

@@ -53,7 +53,8 @@ type Subscription struct {
 	Consumer
 	c     Client
 	topic string
-	// unwatch ends the watch of its rights, without which an idle consumer would keep its messages and its place.
+	// unwatch ends the watch on the client's rights. Without that watch, an idle consumer that has lost them would keep
+	// its messages and its place.
 	unwatch func()
 }
 

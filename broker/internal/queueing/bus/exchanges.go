@@ -60,7 +60,8 @@ func (c Client) DeleteExchange(sc *host.Scope, name string) error {
 	return c.hide(err)
 }
 
-// ListExchanges returns by name, and without bindings, those that begin with prefix and that the client may describe.
+// ListExchanges returns the exchanges whose names begin with prefix and that the client may describe, sorted by name
+// and without their bindings.
 func (c Client) ListExchanges(sc *host.Scope, prefix string) ([]Exchange, error) {
 	if err := c.admit(sc); err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func (c Client) Bind(sc *host.Scope, exchange string, b Binding) (created bool, 
 	return created, c.hide(err)
 }
 
-// DescribeBinding returns nil if the exchange has none of that name. It needs Describe.
+// DescribeBinding returns a binding of an exchange, or nil if the exchange has none of that name. It needs Describe.
 func DescribeBinding(sc *host.Scope, c Client, exchange, binding string) (*Binding, error) {
 	exchange = c.stored(exchange)
 	if err := c.begin(sc, "DescribeBinding", acl.Describe, c.exchangeResource(exchange)); err != nil {

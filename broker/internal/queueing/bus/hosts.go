@@ -14,8 +14,8 @@ import (
 // VirtualHost is exchange.VirtualHost.
 type VirtualHost = exchange.VirtualHost
 
-// Hosts is a Client's view of its tenant's virtual hosts. Convert the Client to obtain it. Only one that has entered
-// none can delete.
+// Hosts is a Client's view of its tenant's virtual hosts. Convert the Client to obtain it. Delete works only for
+// a Client that has not entered a virtual host.
 //
 // The ACL resource of a virtual host is queuedef.HostResource. Entering needs no permission, because each
 // queue and exchange has its own.
@@ -23,7 +23,8 @@ type Hosts Client
 
 func (h Hosts) stored() exchange.Hosts { return h.service.Routes().Hosts(h.client.Namespace) }
 
-// Canonical returns queuedef.DefaultHost for the name of the client's tenant, which stands for it.
+// Canonical returns the name under which a virtual host is stored. The name of the client's tenant is an alias of
+// queuedef.DefaultHost.
 func (h Hosts) Canonical(name string) string {
 	if name != "" && name == h.client.Namespace.Name() {
 		return queuedef.DefaultHost

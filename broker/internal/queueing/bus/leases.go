@@ -40,8 +40,8 @@ func (l Leases) Forget(sc *host.Scope, q Queue, acks ...Ack) error {
 // Flush is consumer.Leases.Flush with the client's names in its error.
 func (l Leases) Flush(sc *host.Scope) error { return l.c.hide(l.Leases.Flush(sc)) }
 
-// Await reports whether a Receive is worth trying, as soon as it is, and false at until or when the broker drains. That
-// Receive checks the client's permissions.
+// Await waits until a Receive is worth trying, and then returns true. It returns false at the time until, or when the
+// broker drains. It checks no permission, because the Receive does.
 func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
 	return c.service.Await(sc, c.storedQueue(q), until)
 }
@@ -49,8 +49,9 @@ func (c Client) Await(sc *host.Scope, q Queue, until host.Time) bool {
 // NewSession returns a new Owner on this broker.
 func (c Client) NewSession() Owner { return c.service.Lifetimes().NewSession() }
 
-// Use tells a queue's leader about a client, and returns the number of consumers. Subscribing needs Read, and touching
-// or observing Describe. Only those charge the quota, and a consumer can always leave.
+// Use tells a queue's leader about a client, and returns the number of consumers. Subscribe and Renew need Read, and
+// Touch and Observe need Describe. Unsubscribe needs nothing, so that a consumer can always leave. Renew and
+// Unsubscribe charge no quota.
 func (c Client) Use(sc *host.Scope, q Queue, use Use) (consumers int, err error) {
 	q = c.storedQueue(q)
 	switch use.Action {

@@ -8,8 +8,9 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// Each call turns its client's names into stored ones first, and authorizes those. A name that it forgets is outside
-// the tenant's namespace, and so is denied.
+// A stored name is the client's name with the prefixes of its tenant and its virtual host. Each call turns its client's
+// names into stored ones first, and authorizes those. A name that a call fails to convert is outside the tenant's
+// namespace, and so is denied.
 
 func (c Client) namespace() tenant.Namespace {
 	if c.client == nil {
@@ -37,6 +38,8 @@ func (c Client) storedQueue(q Queue) Queue {
 // storedPrefix is stored for the prefix of a listing, which may be empty.
 func (c Client) storedPrefix(prefix string) string { return string(c.namespace()) + prefix }
 
+// visibleTarget returns dead-letter settings with the client's name of their queue. It returns none if that queue is
+// outside the client's namespace.
 func (c Client) visibleTarget(target DeadLetter) DeadLetter {
 	if !c.namespace().Owns(target.Queue) && target.Queue != "" {
 		return DeadLetter{}
@@ -50,7 +53,7 @@ func (c Client) visibleInfo(info Info) Info {
 	return info
 }
 
-// visibleExchange changes the bindings in place.
+// visibleExchange returns x with the client's names. It changes the bindings in place.
 func (c Client) visibleExchange(x Exchange) Exchange {
 	x.Name = c.visible(x.Name)
 	for i := range x.Bindings {
@@ -59,7 +62,7 @@ func (c Client) visibleExchange(x Exchange) Exchange {
 	return x
 }
 
-// hide removes the prefix from the text of an error, which may be nil.
+// hide removes the client's prefix from the names in the text of an error, which may be nil.
 func (c Client) hide(err error) error {
 	if err == nil || c.namespace() == "" {
 		return err
@@ -70,8 +73,9 @@ func (c Client) hide(err error) error {
 	return err
 }
 
-// exchangeResource keeps the tenant's prefix in front, so that one prefixed ACL covers all that a tenant has. The
-// resource is the same for every client, so an ACL on the prefix "exchange:" covers no tenant's exchange.
+// exchangeResource returns the ACL resource of an exchange. It keeps the tenant's prefix in front, so that one prefixed
+// ACL covers all that a tenant has. The resource is the same for every client, so an ACL on the prefix "exchange:"
+// covers no tenant's exchange.
 func (c Client) exchangeResource(stored string) string {
 	if stored == "" {
 		return c.stored(queuedef.ExchangePrefix)
@@ -80,7 +84,8 @@ func (c Client) exchangeResource(stored string) string {
 	return owner.Add(queuedef.ExchangePrefix + owner.Strip(stored))
 }
 
-// beginWrite waits for the client's quota, unless its tenant has no room.
+// beginWrite waits for the client's produce quota. It fails with ErrLimit if the client's tenant has used up its
+// storage.
 func (c Client) beginWrite(sc *host.Scope) error {
 	if c.client != nil {
 		if err := c.client.CheckStorage(); err != nil {

@@ -21,9 +21,10 @@ const (
 	MQTTRetainedTopic = "mqtt.retained"
 )
 
-// Declare creates a queue, and reports whether it did. If the name is taken it returns what exists: with ErrConflict
-// if that is a plain topic or has other settings, tags aside. It needs Create, and Write on the dead-letter queue. Any
-// name of up to queuedef.NameMax bytes is allowed; see queuedef.TopicName.
+// Declare creates a queue, and reports whether it did. If the name is taken, it returns the existing queue or topic.
+// The error is then ErrConflict if that is a plain topic (an ordinary Kafka topic), or a queue whose settings differ in
+// more than tags. It needs Create, and Write on the dead-letter queue. Any name of up to queuedef.NameMax bytes is
+// allowed; see queuedef.TopicName.
 func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, created bool, _ error) {
 	key := admin.NameKey(c.hostPrefix + name)
 	if key == admin.NameKey(MQTTTopic) || key == admin.NameKey(MQTTRetainedTopic) {
@@ -101,6 +102,8 @@ func (c Client) Alter(sc *host.Scope, name string, change func(*Settings) error)
 		return Info{}, err
 	}
 	var detail string
+	// change sees the client's name of the dead-letter queue. If it leaves that alone, the stored value stays, even one
+	// that is outside the client's namespace.
 	changeStored := func(s *Settings) error {
 		stored, shown := s.DeadLetter, c.visibleTarget(s.DeadLetter)
 		s.DeadLetter = shown
@@ -139,7 +142,8 @@ func (c Client) DeleteIf(sc *host.Scope, name string, condition func() error) er
 	return c.hide(err)
 }
 
-// Purge accepts every message, leased and delayed ones included. A plain topic keeps its records. It needs Delete.
+// Purge removes every message from a queue, leased and delayed ones included. A plain topic keeps its records for its
+// other readers. It needs Delete.
 func (c Client) Purge(sc *host.Scope, q Queue) error {
 	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "PurgeQueue", acl.Delete, q); err != nil {
@@ -150,8 +154,8 @@ func (c Client) Purge(sc *host.Scope, q Queue) error {
 	return c.hide(err)
 }
 
-// List returns by name the queues that begin with prefix and that the client may describe, without plain topics and
-// without Tags. The caller must not change their Attributes.
+// List returns the queues whose names begin with prefix and that the client may describe, sorted by name. It leaves out
+// plain topics, and Tags. The caller must not change the Attributes.
 func (c Client) List(sc *host.Scope, prefix string) ([]Info, error) {
 	if err := c.admit(sc); err != nil {
 		return nil, err
@@ -218,8 +222,9 @@ func (c Client) DeleteGroup(sc *host.Scope, q Queue) error {
 	return c.hide(err)
 }
 
-// Send stores messages in order, with one wait for all, and returns an outcome for each. After an error none was
-// stored. After ErrUnknownOutcome for a message, its memory must not be reused.
+// Send stores messages in order, with one wait for all, and returns an outcome for each. If Send itself returns an
+// error, it has stored no message. If the outcome of a message is ErrUnknownOutcome, the caller must not reuse that
+// message's memory.
 func (c Client) Send(sc *host.Scope, name string, messages []Message) ([]Sent, error) {
 	name = c.stored(name)
 	if err := c.beginSend(sc, name, messages); err != nil {
@@ -228,7 +233,8 @@ func (c Client) Send(sc *host.Scope, name string, messages []Message) ([]Sent, e
 	return c.hideSent(c.service.Send(sc, name, messages))
 }
 
-// StartSend is to Send what queueing.Service.StartSend is to its Send.
+// StartSend is Send with a callback. See queueing.Service.StartSend for when it calls done, and for the meaning of
+// later.
 func (c Client) StartSend(sc *host.Scope, name string, messages []Message, done func([]Sent, error)) (later bool) {
 	name = c.stored(name)
 	if err := c.beginSend(sc, name, messages); err != nil {
@@ -303,8 +309,8 @@ func (c Client) chargeDeliveries(deliveries []Delivery) {
 	c.charge(quota.Fetch, bytes)
 }
 
-// Settle applies acknowledgements in order, and returns an error for each, which is nil once its effect is durable.
-// After an error of its own none was applied.
+// Settle applies acknowledgements in order. It returns an error for each, which is nil if the effect of that
+// acknowledgement is durable. If the second result is an error, none was applied.
 func (c Client) Settle(sc *host.Scope, q Queue, acks []Ack) ([]error, error) {
 	q = c.storedQueue(q)
 	if err := c.beginOn(sc, "Settle", acl.Read, q); err != nil {
@@ -324,5 +330,5 @@ const (
 	PriorityMax     = queuedef.PriorityMax
 )
 
-// PriorityOf returns that of a message's headers.
+// PriorityOf returns the MNS priority in a message's headers.
 func PriorityOf(headers []batch.Header) int64 { return queuedef.PriorityOf(headers) }

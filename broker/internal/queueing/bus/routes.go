@@ -65,6 +65,7 @@ func (c Client) authorizeAnyQueue(names tenant.Namespace) error {
 		return nil
 	}
 	const anyQueue = "q"
+	// The name of an imaginary queue shows which prefix users type for the namespace.
 	typed := strings.TrimSuffix(c.service.NamesOf(names.Add(anyQueue)).Typed, anyQueue)
 	rights := c.client.Permissions()
 	for _, prefix := range []string{string(names), typed} { // ACLs may use either name of a virtual host
@@ -171,7 +172,8 @@ func (r Routes) Unbind(sc *host.Scope, e Edge) error {
 	return r.c.hide(err)
 }
 
-// storePredefined does nothing for other exchanges.
+// storePredefined creates a predefined exchange, such as amq.topic, unless it exists. It does nothing for other
+// exchanges.
 func (r Routes) storePredefined(sc *host.Scope, stored string) error {
 	kind := PredefinedType(r.c.visible(stored))
 	if kind == "" {

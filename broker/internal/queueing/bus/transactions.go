@@ -37,8 +37,8 @@ func (t Transactions) Prepare(sc *host.Scope, m *Half) (position int64, _ error)
 	return position, c.hide(err)
 }
 
-// End commits or rolls back a transaction, unless it has ended. A position that is not that of the id is ErrReceipt.
-// After ErrUnavailable too, a commit may have appended the message.
+// End commits or rolls back a transaction, unless it has ended. It fails with ErrReceipt if the half message at
+// position has another id. A commit may have appended the message even if it fails with ErrUnavailable.
 func (t Transactions) End(sc *host.Scope, position int64, id string, commit bool) error {
 	c := Client(t)
 	if err := c.admit(sc); err != nil {
@@ -51,7 +51,8 @@ func (t Transactions) End(sc *host.Scope, position int64, id string, commit bool
 	return c.hide(err)
 }
 
-// Listen offers the client for the checks of a producer group. One that has begun may still reach it after stop.
+// Listen registers the client for the checks of a producer group. A check that has already begun may still call send
+// after stop.
 func (t Transactions) Listen(group string, send leader.Checker) (stop func()) {
 	c := Client(t)
 	return c.service.Transactions.Listen(c.namespace(), group, func(sc *host.Scope, stored *Check) bool {
