@@ -24,7 +24,7 @@ var ErrBehindFailure = replica.Explain(forward.ErrUnavailable, "an earlier messa
 // Outgoing is the messages of one call for one partition.
 type Outgoing struct {
 	Records []batch.Record
-	Results []*queuedef.Sent
+	Results []*queuedef.Sent // where the outcome of each record goes
 }
 
 // RecordOf returns the record that stores a message in a queue with the settings q.
@@ -45,7 +45,7 @@ func (c *Client) RecordOf(q *topicconfig.Queue, m *queuedef.Message) batch.Recor
 	}
 	if q.FIFO {
 		id := []byte(m.DedupID)
-		if len(id) == 0 { // retries between brokers depend on it
+		if len(id) == 0 { // without an id, a retry between brokers could store the message twice
 			id = hex.AppendEncode(nil, c.Member.NewID())
 		}
 		r.Headers = append(r.Headers, batch.Header{Key: queuedef.HeaderDedup, Value: id})
@@ -67,7 +67,7 @@ func (c *Client) SendTo(sc *host.Scope, site callsite.Site, to forward.Partition
 	c.CountSent(to, out)
 }
 
-// CountSent gives the stored messages their ids.
+// CountSent counts the messages that were stored, and gives each its id.
 func (c *Client) CountSent(to forward.Partition, out *Outgoing) {
 	for _, sent := range out.Results {
 		if sent.Err == nil {
@@ -86,7 +86,7 @@ func (c *Client) sendFIFO(sc *host.Scope, to forward.Partition, out *Outgoing) {
 			size += queuedef.SizeOf(&records[n])
 		}
 		got, err := Call(sc, c, queuerpc.Target{Topic: to.Topic}, queuerpc.SendFIFO{Records: records[:n]}, to.Index)
-		if errors.Is(err, queuedef.ErrLimit) { // it ends by itself, so clients should retry
+		if errors.Is(err, queuedef.ErrLimit) { // the memory for deduplication ids frees itself, so clients should retry
 			err = replica.Explain(forward.ErrUnavailable, err.Error())
 		}
 		if err == nil && len(got.Sent) != n {

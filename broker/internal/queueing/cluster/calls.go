@@ -76,8 +76,8 @@ func (c *Client) Address(sc *host.Scope, q queuedef.Queue) (*replica.Topic, queu
 	}, err
 }
 
-// Replaced reports whether a call has failed only because this broker did not know yet that its queue was deleted and
-// created anew. It knows now, so the call can be repeated.
+// Replaced reports whether a call has failed with err only because the topic t was deleted and created anew, which this
+// broker did not know yet. Replaced catches up with the controllers, so after true the caller can repeat the call.
 func (c *Client) Replaced(sc *host.Scope, t *replica.Topic, err error) bool {
 	if t == nil || !errors.Is(err, queuedef.ErrNotFound) || c.CatchUp(sc) != nil {
 		return false
@@ -86,7 +86,8 @@ func (c *Client) Replaced(sc *host.Scope, t *replica.Topic, err error) bool {
 	return now != nil && now.ID != t.ID
 }
 
-// ByLeader groups the partitions that can be served. It begins anywhere, so that none is starved by another's backlog.
+// ByLeader returns the partitions of a topic that can be served, in one list for each leader. The order starts at a
+// varying partition, so that none is starved by another's backlog.
 func (c *Client) ByLeader(topic metadata.UUID) [][]int32 {
 	t := c.Topics.ByID(topic)
 	if t == nil || len(t.Partitions) == 1 {
@@ -158,7 +159,8 @@ var translations = []struct{ from, to error }{
 	{replica.ErrTimeout, replica.ErrUnknownOutcome},
 }
 
-// Translate keeps the text of err. What no translation matches had no effect, and is temporary.
+// Translate turns an error into one of those that the callers of queues know, and keeps its text. An error that no
+// translation matches becomes ErrUnavailable: the call had no effect, and may succeed later.
 func Translate(err error) error {
 	if err == nil {
 		return nil

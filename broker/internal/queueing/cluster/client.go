@@ -32,7 +32,7 @@ type Deps struct {
 	Counters   *stats.QueueCounters
 	// MayWrite reports whether a user may write to a topic now.
 	MayWrite func(user queuedef.Grantor, topic string) bool
-	// TakesDeadLetters reports whether a queue with those attributes accepts the dead letters of another.
+	// TakesDeadLetters reports whether a queue with those attributes accepts dead letters from the queue source.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 }
 
@@ -96,9 +96,10 @@ func (c *Client) Now() host.Time { return c.Host.Now() }
 // Wall returns the time in Unix milliseconds.
 func (c *Client) Wall() int64 { return c.Host.Wall().UnixMilli() }
 
-// Pick returns a number below n. It scrambles a counter, so that queues that take turns do not each get the same.
+// Pick returns a number from 0 to n-1, for spreading work over partitions. It scrambles a counter, because with a plain
+// counter queues that call in turn could each get the same number every time.
 func (c *Client) Pick(n int) int {
-	const golden = 0x9E3779B97F4A7C15
+	const golden = 0x9E3779B97F4A7C15 // 2^64 divided by the golden ratio, as in Fibonacci hashing
 	return int((c.rotation.Add(1) * golden >> 33) % uint64(n))
 }
 

@@ -8,9 +8,11 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// This file admits the large messages that forward.Reader.ReadAdmitted does not: those that another broker leads.
+// This file reserves memory for large messages that come from a leader on another broker. That leader withholds such a
+// message: it replies with only the size, and the caller asks again once it has the memory.
 
-// LimitSize makes a leader on another broker withhold large messages. A leader on this one admits what it reads.
+// LimitSize makes a leader on another broker withhold large messages. A leader on this broker needs no limit, because
+// it reserves this broker's memory as it reads.
 func (c *Client) LimitSize(size *queuerpc.Size, topic metadata.UUID, partition int32) {
 	member := c.Member
 	t := c.Topics.ByID(topic)
@@ -20,8 +22,9 @@ func (c *Client) LimitSize(size *queuerpc.Size, topic metadata.UUID, partition i
 	}
 }
 
-// AdmitWithheld waits for the memory of up to count messages like one that was withheld, and lets a request ask for
-// them. It waits no longer than a leader would, because settlements may wait behind it, and then returns nil.
+// AdmitWithheld reserves memory for up to count messages of the size withheld, and raises size so that the next request
+// gets them. The caller releases the result. AdmitWithheld returns nil if it has no memory after SearchTimeout, because
+// settlements may be waiting behind it.
 func (c *Client) AdmitWithheld(
 	sc *host.Scope, size *queuerpc.Size, topic metadata.UUID, withheld, count int,
 ) *transfer.Hold {

@@ -35,13 +35,15 @@ func enablePriorities(q *topicconfig.Queue) error {
 	return nil
 }
 
-// ExpectPriority is AwaitPriorities for a message that moves between queues. Such a message need not wait for the
-// controllers, because a queue that gets priorities also sorts the messages that it already has.
+// ExpectPriority is AwaitPriorities for a message that moves between queues: it starts to turn on priorities, but does
+// not fail. Such a message need not wait, because a queue that gets priorities also sorts the messages that it already
+// has.
 func (c *Client) ExpectPriority(headers []batch.Header, queues ...*replica.Topic) {
 	_ = c.AwaitPriorities(queues, headers)
 }
 
-// AwaitPriorities fails until the queues of a routed message honor its priority.
+// AwaitPriorities returns nil if all queues of a routed message honor its priority. Otherwise it starts to turn on
+// their priorities in the background, and fails with ErrUnavailable, so that the caller retries. It does not block.
 func (c *Client) AwaitPriorities(queues []*replica.Topic, headers []batch.Header) error {
 	var waiting []*replica.Topic
 	for _, t := range queues {

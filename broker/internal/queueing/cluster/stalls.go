@@ -8,7 +8,8 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// stallShown is how long health names a stall. Whatever is stalled looks again well within it.
+// stallShown is how long a health report shows a stall. A queue that is still stalled reports it again well within that
+// time.
 const stallShown = 30 * time.Second
 
 // stalls remembers the latest reason why a queue keeps messages back, for health reports. Any task replaces it without

@@ -34,9 +34,9 @@ func (c *Client) GrantorToStore(target string, by queuedef.Grantor) queuedef.Gra
 	return by
 }
 
-// ResolveTarget returns the topic that a dead-letter queue or a binding names now. A new queue of that name takes the
-// place of the one with the stored id, if the user who named it may still write there (rule 79). source is the
-// queue whose dead letters go there, or "".
+// ResolveTarget returns the topic id of a dead-letter queue or of a binding's queue. That is storedID, unless the queue
+// was deleted and created anew. The new queue then takes its place if by, the user who named it, may still write there
+// (rule 79). source is the queue whose dead letters go there, or "" for a binding.
 func (c *Client) ResolveTarget(name string, storedID []byte, by queuedef.Grantor, source string) (id metadata.UUID) {
 	copy(id[:], storedID)
 	switch t := c.Topics.Live(queuedef.TopicName(name)); {

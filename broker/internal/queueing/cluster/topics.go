@@ -63,7 +63,7 @@ func (c *Client) Find(sc *host.Scope, name string) (*replica.Topic, error) {
 	return t, nil
 }
 
-// AwaitCreation waits for a topic that another client is creating at this moment, which catchUp does not cover.
+// AwaitCreation waits for a topic that another client is creating at this moment, which CatchUp does not cover.
 func (c *Client) AwaitCreation(sc *host.Scope, topic string) {
 	if _, pending := c.Topics.PendingID(topic); pending {
 		sc, cancel := sc.Child(c.Now().Add(session.CatchUpMax))
@@ -101,9 +101,10 @@ func (c *Client) Rewrite(sc *host.Scope, t *replica.Topic, change func(*topiccon
 	return Translate(err)
 }
 
-// recordName stores the typed name of a plain topic that has a hash, for NamesOf. A queue is created with its name,
-// but RocketMQ's topics are not: the leader that creates one for dead letters does not know it. The caller does not
-// wait, so that it works without the controllers. After a failure, the next use of the name tries again.
+// recordName stores the name that clients use for a topic, if the topic's own name is a shortened form with a hash.
+// ACLs need it (see queueing.Service.NamesOf). A queue gets that name at its creation, but RocketMQ's topics do not:
+// the leader that creates one for dead letters does not know it. The caller does not wait, so that it works without the
+// controllers. After a failure, the next use of the name tries again.
 func (c *Client) recordName(t *replica.Topic, name string) {
 	if t == nil || t.Name == name || queuedef.QueueOf(t).Name != "" || queuedef.CheckName("topic", name) != nil {
 		return
@@ -124,7 +125,7 @@ func (c *Client) recordName(t *replica.Topic, name string) {
 	})
 }
 
-// CreateTopic returns a plain topic, whoever has created it.
+// CreateTopic creates an ordinary Kafka topic and returns it. If the topic exists already, it returns that one.
 func (c *Client) CreateTopic(sc *host.Scope, name string, partitions int32, maxBytes int) (*replica.Topic, error) {
 	if _, reserved := c.Topics.Reserved(admin.NameKey(name)); reserved {
 		return nil, queuedef.Invalid("the name %s is reserved for an internal topic", name)
@@ -139,8 +140,8 @@ func (c *Client) CreateTopic(sc *host.Scope, name string, partitions int32, maxB
 	return t, Translate(err)
 }
 
-// EpochHasEnded reports whether the broker epoch of a session is not live in this broker's metadata, which may also be
-// too old to know it.
+// EpochHasEnded reports whether this broker's metadata lacks the broker epoch of a session among the live ones. It is
+// also true for an epoch that is too new for that metadata, so the caller must rule that out.
 func (c *Client) EpochHasEnded(id queue.Holder) (ended bool) {
 	c.Member.Meta.Read(func(state *metadata.State) {
 		b, known := state.Broker(id.Broker)
@@ -149,7 +150,8 @@ func (c *Client) EpochHasEnded(id queue.Holder) (ended bool) {
 	return ended
 }
 
-// IsOrphan reports whether a queue's owner has ended with its broker. Metadata that has the queue has had that epoch.
+// IsOrphan reports whether a queue is exclusive to a session whose broker has ended. The owner's epoch cannot be too
+// new here, because metadata that has the queue has also seen that epoch.
 func (c *Client) IsOrphan(q *topicconfig.Queue) bool {
 	owner := q.Lifetime.Owner
 	if owner == (queuedef.Owner{}) {

@@ -34,7 +34,7 @@ type Wakeups struct {
 
 	mu        host.Mutex // guards the fields below
 	listeners map[queue.Holder]func()
-	outgoing  map[int32]map[queue.Holder]bool // by broker, each of which has a task
+	outgoing  map[int32]map[queue.Holder]bool // the sessions to wake, by broker; each broker here has a task
 }
 
 func (w *Wakeups) init(c *Client) {
@@ -115,7 +115,8 @@ func (w *Wakeups) run(sc *host.Scope, broker int32) {
 	}
 }
 
-// serve responds with the sessions of this broker epoch that have ended.
+// serve wakes the sessions that a leader names. It responds with those of them that belong to this broker epoch and
+// have ended.
 func (w *Wakeups) serve(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
 	ids, err := queuerpc.DecodeHolders(request)
 	if err := cmp.Or(err, w.cluster.Storage.CheckReady()); err != nil {
@@ -152,7 +153,7 @@ func (w *Wakeups) WatchBrokers() {
 
 // runBrokerWatch evicts the holders of fenced brokers, and has this broker's sessions look for new leaders.
 func (w *Wakeups) runBrokerWatch(sc *host.Scope) {
-	var handled []int64
+	var handled []int64 // the epochs of the live brokers at the last change
 	for w.cluster.Host.Sleep(sc, brokerCheck) == nil {
 		var live []int64
 		w.cluster.Member.Meta.Read(func(state *metadata.State) {
