@@ -18,8 +18,10 @@ var ErrHoldsLost = errors.New("the queue's leader has given up the unacknowledge
 
 // Consumer is the receiving end of a Subscription. Several tasks may call it at once, and it must not block.
 type Consumer interface {
+	// Credit returns how many messages the consumer can take now.
 	Credit() Credit
-	// Offer returns how many of the first deliveries it has taken, and owes the Channel a settlement for.
+	// Offer returns how many deliveries the consumer has taken, from the start of the list. The consumer must settle each
+	// of those through the Channel. The others go back to the queue.
 	Offer(deliveries []queuedef.Delivery) int
 	// OverLimit says that the queue's leader has no memory for more unsettled messages.
 	OverLimit()
@@ -40,17 +42,18 @@ type Channel struct {
 
 	mu     host.Mutex // guards the fields below, and every round robin of the channel
 	links  map[feedKey]*link
-	shared roundRobin
-	lost   error
+	shared roundRobin // of the members whose consumers have Credit.Shared
+	lost   error      // ErrHoldsLost once the channel has failed
 }
 
 // link is a channel's use of a feed.
 type link struct {
 	feed *feed
-	owed uint64 // the sync that Flush waits for
+	owed uint64 // the number of the sync with the channel's latest settlement, which Flush waits for; or 0
 }
 
-// NewChannel returns a Channel that holds nothing. After onLoss, the caller must close its client's channel.
+// NewChannel returns a Channel that holds no messages yet. If onLoss is called, the channel's messages may be delivered
+// again, and the caller must close its client's channel.
 func (m *Manager) NewChannel(onLoss func(error)) *Channel {
 	ch := &Channel{cluster: m.cluster, manager: m, number: m.numbers.Add(1), onLoss: onLoss, leases: m.NewLeases()}
 	ch.mu.Init(m.cluster.Host)
@@ -58,7 +61,8 @@ func (m *Manager) NewChannel(onLoss func(error)) *Channel {
 	return ch
 }
 
-// join calls do with the feed of a partition, under its mutex.
+// join links the channel to the feed of a partition, and calls do under the feed's mutex. It fails if the channel has
+// lost messages.
 func (ch *Channel) join(r queuerpc.Target, partition int32, do func(*feed)) error {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -103,7 +107,8 @@ func outcomeOf(a *queuedef.Ack) queue.Outcome {
 	return queue.Release
 }
 
-// Settle ends deliveries, each once. It takes effect before this broker's next delivery, and is stored later.
+// Settle ends deliveries. Each may be settled only once. Settle does not wait: the settlements take effect before this
+// broker's next delivery, and Flush waits until they are durable.
 func (ch *Channel) Settle(q queuedef.Queue, acks ...queuedef.Ack) {
 	group := ""
 	if q.Group != "" {
@@ -150,6 +155,7 @@ func (ch *Channel) AwaitApplied(sc *host.Scope) error {
 	return ch.await(sc, ch.owingLinks(), (*queue.Holdings).Applied)
 }
 
+// owingLinks returns the links that have a sync for Flush to wait for.
 func (ch *Channel) owingLinks() []link {
 	return slices.DeleteFunc(ch.sortedLinks(), func(l link) bool { return l.owed == 0 })
 }
@@ -212,8 +218,8 @@ func (cc *ClosedChannels) Flush(sc *host.Scope) error {
 	return nil
 }
 
-// Get returns the next message, or none if the queue is empty. A partition that is unavailable fails it only if all
-// are.
+// Get returns the next message, or none if the queue is empty. It skips a partition that is unavailable, and fails for
+// that reason only if all partitions are.
 func (ch *Channel) Get(sc *host.Scope, q queuedef.Queue) ([]queuedef.Delivery, error) {
 	if err := ch.leases.Flush(sc); err != nil {
 		return nil, err
@@ -231,6 +237,7 @@ func (ch *Channel) GetFrom(sc *host.Scope, p forward.Partition) ([]queuedef.Deli
 	return g.got, err
 }
 
+// returning returns the acknowledgements that give deliveries back to their queue without counting them.
 func returning(deliveries []queuedef.Delivery) []queuedef.Ack {
 	acks := make([]queuedef.Ack, len(deliveries))
 	for i := range deliveries {

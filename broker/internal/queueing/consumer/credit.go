@@ -16,11 +16,12 @@ const turnTimeout = 50 * time.Millisecond
 // Credit is what a Consumer can take now.
 type Credit struct {
 	Messages int
-	// Weight is for how many consumers it stands; 0 is one.
+	// Weight is the number of consumers that this one stands for when brokers share messages. 0 counts as 1.
 	Weight int
 	// Shared means that other consumers of the channel draw on the same credit.
 	Shared bool
-	// RetryAfter, unless 0, is when to ask a consumer without credit again. Otherwise it calls Subscription.Wake.
+	// RetryAfter, unless 0, is how soon to ask a consumer without credit again. With 0, the consumer must call
+	// Subscription.Wake when it has credit.
 	RetryAfter time.Duration
 }
 
@@ -32,7 +33,7 @@ type member struct {
 
 	waitsIn *roundRobin // guarded by the channel's mutex
 	// Guarded by feed.mu.
-	isReady, left bool
+	isReady, left bool // it is in feed.ready; it has left the feed
 }
 
 // roundRobin lets members that draw on the same credit take turns, because otherwise the partition with the nearest
@@ -41,14 +42,15 @@ type member struct {
 // use it under the channel's mutex.
 type roundRobin struct {
 	members []*member
-	since   host.Time // when another first waited for the first; 0 if none has
+	since   host.Time // since when another member has been waiting for the first one; 0 if none has
 }
 
 func (m *member) wake() {
 	m.feed.do(func() { m.feed.markReady(m) })
 }
 
-// credit returns none while it is the turn of another member. Only the task of its feed calls it.
+// credit asks the member's consumer for its credit. If other members draw on the same credit, it enters their round
+// robin, and returns no credit until it is this member's turn. Only the task of the member's feed calls it.
 func (m *member) credit(now host.Time) Credit {
 	credit := m.sub.consumer.Credit()
 	ch := m.sub.ch
@@ -58,7 +60,8 @@ func (m *member) credit(now host.Time) Credit {
 	switch {
 	case len(m.sub.members) == 0 || m.sub.err != nil:
 		return Credit{}
-	case m.feed.foundEmpty: // it competes for nothing, and idle members would pass the turn round for ever
+	// A member of an empty partition needs no turn. Otherwise idle members would pass the turn round for ever.
+	case m.feed.foundEmpty:
 	case credit.Shared:
 		ring = &ch.shared
 	case len(m.sub.members) > 1:
@@ -112,7 +115,7 @@ type grant struct {
 }
 
 // assignRoundRobin gives each grant one delivery at a time, and returns the index of the grant whose turn is next. The
-// grants have credit for all.
+// grants together must have credit for all deliveries.
 func assignRoundRobin(grants []grant, deliveries []queuedef.Delivery) (next int) {
 	if len(grants) == 1 {
 		grants[0].assigned = deliveries

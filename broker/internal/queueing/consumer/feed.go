@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// feedLinger is how long an unused feed stays registered, so that a client that polls pays no write.
+	// feedLinger is how long an unused feed stays registered with its leader. Registering costs a write, which a client
+	// that polls should not pay each time.
 	feedLinger = 30 * time.Second
-	// syncBytes ends a response. Its first message may be larger.
+	// syncBytes bounds the messages of one response. The first message may exceed it.
 	syncBytes = 512 << 10
 	// grantsMax is how many consumers one sync asks for their credit, so that its cost does not grow with the idle ones.
 	grantsMax = 32
@@ -48,13 +49,13 @@ type feed struct {
 	id      queue.Holder
 	target  queuerpc.Target
 	parker  host.Parker
-	called  atomic.Bool // by a leader, since the latest sync began
+	called  atomic.Bool // a leader has woken the feed since the latest sync began, so another is due
 	// memberChanges counts the members that have joined or left.
 	memberChanges atomic.Uint64
 
 	// Used by the task only.
 	leaderEpoch int32
-	asked       int  // the room that the leader knows of
+	asked       int  // the consumers' room for messages, as the leader last heard it
 	foundEmpty  bool // the latest sync with credit brought nothing
 	withheld    int  // the size of the message that the next sync with credit or gets needs memory for, or 0
 	syncedAt    host.Time
@@ -66,7 +67,7 @@ type feed struct {
 	channels        map[uint64]*Channel
 	members         []*member
 	ready           []*member // those that may have credit, in turn
-	announced       uint64    // the memberChanges that the leader knows of
+	announced       uint64    // the value of memberChanges that the leader has heard of
 	gets            []*pendingGet
 	flushTo         uint64 // the latest sync that a channel waits for
 	expectsMessages bool   // the sync in flight may bring messages
@@ -82,6 +83,8 @@ func (f *feed) do(change func()) {
 	change()
 }
 
+// admit adds a channel to the feed, and calls do under the feed's mutex. If the feed is closed, it does neither and
+// reports false.
 func (f *feed) admit(ch *Channel, do func(*feed)) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,8 +102,8 @@ func (f *feed) markReady(m *member) {
 	f.parker.Unpark()
 }
 
-// removeMember takes a member out of the feed. It returns the sync that will give back the messages on their way to
-// that member, or 0.
+// removeMember takes a member out of the feed. The sync in flight may still bring messages for that member. In that
+// case removeMember returns the number of the sync that will give them back, and otherwise 0.
 func (f *feed) removeMember(m *member) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,7 +121,7 @@ func (f *feed) removeMember(m *member) uint64 {
 	return f.holdings.NextSequence()
 }
 
-// settle returns the sync that will carry the acknowledgements.
+// settle queues acknowledgements, and returns the number of the sync that will carry them.
 func (f *feed) settle(acks []queuedef.Ack) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,7 +154,8 @@ func (f *feed) hasStored(sync uint64) bool {
 	return f.holdings.Stored() >= sync || errors.Is(f.err, queuedef.ErrNotFound)
 }
 
-// await waits until a sequence of the holdings has reached a sync.
+// await waits until reached, which is usually Holdings.Stored or Holdings.Applied, returns at least sync. It also
+// succeeds if the queue is gone.
 func (f *feed) await(sc *host.Scope, reached func(*queue.Holdings) uint64, sync uint64, until host.Time) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -171,8 +175,9 @@ func (f *feed) trouble() string {
 	return "waiting for the queue's leader"
 }
 
-// hasLostHolds reports whether f has ended with messages that a successor could deliver again. Those of a deleted
-// queue cannot come back, but a group can be created anew.
+// hasLostHolds reports whether f has ended while it had messages or unstored settlements, so that those messages may be
+// delivered again. The messages of a deleted queue cannot come back. Those of a deleted group can, because the group
+// can be created anew on the same topic.
 func (f *feed) hasLostHolds() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -180,6 +185,8 @@ func (f *feed) hasLostHolds() bool {
 	return f.err != nil && !gone && (f.holdings.Held() > 0 || f.holdings.Unstored())
 }
 
+// end marks the feed as ended, fails its subscriptions with err, and detaches its channels. err is nil if the feed has
+// left normally.
 func (f *feed) end(err error) {
 	var members []*member
 	var channels []*Channel
@@ -208,7 +215,7 @@ type pendingGet struct {
 	err  error
 	done bool
 
-	yielded bool // it has left one sync to the consumers
+	yielded bool // it has sat out one sync, so that waiting consumers are served first
 }
 
 func (g *pendingGet) enter(f *feed) {

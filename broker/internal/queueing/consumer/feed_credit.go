@@ -10,11 +10,11 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// unlimitedRoom stands for that of a consumer whose credit fills a whole response.
+// unlimitedRoom is the room that is reported for a consumer whose credit fills a whole response.
 const unlimitedRoom = 1 << 20
 
 // collectCredit takes the first members off the ready list, and asks each for its credit. One without credit stays off
-// the list until it is woken.
+// the list until it is woken. It returns the credit of each member, and their sum for the leader.
 func (f *feed) collectCredit() (grants []grant, sum queue.Bid) {
 	now := f.cluster.Now()
 	active, rank := f.chooseActive()
@@ -24,7 +24,7 @@ func (f *feed) collectCredit() (grants []grant, sum queue.Bid) {
 		if m == nil {
 			break
 		}
-		if m.rank.Since != 0 && m != active {
+		if m.rank.Since != 0 && m != active { // the queue has a single active consumer, and m is not it
 			continue
 		}
 		switch credit := m.credit(now); {
@@ -51,7 +51,7 @@ func sumCredit(grants []grant, waiting int) queue.Bid {
 	sum := queue.Bid{Rank: queue.Rank{Priority: grants[0].member.rank.Priority}}
 	members := len(grants) + waiting
 	if grants[len(grants)-1].member.rank.Priority != sum.Priority {
-		waiting = 0
+		waiting = 0 // the list is sorted by priority, so those that were not asked have a lower one too
 	}
 	sum.Consumers = waiting
 	for i := range grants {
@@ -64,7 +64,7 @@ func sumCredit(grants []grant, waiting int) queue.Bid {
 			g.credit = 0
 			continue
 		}
-		if waiting > 0 { // the others get theirs before anyone gets a second
+		if waiting > 0 { // every consumer gets one message before any gets a second
 			g.credit = 1
 		}
 		sum.Credit += g.credit
@@ -74,8 +74,9 @@ func sumCredit(grants []grant, waiting int) queue.Bid {
 	return sum
 }
 
-// chooseActive returns this broker's candidate for the single active consumer, and its rank (rule 105). It returns no
-// member while the one that the candidate displaces still holds messages, and nothing for another kind of queue.
+// chooseActive returns this broker's candidate for the single active consumer, and its rank (rule 105). While the
+// consumer that the candidate displaces may still hold messages, it returns only the rank. For a queue without a single
+// active consumer it returns nil and the zero rank.
 func (f *feed) chooseActive() (best *member, rank queue.Rank) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -102,8 +103,8 @@ func (f *feed) chooseActive() (best *member, rank queue.Rank) {
 	return best, rank
 }
 
-// enqueueReady puts a member on the ready list, at a place among those of its priority, or else behind them. f.mu is
-// held.
+// enqueueReady puts a member on the ready list, which is sorted by priority, highest first. place is its index among
+// the members of its priority; a larger number puts it behind them. f.mu is held.
 func (f *feed) enqueueReady(m *member, place int) {
 	if m.isReady || m.left {
 		return

@@ -40,8 +40,11 @@ func (f *feed) run(sc *host.Scope) error {
 	return sc.Err()
 }
 
-// sync calls the leader once, and offers the messages of the reply to the consumers. It reads the credit before the
-// settlements, so that a message whose release has freed credit is the next to come.
+// sync calls the leader once, and offers the messages of the reply to the consumers. left reports that the feed has
+// ended its registration.
+//
+// It reads the credit before the settlements. So if the release of a message has freed credit, the leader learns of the
+// release no later than of the credit, and delivers that message next.
 func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 	memberChanges := f.memberChanges.Load()
 	grants, sum := f.collectCredit()
@@ -54,7 +57,7 @@ func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 	f.cluster.LimitSize(&op.Size, f.key.topic, f.key.partition)
 	if count := hold.Demand.Credit + hold.Gets; count > 0 && f.withheld > 0 {
 		memory := f.cluster.AdmitWithheld(sc, &op.Size, f.key.topic, f.withheld, count)
-		defer memory.Release() // after the offer, by which the consumers count the messages
+		defer memory.Release() // only after the offer, from when the consumers account for the messages
 		f.withheld = 0
 	}
 	if len(hold.Settlements) > 0 {
@@ -92,7 +95,8 @@ func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 	return hold.Leave && verdict == queue.Synced, nil
 }
 
-// beginSync completes a request, unless there is nothing to say or to ask.
+// beginSync completes a request, and returns the gets that it serves. needed is false if there is nothing to tell the
+// leader or to ask of it. beginSync also closes a feed that is no longer used.
 func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed bool) {
 	now := f.cluster.Now()
 	draining := f.cluster.Supervisor.Draining()
@@ -112,9 +116,12 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 	hold.Gets = len(gets)
 	hold.Flush = f.flushTo > f.holdings.Stored()
 	unused := len(f.members)+hold.Gets+hold.Demand.Credit == 0 && f.holdings.Held() == 0
+	// An unused feed closes at once if the broker drains, and otherwise after feedLinger, with all settlements stored.
 	f.closed = f.closed || unused && (draining || !f.holdings.Unstored() && now.Sub(f.usedAt) >= feedLinger)
 	hold.Leave = f.closed
 	f.expectsMessages = hold.Demand.Credit > 0
+	// A sync is needed to ask for messages, to take back room that the leader knows of, to answer a wakeup, to flush, to
+	// leave, or to send settlements or a report.
 	if hold.Demand.Credit+hold.Gets+f.asked == 0 && !called && !hold.Flush && !hold.Leave && !f.holdings.HasNews() {
 		return nil, false
 	}
@@ -122,7 +129,8 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 	return gets, true
 }
 
-// endSync serves the gets of a request, and returns the other deliveries.
+// endSync applies the leader's reply to the holdings. It gives the first deliveries to the request's gets, and returns
+// the others.
 func (f *feed) endSync(
 	reply *queuerpc.SyncReply, gets []*pendingGet, memberChanges uint64,
 ) (queue.Verdict, []queuedef.Delivery) {
@@ -137,7 +145,9 @@ func (f *feed) endSync(
 	f.lastErr = nil
 	f.announced = memberChanges
 	f.changed.Broadcast()
-	if got.Withheld > 0 && len(gets) == 0 { // the consumers have yet to get what the gets have left to them
+	// The gets have left this sync to the consumers, but its message was withheld as too large. So they sit out the next
+	// sync too.
+	if got.Withheld > 0 && len(gets) == 0 {
 		for _, g := range f.gets {
 			g.yielded = false
 		}
@@ -150,7 +160,7 @@ func (f *feed) endSync(
 	}
 	for i, g := range gets {
 		switch {
-		case i < len(deliveries) && g.done:
+		case i < len(deliveries) && g.done: // the get has timed out meanwhile
 			f.settleLocked(returning(deliveries[i : i+1]))
 		case i < len(deliveries):
 			g.got = deliveries[i : i+1]
@@ -163,8 +173,8 @@ func (f *feed) endSync(
 	return verdict, deliveries[min(len(gets), len(deliveries)):]
 }
 
-// offer passes deliveries to the consumers, and puts their members back on the ready list. Those that got none keep
-// their places.
+// offer passes deliveries to the consumers, gives back those that they refuse, and puts the members back on the ready
+// list. The members that got a message go to the end, and the others keep their places.
 func (f *feed) offer(grants []grant, deliveries []queuedef.Delivery) {
 	next := assignRoundRobin(grants, deliveries)
 	var refused []queuedef.Ack

@@ -30,11 +30,11 @@ type Leases struct {
 	mu         host.Mutex // guards the fields below, and those of every partitionLeases
 	settled    host.Cond
 	partitions map[leasesKey]*partitionLeases
-	opened     uint64 // lanes so far
-	failure    error  // of any acknowledgement
+	opened     uint64 // how many partitionLeases it has made
+	failure    error  // the latest error of an acknowledgement; see Flush
 }
 
-// leasesKey has the partition, so that one without a leader holds up no other.
+// leasesKey includes the partition, so that a partition without a leader holds up no other.
 type leasesKey struct {
 	queue     queuedef.Queue
 	partition int32
@@ -44,11 +44,11 @@ type leasesKey struct {
 // release and hides the message again.
 type partitionLeases struct {
 	leasesKey
-	number       uint64
+	number       uint64 // in order of creation
 	wake         host.Cond
-	held         map[queuedef.Receipt]host.Time // since when
+	held         map[queuedef.Receipt]host.Time // the leases to renew, and since when each is held
 	acks         []queuedef.Ack
-	queued, done int // acknowledgements so far
+	queued, done int // how many acknowledgements were added, and how many have their outcome
 	renewals     int // counts the beginnings and ends of renewals, so it is odd during one
 }
 
@@ -126,8 +126,9 @@ func (l *Leases) Release(q queuedef.Queue) {
 	}
 }
 
-// Forget stops renewing deliveries that the caller will settle itself. It returns when no renewal can overtake that,
-// which only matters to an Ack.Hide: a renewal changes nothing that is accepted or rejected.
+// Forget stops renewing deliveries that the caller will settle itself. For an Ack that neither accepts nor rejects, it
+// also waits for a renewal in flight, which could otherwise arrive later and hide the message again. A renewal cannot
+// undo an acceptance or a rejection.
 func (l *Leases) Forget(sc *host.Scope, q queuedef.Queue, acks ...queuedef.Ack) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -170,9 +171,9 @@ func compareReceipts(a, b queuedef.Receipt) int {
 		bytes.Compare(a.Topic[:], b.Topic[:]))
 }
 
-// Flush waits for the acknowledgements so far. It fails, from then on, if one may not be durable: its message is
-// delivered again. One whose queue is gone, or whose message another consumer has by now, is no failure. Nor is an
-// Ack.Return, whose lease then runs out.
+// Flush waits until the acknowledgements so far have their outcomes. If one may not be durable, so that its message may
+// be delivered again, this Flush and every later one fail. It is no failure if the queue is gone, or if another
+// consumer has the message by now. Nor is a failed Ack.Return, because its lease simply runs out.
 func (l *Leases) Flush(sc *host.Scope) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -217,7 +218,8 @@ func (l *Leases) reportFailure() {
 	}
 }
 
-// next waits for a batch of acknowledgements or for renewAt. When the partitionLeases has no work left, it removes it.
+// next waits until there are acknowledgements to send, or until renewAt. If p has no work left, next removes it and
+// reports false, which ends its task.
 func (l *Leases) next(
 	sc *host.Scope, p *partitionLeases, renewAt host.Time,
 ) (acks, renewals []queuedef.Ack, more bool) {
@@ -238,7 +240,7 @@ func (l *Leases) next(
 		renewals = l.beginRenewal(p)
 	}
 	size := min(len(p.acks), queuedef.BatchMax)
-	// A call with an Ack.Return cannot be repeated, so the others go apart.
+	// A call with an Ack.Return cannot be repeated, so returns and other acknowledgements go in separate calls.
 	if i := slices.IndexFunc(p.acks[:size], func(a queuedef.Ack) bool { return a.Return != p.acks[0].Return }); i >= 0 {
 		size = i
 	}

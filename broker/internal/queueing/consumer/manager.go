@@ -38,7 +38,7 @@ func New(c *cluster.Client, queues Queues) *Manager {
 	return m
 }
 
-// join calls do with a feed that is not closed, under its mutex.
+// join adds a channel to the open feed for key, which it starts if there is none, and calls do under the feed's mutex.
 func (m *Manager) join(key feedKey, to queuerpc.Target, ch *Channel, do func(*feed)) *feed {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,8 +75,9 @@ func (m *Manager) forget(f *feed) {
 	m.ended.Broadcast()
 }
 
-// Stop waits briefly for the feeds to end their registrations. Call it after all channels have closed. A registration
-// that stays makes the messages of its queue count as redelivered.
+// Stop waits briefly for the feeds to end their registrations with their leaders. Call it after all channels have
+// closed. If a registration stays, the leader cannot tell which messages were delivered, and may mark them as
+// redelivered.
 func (m *Manager) Stop(sc *host.Scope) {
 	m.cluster.Wakeups.WakeAll()
 	until := m.cluster.Now().Add(leaveTimeout)

@@ -79,8 +79,8 @@ func (holdMode) announce(sc *host.Scope, sub *Subscription) {
 		queuedef.QueueOf(t).Discipline == (queuedef.Discipline{}) && sub.Priority == 0 {
 		return
 	}
+	// The wait is short and its error is ignored, so that a client can subscribe during an outage.
 	announced := func(*queue.Holdings) uint64 { return f.announced }
-	// A client can subscribe in an outage.
 	_ = f.await(sc, announced, f.memberChanges.Load(), sub.ch.cluster.Now().Add(queuerpc.CollectTimeout))
 }
 
@@ -101,7 +101,7 @@ func (leaseMode) announce(*host.Scope, *Subscription) {}
 // deliverBatch waits for credit and for a message, and then delivers as many as the credit allows.
 func (m leaseMode) deliverBatch(sc *host.Scope, sub *Subscription) error {
 	ch := sub.ch
-	if credit := sub.consumer.Credit(); credit.Messages == 0 { // it must not take the turn of others
+	if credit := sub.consumer.Credit(); credit.Messages == 0 { // a long poll would take the turn of others
 		return sub.pause(sc, cmp.Or(credit.RetryAfter, queuerpc.SyncEvery))
 	}
 	if !ch.manager.queues.Await(sc, sub.queue, ch.cluster.Now().Add(queuerpc.SyncEvery)) {

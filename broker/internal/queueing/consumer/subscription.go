@@ -19,7 +19,8 @@ import (
 // Consumer. Messages that the Consumer does not take go back to the queue without counting as delivered, so a consumer
 // that leaves uses up no delivery limit. Any task may call Wake and Fail.
 type Subscription struct {
-	// Priority is set before it starts. It gets messages only while no consumer with a higher one has credit.
+	// Priority must be set before the subscription starts. The subscription gets messages only while no consumer with a
+	// higher priority has credit.
 	Priority int32
 
 	ch       *Channel
@@ -28,9 +29,9 @@ type Subscription struct {
 
 	// Guarded by ch.mu.
 	changed host.Cond
-	members []*member // by partition
-	own     roundRobin
-	woken   bool
+	members []*member  // by partition
+	own     roundRobin // of its members, which all draw on one consumer's credit
+	woken   bool       // Wake was called while it had no members; see pause
 	err     error
 	onFail  func(error) // set once Start has joined the feeds
 }
@@ -112,7 +113,8 @@ func retryDelays() backoff.Exponential {
 	return backoff.Exponential{Min: 10 * time.Millisecond, Max: time.Second}
 }
 
-// pause returns early after Fail, and below feature level 7 after Wake.
+// pause waits for d, and returns the subscription's error. It returns early after Fail and, below feature level 7,
+// after Wake.
 func (sub *Subscription) pause(sc *host.Scope, d time.Duration) error {
 	sub.ch.mu.Lock()
 	defer sub.ch.mu.Unlock()
@@ -152,8 +154,10 @@ func (sub *Subscription) rankIn(t *replica.Topic) queue.Rank {
 	return rank
 }
 
-// Announce begins the deliveries early, and leaves it to Start to report errors. In a queue where the fate of the next
-// message depends on this consumer, it also waits until the leader knows the consumer's credit, which may take a write.
+// Announce begins the deliveries before Start, and leaves it to Start to report errors. If the queue has a Discipline,
+// such as a length limit or a single active consumer, or the subscription has a priority, then the fate of the next
+// message depends on this consumer. Announce then also waits briefly until the leader knows the consumer's credit,
+// which may take a write.
 func (sub *Subscription) Announce(sc *host.Scope) { sub.ch.manager.mode().announce(sc, sub) }
 
 // Leave stops the deliveries. Call it once Start and every Refresh have returned. An Offer may still be under way,
