@@ -32,7 +32,8 @@ type admission struct {
 type pendingMessage struct {
 	*forward.Publication
 	until host.Time
-	// parked means that its own queue keeps it after a refusal, which therefore neither drops nor dead-letters it.
+	// parked means that the message is a dead letter which its source queue keeps and retries. So a refusal neither drops
+	// it nor makes it a dead letter again.
 	parked bool
 }
 
@@ -65,7 +66,8 @@ func (a *admission) enter(p pendingMessage) {
 	}
 }
 
-// next forgets the first decided messages, and returns those that follow. Without any, the task must end.
+// next removes the first decided entries from the messages that wait for a partition, and returns the next batch. If
+// the batch is empty, the partition's task must end.
 func (a *admission) next(to forward.Partition, decided int) []pendingMessage {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -92,7 +94,8 @@ func (a *admission) run(sc *host.Scope, t *replica.Topic, to forward.Partition) 
 	}
 }
 
-// decide returns how many of the first messages it has published or failed.
+// decide asks the queue's leader about the pending messages, publishes those that it admits, and fails those that it
+// refuses. It returns how many messages, from the start of the list, are decided.
 func (a *admission) decide(sc *host.Scope, t *replica.Topic, pending []pendingMessage) int {
 	if sc.Err() != nil || a.cluster.Now() >= pending[0].until {
 		pending[0].Done(0, -1, replica.Explain(forward.ErrUnavailable, "waiting for the queue's leader to admit the message"))

@@ -21,7 +21,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// A binding names its ends by their ids, which are never reused. So it has no effect once either is deleted, and its
+// A binding is an entity: a row of the cluster's metadata. It names its two ends, the source exchange and the
+// destination, by their ids, which are never reused. So it has no effect once either end is deleted, and its
 // entity can be removed at any time afterwards.
 
 const (
@@ -73,7 +74,7 @@ func (r *Routes) resolveKnown(e Edge, findQueue func(string) (*replica.Topic, er
 	return b, nil
 }
 
-// Check returns why a type of exchange cannot have the binding.
+// Check returns an error if an exchange of the type kind cannot have the binding.
 func (e Edge) Check(kind string) error {
 	_, _, valid := matchModeOf(e.Args)
 	switch {
@@ -87,7 +88,7 @@ func (e Edge) Check(kind string) error {
 	return nil
 }
 
-// Bind adds a binding unless it exists, and reports whether it has tried to.
+// Bind adds a binding unless it exists. isNew reports that it has tried to store the binding, even if that has failed.
 func (r *Routes) Bind(sc *host.Scope, e Edge) (isNew bool, _ error) {
 	b, err := r.resolve(sc, e)
 	if err != nil {
@@ -110,7 +111,8 @@ func (r *Routes) Bind(sc *host.Scope, e Edge) (isNew bool, _ error) {
 	if err != nil || !b.from.Routing.AutoDelete {
 		return isNew, err
 	}
-	// A deletion that has not seen this binding must fail, or else this call.
+	// The exchange is deleted with its last binding, and such a deletion may not have seen this binding. Raising Modified
+	// makes it fail. If it has already happened, this call fails instead.
 	return isNew, r.exchanges.update(sc, e.Exchange, func(now *storedExchange) error {
 		if now.ID != b.source {
 			return queuedef.NotFound("exchange", e.Exchange)
@@ -208,8 +210,8 @@ func (r *Routes) unbindAll(sc *host.Scope, id string) {
 	_ = r.removeFromTable(sc, entries) // a sweep finds the rest
 }
 
-// sweepIfDue removes the bindings that a crash, or the deletion of a topic or a tenant, has left behind. Only new
-// bindings need their room.
+// sweepIfDue removes the bindings that a crash, or the deletion of a topic or a tenant, has left behind. They do no
+// harm except for the room that they take, so only a call that adds a binding sweeps.
 func (r *Routes) sweepIfDue(sc *host.Scope) {
 	r.mu.Lock()
 	due := r.cluster.Now() >= r.sweepAt
@@ -222,7 +224,8 @@ func (r *Routes) sweepIfDue(sc *host.Scope) {
 	}
 }
 
-// leftBehind asks about each pair of ends once, however many bindings it has.
+// leftBehind returns the bindings that have lost an end. It checks each pair of ends once, however many bindings
+// connect them.
 func (r *Routes) leftBehind() (list []*tableEntry) {
 	var t bindingTable // a snapshot, so that routing does not wait
 	r.withTable(func(now *bindingTable) { t.byDestination = now.byDestination.Clone() })
@@ -248,7 +251,8 @@ func (r *Routes) entries(prefix string) (list []*tableEntry) {
 	return list
 }
 
-// hasBothEnds returns a test that looks each exchange up once.
+// hasBothEnds returns a function that reports whether both ends of a binding still exist. The function looks each
+// exchange up only once.
 func (r *Routes) hasBothEnds() func(*tableEntry) bool {
 	known := map[string]bool{}
 	stands := func(name, id string) bool {

@@ -24,7 +24,8 @@ const (
 	namedSetting = "subscription"
 )
 
-// tableEntry is a binding that is an entity (docs/format/queues.md). It is immutable.
+// tableEntry is a binding that is stored as an entity of its own in the cluster's metadata (docs/format/queues.md). It
+// is immutable.
 type tableEntry struct {
 	source, destination string // ids in hexadecimal
 	key                 string
@@ -34,10 +35,12 @@ type tableEntry struct {
 	exchange   string // the destination's name, unless it is a queue
 	stem       string // stemOf(key)
 
-	named      *storedBinding // only of Exchanges
-	namedBytes int
+	named      *storedBinding // nil unless it is a named binding, of Exchanges
+	namedBytes int            // the size of named as it is stored
 }
 
+// name returns the name of the binding's entity: the source, the destination, the arguments in base64 and the key,
+// separated by spaces. The key comes last because it may contain spaces.
 func (e *tableEntry) name() string {
 	return strings.Join([]string{e.source, e.destination, base64.RawURLEncoding.EncodeToString(e.args), e.key}, " ")
 }
@@ -72,7 +75,7 @@ func decodeEntry(name string, configs []metadata.Config) *tableEntry {
 
 // size is what the entity counts towards metadata.MaxBindingBytes.
 func (e *tableEntry) size() int {
-	fixedBytes := 89
+	fixedBytes := 89 // an allowance for the ids and the other parts of fixed size
 	if e.exchange != "" {
 		fixedBytes += len("exchange")
 	}
@@ -90,7 +93,9 @@ func (e *tableEntry) topicID() (id metadata.UUID) {
 	return id
 }
 
-// stemOf returns a key without wildcards as it is. Of another it returns the words before the first wildcard, and "#".
+// stemOf returns the stem of a binding key, by which the table finds the bindings that may match a message. A key
+// without wildcards is its own stem. The stem of any other is its words before the first wildcard, followed by "#":
+// "a.b.*.c" has the stem "a.b.#".
 func stemOf(key string) string {
 	at := strings.IndexAny(key, "*#")
 	if at < 0 {
@@ -139,7 +144,8 @@ func newBindingTable() bindingTable {
 	}
 }
 
-// set adds an entity, or removes one that has no settings.
+// set adds or replaces the binding of an entity. If the entity has no settings, it was deleted, and set removes the
+// binding.
 func (t *bindingTable) set(name string, configs []metadata.Config) {
 	e := decodeEntry(name, configs)
 	if e == nil {
@@ -166,8 +172,8 @@ func (t *bindingTable) count(e *tableEntry, size int) {
 	}
 }
 
-// hasRoom lets a tenant have as much as it leaves free, so that none can crowd out the others.
-// It counts planned bytes as stored.
+// hasRoom reports whether a tenant may add a binding. A tenant may use only as many bytes as it leaves free, so that
+// none can crowd out the others. planned bytes count as if the tenant had stored them.
 func (t *bindingTable) hasRoom(names tenant.Namespace, planned int) bool {
 	free := metadata.MaxBindingBytes - t.bytes - planned
 	return free >= 0 && (names == "" || t.tenantBytes[names]+planned < free)
@@ -177,7 +183,7 @@ func (t *bindingTable) hasRoom(names tenant.Namespace, planned int) bool {
 func (t *bindingTable) oneOfEachPair(yield func(*tableEntry) bool) {
 	for e, found := t.byDestination.Min(); found && yield(e); {
 		found = false
-		beyond := &tableEntry{destination: e.destination, source: e.source + "\x00"}
+		beyond := &tableEntry{destination: e.destination, source: e.source + "\x00"} // sorts right after this pair's bindings
 		t.byDestination.AscendGreaterOrEqual(beyond, func(next *tableEntry) bool {
 			e = next
 			found = true
@@ -230,7 +236,7 @@ func (t *bindingTable) match(id, kind string, m *queuedef.Envelope) (list []*tab
 		return list
 	}
 	for i, key := range m.Keys {
-		if i > 0 { // or the list would grow with keys times destinations
+		if i > 0 { // drop duplicates, or the list would grow with keys times destinations
 			slices.SortFunc(list, func(a, b *tableEntry) int { return strings.Compare(a.destination, b.destination) })
 			list = slices.CompactFunc(list, func(a, b *tableEntry) bool { return a.destination == b.destination })
 		}

@@ -20,7 +20,8 @@ type bindingIndex struct {
 	exchanges map[string]*boundQueues // by id
 }
 
-// boundQueues are the bindings of one exchange, each list by key and then by topic.
+// boundQueues are the bindings of one exchange: those whose keys have no wildcard, and the others. Each list is sorted
+// by key, and then by topic.
 type boundQueues struct{ literal, wild []bound }
 
 type bound struct {
@@ -32,7 +33,8 @@ func compareBound(a, b bound) int {
 	return cmp.Or(strings.Compare(a.key, b.key), strings.Compare(a.topic.Name, b.topic.Name))
 }
 
-// update takes replica.Topics.All, which replaces its list and every topic that changes.
+// update brings the index up to date with topics, the result of replica.Topics.All. That list, and each topic in it, is
+// replaced whenever it changes, so comparing pointers finds the changes.
 func (x *bindingIndex) update(topics []*replica.Topic) {
 	old := x.topics
 	if len(topics) == len(old) && (len(old) == 0 || &topics[0] == &old[0]) {
@@ -90,7 +92,7 @@ func (x *bindingIndex) set(t *replica.Topic, present bool) {
 	}
 }
 
-// match returns each queue once that has a binding for a key.
+// match returns the queues that have a binding which matches a key, each queue once.
 func (x *bindingIndex) match(exchangeID, kind, key string) (topics []*replica.Topic) {
 	queues := x.exchanges[exchangeID]
 	if queues == nil {
@@ -137,7 +139,9 @@ func (w words) next() (word string, after words) {
 	return word, after
 }
 
-// matchesWords returns only to the latest #, so no pattern takes more than quadratic time.
+// matchesWords reports whether a routing key matches the pattern of a topic exchange, in which * stands for one word
+// and # for any number. After a mismatch it backtracks only to the latest #, so no pattern takes more than quadratic
+// time.
 func matchesWords(pattern, key string) bool {
 	p, k := words{pattern, pattern != ""}, words{key, key != ""}
 	var retryP, retryK words
@@ -160,14 +164,16 @@ func matchesWords(pattern, key string) bool {
 	}
 }
 
-// matchModeOf reads the argument x-match of a binding.
+// matchModeOf reads the argument x-match of a binding. needsAll says that all arguments must match, and not just any.
+// withX says that those whose names begin with "x-" count too.
 func matchModeOf(args amqpwire.Table) (needsAll, withX, valid bool) {
 	v := args.Get("x-match")
 	mode, withX := strings.CutSuffix(string(v.Data), "-with-x")
 	return mode != "any", withX, v.Kind == 0 || v.Kind == amqpwire.KindString && (mode == "all" || mode == "any")
 }
 
-// matchesHeaders takes canonical values. An argument without a value asks only that the header is present.
+// matchesHeaders reports whether the headers of a message match the arguments of a binding. Both must have canonical
+// values. An argument without a value asks only that the header is present.
 func matchesHeaders(args amqpwire.Table, headers map[string]amqpwire.Value) bool {
 	needsAll, withX, _ := matchModeOf(args)
 	for name, want := range args.All {

@@ -30,6 +30,7 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 	inCycle := func(t *replica.Topic) bool {
 		return queuedef.ClosesCycle(route.Deaths, route.Names.Strip(cmp.Or(queuedef.QueueOf(t).Name, t.Name)))
 	}
+	// A dead letter does not return to a queue that it has left, unless a consumer has rejected it since.
 	w.now = slices.DeleteFunc(w.now, inCycle)
 	w.later = slices.DeleteFunc(w.later, inCycle)
 	routed := len(w.now)+len(w.delaying) > 0
@@ -58,7 +59,8 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 	f.sendRound()
 }
 
-// checkTargets finds the failures that last. Otherwise each attempt would give the other queues another copy.
+// checkTargets returns an error if a target is certain to fail, so that no copy is sent. Otherwise each retry would
+// give the other targets another copy.
 func checkTargets(targets []*replica.Topic, record *batch.Record) error {
 	for _, t := range targets {
 		if offline := t.Partitions[forward.PartitionOf(record.Key, len(t.Partitions))].Offline; offline != "" {
@@ -72,7 +74,8 @@ func checkTargets(targets []*replica.Topic, record *batch.Record) error {
 	return nil
 }
 
-// skipReached removes the targets that have their copy. No copy is on its way yet.
+// skipReached removes the targets that already have their copy from an earlier attempt. Call it before any copy is
+// sent.
 func (w *traversal) skipReached(r *queuedef.ReachedTargets) {
 	w.now = slices.DeleteFunc(w.now, func(t *replica.Topic) bool {
 		return r.Has(queue.Target(t.ID))
@@ -98,7 +101,7 @@ func (f *fanOut) copiedTo(target queue.Target) func(int, int64, error) {
 	return func(i int, offset int64, err error) {
 		if err == nil {
 			f.reachedTargets.Add(target)
-		} else if errors.Is(err, replica.ErrUnknownPartition) { // it may have been the only target
+		} else if errors.Is(err, replica.ErrUnknownPartition) { // retry, because it may have been the only target
 			err = errTargetDeleted
 		}
 		f.copied(i, offset, err)

@@ -21,6 +21,8 @@ import (
 // A delayed-message exchange keeps one copy of a message in the delay topic. As in RabbitMQ's plugin, the bindings that
 // the exchange of that name has when the message is due decide where it goes.
 
+// postpone stores the copy of a message for a delayed-message exchange in the delay topic. As in RabbitMQ's plugin, the
+// bindings that the exchange of that name has when the message is due decide where it goes.
 func (f *fanOut) postpone(exchange string) {
 	delayMs := f.waiting.delayMs
 	record := delayedCopy(f.recordFor(queuedef.PlainQueue), exchange, delayMs, f.cluster.Wall())
@@ -52,7 +54,8 @@ func (r *Routes) SendDue(delays metadata.UUID, exchange string, record *batch.Re
 	if errors.Is(err, queuedef.ErrNotFound) {
 		err = nil
 	}
-	// A queue that was bound meanwhile may never take the message, which would hold up all other delayed ones.
+	// A queue that was bound during the delay may be unable to take the message, which would then hold up all other
+	// delayed ones. Such a queue is skipped, and the predicate tells operators so.
 	queues := slices.DeleteFunc(distinct(w.now), func(t *replica.Topic) bool {
 		refusal := queuedef.CheckForLater(t, record)
 		if refusal != nil {
@@ -76,8 +79,9 @@ func (r *Routes) SendDue(delays metadata.UUID, exchange string, record *batch.Re
 	f.sendRound()
 }
 
-// sendOrRetryApart returns a copy that its queue does not take to the delay topic, addressed to that queue. To route
-// the message again would give the other queues another copy with each attempt.
+// sendOrRetryApart sends one copy of a message that is due. If that fails for a reason that may pass, it puts the copy
+// back into the delay topic, addressed to that one queue. Routing the whole message again would give the other queues
+// another copy with each attempt.
 func (f *fanOut) sendOrRetryApart(to forward.Partition, record batch.Record) {
 	retry := func() {
 		probe.Hit(probe.QueueDueRetried)

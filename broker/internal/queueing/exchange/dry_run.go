@@ -18,10 +18,10 @@ import (
 type DryRun struct {
 	r *Routes
 
-	hosts         map[string]string // the names of the new ones, by entity
-	partitions    map[tenant.Namespace]int32
-	bindingBytes  int
-	exchangeBytes int // with those that exist
+	hosts         map[string]string          // the names of the new virtual hosts, by entity
+	partitions    map[tenant.Namespace]int32 // of each tenant's new queues
+	bindingBytes  int                        // of the new bindings
+	exchangeBytes int                        // of the new exchanges and the existing ones
 }
 
 // NewDryRun returns a DryRun without creations. It needs feature level 7, because bindings have other limits below it.

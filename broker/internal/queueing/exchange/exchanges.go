@@ -48,10 +48,12 @@ type storedExchange struct {
 	Modified   int64             `json:"modified"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Bindings   []storedBinding   `json:"bindings,omitempty"` // from below feature level 7, by name
-	// BindingsID is the source of the later bindings. The first of them sets it.
+	// BindingsID is the source id of the named bindings that are entities of their own, as they are from feature level 7.
+	// The first such binding sets it.
 	BindingsID string `json:"bindingsId,omitempty"`
 
-	// Only an exchange of Routes has these. Its queues store their own bindings, and Links are those of exchanges.
+	// Only an exchange of Routes has the next three fields. Links are its bindings to other exchanges that were made below
+	// feature level 7 (see listed_bindings.go).
 	ID      string                `json:"id,omitempty"`
 	Routing Routing               `json:"routing,omitzero"`
 	Links   []topicconfig.Binding `json:"links,omitempty"`
@@ -67,7 +69,7 @@ func decodeExchange(configs []metadata.Config) *storedExchange {
 	return nil
 }
 
-// configs returns none for nil.
+// configs returns the settings of the exchange's entity. For a nil x it returns none, which deletes the entity.
 func (x *storedExchange) configs() []metadata.Config {
 	if x == nil {
 		return nil
@@ -76,7 +78,7 @@ func (x *storedExchange) configs() []metadata.Config {
 	return []metadata.Config{{Key: exchangeSetting, Value: string(value)}}
 }
 
-// public leaves the bindings out.
+// public returns the Exchange that callers see, without its bindings.
 func (x *storedExchange) public(name string) Exchange {
 	return Exchange{Name: name, Attributes: x.Attributes, Created: x.Created, Modified: x.Modified}
 }
@@ -106,7 +108,7 @@ func (e Exchanges) read(sc *host.Scope, name string) (*storedExchange, error) {
 	return e.known(name)
 }
 
-// known is read from this broker's metadata.
+// known is read without catching up: it uses this broker's copy of the metadata.
 func (e Exchanges) known(name string) (*storedExchange, error) {
 	if x := e.ofEitherKind(name); e.owns(x) {
 		return x, nil
@@ -120,8 +122,8 @@ func (e Exchanges) ofEitherKind(name string) *storedExchange {
 	return decodeExchange(configs)
 }
 
-// store atomically replaces an exchange with what change makes of it. nil is none, on both sides. change may be called
-// repeatedly and must not block; its error is returned unchanged.
+// store atomically replaces an exchange with the result of change. change gets nil if the exchange does not exist, and
+// returns nil to delete it. It may be called repeatedly and must not block; its error is returned unchanged.
 func (e Exchanges) store(sc *host.Scope, name string, change func(*storedExchange) (*storedExchange, error)) error {
 	sc, cancel := sc.Child(e.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
@@ -165,8 +167,8 @@ func (e Exchanges) update(sc *host.Scope, name string, change func(*storedExchan
 	})
 }
 
-// Declare creates an exchange, and reports whether it did. If one exists with other attributes, it returns that with
-// ErrConflict.
+// Declare creates an exchange, and reports whether it did. If one exists with other attributes, Declare returns that
+// exchange with ErrConflict.
 func (e Exchanges) Declare(sc *host.Scope, name string, attributes map[string]string) (Exchange, bool, error) {
 	if err := cmp.Or(queuedef.CheckName("exchange", name), queuedef.CheckLabels(attributes)); err != nil {
 		return Exchange{}, false, err
@@ -226,7 +228,7 @@ func (e Exchanges) Delete(sc *host.Scope, name string) error {
 	return err
 }
 
-// List returns by name, and without bindings, the exchanges that begin with prefix.
+// List returns the exchanges whose names begin with prefix, sorted by name and without their bindings.
 func (e Exchanges) List(sc *host.Scope, prefix string) (list []Exchange) {
 	_ = e.cluster.CatchUp(sc) // without the controllers, nothing has changed
 	names, rows := e.stored(prefix)
@@ -244,13 +246,14 @@ const CopiesAtOnce = 256
 // routed is one copy of a published message.
 type routed struct {
 	to      *replica.Topic
-	as      *topicconfig.Queue
+	as      *topicconfig.Queue // the queue settings under which the copy is checked and stored
 	message queuedef.Message
 	err     error
 }
 
-// Publish sends what route returns to the queue of each binding, and returns nil once all copies are durable. If one of
-// the first CopiesAtOnce is invalid, none is sent.
+// Publish calls route for each binding of an exchange, and sends the message that route returns with true to the
+// binding's queue. It returns nil once all copies are durable. If one of the first CopiesAtOnce copies is invalid, none
+// is sent.
 func (e Exchanges) Publish(sc *host.Scope, exchange string, route func(*Binding) (queuedef.Message, bool)) error {
 	x, err := e.read(sc, exchange)
 	if err != nil {

@@ -29,11 +29,11 @@ type VirtualHost struct {
 	Name        string   `json:"name"`
 	Description string   `json:"description,omitempty"`
 	Tags        []string `json:"tags,omitempty"`
-	// QueueType is that of the queues which are declared without one.
+	// QueueType is the type of the queues that are declared without one.
 	QueueType string `json:"queueType,omitempty"`
 }
 
-// Prefix is HostPrefix of its name.
+// Prefix returns the prefix of the names of the host's queues and exchanges; see queuedef.HostPrefix.
 func (v VirtualHost) Prefix() string { return queuedef.HostPrefix(v.Name) }
 
 func (v VirtualHost) encode() string {
@@ -60,14 +60,14 @@ type Hosts struct {
 	names tenant.Namespace
 }
 
-// Hosts returns those of a namespace.
+// Hosts returns the virtual hosts of a namespace.
 func (r *Routes) Hosts(names tenant.Namespace) Hosts { return Hosts{r, names} }
 
 func (h Hosts) entity(name string) string {
 	return h.names.Add(cmp.Or(queuedef.HostPrefix(name), queuedef.DefaultHost))
 }
 
-// decodeHost returns one without a name for an entity that does not exist.
+// decodeHost decodes the settings of an entity. If the entity does not exist, the result has no name.
 func decodeHost(configs []metadata.Config) (v VirtualHost) {
 	if len(configs) > 0 {
 		_ = json.Unmarshal([]byte(configs[0].Value), &v) // Put wrote it
@@ -139,7 +139,7 @@ func errSamePrefix(other string) error {
 	return queuedef.Invalid("the virtual host %q has the same prefix; choose another name", other)
 }
 
-// count leaves out DefaultHost.
+// count returns the number of virtual hosts, without DefaultHost.
 func (h Hosts) count() (n int) {
 	prefix := h.names.Add(queuedef.HostStart)
 	h.r.cluster.Member.Meta.Read(func(s *metadata.State) {
@@ -152,7 +152,8 @@ func (h Hosts) count() (n int) {
 	return n
 }
 
-// checkNew keeps a new virtual host from taking over what exists, which its deletion would destroy.
+// checkNew returns why a virtual host cannot be created, after planned others. It refuses one whose prefix existing
+// queues or exchanges already have, because deleting the host would destroy them.
 func (h Hosts) checkNew(sc *host.Scope, name string, planned int) error {
 	if h.count()+planned >= hostsMax {
 		return replica.Explain(queuedef.ErrLimit, fmt.Sprintf("the limit is %d virtual hosts; delete unused ones", hostsMax))

@@ -22,7 +22,7 @@ const (
 	bindingBytes     = 48
 )
 
-// listEntry names the end that does not store the list.
+// listEntry returns the binding as it appears in a list. The entry names the end that does not store the list.
 func (b *resolvedEdge) listEntry() topicconfig.Binding {
 	if b.queue == nil {
 		return topicconfig.Binding{Exchange: b.exchange, ExchangeID: b.destination, Key: b.key}
@@ -30,6 +30,7 @@ func (b *resolvedEdge) listEntry() topicconfig.Binding {
 	return b.sourceEnd(b.key)
 }
 
+// isListed reports whether the binding is in the list of its queue or its source exchange.
 func (b *resolvedEdge) isListed() bool {
 	if b.queue == nil {
 		return slices.Contains(b.from.Links, b.listEntry())
@@ -46,7 +47,7 @@ func (r *Routes) addToList(sc *host.Scope, b *resolvedEdge) error {
 			return checkBindings(q.Bindings)
 		})
 	}
-	ended := slices.DeleteFunc(b.from.Links, r.stands) // apart, because a change cannot read the metadata
+	ended := slices.DeleteFunc(b.from.Links, r.stands) // found first, because the change below cannot read the metadata
 	return r.exchanges.update(sc, b.sourceName, func(x *storedExchange) error {
 		if slices.Contains(x.Links, added) {
 			return nil
@@ -95,7 +96,8 @@ func (r *Routes) stands(link topicconfig.Binding) bool {
 	return err == nil && x.ID == link.ExchangeID
 }
 
-// sourcesOf returns the exchanges that have links to one. Ids are random, so it need not decode the others.
+// sourcesOf returns the exchanges that have links to the exchange with an id. Ids are random, so it decodes only the
+// exchanges whose stored text contains the id.
 func (r *Routes) sourcesOf(id string) (sources []topicconfig.Binding) {
 	mentions := func(c metadata.Config) bool { return strings.Contains(c.Value, id) }
 	r.cluster.Member.Meta.Read(func(s *metadata.State) {

@@ -50,7 +50,7 @@ func (x *storedExchange) entityName(binding string) string {
 	return (&tableEntry{source: x.BindingsID, destination: byName, key: binding}).name()
 }
 
-// binding returns a copy, or nil.
+// binding returns a copy of the exchange's binding with a name, or nil if there is none.
 func (x *storedExchange) binding(table *metadata.Entities, name string) *storedBinding {
 	if at, listed := x.findListed(name); listed {
 		return new(x.Bindings[at])
@@ -59,7 +59,9 @@ func (x *storedExchange) binding(table *metadata.Entities, name string) *storedB
 	return decodeEntry(entity, table.Get(bindingKind, entity)).named
 }
 
-// setBinding returns the entities that store b, or remove the binding if b is nil. newID is empty below level 7.
+// setBinding returns the entities that store b, or that remove the binding if b is nil. It may change x. newID becomes
+// the exchange's BindingsID if it has none. Below feature level 7 newID is empty, and b goes into the exchange's own
+// list.
 func (x *storedExchange) setBinding(exchange, name string, b *storedBinding, newID string) []*metadatapb.Entity {
 	var entities []*metadatapb.Entity
 	switch at, listed := x.findListed(name); {
@@ -87,7 +89,7 @@ func (x *storedExchange) bindingEntity(exchange, name string, b *storedBinding) 
 	return metadata.NewEntity(bindingKind, x.entityName(name), configs)
 }
 
-// bindings returns those of an exchange, by name. The caller must not change them.
+// bindings returns the named bindings of an exchange, sorted by name. The caller must not change them.
 func (e Exchanges) bindings(x *storedExchange) (list []*storedBinding) {
 	for i := range x.Bindings {
 		list = append(list, &x.Bindings[i])
@@ -104,7 +106,7 @@ func (e Exchanges) bindings(x *storedExchange) (list []*storedBinding) {
 	return list
 }
 
-// DescribeBinding returns nil if the exchange has none of that name.
+// DescribeBinding returns a binding of an exchange, or nil if the exchange has none of that name.
 func (e Exchanges) DescribeBinding(sc *host.Scope, exchange, name string) (*Binding, error) {
 	x, err := e.read(sc, exchange)
 	if err != nil {
@@ -118,8 +120,8 @@ func (e Exchanges) DescribeBinding(sc *host.Scope, exchange, name string) (*Bind
 	return new(b.public()), nil
 }
 
-// bindingChange returns the successor of a binding. nil is none, on either side but not on both. It may be called
-// repeatedly, and must not block.
+// bindingChange returns the new state of a binding. It gets nil if the binding does not exist, and returns nil to
+// remove it, but must not return nil for nil without an error. It may be called repeatedly, and must not block.
 type bindingChange func(*storedBinding) (*storedBinding, error)
 
 // storeBinding changes a binding atomically. The caller has caught up with the controllers.

@@ -58,19 +58,22 @@ type fanOut struct {
 	done      func(error)
 	// copyEnded is Outcomes.Copy, or nil if the broker itself publishes.
 	copyEnded func(metadata.UUID)
-	// retriesApart selects sendOrRetryApart.
+	// retriesApart makes each copy go through sendOrRetryApart, so that it is retried on its own.
 	retriesApart bool
-	// receipts is nil unless the message is a parked dead letter.
+	// reachedTargets is nil unless the message is a parked dead letter, which its queue keeps until all targets have a
+	// copy.
 	reachedTargets *queuedef.ReachedTargets
 
-	left    atomic.Int32 // of this round
+	left    atomic.Int32 // the copies of this round that have no outcome yet
 	failure atomic.Pointer[error]
 }
 
+// copied takes the outcome of one copy. After the last of a round, it begins the next round or calls done. ErrFull
+// counts only if no copy has failed in another way.
 func (f *fanOut) copied(_ int, _ int64, err error) {
 	if errors.Is(err, queuedef.ErrFull) { // it must not hide a failure
 		f.failure.CompareAndSwap(nil, new(queuedef.ErrFull))
-	} else if err != nil && !errors.Is(err, replica.ErrUnknownPartition) { // that copy goes with its queue
+	} else if err != nil && !errors.Is(err, replica.ErrUnknownPartition) { // a deleted queue needs no copy
 		f.failure.Store(new(cluster.Translate(err)))
 	}
 	if f.left.Add(-1) > 0 {
@@ -86,7 +89,7 @@ func (f *fanOut) copied(_ int, _ int64, err error) {
 	}
 }
 
-// sendRound begins a round.
+// sendRound sends up to atOnce of the waiting copies.
 func (f *fanOut) sendRound() {
 	now := f.waiting.now[:min(len(f.waiting.now), f.atOnce)]
 	later := f.waiting.later[:min(len(f.waiting.later), f.atOnce-len(now))]
@@ -102,7 +105,7 @@ func (f *fanOut) sendRound() {
 }
 
 func (f *fanOut) send(id metadata.UUID) {
-	settings := queuedef.PlainQueue // of a queue that was deleted since, as the Forwarder will find
+	settings := queuedef.PlainQueue // if the queue was deleted meanwhile, the Forwarder reports that
 	partitions := 1
 	if t := f.cluster.Topics.ByID(id); t != nil {
 		settings = queuedef.QueueOf(t)

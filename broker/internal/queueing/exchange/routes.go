@@ -52,7 +52,7 @@ type Routes struct {
 	syncing host.Semaphore // held while catching up; guards the next two
 	synced  uint64         // the latest round that has ended
 	syncErr error          // its outcome
-	begun   atomic.Uint64  // rounds
+	begun   atomic.Uint64  // the rounds of catching up that have begun
 
 	mu      host.Mutex // guards the fields below
 	index   bindingIndex
@@ -70,7 +70,8 @@ type Queues interface {
 	SendCopy(sc *host.Scope, t *replica.Topic, q *topicconfig.Queue, m queuedef.Message) error
 	// PlanQueue checks a declaration, and returns the topic that it would create.
 	PlanQueue(sc *host.Scope, name string, set queuedef.Settings) (*admin.TopicSpec, error)
-	// PlanOverflow makes dead the dead letter of a record that a full queue has refused, and returns where it goes.
+	// PlanOverflow turns dead, a copy of the record r that a full queue has refused, into a dead letter, and returns its
+	// route.
 	PlanOverflow(t *replica.Topic, r, dead *batch.Record) *queuedef.DeadLetterRoute
 }
 
@@ -101,7 +102,7 @@ func (r *Routes) ForgetQueue(sc *host.Scope, t *replica.Topic) {
 // Sync makes Route see every declaration and binding that was confirmed before the call (rule 82). Callers that wait
 // together share one request to the controllers.
 func (r *Routes) Sync(sc *host.Scope) error {
-	needed := r.begun.Load() + 1
+	needed := r.begun.Load() + 1 // a round that has already begun may miss a change
 	if err := r.syncing.Acquire(sc, 1); err != nil {
 		return err
 	}
@@ -113,7 +114,8 @@ func (r *Routes) Sync(sc *host.Scope) error {
 	return r.syncErr
 }
 
-// Declare creates an exchange, and reports whether it did. One with another Routing is returned with ErrConflict.
+// Declare creates an exchange, and reports whether it did. If it exists with another Routing, Declare returns that
+// Routing with ErrConflict.
 func (r *Routes) Declare(sc *host.Scope, name string, want Routing) (found Routing, created bool, _ error) {
 	if err := cmp.Or(queuedef.CheckName("exchange", name), r.checkRouting(want)); err != nil {
 		return found, false, err
@@ -158,7 +160,8 @@ func (r *Routes) Describe(sc *host.Scope, name string) (Routing, error) {
 	return x.Routing, nil
 }
 
-// Delete removes an exchange, which ends its bindings. With ifUnused, one that has any is ErrConflict.
+// Delete removes an exchange, which ends its bindings. If ifUnused is set and the exchange has bindings, Delete fails
+// with ErrConflict.
 func (r *Routes) Delete(sc *host.Scope, name string, ifUnused bool) error {
 	seen, err := r.exchanges.read(sc, name)
 	if err != nil {
@@ -184,8 +187,8 @@ func (r *Routes) Delete(sc *host.Scope, name string, ifUnused bool) error {
 	return err
 }
 
-// deleteAbandoned deletes the auto-delete exchanges that have lost their last binding with those removed. After a
-// failure an exchange simply stays, as it would if another client had just bound it.
+// deleteAbandoned deletes the auto-delete exchanges that have no binding left now that the bindings in removed are
+// gone. After a failure an exchange simply stays, as it would if another client had just bound it.
 func (r *Routes) deleteAbandoned(sc *host.Scope, removed []topicconfig.Binding) {
 	tried := map[string]bool{}
 	for _, b := range removed {

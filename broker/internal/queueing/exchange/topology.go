@@ -13,9 +13,9 @@ import (
 // Edge is a binding of either kind of exchange.
 type Edge struct {
 	Exchange, Destination string
-	ToExchange            bool // the destination is no queue
+	ToExchange            bool // the destination is an exchange, and not a queue
 	Key                   string
-	Name                  string // of a Binding
+	Name                  string // only a binding of Exchanges has one
 	Args                  amqpwire.Table
 }
 

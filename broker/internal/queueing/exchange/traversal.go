@@ -32,7 +32,8 @@ func (t Targets) Len() int { return len(t.now) + len(t.later) }
 func (t Targets) ReachQueue() bool { return len(t.now) > 0 }
 
 // Route checks a client's message, and returns the queues that an exchange routes it to. Call Sync after the message
-// has arrived, and before this. The exchange "" has the queues in names that RoutingKeys returns.
+// has arrived, and before Route. The default exchange, "", routes to the queues of the namespace names that the
+// message's RoutingKeys name.
 func (r *Routes) Route(names tenant.Namespace, exchange string, m *queuedef.Message) (Targets, error) {
 	if err := queuedef.CheckMessage(queuedef.PlainQueue, m); err != nil {
 		return Targets{}, err
@@ -57,7 +58,7 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *queuedef.Mess
 	return w.targets(&batch.Record{Key: m.Key, Value: m.Body, Headers: m.Headers})
 }
 
-// checkLargeBody refuses a message before some of its queues have stored it.
+// checkLargeBody refuses a body that is too large for any of the queues, so that none of them stores a copy.
 func (r *Routes) checkLargeBody(queues []*replica.Topic, size int) error {
 	for _, t := range queues {
 		q := queuedef.QueueOf(t)
@@ -77,15 +78,15 @@ func RoutingKeys(m *queuedef.Message) []string { return queuedef.EnvelopeOf(m.Ke
 type traversal struct {
 	r        *Routes
 	m        *queuedef.Envelope
-	byClient bool // it is no dead letter, and has not waited for a delay
+	byClient bool // a client publishes it now: it is neither a dead letter nor due after a delay
 
-	pending  []hop
-	now      []*replica.Topic
+	pending  []hop            // the exchanges that are left to visit
+	now      []*replica.Topic // the queues that get a copy at once
 	delaying []string         // the exchanges at which the message waits
-	later    []*replica.Topic // what those would route it to now
+	later    []*replica.Topic // the queues that those exchanges would route it to now; only for checks
 }
 
-// hop is the arrival of a message at an exchange.
+// hop is the arrival of a message at an exchange. delayed says that its path leads through an exchange that delays it.
 type hop struct {
 	name    string
 	x       *storedExchange
@@ -125,7 +126,7 @@ func (w *traversal) run(names tenant.Namespace, exchange string) error {
 	return nil
 }
 
-// addNamed is the default exchange.
+// addNamed routes as the default exchange does: to the queues whose names are the message's routing keys.
 func (w *traversal) addNamed(names tenant.Namespace) error {
 	topics := w.r.cluster.Topics
 	for _, key := range w.m.Keys {
@@ -167,7 +168,7 @@ func (w *traversal) follow(h hop) error {
 	return err
 }
 
-// destinations returns those of an exchange's bindings that match a message.
+// destinations returns the queues and the exchanges to which the bindings of x route a message.
 func (r *Routes) destinations(
 	x *storedExchange, m *queuedef.Envelope,
 ) (queues []*replica.Topic, links []topicconfig.Binding, _ error) {
@@ -204,6 +205,7 @@ func (w *traversal) targets(record *batch.Record) (Targets, error) {
 	}
 	targets.later = w.delaying
 	targets.delayMs = w.m.Delay()
+	// This copy has every header that the real ones can get, so it bounds their size.
 	largest := delayedCopy(w.r.cluster.RecordOf(queuedef.PlainQueue, &queuedef.Message{
 		Key: record.Key, Body: record.Value, Headers: record.Headers, TTL: queuedef.TTLMax,
 	}), w.delaying[0], targets.delayMs, w.r.cluster.Wall())
