@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// surveyTimeout is how long one count may read messages that it has not seen. The next count continues there.
+	// surveyTimeout is how long one count may spend on a survey, which reads the messages that no receive has reached. The
+	// next count continues where it stopped.
 	surveyTimeout = time.Second
-	// surveySlice is how long it keeps receives waiting at a time.
+	// surveySlice is how long a survey may keep receives waiting at a time.
 	surveySlice = 50 * time.Millisecond
 )
 
@@ -54,10 +55,12 @@ func (c *leaderCall) count(
 	}); err != nil {
 		return stats, err
 	}
+	// The state knows nothing of the offsets from next on. They count as visible, except for the gaps in the log.
 	stats.Visible += end - next
 	for _, g := range c.cluster.Topics.Gaps(c.t.ID, c.first.Index) {
 		stats.Visible -= max(0, min(g.To, end)-max(g.From, next))
 	}
+	// All messages of a FIFO queue have the same delay, so the delayed ones are those that arrived within that time.
 	if mayDelay && s.FIFO && s.settings.Delay > 0 {
 		delayed := min(c.countSince(sc, c.cluster.Wall()-s.settings.Delay, end), stats.Visible)
 		stats.Visible -= delayed

@@ -17,7 +17,9 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// planDeadRoute adds the death of r to its copy, and addresses that.
+// planDeadRoute prepares a dead letter for its queue's dead-letter exchange, and returns its route. r is the original
+// record. planDeadRoute changes copied: it sets the routing key and the exchange, and adds this death to the history in
+// the headers (RabbitMQ's x-death).
 func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now int64) *queuedef.DeadLetterRoute {
 	settings := p.settings.DeadRoute
 	names := p.names + tenant.Namespace(settings.HostPrefix)
@@ -46,6 +48,7 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 	if settings.ReplaceKey {
 		route.Key = settings.Key
 	}
+	// The configured routing key replaces all of the message's keys, so those in CC and BCC are removed too.
 	if settings.ReplaceKey && len(m.Keys) > 1 {
 		copied.Headers = queuedef.WithTypedHeaders(copied.Headers,
 			m.Typed.Without(queuedef.HeaderCC).Without(queuedef.HeaderBCC))
@@ -60,13 +63,14 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 	return route
 }
 
-// PlanOverflow makes dead the dead letter of a record that a full queue has refused, and returns where it goes. It
-// needs only the queue's settings, so this broker need not lead the queue.
+// PlanOverflow is for a record r that a full queue has refused. It turns dead, the caller's copy of r, into a dead
+// letter, and returns its route. It needs only the queue's settings, so this broker need not lead the queue.
 func (l *Leader) PlanOverflow(t *replica.Topic, r, dead *batch.Record) *queuedef.DeadLetterRoute {
 	return planDeadRoute(l.policyOf(t, ""), r, dead, queue.Overflowed, l.cluster.Wall())
 }
 
-// endParkedMove finishes a parked dead letter, or leaves it for the next round.
+// endParkedMove records the outcome of moving a parked dead letter, which is one that its queue keeps until all targets
+// have a copy. Success finishes it. After a failure it waits for the next round of retries.
 func endParkedMove(pq *partitionQueue, m *move, err error) {
 	reached := m.route.ReachedTargets.List()
 	if err == nil {
@@ -125,8 +129,9 @@ func (pq *partitionQueue) findGroupTopic(sc *host.Scope, name string) (t *replic
 	return t, nil
 }
 
-// moveDeadLetters returns nil once a queue has no rejected or expired message left to pass on (rule 88). Parked
-// ones get a last attempt. As in RabbitMQ, those that are refused then do not keep the queue from being deleted.
+// moveDeadLetters prepares a queue for its deletion: it returns nil once the queue has no rejected or expired message
+// left to pass on (rule 88). Parked dead letters, which wait for a full or missing target, get a last attempt. As in
+// RabbitMQ, those that are refused again do not keep the queue from being deleted.
 func (l *Leader) moveDeadLetters(sc *host.Scope, t *replica.Topic, p *replica.Partition) error {
 	if start, end, err := p.Bounds(); err != nil || start == end {
 		return err
@@ -147,7 +152,9 @@ func (l *Leader) moveDeadLetters(sc *host.Scope, t *replica.Topic, p *replica.Pa
 	return pq.locked(func() error {
 		at, found := pq.state.NextExhausted(s.MaxCount)
 		_, rejected := pq.state.NextExhausted(queue.Rejected)
-		_, _, waiting := pq.state.Count() // as an expired message is, between the attempts to move it
+		_, _, waiting := pq.state.Count() // an expired message counts as delayed between the attempts to move it
+		// Dead letters are left if a message was rejected, has used up its deliveries, waits for another attempt to move, or
+		// is moving. After a failed move, any hidden message may be one that waits for its retry.
 		if rejected || found && at <= l.cluster.Wall() || waiting > 0 || pq.state.Moving() > 0 ||
 			pq.moveFailed && pq.state.HasHidden() {
 			return errDeadLettersLeft

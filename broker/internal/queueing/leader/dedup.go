@@ -19,9 +19,9 @@ import (
 const (
 	// dedupBytes estimates the heap of one id.
 	dedupBytes = 88
-	// dedupIDsGranted is how many ids a partition may have whatever the memory.
+	// dedupIDsGranted is how many ids a partition may have even if memory is short.
 	dedupIDsGranted = 256
-	// appending is the offset of an id whose message is not durable yet.
+	// appending stands in for the offset of an id whose message is not durable yet.
 	appending = -1
 )
 
@@ -44,17 +44,18 @@ type dedupTable struct {
 	leader    *Leader
 	cluster   *cluster.Client
 	partition *replica.Partition
-	memory    clientmem.Share // of its queue
+	memory    clientmem.Share // the queue's share of the broker's memory
 
 	mu      host.Mutex // guards the fields below
 	changed host.Cond
-	loaded  bool
-	err     error // why it has ended
-	offsets map[dedupID]int64
-	ages    []dedupAge // of the durable ids, oldest first
-	charged int
+	loaded  bool              // the ids in the log have been read
+	err     error             // why it has ended
+	offsets map[dedupID]int64 // where each id's message is, or appending
+	ages    []dedupAge        // of the durable ids, oldest first
+	charged int               // the bytes that the table has added to memory
 }
 
+// dedupAge says when a message with an id was stored (in Unix milliseconds), and at which offset.
 type dedupAge struct {
 	id         dedupID
 	at, offset int64
@@ -112,6 +113,7 @@ func (d *dedupTable) load(sc *host.Scope, t *replica.Topic) error {
 	return nil
 }
 
+// remember adds the ids of records that load has read from the log.
 func (d *dedupTable) remember(records []batch.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,7 +124,8 @@ func (d *dedupTable) remember(records []batch.Record) {
 			continue
 		}
 		id := dedupIDOf(r)
-		if r.Timestamp > now-queuedef.DedupWindow.Milliseconds() { // after a purge an id comes again
+		// An id may appear twice in the window if a purge came between. The later record then replaces the earlier.
+		if r.Timestamp > now-queuedef.DedupWindow.Milliseconds() {
 			d.offsets[id] = r.Offset
 			d.ages = append(d.ages, dedupAge{id, min(r.Timestamp, now), r.Offset})
 		}
@@ -155,13 +158,14 @@ func (d *dedupTable) announce() {
 func (d *dedupTable) expire() {
 	for since := d.cluster.Wall() - queuedef.DedupWindow.Milliseconds(); len(d.ages) > 0 &&
 		d.ages[0].at < since; d.ages = d.ages[1:] {
-		if oldest := d.ages[0]; d.offsets[oldest.id] == oldest.offset {
+		if oldest := d.ages[0]; d.offsets[oldest.id] == oldest.offset { // otherwise the id was stored again since
 			delete(d.offsets, oldest.id)
 		}
 	}
 }
 
-// review ends a table that is empty, or whose partition has closed, and reports whether it has ended.
+// review ends the table if it is empty or its partition has closed, and reports whether the table has ended. closed is
+// the partition's error, or nil while that is open.
 func (d *dedupTable) review(closed error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -207,11 +211,13 @@ func (d *dedupTable) send(sc *host.Scope, records []batch.Record) ([]queuedef.Se
 	return sent, err
 }
 
-// Only a duplicate needs to know of purges, so other sends do not wait for the queue's state.
+// purgeUnknown tells reserve that the caller has not looked up the offset of the latest purge. Only a duplicate needs
+// that offset, so other sends do not wait for the queue's state to load.
 const purgeUnknown = -1
 
 var errPurgeUnknown = errors.New("the original of a duplicate may have been purged")
 
+// reserveUnlessPurged is reserve with the offset of the latest purge, which it reads from the queue's state.
 func (d *dedupTable) reserveUnlessPurged(sc *host.Scope, ids []dedupID) ([]queuedef.Sent, error) {
 	pq := d.leader.partitionQueue(d.partition, "", true)
 	purged := int64(0)
@@ -227,7 +233,9 @@ func (d *dedupTable) reserveUnlessPurged(sc *host.Scope, ids []dedupID) ([]queue
 	return d.reserve(sc, ids, purged)
 }
 
-// reserve marks the new ids as appending. It first waits for other requests that are appending any of them (rule 29).
+// reserve marks the new ids as appending, and returns for each id whether it is a duplicate. It first waits for other
+// requests that are appending any of the ids (rule 29). An id whose message lies below the offset purged was removed by
+// a purge, and counts as new. If purged is purgeUnknown, any known id fails the call with errPurgeUnknown.
 func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID, purged int64) ([]queuedef.Sent, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -266,8 +274,9 @@ func (d *dedupTable) reserve(sc *host.Scope, ids []dedupID, purged int64) ([]que
 	return sent, nil
 }
 
-// hasRoom reports whether so many more ids fit. Busy queues leave a quarter of the memory to leases. Quiet ones may use
-// most of that too, or another queue's leases would stop them. d.mu is held.
+// hasRoom reports whether that many more ids fit the memory. A busy table must leave 1/4 of the memory free for leases.
+// A quiet one, which uses at most 1/64 of it, must leave only 1/32, because otherwise another queue's leases could stop
+// its sends. d.mu is held.
 func (d *dedupTable) hasRoom(ids int) bool {
 	const busyLeaves, quietLeaves, quietPart = 4, 32, 64
 	bytes := int64(ids * dedupBytes)
@@ -307,7 +316,7 @@ func (d *dedupTable) append(sc *host.Scope, records []batch.Record) (base int64,
 	case callsite.Refused, callsite.RequestLost:
 		return -1, replica.Explain(replica.ErrTimeout, "injected fault: nothing was appended")
 	case callsite.SlowRequest, callsite.SlowResponse:
-		_ = d.cluster.Host.Sleep(sc, fault.Delay) // as for room in the WAL; the append finds an ended scope
+		_ = d.cluster.Host.Sleep(sc, fault.Delay) // like a wait for room in the WAL; the append notices if sc has ended
 	default:
 	}
 	b, err := batch.Build(batch.Plain(), records...)

@@ -14,13 +14,15 @@ import (
 )
 
 const (
-	// settlementDelay lets the settlements that nobody waits for share a write.
+	// settlementDelay is how long the write of a settlement may wait if no client waits for it, so that more can share
+	// that write.
 	settlementDelay = 100 * time.Millisecond
-	// reportPatience is after how long a missing report counts as a stall. A dead broker is fenced by then.
+	// reportPatience is how long a holder may take to report its messages to a new leader before that counts as a stall. A
+	// dead broker is fenced by then.
 	reportPatience = 30 * time.Second
 	// distributorRetry spaces the rounds of a distributor after a failure.
 	distributorRetry = 250 * time.Millisecond
-	// arrivalsMax is how many of the latest appends a partition queue knows the time of.
+	// arrivalsMax is for how many of the latest appends a partition queue remembers the time of arrival.
 	arrivalsMax = 64
 )
 
@@ -49,14 +51,16 @@ func (pq *partitionQueue) arrivalOf(offset int64) int64 {
 	return pq.arrivals[i].at
 }
 
-// distribute shares out the deliverable records, and calls their holders. It returns queue.Scan.WakeAt.
+// distribute counts the deliverable records, divides them into shares for the holders, and wakes the holders that have
+// got a new share. It returns queue.Scan.WakeAt.
 func (pq *partitionQueue) distribute(sc *host.Scope, p *policy) (wakeAt int64, _ error) {
 	demand := pq.demand()
-	if demand.Credit == demand.Dealt {
+	if demand.Credit == demand.Dealt { // no holder has credit beyond its share
 		return 0, nil
 	}
 	s := &search{policy: p, mode: queue.Look, max: 1, maxBytes: math.MaxInt, counts: true}
 	s.until = pq.cluster.Now().Add(queuerpc.SearchTimeout)
+	// A single holder only needs to learn that there is a record. Several need a count, to divide it fairly.
 	if demand.Holders > 1 {
 		s.max = min(demand.Credit, queuedef.BatchMax)
 	}
@@ -87,9 +91,9 @@ type distributor struct{ queue *partitionQueue }
 func (d distributor) run(sc *host.Scope, parker host.Parker) {
 	pq := d.queue
 	stopWatch := pq.partition.Watch(parker)
-	selective := false
+	selective := false // the watch is a Selector's, which may ignore the records that the group's filter rejects
 	defer func() { stopWatch() }()
-	pq.evictWhere(pq.cluster.EpochHasEnded) // the broker's watch skips a partition queue that is loading
+	pq.evictWhere(pq.cluster.EpochHasEnded) // the broker's watch for ended brokers skips a queue that is loading
 	for began := pq.cluster.Now(); sc.Err() == nil; {
 		_, end, err := pq.partition.Bounds()
 		t := pq.cluster.Topics.ByID(pq.partition.TopicID())
@@ -111,15 +115,16 @@ func (d distributor) run(sc *host.Scope, parker host.Parker) {
 		} else if pq.cluster.Now().Sub(began) >= reportPatience {
 			pq.noteStall("waits for a broker to report the messages that its consumers hold")
 		}
-		if selective { // to pass the records of others before retention deletes them
+		// Records that the filter rejects may wake nobody. A round each minute passes them before retention deletes them.
+		if selective {
 			pause = min(cmp.Or(pause, time.Minute), time.Minute)
 		}
 		_ = parker.Park(sc, d.nextRound(pause)) // the loop tests every reason
 	}
 }
 
-// beginRound takes back uncollected shares, and stores the settlements that are due. known says that every holder has
-// reported what it holds. Unless more is true, the distributor must end.
+// beginRound takes back uncollected shares, and starts the write of the settlements that are due. It returns the
+// group's filter. known says that every holder has reported what it holds. If more is false, the distributor must end.
 func (d distributor) beginRound(logEnd int64) (_ queuedef.Matcher, known, more bool) {
 	pq := d.queue
 	pq.mu.Lock()
@@ -141,8 +146,8 @@ func (d distributor) beginRound(logEnd int64) (_ queuedef.Matcher, known, more b
 	return pq.match, pq.state.Holds.Known(), true
 }
 
-// distributeRound shares out what is deliverable now. It returns how long it will take until a delay or a lease ends,
-// or 0 if none is running.
+// distributeRound shares out what is deliverable now. It returns the longest pause before the next round: until a delay
+// or a lease ends, or until the retry after a failure. 0 means that time alone changes nothing.
 func (d distributor) distributeRound(sc *host.Scope, t *replica.Topic, match queuedef.Matcher) time.Duration {
 	pq := d.queue
 	p := pq.leader.policyOf(t, pq.group)
@@ -156,9 +161,12 @@ func (d distributor) distributeRound(sc *host.Scope, t *replica.Topic, match que
 	return 0
 }
 
+// nextRound returns when the next round must begin even if nothing wakes the distributor, or 0 for never. That is after
+// pause (0 for none), or when the write of the settlements is due, whichever is first.
 func (d distributor) nextRound(pause time.Duration) (at host.Time) {
 	pq := d.queue
 	pq.do(func() {
+		// beginRound must run in time to take back an uncollected share, or the room of a holder that sends no credit.
 		if demand := pq.state.Holds.Demand(); demand.Dealt > 0 || demand.Credit == 0 && demand.Room > 0 {
 			pause = min(cmp.Or(pause, queuerpc.CollectTimeout), queuerpc.CollectTimeout)
 		}

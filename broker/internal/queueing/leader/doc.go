@@ -2,6 +2,9 @@
 // stores that decision before it replies. It does not check a client's rights, and it leaves the rules of delivery to
 // queue.Dispatcher.
 //
+// A declared queue is a topic that was created as a queue, and a plain topic is an ordinary Kafka topic. To accept a
+// message is to acknowledge it. A message is finished once it will never be delivered again, for whatever reason.
+//
 // # Requests
 //
 // [Leader.Serve] performs the operations of package queuerpc (requests.go). Each works on a partition queue, which is
@@ -16,7 +19,7 @@
 // # Work without a request
 //
 // Maintenance visits a partition when a message expires or runs out of deliveries, and trims and unloads idle queues
-// (maintenance.go). Dead letters, and delayed messages that are too many to list, move to another topic (moves.go), if
+// (maintenance.go). Dead letters, and delayed messages that are too many to track, move to another topic (moves.go), if
 // need be through [Exchanges]. The same visits delete temporary queues (lifetime.go), resume [MoveTasks], and check the
 // half messages of [Transactions].
 //

@@ -15,6 +15,12 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// This file is the leader's side of the protocol with holders. A holder is a broker that holds messages of a partition
+// for its connected consumers, without a lease. It calls the leader with syncs. A sync carries settlements
+// (acknowledgements, releases and rejections) and credit (how many messages the consumers can take), and the reply
+// brings messages. A report is a sync that lists everything the holder has. A holder sends one at first, after a failed
+// sync, and to a new leader.
+
 // sync applies a holder's settlements, notes its credit, and returns the messages that it may hold (rules 91 to 93).
 func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncReply, _ error) {
 	if err := c.cluster.Require(cluster.Holds); err != nil {
@@ -22,7 +28,9 @@ func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncRe
 	}
 	r := op.Hold
 	s := c.newSearch(queue.Hold, queuerpc.Receive{Size: op.Size})
-	if r.Report && c.cluster.EpochHasEnded(r.Holder) { // so a registered holder that is not live has ended
+	// Only a live broker may register. So if a registered holder's broker is not live, it has ended, and is not merely too
+	// new for this broker's metadata.
+	if r.Report && c.cluster.EpochHasEnded(r.Holder) {
 		return out, replica.Explain(forward.ErrUnavailable, "the consumer's broker is not live")
 	}
 	pq := c.leader.partitionQueue(c.first, c.target.Group, true, r.Holder)
@@ -42,7 +50,7 @@ func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncRe
 	}); err != nil {
 		return out, err
 	}
-	if r.Report { // its broker may have been fenced since the check above
+	if r.Report { // the holder's broker may have been fenced since the check above
 		pq.evictWhere(c.cluster.EpochHasEnded)
 	}
 	if r.Leave && out.Hold.Verdict == queue.Synced {
@@ -54,6 +62,7 @@ func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncRe
 		out.Received = s.reply()
 		out.Hold.Searched = err == nil && s.withheld == 0
 	}
+	// Any outcome but Accept may leave a dead letter, or put a message back at the head of the queue.
 	returned := func(s queue.Settlement) bool { return s.Outcome != queue.Accept }
 	if slices.ContainsFunc(r.Settlements, returned) {
 		pq.scheduleDeadLetters(s.policy, 0)
@@ -62,7 +71,7 @@ func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncRe
 		pq.scheduleNewHead(s.policy)
 	}
 	if !c.cluster.Storage.CanServeReads() {
-		return out, replica.ErrNotLeader // the holder's report undoes what it has not received
+		return out, replica.ErrNotLeader // the holder's next report frees the messages that it has not received
 	}
 	if len(s.found) > 0 || errors.Is(err, errSlow) {
 		return out, nil
@@ -70,7 +79,8 @@ func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncRe
 	return out, err
 }
 
-// intactBelow returns the offset from which the log may have other records than the holder has seen (rule 77).
+// intactBelow returns the offset below which the log still has the records that the holder has seen. If recovery has
+// dropped the log's tail, a later leader epoch has given those offsets to other records (rule 77).
 func (c *leaderCall) intactBelow(r *queuerpc.HoldRequest, end int64) int64 {
 	if r.Report {
 		for _, e := range c.first.LatestEpochs(delivery.QueueEpochsMax) {
@@ -82,20 +92,22 @@ func (c *leaderCall) intactBelow(r *queuerpc.HoldRequest, end int64) int64 {
 	return end
 }
 
-// applySync applies a sync to the state. If the holder may be given records, it sets s.holder. pq.mu is held.
+// applySync applies a sync to the state, and fills in out. If the holder may be given records, it sets s.holder. intact
+// is the result of intactBelow, and end is the log's end. pq.mu is held.
 func (pq *partitionQueue) applySync(r *queuerpc.HoldRequest, s *search, intact, end int64, out *queuerpc.HoldResponse) {
 	holds := &pq.state.Holds
 	wasKnown := holds.Known()
 	isNew := holds.Find(r.Holder) == nil
+	// The records that have arrived so far are judged by the room that consumers had before this sync.
 	if wasKnown {
 		pq.state.Reserve(end, pq.cluster.Wall())
 	}
 	out.StateEpoch = pq.writer.StateEpoch()
 	out.Stored = pq.writes.stored
 	switch {
-	case r.StateEpoch != out.StateEpoch:
+	case r.StateEpoch != out.StateEpoch: // the state was loaded since the holder's last sync
 		out.Verdict = queue.ReportNeeded
-	case r.End() > intact:
+	case r.End() > intact: // the holder names records that the log has lost
 		out.Verdict = queue.HoldsLost
 		pq.evict(r.Holder, end)
 	default:
@@ -121,17 +133,21 @@ func (pq *partitionQueue) applySync(r *queuerpc.HoldRequest, s *search, intact, 
 	if holds.Known() {
 		pq.state.Reserve(end, pq.cluster.Wall())
 	}
+	// A holder gets records only once its registration is durable, because the next leader must know to wait for its
+	// report. It is woken when that write is stored.
 	if h.Registration > pq.writes.stored {
 		h.Awaited = h.Registration
 	} else if holds.Known() {
 		s.holder = h
 		s.sequence = r.Sequence
 	}
+	// Other tasks must look again after a report, after a settlement that may make a record deliverable (an acceptance
+	// does so only in a FIFO queue or at a limit), and if another holder has credit.
 	frees := func(x queue.Settlement) bool { return x.Outcome != queue.Accept || s.FIFO || pq.limited }
 	if r.Report || slices.ContainsFunc(r.Settlements, frees) || holds.Demand().Holders > min(r.Demand.Credit, 1) {
 		pq.announce()
 	}
-	if !wasKnown && holds.Known() {
+	if !wasKnown && holds.Known() { // this was the last missing report, so deliveries can begin
 		pq.cluster.Wakeups.Send(pq.state.Holders...)
 	}
 	pq.charge()
@@ -146,6 +162,7 @@ func (pq *partitionQueue) storeSettlements(h *queue.Holding, r *queuerpc.HoldReq
 			pq.distributor.Unpark()
 		}
 	}
+	// A client waits for these settlements, so their write begins without the delay.
 	if r.Flush && h.Settled > pq.writes.stored {
 		h.Awaited = cmp.Or(h.Awaited, h.Settled)
 		if h.Settled > pq.writes.begun {
@@ -200,7 +217,8 @@ func (pq *partitionQueue) demand() (demand queue.Demand) {
 	return demand
 }
 
-// collect gives a holder its share, or all that it has credit for if no other waits.
+// collect fills s with the records for a holder: its share, or as many as it has credit for if no other holder waits.
+// It adds one for each of the request's gets, which fetch a single message without a consumer.
 func (pq *partitionQueue) collect(sc *host.Scope, r *queuerpc.HoldRequest, s *search) (err error) {
 	share := 0
 	pq.do(func() {
@@ -212,7 +230,8 @@ func (pq *partitionQueue) collect(sc *host.Scope, r *queuerpc.HoldRequest, s *se
 	if share > 0 && pq.demand().Holders > 1 {
 		_, err = pq.distribute(sc, s.policy)
 		pq.do(func() { share = s.holder.Dealt() })
-		// Its share may have lapsed while it waited for memory, and so may the next one's.
+		// The holder has waited for the memory of a large message. Its share may have lapsed meanwhile, as may that of the
+		// next holder, so it gets at least that message.
 		if s.sizeMax > queuedef.OrdinaryBytesMax {
 			share = max(share, 1)
 		}
@@ -227,7 +246,9 @@ func (pq *partitionQueue) collect(sc *host.Scope, r *queuerpc.HoldRequest, s *se
 	pq.do(func() {
 		outranks := pq.state.Holds.Demand().Outranked > 0
 		s.holder.Collected(max(0, len(s.found)-r.Gets), pq.cluster.Wall())
-		if (len(s.found) == 0 || outranks) && pq.distributor != nil { // otherwise the holder comes again
+		// A holder that got messages syncs again by itself. The distributor is needed only if it got none, or if consumers of
+		// a lower priority are waiting.
+		if (len(s.found) == 0 || outranks) && pq.distributor != nil {
 			pq.distributor.Unpark()
 		}
 	})

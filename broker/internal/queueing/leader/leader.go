@@ -34,7 +34,8 @@ type Deps struct {
 
 // Exchanges takes the messages that leave a partition for other queues. exchange.Routes implements it.
 type Exchanges interface {
-	// Sync makes the next two methods see every binding that was confirmed before. They take its error as synced.
+	// Sync makes the next two methods see every binding that was confirmed before. The caller passes its error to them as
+	// the argument synced.
 	Sync(sc *host.Scope) error
 	// SendDeadLetter routes a dead letter through its queue's dead-letter exchange.
 	SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.Record, synced error, done func(error))
@@ -77,8 +78,8 @@ type Leader struct {
 	loaded   map[queueKey]*partitionQueue
 	dedups   map[*replica.Partition]*dedupTable
 	usages   map[*replica.Partition]*usage
-	sweeping bool
-	due      []*replica.Partition // waiting for a visit; the last is served first
+	sweeping bool                 // the task that trims and unloads is running
+	due      []*replica.Partition // waiting for a maintenance visit; the last is served first
 	workers  int                  // tasks that visit them
 }
 
@@ -120,7 +121,8 @@ func comparePartitions(a, b *replica.Partition) int {
 }
 
 // partitionQueue returns the partition queue of a group, and starts to load it if there is none. used says that a
-// client needs it, which keeps it in memory for a while. A load also registers holders, which saves them a write.
+// client needs it, which keeps it in memory for a while. If it starts a load, that also registers holders, which then
+// need no write of their own.
 func (l *Leader) partitionQueue(
 	p *replica.Partition, group string, used bool, holders ...queue.Holder,
 ) *partitionQueue {

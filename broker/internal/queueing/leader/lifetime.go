@@ -21,9 +21,9 @@ const lifetimeCheck = 5 * time.Second
 type usage struct {
 	consumers  map[int64]registration
 	expiresAt  host.Time // no registration ends earlier
-	usedAt     host.Time
+	usedAt     host.Time // when a client last used the queue
 	completeAt host.Time // until then, consumers that an earlier leader knew may be missing
-	consumed   bool
+	consumed   bool      // the queue has had a consumer
 	deleting   bool
 }
 
@@ -59,6 +59,8 @@ func (u *usage) expire(now host.Time) (exclusive int) {
 	return exclusive
 }
 
+// apply records a use of the queue. It fails if the queue is being deleted, or if a consumer conflicts with an
+// exclusive one.
 func (u *usage) apply(use queuedef.Use, now host.Time) error {
 	if u.deleting {
 		return replica.Explain(queuedef.ErrNotFound, "the queue is being deleted")
@@ -71,6 +73,7 @@ func (u *usage) apply(use queuedef.Use, now host.Time) error {
 	_, known := u.consumers[use.Consumer]
 	delete(u.consumers, use.Consumer) // a request may be repeated
 	registers := use.Action == queuedef.Subscribe || use.Action == queuedef.Renew
+	// The renewal of a known consumer needs no check. A renewal that a new leader does not know is a new subscription.
 	if use.Action != queuedef.Renew || !known {
 		exclusive := u.expire(now)
 		if registers && (exclusive > 0 || use.Exclusive && len(u.consumers) > 0) {
@@ -84,7 +87,8 @@ func (u *usage) apply(use queuedef.Use, now host.Time) error {
 	return nil
 }
 
-// endsAt returns when a queue is to be deleted unless it is used before, or 0.
+// endsAt returns when the queue is to be deleted unless it is used before then, or 0 for never. While the queue has
+// consumers, each call also counts as a use.
 func (u *usage) endsAt(life queuedef.Lifetime, now host.Time) host.Time {
 	u.expire(now)
 	switch {
@@ -122,7 +126,8 @@ func (c *leaderCall) use(sc *host.Scope, use queuedef.Use) (consumers int, err e
 	})
 	switch q := queuedef.QueueOf(c.t); {
 	case err != nil || !dependsOnUse(q.Lifetime):
-	// So that the next leader waits for the consumer, but not for ever.
+	// The first consumer is recorded in the metadata. The next leader then waits for consumers to renew, and deletes an
+	// auto-delete queue if none does.
 	case use.Action == queuedef.Subscribe && !q.Consumed:
 		err = c.cluster.Rewrite(sc, c.t, func(q *topicconfig.Queue) error {
 			q.Consumed = true
@@ -145,7 +150,7 @@ func (l *Leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 	serving := l.cluster.Storage.CanServeReads()
 	if !due && dependsOnUse(q.Lifetime) {
 		l.withUsage(t, p, func(u *usage, now host.Time) {
-			if !serving { // renewals are refused too
+			if !serving { // consumers cannot renew meanwhile, so their absence proves nothing
 				u.completeAt = now.Add(queuedef.RenewedLease)
 			}
 			if at := u.endsAt(q.Lifetime, now); at != 0 {
@@ -167,7 +172,7 @@ func (l *Leader) reviewLifetime(sc *host.Scope, t *replica.Topic, p *replica.Par
 	return err == nil, err
 }
 
-// sweepUsages drops the usages of partitions that have closed, and those that say nothing.
+// sweepUsages drops the usages of partitions that have closed, and those of permanent queues without consumers.
 func (l *Leader) sweepUsages() {
 	l.mu.Lock()
 	partitions := slices.SortedFunc(maps.Keys(l.usages), comparePartitions)

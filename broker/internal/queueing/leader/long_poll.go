@@ -11,13 +11,15 @@ import (
 )
 
 const (
-	// regroupAfter ends a long poll that names partitions which are not served here.
+	// regroupAfter bounds a long poll that names partitions which this broker does not serve, so that the caller soon
+	// finds their leaders.
 	regroupAfter = time.Second
 	// unconfirmedRetryMs spaces the searches of a long poll while queue.Scan.Unconfirmed holds a message back.
 	unconfirmedRetryMs = 20
 )
 
-// awaitMessage reports whether a receive would find a message, as soon as it would.
+// awaitMessage waits until a receive would find a message, and then returns true. It returns false when the poll's time
+// is over.
 func (c *leaderCall) awaitMessage(sc *host.Scope, op queuerpc.Await) (bool, error) {
 	c.isLongPoll = true
 	wait := min(time.Duration(op.WaitMs)*time.Millisecond, queuerpc.AwaitMax)
@@ -71,16 +73,17 @@ func (c *leaderCall) watch(
 // timeTo returns how long to wait for a queue.Scan.WakeAt.
 func (l *Leader) timeTo(wakeAt int64) time.Duration {
 	ms := min(wakeAt-l.cluster.Wall(), queuerpc.AwaitMax.Milliseconds())
-	if ms <= 0 { // the lease ends once a write has
+	if ms <= 0 { // a lease has run out, but cannot end until a write in flight is stored
 		ms = unconfirmedRetryMs
 	}
 	return time.Duration(ms) * time.Millisecond
 }
 
-// callBack continues a long poll after its request has returned. It wakes the caller unless the poll simply times out.
+// callBack continues a long poll after its request has returned. It wakes the caller if there is a message, or if the
+// poll ends early for any other reason.
 func (c *leaderCall) callBack(sc *host.Scope, op queuerpc.CallBack) {
 	until := c.cluster.Now().Add(queuerpc.AwaitMax)
-	if ready, _ := c.awaitMessage(sc, op.Await); ready || c.cluster.Now() < until { // the receive reports an error
+	if ready, _ := c.awaitMessage(sc, op.Await); ready || c.cluster.Now() < until { // the next receive reports errors
 		c.cluster.Wakeups.Send(op.Holder)
 	}
 }

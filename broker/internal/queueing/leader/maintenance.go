@@ -15,18 +15,23 @@ import (
 	"github.com/weirmq/weir/internal/observe/failing"
 )
 
+// Maintenance has two parts. A visit handles one partition at a time that was asked for: it expires and moves the
+// messages that are due, and deletes a temporary queue. A sweep runs every sweepEvery over everything in memory: it
+// trims the consumed records from the logs, and unloads idle state.
+
 const (
 	// visitWorkers bounds the partitions that are visited at a time, as after a start with many queues.
 	visitWorkers = 32
 
-	// The least time to the next visit, when messages are waiting to move and after a failure.
+	// promptVisitMs is the time to the next visit when work is waiting, and visitRetryMs the time after a failure.
 	promptVisitMs = 100
 	visitRetryMs  = 2000
 	never         = math.MaxInt64
 
 	// idleSweeps is for how many sweeps an unused partition queue stays loaded. A load costs a write.
 	idleSweeps = 3
-	// rereadMax is the longest backlog that an unused partition queue leaves for the next load to read again.
+	// rereadMax bounds the backlog of a partition queue that may be unloaded. A queue with priorities or a length limit
+	// must read its backlog again after each load, so one with a longer backlog stays in memory.
 	rereadMax = 64
 	// sweepTimeout bounds the trims of one sweep.
 	sweepTimeout = 20 * time.Second
@@ -87,7 +92,8 @@ func (l *Leader) work(sc *host.Scope) {
 // visit drops and moves what is due in a partition, and schedules its next visit.
 func (l *Leader) visit(sc *host.Scope, p *replica.Partition) error {
 	t := l.cluster.Topics.ByID(p.TopicID())
-	if t == nil || !p.IsOpen() || t.Config() != p.Config() { // what has caused the visit is not published yet
+	// The change that has caused the visit may not have reached this broker's table of topics yet.
+	if t == nil || !p.IsOpen() || t.Config() != p.Config() {
 		return errSlow
 	}
 	if t.Config().Queue.Temporary() {
@@ -107,7 +113,7 @@ func (l *Leader) visit(sc *host.Scope, p *replica.Partition) error {
 	}
 	s := l.tidySearch(l.policyOf(t, ""))
 	expires := s.settings.MayExpire()
-	if !s.settings.Declared() && s.MaxCount == 0 {
+	if !s.settings.Declared() && s.MaxCount == 0 { // a plain topic without a delivery limit needs no upkeep
 		return nil
 	}
 	pq := l.partitionQueue(p, "", s.relay || s.settings.ReadsArrivals())
@@ -133,8 +139,10 @@ func (l *Leader) visit(sc *host.Scope, p *replica.Partition) error {
 	return nil
 }
 
-// scheduleDeadLetters has pq visited when the last lease of a message ends. If one has ended already, the visit
-// is at retryAt, or at once for 0: after a scan, such a message waits for its key or for a move.
+// scheduleDeadLetters asks for a visit at the time when the last allowed lease of a message ends, so that the message
+// becomes a dead letter. If such a lease has ended already, the visit is at retryAt: 0 means at once, and never means
+// no visit. A caller that has just scanned passes a later time, because the message then waits for its key or for a
+// move.
 func (pq *partitionQueue) scheduleDeadLetters(p *policy, retryAt int64) {
 	if p.MaxCount == 0 || pq.group != "" { // the receives of a named group move its dead letters
 		return
@@ -161,14 +169,14 @@ func (pq *partitionQueue) scheduleNewHead(p *policy) {
 	}
 }
 
-// review is the outcome of partition queue.review.
+// review is the outcome of partitionQueue.review.
 type review struct {
 	ended  bool
 	trimTo int64 // 0 if there is nothing to trim
 }
 
-// review stores the changes that nobody has waited for, and unloads a partition queue that is idle and has nothing left
-// to do.
+// review starts the write of changes that nobody has waited for, and ends pq if it is idle and has nothing left to do.
+// If trims is set, it also reports up to which offset the log can be trimmed.
 func (pq *partitionQueue) review(logStart int64, trims bool) (r review) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
@@ -179,9 +187,10 @@ func (pq *partitionQueue) review(logStart int64, trims bool) (r review) {
 		r.trimTo = pq.writes.storedFloor
 	}
 	idle := pq.usedAt == 0 || pq.cluster.Now().Sub(pq.usedAt) >= idleSweeps*pq.leader.sweepEvery
+	// It is busy while it has a write in flight, a long poll, a holder, or a backlog that is costly to read again.
 	busy := pq.writes.stored < pq.writes.wanted || len(pq.watchers) > 0 || pq.distributor != nil ||
 		pq.state != nil && pq.state.Listed() > rereadMax
-	// The next partition queue would not know which targets have their copies.
+	// Only memory says which targets have their copy of a parked dead letter, so unloading would cause duplicates.
 	busy = busy || pq.state != nil && pq.state.Parked() > 0
 	if idle && r.trimTo == 0 && !busy && pq.state != nil && pq.state.Moving() == 0 {
 		pq.end(errUnloaded)
@@ -222,8 +231,10 @@ func (l *Leader) sweepPartitionQueues(sc *host.Scope) {
 	sc, cancel := sc.Child(l.cluster.Now().Add(sweepTimeout))
 	defer cancel()
 	var consumed []replica.Consumed
+	// A FIFO queue keeps the records of its deduplication window. Each holdback finds the first of them, and held has the
+	// index of the entry in consumed that it limits.
 	var holdbacks []replica.OffsetQuery
-	var held []int // indexes of consumed
+	var held []int // parallel to holdbacks
 	for _, pq := range l.allPartitionQueues() {
 		start, _, err := pq.partition.Bounds()
 		t := l.cluster.Topics.ByID(pq.partition.TopicID())
@@ -248,7 +259,7 @@ func (l *Leader) sweepPartitionQueues(sc *host.Scope) {
 	for i, query := range holdbacks {
 		switch c := &consumed[held[i]]; {
 		case failed || query.Err != nil:
-			c.Offset = 0
+			c.Offset = 0 // trim nothing
 		case query.Found.Offset >= 0:
 			c.Offset = min(c.Offset, query.Found.Offset)
 		}
@@ -260,7 +271,8 @@ func (l *Leader) sweepPartitionQueues(sc *host.Scope) {
 	}
 }
 
-// sweepDedupTables reports whether anything is still loaded. Otherwise the sweep must end.
+// sweepDedupTables drops the tables that are unused, and then reports whether the leader still has anything in memory.
+// If it reports false, the sweep must end.
 func (l *Leader) sweepDedupTables() bool {
 	for _, d := range l.allDedupTables() {
 		_, _, closed := d.partition.Bounds()

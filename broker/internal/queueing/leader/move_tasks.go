@@ -51,7 +51,8 @@ func (m *MoveTasks) init(l *Leader) {
 	m.mu.Init(m.cluster.Host)
 }
 
-// Start stores a task, of which the caller sets To, Rate and Grantor, and returns its id.
+// Start stores a new task for the queue name, and returns the task's id. The caller sets the task's To, Rate and
+// Grantor.
 func (m *MoveTasks) Start(sc *host.Scope, name string, task MoveTask, guard RedriveGuard) (string, error) {
 	if err := m.cluster.CatchUp(sc); err != nil {
 		return "", err
@@ -88,7 +89,8 @@ func (m *MoveTasks) Start(sc *host.Scope, name string, task MoveTask, guard Redr
 	})
 }
 
-// checkQueues takes nil for a task without a destination.
+// checkQueues returns why a task cannot move messages between two queues. to is nil if each message returns to its
+// source.
 func (m *MoveTasks) checkQueues(from, to *replica.Topic) error {
 	feeds := func(t *replica.Topic) bool {
 		return !t.Deleting && queuedef.TopicName(queuedef.QueueOf(t).DeadLetter) == from.Name
@@ -163,9 +165,10 @@ func (m *MoveTasks) resume(p *replica.Partition, task MoveTask) {
 	})
 }
 
-// run returns when the stored task has ended, or the partition is closed. task is ahead of the stored one.
+// run performs the steps of a task until the stored task has ended, or the partition is closed. task is this leader's
+// copy. It runs ahead of the one in the metadata, which run updates every moveReportEvery and at the end.
 func (m *MoveTasks) run(sc *host.Scope, p *replica.Partition, task *MoveTask) {
-	task.Status = MoveRunning // until this leader ends it, even if it was canceled before
+	task.Status = MoveRunning // even if it is being canceled: the loop finds that in the stored task
 	reportAt := m.cluster.Now()
 	for pause := time.Duration(0); m.cluster.Host.Sleep(sc, pause) == nil && !m.cluster.Supervisor.Draining(); {
 		t := m.cluster.Topics.ByID(p.TopicID())
@@ -177,7 +180,7 @@ func (m *MoveTasks) run(sc *host.Scope, p *replica.Partition, task *MoveTask) {
 		switch {
 		case stored == nil || stored.ID != task.ID:
 			return
-		case task.Status != MoveRunning: // only the report is left
+		case task.Status != MoveRunning: // it has ended, but that is not stored yet
 		case stored.Status == topicconfig.MoveCancelling:
 			task.Status = topicconfig.MoveCancelled
 		case m.step(sc, t, p, task) && task.Rate == 0:
@@ -210,7 +213,8 @@ func (m *MoveTasks) step(sc *host.Scope, t *replica.Topic, p *replica.Partition,
 	m.steps.Release(1)
 	task.Moved += int64(done.Moved)
 	switch failure := cmp.Or(err, done.Refusal); {
-	case err != nil && !errors.Is(err, queuedef.ErrNotFound) && !errors.Is(err, queuedef.ErrInvalid): // it may pass
+	// An error other than these two may be temporary, so the task goes on.
+	case err != nil && !errors.Is(err, queuedef.ErrNotFound) && !errors.Is(err, queuedef.ErrInvalid):
 	case err == nil && (done.Ends != nil || task.Rate > 0 && done.Moved == task.Rate):
 		return true
 	case err == nil && m.isFinishedBelow(sc, p, task.End):
@@ -223,7 +227,8 @@ func (m *MoveTasks) step(sc *host.Scope, t *replica.Topic, p *replica.Partition,
 	return false
 }
 
-// isFinishedBelow is false while a message is hidden, as those are that a failed leader was moving.
+// isFinishedBelow reports whether every message below an offset is finished. A leased message is not, so a task does
+// not complete while the messages that a failed leader was moving are still hidden.
 func (m *MoveTasks) isFinishedBelow(sc *host.Scope, p *replica.Partition, offset int64) bool {
 	floor, end, err := p.Bounds()
 	if err == nil && floor < end {

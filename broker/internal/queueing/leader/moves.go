@@ -18,19 +18,21 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// move is a record on its way to another partition: a dead letter, or a delayed message. A scan plans it, the next
-// stored write begins it, and endMove finishes the original only when the copy is durable. So a failure can duplicate a
-// message, but cannot lose one.
+// move is a record on its way to another partition: a dead letter, or a delayed message. A scan plans the move, and the
+// copy is appended once the next write of the queue's state is stored. endMove finishes the original only when the copy
+// is durable. So a failure can duplicate a message, but cannot lose one.
+//
+// The destination is to, unless route, exchange or groupTopic is set.
 type move struct {
 	offset int64
 	to     forward.Partition
 	copy   batch.Record
 	dead   bool                      // it is a dead letter
 	home   bool                      // it returns from the delay topic
-	route  *queuedef.DeadLetterRoute // instead of to
-	// exchange has delayed the record, and routes it now, instead of to.
+	route  *queuedef.DeadLetterRoute // it goes through a dead-letter exchange
+	// exchange is the delayed-message exchange that has delayed the record, and must route it now.
 	exchange string
-	// groupTopic stands for to, until beginMove has found or created it.
+	// groupTopic names a consumer group's dead-letter topic, until moveToGroupTopic has found or created it.
 	groupTopic string
 }
 
@@ -44,7 +46,7 @@ func (m *move) site() callsite.Site {
 	return callsite.AppendDelayMove
 }
 
-// planMove makes the copy of a record, which keeps its id and its time of sending.
+// planMove makes the copy of a record, and chooses its destination. The copy keeps the id and the time of sending.
 func (pq *partitionQueue) planMove(p *policy, r *batch.Record, reason queue.Reason, now int64) move {
 	if p.relay {
 		return pq.planRelay(r, now)
@@ -80,7 +82,8 @@ func (pq *partitionQueue) planMove(p *policy, r *batch.Record, reason queue.Reas
 	return m
 }
 
-// planRelay moves a record of the delay topic down, or home once it is due.
+// planRelay plans the next step of a record in the delay topic. A record that is not due yet goes to the partition for
+// the rest of its delay (see queuedef.DelayLevel). One that is due goes to its exchange or its queue.
 func (pq *partitionQueue) planRelay(r *batch.Record, now int64) move {
 	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value}}
 	m.copy.Headers = queuedef.WithoutHeader(r.Headers, queuedef.HeaderLeft)
@@ -103,7 +106,9 @@ func (pq *partitionQueue) planRelay(r *batch.Record, now int64) move {
 	m.copy.Headers = slices.DeleteFunc(slices.Clone(r.Headers),
 		func(h batch.Header) bool { return h.Key == queuedef.HeaderTarget })
 	target, _ := hex.DecodeString(string(queuedef.HeaderValue(r, queuedef.HeaderTarget)))
-	if n := len(m.to.Topic); len(target) == n+4 { // otherwise it has no queue, as if that was deleted
+	// The header has a topic id and a 4-byte partition. A record with a malformed one is dropped, as if its queue was
+	// deleted.
+	if n := len(m.to.Topic); len(target) == n+4 {
 		m.to = forward.Partition{Topic: metadata.UUID(target[:n]), Index: int32(binary.BigEndian.Uint32(target[n:]))}
 	}
 	return m
@@ -134,9 +139,9 @@ func (pq *partitionQueue) beginMove(m move, synced error) {
 	target := pq.cluster.Topics.ByID(m.to.Topic)
 	done := func(_ int, _ int64, err error) {
 		if m.home && errors.Is(err, replica.ErrUnknownPartition) && !pq.cluster.Exists(m.to.Topic) {
-			err = nil // it goes with its queue
+			err = nil // its queue was deleted, so the message is dropped
 		}
-		if errors.Is(err, queuedef.ErrFull) { // as in RabbitMQ, the limit of its next queue drops it
+		if errors.Is(err, queuedef.ErrFull) { // as in RabbitMQ, a full target queue drops the message
 			err = nil
 		} else if errors.Is(err, queuedef.ErrUnroutable) {
 			err = nil
@@ -164,7 +169,8 @@ func (pq *partitionQueue) beginMove(m move, synced error) {
 		pq.leader.exchanges.SendDue(pq.partition.TopicID(), m.exchange, &m.copy, synced, func(err error) { done(0, -1, err) })
 		return
 	}
-	// Waiting for the timeout would use up the room for moves, which all queues share in the delay topic.
+	// A move to an offline partition fails at once. Waiting for the timeout would use up the room for moves, which all
+	// queues share in the delay topic.
 	if target != nil && target.Has(m.to.Index) && target.Partitions[m.to.Index].Offline != "" {
 		done(0, -1, replica.Explain(replica.ErrStorage, target.Partitions[m.to.Index].Offline))
 		return
@@ -191,9 +197,9 @@ func (pq *partitionQueue) endMove(offset int64, durable bool) (firstFailure bool
 	return firstFailure
 }
 
-// keepOperation decides whether the operation that a scan has begun with replica.Replica.BeginOperation stays open. One
-// open operation keeps the partition on this broker until the end of its last move is stored, so that the next leader
-// makes no second copy. pq.mu is held.
+// keepOperation decides whether the operation that a scan has begun with replica.Replica.BeginOperation stays open. An
+// open operation keeps the partition from being handed to another broker. pq keeps one open until the end of its last
+// move is stored, so that the next leader makes no second copy. pq.mu is held.
 func (pq *partitionQueue) keepOperation(hasBegunMoves bool) {
 	if hasBegunMoves && !pq.writes.inOperation {
 		pq.writes.inOperation = true
@@ -202,8 +208,8 @@ func (pq *partitionQueue) keepOperation(hasBegunMoves bool) {
 	pq.partition.EndOperation()
 }
 
-// reviewOperation lets the partition go once no move is left half done, or the partition queue has ended. pq.mu is
-// held.
+// reviewOperation ends the operation that keepOperation has kept open, once no move is left half done or pq has ended.
+// pq.mu is held.
 func (pq *partitionQueue) reviewOperation() {
 	if pq.writes.inOperation && (pq.err != nil || pq.state.Moving() == 0 && pq.writes.stored >= pq.writes.movedWrite) {
 		pq.writes.inOperation = false

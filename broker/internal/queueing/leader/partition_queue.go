@@ -38,9 +38,9 @@ type partitionQueue struct {
 	queueKey
 	leader  *Leader
 	cluster *cluster.Client
-	memory  clientmem.Share // of its queue
+	memory  clientmem.Share // the queue's share of the broker's memory
 
-	hasHadClient atomic.Bool
+	hasHadClient atomic.Bool // of a FIFO queue; see partitionQueueOf
 
 	scanning host.Semaphore // held for a queue.Scan; guards windows
 	windows  windows
@@ -51,18 +51,18 @@ type partitionQueue struct {
 	writer     *delivery.QueueWriter
 	err        error // why it has ended
 	writes     stateWrites
-	moveFailed bool // the latest move has failed
-	limited    bool // the latest scan has met a queue.Limit
-	watchers   []host.Parker
-	usedAt     host.Time // 0 if only maintenance has used it
-	cached     int       // bytes in the windows
-	charged    int       // to the broker's memory
+	moveFailed bool          // the latest move has failed
+	limited    bool          // the latest scan has met a queue.Limit
+	watchers   []host.Parker // the long polls that wait
+	usedAt     host.Time     // 0 if only maintenance has used it
+	cached     int           // bytes in the windows
+	charged    int           // the bytes that it has added to memory
 
 	// While it has holders (distributor.go):
-	distributor host.Parker
-	match       queuedef.Matcher
-	commitAt    host.Time // of their settlements; 0 if none waits
-	seenEnd     int64     // of the log
+	distributor host.Parker      // wakes the distributor's task; nil unless that runs
+	match       queuedef.Matcher // the group's filter, from the latest sync
+	commitAt    host.Time        // when to write the holders' settlements; 0 if none waits
+	seenEnd     int64            // the log's end when noteArrivals last looked
 	arrivals    []arrival
 }
 
@@ -144,6 +144,8 @@ func (pq *partitionQueue) watch(parker host.Parker) (stop func()) {
 	}
 }
 
+// load reads the stored state, which fences its earlier writers, and makes pq serve. It registers holders in the same
+// write.
 func (pq *partitionQueue) load(sc *host.Scope, holders []queue.Holder) error {
 	p := pq.partition
 	_, endBefore, _ := p.Bounds() // the next call repeats its error
@@ -152,7 +154,9 @@ func (pq *partitionQueue) load(sc *host.Scope, holders []queue.Holder) error {
 	if err != nil {
 		return err
 	}
-	if len(ledger.Holders) > len(holders) { // an earlier leader may have known of a broker, or of its fence, first
+	// The state names other holders. An earlier leader may have learnt of their brokers, or of their end, before this
+	// broker has, so the metadata must be current before it decides which holders have ended.
+	if len(ledger.Holders) > len(holders) {
 		if err := pq.cluster.CatchUp(sc); err != nil {
 			return err
 		}
@@ -164,7 +168,9 @@ func (pq *partitionQueue) load(sc *host.Scope, holders []queue.Holder) error {
 	ended := slices.DeleteFunc(slices.Clone(ledger.Holders),
 		func(h queue.Holder) bool { return !pq.cluster.EpochHasEnded(h) })
 	d := queue.NewDispatcher(ledger)
-	d.Reserve(endBefore, pq.cluster.Wall()) // what arrives from now on is judged once the holders have reported
+	// No holder has room yet, so this reserves nothing. It marks the records below endBefore as old, so that only later
+	// ones are reserved for consumers once the holders have reported.
+	d.Reserve(endBefore, pq.cluster.Wall())
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
 	pq.writer = writer
@@ -226,6 +232,7 @@ func (pq *partitionQueue) modify(sc *host.Scope, change func(d *queue.Dispatcher
 	return pq.awaitStored(sc, write)
 }
 
+// apply is modify without the wait for the write. It returns the write's number, for awaitStored.
 func (pq *partitionQueue) apply(sc *host.Scope, change func(d *queue.Dispatcher, now int64)) (write uint64, _ error) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
@@ -241,7 +248,7 @@ func (pq *partitionQueue) apply(sc *host.Scope, change func(d *queue.Dispatcher,
 // know the latest deliveries, and only a write reveals that.
 func (pq *partitionQueue) settle(sc *host.Scope, p *policy, acks []queuedef.Ack) ([]queuerpc.Verdict, error) {
 	verdicts := make([]queuerpc.Verdict, len(acks))
-	hidden := false
+	hidden := false // some acknowledgement is not an acceptance
 	err := pq.modify(sc, func(d *queue.Dispatcher, now int64) {
 		for i, a := range acks {
 			var err error
@@ -266,7 +273,7 @@ func (pq *partitionQueue) settle(sc *host.Scope, p *policy, acks []queuedef.Ack)
 			}
 		}
 	})
-	if hidden || p.FIFO { // an acceptance frees a key
+	if hidden || p.FIFO { // in a FIFO queue, an acceptance also frees the next message of its key
 		pq.scheduleDeadLetters(p, 0)
 		pq.scheduleNewHead(p)
 	}
@@ -298,7 +305,7 @@ func (pq *partitionQueue) giveBack(deliveries []queuedef.Delivery) {
 	})
 }
 
-// awaitMoves reports whether any record was moving.
+// awaitMoves waits until no record is moving, or until a time. It reports whether it has waited for any move.
 func (pq *partitionQueue) awaitMoves(sc *host.Scope, until host.Time) (waited bool) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()

@@ -20,19 +20,21 @@ type policy struct {
 	settings   *topicconfig.Queue
 	attributes queuedef.Policy // decoded from settings
 	name       string
-	names      tenant.Namespace // of name
+	names      tenant.Namespace // the tenant that the queue belongs to
 	relay      bool             // it is the delay topic
-	halves     bool             // it is a topic of half messages
+	halves     bool             // it has RocketMQ's uncommitted messages; see Transactions
 	match      queuedef.Matcher // nil for all records
-	// groupTopic is the dead-letter topic of a consumer group, which is created when the first one moves.
+	// groupTopic is the dead-letter topic of a consumer group, which is created for the first of them.
 	groupTopic string
 
-	deadLetters          metadata.UUID
+	deadLetters          metadata.UUID // the topic of the dead-letter queue
 	deadLetterPartitions int
 	stampsCounts         bool          // dead letters get HeaderReceives
 	delays               metadata.UUID // the delay topic, with MoveDelayed
 }
 
+// policyOf derives the policy of a queue from its settings and the current metadata. A named group ignores the topic's
+// queue settings.
 func (l *Leader) policyOf(t *replica.Topic, group string) *policy {
 	q := queuedef.QueueOf(t)
 	if group != "" {
@@ -41,7 +43,7 @@ func (l *Leader) policyOf(t *replica.Topic, group string) *policy {
 	p := &policy{settings: q, attributes: queuedef.PolicyOf(q), name: cmp.Or(q.Name, t.Name), relay: t.Internal}
 	p.names = l.cluster.Namespace(p.name)
 	p.FIFO = q.FIFO
-	p.MoveExpired = p.relay
+	p.MoveExpired = p.relay // in the delay topic, a record expires when it must move on
 	p.applyDiscipline()
 	p.MoveEagerly = q.Declared() && host.Buggify(l.cluster.Host, "broker.queue.spill")
 	if q.DeadLetter != "" {
@@ -57,7 +59,7 @@ func (l *Leader) policyOf(t *replica.Topic, group string) *policy {
 	}
 	switch limit := cmp.Or(q.DeadRoute.MaxReceives, q.DeadRoute.DefaultReceives); {
 	case q.DeadRoute.Enabled:
-		p.MaxCount = cmp.Or(limit, queue.Rejected)
+		p.MaxCount = cmp.Or(limit, queue.Rejected) // without a limit, only a rejection reaches it
 		p.MoveExpired = true
 		p.Parks = p.attributes.Parks
 	case limit > 0 && q.DeadLetter == "":
@@ -81,6 +83,7 @@ func (c *leaderCall) policy() *policy {
 	if c.target.Consumer.DeadLetters == "" {
 		return p
 	}
+	// The request is a consumer group's, which gets the records of a key in order.
 	p.FIFO = true
 	p.groupTopic = c.target.Consumer.DeadLetters
 	p.deadLetterPartitions = 1
@@ -104,8 +107,9 @@ func (p *policy) applyDiscipline() {
 	}
 }
 
-// promptCount is the MaxCount that applies without a receive. As in SQS, a message moves to a dead-letter queue only
-// when it would be delivered again, so that a slow consumer can still accept it.
+// promptCount returns the MaxCount that applies to a scan without a receive. As in SQS, a message that has used up its
+// deliveries moves to a dead-letter queue only when it would be delivered again, so that a slow consumer can still
+// accept it. For such a queue the result is queue.Rejected, which only rejected messages reach.
 func (p *policy) promptCount() int32 {
 	if p.MaxCount > 0 && (p.settings.DeadLetter != "" || p.groupTopic != "") {
 		return queue.Rejected

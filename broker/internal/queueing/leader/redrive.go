@@ -23,14 +23,16 @@ import (
 )
 
 const (
-	// redriveStep is how long a step begins new batches. Its leases outlast it, and are all that a crash leaves behind.
+	// redriveStep is for how long a step begins new batches. The leases of its messages last longer, for redriveLease, and
+	// are all that a crash leaves behind.
 	redriveStep  = 2 * time.Second
 	redriveLease = 15 * time.Second
 	// redriveSettleTimeout applies even if the caller has gone, so that an interruption duplicates and hides nothing.
 	redriveSettleTimeout = 2 * time.Second
 	redriveBatch         = 500
 	redriveBatchBytes    = 1 << 20
-	// redrivePassedMax is how many messages that cannot move a step looks past in a partition. They stay leased meanwhile.
+	// redrivePassedMax is how many messages a step may pass over in one partition because they cannot move. They stay
+	// leased until the step has finished with the partition.
 	redrivePassedMax = queuedef.BatchMax - redriveBatch
 
 	// headerRetry names the dead-letter topic from which a record has returned. Other consumer groups skip the record.
@@ -43,7 +45,7 @@ type Redrive struct {
 	ID    metadata.UUID // unless zero, a new queue of the same name is refused
 	To    string        // unless empty, every message goes here instead
 	Max   int           // 0 is no limit
-	// Ends is empty at first, and then Redriven.Ends.
+	// Ends is empty for the first step. Each later step passes the Redriven.Ends of the step before.
 	Ends []int64
 }
 
@@ -71,16 +73,17 @@ type redrive struct {
 	want    Redrive
 	guard   RedriveGuard
 	from    *replica.Topic
-	until   host.Time
+	until   host.Time // when the step stops beginning batches
 	done    Redriven
 
-	targets map[string]redriveTarget // by source
-	// holds replaces leases on a queue with an AMQP delivery limit, which drops a message whose last lease runs out.
+	targets map[string]redriveTarget // by the name of the queue that gave the message up
+	// holds, unless nil, takes the messages without leases. A queue with an AMQP delivery limit needs that, because it
+	// drops a message whose last lease runs out.
 	holds  *consumer.Channel
 	stuck  map[string]bool // FIFO groups with a message that stays, and that later ones must not overtake
 	copied map[int64]bool  // offsets of the current batch whose copies are durable
 	passed []queuedef.Ack  // returns the leased messages of the current partition that stay
-	newer  int             // those of them that arrived after the redrive began
+	newer  int             // how many of passed arrived after the redrive began
 }
 
 type redriveTarget struct {
@@ -143,7 +146,8 @@ func (r *redrive) begin(sc *host.Scope) (err error) {
 	return nil
 }
 
-// batchSize grows with the newer messages, so that a few batches get past them.
+// batchSize returns how many messages to receive next. It grows with the number of messages that arrived after the
+// redrive began, so that a few batches get past those.
 func (r *redrive) batchSize() int { return min(redriveBatch, r.room()+r.newer) }
 
 // room returns how many messages the next batch may move.
@@ -157,7 +161,8 @@ func (r *redrive) room() int {
 func (r *redrive) movePartition(sc *host.Scope, p int32) (err error) {
 	r.passed = nil
 	r.newer = 0
-	// The next step begins with the passed messages again, so this one must get beyond them.
+	// The next step begins with the passed messages again. So a step that has only passed messages goes on beyond its
+	// time, or the redrive would never get further.
 	for err == nil && r.done.Ends[p] > 0 && r.room() > 0 &&
 		(r.cluster.Now() < r.until || r.done.Moved == 0 && len(r.passed) > 0) {
 		err = r.moveBatch(sc, p)
@@ -183,7 +188,8 @@ func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 		}
 	}
 	r.done.Moved += len(accepted)
-	// A batch of newer messages is not the end: priorities and retries can put them before older ones.
+	// The partition is done when it yields nothing, or too many messages stay. A batch of only newer messages does not end
+	// it, because priorities and retries can put those before older ones.
 	if err == nil && (len(letters) == 0 || len(r.passed) > redrivePassedMax) {
 		r.done.Ends[p] = 0
 	}
@@ -239,7 +245,8 @@ func (r *redrive) settle(acks []queuedef.Ack) error {
 	return cmp.Or(err, cmp.Or(errs...))
 }
 
-// copy stores the copies of letters. It returns a failure that a retry may overcome.
+// copy stores the copies of letters, and marks in r.copied those that are durable. It returns a failure that a retry
+// may overcome, and puts a lasting one in r.done.Refusal.
 func (r *redrive) copy(sc *host.Scope, letters []queuedef.Delivery) (failure error) {
 	type destination struct {
 		forward.Partition
@@ -268,7 +275,7 @@ func (r *redrive) copy(sc *host.Scope, letters []queuedef.Delivery) (failure err
 		bytes += queuedef.SizeOf(&record)
 	}
 	if !r.guard.Charge(bytes) {
-		r.until = 0
+		r.until = 0 // the client's quota is used up, so the step ends
 	}
 	_ = fanout.Each(sc, r.cluster.Host, len(order), cluster.CallsAtOnce, func(sc *host.Scope, i int) error {
 		r.cluster.SendTo(sc, callsite.AppendRedriven, order[i].Partition, order[i].fifo, batches[order[i]])
@@ -355,7 +362,8 @@ func (r *redrive) findTarget(sc *host.Scope, source string) (*replica.Topic, err
 	return t, nil
 }
 
-// mayFeed checks the source that a letter names, because a Kafka producer can write any.
+// mayFeed reports whether the queue source can have sent dead letters to dead. A letter's own claim is not enough,
+// because a Kafka producer can write any header.
 func mayFeed(source, dead *replica.Topic) bool {
 	q := queuedef.QueueOf(source)
 	return queuedef.TopicName(q.DeadLetter) == dead.Name || q.DeadRoute.Enabled ||

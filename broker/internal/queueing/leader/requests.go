@@ -15,12 +15,12 @@ type leaderCall struct {
 	leader     *Leader
 	cluster    *cluster.Client
 	target     queuerpc.Target
-	partitions []int32 // see Request
+	partitions []int32 // see queuerpc.Request
 	t          *replica.Topic
-	first      *replica.Partition
-	match      queuedef.Matcher
+	first      *replica.Partition // the replica of partitions[0]
+	match      queuedef.Matcher   // the request's filter; nil for all records
 	isLongPoll bool
-	memory     *transfer.Hold // of the messages that it delivers, until they are encoded; or nil
+	memory     *transfer.Hold // reserved for the messages of the reply until that is encoded; or nil
 }
 
 // Serve responds to a request from any broker, this one included.
@@ -55,7 +55,7 @@ func (c *leaderCall) perform(sc *host.Scope, operation queuerpc.Operation) (queu
 		return c.receive(sc, c.newSearch(queue.Take, op))
 	case queuerpc.Peek:
 		s := c.newSearch(queue.Take, queuerpc.Receive{Max: op.Max, Size: queuerpc.Size{MaxBytes: op.MaxBytes}})
-		s.mode = queue.Look // unlike a long poll, it needs the memory that a receive gets for its messages
+		s.mode = queue.Look // set afterwards, because newSearch gives a Look no memory for messages
 		return c.receive(sc, s)
 	case queuerpc.Sync:
 		return c.sync(sc, op)

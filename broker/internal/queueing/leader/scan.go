@@ -17,12 +17,13 @@ const (
 	behindBytes = 32 << 10
 	// unstoredMax is how many changes that nobody waits for may gather before they are written.
 	unstoredMax = 1024
-	// A partition's dead letters and delayed messages that are on their way may take one in movingPart of the memory for
-	// queues, up to movingBytesMax. A move takes two writes, so this decides how many move in a second.
+	// The dead letters and delayed messages that are on their way from one partition may take 1/movingPart of the memory
+	// for queues, up to movingBytesMax. A move takes two writes, so this decides how many move in a second.
 	movingPart, movingBytesMax = 8, 16 << 20
 )
 
-// scan adds to a search what it finds in pq.
+// scan adds to a search what it finds in pq. It alternates between advance, which works on the records in memory under
+// pq.mu, and read, which loads more of the log without that mutex.
 func (pq *partitionQueue) scan(sc *host.Scope, s *search) error {
 	if err := pq.beginScan(sc, s.until); err != nil {
 		return err
@@ -80,7 +81,8 @@ type missingRecord struct {
 	first  bool // no scan has passed it
 }
 
-// advance takes a scan as far as the windows allow, and returns nil if it is over.
+// advance takes a scan as far as the records in pq.windows allow. It returns the record to read next, or nil if the
+// scan is over.
 func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (*missingRecord, error) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
@@ -91,7 +93,7 @@ func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (
 		return nil, errSlow // the holder has given this request up, and would never settle what it takes
 	}
 	if s.claimed && !pq.state.Holds.Claim(s.holder) {
-		return nil, errSlow // a better consumer has come while it was reading
+		return nil, errSlow // a consumer that outranks the holder's has come during the read
 	}
 	now := pq.cluster.Wall()
 	pq.noteArrivals(scan.End)
@@ -101,6 +103,7 @@ func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (
 	scan.Unconfirmed = pq.writes.unconfirmed()
 	scan.AwaitedSince = pq.state.Holds.Demand().Since
 	inspect := func(offset int64) (queue.Record, bool) { return pq.inspect(s.policy, offset, now) }
+	// BeginOperation fails while the partition is being handed to another broker. No move may begin then.
 	scan.Departing = !pq.partition.BeginOperation()
 	missing, more := pq.state.Advance(scan, inspect, now)
 	if !scan.Departing {
@@ -128,6 +131,8 @@ func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (
 		pq.writes.next.moves = append(pq.writes.next.moves, pq.planMove(s.policy, r, m.Reason, now))
 	}
 	s.moves += len(scan.Moves)
+	// A move begins only after a write. Drops for the length limit, and a long run of other changes, are written at once
+	// too.
 	if len(scan.Moves) > 0 || pq.state.Removed.Overflowed > 0 || pq.state.Unstored() >= unstoredMax {
 		pq.commitLocked()
 	}
@@ -137,7 +142,8 @@ func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (
 	return &missingRecord{missing, missing >= pq.state.Next}, nil
 }
 
-// inspect describes an offset to the dispatcher. pq.mu is held.
+// inspect describes the record at an offset to the dispatcher, and reports false if it is not in memory. It describes a
+// record that the group must skip as a gap. pq.mu is held.
 func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, bool) {
 	r, gap, ok := pq.windows.find(offset)
 	switch {
@@ -155,7 +161,7 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 		return queue.Record{Size: queuedef.SizeOf(r), Key: queuedef.HashKey(r.Key), Unkeyed: len(r.Key) == 0}, true
 	case !p.settings.Declared():
 		return queue.Record{Size: queuedef.SizeOf(r)}, true
-	// It was away during the purge.
+	// The record was waiting in the delay topic when its queue was purged, so the purge applies to it now.
 	case queuedef.NumberHeader(r, queuedef.HeaderSpilled, queue.MaxOffset) < pq.state.Purged:
 		return queue.Record{Gap: 1}, true
 	}
@@ -170,7 +176,7 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 		out.Weight = int64(len(r.Value))
 	}
 	ttl := p.settings.TTL
-	own := queuedef.NumberHeader(r, queuedef.HeaderTTL, -1)
+	own := queuedef.NumberHeader(r, queuedef.HeaderTTL, -1) // the message's own TTL; -1 if it has none
 	out.Immediate = own == 0 || p.settings.Discipline.Immediate
 	if own > 0 {
 		ttl = min(own, cmp.Or(ttl, own))
@@ -190,13 +196,14 @@ func (pq *partitionQueue) deliveryOf(r *batch.Record, lease queue.Lease, now int
 		SentAt:  queuedef.NumberHeader(r, queuedef.HeaderSent, r.Timestamp), LeasedUntil: max(lease.Until, now),
 		Uncertain: r.Offset < pq.state.Uncertain, EarlierCount: queuedef.EarlierCount(r),
 	}
-	if lease.Count > 0 { // it was rounded down
+	if lease.Count > 0 { // lease.First was rounded down, perhaps to before the record's timestamp
 		d.FirstReceivedAt = max(lease.First, min(r.Timestamp, now))
 	}
 	return d
 }
 
-// endScan drops the windows that are used up, or that the broker has no memory for.
+// endScan copies the outcome of a scan into its search, and acts on what the scan has asked for or run into. It then
+// drops the windows that are used up, or that the broker has no memory for.
 func (pq *partitionQueue) endScan(s *search, scan *queue.Scan) {
 	s.admitted = scan.Admitted
 	if len(s.found) == 0 {
@@ -222,8 +229,8 @@ func (pq *partitionQueue) endScan(s *search, scan *queue.Scan) {
 	}
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
-	pq.limited = scan.Limit != queue.NoLimit || pq.limited && s.mode == queue.Tidy
-	// Only a write tells when the owner has room again.
+	pq.limited = scan.Limit != queue.NoLimit || pq.limited && s.mode == queue.Tidy // a Tidy does not test the limits
+	// The broker that stores the state is short of memory. Only the reply to a write tells when it has room again.
 	if pq.limited && pq.writer.Crowded() && pq.writes.stored == pq.writes.wanted {
 		pq.commitLocked()
 	}
@@ -241,7 +248,8 @@ func (pq *partitionQueue) endScan(s *search, scan *queue.Scan) {
 func describeDelayed(r *batch.Record, level int32, now int64) queue.Record {
 	out := queue.Record{Size: queuedef.SizeOf(r), Expires: queuedef.ReleaseTime(r, level, now)}
 	if level == 0 && queuedef.HeaderValue(r, queuedef.HeaderLeft) != nil {
-		// Only here do stays differ in length. A timer lets the scan reach the shorter ones behind.
+		// Only in partition 0 do records wait for different times. With a Due, the scan sets this record aside and reaches
+		// the shorter waits behind it.
 		out.Due = min(out.Expires, now+1000)
 	}
 	return out

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// fillTimeout is how long a request that has a message goes on to find more, while that lease is running.
+	// fillTimeout is how long a request that has found a message goes on to find more. It is short because the lease of
+	// the first message is already running.
 	fillTimeout = 50 * time.Millisecond
-	// moveWait is how long a receive that finds nothing waits for dead letters, so that its client finds them next.
+	// moveWait is how long a receive that finds nothing waits for dead letters that are moving, so that its client finds
+	// them in the dead-letter queue afterwards.
 	moveWait = time.Second
 )
 
@@ -25,25 +27,25 @@ const (
 type search struct {
 	*policy
 	mode          queue.Mode
-	max, maxBytes int // that are left
+	max, maxBytes int // how much it may still find
 	sizeMax       int // see Size.MessageMax
 	leaseMs       int64
 	until         host.Time
-	counts        bool    // it fills available, and not found
+	counts        bool    // it only counts records in available, and leaves found empty
 	admit         []int64 // see queue.Scan
 	// For queue.Hold:
 	holder   *queue.Holding
-	sequence uint64
-	claimed  bool // it serves consumers, and not only gets
+	sequence uint64 // of the holder's sync that the search serves
+	claimed  bool   // it serves the holder's consumers, and not only single gets
 
 	memory     *transfer.Hold // the leaderCall's, or nil
-	foundBytes int
+	foundBytes int            // the size of found
 	found      []queuedef.Delivery
-	withheld   int // see ReceiveReply
-	available  int64
-	admitted   []bool
-	limit      queue.Limit // that has kept it from finding any
-	moves      int         // that it has begun
+	withheld   int         // see ReceiveReply
+	available  int64       // the deliverable records that it has met; an estimate with counts
+	admitted   []bool      // the verdicts on admit
+	limit      queue.Limit // the limit that has kept it from finding any record
+	moves      int         // how many moves it has planned
 	wakeAt     int64       // see queue.Scan
 }
 
@@ -59,13 +61,16 @@ func (c *leaderCall) newSearch(mode queue.Mode, want queuerpc.Receive) *search {
 	return s
 }
 
+// tidySearch returns a search that delivers nothing, and only drops and moves the records that are due. It changes p to
+// the limits that apply without a receive.
 func (l *Leader) tidySearch(p *policy) *search {
 	p.MaxCount = p.promptCount()
 	p.Rules = queue.Rules{}
 	return &search{policy: p, mode: queue.Tidy, max: 1, until: l.cluster.Now().Add(queuerpc.SearchTimeout)}
 }
 
-// run scans partition queues until it has enough. It returns those that had messages, or, if none had, the first error.
+// run scans partition queues until the search has enough. It returns the partition queues that had messages or, if none
+// had any, the first error.
 func (s *search) run(sc *host.Scope, queues []*partitionQueue) (sources []*partitionQueue, err error) {
 	for _, pq := range queues {
 		before := len(s.found)
@@ -73,7 +78,9 @@ func (s *search) run(sc *host.Scope, queues []*partitionQueue) (sources []*parti
 		if len(s.found) > before {
 			sources = append(sources, pq)
 		}
-		if s.withheld > 0 { // or the small messages of other partitions could starve it
+		// The search stops at a message that is too large to send at once. Otherwise the small messages of other partitions
+		// could starve it.
+		if s.withheld > 0 {
 			return nil, nil
 		}
 		if len(s.found) > 0 && (s.max == 0 || s.maxBytes <= 0 || pq.cluster.Now() >= s.until) {
@@ -98,7 +105,7 @@ func (c *leaderCall) receive(sc *host.Scope, s *search) (queuerpc.ReceiveReply, 
 	sources, err := s.run(sc, queues)
 	isEmpty := err == nil && len(sources) == 0 && s.withheld == 0
 	if isEmpty && s.MaxCount > 0 && awaitMoves(sc, queues, c.cluster.Now().Add(moveWait)) {
-		sources, err = s.run(sc, queues) // their keys are free now
+		sources, err = s.run(sc, queues) // the dead letters no longer block later messages of their keys
 	}
 	switch {
 	case err != nil:
@@ -111,7 +118,8 @@ func (c *leaderCall) receive(sc *host.Scope, s *search) (queuerpc.ReceiveReply, 
 	return s.reply(), nil
 }
 
-// confirm waits until the leases of a search are durable. The write also proves that no other leader has loaded them.
+// confirm waits until the leases of a search are durable. The write also proves that no other leader has loaded the
+// state since this one. After a failure, confirm undoes the leases where it can.
 func (c *leaderCall) confirm(sc *host.Scope, s *search, sources []*partitionQueue) (err error) {
 	writes := make([]uint64, len(sources))
 	for i, pq := range sources {

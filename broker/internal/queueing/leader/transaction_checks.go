@@ -21,6 +21,10 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
+// A half message is a transactional message that is neither committed nor rolled back yet. A check asks a producer of
+// its group for the outcome. The leader schedules checks with leases: it leases a half message for checkEveryMs, so
+// each delivery is one check, and the delivery count is the number of checks.
+
 const (
 	// The schedule of checks, and the topic for the messages that outlast it, are RocketMQ's.
 	firstCheckMs, checkEveryMs = 6_000, 30_000
@@ -45,10 +49,11 @@ type Check struct {
 // the Check.
 type Checker func(*host.Scope, *Check) bool
 
-// producerGroup has the topic of its half messages, because a position means nothing in another tenant's.
+// producerGroup is the key of a group's producers. It includes the topic of the group's half messages, because each
+// tenant has its own, and a position means nothing in another tenant's.
 type producerGroup struct{ halfTopic, name string }
 
-// Listen offers a producer for the checks of a group. One that has begun may still reach it after stop.
+// Listen registers a producer for the checks of a group. A check that has already begun may still call send after stop.
 func (x *Transactions) Listen(names tenant.Namespace, group string, send Checker) (stop func()) {
 	key := producerGroup{halfTopicOf(names), group}
 	x.mu.Lock()
@@ -64,8 +69,8 @@ func (x *Transactions) Listen(names tenant.Namespace, group string, send Checker
 	}
 }
 
-// halfSearch leases the half messages that are due for a check. With FIFO it stops at the first that is too young,
-// instead of listing each as delayed.
+// halfSearch returns a search that leases the half messages that are due for a check. It sets FIFO so that the scan
+// stops at the first message that is too young, instead of tracking each such message as delayed.
 func halfSearch(h host.Host) *search {
 	p := &policy{
 		settings: queuedef.PlainQueue, attributes: queuedef.PolicyOf(queuedef.PlainQueue), name: halfTopic, halves: true,
@@ -77,7 +82,8 @@ func halfSearch(h host.Host) *search {
 	}
 }
 
-// firstCheckTime is now for a record that was stamped by a clock far ahead: it would hold up those behind it.
+// firstCheckTime returns when a half message is first due for a check. A record that was stamped by a clock far ahead
+// is due now, because it would hold up those behind it.
 func firstCheckTime(r *batch.Record, now int64) int64 {
 	if r.Timestamp > now+firstCheckMs {
 		return now
@@ -113,13 +119,16 @@ func (x *Transactions) visit(sc *host.Scope, t *replica.Topic, p *replica.Partit
 	return nil
 }
 
+// check handles one leased half message: it postpones the first check, asks a producer, or gives up after checksMax
+// checks.
 func (x *Transactions) check(sc *host.Scope, t *replica.Topic, pq *partitionQueue, d *queuedef.Delivery) error {
 	h, _, err := splitHalf(d.Headers)
 	if err != nil {
 		return err
 	}
 	lease := d.Receipt
-	if h.CheckAfter > firstCheckMs { // the first lease waits for that time, and is no check
+	// If the producer has asked for a later first check, the first lease only waits for that time, and is no check.
+	if h.CheckAfter > firstCheckMs {
 		d.Count--
 	}
 	switch {
@@ -163,8 +172,9 @@ func (r *checkRequest) code(c *fieldcodec.Coder) {
 	queuerpc.CodeDelivery(c, &r.half)
 }
 
-// askProducer tries the brokers until one has a producer. Both begin anywhere, so that a producer which never responds
-// does not get every check.
+// askProducer tries the brokers until one has passed the check to a producer. The choice of the broker, and that
+// broker's choice of a producer, start at varying places, so that a producer which never responds does not get every
+// check.
 func (x *Transactions) askProducer(sc *host.Scope, r *checkRequest) {
 	c := fieldcodec.NewEncoder(nil)
 	r.code(c)

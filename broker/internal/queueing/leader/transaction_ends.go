@@ -76,14 +76,17 @@ func (x *Transactions) serveEnd(sc *host.Scope, body []byte) ([]byte, error) {
 	})
 }
 
-// resolve finishes a half message after apply has succeeded, which it calls only if the message is still waiting. It
-// outlasts its caller, whose retry would otherwise append a second copy.
+// resolve ends a transaction. If its half message is still waiting, resolve calls apply, and finishes the message once
+// apply has succeeded. It goes on even if the request that caused it is canceled, because the client's retry would
+// otherwise append a second copy.
 func (x *Transactions) resolve(key halfKey, apply func(*host.Scope, *halfHeader, *queuedef.Message) error) error {
 	if !x.claim(key) {
 		return errEnding
 	}
 	defer x.release(key)
-	if !key.partition.BeginOperation() { // a move between the copy and the withdrawal would make a second copy
+	// This keeps the partition on this broker. If it moved between the append and Withdraw, the next leader could append a
+	// second copy.
+	if !key.partition.BeginOperation() {
 		return replica.ErrNotLeader
 	}
 	defer key.partition.EndOperation()
@@ -126,7 +129,7 @@ func (x *Transactions) release(key halfKey) {
 	delete(x.ending, key)
 }
 
-// waitingHalf returns nil for a half message that is finished.
+// waitingHalf reads the half message at an offset. It returns nil if the message is finished.
 func waitingHalf(sc *host.Scope, pq *partitionQueue, offset int64) (*batch.Record, error) {
 	s := halfSearch(pq.cluster.Host)
 	if err := pq.beginScan(sc, s.until); err != nil {
@@ -155,7 +158,7 @@ func waitingHalf(sc *host.Scope, pq *partitionQueue, offset int64) (*batch.Recor
 	return nil, err
 }
 
-// deliver appends a committed message to its topic. If that was deleted, the message goes with it.
+// deliver appends a committed message to its topic. If the topic was deleted, it drops the message and returns nil.
 func (x *Transactions) deliver(sc *host.Scope, h *halfHeader, m *queuedef.Message) error {
 	to := forward.Partition{Topic: metadata.UUID(h.TopicID), Index: h.Partition}
 	t := x.cluster.Topics.ByID(to.Topic)

@@ -30,7 +30,8 @@ import (
 const (
 	halfTopic      = "__half"
 	halfPartitions = 4
-	// positionBits of a position are the partition of the half message, and those above them its offset.
+	// A position identifies a half message to its producer. Its lowest positionBits bits are the partition, and the bits
+	// above them are the offset.
 	positionBits = 8
 	// headerHalf is the first header of a half message. Its value is a halfHeader.
 	headerHalf = "weir.half"
@@ -39,7 +40,7 @@ const (
 // Half is a message that no consumer sees until it is committed.
 type Half struct {
 	Topic      string
-	Partition  int32         // below 0, any
+	Partition  int32         // below 0, the broker chooses one
 	Group      string        // of the producers that know the outcome
 	ID         string        // of the transaction; the producer chooses it
 	CheckAfter time.Duration // postpones the first Check
@@ -147,7 +148,8 @@ func (x *Transactions) Prepare(sc *host.Scope, names tenant.Namespace, m *Half) 
 	return positionOf(to.Index, stored.Offset), cluster.Translate(stored.Err)
 }
 
-// recordOf refuses now what the topic would refuse at the commit.
+// recordOf returns the record that stores a half message, and chooses the partition that the message is meant for. It
+// refuses now what the topic would refuse at the commit.
 func (x *Transactions) recordOf(sc *host.Scope, m *Half) (batch.Record, error) {
 	r := batch.Record{Key: m.Key, Value: m.Body, Headers: m.Headers}
 	t, err := x.cluster.Find(sc, m.Topic)
@@ -172,7 +174,8 @@ func (x *Transactions) recordOf(sc *host.Scope, m *Half) (batch.Record, error) {
 }
 
 // End commits or rolls back a transaction, and returns once that is durable. It succeeds without effect if the
-// transaction has ended. A position that is not that of the id is ErrReceipt.
+// transaction has already ended. It fails with ErrReceipt if the half message at position has another id, or never
+// existed.
 func (x *Transactions) End(sc *host.Scope, by queuedef.Grantor, position int64, id string, commit bool) error {
 	name := halfTopicOf(tenant.Namespace(by.Namespace))
 	if x.cluster.Topics.Live(name) == nil { // another broker may have created it a moment ago

@@ -13,12 +13,13 @@ import (
 
 // logWindow is a part of the log, decoded. Its records are never changed.
 type logWindow struct {
-	from, next int64
+	from, next int64 // it covers the offsets from from up to, but excluding, next
 	records    []batch.Record
 	bytes      int
 }
 
-// find returns the record at an offset, or how many offsets have none. It reports false outside the window.
+// find returns the record at an offset. If the offset has none, it returns the number of offsets up to the next record
+// or the window's end. ok is false outside the window.
 func (w *logWindow) find(offset int64) (r *batch.Record, gap int64, ok bool) {
 	if offset < w.from || offset >= w.next {
 		return nil, 0, false
@@ -39,10 +40,12 @@ func (w *logWindow) find(offset int64) (r *batch.Record, gap int64, ok bool) {
 // the records for first deliveries. partitionQueue.scanning guards it.
 type windows struct {
 	latest, earlier logWindow
-	// Each has its own read-ahead: one for first deliveries, and one for the others.
+	// Each reader has its own read-ahead: ahead serves first deliveries, and behind serves all other reads.
 	ahead, behind *forward.Reader
 }
 
+// find is logWindow.find for both windows. It makes the window that has the offset the latest, so that the next read
+// replaces the other.
 func (ws *windows) find(offset int64) (r *batch.Record, gap int64, ok bool) {
 	if r, gap, ok = ws.latest.find(offset); ok {
 		return r, gap, true
@@ -65,7 +68,8 @@ func (ws *windows) dropBelow(offset int64) {
 	}
 }
 
-// read fills a window from an offset on. It may stay empty while the records are loaded from the store.
+// read fills a window from an offset on. first says that no scan has passed the offset yet. The window may stay empty
+// while the records are being loaded from the object store.
 func (pq *partitionQueue) read(sc *host.Scope, s *search, offset int64, first bool) error {
 	if pq.cluster.Now() >= s.until {
 		return errSlow
@@ -82,7 +86,7 @@ func (pq *partitionQueue) read(sc *host.Scope, s *search, offset int64, first bo
 	if first {
 		reader = ws.ahead
 	}
-	if first || offset == ws.latest.next || offset == ws.earlier.next {
+	if first || offset == ws.latest.next || offset == ws.earlier.next { // the read is sequential
 		maxBytes = aheadBytes
 	}
 	var got forward.Fetched
@@ -111,8 +115,8 @@ func (pq *partitionQueue) read(sc *host.Scope, s *search, offset int64, first bo
 	return nil
 }
 
-// readSelected reads through a Selector. All its readers share a large record, so only a search that will encode one
-// needs memory for it.
+// readSelected reads through a Selector. All readers of a Selector share one copy of a large record, so only a search
+// that will encode the record in a reply must reserve memory for it.
 func (pq *partitionQueue) readSelected(
 	sc *host.Scope, s *search, by queuedef.Selector, offset int64, limit int,
 ) (forward.Fetched, error) {
@@ -126,15 +130,16 @@ func (pq *partitionQueue) readSelected(
 		if f.TryAdmit(s.admission(f), size) {
 			return got, nil
 		}
-		// It drops the records and reads again, or every waiting search could keep different ones.
+		// The search waits for memory without the records, and then reads again. Otherwise every waiting search could keep
+		// different records in memory.
 		if err := f.Admit(sc, s.admission(f), size); err != nil {
 			return forward.Fetched{}, err
 		}
 	}
 }
 
-// admission returns the memory for the next read. Without s.memory it lasts only for that read, because the windows
-// are then all that keeps the records, and endScan counts those.
+// admission returns the memory reservation for the next read. If the search has no s.memory, the reservation is new and
+// the caller releases it after the read: only the windows keep the records then, and endScan accounts for those.
 func (s *search) admission(f *forward.Forwarder) forward.Admission {
 	if s.memory == nil {
 		return forward.Admission{Hold: f.NewHold(string(s.names))}

@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	// writesMax bounds a partition queue's writes in flight. They are spread over the time that one takes, so that a call
-	// finds room for its own, and joins the next WAL write.
+	// writesMax bounds a partition queue's writes in flight. Their starts are spread over the time that one write takes,
+	// so that a request can soon begin a write of its own, which joins the next WAL write.
 	writesMax = 24
-	// congestedWritesMax replaces it while many busy queues share the broker's room for writes.
+	// congestedWritesMax replaces writesMax while many busy queues share the broker's room for writes.
 	congestedWritesMax = 2
-	// Below writeSpacingMin smaller writes cost more than they gain, and writeSpacingMax forgets an outage.
+	// These bound the time between the starts of two writes. Below writeSpacingMin, more and smaller writes cost more than
+	// they gain. writeSpacingMax keeps one slow write, as in an outage, from delaying the next ones.
 	writeSpacingMin, writeSpacingMax = time.Millisecond, 10 * time.Millisecond
 )
 
@@ -29,23 +30,23 @@ const (
 // keeps a busy queue from needing a write for each. The partition queue's mutex guards it.
 type stateWrites struct {
 	wanted, begun, stored uint64
-	next                  stateWrite
-	inFlight              []stateWrite // oldest first
-	spacing               time.Duration
+	next                  stateWrite    // what has gathered for the write that begins next
+	inFlight              []stateWrite  // oldest first
+	spacing               time.Duration // the least time between the starts of two writes
 
-	storedFloor int64
-	dueMoves    []move // whose write is stored
-	beginning   bool   // a task is beginning those
-	movedWrite  uint64 // stores the end of the latest move
+	storedFloor int64  // every offset below it is finished in the stored state
+	dueMoves    []move // the moves whose write is stored, and that may begin
+	beginning   bool   // a task is beginning moves
+	movedWrite  uint64 // the write that stores the end of the latest move
 	inOperation bool   // moves keep the partition on this broker; see keepOperation
 }
 
 // stateWrite is what the partition queue must remember about a write until that is stored.
 type stateWrite struct {
 	begunAt  host.Time
-	leasedAt int64 // when its first lease was taken; 0 if none was
-	floor    int64
-	moves    []move
+	leasedAt int64  // when its first lease was taken; 0 if none was
+	floor    int64  // the lowest unfinished offset when it began
+	moves    []move // these begin once it is stored
 }
 
 // unconfirmed returns when the oldest lease that is not stored yet was taken, or 0; see queue.Scan.Unconfirmed.
@@ -108,7 +109,7 @@ func (pq *partitionQueue) write(sc *host.Scope) {
 		return
 	}
 	window.Enter(pq.cluster.Host, window.QueueDecided)
-	if err := send(sc); err != nil { // whatever it was to do falls to the next partition queue
+	if err := send(sc); err != nil { // the visit loads a new partition queue, which redoes the work
 		pq.partition.VisitQueueBy(pq.cluster.Wall() + visitRetryMs)
 		pq.fail(replica.Explain(forward.ErrUnavailable, err.Error()))
 		return
@@ -118,14 +119,15 @@ func (pq *partitionQueue) write(sc *host.Scope) {
 	}
 }
 
-// beginWrite waits for the turn of the wanted write. It returns no function if the partition queue has ended.
+// beginWrite waits until the wanted write may begin: fewer than depth writes are in flight, and the latest began long
+// enough ago. It returns the write's number and the function that sends it, which is nil if pq has ended.
 func (pq *partitionQueue) beginWrite(sc *host.Scope, depth int) (number uint64, send func(*host.Scope) error) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
 	for len(pq.writes.inFlight) > 0 && pq.err == nil && sc.Err() == nil {
 		at := pq.writes.inFlight[len(pq.writes.inFlight)-1].begunAt.Add(max(pq.writes.spacing, writeSpacingMin))
 		if len(pq.writes.inFlight) >= depth {
-			at = 0
+			at = 0 // no deadline: only the end of a write makes room
 		} else if pq.cluster.Now() >= at {
 			break
 		}
@@ -143,8 +145,8 @@ func (pq *partitionQueue) beginWrite(sc *host.Scope, depth int) (number uint64, 
 	return pq.writes.begun, pq.writer.Prepare(pq.state.TakeChanges())
 }
 
-// endWrite records a stored write, which proves all before it. It returns moves for the caller to begin. One task does
-// that at a time, so that dead letters keep their order.
+// endWrite records that a write is stored, which implies that all earlier ones are. It returns moves for the caller to
+// begin. Only one task begins moves at a time, so that dead letters keep their order.
 func (pq *partitionQueue) endWrite(number uint64) (moves []move) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
