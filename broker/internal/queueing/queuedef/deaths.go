@@ -35,7 +35,8 @@ const deathsMax = 32
 // DeathKeysMax bounds Death.CC.
 const DeathKeysMax = 8
 
-// Death says how often a queue gave a message up for one reason. The other fields are of the first time.
+// Death says how often one queue has made a message a dead letter for one reason. The fields other than Count describe
+// the first time.
 type Death struct {
 	Queue    string   `json:"queue"`
 	Reason   string   `json:"reason"` // rejected, expired, maxlen or delivery_limit
@@ -44,7 +45,7 @@ type Death struct {
 	Exchange string   `json:"exchange"`
 	Key      string   `json:"key"`
 	TTL      *int64   `json:"ttl,omitempty"`   // the message's own, which a dead letter loses
-	First    bool     `json:"first,omitempty"` // of all entries
+	First    bool     `json:"first,omitempty"` // it is the message's first death
 	CC       []string `json:"cc,omitempty"`    // the first DeathKeysMax keys of HeaderCC
 }
 
@@ -97,7 +98,8 @@ func WithDeath(deaths []Death, latest Death) []Death {
 	return slices.Insert(deaths[:min(len(deaths), deathsMax-1)], 0, latest)
 }
 
-// ClosesCycle reports whether a message would return to a queue with no consumer's rejection on its way since.
+// ClosesCycle reports whether sending a dead letter to a queue would close a cycle: the message has died in that queue
+// before, and no consumer has rejected it then or since.
 func ClosesCycle(deaths []Death, queue string) bool {
 	for _, d := range deaths {
 		if d.Reason == ReasonRejected {

@@ -14,17 +14,19 @@ import (
 // DelayTopic is the internal topic of delayed messages. From feature level 7 on, each tenant has its own.
 const DelayTopic = "__delay"
 
-// DelayLevels is enough for DelayMax.
+// DelayLevels is the number of partitions of DelayTopic, which is enough for DelayMax.
 const DelayLevels = 20
 
-// DelayLevel returns the partition for a record that is due in so many milliseconds, which are above 0.
+// DelayLevel returns the partition of DelayTopic for a record that is due in remaining milliseconds, which must be
+// above 0.
 func DelayLevel(remaining int64) int32 {
 	seconds := (remaining + 999) / 1000
 	return int32(min(bits.Len64(uint64(seconds)), DelayLevels) - 1)
 }
 
-// NextHop returns the partition for the next part of a delay, and the rest. A message's path depends on its x-delay
-// alone, and not on how late it is, so messages with the same delay stay in order.
+// NextHop is for a message that an exchange delays. It returns the partition of DelayTopic for the next part of the
+// delay, and the milliseconds that are left afterwards. The path depends on the message's x-delay alone, and not on how
+// late it is, so messages with the same delay stay in order.
 func NextHop(delayMs int64) (level int32, leftMs int64) {
 	level = DelayLevel(max(1, delayMs/1000*1000))
 	return level, max(0, delayMs-1000<<level)
@@ -42,8 +44,9 @@ func ReleaseTime(r *batch.Record, level int32, now int64) int64 {
 	if HeaderValue(r, HeaderLeft) == nil {
 		return max(1, min(due, latest))
 	}
-	// It keeps to its schedule unless clocks differ by over slackMs. stepMs is the coarsest rounding of a timer within a
-	// second: a record that has no timer must not overtake one that has.
+	// A record with HeaderLeft leaves when that much of its delay remains, unless clocks differ by over slackMs. The time
+	// is rounded up to stepMs, the coarsest rounding of a timer within a second, so that a record without a timer does not
+	// overtake one that has one.
 	const slackMs, stepMs = 1000, 8
 	at := max(1, min(due-NumberHeader(r, HeaderLeft, 0), latest+slackMs))
 	return (at + stepMs - 1) / stepMs * stepMs

@@ -26,10 +26,10 @@ const (
 
 // Envelope is what exchanges see of a message.
 type Envelope struct {
-	Keys    []string // its own comes first
+	Keys    []string // the routing keys: the message's own, then those of CC and BCC
 	headers []batch.Header
-	Typed   amqpwire.Table            // the AMQP headers that are no record headers
-	all     map[string]amqpwire.Value // see allHeaders
+	Typed   amqpwire.Table            // the AMQP headers that are not stored as record headers
+	all     map[string]amqpwire.Value // the result of AllHeaders, once computed
 }
 
 // EnvelopeOf decodes the routing keys and the AMQP headers of a record.

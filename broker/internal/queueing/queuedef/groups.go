@@ -17,9 +17,10 @@ import (
 //   - A record moves to the group's dead-letter topic when its last allowed lease has ended, at the next receive.
 
 const (
-	// TopicBodyMax is the largest body that a topic takes if a queue or a group has had it created.
+	// TopicBodyMax is the largest body in a topic that the broker has created for a queue client or a consumer group.
 	TopicBodyMax = 4 << 20
-	// Headroom is what such a topic adds for keys and headers, and a dead-letter topic to the limit of its source.
+	// Headroom is the room that such a topic adds for keys and headers. A dead-letter topic also adds it to the limit of
+	// its source.
 	Headroom = 64 << 10
 )
 
@@ -30,7 +31,8 @@ type GroupRules struct {
 	FromLatest  bool          // a new group skips the records that its topic has
 }
 
-// GroupHashBytes begin the stored name of a group. The start of its own name follows, for monitoring.
+// GroupHashBytes is the length of the hash with which the stored name of a group begins. The first 100 characters of
+// the group's own name follow, for monitoring.
 const GroupHashBytes = 16
 
 // StoredName returns the name under which package delivery stores the progress of a named group.
@@ -42,8 +44,8 @@ func (q Queue) StoredName() string {
 	return fmt.Sprintf("%s%.100s", sum[:GroupHashBytes], q.Group)
 }
 
-// deadLetterTopic returns the topic of a consumer group's dead letters. The right to read a group includes that to
-// fill it, so no client chooses the name.
+// deadLetterTopic returns the topic of a consumer group's dead letters. Whoever may read a group can make the broker
+// write to that topic, so clients must not be able to choose its name.
 func deadLetterTopic(namespace tenant.Namespace, group string) string {
 	return TopicName(DeadLetterName(namespace, group))
 }

@@ -34,8 +34,8 @@ const (
 	HeaderSpilled   = HeaderPrefix + "spilled"  // its offset before it went to the delay topic
 	HeaderDue       = HeaderPrefix + "due"      // in the delay topic: Unix milliseconds
 	HeaderTarget    = HeaderPrefix + "target"   // in the delay topic: topic id and partition, in hexadecimal
-	HeaderDelayedBy = HeaderPrefix + "exchange" // instead of that: the stored name of the exchange that routes it when due
-	HeaderLeft      = HeaderPrefix + "left"     // with that: milliseconds of its delay that remain after this partition
+	HeaderDelayedBy = HeaderPrefix + "exchange" // instead of a target: the stored name of the exchange that routes it
+	HeaderLeft      = HeaderPrefix + "left"     // with HeaderDelayedBy: milliseconds that remain after this partition
 )
 
 func isOwnHeader(h batch.Header) bool { return strings.HasPrefix(h.Key, HeaderPrefix) }
@@ -83,7 +83,7 @@ func DueOf(q *topicconfig.Queue, r *batch.Record) int64 {
 	return r.Timestamp + min(delay, AtLeastMs(DelayMax))
 }
 
-// DelayOf rounds a queue's delay up, as AtLeastMs does.
+// DelayOf returns a queue's delay in milliseconds. As AtLeastMs does, it adds 1 to a delay above 0.
 func DelayOf(q *topicconfig.Queue) int64 { return q.Delay + min(q.Delay, 1) }
 
 // NewNumberHeader returns a header whose value is a decimal number.
@@ -130,7 +130,8 @@ func SizeOf(r *batch.Record) int {
 	return n
 }
 
-// HashKey identifies a FIFO group. Two groups with the same hash only wait for each other.
+// HashKey returns the hash that identifies a FIFO message group. A collision is harmless: the messages of the two
+// groups merely wait for each other.
 func HashKey(key []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(key) // it cannot fail
@@ -178,7 +179,8 @@ func NewTargetHeader(to forward.Partition) batch.Header {
 	return batch.Header{Key: HeaderTarget, Value: hex.AppendEncode(nil, PartitionBytes(to))}
 }
 
-// AtLeastMs converts a duration that begins now. One more makes up for the part of this millisecond that has passed.
+// AtLeastMs converts a duration that begins now into milliseconds, rounded up. It adds 1 to make up for the part of the
+// current millisecond that has passed. It returns 0 unless d is above 0.
 func AtLeastMs(d time.Duration) int64 {
 	if d <= 0 {
 		return 0

@@ -13,8 +13,9 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// TopicName returns the topic of a queue. A name that no topic may have is shortened, and gets a hash. It stays in the
-// namespace of its tenant.
+// TopicName returns the name of a queue's topic. That is the queue's own name, unless Kafka does not allow it for a
+// topic. TopicName then shortens it, replaces the illegal characters, and appends a hash. The result keeps the tenant's
+// prefix.
 func TopicName(queue string) string {
 	if queue == "" || admin.CheckTopicName(queue) == nil {
 		return queue

@@ -64,7 +64,7 @@ type Policy struct {
 	Priorities  PriorityScheme
 	// GainsPriorities means that the queue has no priorities yet, and gets them with the first message that has one.
 	GainsPriorities bool
-	// OldestEvery, unless 0, makes every so many deliveries take the oldest message, whatever its priority.
+	// OldestEvery, unless 0, makes every nth delivery take the oldest message, whatever its priority.
 	OldestEvery int64
 	// RanksActiveConsumers lets the priority of consumers decide which of them is the single active one.
 	RanksActiveConsumers bool
@@ -114,7 +114,7 @@ func (p Policy) Rank(headers []batch.Header) int16 {
 	}
 }
 
-// Policy returns that of a queue with these settings.
+// Policy returns the Policy of a queue with these settings.
 func (set *Settings) Policy() Policy { return PolicyOf(ConfigOf(*set)) }
 
 // PriorityOf returns the MNS priority of a record, which any protocol may have written.
@@ -125,7 +125,8 @@ func PriorityOf(headers []batch.Header) int64 {
 // Parks reports whether the queue keeps the dead letters that their targets refuse.
 func (set *Settings) Parks() bool { return set.Policy().Parks }
 
-// AdoptsParking reports whether declaring want turns parking on. It does so in a queue of version 0.4.0, whose first
+// AdoptsParking reports whether declaring want turns parking on in an existing queue with the settings set. It does so
+// if the queue has no stored strategy and could park. Version 0.4.0 did not store the strategy, so the queue's first
 // declaration may have asked for it too.
 func (set *Settings) AdoptsParking(want *Settings) bool {
 	dropsHead := set.Discipline.Limited() && !set.Discipline.Rejects()

@@ -139,20 +139,23 @@ type Receipt struct {
 	Partition int32
 	Offset    int64
 	Count     int32 // of deliveries from this queue, this one included
-	Held      bool  // by a Channel, and then it is valid only there
+	Held      bool  // a consumer.Channel holds it without a lease, and only that Channel can settle it
 }
 
 // Ack settles a delivery.
 type Ack struct {
 	Receipt
-	// Accept removes the message for good. Rules say which receipts will do, and repeating it succeeds.
+	// Accept acknowledges the message, which removes it for good. Rules say whether an outdated receipt will do. Repeating
+	// it succeeds.
 	Accept bool
-	// Hide, without Accept, ends the lease so long from now: 0 releases the message. It needs the latest receipt, and
-	// above 0 a lease that has not ended.
+	// Hide, without Accept, makes the lease end this long from now: 0 releases the message. It needs the receipt of the
+	// latest delivery and, if it is above 0, a lease that has not ended.
 	Hide time.Duration
-	// Reject, instead of both, makes the message a dead letter, or else drops it. It needs the latest receipt.
+	// Reject overrides Accept and Hide. It makes the message a dead letter, or drops it if the queue has no place for
+	// those. It needs the receipt of the latest delivery.
 	Reject bool
-	// Return, instead of all three, undoes a delivery whose receipt has reached no consumer, so that it does not count.
+	// Return overrides the other three. It undoes a delivery whose receipt has reached no consumer, so that the delivery
+	// does not count.
 	Return bool
 }
 
@@ -180,13 +183,13 @@ const (
 	Subscribe        // fails with ErrConflict if this consumer or another is exclusive
 	Renew            // due every RenewEvery; a new leader takes it as a Subscribe
 	Unsubscribe
-	Observe // is no use, so that monitoring keeps no queue from expiring
+	Observe // does not count as a use, so that monitoring keeps no queue from expiring
 )
 
 // UnknownConsumers is what Observe finds in an expiring queue below feature level 7.
 const UnknownConsumers = -1
 
-// Use tells a queue's leader about a client. It keeps that in memory only.
+// Use tells a queue's leader what a client does with the queue. The leader keeps that in memory only.
 type Use struct {
 	Action    Action
 	Consumer  int64 // from NewSession
