@@ -49,7 +49,7 @@ type requestFrame struct {
 
 	max, maxBytes   int
 	leaseMs, waitMs int64
-	end             int64
+	end             int64 // the offset of a purge or a reset
 	acks            []queuedef.Ack
 	records         []batch.Record
 	usage           queuedef.Use
@@ -59,7 +59,7 @@ type requestFrame struct {
 	hold     *HoldRequest
 	weights  []int64
 
-	sizeMax int // from feature level 8
+	sizeMax int // Size.MessageMax; from feature level 8
 }
 
 // responseFrame is the layout of every response, as requestFrame is that of every request.
@@ -76,7 +76,7 @@ type responseFrame struct {
 	hold     *HoldResponse
 	admitted []bool
 
-	withheld int // from feature level 8
+	withheld int // ReceiveReply.Withheld; from feature level 8
 }
 
 // ErrMalformed means that a request or a response cannot be decoded, or does not fit its call.
@@ -156,7 +156,8 @@ func codeRequest(c *fieldcodec.Coder, r *requestFrame) {
 	c.Require(r.hold != nil || r.op != opSync && r.op != opCallBack)
 }
 
-// codeFinalSize leaves out a size of 0, so that brokers of feature level 7 can decode the message.
+// codeFinalSize encodes or decodes the last field of a frame. It leaves out a size of 0, so that brokers of feature
+// level 7 can decode the frame.
 func codeFinalSize(c *fieldcodec.Coder, size *int) {
 	present := *size > 0
 	if c.Extension(&present) {

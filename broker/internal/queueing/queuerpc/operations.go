@@ -10,8 +10,8 @@ import (
 // Size bounds the messages of one reply.
 type Size struct {
 	MaxBytes int // the first message may exceed it
-	// MessageMax, unless 0, makes the leader withhold a larger message until the caller has reserved memory for it. It
-	// needs feature level 8.
+	// MessageMax, unless 0, makes the leader withhold a larger message: it replies with only the size, and the caller asks
+	// again once it has reserved the memory. It needs feature level 8.
 	MessageMax int
 }
 
@@ -240,13 +240,13 @@ func (o Admit) put(f *requestFrame) {
 
 func (Admit) reply(f *responseFrame) AdmitReply { return AdmitReply{Admitted: f.admitted} }
 
-// HoldRequest is what a holder tells the leader in a Sync.
+// HoldRequest is what a holder (a broker that holds messages for its connected consumers) tells the leader in a Sync.
 type HoldRequest struct {
 	Holder queue.Holder
 	queue.Sync
-	LeaderEpoch int32 // in which it last synced
+	LeaderEpoch int32 // the leader epoch of the holder's last successful sync
 	Demand      queue.Bid
-	Gets        int
-	Flush       bool // it waits for its settlements to be stored
-	Leave       bool
+	Gets        int  // how many single messages it wants besides Demand, as for AMQP's basic.get
+	Flush       bool // a client waits for the settlements to be stored
+	Leave       bool // the holder ends its registration
 }

@@ -44,7 +44,7 @@ func (r SyncReply) put(f *responseFrame) {
 type HoldResponse struct {
 	queue.SyncResult
 	LeaderEpoch int32
-	Searched    bool // no deliveries mean that there are none
+	Searched    bool // the search was complete, so a reply without deliveries means that none is available
 }
 
 // AwaitReply says whether a message has become visible.

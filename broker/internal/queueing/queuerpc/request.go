@@ -140,7 +140,7 @@ func DecodeReply[R Reply](op Returning[R], body []byte) (R, error) {
 
 // ConsumerRules are what a request tells the leader of a consumer group.
 type ConsumerRules struct {
-	DeadLetters string // a topic
+	DeadLetters string // the name of the group's dead-letter topic
 	MaxReceives int32
 	OnePerKey   bool
 }
