@@ -20,7 +20,7 @@ type Acknowledgement struct {
 
 	leaderEpoch int32
 	partition   *sharePartition
-	sequence    uint64
+	sequence    uint64 // the write of partition that must be durable before the outcome is
 }
 
 // leaderEpoch returns the epoch in which this broker leads a partition.
@@ -36,7 +36,8 @@ func (s *Service) leaderEpoch(key delivery.Key) (int32, error) {
 	return p.Epoch, nil
 }
 
-// Acknowledge sets Err of each acknowledgement. It is nil only if the outcome is durable.
+// Acknowledge applies the acknowledgements, waits for their writes, and sets the Err of each. Err is nil only if the
+// outcome is durable.
 func (m *Session) Acknowledge(sc *host.Scope, list []Acknowledgement) {
 	s := m.g.s
 	for i := range list {
@@ -63,6 +64,7 @@ func (m *Session) Acknowledge(sc *host.Scope, list []Acknowledgement) {
 	}
 }
 
+// apply changes the share-partition in memory, and notes in a which write will store the change. s.mu is held.
 func (m *Session) apply(a *Acknowledgement) (err error) {
 	g := m.g
 	p := g.partitions[a.Key]

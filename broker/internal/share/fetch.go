@@ -27,9 +27,10 @@ const recheckEvery = time.Second
 // Memory admits the copies that a fetch makes, before it acquires their records. If the fetch has acquired any, its
 // caller releases the memory.
 type Memory interface {
-	// Admit reports at once whether a read may be copied, and may cut it. first says that the response is still empty.
+	// Admit reports, without waiting, whether there is memory to copy a read. It may shorten the read to fit. first says
+	// that the response is still empty.
 	Admit(read *stream.Read, first bool) bool
-	// Await reports whether it has got room for a read that Admit has refused.
+	// Await waits for the memory of a read that Admit has refused, and reports whether it has got it.
 	Await(sc *host.Scope, bytes int) bool
 	Release()
 }
@@ -73,7 +74,7 @@ type fetch struct {
 	s         *Service
 	reads     replica.Fetch
 	keys      []delivery.Key
-	committed bool
+	committed bool        // the group reads only committed records
 	parker    host.Parker // while it waits; guarded by the service's mutex
 
 	// Of the latest pass. Only the last one acquires records.
@@ -202,7 +203,8 @@ func (f *fetch) visitAll(sc *host.Scope) (replica.Progress, error) {
 		if out.Err = f.visit(&out); out.Err != nil || len(out.Deliveries) > 0 {
 			f.out = append(f.out, out)
 		}
-		// Errors that only an operator can end wait, or the client would retry without a pause.
+		// These errors end the wait, because the client can act on them. Any other is reported only when the wait is over, or
+		// the client would retry without a pause.
 		f.urgent = f.urgent || errors.Is(out.Err, ErrUnknownTopic) || errors.Is(out.Err, ErrDenied) ||
 			errors.Is(out.Err, replica.ErrNotLeader) && !errors.Is(out.Err, replica.ErrMoving)
 	}
@@ -280,6 +282,8 @@ func (f *fetch) position(out *Fetched) (int64, error) {
 		return -1, replica.ErrNotLeader
 	case !p.isOpen():
 		return -1, p.err
+	// Nothing is delivered while the group's state cannot be stored, or before the write that a new subscription waits for
+	// (see subscription).
 	case m.g.stalled || sub.partition == p && p.durable < sub.sequence:
 		return -1, nil
 	}
@@ -290,6 +294,8 @@ func (f *fetch) position(out *Fetched) (int64, error) {
 	return -1, nil
 }
 
+// acquire locks the available records of batches for the member. It first gives up the records below logStart, which
+// the log no longer has.
 func (f *fetch) acquire(out *Fetched, from, logStart int64, batches []queue.Batch) {
 	if len(batches) == 0 && logStart <= from {
 		return

@@ -130,7 +130,8 @@ func (g *group) awaitPending(sc *host.Scope, until host.Time) []*sharePartition 
 	return batch
 }
 
-// flush loads or writes a batch of share-partitions. After an error they are pending again.
+// flush loads or writes a batch of share-partitions. After an error they are pending again, unless the state topic is
+// unusable, which ends them.
 func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	settings := g.s.settings(g.id)
 	batch, c := g.prepare(g.findInitialOffsets(sc, batch, settings))
@@ -165,7 +166,7 @@ func (g *group) flush(sc *host.Scope, batch []*sharePartition) error {
 	return err
 }
 
-// prepare returns the command for as much of batch as fits.
+// prepare returns as much of batch as fits one command, and that command. The rest returns to the front of pending.
 func (g *group) prepare(batch []*sharePartition) ([]*sharePartition, delivery.Command) {
 	room := g.s.State.CommandRoom()
 	g.s.mu.Lock()
@@ -200,6 +201,7 @@ func (g *group) findInitialOffsets(sc *host.Scope, batch []*sharePartition, c gr
 	found := s.initialOffsets(sc, keys, c)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The predicate also sets each initial offset, or ends the share-partition whose lookup has failed.
 	return slices.DeleteFunc(batch, func(p *sharePartition) bool {
 		if p.initial >= 0 {
 			return false
@@ -228,10 +230,12 @@ func (g *group) sweep() bool {
 			m.close()
 		}
 	}
+	// The predicate also expires locks, and drops what it deletes from g.partitions. A share-partition stays while it has
+	// a load or a write pending, or is in use: it has locks, or was used within partitionIdleMax.
 	g.all = slices.DeleteFunc(g.all, func(p *sharePartition) bool {
 		current := g.partitions[p.key] == p
 		if current && p.isOpen() {
-			g.modify(p, func(*queue.Queue) {})
+			g.modify(p, func(*queue.Queue) {}) // modify expires the locks
 		}
 		if p.pending || current && p.isOpen() && (p.queue.Deadline() != 0 || now.Sub(p.usedAt) < partitionIdleMax) {
 			return false

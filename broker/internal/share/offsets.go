@@ -111,7 +111,8 @@ func (s *Service) findLags(sc *host.Scope, states []delivery.Result, offsets []O
 	}
 }
 
-// serveEnds responds with the high watermarks of partitions.
+// serveEnds responds with the high watermarks of partitions, each in the Floor of a result. If the query names a group,
+// it responds with the offsets at which that group would start instead.
 func (s *Service) serveEnds(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
 	c, err := delivery.DecodeCommand(request)
 	if err != nil {

@@ -34,7 +34,7 @@ type sharePartition struct {
 	err        error // why it has ended
 	usedAt     host.Time
 
-	version  uint64 // of the queue, when sequence last grew
+	version  uint64 // the queue's Version when sequence last grew
 	sequence uint64 // of the next write
 	durable  uint64 // the sequence that is stored
 	awaited  uint64 // the highest sequence that a subscription waits for
@@ -96,9 +96,9 @@ func (p *sharePartition) entry() delivery.Entry {
 	return e
 }
 
-// complete handles the result of p's entry.
+// complete applies the owner's result to p. sent is the load or the write that the result is for.
 func (g *group) complete(p *sharePartition, sent *delivery.Entry, r delivery.Result, limits queue.Limits) {
-	confirms := p.durable < p.awaited
+	confirms := p.durable < p.awaited // a new subscription waits for a write
 	switch {
 	case r.Verdict != delivery.Applied:
 		g.fail(p, errorOf(r.Verdict))
@@ -116,8 +116,8 @@ func (g *group) complete(p *sharePartition, sent *delivery.Entry, r delivery.Res
 	}
 }
 
-// fail ends p. One that was loaded is replaced by the next fetch. One that could not be loaded reports err until the
-// next sweep, which spaces the attempts.
+// fail ends p. If p had been loaded, the next fetch replaces it. If its load has failed, fetches report err until the
+// next sweep removes p, which spaces the attempts.
 func (g *group) fail(p *sharePartition, err error) {
 	if p.err, p.pending = err, false; p.queue != nil {
 		g.drop(p)

@@ -11,8 +11,9 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// batchesOf describes a read from an offset on, until it has enough records. Markers, aborted records and the offsets
-// that compaction left between batches are gaps. Clients report the gaps inside a batch themselves.
+// batchesOf lists the batches of a read from the offset from on, until they have at least enough records. Transaction
+// markers, aborted records and the offsets that compaction left between batches are gaps. Clients report the gaps
+// inside a batch themselves.
 func batchesOf(read *replica.ReadResult, from, enough int64) ([]queue.Batch, error) {
 	var list []queue.Batch
 	aborted := map[int64][]partition.Aborted{}

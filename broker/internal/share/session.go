@@ -102,7 +102,7 @@ type Session struct {
 	subscriptions map[delivery.Key]subscription
 	settings      groupconfig.Config // at its last request
 	usedAt        host.Time
-	poll          *fetch // of the fetch that waits
+	poll          *fetch // the fetch in progress, or nil
 	closed        bool
 }
 
@@ -141,7 +141,7 @@ func (s *Service) Session(req *SessionRequest) (*Session, error) {
 	if m.settings, m.usedAt = settings, s.h.Now(); req.Epoch == CloseEpoch {
 		return m, nil
 	}
-	m.epoch = m.epoch%math.MaxInt32 + 1
+	m.epoch = m.epoch%math.MaxInt32 + 1 // after MaxInt32 it wraps to 1
 	if !m.subscribe(req.Add, req.Forget) {
 		m.close()
 		return nil, ErrSessionLimit
@@ -156,7 +156,7 @@ func (g *group) open(req *SessionRequest) *Session {
 	return m
 }
 
-// subscribe reports false if the broker's limit is reached.
+// subscribe adds partitions to the session and removes others. It reports false if the broker's limit is reached.
 func (m *Session) subscribe(add, forget []delivery.Key) bool {
 	s := m.g.s
 	for _, key := range add {
@@ -168,7 +168,7 @@ func (m *Session) subscribe(add, forget []delivery.Key) bool {
 		}
 		var sub subscription
 		if p := m.g.partitions[key]; p != nil && p.err == nil {
-			p.sequence++ // also during its load, which may have read the state already
+			p.sequence++ // forces a write, even during the load, which may have read the state before a reset
 			m.g.schedule(p)
 			sub, p.awaited = subscription{p, p.sequence}, p.sequence
 		}

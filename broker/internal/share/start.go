@@ -14,8 +14,9 @@ import (
 
 // This file chooses where a group starts in a partition. Package delivery stores that, and explains rule 66.
 
-// Subscribe durably notes how many partitions some topics have, unless the group knows them already. A member is told
-// of its assignment only afterwards. If the state cannot be stored at all, that is left to its fetches to report.
+// Subscribe durably notes how many partitions some topics have, unless the group has state for them already. A member
+// is told of its assignment only afterwards. If the state topic is unusable, Subscribe succeeds, and the member's
+// fetches report the problem.
 func (s *Service) Subscribe(sc *host.Scope, group string, topics [][16]byte) error {
 	sc, cancel := sc.Child(s.h.Now().Add(delivery.CallTimeout))
 	defer cancel()
@@ -34,7 +35,8 @@ func (s *Service) Subscribe(sc *host.Scope, group string, topics [][16]byte) err
 	return nil
 }
 
-// offerSubscription tries for long enough that a new state topic can open.
+// offerSubscription tries to store a subscription, for long enough that a new state topic can open, and ignores a
+// failure.
 func (s *Service) offerSubscription(sc *host.Scope, c *delivery.Command) {
 	sc, cancel := sc.Child(s.h.Now().Add(delivery.OfferTimeout))
 	defer cancel()
@@ -111,8 +113,9 @@ func (s *Service) chosenOffset(group string, key delivery.Key) (offset int64, ch
 	return 0, false
 }
 
-// StartsAllAtEarliest reports whether a group can do without the boundary, which below feature level 6 has to wait for
-// another leader.
+// StartsAllAtEarliest reports whether a group can do without the boundary: the entry that marks the last partition of a
+// topic at the time of subscribing. Below feature level 6, storing that entry needs a call to another leader, which a
+// group that starts every partition at its earliest offset is spared.
 func (s *Service) StartsAllAtEarliest(group string) bool {
 	return !s.Member.HasLevel(metadata.LevelRecovery) && s.settings(group).Reset == groupconfig.Earliest
 }
