@@ -23,7 +23,7 @@ import (
 const (
 	// waitMax is how long a call waits for memory or for its quota. Clients time out after 3 s by default.
 	waitMax = 2 * time.Second
-	// callMax outlasts a failover.
+	// callMax is the deadline of a call. It is long enough to outlast a failover.
 	callMax = 35 * time.Second
 )
 
@@ -61,15 +61,18 @@ var (
 	jsonBody    = bodyKind{1 << 20, 64}
 )
 
+// operation says how the server handles one request code.
 type operation struct {
-	inOrder func(*call) error // precedes run in the reading task; may be nil
-	run     func(*call) error
+	inOrder func(*call) error // runs before run, in the reading task and so in the order of the requests; may be nil
+	run     func(*call) error // runs in the call's own task
 	body    bodyKind
-	polls   bool
-	// failed follows any error, even one of admission, and may be nil. It can withdraw the response to an answeredError.
+	polls   bool // the request is a pull, which may wait long for messages
+	// failed, unless nil, runs after any error, even if the request was refused before it ran. isAnswered says that the
+	// error is an answeredError. The result replaces isAnswered, so failed can suppress that response.
 	failed func(k *call, isAnswered bool) (mayAnswer bool)
-	// failsSilently is for requests whose errors clients misread, whereas they retry after a timeout. Those of RocketMQ 4
-	// take a failed query for "no offset", and skip their backlog. Older Go clients take a refused send-back for done.
+	// failsSilently means that an error gets no response, unless it is an answeredError. It is for requests whose errors
+	// clients misread, whereas they retry after a timeout. RocketMQ 4's clients take a failed query for "no offset", and
+	// skip their backlog. Older Go clients take a refused send-back for done.
 	failsSilently bool
 }
 
@@ -77,6 +80,7 @@ var sendBackOperation = operation{
 	inOrder: (*call).prepareSendBack, run: (*call).sendBack, failed: (*call).sendBackFailed, failsSilently: true,
 }
 
+// operations has the supported requests, by RocketMQ's request code.
 var operations = map[int16]operation{
 	10:           {run: (*call).send, body: messageBody},
 	11:           {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
@@ -105,31 +109,31 @@ type call struct {
 	c        *conn
 	op       operation
 	request  *wire.Frame
-	unread   int // bytes of its body
+	unread   int // bytes of the request's body that are still to be read
 	response wire.Frame
 	sc       *host.Scope
 	cancel   func()
 	leave    func() // undoes enter; nil before
 	client   *access.Client
 	memory   *frontend.RequestMemory
-	held     int64          // of memory
-	outbound *transfer.Hold // of the response of a pull; nil for other calls
-	badField error          // see number
+	held     int64          // bytes that the call has taken from memory
+	outbound *transfer.Hold // the memory reserved for a pull's response; nil for other calls
+	badField error          // set by number and optional if a field is malformed
 
 	published bool // it is a send that the connection's Flow counts as in flight
 
 	// Guarded by c.mu.
 	share    clientmem.Share
 	charged  int64 // to share, from enter to leave
-	detached bool  // it has no task any more
+	detached bool  // the call goes on without a task; see detach
 
-	// From inOrder to run:
+	// What op.inOrder leaves for op.run:
 	queue   *groupQueue
 	commits *commits
 	back    *sendBack
 }
 
-// errFinishesItself is what an operation returns if it calls finish, now or later.
+// errFinishesItself is returned by an operation that calls finish itself, now or later.
 var errFinishesItself = errors.New("the call finishes itself")
 
 // run is the task of a call.
@@ -152,6 +156,7 @@ func (k *call) finish(err error) {
 	if err != nil && k.op.failed != nil {
 		isAnswered = k.op.failed(k, isAnswered)
 	}
+	// A silent failure gets no response. Neither does a one-way request, or a frame that is itself a response.
 	if (err == nil || isAnswered || !k.op.failsSilently) && k.request.Flags&(wire.IsOneWay|wire.IsResponse) == 0 {
 		response.Encoding, response.ID, response.Flags = k.request.Encoding, k.request.ID, wire.IsResponse
 		k.c.sendHeld(response, k.outbound)
@@ -173,6 +178,8 @@ func (k *call) release() {
 	}
 }
 
+// failure counts an error and returns its response. It also logs the errors that the client is not told of, and those
+// of invalid requests and filters.
 func (k *call) failure(err error) *wire.Frame {
 	k.c.nc.Counters.Errors.Add(1)
 	f := &wire.Frame{Code: codeOf(err), Remark: err.Error()}
@@ -181,7 +188,7 @@ func (k *call) failure(err error) *wire.Frame {
 	}
 	f.Remark = k.client.Namespace.Hide(f.Remark)
 	if k.op.body == messageBody && f.Code != codeBusy {
-		k.client.ChargeRequest(0) // most fail before the bus charges them
+		k.client.ChargeRequest(0) // the bus charges sends to the quota, but most that fail do not get that far
 	}
 	if k.request.Flags&wire.IsOneWay != 0 || k.op.failsSilently || f.Code == codeInvalid || f.Code == codeBadFilter {
 		k.c.warn("a remoting request has failed", fmt.Errorf("request code %d: %w", k.request.Code, err))
@@ -189,7 +196,7 @@ func (k *call) failure(err error) *wire.Frame {
 	return f
 }
 
-// number returns a field that must be an integer of at least 0. If it is not, badField says so.
+// number returns a field that must be an integer of at least 0. Otherwise it sets k.badField, which the caller checks.
 func (k *call) number(name string) int64 {
 	n := k.optional(name, -1)
 	if n < 0 {
@@ -198,7 +205,7 @@ func (k *call) number(name string) int64 {
 	return n
 }
 
-// optional is number for any integer, which may be absent.
+// optional returns an integer field, or absent if the request lacks it. For a malformed field it also sets k.badField.
 func (k *call) optional(name string, absent int64) int64 {
 	text := k.request.Fields[name]
 	if text == "" {
@@ -229,7 +236,8 @@ func (k *call) respondWith(body object) (err error) {
 	return err
 }
 
-// hold takes more request memory until the call ends. All of it together is limited like one request's.
+// hold takes more request memory until the call ends, and waits at most wait for it. Up to smallBytes are free. The
+// call's total is capped as the charge for a single request is.
 func (k *call) hold(bytes int, wait time.Duration) error {
 	more := k.memory.Charge(k.held+int64(bytes)) - k.held
 	if bytes <= smallBytes || more <= 0 {

@@ -11,7 +11,8 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// listAttemptsMax bounds the writes that meet a list of retries which another broker or connection has just changed.
+// listAttemptsMax bounds the attempts at a write that fails because another broker or connection has just changed the
+// stored list of failed retries (see retry_list.go).
 const listAttemptsMax = 4
 
 var errListContended = refuse(codeBusy, "other consumers keep changing the group's failed retries; try again")
@@ -24,11 +25,12 @@ type commits struct {
 	offsets map[forward.Partition]int64
 
 	// consumer.committing guards these:
-	held map[forward.Partition]int64 // what was stored instead, because of pending retries
+	held map[forward.Partition]int64 // the lower offsets that were stored instead, because of pending retries
 	err  error
 }
 
-// prepareCommit runs in the reading task, so that a later offset replaces an earlier one.
+// prepareCommit adds the request's offset to the consumer's unwritten commits. It runs in the reading task, so that a
+// later offset replaces an earlier one.
 func (k *call) prepareCommit() error {
 	offset := k.number("commitOffset")
 	if err := cmp.Or(k.badField, k.openQueue()); err != nil {
@@ -53,7 +55,8 @@ func (k *call) commit() error {
 	if err := k.c.store(k.sc, k.queue.group); err != nil {
 		return err
 	}
-	// For RefuseGRPCGroup. A pull consumer has no other use for it, and the next commit tries again.
+	// Create the retry topic, from which RefuseGRPCGroup learns that the group has committed. A pull consumer has no other
+	// use for the topic, so an error is left to the next commit.
 	_, _ = k.groupTopic(retryPrefix + k.request.Fields["consumerGroup"])
 	if offset, held := k.commits.held[k.queue.partition]; held && k.commits.err == nil {
 		return refuse(codeInvalid, "the group %s stays at offset %d of queue %d of %s, because the retry of that message "+
@@ -62,7 +65,7 @@ func (k *call) commit() error {
 	return k.commits.err
 }
 
-// flush is store for a group that the connection may not be using.
+// flush stores the connection's unwritten commits for a group, if it has any.
 func (c *conn) flush(sc *host.Scope, group string) error {
 	c.mu.Lock()
 	g := c.groups[group]
@@ -73,7 +76,8 @@ func (c *conn) flush(sc *host.Scope, group string) error {
 	return c.store(sc, g)
 }
 
-// store returns nil once each of a consumer's earlier commits has its outcome.
+// store writes a consumer's unwritten commits, after any write in progress. A nil result means only that each earlier
+// commit has its outcome. The error of the write is in commits.err.
 func (c *conn) store(sc *host.Scope, g *consumer) error {
 	if err := g.committing.Acquire(sc, 1); err != nil {
 		return err
@@ -99,7 +103,8 @@ func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error
 		var offsets []roster.Position
 		var changes []roster.RetryChange
 		for _, p := range queues {
-			// The list comes first. If a retry is adopted in between, the limit has it and the write meets a conflict.
+			// Read the list before the limit. If another task adopts a retry in between, the limit respects that retry, and the
+			// write meets a conflict and is repeated.
 			if change, _ := c.listChange(names[p], p); change.From != "" || change.To != "" {
 				changes = append(changes, change)
 			}
@@ -147,7 +152,8 @@ func (c *conn) limitCommit(q queueName, p forward.Partition, pending *commits) i
 	return offset
 }
 
-// listChange changes nothing below the feature level that has such lists.
+// listChange is pendingRetries.listChange, but returns no change while the cluster's feature level is too low for lists
+// of failed retries.
 func (c *conn) listChange(q queueName, p forward.Partition) (change roster.RetryChange, isStored bool) {
 	if !c.s.Member.HasLevel(metadata.LevelSafeguards) {
 		return change, true

@@ -19,7 +19,8 @@ import (
 
 const (
 	clientIDBytesMax = 255
-	// The memory of a consumer with the task that reports it, of a subscription or a queue, and of each byte of a filter.
+	// The memory that is charged for a consumer with the task that reports it to the coordinator, for each subscription or
+	// queue, and for each byte of a filter.
 	consumerBytes, entryBytes, filterGrowth = 10 << 10, 512, 32
 )
 
@@ -27,21 +28,21 @@ const (
 // commits that are not stored yet. conn.mu guards it. A task that stores commits holds committing during the write
 // instead, so that an older offset cannot overwrite a newer one.
 type consumer struct {
-	name              string                  // as stored
+	name              string                  // the group's stored name
 	member            *roster.Member          // nil before a heartbeat, and for a broadcast consumer
 	unwatch           func()                  // set with member; see watchMember
 	subscriptions     map[string]subscription // by the client's name of the topic
 	subscriptionBytes int
 	queues            map[forward.Partition]*groupQueue
-	commits           *commits       // that are not being stored yet; may be nil
-	committing        host.Semaphore // keeps their writes in order
-	orderly           bool           // it has asked for a lock
+	commits           *commits       // the offsets that no write has taken yet; may be nil
+	committing        host.Semaphore // keeps the writes of commits in order
+	orderly           bool           // the client has asked for a queue lock, as orderly consumers do
 }
 
 type subscription struct {
 	version int64
 	matches filter
-	err     error // instead of matches
+	err     error // why the filter is invalid; matches is then not used
 }
 
 // consumerOf returns the connection's consumer for a group, and creates it if there is memory for it. The caller holds
@@ -118,6 +119,8 @@ func (k *call) heartbeat() (err error) {
 	return err
 }
 
+// register replaces a consumer's subscriptions with those of a heartbeat, and makes it a member of its group. A
+// broadcast consumer reads all queues, so it does not join.
 func (k *call) register(client string, data *consumerData) error {
 	group, err := k.group(data.GroupName)
 	if err != nil {
@@ -173,11 +176,13 @@ func (k *call) unregister() error {
 	if !k.c.leave(k.sc, group) {
 		return nil
 	}
-	_, err := k.s.Roster.Members(k.sc, group) // so that the coordinator knows before the client does
+	// Members also reports this broker's members, so the coordinator knows of the departure before the response.
+	_, err := k.s.Roster.Members(k.sc, group)
 	return err
 }
 
-// leave stores a consumer's offsets before others take its queues, and reports whether it was a member.
+// leave removes the connection's consumer from a group, and reports whether it was a member. It stores the consumer's
+// offsets first, because other members will continue from them.
 func (c *conn) leave(sc *host.Scope, group string) bool {
 	_ = c.flush(sc, group) // it has to leave regardless
 	c.mu.Lock()

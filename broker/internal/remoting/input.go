@@ -25,7 +25,8 @@ import (
 
 const (
 	readBytes = 8 << 10
-	// silenceMax is RocketMQ's. Clients send a heartbeat every 30 s, and a dead member keeps its queues unread.
+	// silenceMax is how long a connection may send nothing, as in RocketMQ. Clients send a heartbeat every 30 s, and the
+	// queues of a dead member stay unread until its connection is closed.
 	silenceMax = 2 * time.Minute
 	// smallBytes is what a call holds without request memory, and callBytes adds the stack of its task.
 	smallBytes = 8 << 10
@@ -34,10 +35,11 @@ const (
 	detachedBytes = 2 << 10
 	// headerGrowth is how many times its size a header takes while its send is being stored.
 	headerGrowth = 4
-	// callsAdmitted pulls of a connection need no room in the client memory, nor do as many other calls.
+	// callsAdmitted is how many pulls a connection may have in progress even if the memory for calls is full. It may have
+	// the same number of other calls.
 	callsAdmitted = 8
-	// Calls other than pulls leave one in pullsPart of the memory for calls. Beyond that reading pauses, whereas a pull
-	// would be refused.
+	// Calls other than pulls leave 1/pullsPart of the memory for calls free. When they reach that limit, reading merely
+	// pauses, whereas a pull that finds no memory is refused.
 	pullsPart = 4
 )
 
@@ -110,7 +112,7 @@ func (c *conn) readHeader(in io.Reader, prefix wire.Prefix) (*wire.Frame, error)
 	return wire.DecodeHeader(prefix.Encoding, header)
 }
 
-// admission is a call while the reading task has it.
+// admission has the steps of a call that run in the reading task, before the call's own task starts.
 type admission struct{ *call }
 
 // admit does all that must happen in the order of the connection's requests.
@@ -145,7 +147,8 @@ func (k admission) admit(in io.Reader, headerBytes int) error {
 	return k.op.inOrder(k.call)
 }
 
-// reachesLevel is for a broker whose metadata lags behind an upgrade.
+// reachesLevel refreshes this broker's metadata, which may lag behind an upgrade, and reports whether the cluster's
+// feature level then allows the remoting protocol.
 func (k admission) reachesLevel() bool {
 	return k.s.Topics.CatchUp(k.sc) == nil && k.s.Member.HasLevel(metadata.LevelDelivery)
 }
@@ -210,7 +213,8 @@ func (k admission) logIn(client *access.Client, secret string) error {
 	return err
 }
 
-// readBody takes request memory once the body is whole.
+// readBody reads the request's body. The bytes count as a transfer while they arrive, and as request memory only once
+// the body is whole.
 func (k admission) readBody(in io.Reader, client *access.Client) error {
 	c, size := k.c, k.unread
 	arriving := c.nc.RequestHold(client, c.sender)
@@ -232,7 +236,8 @@ func (k admission) readBody(in io.Reader, client *access.Client) error {
 	return k.hold(size*k.op.body.growth, waitMax)
 }
 
-// enter counts the call as in progress. Pulls count apart, so that they cannot crowd out the others.
+// enter counts the call as in progress, charges bytes for it and sets k.leave. Pulls are counted separately, so that
+// they cannot crowd out other calls. Without memory, a pull is refused and any other call waits.
 func (k admission) enter(bytes int64) error {
 	c := k.c
 	inProgress := &c.others
@@ -271,8 +276,8 @@ func (k admission) enter(bytes int64) error {
 	return nil
 }
 
-// detach gives back the memory of a call's task, which is about to end although the call goes on. payloadBytes beyond
-// smallBytes are in request memory.
+// detach gives back the memory of a call's task, which is about to end although the call goes on. At most smallBytes of
+// the payload stay charged here, because a larger payload is in request memory.
 func (k *call) detach(payloadBytes int64) {
 	c := k.c
 	c.mu.Lock()

@@ -49,7 +49,7 @@ func addHeader(m *bus.Message, key, value string) {
 	m.Headers = append(m.Headers, batch.Header{Key: key, Value: []byte(value)})
 }
 
-// header returns "" for one that is absent.
+// header returns the value of the first header with the key, or "" if there is none.
 func header(headers []batch.Header, key string) string {
 	if i := slices.IndexFunc(headers, func(h batch.Header) bool { return h.Key == key }); i >= 0 {
 		return string(headers[i].Value)
@@ -79,7 +79,7 @@ func recordOf(m wire.Message) (bus.Message, error) {
 		switch {
 		case strings.HasPrefix(name, reservedPrefix):
 			return out, refuse(codeIllegal, "the property %.100q must not begin with %s", name, reservedPrefix)
-		case name == "WAIT": // for the flush, which weir always does
+		case name == "WAIT": // asks to wait for the flush, which weir always does
 		case name == propertyGroup:
 			out.Key = []byte(value)
 		case name == propertyKeys:
@@ -98,7 +98,8 @@ func recordOf(m wire.Message) (bus.Message, error) {
 	return out, nil
 }
 
-// idOf makes up an id for the record of another protocol. Its position alone would repeat in other topics.
+// idOf returns a record's message id. For a record of another protocol it makes one up from the topic's id and the
+// position, because the position alone would repeat in other topics.
 func idOf(p forward.Partition, r *batch.Record) string {
 	if id := header(r.Headers, headerID); id != "" {
 		return id
@@ -106,7 +107,8 @@ func idOf(p forward.Partition, r *batch.Record) string {
 	return fmt.Sprintf("%X%016X", p.Topic[8:], position{partition: p.Index, offset: r.Offset}.pack())
 }
 
-// propertiesOf puts first what clients depend on, because a record of another protocol may have more than fits.
+// propertiesOf encodes a record's headers as properties. Those that clients depend on come first, because a record of
+// another protocol may have more headers than fit.
 func propertiesOf(p forward.Partition, r *batch.Record) wire.Properties {
 	var b []byte
 	add := func(name, value string) { b = wire.AppendProperty(b, name, strings.ToValidUTF8(value, "\uFFFD")) }

@@ -25,11 +25,11 @@ import (
 // groupQueue is a queue that a consumer uses.
 type groupQueue struct {
 	group       *consumer
-	topic       string // as stored
+	topic       string // the topic's stored name
 	clientTopic string
 	partition   forward.Partition
 	pulledTo    int64       // the highest offset at which a pull has ended
-	unmixed     atomic.Bool // see refuseMix
+	unmixed     atomic.Bool // refuseMix has found no gRPC clients, and need not ask again
 	cursor      *cursor     // nil while a pull uses it
 }
 
@@ -39,7 +39,7 @@ func comparePartitions(a, b forward.Partition) int {
 	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
 }
 
-// openQueue sets k.queue to that of the request.
+// openQueue sets k.queue to the queue that the request names, after checking the rights to the group and the topic.
 func (k *call) openQueue() error {
 	group, err := k.group(k.request.Fields["consumerGroup"])
 	if err != nil {
@@ -68,8 +68,8 @@ func (k *call) openQueue() error {
 	return nil
 }
 
-// refuseMix fails if gRPC clients read the topic in the same group. Their leases are other progress than offsets, so
-// each kind would get every message.
+// refuseMix fails if gRPC clients read the topic in the same group. Their progress is kept as leases and not as
+// offsets, so each kind of client would get every message.
 func (k *call) refuseMix() error {
 	q := k.queue
 	if q.unmixed.Load() {
@@ -84,8 +84,9 @@ func (k *call) refuseMix() error {
 	return err
 }
 
-// RefuseGRPCGroup is the reverse of refuseMix, for stored names. A group without a retry topic has never committed, so
-// its gRPC clients do not depend on the group coordinator.
+// RefuseGRPCGroup fails if remoting clients read the topic in the group, which is the reverse of refuseMix. It takes
+// stored names. A group without a retry topic has never committed, so its coordinator is not asked, and gRPC clients do
+// not depend on that coordinator.
 func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
 	t := s.Topics.Live(queuedef.TopicName(topic))
 	retries := queuedef.TopicName(names.Add(weirName(retryPrefix) + names.Strip(group)))
@@ -105,7 +106,8 @@ func (k *call) respondWithOffset(offset int64, err error) error {
 	return err
 }
 
-// committedOffset leaves refuseMix to the pull that follows, which can tell the client why.
+// committedOffset responds with the group's stored offset. It does not call refuseMix, because its errors get no
+// response. The pull that follows does, and can tell the client why.
 func (k *call) committedOffset() error {
 	if err := k.openQueue(); err != nil {
 		return err
@@ -131,7 +133,8 @@ func (k *call) committedOffset() error {
 // youngMessagesMax stands in for RocketMQ's test of a young queue: that its first message is still in the page cache.
 const youngMessagesMax = 1_000_000
 
-// initialOffset is 0 in a young queue that has its first message. Otherwise it is -1, and the client's setting decides.
+// initialOffset returns where a group without an offset starts. That is 0 if the queue is young and still has its first
+// message. Otherwise it is -1, and the client's setting decides.
 func (s *Server) initialOffset(sc *host.Scope, p forward.Partition) (int64, error) {
 	start, messages, err := s.Forwarder.Offsets(sc, p)
 	for _, gap := range s.Topics.Gaps(p.Topic, p.Index) {
@@ -154,7 +157,7 @@ func (k *call) offsetAtTime() error {
 	return k.findOffset(k.number("timestamp"))
 }
 
-// search asks a partition's leader for an offset. The response has that in place of the target.
+// search asks a partition's leader for an offset. The response is the same search with that offset in target.
 type search struct {
 	of     forward.Partition
 	target int64 // as in replica.OffsetQuery
@@ -188,7 +191,8 @@ func (k *call) findOffset(target int64) error {
 	return k.respondWithOffset(q.target, err)
 }
 
-// serveSearch returns the end for a time after the last record. It reads that first, so that no new record is skipped.
+// serveSearch answers a search at the partition's leader. For a time after the last record it returns the end offset.
+// It reads the end before it searches, so that a record which arrives in between is not skipped.
 func (s *Server) serveSearch(sc *host.Scope, request []byte) ([]byte, error) {
 	var q search
 	if !q.code(fieldcodec.NewDecoder(request)).Complete() {

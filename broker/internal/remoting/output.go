@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// stallMax is how long a transfer may take in either direction, and as long again for each MiB.
+	// stallMax is how long a read or a write may take. transferTime adds as much again for each MiB.
 	stallMax = 10 * time.Second
 	// Reading pauses while the bytes that wait to be written exceed outputBytesMax.
 	outputBytesMax = 1 << 20
@@ -23,15 +23,16 @@ func transferTime(bytes int) time.Duration { return stallMax * time.Duration(1+b
 type output struct {
 	wake    host.Cond
 	buffers [][]byte
-	bytes   int              // of those, and of the write in progress
-	holds   []*transfer.Hold // of buffers
-	ended   bool
+	bytes   int              // the size of buffers plus that of the write in progress
+	holds   []*transfer.Hold // the memory reserved for buffers
+	ended   bool             // the writing task has ended, so further frames are dropped
 }
 
 // send queues a frame. It does not block.
 func (c *conn) send(f *wire.Frame) { c.sendHeld(f, nil) }
 
-// sendHeld is send for a frame that hold has admitted, unless that is nil. It releases hold when the frame has left.
+// sendHeld is send for a frame whose memory is reserved by hold, which may be nil. The hold is released when the frame
+// has been written or dropped.
 func (c *conn) sendHeld(f *wire.Frame, hold *transfer.Hold) {
 	head := f.Head()
 	if hold == nil && len(f.Body) > smallBytes {
@@ -85,11 +86,12 @@ func (c *conn) writeAll(sc *host.Scope) {
 	releaseAll(c.out.holds)
 	c.changed.Broadcast()
 	c.mu.Unlock()
-	_ = c.h.Sleep(c.polls, time.Second) // the end of reading ends it
+	_ = c.h.Sleep(c.polls, time.Second) // gives the reading task a second to finish, and returns as soon as it has
 	c.nc.Abort()
 }
 
-// nextWrite waits for output. It returns none when the connection has ended.
+// nextWrite deducts the bytes of the previous write, then waits for output and takes all of it. It returns 0 bytes when
+// the connection has ended.
 func (c *conn) nextWrite(sc *host.Scope, written int) (buffers [][]byte, holds []*transfer.Hold, bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

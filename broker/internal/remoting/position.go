@@ -17,6 +17,7 @@ type position struct {
 	offset    int64
 }
 
+// A packed position has, from bit 62 down: the retry flag, 14 bits of partition and 48 bits of offset.
 const offsetBits, partitionBits = 48, 14
 
 func (p position) pack() int64 {
@@ -40,7 +41,8 @@ type streamPosition struct {
 
 const (
 	streamBits, streamOffsetBits = 24, 36
-	// streamMark is in the bits above those. In a position it would mean a partition beyond metadata.MaxPartitions.
+	// streamMark fills bits 62 to 60, above the stream and the offset, and tells the two forms apart. In a packed position
+	// those bits would mean a partition beyond metadata.MaxPartitions.
 	streamMark = 0b011
 )
 
@@ -62,7 +64,8 @@ type numbering struct {
 	stream    uint64 // 0 if the records get no streamPosition
 }
 
-// numberingOf takes the client's name of the topic. A retry topic needs no stream, because its group implies it.
+// numberingOf returns the numbering of a queue. topic is the client's name for it. A retry topic needs no stream,
+// because the group implies the topic.
 func (s *Server) numberingOf(topic string, p forward.Partition) numbering {
 	n := numbering{retry: strings.HasPrefix(topic, retryPrefix), partition: p.Index}
 	if n.retry || !s.Member.HasLevel(metadata.LevelSafeguards) { // the client may return to an older broker

@@ -21,7 +21,7 @@ const (
 
 const (
 	pollMax = 20 * time.Second
-	// pullMax and pullBytesMax end a response. Its first message may be larger.
+	// pullMax and pullBytesMax limit the messages and bytes of a response. The first message is sent even if it is larger.
 	pullMax, pullBytesMax = 1000, 256 << 10
 	// deliverableMax leaves room for a header in the largest frame that clients take.
 	deliverableMax = wire.FrameBytesMax - 1<<10
@@ -35,8 +35,8 @@ const (
 type cursor struct {
 	reader *forward.Reader
 	offset int64
-	rest   forward.Fetched // from offset on
-	bytes  int             // of the read that rest is a part of
+	rest   forward.Fetched // the records from offset on that were read but not delivered
+	bytes  int             // the size of the whole read, which rest keeps in memory
 }
 
 // preparePull notes the offset that a pull carries. It is stored with the next commit, or when the consumer leaves.
@@ -96,13 +96,15 @@ func (k *call) admitPull() error {
 	return k.awaitQuota(quota.Fetch)
 }
 
-// pullFilter never returns an older filter than the client's, which would skip messages for good.
+// pullFilter returns the filter in the request, or else the one from the client's heartbeat. It never returns an older
+// version than the request names, because that filter could skip messages for good.
 func (k *call) pullFilter(flags int64) (filter, error) {
 	c, fields := k.c, k.request.Fields
 	if flags&pullHasFilter != 0 {
 		return compileFilter(fields["expressionType"], fields["subscription"])
 	}
-	// A client changes the version just before its heartbeat, and pauses for 3 s after an error.
+	// A client changes the version just before its heartbeat, and pauses for 3 s after an error. So it is worth waiting a
+	// second for the heartbeat.
 	version, until := k.optional("subVersion", 0), c.h.Now().Add(time.Second)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +112,7 @@ func (k *call) pullFilter(flags int64) (filter, error) {
 		switch sub, known := k.queue.group.subscriptions[fields["topic"]]; {
 		case known && sub.version >= version:
 			return sub.matches, sub.err
-		case c.subscribed.Wait(c.polls, until) == nil:
+		case c.subscribed.Wait(c.polls, until) == nil: // a heartbeat has arrived in time, so look again
 		case known:
 			return nil, refuse(codeOldSubscription, "the subscription has changed; waiting for the client's heartbeat")
 		default:
@@ -119,6 +121,7 @@ func (k *call) pullFilter(flags int64) (filter, error) {
 	}
 }
 
+// takeCursor takes the queue's cursor if it stands at offset, and otherwise returns a new one.
 func (k *call) takeCursor(offset int64) *cursor {
 	k.c.mu.Lock()
 	at := k.c.dropCursor(k.queue)
@@ -131,7 +134,7 @@ func (k *call) takeCursor(offset int64) *cursor {
 	return at
 }
 
-// dropCursor needs c.mu.
+// dropCursor removes and returns the queue's cursor, which may be nil, and gives back its memory. c.mu is held.
 func (c *conn) dropCursor(q *groupQueue) (at *cursor) {
 	at, q.cursor = q.cursor, nil
 	if at != nil {
@@ -140,13 +143,15 @@ func (c *conn) dropCursor(q *groupQueue) (at *cursor) {
 	return at
 }
 
+// keepCursor leaves the cursor for the queue's next pull, unless the consumer has left the group. Its records only save
+// reads, so they are kept only while half of the memory stays free.
 func (k *call) keepCursor(at *cursor) {
 	c := k.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dropCursor(k.queue)
 	k.queue.pulledTo = max(k.queue.pulledTo, at.offset)
-	if len(at.rest.Records) == 0 || !c.state.share.FitsLeaving(2, int64(at.bytes)) { // it only saves reads
+	if len(at.rest.Records) == 0 || !c.state.share.FitsLeaving(2, int64(at.bytes)) {
 		at.rest.Records, at.bytes = nil, 0
 	}
 	if c.groups[k.queue.group.name] == k.queue.group && c.state.grow(at.bytes) {
@@ -154,10 +159,11 @@ func (k *call) keepCursor(at *cursor) {
 	}
 }
 
-// fill reads until the cursor can advance. Otherwise it returns the code of the response.
+// fill reads until the cursor can advance, and then returns codeOK. Any other code is the response to the pull: no
+// message has come in time, memory is short, or the offset is out of range.
 func (k *call) fill(at *cursor, until host.Time) (int16, error) {
 	k.outbound = k.c.nc.ResponseHold(k.client, k.c.receiver)
-	// Without memory the client is told to pull again, which unlike an error it does at once.
+	// If memory is short, the client is told to pull again. It does so at once, whereas it would pause after an error.
 	memory := forward.Admission{Hold: k.outbound, Until: until.Add(waitMax)}
 	for len(at.rest.Records) == 0 {
 		wait := until.Sub(k.c.h.Now())
@@ -177,7 +183,8 @@ func (k *call) fill(at *cursor, until host.Time) (int16, error) {
 		}
 		at.rest, at.bytes = got, forward.SizeOf(got.Records)
 		if at.offset < got.Start || at.offset > got.End {
-			// The client moves for good, so the range must be current (rule 28). It includes open transactions.
+			// codeOffsetMoved makes the client move for good, so the range must come from the current leader (rule 28). This
+			// range includes open transactions.
 			start, end, err := k.s.Forwarder.Offsets(k.c.polls, k.queue.partition)
 			if err != nil || at.offset < start || at.offset > end {
 				at.offset, at.rest = min(max(at.offset, start), end), forward.Fetched{Start: start, End: end}
@@ -216,7 +223,7 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 		if header(records[0].Headers, headerGzip) != "" {
 			if plain, err := k.decompress(wire.Gzip, m.Body); err == nil {
 				m.Body = plain
-			} else if codeOf(err) != codeIllegal { // such a body goes as it is
+			} else if codeOf(err) != codeIllegal { // a body that cannot be decompressed is delivered as it is
 				return err
 			}
 		}

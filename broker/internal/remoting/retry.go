@@ -13,7 +13,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 )
 
-// These are RocketMQ's. Each retry waits one delay level longer.
+// RocketMQ's defaults: a message is retried 16 times, first at delay level 3. Each further retry waits one level
+// longer.
 const defaultRetries, firstRetryLevel = 16, 3
 
 // errNotInLog means that no later attempt could store a retry.
@@ -33,8 +34,9 @@ func (k *call) attempt(group string, r *retry) error {
 	return err
 }
 
-// repeatRetries precedes a commit, and has that request's rights and quotas. It leaves the rest to the next commit
-// after a failure, or when the client would soon time out.
+// repeatRetries tries again to store the failed retries of the call's queue. It runs before a commit, with the rights
+// and quotas of that request. After a failure, or when the client would soon time out, it leaves the remaining retries
+// to the next commit.
 func (k *call) repeatRetries() {
 	for until := k.c.h.Now().Add(waitMax); k.c.h.Now() < until; {
 		r := k.s.retries.next(k.queue.name())
@@ -43,7 +45,7 @@ func (k *call) repeatRetries() {
 		}
 		r.topic = k.queue.clientTopic // a tenant and an operator have different names for it
 		err := k.attempt(k.request.Fields["consumerGroup"], r)
-		k.response.Fields = nil
+		k.response.Fields = nil // storing the copy has set the fields of a send's response
 		k.release()
 		if err != nil {
 			k.c.warn("failed again to store a message that a remoting consumer has sent back", err)
@@ -52,6 +54,8 @@ func (k *call) repeatRetries() {
 	}
 }
 
+// storeCopy reads the message again and appends a copy to the group's retry topic, with a delay. The copy goes to the
+// dead-letter topic instead if the message has used up its retries, or the client has asked for a negative level.
 func (k *call) storeCopy(group string, asked *retry) error {
 	if _, err := k.topic(retryPrefix+group, acl.Write); err != nil {
 		return err
@@ -70,7 +74,8 @@ func (k *call) storeCopy(group string, asked *retry) error {
 	return k.store(retryPrefix+group, m)
 }
 
-// reread fails if the record is gone. The client then retries in place, or sends its own copy to the retry topic.
+// reread reads the record that a consumer has sent back, and returns it with its id. It fails with errNotInLog if the
+// record is gone. The client then retries in place, or sends its own copy to the retry topic.
 func (k *call) reread(asked *retry) (id string, _ *batch.Record, _ error) {
 	t, err := k.topic(asked.topic, acl.Read)
 	if errors.Is(err, bus.ErrNotFound) {
@@ -106,7 +111,8 @@ func (k *call) reread(asked *retry) (id string, _ *batch.Record, _ error) {
 	return id, &got.Records[0], k.hold(messageBody.growth*forward.SizeOf(got.Records), waitMax)
 }
 
-// explainEmptyRead asks for the current end, because the read may have come from a former leader (rule 28).
+// explainEmptyRead returns the error for a read that found nothing at offset. The read may have come from a former
+// leader (rule 28), so the error is errNotInLog only if the current end of the partition confirms it.
 func (k *call) explainEmptyRead(from forward.Partition, offset int64) error {
 	_, end, err := k.s.Forwarder.Offsets(k.sc, from)
 	if err == nil && offset >= end {
@@ -115,13 +121,15 @@ func (k *call) explainEmptyRead(from forward.Partition, offset int64) error {
 	return cmp.Or(err, forward.ErrUnavailable)
 }
 
-// mayHaveID tells the message from that of another topic, or of an earlier topic with the same name. Some clients give
-// the id that ends in the position, which proves nothing.
+// mayHaveID reports whether the record with this id can be the one that the client sent back, rather than one at the
+// same position in another topic, or in an earlier topic with the same name. Some clients give the id that the broker
+// made from the position, whose last 12 hex digits are the offset. That id proves nothing, so any record passes.
 func (r *retry) mayHaveID(id string) bool {
 	return r.exact || r.id == "" || r.id == id || strings.HasSuffix(strings.ToUpper(r.id), fmt.Sprintf("%012X", r.offset))
 }
 
-// retryOf copies a record, without its count of retries and what has steered it through a delay.
+// retryOf copies a record without its count of retries and without the headers of an earlier delay. The copy keeps the
+// topic, id and creation time of the first attempt.
 func retryOf(topic, id string, r *batch.Record) bus.Message {
 	m := bus.Message{Key: r.Key, Body: r.Value}
 	for _, h := range r.Headers {
@@ -141,7 +149,8 @@ func retryOf(topic, id string, r *batch.Record) bus.Message {
 	return m
 }
 
-// sendRetry is a send to a retry topic. An orderly consumer retries in place, so it sends only what it has given up.
+// sendRetry serves a client's own send to a retry topic. The message becomes a dead letter if it has used up its
+// retries, or if the consumer is orderly: such a consumer retries in place, and sends only what it has given up on.
 func (k *call) sendRetry(group string, messages []bus.Message) (err error) {
 	k.c.mu.Lock()
 	g := k.c.groups[k.stored(group)]

@@ -14,25 +14,36 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// The failed retries of a queue are stored beside the group's offset, so that they outlast the broker that saw them
-// fail. A broker replaces the stored list only if it has taken over all of it. docs/format/rocketmq.md has the text.
+// A retry is the copy of a message that a consumer has sent back to get it again later (see retry_pending.go). If a
+// broker fails to store that copy, it writes the message's offset into the queue's list of failed retries. The group's
+// coordinator stores the list in the metadata of the committed offset, so the list outlasts the broker.
+//
+// A write of the list is a compare-and-swap: it names the text that it expects to replace. If the coordinator has
+// another text, the broker takes over that list, which means that it adds the entries to its own pending retries, and
+// writes again. So no broker drops an entry that it has not seen.
+//
+// The list has entries OFFSET/DELAY-LEVEL/MOST-RETRIES, separated by commas. It may end in the overflow entry OFFSET+,
+// which stands for all unlisted retries from that offset on. docs/format/rocketmq.md specifies the format.
 
 const (
-	// listedMax keeps a list within the default offset.metadata.max.bytes of 4,096.
+	// listedMax is the most entries in a list, besides the overflow entry. It keeps the list within the default
+	// offset.metadata.max.bytes of 4,096.
 	listedMax = 100
-	// offeredMax is more than the writes of a queue's list that are in progress, or whose outcome is unknown.
+	// offeredMax is how many of its own lists a broker remembers for a queue. That is more than the number of writes that
+	// are in progress or have an unknown outcome.
 	offeredMax = 16
 )
 
-// storedList is what this broker knows of the list of a queue.
+// storedList is what this broker knows of the list that the coordinator stores for a queue.
 type storedList struct {
-	text    string     // when this broker last read or wrote it
+	text    string     // the list as this broker last read or wrote it
 	offered [][32]byte // the digests of the latest lists that this broker has tried to write
-	usedAt  host.Time
+	usedAt  host.Time  // sweep forgets the list pendingIdleMax after this time
 }
 
-// listChange returns what a write of the queue's offset must do to the stored list. isStored reports that the list
-// has all failures already.
+// listChange returns the change to the stored list that must go with the next write of the queue's offset. The new list
+// has the retries that have failed, except those that the stored offset has passed. isStored reports that the stored
+// list has all of them already. listChange also remembers the new list, so that takeOver recognises it.
 func (p *pendingRetries) listChange(q queueName, now host.Time) (change roster.RetryChange, isStored bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,6 +75,7 @@ func (p *pendingRetries) listWritten(q queueName, text string, now host.Time) {
 	p.rememberList(q, text, now)
 }
 
+// rememberList records text as the queue's stored list, and marks the failed retries in it as listed. p.mu is held.
 func (p *pendingRetries) rememberList(q queueName, text string, now host.Time) {
 	entries, hasFailures := parseRetries(text), false
 	for _, r := range p.groups[q.group] {
@@ -79,7 +91,8 @@ func (p *pendingRetries) rememberList(q queueName, text string, now host.Time) {
 	}
 }
 
-// isAmong reports whether the entries of a list stand for a retry.
+// isAmong reports whether a list covers r, by an entry with r's offset or by an overflow entry at or below that offset.
+// If r is itself an overflow, only an overflow entry covers it.
 func (r *retry) isAmong(entries []*retry) bool {
 	return slices.ContainsFunc(entries, func(entry *retry) bool {
 		if entry.state == retryOverflowed {
@@ -89,13 +102,15 @@ func (r *retry) isAmong(entries []*retry) bool {
 	})
 }
 
-// takeOver brings the retries of a queue up to date with what the coordinator has stored. It is one step, so that no
-// commit is limited by a retry that the stored offset has passed.
+// takeOver brings the retries of a queue up to date with the list and the offset that the coordinator has stored. It
+// applies both under one lock. Otherwise a commit could be limited by a retry that the stored offset has passed, and
+// would move the offset back.
 func (p *pendingRetries) takeOver(q queueName, stored roster.Progress, memory clientmem.Share, now host.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.lists[q]
-	// A list of this broker's own has nothing new, and its last entry would hold the offset for retries that are known.
+	// Adopt the list only if it has changed and this broker has not written it. A list from this broker has nothing new,
+	// and adopting its overflow entry would hold the offset back for retries that the broker tracks one by one.
 	if stored.Retries != known.text && !slices.Contains(known.offered, sha256.Sum256([]byte(stored.Retries))) {
 		p.adopt(q, parseRetries(stored.Retries), memory, now)
 	}
@@ -127,7 +142,8 @@ func (p *pendingRetries) adopt(q queueName, entries []*retry, memory clientmem.S
 	}
 }
 
-// formatRetries lists the retries in the order of their offsets. One last entry stands for all that it leaves out.
+// formatRetries returns the text of a list. It sorts retries in place by offset, and ends the text with an overflow
+// entry if any retry is left out.
 func formatRetries(retries []*retry) string {
 	slices.SortStableFunc(retries, func(a, b *retry) int { return cmp.Compare(a.offset, b.offset) })
 	var entries []string
@@ -137,7 +153,8 @@ func formatRetries(retries []*retry) string {
 			unlistedFrom = min(unlistedFrom, r.offset)
 			continue
 		}
-		// Larger levels all mean the longest delay, and smaller ones a dead letter.
+		// Clamping keeps an entry short and loses nothing: levels above 99 all mean the longest delay, and negative ones all
+		// mean a dead letter.
 		level := min(max(r.level, -1), 99)
 		limit := min(max(r.limit, 0), math.MaxInt32)
 		entries = append(entries, fmt.Sprintf("%d/%d/%d", r.offset, level, limit))
@@ -148,7 +165,8 @@ func formatRetries(retries []*retry) string {
 	return strings.Join(entries, ",")
 }
 
-// parseRetries skips what is not an entry, because a Kafka client of the same group may commit any metadata.
+// parseRetries returns the entries of a list. It skips malformed ones, because a Kafka client of the same group may
+// commit any metadata. It takes up to listedMax+1 entries, since the last may be the overflow entry.
 func parseRetries(text string) (retries []*retry) {
 	for entry := range strings.SplitSeq(text, ",") {
 		if r := parseRetry(entry); r != nil && len(retries) <= listedMax {
@@ -158,6 +176,7 @@ func parseRetries(text string) (retries []*retry) {
 	return retries
 }
 
+// parseRetry parses OFFSET/DELAY-LEVEL/MOST-RETRIES or OFFSET+. It returns nil for any other text.
 func parseRetry(entry string) *retry {
 	entry, overflowed := strings.CutSuffix(entry, "+")
 	var numbers []int64

@@ -11,17 +11,21 @@ import (
 	"github.com/weirmq/weir/internal/invariant"
 )
 
+// A consumer that fails to handle a message sends it back, and the broker appends a copy to the group's retry topic, or
+// to its dead-letter topic. Until that copy is durable, the message is a pending retry, and the broker stores no commit
+// of the group beyond it. A queue is RocketMQ's word for a partition.
+
 const (
-	// pendingMax bounds the list of a group, which each of its commits searches.
+	// pendingMax bounds the failed retries that a group keeps one by one, because each commit searches them all.
 	pendingMax = 4096
 	// pendingBytes is the memory of a retry, with names of the greatest length.
 	pendingBytes = 1 << 10
-	// pendingIdleMax ends this broker's copy of a retry whose queue the group no longer commits here. A running client
-	// commits every 5 s, and one that starts anew reads the message again.
+	// pendingIdleMax is how long this broker keeps a retry after the group's last commit of that queue through this
+	// broker. A running client commits every 5 s, and one that starts anew reads the message again.
 	pendingIdleMax = time.Hour
 )
 
-// queueName is a queue of a group, by stored names.
+// queueName identifies a group's reading of one queue. The names are the stored ones, which include the tenant.
 type queueName struct {
 	group, topic string
 	partition    int32
@@ -36,18 +40,18 @@ type retry struct {
 	queue        queueName
 	offset       int64
 	topic        string // as the client names it
-	id           string // of the message, if the client has said it
+	id           string // the message's id, or "" if the client has not given it
 	exact        bool   // no other message can be at this position, so the id need not match
-	pulled       bool   // the connection has pulled the queue beyond the offset
+	pulled       bool   // the connection has pulled beyond the offset, or the retry is from a stored list
 	level, limit int64  // the delay level, and the most retries
 	memory       clientmem.Share
 
 	// pendingRetries guards these:
 	state     retryState
 	usedAt    host.Time
-	passed    bool // the stored offset is beyond the message already
-	hasFailed bool // at least once, so it belongs in the stored list
-	listed    bool // the stored list has been seen to have it
+	passed    bool // the stored offset is beyond the message already, so the retry limits no commit
+	hasFailed bool // an attempt has failed, so the retry belongs in the stored list (see retry_list.go)
+	listed    bool // this broker has seen the retry in the stored list
 }
 
 // retryState is the state of a retry. It starts as running, and ends when its copy is durable or its record is gone. A
@@ -98,11 +102,13 @@ func (p *pendingRetries) stored(r *retry) {
 	p.remove(r.queue.group, r.isRepeatedBy)
 }
 
+// isRepeatedBy reports whether other is a retry of the same message, and not an overflow. It may be r itself.
 func (r *retry) isRepeatedBy(other *retry) bool {
 	return other.queue == r.queue && other.offset == r.offset && other.state != retryOverflowed
 }
 
-// storedByClient is stored for a copy that the client has sent to the retry topic itself.
+// storedByClient ends the retries of the message with this id, whose copy the client has sent to the retry topic
+// itself.
 func (p *pendingRetries) storedByClient(group, id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,22 +133,24 @@ func (p *pendingRetries) failed(r *retry) {
 	invariant.Check(r.state == retryRunning, invariant.DeliveryTransition, "a retry fails in state %d", r.state)
 	r.state = retryFailed
 	r.hasFailed = true
+	// This removes r too. keepFailed adds it again at the end, so that other failed retries get their turn first.
 	p.remove(group, func(other *retry) bool { return r.isRepeatedBy(other) && other.state == retryFailed })
 	p.keepFailed(r)
 }
 
-// keepFailed adds a failed retry, or lets the queue's overflow stand for it.
+// keepFailed adds a failed retry. If the group has too many or memory is short, it merges the retry into the queue's
+// overflow instead. If memory is short and the message was not pulled, it drops the retry. p.mu is held.
 func (p *pendingRetries) keepFailed(r *retry) {
 	hasMemory := r.memory.Fits(pendingBytes)
 	switch {
 	case hasMemory && len(p.groups[r.queue.group]) < pendingMax:
 		p.add(r)
-	case hasMemory || r.pulled: // a queue that was pulled has passed the memory's limit once, so these are bounded
+	case hasMemory || r.pulled: // one overflow per pulled queue is bounded, as each such queue had to fit in memory
 		p.overflow(r)
 	}
 }
 
-// overflow keeps one retry for each queue, with the lowest offset.
+// overflow merges r into the one overflowed retry of its queue, which keeps the lowest offset. p.mu is held.
 func (p *pendingRetries) overflow(r *retry) {
 	for _, other := range p.groups[r.queue.group] {
 		if other.queue == r.queue && other.state == retryOverflowed {
@@ -156,7 +164,8 @@ func (p *pendingRetries) overflow(r *retry) {
 	})
 }
 
-// next returns the failed retry of a queue that has waited longest, or nil. It is running again.
+// next marks as running, and returns, the failed retry of a queue that has waited longest. It returns nil if none has
+// failed.
 func (p *pendingRetries) next(q queueName) *retry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -196,13 +205,16 @@ func (p *pendingRetries) notePassed(q queueName, offset int64) {
 	}
 }
 
-// reread notes that a consumer pulls a queue from an offset on.
+// reread notes that a consumer pulls a queue from an offset on. That ends an overflow at or after the offset, because
+// the consumer gets all of its messages again.
 func (p *pendingRetries) reread(q queueName, from int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.remove(q.group, func(r *retry) bool { return r.queue == q && r.state == retryOverflowed && r.offset >= from })
 }
 
+// sweep forgets the retries and lists that have been unused for pendingIdleMax. It works at most once a minute. p.mu is
+// held.
 func (p *pendingRetries) sweep(now host.Time) {
 	if now.Sub(p.sweptAt) < time.Minute {
 		return
@@ -229,6 +241,7 @@ func (p *pendingRetries) add(r *retry) {
 	p.groups[r.queue.group] = append(p.groups[r.queue.group], r)
 }
 
+// remove deletes the group's retries for which ends returns true, and gives back their memory. p.mu is held.
 func (p *pendingRetries) remove(group string, ends func(*retry) bool) {
 	rest := slices.DeleteFunc(p.groups[group], func(r *retry) bool {
 		if !ends(r) {

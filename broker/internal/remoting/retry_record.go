@@ -19,6 +19,8 @@ func (c *conn) recordFailures(q queueName) error {
 	return err
 }
 
+// writeList brings the queue's stored list of failed retries up to date. If the list has changed meanwhile, writeList
+// takes it over and tries again (see retry_list.go).
 func (c *conn) writeList(sc *host.Scope, q queueName) error {
 	t := c.s.Topics.Live(q.topic)
 	if t == nil || !t.Has(q.partition) {
@@ -42,8 +44,8 @@ func (c *conn) writeList(sc *host.Scope, q queueName) error {
 	return errListContended
 }
 
-// recordFailuresLater is recordFailures in a task, of which a connection has at most one. So the reading task does not
-// wait, and a burst of failures shares its writes.
+// recordFailuresLater runs recordFailures in the background, so that the reading task does not wait. A connection has
+// at most one such task, so a burst of failures needs few writes.
 func (c *conn) recordFailuresLater(q queueName) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,9 +63,11 @@ func (c *conn) recordFailuresLater(q queueName) {
 	})
 }
 
-// unrecordedMax is more than the queues that a consumer reads. Further ones are recorded by their next commit.
+// unrecordedMax bounds the queues that wait for recordFailures, and is more than a consumer usually reads. The failures
+// of any further queue are stored with its next commit.
 const unrecordedMax = 256
 
+// nextUnrecorded takes the next queue that waits for recordFailures. If there is none, it notes that the task ends.
 func (c *conn) nextUnrecorded() (q queueName, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

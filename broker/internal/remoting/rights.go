@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// recheckPull precedes the delivery of a pull, which may have waited for long.
+// recheckPull checks the client's rights again before a pull delivers, because the pull may have waited for long.
 func (k *call) recheckPull() error {
 	if err := k.client.Recheck(requestName, access.ReadGroup(k.queue.group.name)); err != nil {
 		return err
@@ -17,8 +17,8 @@ func (k *call) recheckPull() error {
 	return k.authorize(k.request.Fields["topic"], acl.Read)
 }
 
-// watchMember takes a member out of its group once it may not read that. Clients divide the queues among all members,
-// so its share would stay unread. c.mu is held.
+// watchMember takes a member out of its group once it loses the right to read the group. Clients divide the queues
+// among all members, so this member's share would otherwise stay unread. c.mu is held.
 func (c *conn) watchMember(g *consumer) {
 	if g.unwatch != nil {
 		g.unwatch()
@@ -27,8 +27,8 @@ func (c *conn) watchMember(g *consumer) {
 	g.unwatch = c.nc.Client().Watch(requestName, leave, access.ReadGroup(g.name))
 }
 
-// adoptKey follows a request with another access key than the one before. The connection's groups then depend on the
-// new key, so that the old one can be deleted.
+// adoptKey is called when a request has another access key than the previous one. It makes the connection's groups
+// depend on the new key, so that the old one can be deleted.
 func (k *call) adoptKey() {
 	c := k.c
 	c.mu.Lock()

@@ -23,7 +23,8 @@ const (
 	messageBytes, propertyGrowth = 512, 24
 )
 
-// sendFields are the names of a send's fields. All but the oldest form use the letters from a on instead.
+// sendFields are the names of a send's fields. All but the oldest form of the request name them a, b, c and so on, in
+// this order.
 var sendFields = []string{
 	"producerGroup", "topic", "defaultTopic", "defaultTopicQueueNums", "queueId", "sysFlag", "bornTimestamp", "flag",
 	"properties", "reconsumeTimes", "unitMode", "maxReconsumeTimes", "batch",
@@ -38,7 +39,8 @@ func levelDelay(level int64) time.Duration {
 	return delayLevels[min(max(level, 0), int64(len(delayLevels)-1))] * time.Second
 }
 
-// delayOf returns the delay that a message asks for at a time, in Unix milliseconds. The first property counts.
+// delayOf returns the delay that a message's properties ask for. now is in Unix milliseconds. If several properties ask
+// for a delay, the first in the list below applies.
 func delayOf(p wire.Properties, now int64) (time.Duration, error) {
 	for _, name := range []string{"DELAY", "TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
 		text := p.Get(name)
@@ -47,7 +49,7 @@ func delayOf(p wire.Properties, now int64) (time.Duration, error) {
 		}
 		ms, err := strconv.ParseInt(text, 10, 48)
 		noLevel := name == "DELAY" && err == nil && ms < 0
-		hasRun := name != "DELAY" && p.Get("TIMER_OUT_MS") != "" // the message was consumed from RocketMQ
+		hasRun := name != "DELAY" && p.Get("TIMER_OUT_MS") != "" // RocketMQ has already delayed and delivered this message
 		if noLevel || hasRun {
 			continue
 		}
@@ -116,8 +118,8 @@ func (k *call) send() error {
 	return k.startStoring(topic, t, messages)
 }
 
-// startStoring is store without the wait. A send that has no task needs a fraction of the memory, so a producer can
-// have that many more in flight during a write.
+// startStoring begins to append the messages as store does, and finishes the call from a callback instead of waiting. A
+// send without a task needs a fraction of the memory, so a producer can have more sends in flight during a write.
 func (k *call) startStoring(topic string, t *replica.Topic, messages []bus.Message) error {
 	bytes := 0
 	for i := range messages {
@@ -189,7 +191,8 @@ func (k *call) outgoing(m wire.Message) (bus.Message, error) {
 	return out, err
 }
 
-// decompress holds memory for its result. If it has to wait for that, it does so without the result, and starts again.
+// decompress returns the decompressed body, and holds request memory for it. If it must wait for that memory, it drops
+// the result first and decompresses again afterwards, so that a waiting call keeps no uncounted memory.
 func (k *call) decompress(codec wire.Codec, body []byte) ([]byte, error) {
 	if codec == wire.Uncompressed {
 		return body, nil
@@ -227,7 +230,7 @@ func (k *call) store(topic string, messages ...bus.Message) error {
 	return k.respondToSend(topic, t, results, err)
 }
 
-// respondToSend takes the results of a bus.Client.Send.
+// respondToSend fills in the response from the results of bus.Client.Send. It fails if any message was not stored.
 func (k *call) respondToSend(topic string, t *replica.Topic, results []bus.Sent, err error) error {
 	var ids []string
 	for _, sent := range results {

@@ -20,12 +20,13 @@ var errUnknownTopic = errors.New("the field originTopic is absent, and this conn
 type sendBack struct {
 	group    string // as the client names it
 	position int64
-	asked    retry    // without its queue and offset
-	retries  []*retry // that are pending; several if the position is ambiguous
-	tried    bool     // each of them has its outcome
+	asked    retry    // the template for retries, which lacks the queue and the offset
+	retries  []*retry // the pending retries of this request; several if the position is ambiguous
+	tried    bool     // sendBack has attempted each of the retries
 }
 
-// prepareSendBack runs in the reading task, so that the retry is pending before the connection's next commit.
+// prepareSendBack parses the request and begins its retries. It runs in the reading task, so that they are pending
+// before the connection's next commit.
 func (k *call) prepareSendBack() error {
 	b := &sendBack{group: k.request.Fields["group"], position: k.number("offset")}
 	k.back = b
@@ -97,8 +98,9 @@ func (k *call) sendBackFailed(isAnswered bool) (mayAnswer bool) {
 	return isAnswered
 }
 
-// beginRetries finds the queue of the message without I/O. Another user's commit may store the copy, so the client
-// must have been sent the message, or have the right to read it now.
+// beginRetries finds the queue of the message without I/O, and adds the pending retries. The copy may later be stored
+// by another user's commit, with that user's rights. So this client must have been sent the message, or have the right
+// to read it now.
 func (k *call) beginRetries() error {
 	b := k.back
 	b.retries = k.pulledRetries()
@@ -157,7 +159,8 @@ func (k *call) pulledRetries() (found []*retry) {
 	return found
 }
 
-// namedRetry is for a message that the client has pulled through another connection.
+// namedRetry finds the queue from the request alone, for a message that the client has pulled through another
+// connection.
 func (k *call) namedRetry() (*retry, error) {
 	b := k.back
 	group, err := k.group(b.group)
@@ -167,7 +170,7 @@ func (k *call) namedRetry() (*retry, error) {
 	at := unpack(b.position)
 	topic := k.origin(at)
 	if inStream, exact := unpackStream(b.position); exact {
-		p, _ := k.s.partitionOfStream(inStream.stream) // without one, there is no topic either
+		p, _ := k.s.partitionOfStream(inStream.stream) // an unknown stream gives no topic, which is refused below
 		t := k.s.Topics.ByID(p.Topic)
 		if t == nil || t.Internal || !k.client.Namespace.Owns(t.Name) {
 			return nil, answered(refuse(codeInvalid, "the field offset is %d, which names a message of no topic", b.position))

@@ -10,7 +10,7 @@ import (
 
 // The system flags of a send, besides those of its compression. docs/reference/rocketmq-options.md lists all.
 const (
-	// sendWithheld is set in the flags for a prepared and for a rolled-back transaction.
+	// sendWithheld is set for a message that consumers must not get: one whose transaction is prepared or rolled back.
 	sendWithheld = 1 << 2
 	// sendInnerBatch asks to store a batch as one message, which consumers unpack.
 	sendInnerBatch = 1<<6 | 1<<7
@@ -46,8 +46,8 @@ func checkProperties(p wire.Properties) error {
 	return nil
 }
 
-// priorityOf returns the queue that a message's priority asks for. As in RocketMQ, that of a transactional, delayed or
-// ordered message does not count.
+// priorityOf returns the queue that a message's priority asks for. As in RocketMQ, the priority of a transactional,
+// delayed or ordered message is ignored, and counts is then false.
 func priorityOf(m *bus.Message) (_ int64, counts bool) {
 	text := header(m.Headers, "_SYS_MSG_PRIORITY_")
 	if text == "" || m.Delay != nil || m.Key != nil || isTrue(header(m.Headers, propertyHalf)) {

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	methodSearch = rpc.BulkMethod | 126 // a search; an offset. From feature level 7
+	methodSearch = rpc.BulkMethod | 126 // takes a search and returns an offset; from feature level 7
 
 	// connBytes is the memory of a connection: its read buffer, and the stacks of two tasks.
 	connBytes = 32 << 10
@@ -119,8 +119,9 @@ type conn struct {
 	h         host.Host
 	nc        *frontend.Conn
 	address   string
-	storeHost netip.AddrPort // address, unless that has a host name
-	// calls outlasts the socket, because a one-way request counts although its client has hung up.
+	storeHost netip.AddrPort // address, parsed; the zero value if address has a host name
+	// calls is the scope of requests. It outlasts the socket, because a one-way request must be served even if its client
+	// has hung up.
 	calls *host.Scope
 	// polls ends when no further request will be read.
 	polls    *host.Scope
@@ -128,7 +129,7 @@ type conn struct {
 	receiver *transfer.Peer
 
 	// Used by the reading task only.
-	header *transfer.Hold // a header names its sender only when it is whole
+	header *transfer.Hold // the memory of a header that is arriving, whose sender is not known yet
 	sender *transfer.Peer
 	credit int // the size of the latest body; see transfer.Body
 
@@ -137,14 +138,14 @@ type conn struct {
 	out     output
 	// The deadlines of the socket. Once endBy is set, reading is over and writing may go on until then.
 	readBy, writeBy, endBy host.Time
-	pulls, others          int // calls in progress
-	detached               int // those of others that have no task, and so do not end with their scope
-	state                  charge
+	pulls, others          int                  // calls in progress
+	detached               int                  // how many of others have no task, and so do not end with their scope
+	state                  charge               // the memory of groups and producers
 	groups                 map[string]*consumer // by stored name
-	producers              map[string]func()    // by producer group; each ends the checks of transactions
+	producers              map[string]func()    // by producer group; each function stops that group's transaction checks
 	subscribed             host.Cond            // a heartbeat has arrived
 	unrecorded             []queueName          // see recordFailuresLater
-	recording              bool
+	recording              bool                 // the task of recordFailuresLater is running
 }
 
 // charge is what a connection holds of the memory for clients' state.
@@ -152,7 +153,7 @@ type charge struct {
 	share clientmem.Share
 }
 
-// grow reports whether there was room. It takes negative bytes back.
+// grow charges bytes if there is room, and reports whether there was. A negative number gives memory back.
 func (c *charge) grow(bytes int) bool {
 	if bytes > 0 && !c.share.Fits(int64(bytes)) {
 		return false
@@ -189,11 +190,13 @@ func (s *Server) serve(nc *frontend.Conn, address string) {
 		endCalls()
 	})
 	c.await(calls, func() bool { return c.pulls+c.others == 0 })
+	// If the broker has cancelled the calls, wait for those that have a task. Detached sends do not end with the scope.
 	c.await(nil, func() bool { return c.pulls+c.others == c.detached })
 	c.leaveAll()
 }
 
-// stopReading gives the responses in progress until a time.
+// stopReading ends reading and long polls at once, and lets responses be written until the given time. A later call can
+// only bring that time forward.
 func (c *conn) stopReading(until host.Time) {
 	c.endPolls()
 	c.mu.Lock()

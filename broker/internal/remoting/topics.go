@@ -25,12 +25,12 @@ const (
 	queuesMin = 4
 	// headroom is for the key and the headers of a record.
 	headroom = 64 << 10
-	// failedBytesMax lets a group's topics take whatever a pull can deliver, which other protocols may have written. A
-	// message that they refused would hold the group's offset back.
+	// failedBytesMax is the max.message.bytes of retry and dead-letter topics. It covers whatever a pull can deliver,
+	// which other protocols may have written. A message that these topics refused would hold the group's offset back.
 	failedBytesMax = 16<<20 + 2*headroom
 
 	topicBytesMax, groupBytesMax = 127, 255
-	// requestName is in the log of denials.
+	// requestName names this protocol's requests in the log of denied access.
 	requestName = "RocketMQ remoting"
 )
 
@@ -48,6 +48,7 @@ func checkName(kind, name string, bytesMax int) error {
 	return nil
 }
 
+// stored returns the stored form of a client's name for a topic or a group: weirName with the tenant's prefix.
 func (k *call) stored(name string) string { return k.client.Namespace.Add(weirName(name)) }
 
 // group returns the stored name of a group that the client may use.
@@ -119,7 +120,8 @@ func (k *call) create(name string, partitions, maxBytes int32) (*replica.Topic, 
 	return t, err
 }
 
-// partition checks a queue id, which the client may have from a broker with newer metadata.
+// partition returns the partition with a queue id. If the id is too large it refreshes the metadata first, because the
+// client may have the id from a broker with newer metadata.
 func (k *call) partition(t *replica.Topic, id int64) (forward.Partition, error) {
 	count := len(t.Partitions)
 	if id >= int64(count) {
@@ -155,7 +157,8 @@ func (k *call) mayCreate(name string) bool {
 		rights.May(acl.Create, acl.Topic, k.stored(name)))
 }
 
-// route creates a topic as Kafka's Metadata does, so producers need no template.
+// route responds with a topic's queues, all of which it places at this broker. It creates a missing topic as Kafka's
+// Metadata request does, so producers need no templateTopic.
 func (k *call) route() error {
 	name := k.request.Fields["topic"]
 	if name == templateTopic { // every producer asks for it every 30 s, so it counts as no error

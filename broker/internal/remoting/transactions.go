@@ -70,7 +70,8 @@ func (k *call) endTransaction() error {
 	return bus.Transactions(k.s.Bus.For(k.client)).End(k.sc, at, id, outcome == outcomeCommit)
 }
 
-// listen offers the connection for the checks of a producer group.
+// listen offers the connection for the checks of a producer group. In a check, the broker asks a producer for the
+// outcome of a transaction that is still open.
 func (k *call) listen(group string) error {
 	if err := checkName("producer group", group, groupBytesMax); err != nil {
 		return err
@@ -88,7 +89,7 @@ func (k *call) listen(group string) error {
 	return nil
 }
 
-// offerForChecks needs c.mu.
+// offerForChecks registers the connection for a producer group's checks, as its current client. c.mu is held.
 func (c *conn) offerForChecks(group string, encoding wire.Encoding) {
 	transactions := bus.Transactions(c.s.Bus.For(c.nc.Client()))
 	c.producers[group] = transactions.Listen(group, func(_ *host.Scope, m *bus.Check) bool {

@@ -23,16 +23,17 @@ const (
 	Gzip         Codec = 8
 )
 
-// zstdWindowMax is what the levels up to 19 need.
+// zstdWindowMax bounds the memory of a decoder. It is the window that zstd's levels up to 19 need.
 const zstdWindowMax = 8 << 20
 
-// CodecOf reads the system flags of a send.
+// CodecOf returns the codec in the system flags of a send. Bit 0 says that the body is compressed, and bits 8 to 10
+// name the codec.
 func CodecOf(systemFlags int64) Codec {
 	codec := Codec(systemFlags >> 8 & 7)
 	switch {
 	case systemFlags&1 == 0:
 		return Uncompressed
-	case codec == 0: // a client from before the choice
+	case codec == 0: // an older client, which knows only zlib
 		return Zlib
 	}
 	return codec

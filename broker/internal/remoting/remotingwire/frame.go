@@ -9,22 +9,30 @@ import (
 	"slices"
 )
 
+// A frame is a prefix, a header and a body. Integers are big-endian, and the widths below are in bytes.
+//
+//	prefix         4 length of all that follows this field · 1 Encoding · 3 length of the header
+//	JSON header    see jsonHeader
+//	binary header  2 code · 1 language · 2 version · 4 id · 4 flags · 4 length, remark · 4 length, fields
+//	binary field   2 length, name · 4 length, value
+
 const (
-	// PrefixBytes precede the header.
+	// PrefixBytes is the size of the prefix, which precedes the header.
 	PrefixBytes = 8
-	// HeaderBytesMax holds the properties of a message with JSON's escapes.
+	// HeaderBytesMax is the largest header. It leaves room for the properties of a message with JSON's escapes.
 	HeaderBytesMax = 64 << 10
 	// FrameBytesMax is the limit of RocketMQ's clients and servers.
 	FrameBytesMax = 16 << 20
 	fieldsMax     = 64
-	// usualFields spares the map of a send from growing when its letters get their names.
+	// usualFields is the initial capacity of a JSON header's map. A send names its fields with single letters, and the
+	// server adds each again under its full name. With this capacity, the map does not grow for that.
 	usualFields = 28
 
-	// version is RocketMQ 4.9.8's. Clients use SQL filters only with 4.1 or later.
+	// version is the number by which RocketMQ 4.9.8 identifies itself. Clients use SQL filters only with 4.1 or later.
 	version = 409
 )
 
-// Encoding is that of a header. A response has the encoding of its request.
+// Encoding is the format of a header. A response has the encoding of its request.
 type Encoding uint8
 
 // The encodings.
@@ -42,11 +50,12 @@ const (
 // Fields are the arguments of a request, or the results of a response.
 type Fields map[string]string
 
-// Frame is a request or a response.
+// Frame is a request or a response. Code is the operation of a request or the status of a response, and Remark is the
+// text of an error.
 type Frame struct {
 	Encoding Encoding
 	Code     int16
-	ID       int32 // which a response repeats
+	ID       int32 // chosen by the sender of a request, and repeated in the response
 	Flags    int32
 	Remark   string
 	Fields   Fields
@@ -59,7 +68,8 @@ type Prefix struct {
 	HeaderBytes, BodyBytes int
 }
 
-// DecodePrefix fails unless the sizes are within the limits.
+// DecodePrefix decodes the start of a frame. It fails if the encoding is unknown, a size exceeds its limit, or the
+// frame is too short for its header.
 func DecodePrefix(b [PrefixBytes]byte) (Prefix, error) {
 	frame, header := binary.BigEndian.Uint32(b[:]), binary.BigEndian.Uint32(b[4:])&0xffffff
 	if Encoding(b[4]) > Binary || frame > FrameBytesMax || header > HeaderBytesMax || frame < 4+header {
@@ -69,6 +79,7 @@ func DecodePrefix(b [PrefixBytes]byte) (Prefix, error) {
 	return Prefix{Encoding(b[4]), int(header), int(frame - 4 - header)}, nil
 }
 
+// jsonHeader is a header in the JSON encoding. V is string, or scalar for a header with values of other types.
 type jsonHeader[V any] struct {
 	Code     int16        `json:"code"`
 	Language V            `json:"language"`
@@ -79,12 +90,12 @@ type jsonHeader[V any] struct {
 	Fields   map[string]V `json:"extFields"`
 }
 
-// scalar also takes the bare numbers and booleans that some clients write.
+// scalar is a string that also decodes from the bare numbers and booleans that some clients write.
 type scalar string
 
 func (s *scalar) UnmarshalJSON(b []byte) error {
 	switch b[0] {
-	case '"', 'n', '{', '[':
+	case '"', 'n', '{', '[': // a string or null; json.Unmarshal refuses an object or an array
 		return json.Unmarshal(b, (*string)(s))
 	}
 	*s = scalar(b)
@@ -98,7 +109,8 @@ func DecodeHeader(encoding Encoding, b []byte) (*Frame, error) {
 	if encoding == Binary {
 		return decodeBinary(b)
 	}
-	// Nearly all clients write only strings, which decode faster.
+	// Nearly all clients write only strings, which decode faster. decodeScalars handles the rest: other types of values,
+	// "extFields": null, and the errors for a malformed header or too many fields.
 	h := jsonHeader[string]{Fields: make(Fields, usualFields)}
 	if json.Unmarshal(b, &h) != nil || h.Fields == nil || len(h.Fields) > fieldsMax {
 		return decodeScalars(b)
@@ -142,7 +154,7 @@ func decodeBinary(b []byte) (*Frame, error) {
 	return f, nil
 }
 
-// Head returns all that precedes the body.
+// Head returns the encoded prefix and header, which the caller writes before f.Body.
 func (f *Frame) Head() []byte {
 	b := make([]byte, PrefixBytes, 256)
 	if f.Encoding == Binary {
@@ -162,7 +174,7 @@ func (f *Frame) Head() []byte {
 
 func (f *Frame) appendBinary(b []byte) []byte {
 	b = appendNumber(b, 2, f.Code)
-	b = appendNumber(b, 3, version) // after the language, which is 0
+	b = appendNumber(b, 3, version) // one byte of language, 0 for Java, and two of version
 	b = appendNumber(b, 4, f.ID)
 	b = appendNumber(b, 4, f.Flags)
 	b = appendSized(b, 4, f.Remark)
@@ -174,7 +186,8 @@ func (f *Frame) appendBinary(b []byte) []byte {
 	return appendSized(b, 4, fields)
 }
 
-// cursor reads fields. Once one is cut short, all are empty.
+// cursor reads consecutive fields. If the input ends within a field, it sets short, and that read and all later ones
+// return nothing. So the caller checks only once, at the end.
 type cursor struct {
 	rest  []byte
 	short bool
@@ -196,8 +209,10 @@ func (c *cursor) number(width uint64) (n uint64) {
 	return n
 }
 
+// sized reads a length of width bytes, and then that many bytes.
 func (c *cursor) sized(width uint64) []byte { return c.take(c.number(width)) }
 
+// appendNumber appends the lowest width bytes of n in big-endian order.
 func appendNumber[N int | int16 | int32 | int64 | uint32](b []byte, width int, n N) []byte {
 	for i := width - 1; i >= 0; i-- {
 		b = append(b, byte(uint64(n)>>(8*i)))
@@ -205,6 +220,7 @@ func appendNumber[N int | int16 | int32 | int64 | uint32](b []byte, width int, n
 	return b
 }
 
+// appendSized appends the length of value in width bytes, and then value.
 func appendSized[T string | []byte](b []byte, width int, value T) []byte {
 	return append(appendNumber(b, width, len(value)), value...)
 }

@@ -13,7 +13,7 @@ import (
 // PropertyBytesMax bounds the encoded properties of a message, whose length clients read as a signed 16-bit integer.
 const PropertyBytesMax = math.MaxInt16
 
-// Properties are encoded names and values.
+// Properties are a message's names and values in RocketMQ's encoding: name, nameEnd, value, valueEnd, and so on.
 type Properties string
 
 const nameEnd, valueEnd = "\x01", "\x02"
@@ -50,12 +50,13 @@ func AppendProperty(b []byte, name, value string) []byte {
 
 // Message is what a producer sends.
 type Message struct {
-	Flag       int32 // the application's
+	Flag       int32 // a number for the application's own use
 	Body       []byte
 	Properties Properties
 }
 
-// DecodeBatch returns one to most messages, whose bodies refer to b.
+// DecodeBatch decodes the body of a batch send. It fails if b is empty or has more than most messages. The bodies of
+// the messages refer to b.
 func DecodeBatch(b []byte, most int) (messages []Message, _ error) {
 	for in := (cursor{rest: b}); len(in.rest) > 0 || len(messages) == 0; {
 		if len(messages) == most {
@@ -77,7 +78,7 @@ type Stored struct {
 	Topic            string
 	Queue            int32
 	Offset           int64
-	Position         int64 // by which the client names the message later
+	Position         int64 // the number by which the client names the message in later requests
 	BornAt, StoredAt int64
 	BornHost         netip.Addr
 	StoreHost        netip.AddrPort
@@ -86,12 +87,13 @@ type Stored struct {
 
 // Append encodes the message.
 func (m *Stored) Append(b []byte) []byte {
+	// The magic number tells the client whether the length of the topic takes one byte or two.
 	magic, topicWidth := uint32(0xdaa320a7), 1
 	if len(m.Topic) > math.MaxInt8 { // a retry topic of RocketMQ 5
 		magic, topicWidth = 0xdaa320ab, 2
 	}
 	start := len(b)
-	b = appendNumber(b, 4, 0) // the size
+	b = appendNumber(b, 4, 0) // the size, which is filled in below
 	b = appendNumber(b, 4, magic)
 	b = appendNumber(b, 4, crc32.ChecksumIEEE(m.Body)&math.MaxInt32)
 	b = appendNumber(b, 4, m.Queue)
@@ -112,7 +114,7 @@ func (m *Stored) Append(b []byte) []byte {
 	return b
 }
 
-// appendHost writes 0.0.0.0 for what is no IPv4 address.
+// appendHost appends four bytes of address and four of port. An address that is not IPv4 becomes 0.0.0.0.
 func appendHost(b []byte, host netip.AddrPort) []byte {
 	var ip [4]byte
 	if host.Addr().Is4() {

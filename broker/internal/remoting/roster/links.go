@@ -9,7 +9,8 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// reportEvery is the long poll of a report, and retryDelay follows one that has failed.
+// reportEvery is how long the coordinator holds a report if the members do not change. retryDelay is the pause after a
+// report that has failed.
 const reportEvery, retryDelay = 5 * time.Second, 250 * time.Millisecond
 
 // Member is a consumer that is connected to this broker.
@@ -92,7 +93,7 @@ func (s *Service) runLink(sc *host.Scope, group string, l *link) {
 		s.mu.Unlock()
 		got, err := s.call(attempt, r)
 		if err != nil {
-			known = 0 // a member may have asked in vain meanwhile
+			known = 0 // a member's own query may have failed too, so notify all members after the next success
 			delay := retryDelay
 			if errors.Is(err, ErrRefused) {
 				delay = reportEvery
@@ -108,6 +109,7 @@ func (s *Service) runLink(sc *host.Scope, group string, l *link) {
 	}
 }
 
+// digest hashes a sorted list of members. A report carries the digest of the list that its broker knows.
 func digest(members []string) uint64 {
 	h := fnv.New64a()
 	for _, m := range members {

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// reportTime is for how long the members of a silent broker count.
+	// reportTime is how long a broker's members stay in the group after its last report.
 	reportTime = 3 * reportEvery
-	// tenureCheck is how late a waiting report notices that the group has moved.
+	// tenureCheck is how often a waiting report checks that this broker still coordinates the group.
 	tenureCheck = 500 * time.Millisecond
-	// gatherTime lets all brokers report to a new coordinator. With a part of the list, clients would take others' queues.
+	// gatherTime lets all brokers report to a new coordinator. With a partial list, clients would take others' queues.
 	gatherTime = 2 * tenureCheck
 
 	// groupBytes is the memory of a group with its task, and entryBytes that of a member or a lock.
@@ -54,10 +54,10 @@ type groupState struct {
 	reports map[int32]report
 	changed host.Cond
 
-	// writers has one unit for a commit and all for a change of locks or of failed retries, because each rewrites what
-	// the other has stored.
+	// writers is a read-write lock. A plain commit takes one unit, and a change of locks or of failed retries takes all,
+	// because each rewrites the metadata that the other has stored.
 	writers host.Semaphore
-	locks   map[forward.Partition]lock // those that differ from what the previous coordinator has stored
+	locks   map[forward.Partition]lock // the locks changed in this tenure; lockOf reads the others from stored offsets
 	// doubtful is set once a write has failed. It may yet take effect, so no later one is skipped as needless.
 	doubtful bool
 }
@@ -111,6 +111,7 @@ func (s *Service) forgetWhenIdle(sc *host.Scope, id string, g *groupState) {
 	}
 }
 
+// members returns the sorted client ids of all brokers' reports. It also deletes the reports that have expired.
 func (g *groupState) members(now host.Time) (members []string) {
 	for _, broker := range slices.Sorted(maps.Keys(g.reports)) {
 		r := g.reports[broker]
@@ -126,7 +127,8 @@ func (g *groupState) members(now host.Time) (members []string) {
 }
 
 func (s *Service) serveReport(sc *host.Scope, r *request) ([]string, error) {
-	// Without a list of members, the consumers of a group that could not commit take no queues.
+	// If the group is beyond its tenant's limit, it could not commit. Refusing the list of members keeps its consumers
+	// from taking any queues.
 	if err := s.withinLimit(r.group, func() error { return nil }); err != nil {
 		return nil, err
 	}
@@ -143,7 +145,9 @@ func (s *Service) serveReport(sc *host.Scope, r *request) ([]string, error) {
 	return nil, sc.Err()
 }
 
-// pollMembers takes the report. Unless its response is due, it waits for a short time.
+// pollMembers records the report, unless it has a newer one from that broker. It returns the members with done set once
+// they differ from those that the sender knows, or until has passed, but in a cluster not before gatherTime. Otherwise
+// it waits for at most tenureCheck, and the caller calls it again.
 func (s *Service) pollMembers(
 	sc *host.Scope, g *groupState, r *request, until host.Time,
 ) (_ []string, done bool, _ error) {

@@ -5,7 +5,7 @@ import "strings"
 // mark begins the metadata of every offset that a remoting client has committed.
 const mark = "weir.remoting"
 
-// note is that metadata: "weir.remoting:OWNER", or "weir.remoting+RETRIES:OWNER" from feature level 8.
+// note is the metadata of such an offset: "weir.remoting:OWNER", or "weir.remoting+RETRIES:OWNER" from feature level 8.
 type note struct {
 	retries   string // see Progress
 	lockOwner string // "" if no client has locked the queue
@@ -31,8 +31,9 @@ func (n note) String() string {
 	return mark + "+" + n.retries + ":" + n.lockOwner
 }
 
-// changeRetries reports false if the change would drop retries that its sender has not seen, or if the sender has
-// missed their end. A change that has been applied already is accepted again.
+// changeRetries replaces the list of failed retries if it is the one that the sender expects, and reports whether it
+// was. Otherwise the change could drop retries that the sender has not seen, or bring back some that have ended. A
+// change that has been applied already succeeds again.
 func (n *note) changeRetries(change RetryChange) bool {
 	if n.retries != change.From && n.retries != change.To {
 		return false

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// lockTime is RocketMQ's. Clients renew a lock every 20 s, and trust it for 30 s.
+	// lockTime is how long a queue lock lasts, as in RocketMQ. Clients renew a lock every 20 s, and trust it for 30 s.
 	lockTime   = time.Minute
 	writersMax = 1 << 16
 
@@ -92,7 +92,7 @@ func (s *Service) serveChange(sc *host.Scope, r *request) (response, error) {
 	return out, err
 }
 
-// complete indexes the offsets, and adds -1 for each of the positions that has none, unless its topic is gone.
+// complete indexes the offsets by queue. It adds offset -1 for each position without one, unless its topic is gone.
 func (s *Service) complete(offsets []group.Offset, positions []Position) map[forward.Partition]group.Offset {
 	byQueue := map[forward.Partition]group.Offset{}
 	for _, p := range positions {
@@ -106,7 +106,9 @@ func (s *Service) complete(offsets []group.Offset, positions []Position) map[for
 	return byQueue
 }
 
-// decide leaves out needless writes, because idle clients repeat their commits every 5 s.
+// decide applies a request to the stored offsets, and returns the response and the offsets to write. It changes the
+// locks in memory at once. It leaves out writes that change nothing, because idle clients repeat their commits every 5
+// s.
 func (s *Service) decide(
 	g *groupState, r *request, stored map[forward.Partition]group.Offset,
 ) (out response, writes []group.Offset) {
@@ -141,7 +143,8 @@ func (s *Service) decide(
 	return out, writes
 }
 
-// lockOf assumes that the previous coordinator renewed a stored lock at its last moment.
+// lockOf returns the lock of a queue. For a lock that is only stored, it assumes that the previous coordinator renewed
+// it just before this tenure began.
 func (g *groupState) lockOf(o *group.Offset) lock {
 	l, known := g.locks[queueOf(o)]
 	if n, marked := parseNote(o.Metadata); !known && marked {
@@ -150,7 +153,8 @@ func (g *groupState) lockOf(o *group.Offset) lock {
 	return l
 }
 
-// changeLock reports whether the client has locked or unlocked the queue.
+// changeLock locks or unlocks a queue for the request's client, and reports whether it did. A client may lock a queue
+// that is free or its own, and unlock only its own.
 func (g *groupState) changeLock(o *group.Offset, r *request, now host.Time) bool {
 	held := g.lockOf(o)
 	free := held.client == "" || now >= held.until
@@ -179,8 +183,8 @@ func (s *Service) write(sc *host.Scope, id string, offsets []group.Offset) error
 		return notCoordinator(err)
 	}
 	result, err := wait(sc)
-	// The coordinator has stopped under the write. Its successor loads the log first, so the write cannot come after its
-	// repetition there, and every change may be applied twice.
+	// If the coordinator has stopped during the write, the caller may repeat the request. The successor loads the log
+	// first, so this write cannot land after the repetition, and applying a change twice is harmless.
 	if slices.Contains(result.Kinds, group.NotCoordinator) {
 		return notCoordinator(groupcoord.RefusalError{Kind: group.NotCoordinator})
 	}

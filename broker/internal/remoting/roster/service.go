@@ -74,7 +74,7 @@ type Position struct {
 // Progress is all that is stored about a group's reading of a queue.
 type Progress struct {
 	Position
-	Retries string // that have failed, in a text without colons that only the caller interprets
+	Retries string // the list of failed retries: a text without colons that only the caller interprets
 }
 
 // RetryChange replaces the failed retries of a queue. It needs feature level 8.
@@ -102,7 +102,7 @@ type request struct {
 	positions []Position
 	changes   []RetryChange // a position without one is expected to have no failed retries
 
-	// Of opReport, which waits while the members have the known digest.
+	// The fields of opReport. The response is delayed for up to wait while the digest of the members equals known.
 	broker int32
 	report report
 	known  uint64
@@ -112,7 +112,7 @@ type request struct {
 type response struct {
 	members   []string
 	positions []Position
-	unknown   []Progress // of the queues whose failed retries are not those that the request expects
+	unknown   []Progress // the conflicts: queues whose stored failed retries are not those that the request expects
 }
 
 func codeQueue(c *fieldcodec.Coder, q *forward.Partition) {
@@ -220,7 +220,8 @@ func (s *Service) serve(sc *host.Scope, body []byte) (_ []byte, err error) {
 	return out.code(fieldcodec.NewEncoder(nil)).Encoded(), err
 }
 
-// withinLimit has the caller retry while the tenant's groups cannot be counted: clients do not repeat a last commit.
+// withinLimit calls create unless the group would exceed its tenant's limit. If the tenant's groups cannot be counted
+// just now, it returns an error that makes the forwarding broker retry, because clients do not repeat a last commit.
 func (s *Service) withinLimit(group string, create func() error) error {
 	began := false
 	err := s.deps.WithinLimit(group, func() error {
@@ -272,7 +273,8 @@ func (s *Service) ChangeRetries(sc *host.Scope, group string, change RetryChange
 	return got.unknown, err
 }
 
-// Lock returns those of the queues that no other client gets for lockTime, unless this one unlocks them.
+// Lock locks the queues that it can for a client, and returns them. No other client gets those for lockTime, unless
+// this one unlocks them.
 func (s *Service) Lock(sc *host.Scope, group, client string, queues []Position) ([]Position, error) {
 	got, err := s.call(sc, &request{op: opLock, group: group, client: client, positions: queues})
 	return got.positions, err
