@@ -29,15 +29,16 @@ type apiCall struct {
 	client    *access.Client // once it has logged in
 	hosts     bus.Hosts
 	body      []byte
-	read      bool              // to its end
+	read      bool              // the body has been read to its end
 	path      map[string]string // the variables of its apiRoute
 	query     url.Values
-	slots     []*host.Semaphore // of listingSlots, until its response is ready to be written
-	listed    *transfer.Hold    // of its inventory, until its response is written
+	slots     []*host.Semaphore // taken from listingSlots, and held until the response is ready to be written
+	listed    *transfer.Hold    // the memory of a listing, held until the response is written
 	bodyBytes int
 }
 
-// apiRoute is a path below /api/, in which a segment with a colon is a variable. A result of nil is no body.
+// apiRoute is a path below /api/, in which a segment that begins with a colon is a variable. If serve returns nil, the
+// response has no body.
 type apiRoute struct {
 	method, path string
 	serve        func(*apiCall) (any, error)
@@ -75,7 +76,7 @@ var apiRoutes = []apiRoute{
 var errNoSuchPath = wire.Errorf(wire.NotFound,
 	"weir serves only overview, health checks, vhosts, queues, exchanges, bindings and definitions below /api/")
 
-// match returns the variables in a path, or nil.
+// match returns the values of the route's variables in a path, or nil if the path does not match.
 func (r apiRoute) match(path string) map[string]string {
 	pattern, segments := strings.Split("/api/"+r.path, "/"), strings.Split(strings.TrimSuffix(path, "/"), "/")
 	if len(pattern) != len(segments) {
@@ -165,7 +166,7 @@ func (k *apiCall) finish(result any) *httpwire.Response {
 	return r
 }
 
-// stored is the result of a PUT or a POST.
+// stored returns the result of a PUT or a POST: no body, and status 201 if something was created.
 func (k *apiCall) stored(created bool, err error) (any, error) {
 	if created {
 		k.response.Status = statusCreated

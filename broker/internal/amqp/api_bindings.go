@@ -39,7 +39,8 @@ func (d bindingDefinition) edge() bus.Edge {
 	}
 }
 
-// propertiesKey tells the bindings between the same ends apart.
+// propertiesKey returns the name by which the API tells apart the bindings between the same source and destination. It
+// is the escaped routing key, followed by ~ and a hash if there are arguments. With neither, it is just ~.
 func (d bindingDefinition) propertiesKey() string {
 	key := strings.ReplaceAll(url.QueryEscape(d.Key), "~", "%7E")
 	if len(d.Arguments) == 0 {
@@ -79,7 +80,7 @@ func (d bindingDefinition) cell(column string) string {
 	return ""
 }
 
-// listBindings includes those of the default exchange.
+// listBindings lists the bindings that wanted accepts, including each queue's implicit binding to the default exchange.
 func (k *apiCall) listBindings(wanted func(bindingDefinition) bool) (any, error) {
 	inv, err := k.inventory(true, wanted)
 	if err != nil {
@@ -183,7 +184,8 @@ func postBinding(k *apiCall) (any, error) {
 	return k.stored(true, nil)
 }
 
-// bindingsNear returns the bindings between the ends of the path with a routing key that a properties key can mean.
+// bindingsNear returns the candidates for a properties key: the bindings between the path's source and destination
+// whose routing key is that key, with or without its hash and its escaping.
 func (k *apiCall) bindingsNear(properties string) (found []bindingDefinition, _ error) {
 	e := bus.Edge{Exchange: k.exchangeIn("source"), Destination: k.path["destination"], ToExchange: k.path["kind"] == "e"}
 	if !k.joinsEnds(defineBinding("", e)) || e.Exchange == "" && e.ToExchange {

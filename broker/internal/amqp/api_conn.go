@@ -24,7 +24,7 @@ const (
 	// apiSmallBytes is the largest body that needs no admission, and the buffer of a response.
 	apiSmallBytes = 32 << 10
 	apiBodyMax    = 32 << 20
-	apiBodyCopies = 4 // while it is read and decoded
+	apiBodyCopies = 4 // how many times its size a body takes while it is read and decoded
 	// apiStall bounds the wait for a head, for memory, and for each apiStepBytes of a body.
 	apiStall, apiStepBytes = 10 * time.Second, 1 << 20
 	apiIdle                = time.Minute
@@ -116,7 +116,7 @@ func (s *Server) serveManagement(socket *frontend.Conn) {
 	}
 }
 
-// allow sets the deadlines, but never undoes a drain's.
+// allow sets the read and write deadlines to d from now. While the broker drains, reads still fail at once.
 func (c *apiConn) allow(d time.Duration) {
 	now := c.s.h.Now()
 	c.SetDeadlines(now.Add(d), now.Add(d))
@@ -214,8 +214,8 @@ func (c *apiConn) logIn(authorization string) (*access.Client, error) {
 
 func (c *apiConn) allowBody(bytes int) { c.allow(apiStall * time.Duration(1+bytes/apiStepBytes)) }
 
-// admitBody takes the request memory in which a large body is decoded. An import can take minutes, so these requests
-// first wait among themselves for half of that memory, and leave the rest to messages.
+// admitBody takes the request memory in which a large body is decoded. An import can take minutes, so such requests
+// first wait for Server.decoding, which limits them to half of that memory and leaves the rest to messages.
 func (k *apiCall) admitBody() (release func(), _ error) {
 	if len(k.body) <= apiSmallBytes {
 		return func() {}, nil

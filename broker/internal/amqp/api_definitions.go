@@ -85,7 +85,7 @@ func members(text []byte) iter.Seq2[int, []byte] {
 	}
 }
 
-// sectionsOf returns parts of the body.
+// sectionsOf splits a JSON object into its top-level values, by name. The values refer to body.
 func sectionsOf(body []byte) (map[string][]byte, error) {
 	const sectionsMax = 64
 	if err := decodeJSON(body, &struct{}{}); err != nil {
@@ -110,7 +110,8 @@ func sectionsOf(body []byte) (map[string][]byte, error) {
 	return sections, nil
 }
 
-// importDefinitions decodes each definition twice: to check it, and after all others to apply it.
+// importDefinitions checks all definitions, and applies them only if all pass. It decodes each one twice, once for each
+// pass, instead of keeping them in memory.
 func importDefinitions(k *apiCall) (any, error) {
 	sections, err := sectionsOf(k.text())
 	if err != nil {
@@ -137,7 +138,7 @@ func importDefinitions(k *apiCall) (any, error) {
 	return nil, nil
 }
 
-// applyEach does nothing after a failure.
+// applyEach applies the definitions of a section, callsAtOnce at a time. It does nothing once p.failure is set.
 func applyEach[T any](p *importPlan, section string, apply func(*T) error) {
 	round := make([][]byte, 0, 8*callsAtOnce)
 	flush := func() {

@@ -11,7 +11,7 @@ import (
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
-// tagList is also read from a string with commas.
+// tagList is a list of tags that may also be one JSON string, separated by commas.
 type tagList []string
 
 func (l *tagList) UnmarshalJSON(text []byte) error {
@@ -38,7 +38,8 @@ type hostMetadata struct {
 	Protected   looseBool `json:"protected_from_deletion,omitempty"`
 }
 
-// hostDefinition has its metadata in either place, depending on the release of RabbitMQ.
+// hostDefinition is a virtual host as RabbitMQ exports it. Depending on the release, the metadata is at the top level
+// or in Metadata.
 type hostDefinition struct {
 	Name string `json:"name"`
 	hostMetadata
@@ -106,7 +107,8 @@ func getHost(k *apiCall) (any, error) {
 
 func putHost(k *apiCall) (any, error) {
 	var d hostDefinition
-	if old, missing := k.hosts.Get(k.path["name"]); missing == nil { // its clients' declarations depend on the type
+	// Keep the default queue type unless the request sets one, because clients' declarations depend on it.
+	if old, missing := k.hosts.Get(k.path["name"]); missing == nil {
 		d.Metadata.QueueType = old.QueueType
 	}
 	err := k.decode(&d)

@@ -19,8 +19,8 @@ func listOf[T any](items []T) lazyList {
 	return lazyList{len(items), func(i int) any { return &items[i] }}
 }
 
-// writeJSON writes the text of json.Marshal, but keeps only one element of a lazyList in memory at a time. A
-// bufio.Writer repeats its first error, so the last write of each value reports those before.
+// writeJSON writes the same text as json.Marshal, but keeps only one element of a lazyList in memory at a time. It may
+// discard errors because a bufio.Writer repeats its first one: the last write of each value reports any earlier error.
 func writeJSON(w *bufio.Writer, value any) error {
 	switch value := value.(type) {
 	case lazyList:

@@ -17,16 +17,17 @@ import (
 
 const pageSizeDefault, pageSizeMax = 100, 500
 
-// The memory of an object in a listing. A binding shares its text with the routing table, and has no lasting row.
+// The memory of a queue or an exchange in a listing, and of a binding. A binding takes less, because it shares its text
+// with the routing table, and its row is built only while it is written.
 const listedRowBytes, listedBindingBytes = 2 << 10, 160
 
-// inventory is what a client may describe in the virtual hosts of its request, without what is predefined.
+// inventory is the objects that a client may describe in the virtual hosts of its request, except predefined ones.
 type inventory struct {
 	hosts     []bus.VirtualHost
 	queues    []hostedQueue
 	exchanges []exchangeDefinition
 	bindings  []*bindingDefinition
-	bytes     int // that it takes with its rows
+	bytes     int // the memory of these objects and their rows
 }
 
 type hostedQueue struct {
@@ -34,7 +35,8 @@ type hostedQueue struct {
 	vhost bus.VirtualHost
 }
 
-// listingSlots bounds the listings of a broker. A tenant gets half of them, because one can wait for a queue's leader.
+// listingSlots bounds the listings that a broker builds at a time. One tenant gets at most half of the slots, because a
+// listing can wait long for a queue's leader.
 type listingSlots struct {
 	all      host.Semaphore
 	mu       host.Mutex
@@ -90,8 +92,9 @@ func (k *apiCall) admitListed(inv *inventory, bytes int) error {
 	return nil
 }
 
-// inventory reads all virtual hosts at once, as the default one sees them, and tells them apart by their prefixes.
-// It keeps the bindings that keep accepts, and does not read them if that is nil.
+// inventory lists the queues, and with withRoutes also the exchanges and those bindings that keep accepts. If keep is
+// nil, it reads no bindings. It reads all virtual hosts at once, through the default one, and tells their objects apart
+// by the prefixes of their names.
 func (k *apiCall) inventory(withRoutes bool, keep func(bindingDefinition) bool) (inv inventory, _ error) {
 	if err := k.beginListing(); err != nil {
 		return inv, err
@@ -239,7 +242,7 @@ func compareCells(a, b any) int {
 	return 0
 }
 
-// pageOf returns the response, and the rows in it.
+// pageOf applies the parameters page and page_size. It returns the response, and the rows that are in it.
 func pageOf[Row any](k *apiCall, rows []Row, total int) (any, []Row, error) {
 	if !k.query.Has("page") {
 		return rows, rows, nil

@@ -76,7 +76,8 @@ func (s *Server) listenerRows() (rows []object) {
 // healthChecks all ask whether this broker serves clients. The empty name stands for the older paths.
 var healthChecks = []string{"", "alarms", "local-alarms", "virtual-hosts", "is-in-service", "ready-to-serve-clients"}
 
-// checkHealth is reached only on a broker that is not suspended, and that the controllers have just answered.
+// checkHealth reports whether the broker serves clients. Earlier steps of the request have already checked that the
+// broker is not suspended, and that the controllers respond.
 func checkHealth(k *apiCall) (any, error) {
 	switch {
 	case !slices.Contains(healthChecks, k.path["check"]):

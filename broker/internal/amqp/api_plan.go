@@ -31,11 +31,11 @@ var errPlanTooLarge = &apiError{
 // importPlan checks definitions against each other, against what exists, and against rights and limits.
 type importPlan struct {
 	k        *apiCall
-	view     bus.Hosts // a dry run until all is checked
+	view     bus.Hosts // a dry run until all definitions are checked, and then the real thing
 	sections map[string][]byte
 
 	hosts map[string]bus.VirtualHost
-	// By the names that they have in the default virtual host.
+	// The queues and exchanges that are planned or have been looked up, by name with the virtual host's prefix.
 	queues    map[string]bus.Info
 	exchanges map[string]bus.Routing
 
@@ -43,7 +43,7 @@ type importPlan struct {
 	charged int64
 
 	problems []string
-	failure  error // that is of no one definition
+	failure  error // an error that stops the import, as opposed to a problem with one definition
 }
 
 func newImportPlan(k *apiCall, sections map[string][]byte) (*importPlan, error) {
@@ -54,7 +54,8 @@ func newImportPlan(k *apiCall, sections map[string][]byte) (*importPlan, error) 
 	}, err
 }
 
-// charge allows half of the largest charge. It must not wait, because the request holds that of its body.
+// charge takes request memory for the plan, or sets p.failure. A plan may take half of what one request may. charge
+// must not wait, because the request already holds the memory of its body.
 func (p *importPlan) charge(size int64) {
 	switch doubled := 2 * (p.charged + size); {
 	case p.memory.Charge(doubled) < doubled:
@@ -72,7 +73,7 @@ func (p *importPlan) release() {
 	}
 }
 
-// check changes nothing.
+// check tries all definitions in the dry run, and returns their problems as one error. It changes nothing.
 func (p *importPlan) check() error {
 	p.checkSections()
 	checkEach(p, "vhosts", p.addHost)
@@ -168,7 +169,8 @@ func (p *importPlan) addHost(d *hostDefinition) error {
 	return cmp.Or(d.check(), err)
 }
 
-// enter returns the topology of a definition. The virtual host of the path replaces its own.
+// enter returns the topology of a definition's virtual host. If the request's path names a virtual host, that one
+// replaces the definition's.
 func (p *importPlan) enter(vhost string) (_ *topology, err error) {
 	name := p.view.Canonical(cmp.Or(p.k.vhost.Name, vhost))
 	v, planned := p.hosts[name]

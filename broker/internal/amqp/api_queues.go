@@ -18,7 +18,7 @@ import (
 // callsAtOnce bounds the queues that one request counts at a time, and the objects that it imports.
 const callsAtOnce = 32
 
-// looseBool is also read from a string, as rabbitmqadmin sends it.
+// looseBool is a boolean that may also be a JSON string, as rabbitmqadmin sends it.
 type looseBool bool
 
 func (b *looseBool) UnmarshalJSON(text []byte) error {
@@ -120,7 +120,8 @@ func queueRows(queues ...hostedQueue) (rows []object) {
 	return rows
 }
 
-// addCounts asks the leaders of queues. It fails if one does not respond, because autoscalers take no count for 0.
+// addCounts adds the numbers of messages and consumers to the rows of queues, from their leaders. It fails if a leader
+// does not respond, because autoscalers would read a missing count as 0.
 func (k *apiCall) addCounts(rows []object) error {
 	if k.asks("disable_stats") && !k.asks("enable_queue_totals") {
 		return nil

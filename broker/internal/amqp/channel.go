@@ -17,8 +17,9 @@ var errAckLost = wire.Errorf(wire.InternalError, "an acknowledgement may not hav
 // channel is one channel of a connection. It numbers the messages that the client publishes (confirms) and those that
 // are delivered to it (window), and passes the client's acknowledgements on to the queues' leaders through held.
 //
-// A delivery stays in the window until the client settles it or the channel ends, which requeues it. A channel never
-// accepts a message that its client has not named, so closing it loses nothing (rule 87).
+// A delivery stays in the window until the client settles it, which means to acknowledge, reject or requeue it, or
+// until the channel ends, which requeues it. A channel never acknowledges a message that its client has not named, so
+// closing it loses nothing (rule 87).
 //
 // The connection's reading task executes its methods. Deliveries, the outcomes of writes and the timeout task use the
 // fields that c.mu guards.
@@ -30,36 +31,37 @@ type channel struct {
 	// Used by the reading task only.
 	closing       bool      // the broker has closed it, and waits for the client to agree
 	arriving      *arriving // between basic.publish and the end of its body
-	lastQueue     string    // which an empty name stands for
-	hasPublished  bool
+	lastQueue     string    // the queue declared last, which an empty queue name stands for
+	hasPublished  bool      // admit has charged the channel's memory to its first message
 	transactional bool
-	postponed     []*arriving // until the commit
+	postponed     []*arriving // the messages of the open transaction
 
 	// Guarded by c.mu.
-	starved    starved   // for room in the window
+	starved    starved   // the consumers that wait for room in the window
 	movedAt    host.Time // when the window last changed
 	window     window
 	consumers  map[string]*consumer
-	replyQueue string // of its consumer of direct replies
-	confirming bool
+	replyQueue string // the queue of its consumer of direct replies, or ""
+	confirming bool   // the channel is in confirm mode
 	confirms   confirms
 	storing    int   // published messages without an outcome
-	commitErr  error // why a message of the commit may not be stored, which ends the channel
-	listed     bool  // in output.confirming
-	watched    bool  // a task looks for overdue deliveries
+	commitErr  error // why a message of the transaction may not be stored; it ends the channel
+	listed     bool  // the channel is in output.confirming
+	watched    bool  // the timeout task watches the channel for overdue deliveries
 
 	// The number and the error of the latest message that has failed, other than for a full queue.
 	failedNumber uint64
 	failure      error
 
-	timedOut atomic.Bool // that task has closed the channel
+	timedOut atomic.Bool // the timeout task has closed the channel
 }
 
 func newChannel(c *conn, id uint16) *channel {
 	return &channel{c: c, id: id, held: c.bus.NewChannel(c.end), consumers: map[string]*consumer{}}
 }
 
-// serveFrame returns only the errors that end the connection.
+// serveFrame serves one frame of the channel. If an error ends only the channel, serveFrame sends channel.close itself.
+// It returns only the errors that end the connection.
 func (ch *channel) serveFrame(f wire.Frame) error {
 	c, m := ch.c, &ch.c.method
 	if ch.timedOut.Load() && !ch.closing {
@@ -71,8 +73,8 @@ func (ch *channel) serveFrame(f wire.Frame) error {
 	switch isMethod := f.Type == wire.FrameMethod; {
 	case isMethod && (m.ID == wire.ChannelClose || m.ID == wire.ChannelCloseOK && ch.closing):
 		return ch.close(m)
-	case ch.closing:
-	case isMethod == (ch.arriving != nil):
+	case ch.closing: // other frames are ignored until the client agrees to close
+	case isMethod == (ch.arriving != nil): // a method within a message, or content outside of one
 		err = wire.Errorf(wire.UnexpectedFrame, "a method and its content are out of order on channel %d", ch.id)
 	case isMethod:
 		err = ch.serveMethod(m)
@@ -220,8 +222,9 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 	return serve(ch, m)
 }
 
-// awaitEarlier waits for as much of the channel's earlier work as any use of a method needs (rule 87). Publishers and
-// workers declare between their messages, which must neither cost a write nor fail while the store is away.
+// awaitEarlier waits for the earlier work of the channel that the method depends on, whatever its arguments (rule 87).
+// It waits for no more than that, because clients declare between their messages, and a declaration must neither wait
+// for a write nor fail while the object store is unavailable.
 func (ch *channel) awaitEarlier(sc *host.Scope, method wire.MethodID) error {
 	switch method {
 	case wire.ChannelFlow: // it has no other effect, so it is how a client asks for everything to be durable
@@ -246,7 +249,7 @@ var requests = map[wire.MethodID]func(*channel, *wire.Method) error{
 	wire.TxRollback: (*channel).rollBack,
 }
 
-// reply sends the response to a request that wants one, unless err is to be returned instead.
+// reply sends the response, unless err is set or the request has no-wait. It returns err.
 func (ch *channel) reply(request *wire.Method, response wire.Method, err error) error {
 	if err == nil && !request.NoWait {
 		ch.c.send(ch.id, &response)

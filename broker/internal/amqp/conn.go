@@ -55,24 +55,24 @@ type conn struct {
 	// Set by the handshake, which holds mu for those that the writing task reads.
 	client         *access.Client
 	topology              // only the reading task uses its vhost and owns
-	user           string // that a message's user-id must name
+	user           string // the name that a message's user-id must match
 	frameMax       int
 	channelMax     uint16
 	heartbeat      time.Duration
 	notifiesCancel bool // the client accepts basic.cancel
 	livePrefetch   bool // it expects basic.qos to apply to running consumers
-	// The shares of the Server and the Gateway, as the client uses them.
+	// The memory budgets of the Server and the Gateway, with this client as the owner of what it takes.
 	state, deliveries clientmem.Share
 	requests          *frontend.RequestMemory
-	storingBytesMax   int // reading pauses there
+	storingBytesMax   int // reading pauses when storingBytes reaches this
 
 	stateBytes atomic.Int64 // taken from state
-	leaving    crew         // of the consumers that have ended
+	leaving    crew         // unregisters the consumers that have ended
 
 	// Used by the reading task only.
 	in       input
 	channels map[uint16]*channel
-	method   wire.Method // the latest
+	method   wire.Method // the method that was read last
 	// closedChannels has the acknowledgements that the connection's close has to wait for.
 	closedChannels bus.ClosedChannels
 
@@ -81,11 +81,11 @@ type conn struct {
 	reason                      error // why the broker ends the connection
 	lost                        error // why a message without a confirm may not be stored
 	readDeadline, writeDeadline host.Time
-	loginUntil                  host.Time // 0 = no limit
+	loginUntil                  host.Time // when the client's token expires; 0 for never
 	out                         output
 	storingBytes                int // of the published messages that have no outcome yet
 	unstored                    unstoredCopies
-	starved                     starved // for room in the output
+	starved                     starved // the consumers that wait for room in the output
 }
 
 // serve implements frontend.Protocol.Serve.
@@ -175,7 +175,8 @@ func (c *conn) suspend() {
 	c.out.seal()
 }
 
-// writeFailed lets the reading go on after a reset, because a client may leave without reading its confirms.
+// writeFailed ends the connection only if the write has timed out. After a reset, reading goes on, because a client may
+// send its messages and leave without reading the confirms.
 func (c *conn) writeFailed(err error) {
 	if errors.Is(err, host.ErrTimeout) {
 		c.end(errStalled)
@@ -187,8 +188,9 @@ func (c *conn) hasRoom() bool {
 	return c.storingBytes < c.storingBytesMax && c.out.replies < outputBytesMax
 }
 
-// awaitRoom waits until the connection may read on, or must end. A client that does not read its replies keeps the
-// memory of its unfinished messages just as one that stops sending, so that wait counts as a stall of the sender.
+// awaitRoom waits until the connection may read on, or must end. A client that does not read its replies holds the
+// memory of its unfinished messages just as one that stops sending does. So that wait is reported to in.sender as a
+// stall.
 func (c *conn) awaitRoom() error {
 	var reason error
 	unread := false
@@ -269,8 +271,9 @@ func (c *conn) openChannel(id uint16) error {
 	return nil
 }
 
-// close ends the connection. A client that closes it is answered once all that it did is durable, and its exclusive
-// queues are gone. Otherwise the socket goes first, because the rest may take long.
+// close ends the connection. If the client has asked for that, it gets connection.close-ok only once all its work is
+// durable and its exclusive queues are deleted. Otherwise the socket is closed first, because cleaning up may take
+// long.
 func (c *conn) close(cause error) {
 	c.locked(func() {
 		cause = cmp.Or(c.reason, cause)
@@ -290,6 +293,7 @@ func (c *conn) close(cause error) {
 		c.logFailure(cause)
 	}
 	c.hangUp(last)
+	// Clean up, and repeat that while exclusive queues may be left, unless the broker is stopping.
 	for delays := retryDelays(); c.cleanUp(channels) != nil && c.owns && !c.s.draining(); {
 		probe.Hit(probe.AMQPCleanupRetried)
 		if delays.Wait(c.s.root(), c.s.h) != nil {
@@ -325,7 +329,7 @@ func (c *conn) hangUp(last *wire.Method) {
 		c.out.seal()
 	})
 	until := soon()
-	if last != nil && last.ID == wire.ConnectionCloseOK { // the client is reading its way to it
+	if last != nil && last.ID == wire.ConnectionCloseOK { // no deadline: the client is reading until it gets this frame
 		until = 0
 	}
 	written := c.await(c.Scope, until, func() bool { return c.out.ended }) == nil

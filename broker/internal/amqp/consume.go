@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// replyTo is the name of a channel's queue for direct replies. It stands for an exclusive queue whose name begins so.
+	// replyTo is the pseudo-queue of RabbitMQ's direct reply-to. On each channel it stands for an exclusive queue whose
+	// name has replyTo as its prefix.
 	replyTo = "amq.rabbitmq.reply-to"
 
 	// crowdedUnackedMax is how many unacknowledged deliveries a channel may have while memory is short.
@@ -28,7 +29,8 @@ const (
 	consumerBytes, leasingBytes = 1 << 10, 12 << 10
 	// memoryCheck is how often a consumer that waits for client memory looks again, because nothing tells it.
 	memoryCheck = time.Second
-	// A channel is refused once it has waited so long for memory, if it holds at least that part of it.
+	// refuseIfHeavy ends a connection whose channel has waited memoryPatience for memory, if the channel holds at least
+	// 1/heavyShare of the memory for deliveries.
 	memoryPatience, heavyShare = 10 * time.Second, 64
 )
 
@@ -54,14 +56,14 @@ type consumer struct {
 
 	// Guarded by c.mu.
 	source
-	owesReply bool
+	owesReply bool // basic.consume-ok has yet to be sent
 	closing   bool // its channel is closing
-	stopped   bool // by the client, or with its channel
-	seated    bool // its subscription needs no task
+	stopped   bool // the client has cancelled it, or its channel has ended
+	seated    bool // its queue's feed serves it, so its subscription needs no task
 	tasks     int  // running tasks that start or renew it
 	ended     bool
-	err       error // why it has ended
-	waitsFor  *starved
+	err       error    // why it has ended
+	waitsFor  *starved // the list on which it waits for room, or nil
 }
 
 func (t *topology) uniqueName(prefix string) string {
@@ -166,6 +168,7 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	return err
 }
 
+// tell asks the queue's leader to add, renew or remove the consumer's registration.
 func (k *consumer) tell(sc *host.Scope, action queuedef.Action) error {
 	use := k.use
 	use.Action = action
@@ -236,7 +239,8 @@ func (k *consumer) Credit() bus.Credit {
 // OverLimit implements bus.Consumer.
 func (k *consumer) OverLimit() { k.ch.c.locked(k.ch.refuseIfHeavy) }
 
-// refuseIfHeavy ends the connection of a channel that would wait for memory for ever. c.mu is held.
+// refuseIfHeavy ends the connection if the channel holds many unacknowledged deliveries and its window has not changed
+// for memoryPatience. Such a channel would wait for memory for ever. c.mu is held.
 func (ch *channel) refuseIfHeavy() {
 	s, open := ch.c.s, ch.window.open
 	heavy := open > crowdedUnackedMax && int64(open)*unackedBytes >= s.deliveries.Limit()/heavyShare
@@ -250,7 +254,8 @@ func errTooManyUnacked(n int) error {
 		"the channel has %d unacknowledged messages, and memory is full; set a prefetch count, or raise --memory", n)
 }
 
-// Offer implements bus.Consumer. Many queues may answer the same credit at once, so it bounds the output again.
+// Offer implements bus.Consumer. It checks the size of the output again, because many queues may deliver at once on the
+// strength of the same free room.
 func (k *consumer) Offer(deliveries []bus.Delivery) int {
 	ch, c := k.ch, k.ch.c
 	protocol.Enter(c.s.h, protocol.AMQPLeased)
@@ -265,6 +270,7 @@ func (k *consumer) Offer(deliveries []bus.Delivery) int {
 	return n
 }
 
+// acceptAll acknowledges deliveries at their queue, for a client that sends no acknowledgements.
 func (ch *channel) acceptAll(q bus.Queue, deliveries []bus.Delivery) {
 	acks := make([]bus.Ack, len(deliveries))
 	for i := range deliveries {
@@ -273,7 +279,7 @@ func (ch *channel) acceptAll(q bus.Queue, deliveries []bus.Delivery) {
 	ch.held.Settle(q, acks...)
 }
 
-// deliver sends messages with a method. c.mu is held.
+// deliver sends messages with m, which is basic.deliver or basic.get-ok. c.mu is held.
 func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries []bus.Delivery) {
 	c := ch.c
 	switch {
@@ -322,7 +328,7 @@ func (ch *channel) get(m *wire.Method) error {
 	if len(deliveries) == 0 {
 		return ch.reply(m, wire.Method{ID: wire.BasicGetEmpty}, err)
 	}
-	left, _ := c.countReady(from.queue) // it is a hint, and must not cost the delivery
+	left, _ := c.countReady(from.queue) // the count is only a hint, so an error must not lose the delivery
 	c.locked(func() { ch.deliver(&wire.Method{ID: wire.BasicGetOK, Messages: left}, from, m.NoAck, deliveries) })
 	return nil
 }

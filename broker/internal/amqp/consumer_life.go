@@ -10,7 +10,8 @@ import (
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
-// A consumer has a task only while it starts, is renewed, or leaves. Its queue's feed delivers to it.
+// A consumer has a task only while it starts, is renewed, or leaves. In between, its messages come from its queue's
+// feed in package bus, which this broker's consumers of the queue share.
 
 func (k *consumer) start(sc *host.Scope) {
 	seated, err := k.subscription.Start(sc, k.fail)
@@ -61,12 +62,12 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 	ch, c := k.ch, k.ch.c
 	sc, cancel := sc.Child(until)
 	defer cancel()
-	// Its messages return first, so that the next active consumer begins with them.
+	// If the channel is closing, wait until its messages are requeued, so that the next active consumer begins with them.
 	_ = c.await(sc, 0, func() bool { return !k.closing || ch.window.open == 0 })
 	k.subscription.Leave()
 	if !errors.Is(k.err, bus.ErrNotFound) {
 		_ = k.awaitSettlements(sc)           // the channel's close reports a failure
-		_ = k.tell(sc, queuedef.Unsubscribe) // otherwise it runs out
+		_ = k.tell(sc, queuedef.Unsubscribe) // after an error, the registration expires by itself
 	}
 	c.s.roster.remove(k)
 	c.release(k.bytes)
@@ -97,7 +98,8 @@ func (k *consumer) awaitSettlements(sc *host.Scope) error {
 	return k.ch.held.AwaitApplied(sc)
 }
 
-// renew keeps the consumer registered, or ends it with an error that no retry can cure. It returns when to repeat it.
+// renew renews the consumer's registration, and ends the consumer after an error that no retry can cure. It returns the
+// delay until the next renewal, which is 0 after an error.
 func (k *consumer) renew() time.Duration {
 	c := k.ch.c
 	var ended, seated bool

@@ -41,10 +41,10 @@ type topology struct {
 	sc    *host.Scope
 	bus   bus.Client
 	vhost bus.VirtualHost
-	owner bus.Owner // of a connection
-	owns  bool      // it may have exclusive queues
+	owner bus.Owner // the connection, as the owner of exclusive queues
+	owns  bool      // the owner may have exclusive queues, which must be deleted
 
-	mayOwnLater bool // the declaration of an exclusive queue has timed out
+	mayOwnLater bool // the declaration of an exclusive queue has timed out; see lateQueues
 }
 
 // argument is one part of a declaration, as text.
@@ -159,7 +159,8 @@ func setArgument(set *bus.Settings, name string, v wire.Value) error {
 	return nil
 }
 
-// setDiscipline ignores an unknown argument, as RabbitMQ does, and the harmless ones of docs/reference/amqp-options.md.
+// setDiscipline applies the arguments for priorities, length limits and the single active consumer. It ignores an
+// unknown argument, as RabbitMQ does, and the harmless ones that docs/reference/amqp-options.md lists.
 func setDiscipline(d *queuedef.Discipline, name string, v wire.Value) (valid bool) {
 	n, isInt := v.Int()
 	bound, isBound := queuedef.Bound{Set: true, Max: n}, isInt && n >= 0
@@ -183,6 +184,7 @@ func setDiscipline(d *queuedef.Discipline, name string, v wire.Value) (valid boo
 	return true
 }
 
+// queueArguments returns the settings on which two declarations of a queue must agree.
 func queueArguments(set *bus.Settings) []argument {
 	optional := func(value string, present bool) string {
 		if present {
@@ -253,7 +255,7 @@ func checkSameQueue(want bus.Settings, info bus.Info) error {
 	if info.Lifetime.Owner != want.Lifetime.Owner {
 		return errLocked(info.Name)
 	}
-	if info.Attributes[typeAttribute] == "" { // a Kafka topic or an SQS queue serves whoever asks for nothing special
+	if info.Attributes[typeAttribute] == "" { // a Kafka topic or an SQS queue, which matches a plain declaration
 		info.Attributes = want.Attributes
 		want.TTL = cmp.Or(want.TTL, info.TTL)
 	}
@@ -268,7 +270,7 @@ func (ch *channel) declareQueue(m *wire.Method) (err error) {
 	switch {
 	case m.Queue == replyTo:
 		return ch.reply(m, response, nil)
-	case strings.HasPrefix(m.Queue, replyTo+"."): // a server asks whether its client is still there
+	case strings.HasPrefix(m.Queue, replyTo+"."): // an RPC server asks whether its client is still there
 		_, err = ch.c.bus.Describe(ch.c.Scope, m.Queue)
 		return ch.reply(m, response, err)
 	case m.Passive:
@@ -285,12 +287,12 @@ func (ch *channel) declareQueue(m *wire.Method) (err error) {
 		response.Messages, response.Consumers, err = ch.c.countWithUnstored(&info)
 	}
 	if errors.Is(err, bus.ErrNotFound) && !m.Passive && ch.c.s.h.Sleep(ch.c.Scope, deletionPause) == nil {
-		return ch.declareQueue(m) // its lifetime has just ended
+		return ch.declareQueue(m) // the queue has just been deleted, so create it again
 	}
 	return ch.reply(m, response, err)
 }
 
-// count also counts as a use of the queue.
+// count returns a queue's ready messages and its consumers. Asking counts as a use, which postpones x-expires.
 func (t *topology) count(q bus.Queue) (messages, consumers uint32, _ error) {
 	n, err := t.bus.Use(t.sc, q, bus.Use{})
 	if err == nil {

@@ -19,7 +19,8 @@ const (
 	heartbeatSeconds = 60
 )
 
-// rabbitVersion is that of the behavior, because clients parse it to decide what to use.
+// rabbitVersion is the version of RabbitMQ whose behavior weir follows. Clients parse it to decide which features to
+// use.
 const rabbitVersion = "4.2.0"
 
 func serverProperties() wire.Table {
@@ -70,7 +71,7 @@ func (c *conn) handshake() error {
 	return c.expect(wire.ConnectionOpen, c.open)
 }
 
-// expect serves the next method, which must be that one.
+// expect reads the next method of the handshake, which must have this id, and passes it to serve.
 func (c *conn) expect(id wire.MethodID, serve func(*wire.Method) error) error {
 	f := wire.Frame{Type: wire.FrameHeartbeat}
 	for f.Type == wire.FrameHeartbeat {
@@ -90,7 +91,7 @@ func (c *conn) expect(id wire.MethodID, serve func(*wire.Method) error) error {
 	return wire.Errorf(wire.CommandInvalid, "unexpected or malformed frame while the connection opens")
 }
 
-// login ignores the password on a listener that requires no login.
+// login serves connection.start-ok. It ignores the password on a listener that requires no login.
 func (c *conn) login(m *wire.Method) error {
 	capabilities := m.Args.Get("capabilities")
 	accepts := func(name string) bool {
@@ -130,7 +131,7 @@ func (c *conn) login(m *wire.Method) error {
 	return nil
 }
 
-// limitLogin takes 0 for no limit.
+// limitLogin makes the connection end after lifetime. A lifetime of 0 is no limit.
 func (c *conn) limitLogin(lifetime time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +151,7 @@ func (c *conn) updateSecret(secret []byte) error {
 		return wire.Errorf(wire.NotAllowed, "the new secret was refused; it must be valid, and of the same user")
 	}
 	c.limitLogin(session.Lifetime)
-	c.send(0, &wire.Method{ID: wire.ConnectionUpdateSecretOK}) // which wakes the task that watches the limit
+	c.send(0, &wire.Method{ID: wire.ConnectionUpdateSecretOK}) // also wakes the writing task, which watches loginUntil
 	return nil
 }
 
@@ -204,7 +205,8 @@ func (c *conn) enter(vhost string) (err error) {
 	return nil
 }
 
-// refreshHost follows changes of the virtual host, and ends the connection once that is deleted.
+// refreshHost picks up changes of the virtual host. It returns an error that ends the connection if the virtual host
+// has been deleted.
 func (c *conn) refreshHost() error {
 	vhost, err := bus.Hosts(c.bus).Get(c.vhost.Name)
 	if err != nil {

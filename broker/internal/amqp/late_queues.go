@@ -59,11 +59,13 @@ func (l *lateQueues) expect(sc *host.Scope, client bus.Client, owner bus.Owner) 
 
 func (l *lateQueues) sweep(sc *host.Scope) {
 	for owners := l.takeNew(nil); len(owners) > 0 && l.h.Sleep(sc, lateQueueCheck) == nil; owners = l.takeNew(owners) {
+		// The predicate does the work: settle deletes the queues that have appeared.
 		owners = slices.DeleteFunc(owners, func(o endedOwner) bool { return l.settle(sc, o) })
 	}
 }
 
-// takeNew adds the new owners to those of the sweep, which must end if there are none.
+// takeNew moves the newly expected owners to the sweep's list, and returns that list. If it is empty, the sweep must
+// end.
 func (l *lateQueues) takeNew(owners []endedOwner) []endedOwner {
 	l.mu.Lock()
 	defer l.mu.Unlock()

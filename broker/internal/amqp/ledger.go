@@ -22,8 +22,8 @@ const (
 // writes go to different queues and finish in any order. An outcome waits for all earlier ones, because a basic.ack
 // with multiple set would otherwise confirm a message that is not stored yet. It does no I/O, and conn.mu guards it.
 type confirms struct {
-	reported uint64    // messages so far
-	outcomes []outcome // of the later ones
+	reported uint64    // how many messages have been confirmed to the client
+	outcomes []outcome // of the messages after those, in order
 }
 
 // add returns the number of a new message.
@@ -34,8 +34,8 @@ func (c *confirms) add() uint64 {
 
 func (c *confirms) complete(number uint64, o outcome) { c.outcomes[number-c.reported-1] = o }
 
-// next removes the first messages that have the same outcome, and returns the number of the last. Their count is 0
-// while the first is being stored.
+// next removes the leading run of messages that have the same outcome. It returns the number of the last one, the
+// length of the run and the outcome. The length is 0 while the first message is still being stored.
 func (c *confirms) next() (last uint64, count int, _ outcome) {
 	if len(c.outcomes) == 0 || c.outcomes[0] == storing {
 		return c.reported, 0, storing
@@ -59,7 +59,8 @@ type source struct {
 	timeout  time.Duration // for an acknowledgement; 0 is none
 }
 
-// verdict is what a client wants done with a delivery.
+// verdict is what a client wants done with a delivery. accepted is basic.ack; the others come from basic.nack and
+// basic.reject.
 type verdict uint8
 
 const (
@@ -73,13 +74,13 @@ const (
 type unacked struct {
 	tag  uint64
 	from *source // nil once it is acknowledged
-	// Its receipt, without the topic, which the source has.
+	// The fields of its bus.Receipt, except the topic, which is in from.
 	offset           int64
 	partition, count int32
 	held             bool
 
-	postponed verdict // until the transaction commits
-	tick      uint32  // of its window, when it was delivered
+	postponed verdict // the verdict that waits for the transaction's commit
+	tick      uint32  // window.tick at the time of the delivery
 }
 
 // window assigns the delivery tags of a channel, keeps each delivery until it is settled, and derives the consumers'
@@ -87,16 +88,16 @@ type unacked struct {
 // that is unknown or already decided is an error, so one acknowledgement cannot finish another message. It does no I/O,
 // and conn.mu guards it.
 type window struct {
-	// Prefetch counts, of each new consumer and of all together. 0 is no limit.
+	// The prefetch counts: each applies to every new consumer, and shared to the channel as a whole. 0 is no limit.
 	each, shared int
 
 	lastTag uint64
-	tick    uint32    // see age
+	tick    uint32    // counts timeoutTicks; see timeout.go
 	list    []unacked // by tag
 	open    int       // entries of list that are not acknowledged
-	limited int       // those that count towards shared
+	limited int       // open entries that count towards shared
 
-	shortestTimeout time.Duration // no entry has a shorter one
+	shortestTimeout time.Duration // no entry has a shorter acknowledgement timeout
 }
 
 // credit returns how many messages a source may receive now, up to most.
@@ -116,13 +117,13 @@ func (w *window) credit(from *source, most int) (c bus.Credit) {
 	return c
 }
 
-// skip returns the tag of a delivery that needs no acknowledgement.
+// skip uses up and returns the next tag without keeping an entry, as for a delivery that needs no acknowledgement.
 func (w *window) skip() uint64 {
 	w.lastTag++
 	return w.lastTag
 }
 
-// add returns the tag of a delivery.
+// add keeps a delivery until it is settled, and returns its tag.
 func (w *window) add(from *source, r bus.Receipt) uint64 {
 	w.list = append(w.list, unacked{
 		tag: w.skip(), from: from, offset: r.Offset, partition: r.Partition, count: r.Count, held: r.Held,
@@ -140,8 +141,9 @@ func (w *window) count(from *source, n int) {
 	}
 }
 
-// find returns the part of the list that an acknowledgement names: a delivery, and with multiple all earlier ones. Then
-// the tag 0 stands for all. It reports false if the tag is of no undecided delivery.
+// find returns the part of the list that an acknowledgement names: one delivery or, with multiple, that one and all
+// earlier ones. With multiple, tag 0 names all. known is false if the tag is unknown, settled, or already decided in
+// the open transaction.
 func (w *window) find(tag uint64, multiple bool) (part []unacked, known bool) {
 	if tag == 0 && multiple {
 		return w.list, true
@@ -163,6 +165,7 @@ func postpone(part []unacked, v verdict) {
 	}
 }
 
+// rollBack forgets the verdicts of the open transaction.
 func (w *window) rollBack() {
 	for i := range w.list {
 		w.list[i].postponed = undecided
@@ -184,7 +187,7 @@ func (w *window) remove(part []unacked, postponed verdict, settle func(bus.Queue
 	w.compact()
 }
 
-// compact keeps the list in proportion to the open entries, however long one of them stays.
+// compact drops settled entries, so that the list stays in proportion to the open ones even if an old one stays open.
 func (w *window) compact() {
 	for len(w.list) > 0 && w.list[0].from == nil {
 		w.list = w.list[1:]

@@ -10,13 +10,15 @@ import (
 )
 
 const (
-	// basicStateBytes are what an ordinary connection needs, and may overdraw the client memory for.
+	// basicStateBytes is what an ordinary connection needs. Up to this total, it may overdraw the client memory.
 	basicStateBytes = 96 << 10
 	// stateBytesMax keeps one connection from taking all the room of its user.
 	stateBytesMax = 64 << 20
-	// consumerPatience is long, because many clients read nothing while they handle a message.
+	// consumerPatience is how long a client may read nothing before it counts as stalled. It is long, because many clients
+	// read nothing while they handle a message.
 	consumerPatience = 30 * time.Second
-	// commitPatience covers several commits of large messages on the object WAL.
+	// commitPatience is how long a large message of a transaction waits for memory. It covers several commits of large
+	// messages on the object WAL.
 	commitPatience = 5 * time.Second
 )
 
@@ -24,7 +26,8 @@ var errStateFull = wire.Errorf(wire.ResourceError,
 	"the connection's consumers, unfinished messages and transactions exceed %d bytes; "+
 		"commit earlier, or use more connections", stateBytesMax)
 
-// attribute makes the connection's memory count for its client, with what the handshake has taken.
+// attribute charges the connection's memory to its tenant and user, now that the login has named them. That includes
+// the buffers that the handshake has allocated.
 func (c *conn) attribute() error {
 	tenant, user := frontend.OwnersOf(c.client, c.user)
 	c.requests = c.s.deps.Gateway.Memory.For(c.client)
@@ -42,7 +45,7 @@ func (c *conn) attribute() error {
 	return nil
 }
 
-// reserve takes client memory until the connection ends, or gives some back.
+// reserve takes client memory until the connection ends. A negative number gives memory back.
 func (c *conn) reserve(bytes int) error {
 	total := c.stateBytes.Load() + int64(bytes)
 	switch {
@@ -114,6 +117,6 @@ func (c *conn) reservePostponed(a *arriving) error {
 
 func (c *conn) release(bytes int) { _ = c.reserve(-bytes) } // giving back cannot fail
 
-// crowded reports whether the client's consumers must make do with one message at a time. Consumers leave a quarter of
-// the memory that is free to publishers and new channels.
+// crowded reports whether the memory for deliveries is short. The client's consumers then get one message at a time.
+// They leave a quarter of that memory to publishers and new channels.
 func (c *conn) crowded() bool { return !c.deliveries.FitsLeaving(4, 0) }

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// ownPrefix begins the record headers that are no message's own.
+	// ownPrefix begins the names of the record headers that weir adds, as opposed to the publisher's.
 	ownPrefix = "weir."
 	// headerBytes is the memory of a record header, besides its name and value. A message has at most headersMax; further
 	// ones stay among the properties.
@@ -69,7 +69,8 @@ func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
 	return m, nil
 }
 
-// splitHeaders makes the strings of a table headers of the record, for the other protocols, and returns the rest.
+// splitHeaders moves the string fields of an AMQP header table into record headers of m, where other protocols can read
+// them. It returns the remaining fields, which stay among the encoded properties.
 func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 	rest := wire.Table{}
 	for name, v := range table.All {
@@ -100,7 +101,9 @@ func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties)
 	if routed {
 		m.Key = string(d.Key)
 	}
-	// A header frame that exceeds the limit would end the connection of every consumer in turn.
+	// The properties must fit one header frame, or the message would end the connection of every consumer in turn. That
+	// frame has 12 bytes before them. A table takes 4 bytes for its length, and a string field 6 for two lengths and a
+	// type.
 	const propertiesMax, tableBytes, fieldBytes = frameMax - wire.FrameOverhead - 12, 4, 6
 	encoded := headerOf(d, queuedef.HeaderProperties)
 	if len(encoded) > propertiesMax || p.Decode(encoded) != nil {

@@ -14,7 +14,7 @@ import (
 const (
 	// copyBytes is the memory that a message takes on its way to one queue, besides its content.
 	copyBytes = 512
-	// From largeCopiesBytes on, a message is charged twice.
+	// From largeCopiesBytes on, a message is charged twice its size, for its copies in record batches.
 	largeCopiesBytes = 8 << 20
 )
 
@@ -25,7 +25,7 @@ type arriving struct {
 	content       []byte // its encoded properties and then its body, as far as they have arrived
 	hasHeader     bool
 	size          int // of the whole content
-	bodyAt        int
+	bodyAt        int // where the body begins in content
 
 	// Set by channel.route.
 	message bus.Message
@@ -50,8 +50,8 @@ func (ch *channel) dropArriving() {
 	}
 }
 
-// serveContent collects a message until it is whole. The frames of channels may alternate, so waiting for
-// request memory before that could deadlock.
+// serveContent collects a message's frames, and publishes it when it is whole. It takes request memory only then: the
+// frames of several channels may alternate, so waiting for that memory earlier could deadlock.
 func (ch *channel) serveContent(f wire.Frame) error {
 	a := ch.arriving
 	payload := f.Payload
@@ -98,8 +98,8 @@ func (c *conn) sync() error {
 	return c.in.syncErr
 }
 
-// persist repeats a step that fails without effect, for as long as a message would wait for its leader. A publisher
-// without confirms cannot send its messages again.
+// persist repeats a step while it fails with bus.ErrUnavailable, which has no effect, for as long as a message would
+// wait for its leader. The broker retries because a publisher without confirms cannot know what to send again.
 func (c *conn) persist(step func() error) error {
 	until := c.s.h.Now().Add(forward.Timeout)
 	for delays := retryDelays(); ; {
@@ -141,11 +141,13 @@ func (ch *channel) route(a *arriving) (err error) {
 type publication struct {
 	ch        *channel
 	charge    int64  // of request memory
-	bytes     int    // in conn.storingBytes
-	number    uint64 // 0 without confirms
+	bytes     int    // its part of conn.storingBytes
+	number    uint64 // its number in the channel's confirms; 0 without confirms
 	committed bool   // it is part of a transaction
 }
 
+// publish routes a message and begins to store it. In confirm mode, if routing is unavailable or meets a limit, the
+// message gets a basic.nack and the channel stays open.
 func (ch *channel) publish(a *arriving) error {
 	err := ch.route(a)
 	if err == nil {
@@ -164,8 +166,8 @@ func (ch *channel) publish(a *arriving) error {
 	return admitErr
 }
 
-// store begins to store a message that has its route. If its copies do not all go at once, they fill the window,
-// so that the connection's next message cannot overtake them.
+// store begins to store a routed message, with one copy for each queue. If the copies are too large to go at once, the
+// first ones fill conn.storingBytesMax. Reading then pauses, so the next message cannot overtake the rest.
 func (ch *channel) store(a *arriving) error {
 	c, routes := ch.c, ch.c.bus.Routes()
 	size := copyBytes + len(a.content) + a.messageBytes()
@@ -197,7 +199,7 @@ func (ch *channel) sendReturn(a *arriving) {
 	})
 }
 
-// admit waits for request memory.
+// admit waits for request memory for a message, counts it as being stored, and in confirm mode gives it its number.
 func (ch *channel) admit(bytes int) (*publication, error) {
 	c, memory := ch.c, ch.c.requests
 	if !ch.hasPublished { // the message may keep its channel in memory after that has closed

@@ -13,7 +13,7 @@ import (
 const (
 	// rosterTick is how often the roster looks for renewals that are due, and so spaces the retries.
 	rosterTick = time.Second
-	// queueBytes is what the consumers of one queue share: mostly the stack of its feed.
+	// queueBytes is the memory that the consumers of one queue share, mostly the stack of the task that feeds them.
 	queueBytes = 12 << 10
 	// crewMax bounds the tasks of a crew, so that a silent leader does not cost a stack for each consumer.
 	crewMax = 32
@@ -40,7 +40,8 @@ type queueKey struct {
 	memory clientmem.Share
 }
 
-// consumedQueue has a crew of its own, so that a silent leader delays no renewal at another.
+// consumedQueue is a queue that has consumers. Each has its own crew for renewals, so that a leader that does not
+// respond delays no renewal at another.
 type consumedQueue struct {
 	consumers int
 	renewing  crew
@@ -100,7 +101,8 @@ func (r *roster) run(sc *host.Scope) {
 	}
 }
 
-// beginRenewals reports false if there are no consumers. Then the task must end.
+// beginRenewals starts the renewals that are due. It reports false if there are no consumers, and the task must then
+// end.
 func (r *roster) beginRenewals() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,10 +130,12 @@ type crew struct {
 	s    *Server
 	name string
 
-	mu       host.Mutex // guards the fields below
-	jobs     []func(*host.Scope)
-	tasks    int
-	starting bool // a task has yet to take its first job; one at a time, because most jobs never wait
+	mu    host.Mutex // guards the fields below
+	jobs  []func(*host.Scope)
+	tasks int
+	// starting means that a new task has yet to take its first job. Only one starts at a time, because most jobs never
+	// wait, and so need no further task.
+	starting bool
 }
 
 func (w *crew) init(s *Server, name string) {

@@ -8,14 +8,18 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 )
 
+// A queue's dead-letter strategy is at-most-once or at-least-once. With at-least-once, the queue parks, which means
+// keeps, the dead letters that their targets refuse.
+
 const (
 	strategyArgument = "x-dead-letter-strategy"
-	// noStrategy tells a queue that was declared without the argument from one of version 0.4.0, which dropped it.
+	// noStrategy is stored for a queue that was declared without the argument. A queue from version 0.4.0, which dropped
+	// the argument, has no such attribute, so its strategy is unknown.
 	noStrategy = "none"
 )
 
-// applyStrategy follows the arguments of a declaration. As in RabbitMQ, at-least-once needs reject-publish even
-// without a length limit.
+// applyStrategy sets the attributes for the strategy that a declaration asks for. As in RabbitMQ, at-least-once needs
+// reject-publish even without a length limit.
 func applyStrategy(set *bus.Settings) {
 	if !set.DeadRoute.Enabled {
 		return
@@ -45,7 +49,8 @@ func checkNewStrategy(set *bus.Settings) error {
 	return nil
 }
 
-// checkSameStrategy accepts any strategy for a queue whose first declaration is unknown.
+// checkSameStrategy fails if a declaration asks for another strategy than the queue has. A queue without a stored
+// strategy matches any.
 func checkSameStrategy(want *bus.Settings, info *bus.Info) error {
 	if info.Attributes[queuedef.AMQPStrategy] == "" {
 		return nil
@@ -60,8 +65,9 @@ func checkSameStrategy(want *bus.Settings, info *bus.Info) error {
 	return checkEquivalent("queue", info.Name, arguments(want), arguments(&info.Settings))
 }
 
-// adoptStrategy turns at-least-once on in an equivalent queue of version 0.4.0, which takes the rights to create the
-// queue. A user without them could always repeat the declaration, and still can; the broker logs the denial.
+// adoptStrategy turns at-least-once on in an otherwise equivalent queue from version 0.4.0. That needs the rights to
+// create the queue. For a user without them the declaration still succeeds, as it always did, and the broker only logs
+// the denial.
 func (t *topology) adoptStrategy(want *bus.Settings, info *bus.Info) error {
 	if !info.AdoptsParking(want) {
 		return nil

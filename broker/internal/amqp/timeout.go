@@ -14,22 +14,30 @@ import (
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
+// This file enforces RabbitMQ's consumer timeout: if a client leaves a delivery unacknowledged for too long, the broker
+// closes its channel and requeues the messages. A channel's unacknowledged deliveries are its window (see ledger.go).
+// Each delivery notes the window's tick count, and its age is the number of ticks since then.
+
 const (
-	timeoutArgument  = "x-consumer-timeout" // of a queue or a consumer
-	timeoutAttribute = "amqp.consumerTimeout"
-	defaultTimeout   = 30 * time.Minute // RabbitMQ's consumer_timeout
-	// timeoutTick is the unit in which deliveries age. A broker that stands still counts none against its clients.
+	timeoutArgument  = "x-consumer-timeout"   // an argument of queue.declare or basic.consume, in milliseconds
+	timeoutAttribute = "amqp.consumerTimeout" // where a queue stores that argument
+	defaultTimeout   = 30 * time.Minute       // RabbitMQ's consumer_timeout
+	// timeoutTick is the unit in which deliveries age. Age is counted in ticks and not read from the clock, so that time
+	// during which the broker itself is paused does not count against its clients.
 	timeoutTick = time.Second
 )
 
 func isTimeout(ms int64) bool { return ms > 0 && ms <= ttlMax }
 
+// timeoutOf returns the x-consumer-timeout with which a queue was declared, or 0 if it has none.
 func timeoutOf(info *bus.Info) time.Duration {
 	ms, _ := strconv.ParseInt(info.Attributes[timeoutAttribute], 10, 64) // most queues have none
 	return time.Duration(ms) * time.Millisecond
 }
 
-// timeoutFor returns that of a queue's deliveries, or 0.
+// timeoutFor returns the acknowledgement timeout for a queue's deliveries, or 0 for no timeout. The queue's own setting
+// comes first. Otherwise the broker's applies, but only to a queue with the attribute queuedef.AMQPTimed. The broker's
+// setting is 0 for defaultTimeout, and negative for no timeout.
 func (s *Server) timeoutFor(info *bus.Info) time.Duration {
 	if info.Attributes[queuedef.AMQPTimed] == "" {
 		return timeoutOf(info)
@@ -37,11 +45,12 @@ func (s *Server) timeoutFor(info *bus.Info) time.Duration {
 	return cmp.Or(timeoutOf(info), max(0, cmp.Or(s.listeners.AMQPConsumerTimeout, defaultTimeout)))
 }
 
-// age counts a timeoutTick. It returns a timeout that has passed, or 0.
+// age makes the window's deliveries one timeoutTick older. If one of them is overdue, age returns the timeout that it
+// has exceeded, and otherwise 0.
 func (w *window) age() (passed time.Duration) {
 	for _, u := range w.list {
 		waited := time.Duration(w.tick-u.tick) * timeoutTick
-		if waited < w.shortestTimeout { // and so have the later ones
+		if waited < w.shortestTimeout { // the later deliveries are younger, so none of them is overdue
 			break
 		}
 		if u.from != nil && u.from.timeout > 0 && waited >= u.from.timeout {
@@ -87,20 +96,23 @@ func (ch *channel) watchTimeouts(from *source) {
 	}
 }
 
-// tick reports whether the task must go on.
+// tick ages all watched channels, and reports whether any is still watched. If none is, the task must end.
 func (t *timeouts) tick() bool {
 	t.mu.Lock()
 	channels := t.channels
 	t.channels = nil
 	t.mu.Unlock()
+	// The predicate does the work: age closes a channel that is overdue. It takes c.mu, so t.mu must not be held here.
 	channels = slices.DeleteFunc(channels, (*channel).age)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.channels = append(channels, t.channels...)
+	t.channels = append(channels, t.channels...) // keeps the channels that were added meanwhile
 	t.running = len(t.channels) > 0
 	return t.running
 }
 
+// age ages the channel's deliveries by one tick, and closes the channel if one is overdue. It reports whether the
+// channel has no unacknowledged delivery left, and so needs no more watching.
 func (ch *channel) age() (idle bool) {
 	ch.c.mu.Lock()
 	defer ch.c.mu.Unlock()
@@ -111,12 +123,14 @@ func (ch *channel) age() (idle bool) {
 	return !ch.watched
 }
 
-// timeOut closes the channel and requeues its messages. The reading task does the rest at the channel's next frame,
-// which a client that hangs never sends. c.mu is held.
+// timeOut stops the channel's consumers, requeues its messages and sends channel.close. It does not leave that to the
+// reading task, because a client that hangs sends no further frame. If a frame does arrive on the channel, the reading
+// task cleans up the rest. c.mu is held.
 func (ch *channel) timeOut(timeout time.Duration) {
 	for _, tag := range slices.Sorted(maps.Keys(ch.consumers)) {
 		ch.consumers[tag].stop()
 	}
+	// Drop the verdicts of an open transaction, so that those deliveries are requeued too.
 	ch.window.rollBack()
 	ch.settle(ch.window.list, undecided, requeued)
 	ch.timedOut.Store(true)

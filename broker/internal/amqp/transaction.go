@@ -43,8 +43,8 @@ func (a *arriving) postponedBytes() int {
 	return fixedBytes + nameCopies*(len(a.exchange)+len(a.key)) + a.messageBytes() + queueBytes*a.route.Queues()
 }
 
-// storePostponed begins to store the messages as fast as the connection has room, until one has failed. A refusal
-// comes before the first.
+// storePostponed begins to store the transaction's messages as fast as the connection has room, and stops once one has
+// failed. It checks all routes first, so that a refused transaction stores nothing.
 func (ch *channel) storePostponed() error {
 	c := ch.c
 	for _, a := range ch.postponed {
@@ -111,7 +111,7 @@ func (ch *channel) rollBack(m *wire.Method) error {
 	return ch.reply(m, wire.Method{ID: wire.TxRollbackOK}, nil)
 }
 
-// discard forgets what is postponed. The deliveries are unacknowledged again.
+// discard drops the open transaction's messages and verdicts. Its deliveries count as unacknowledged again.
 func (ch *channel) discard() {
 	for _, a := range ch.postponed {
 		ch.c.release(cap(a.content) + a.postponedBytes())

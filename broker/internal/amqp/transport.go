@@ -13,8 +13,8 @@ const (
 	// The read buffer grows from readBytesMin to readBytesMax while reads fill it, and beyond for a larger frame.
 	readBytesMin = 1 << 10
 	readBytesMax = 64 << 10
-	// outputBytesMax is how much may wait to be written before consumers pause. With so many bytes of replies, reading
-	// does. They count apart, because a client may publish before it reads its deliveries.
+	// outputBytesMax is how many bytes may wait to be written before consumers pause. Reading pauses only when replies
+	// alone reach that size, because a client may publish before it reads its deliveries.
 	outputBytesMax = 1 << 20
 	// stallTimeout is how long a client may send nothing while it leaves a write of at most writeBytesMax unread.
 	stallTimeout  = 2 * time.Minute
@@ -74,8 +74,9 @@ func (in *input) peek(n int) ([]byte, error) {
 // makeRoom moves the unread bytes to the start of the buffer, which grows towards n bytes as they fill it.
 func (in *input) makeRoom(n int) error {
 	size := max(transfer.NextSize(len(in.unread), n), len(in.buffer), readBytesMin)
+	// A larger buffer for a busy connection only saves reads, so it grows only while half of the memory stays free.
 	busy := in.filled && in.login == nil
-	if busy && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) { // it only saves reads
+	if busy && size < readBytesMax && in.c.state.FitsLeaving(2, readBytesMax) {
 		size = min(4*size, readBytesMax)
 	}
 	if size > len(in.buffer) {
@@ -134,7 +135,7 @@ func (in *input) awaitCloseOK(until host.Time) {
 			return
 		}
 	}
-	in.discard(until) // the frames are out of step
+	in.discard(until) // after a bad frame, the rest cannot be parsed
 }
 
 // discard reads until the client hangs up, or a time passes.
@@ -157,10 +158,10 @@ type output struct {
 	c          *conn
 	wake       host.Cond // of the writing task
 	frames     []byte
-	replies    int             // bytes of frames that are no deliveries
+	replies    int             // bytes in frames that are not deliveries
 	confirming []*channel      // those with outcomes to report
 	muted      map[uint16]bool // channels that have timed out, whose method in progress must not reply
-	charged    int             // to conn.deliveries
+	charged    int             // bytes of buffers that are charged to conn.deliveries
 	sealed     bool            // the last frame is queued
 	ended      bool            // the writing task has ended
 
@@ -256,7 +257,9 @@ func (out *output) write(frames []byte) error {
 	return nil
 }
 
-// swap waits for frames, and returns them in exchange for an empty buffer. It returns none at the end.
+// swap waits for frames, and returns them in exchange for the empty buffer spare. It returns none when the output has
+// ended. While it waits, it also queues confirms and heartbeats, ends a connection whose token has expired, and frees
+// idle buffers.
 func (out *output) swap(sc *host.Scope, spare []byte) []byte {
 	c := out.c
 	c.mu.Lock()
@@ -294,7 +297,7 @@ func (out *output) swap(sc *host.Scope, spare []byte) []byte {
 	return nil
 }
 
-// nextChore returns when an idle writer has to act, or 0.
+// nextChore returns when the idle writing task must next wake for one of swap's timed duties, or 0 for never.
 func (out *output) nextChore(wroteAt host.Time) host.Time {
 	at := out.c.loginUntil
 	if out.charged > 0 {
@@ -314,7 +317,8 @@ func earlier(a, b host.Time) host.Time {
 	return min(a, b)
 }
 
-// reportOutcomes runs as late as possible, so that one confirm covers many messages.
+// reportOutcomes queues the confirms of all channels that have any. It is called as late as possible, so that one
+// confirm covers many messages.
 func (out *output) reportOutcomes() {
 	for _, ch := range out.confirming {
 		ch.reportOutcomes()

@@ -74,6 +74,8 @@ func (c *conn) countWithUnstored(info *bus.Info) (messages, consumers uint32, er
 		}
 		unstored = after
 	}
+	// Add nothing if the unstored messages may never wait in the queue: consumers take them at once, the queue's TTL is 0,
+	// or a limit in bytes may drop them.
 	consumersKeepUp := consumers > 0 && messages == 0
 	if unstored == 0 || consumersKeepUp || info.Discipline.Immediate || info.Discipline.MaxBytes.Set {
 		return messages, consumers, err
