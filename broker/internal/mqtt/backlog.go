@@ -79,7 +79,7 @@ func (b *backlog) run(sc *host.Scope, from place) {
 	}
 }
 
-// read reports whether it got the feed any further.
+// read reads the log once at from, and reports whether the feed has made progress.
 func (b *backlog) read(sc *host.Scope, from place) bool {
 	c, s := b.c, b.c.s
 	if s.backlog.Acquire(sc, 1) != nil {
@@ -116,8 +116,8 @@ type filterSet struct {
 	keys []routing.Key
 }
 
-// filters also reports whether deliveries have yet to be repeated. Building and matching hold no lock: the hub and the
-// forwarder wait for c.mu.
+// filters returns the feed's current filterSet, and whether deliveries have yet to be repeated. It builds the set
+// without c.mu, because the hub and the forwarder would have to wait for that lock.
 func (b *backlog) filters() (_ *filterSet, repeating bool) {
 	c, f := b.c, &b.c.feed
 	c.mu.Lock()

@@ -20,7 +20,7 @@ type endQuery struct {
 
 	mu                        host.Mutex // guards the fields below
 	answered                  host.Cond
-	wanted, started, finished uint64 // numbers of queries
+	wanted, started, finished uint64 // the numbers of the latest query that is needed, begun and answered
 	running                   bool
 	latest                    []routing.Result
 	err                       error
@@ -99,7 +99,9 @@ func (q *endQuery) run(sc *host.Scope) {
 type epochWatch struct {
 	hub *hub
 
-	mu     host.Mutex // guards the fields below, which begin with the retained log
+	// mu guards the latest leader epoch and the highest end offset that were seen in each log. Index 0 is the retained
+	// log, and index 1+i is partition i of the message topic.
+	mu     host.Mutex
 	epochs []int32
 	ends   []int64
 }

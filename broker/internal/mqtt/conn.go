@@ -18,19 +18,20 @@ import (
 )
 
 const (
-	// endGrace is for how long a connection that the broker ends still reads. A client that reconnects at once has sent
-	// its last acknowledgements and its DISCONNECT already.
+	// endGrace is how long the broker keeps reading from a connection that it ends. A client that reconnects at once has
+	// already sent its last acknowledgements and its DISCONNECT on the old connection.
 	endGrace = 100 * time.Millisecond
 	// closeTimeout bounds the wait for the last responses, and again their sending.
 	closeTimeout = 750 * time.Millisecond
 	// bodyTimeout is how long a large packet may take to arrive, because it holds request memory meanwhile.
 	bodyTimeout = time.Minute
-	// stallTimeout is how long a client may leave so many responses unread that its packets are not read either.
+	// stallTimeout is how long reading may stay paused, for example because the client reads no responses, before the
+	// broker ends the connection.
 	stallTimeout = 2 * time.Minute
 	// requestBytesMax bounds the packets other than PUBLISH and CONNECT.
 	requestBytesMax = 256 << 10
-	// freeStateBytes of subscriptions and aliases need no room in the client memory, so that others cannot lock ordinary
-	// devices out. The limit on connections bounds them.
+	// A connection may hold freeStateBytes of subscriptions and aliases even if the client memory is full, so that others
+	// cannot lock ordinary devices out. The limit on connections bounds the total.
 	freeStateBytes = 8 << 10
 )
 
@@ -73,22 +74,22 @@ type conn struct {
 	sessionKey        string // see mqttsession.Key
 	holder            mqttsession.Holder
 	encoder           mqttproto.Encoder
-	packetMax         int             // of what the client sends
+	packetMax         int             // the largest packet that the client may send
 	terse             bool            // acknowledgements have no reason string
-	loginUntil        host.Time       // 0 = no limit
+	loginUntil        host.Time       // when the client's token expires; 0 for never
 	legacy, bridge    bool            // see mqttproto.Connect
 	state, delivering clientmem.Share // of its tenant and user
-	expiry            uint32
-	persistent        bool // the session outlives the connection
+	expiry            uint32          // the session expiry interval, in seconds
+	persistent        bool            // the session outlives the connection
 
 	accepted   atomic.Bool  // CONNACK is queued
 	stateBytes atomic.Int64 // taken from state
 
 	// Used by the reading task only.
-	finalExpiry uint32 // which a DISCONNECT can change
-	discardWill bool
+	finalExpiry uint32 // expiry, unless a DISCONNECT has changed it
+	discardWill bool   // true until CONNACK, after a normal DISCONNECT, or if the right to the will is lost
 	willTopic   string // empty without a will
-	unwatch     func() // ends the watch of the right to the session
+	unwatch     func() // stops watching the client's right to its session
 
 	mu                          host.Mutex // guards the fields below
 	changed                     host.Cond
@@ -222,7 +223,7 @@ func (c *conn) mayReserve(bytes int) bool {
 	return bytes <= 0 || int(c.stateBytes.Load())+bytes <= freeStateBytes || c.state.Fits(int64(bytes))
 }
 
-// reserve takes memory for subscriptions or aliases until the connection ends, or gives some back.
+// reserve takes memory for subscriptions or aliases until the connection ends. A negative number gives memory back.
 func (c *conn) reserve(bytes int) {
 	c.stateBytes.Add(int64(bytes))
 	c.state.Add(int64(bytes))
@@ -388,14 +389,15 @@ func (c *conn) close(cause error) {
 	why := c.explain(cause, accepted)
 	if accepted {
 		c.hub.stats.clients.Add(-1)
-		// What a client has sent before it left still counts, unless its next connection is waiting.
+		// Finish the packets that the client has sent before it left, unless the broker is ending the connection, for example
+		// because the client's next one is waiting.
 		_ = c.await(c.Scope, c.s.h.Now().Add(forward.Timeout), func() bool {
 			return !c.steps.running.Load() || c.reason != nil
 		})
-		_ = c.await(c.Scope, c.s.h.Now().Add(closeTimeout), c.isSettled) // what is later goes unacknowledged
+		_ = c.await(c.Scope, c.s.h.Now().Add(closeTimeout), c.isSettled) // later outcomes go unacknowledged
 	}
 	if why == errTakenOver {
-		c.in.chain.Break() // or it could overwrite what the next connection publishes
+		c.in.chain.Break() // or an unsent message could overwrite what the next connection publishes
 	}
 	c.setWriteDeadline(c.s.h.Now().Add(closeTimeout))
 	intact := c.out.stop()
@@ -416,8 +418,8 @@ func (c *conn) close(cause error) {
 		c.transport.discard(c.s.h.Now().Add(closeTimeout / 3))
 	}
 	c.Abort()
-	// The will follows what the client has published, which the forwarder completes in bounded time. One that is
-	// discarded must not wait: the client's next connection would publish it.
+	// The will must follow the client's own messages, which the forwarder completes in bounded time. If the will is to be
+	// discarded, do not wait for them: the client's next connection could take over first, which would publish it.
 	_ = c.await(c.s.root(), 0, func() bool {
 		return !c.steps.running.Load() && !c.saver.running && (c.discardWill || len(c.in.pending) == 0)
 	})
@@ -428,10 +430,12 @@ func (c *conn) close(cause error) {
 	_ = c.Close()
 }
 
-// leaveSession is the last step of a connection, which the client's next connection waits for.
+// leaveSession stores the final progress and gives up the session. It is the last step of a connection, and the
+// client's next connection waits for it.
 func (c *conn) leaveSession(accepted bool) {
 	progress := c.feed.detach(accepted)
-	if c.saver.stopRegistering != nil { // it has nothing to save, so the next connection need not wait for the write
+	// A provisional connection (see provisional.go) has nothing to save, so the next one need not wait for the write.
+	if c.saver.stopRegistering != nil {
 		c.markClosed()
 		c.saver.stopRegistering()
 	}

@@ -25,7 +25,8 @@ const (
 	// the session much later would take it from their next one.
 	connectTimeout   = 15 * time.Second
 	clientIDBytesMax = 1024
-	// sessionExpiryMax, in seconds, also ends the sessions of 3.1.1, so that those of retired devices do not pile up.
+	// sessionExpiryMax is the longest session expiry, in seconds. It also applies to persistent sessions of MQTT 3.1.1, so
+	// that those of retired devices do not pile up.
 	sessionExpiryMax = 30 * 24 * 60 * 60
 )
 
@@ -49,6 +50,7 @@ func (c *conn) connect() error {
 	} else if err != nil {
 		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 	}
+	// MQTT lets a client be silent for one and a half times its keep-alive interval.
 	c.transport.limit, c.transport.patience = 0, time.Duration(p.KeepAlive)*1500*time.Millisecond
 	ack, err := c.negotiate(&p)
 	if err != nil {
@@ -59,7 +61,7 @@ func (c *conn) connect() error {
 	if ack.SessionPresent, err = c.openSession(sc, &p); err != nil {
 		return unavailable(err)
 	}
-	ack.SessionPresent = ack.SessionPresent && !c.legacy // which has no such flag
+	ack.SessionPresent = ack.SessionPresent && !c.legacy // MQTT 3.1 has no such flag
 	ack.PacketMax = uint32(c.packetMax)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,6 +88,7 @@ func (c *conn) readConnect() (p mqttproto.Connect, _ error) {
 	if h.Type != mqttproto.TypeConnect {
 		return p, mqttproto.Errorf(mqttproto.ProtocolError, "the first packet is not an MQTT CONNECT")
 	}
+	// The body begins with two bytes of length, the protocol's name and the version, which a refusal has to match.
 	prefix, err := t.readBody(min(h.Length, len("..MQTT5")))
 	if err != nil {
 		return p, err

@@ -15,7 +15,7 @@ import (
 const (
 	// queueBytesMax bounds the messages that wait in memory for one subscriber. The rest wait in the log.
 	queueBytesMax = 2 << 20
-	// shedAfter is for how long a subscriber may take nothing before its queue is dropped, to be read again later.
+	// shedAfter is how long a subscriber may take nothing before its queue is dropped, to be read again later.
 	shedAfter = 3 * time.Second
 )
 
@@ -50,7 +50,7 @@ type feed struct {
 
 	// filters is for the backlog task. It is nil when the subscriptions have changed, and while the feed is live.
 	filters *filterSet
-	changes int // of the subscriptions
+	changes int // counts changes of the subscriptions, to detect an outdated filterSet
 
 	waitingSince host.Time // the first tick at which the feed held messages and had sent none since; or 0
 	stalled      bool      // its queue was dropped, and the client has taken nothing since
@@ -71,7 +71,7 @@ type delivery struct {
 	message *message
 	qos     byte
 	retain  bool
-	via     *subscription // any that covers it
+	via     *subscription // one of the subscriptions that cover the message
 	ids     []uint32      // subscription identifiers
 	lease   *lease        // of a shared message, which its queue group keeps track of instead of the session
 }
@@ -113,7 +113,8 @@ func (f *feed) offerLive(m *message) {
 	f.matches = f.matches[:0]
 }
 
-// offer moves the cursor past a message. If there is no room for it, the cursor stops at it.
+// offer queues a message if a subscription covers it, and moves the cursor past it. If there is no room for the
+// message, the cursor stops at it and offer reports false.
 func (f *feed) offer(m *message, matches []*subscription) bool {
 	at := &f.cursors[m.partition]
 	at.next = m.offset
@@ -153,8 +154,9 @@ func (f *feed) position(partition int) int64 {
 	return max(at.next, f.c.hub.tails[partition].next.Load())
 }
 
-// next removes the next delivery, whose message the feed still holds, if take accepts its QoS. more says that a scan
-// has advanced without finding one.
+// next removes and returns the next delivery, if take allows its QoS. $SYS messages go first, then retained ones, then
+// the queue. The message stays charged to the feed. more means that a scan of retained messages has advanced without
+// finding one, so the caller should call again.
 func (f *feed) next(take func(qos byte) bool) (d delivery, more bool) {
 	switch {
 	case f.paused:
@@ -168,7 +170,7 @@ func (f *feed) next(take func(qos byte) bool) (d delivery, more bool) {
 		d = pop(&f.queue)
 		f.retained.correct(d)
 		return d, false
-	case take(1):
+	case take(1): // the client has room again, so the backlog may be read
 		f.stalled = false
 	}
 	return delivery{}, false
@@ -188,7 +190,7 @@ func (f *feed) tick(now host.Time) {
 		f.retained.endLoad()
 		f.c.out.wake()
 	case now.Sub(f.waitingSince) >= stallTimeout && !f.c.s.deliveries.share.Fits(readBytes):
-		f.c.endLocked(errStalled) // what is left is being written
+		f.c.endLocked(errStalled) // the remaining messages are with the sender and cannot be dropped
 	}
 }
 
@@ -204,7 +206,7 @@ func (f *feed) shed() {
 		f.endLease(d.lease, false)
 	}
 	f.queue, f.stalled = nil, true
-	f.c.out.wake() // it may have been the broker that was slow
+	f.c.out.wake() // the broker, not the client, may have been slow, so look again
 }
 
 // progress returns what a session has to store to resume here, or nil if the feed has no position.
@@ -218,7 +220,7 @@ func (f *feed) progress() *mqttsession.Progress {
 	}
 }
 
-// firstUnsent returns an offset for each partition.
+// firstUnsent returns, for each partition, the offset of the first message that has not gone to the sender.
 func (f *feed) firstUnsent() []int64 {
 	next := make([]int64, len(f.cursors))
 	for i := range next {

@@ -10,6 +10,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 )
 
+// A flight is a delivery of QoS 1 or 2 that the client has not completed. The stored session lists its flights by
+// packet identifier and offset. When the session resumes, each flight whose PUBLISH must be sent again is a repeat, and
+// the backlog task reads its message from the log.
+
 // flightsMax bounds the deliveries of QoS 1 and 2 that a client has not completed. Every save of a session lists them.
 const flightsMax = 256
 
@@ -106,7 +110,8 @@ func (s *sender) storedFlights() []mqttsession.Flight {
 	return stored
 }
 
-// resume takes over the flights of a stored session. Those at offsets that are not intact have lost their message.
+// resume takes over the flights of a stored session. A flight at or above intactBelow has lost its message with the end
+// of the log. At QoS 1 it is dropped, and at QoS 2 it gets a PUBREL, which frees the client's identifier.
 func (s *sender) resume(stored []mqttsession.Flight, intactBelow func(partition int32) int64) {
 	for _, f := range stored {
 		intact := f.Offset < intactBelow(f.Partition)
@@ -161,7 +166,7 @@ func (s *sender) beginRepeat(filter *deliveryFilter) bool {
 	if d.message == nil || !s.accepts(f.QoS) {
 		return false
 	}
-	if !filter.allows(d) { // it has begun, so it no longer expires
+	if !filter.allows(d) { // a delivery that has begun no longer expires, so that is not checked
 		s.abandon(f)
 		return true
 	}
@@ -177,7 +182,7 @@ func (s *sender) loadRepeats(from place, got forward.Fetched, tree *mqttproto.Tr
 		if !f.repeat || f.delivery.message != nil {
 			continue
 		}
-		lost := f.Offset >= got.End // with the end of the log, in a restore
+		lost := f.Offset >= got.End // a restore has cut off the end of the log
 		if f.Partition != from.partition || f.Offset < from.offset || f.Offset >= got.Next && !lost {
 			break
 		}
@@ -186,7 +191,8 @@ func (s *sender) loadRepeats(from place, got forward.Fetched, tree *mqttproto.Tr
 		if m != nil {
 			matches = tree.AppendMatches(nil, m.Topic)
 		}
-		// Retention or compaction may have removed it.
+		// Retention or compaction may have removed the message. And if the session does not say which log of retained
+		// messages it has read, a record that matches no subscription may be another one at the same offset.
 		if m == nil || s.unverified && f.Partition == mqttsession.RetainedPartition && len(matches) == 0 {
 			s.abandon(f)
 			changed = true

@@ -24,7 +24,7 @@ const (
 	readBytes = 512 << 10
 	// lookupBytes is how much a read for one known record asks for.
 	lookupBytes = 8 << 10
-	// tailWait is the long poll of a tail, and so how soon it notices that it has no subscribers.
+	// tailWait is how long a tail's read waits for messages, and so how soon the tail notices that it has no subscribers.
 	tailWait = 5 * time.Second
 )
 
@@ -54,9 +54,9 @@ type hub struct {
 	mu         host.Mutex // guards the fields below
 	tree       mqttproto.Tree[*subscription]
 	interest   *routing.Interest // the filters of tree, and those that are about to be
-	registered host.Cond         // a tail has a newer version
+	registered host.Cond         // a tail has begun a read with a newer version of interest, or has stopped
 	shares     map[string]*share // by filter; their members are not in tree
-	attached   int               // feeds
+	attached   int               // how many feeds use the tails
 	tails      []tail
 	matches    []*subscription // for dispatch
 	feeds      []*feed         // for dispatch
@@ -67,7 +67,7 @@ type tail struct {
 	// Every record below next has been offered. It changes under hub.mu, and feeds read it without.
 	next      atomic.Int64
 	running   bool
-	version   uint64 // of the interest, in its current read
+	version   uint64 // the version of hub.interest with which its current read began
 	interrupt func() // ends that read, unless nil
 }
 
@@ -110,8 +110,8 @@ func (h *hub) attach(ends []int64) {
 	}
 }
 
-// announce returns once every tail reads the messages of some filters, which it does until withdraw is called. Only
-// then may a feed take its position from the tails (rule 95).
+// announce adds filters to what the tails ask the leaders for, until withdraw is called. It returns once every running
+// tail reads with them. Only then may a feed take its position from the tails (rule 95).
 func (h *hub) announce(sc *host.Scope, filters []string) (withdraw func(), err error) {
 	keys := keysOf(filters)
 	h.mu.Lock()
@@ -135,7 +135,8 @@ func (h *hub) announce(sc *host.Scope, filters []string) (withdraw func(), err e
 	}, err
 }
 
-// keysOf leaves out shared subscriptions, whose messages come from their queue groups.
+// keysOf returns the routing keys of filters. It leaves out shared subscriptions, whose messages come from their queue
+// groups.
 func keysOf(filters []string) (keys []routing.Key) {
 	for _, filter := range filters {
 		if !strings.HasPrefix(filter, mqttproto.SharePrefix) {
@@ -145,6 +146,8 @@ func keysOf(filters []string) (keys []routing.Key) {
 	return keys
 }
 
+// interruptTailsBelow interrupts the running tails that read with an older version of the interest, and reports whether
+// there are any. h.mu is held.
 func (h *hub) interruptTailsBelow(version uint64) (found bool) {
 	for i := range h.tails {
 		if t := &h.tails[i]; t.running && t.version < version {
@@ -157,6 +160,7 @@ func (h *hub) interruptTailsBelow(version uint64) (found bool) {
 	return found
 }
 
+// follow is the task of one tail.
 func (h *hub) follow(sc *host.Scope, partition int32) {
 	reader, delays := h.s.router.NewReader(), retryDelays()
 	q := routing.Query{From: h.partition(partition), Offset: h.tails[partition].next.Load(), MaxBytes: readBytes}
@@ -165,7 +169,7 @@ func (h *hub) follow(sc *host.Scope, partition int32) {
 	for h.advance(partition, q.Offset) {
 		got, err := h.readTail(sc, reader, q)
 		if errors.Is(err, errInterrupted) {
-			q.Wait = 0 // which cannot be interrupted, so that new subscriptions never starve the tail
+			q.Wait = 0 // a read without a wait is never interrupted, so new subscriptions cannot starve the tail
 			continue
 		}
 		if err == nil {

@@ -20,8 +20,8 @@ const (
 	receiveMax = math.MaxUint16
 	// inboundBytes is the memory of a message that is being stored, besides its packet.
 	inboundBytes = 512
-	// The identifiers of unreleased QoS 2 messages take receivedBytes each. They are charged in steps of receivedStep,
-	// of which the first is part of the connection.
+	// The identifier of an unreleased QoS 2 message takes receivedBytes. Memory is charged for receivedStep identifiers at
+	// a time, and the first step counts as part of the connection.
 	receivedBytes, receivedStep = 8, 1024
 	aliasesMax                  = 64
 )
@@ -43,19 +43,19 @@ type inbox struct {
 
 	pending []*inbound // not acknowledged yet
 	bytes   int64      // of pending
-	// staged are the messages from the first one on whose retained copy is not stored yet. That copy goes first, so
-	// that a subscriber who is too late for the message finds it, and no later message may overtake.
+	// staged holds back a retained message until its retained copy is stored, and all later messages behind it, to keep
+	// their order. The copy goes first, so that a subscriber who is too late for the message finds the copy.
 	staged   []*inbound
 	received map[uint16]struct{} // identifiers of QoS 2 messages, until PUBREL
-	// receivedCharged is for how many identifiers beyond receivedStep the connection has reserved client memory.
+	// receivedCharged is the number of identifiers, beyond the first receivedStep, for which memory is reserved.
 	receivedCharged int
 	failed          bool // a message was neither stored nor refused, so no later one is acknowledged
 
 	aliases map[uint16]string // used by the reading task only
 
 	// Used by the sequencer while it runs, and otherwise by the reading task.
-	retainsViaOutbox bool  // of the latest retained message
-	rejected         error // why a message was not accepted, so that no later one overtakes it
+	retainsViaOutbox bool  // the latest retained message went through the session's outbox
+	rejected         error // why a message was not accepted; all later ones then fail too
 }
 
 // inbound is a PUBLISH from the client.
@@ -119,8 +119,8 @@ func (in *inbox) read(h mqttproto.Header) error {
 		err = in.resolveAlias(&p)
 	}
 	c.client.Charge(quota.Produce, float64(size+len(p.Topic)))
-	// An alias or many properties make a message much larger than its packet. To wait for the rest while holding a part
-	// could deadlock.
+	// An alias or many properties make a message much larger than its packet. Give back the first charge before waiting
+	// for the larger one, because waiting while holding memory could deadlock.
 	if needed := memory.Charge(int64(sizeOf(&p.Message, c.clientID))); err == nil && needed > charge {
 		memory.Release(charge)
 		charge = needed
@@ -184,12 +184,14 @@ func (c *conn) checkTopic(topic string) *mqttproto.Error {
 	return nil
 }
 
-// accept takes over a message with its request memory, unless it returns an error.
+// accept checks a message and begins to store or refuse it. Unless accept returns an error, which ends the connection,
+// the inbox now owns the message's request memory.
 func (in *inbox) accept(p *mqttproto.Publish, charge int64) error {
 	c := in.c
 	m := &inbound{id: p.ID, qos: p.QoS, charge: charge, ready: !p.Retain}
 	m.record[0] = newRecord(&p.Message, c.clientID, c.user)
 	refusal := c.checkTopic(p.Topic)
+	// An empty retained message deletes a value, so it is allowed even beyond the storage limit.
 	if err := c.client.CheckStorage(); err != nil && refusal == nil && (!p.Retain || len(p.Payload) > 0) {
 		refusal = &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
 	}
@@ -252,8 +254,9 @@ func (in *inbox) admitRetained(m *inbound, content *mqttproto.Message) *mqttprot
 	return c.hub.retained.admit(c.Scope, content, retainedOwner(c.user, c.clientID))
 }
 
-// canRefuse reports whether the connection outlives the error. A message for a forbidden topic is dropped even if no
-// acknowledgement can say so, as by mosquitto: the client would repeat it for ever, ahead of all others.
+// canRefuse reports whether the message can be refused without ending the connection. A message for a forbidden topic
+// is dropped even if no acknowledgement can say so, as mosquitto does: the client would otherwise repeat it for ever,
+// ahead of all others. Other refusals need a reason code, and so MQTT 5 and a QoS above 0.
 func (in *inbox) canRefuse(m *inbound, err *mqttproto.Error) bool {
 	if err.Code == mqttproto.NotAuthorized || err.Code == mqttproto.BadTopic {
 		return true
@@ -399,7 +402,8 @@ func (c *conn) problem(err *mqttproto.Error) string {
 	return c.client.Namespace.Hide(err.Reason)
 }
 
-// release serves PUBREL. PUBCOMP lets the client use the identifier again, so the session must have forgotten it.
+// release serves PUBREL. PUBCOMP lets the client use the identifier again, so it waits until the stored session has
+// forgotten the identifier.
 func (in *inbox) release(id uint16) {
 	c := in.c
 	response := outgoing{ack: mqttproto.Ack{Type: mqttproto.TypePubcomp, ID: id}}

@@ -87,7 +87,8 @@ func (k *keeper) log(sc *host.Scope, commands ...*mqttsession.Command) error {
 	return k.p.Settle(sc)
 }
 
-// sweep logs what is due, and returns when to look again; 0 is after the next command.
+// sweep logs the expirations that are due, and disconnects the sessions of brokers that are gone. It returns when to
+// sweep again, or 0 if only a new command can create work.
 func (k *keeper) sweep(sc *host.Scope) (wakeAt host.Time, _ error) {
 	var commands []*mqttsession.Command
 	var brokers []mqttsession.Broker
@@ -143,7 +144,7 @@ func (k *keeper) forward(sc *host.Scope) error {
 	switch {
 	case errors.Is(err, replica.ErrUnknownPartition):
 		return k.seal(sc, outboxBatchBytes)
-	case isRefusal(err) && len(messages) > 1: // find the one that is at fault
+	case isRefusal(err) && len(messages) > 1: // seal one message alone, to find the one at fault
 		return k.seal(sc, 0)
 	case isRefusal(err):
 		k.s.h.Log().Error("dropping an MQTT will or QoS 2 message that its topic refuses",
@@ -152,7 +153,8 @@ func (k *keeper) forward(sc *host.Scope) error {
 	case err != nil:
 		return err
 	}
-	if err == nil { // a later owner would repeat the batch without effect, so its clients need not wait for the record
+	if err == nil {
+		// A later owner would repeat the batch without effect, so its clients need not wait until Forwarded is logged.
 		k.p.Locked(func() { k.p.appended = k.p.store.Leaving() })
 		k.p.forwarded.fire()
 	}

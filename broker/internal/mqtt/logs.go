@@ -45,8 +45,8 @@ var errTopicsChanged = mqttproto.Errorf(mqttproto.Administrative,
 // layout identifies the topics that offsets refer to. The zero value means that one is missing.
 type layout struct {
 	messages, retained metadata.UUID
-	partitions         int32 // of messages
-	byPublisher        bool  // there are several, and an MQTT topic may be in any
+	partitions         int32 // of the message topic
+	byPublisher        bool  // there are several partitions, chosen by publisher, so an MQTT topic may be in any
 }
 
 // partition returns a partition of the message topic, or the retained one for mqttsession.RetainedPartition.
@@ -108,13 +108,14 @@ func (l *logs) packetBytesMax(of layout) int {
 	return min(packetBytesMax, max(limit-recordOverhead, limit/2, 1))
 }
 
-// checkSize returns why the topics would refuse a message for the outbox, where nobody could tell its client.
+// checkSize returns why the topics would refuse a message for its size, or nil. A message for the outbox is checked in
+// advance, because nobody could tell its client of a later refusal.
 func (l *logs) checkSize(of layout, m *mqttsession.Message) *mqttproto.Error {
 	name, limit := MessageTopic, l.batchBytesMax(of.messages)
 	if retained := l.batchBytesMax(of.retained); m.Retain && retained < limit {
 		name, limit = RetainedTopic, retained
 	}
-	if m.Size() <= limit { // which overestimates
+	if m.Size() <= limit { // Size overestimates, so only a larger message needs the exact test
 		return nil
 	}
 	var w batch.Builder

@@ -82,7 +82,7 @@ func retainedCopy(r batch.Record) batch.Record {
 	return r
 }
 
-// topicOf returns the MQTT topic of a record, unless its key is none.
+// topicOf returns a record's key, and whether that is a valid MQTT topic.
 func topicOf(r *batch.Record) (string, bool) {
 	topic := string(r.Key)
 	return topic, mqttproto.ValidTopic(topic)
@@ -127,7 +127,8 @@ func sizeOf(m *mqttproto.Message, publisher string) int {
 	return n
 }
 
-// parseProperties changes nothing unless the value is valid: any Kafka producer can write it.
+// parseProperties decodes the value of propertiesHeader into m, and reports whether it is valid. If not, m is
+// unchanged. The checks are needed because any Kafka producer can write that header.
 func (m *message) parseProperties(value []byte) bool {
 	if len(value) == 0 {
 		return false
@@ -167,7 +168,8 @@ func (m *message) remaining(now int64) uint32 {
 	return uint32(max(0, int64(m.Expiry)-max(0, now-m.timestamp)/1000))
 }
 
-// expired gives an interval of 0 a second, so that connected subscribers get the message.
+// expired reports whether the message has expired at a time in milliseconds. An interval of 0 counts as one second, so
+// that connected subscribers get the message.
 func (m *message) expired(now int64) bool {
 	return m.Expires && now-m.timestamp >= 1000*int64(max(m.Expiry, 1))
 }
@@ -183,7 +185,8 @@ func (d *deliveryMemory) admits(own clientmem.Share, m *message, first bool) boo
 	if first && (m.size <= smallMessageBytes || m.holders.Load() > 0 || d.used.Load() < deliveryBytesMin) {
 		return true
 	}
-	// Its owners are charged once for each subscriber, which must not hold back a fan-out while memory is plentiful.
+	// The tenant and user are charged for a message once for each subscriber. That must not hold back a large fan-out, so
+	// their own limit applies only once half of the memory is in use.
 	return d.share.Fits(int64(m.size)+d.share.Limit()/2) || own.Fits(int64(m.size))
 }
 

@@ -30,11 +30,12 @@ const (
 	// loggingBytesMax bounds the commands of a partition that wait for the WAL, and outboxBytesMax its outbox.
 	loggingBytesMax = 16 << 20
 	outboxBytesMax  = 32 << 20
-	// freeConnectBytes is the size of a Connect that needs no room if its session ends with the connection, because the
-	// limit on connections bounds those.
+	// A Connect of up to freeConnectBytes needs no free memory if its session ends with the connection, because the limit
+	// on connections bounds those sessions.
 	freeConnectBytes = 1 << 10
-	// sessionsLeftMin is for how many of its size a session that grows must leave room, so that small ones still fit
-	// after the large ones of the same user are refused. No session has to leave more than a quarter of what is used.
+	// A session may grow only if that leaves room for sessionsLeftMin sessions of its size, so that small sessions still
+	// fit after the large ones of the same user are refused. The room to leave is at most a quarter of the partition's
+	// memory in use.
 	sessionsLeftMin = 256
 )
 
@@ -91,8 +92,9 @@ func siteOf(kind mqttsession.Kind) callsite.Site {
 	}
 }
 
-// isRepeatable reports whether a command may be sent again after an unknown outcome. A Connect may have been logged,
-// and its will published since, after a takeover or a fence. A second one would store that will again.
+// isRepeatable reports whether a command may be sent again after an unknown outcome. A Connect with a will may not. It
+// may have been logged, and a takeover or the end of its broker may have published the will since. A second Connect
+// would store that will again.
 func isRepeatable(c *mqttsession.Command) bool { return c.Will == nil }
 
 func (o *owner) serve(sc *host.Scope, request []byte) ([]byte, error) {
@@ -115,7 +117,8 @@ func (o *owner) serve(sc *host.Scope, request []byte) ([]byte, error) {
 	}
 	response, err := p.submit(sc, c)
 	if err == nil && (c.Kind == mqttsession.Connect || len(c.Changes.Publish) > 0) {
-		// So PUBREC follows the append, and nothing that a client publishes overtakes its previous will.
+		// Respond only when the client's messages have left the outbox. PUBREC then follows the append, and nothing that a
+		// client publishes overtakes its previous will.
 		err = p.awaitOutbox(sc, c.Client)
 	}
 	return response, err
@@ -130,7 +133,8 @@ func (o *owner) hasEnded(b mqttsession.Broker) (ended bool) {
 	return ended
 }
 
-// isLive is not the opposite of hasEnded: this broker's metadata may not have the epoch yet, or no longer.
+// isLive reports whether this broker's metadata shows an epoch of a broker as live. It is not the opposite of hasEnded:
+// both are false if the metadata does not have that broker or epoch.
 func (o *owner) isLive(b mqttsession.Broker) (live bool) {
 	o.s.deps.Member.Meta.Read(func(s *metadata.State) {
 		newest, known := s.Broker(b.ID)
@@ -143,6 +147,7 @@ func (o *owner) isLive(b mqttsession.Broker) (live bool) {
 func (o *owner) NewMachine(_ *replica.Topic, r *replica.Replica) replica.Machine {
 	p := &sessionPartition{
 		s: o.s, account: o.s.deps.Coordinators.Account(coordinator.SessionState), tickets: map[string]ticket{},
+		// The leader epoch in the upper bits keeps these tickets apart from those of earlier owners.
 		lastTicket: uint64(r.Epoch) << 40, replica: r, connecting: map[string]loggingConnect{},
 	}
 	windows := coordinator.Windows{Decided: window.MQTTDecided, Durable: window.MQTTDurable}
@@ -191,7 +196,7 @@ type sessionPartition struct {
 	coordinator.Runtime[struct{}, []byte]
 	s                  *Server
 	replica            *replica.Replica
-	changed, forwarded signal // after any command; after one that may have emptied the outbox
+	changed, forwarded signal // changed fires after every command, forwarded when the outbox may have shrunk
 
 	// Guarded by the runtime's mutex.
 	store      *mqttsession.Store
@@ -200,7 +205,7 @@ type sessionPartition struct {
 	tickets    map[string]ticket
 	lastTicket uint64
 	connecting map[string]loggingConnect // by client
-	appended   map[string]int            // by client, the messages of the sealed batch once that is in its topic
+	appended   map[string]int            // by client, messages that are in their topic but still in the outbox
 	stopKeeper func()
 }
 
@@ -209,7 +214,7 @@ type ticket struct {
 	holder mqttsession.Holder
 	number uint64
 	at     host.Time
-	// provisional means that its connection may be serving already.
+	// provisional means that its connection may be serving already, without waiting for the Connect (see provisional.go).
 	provisional bool
 }
 
@@ -298,7 +303,8 @@ func (p *sessionPartition) prepare(c *mqttsession.Command) ([]byte, error) {
 	var result mqttsession.Result
 	alone := !p.s.deps.Member.Failover()
 	mayBeProvisional := c.Clean && p.s.deps.Member.HasLevel(metadata.LevelSafeguards)
-	// No write confirms a provisional verdict, and without a lease a successor may hold a lasting session by now.
+	// No write confirms a provisional verdict, so this broker must know that it still owns the partition. Without its
+	// lease, a successor may hold a persistent session or a will for this client by now.
 	if mayBeProvisional && !alone && !p.s.deps.Storage.CanServeReads() {
 		return nil, coordinator.ErrNotCoordinator
 	}
@@ -381,7 +387,8 @@ func (p *sessionPartition) append(token uint64, record []byte) {
 	p.Append(struct{}{}, token, record)
 }
 
-// admit decides whether a command of that size is logged.
+// admit decides whether a command of that size is logged. A Connect needs the client's latest ticket. Any command of
+// the ticket's holder, except an Update, uses the ticket up.
 func (p *sessionPartition) admit(c *mqttsession.Command, size, stateMax int) (r mqttsession.Result) {
 	if c.Kind != mqttsession.Update {
 		t := p.tickets[c.Client]
@@ -398,7 +405,8 @@ func (p *sessionPartition) admit(c *mqttsession.Command, size, stateMax int) (r 
 	return r
 }
 
-// roomFor returns how large a command may be. Only lasting state is held to its owners' fair part.
+// roomFor returns how large a command may be. Only a new persistent session and new subscriptions are held to the fair
+// part of their tenant and user. Other commands have no limit, unless they add a session, a will or messages.
 func (p *sessionPartition) roomFor(c *mqttsession.Command, stateMax int) int {
 	stored := p.store.Session(c.Client)
 	newcomers, growth := p.account.Free()

@@ -6,9 +6,10 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// A connection with a clean session and no will stores nothing that its client relies on. In a cluster its Connect is
-// logged only so that the client's next connection, on any broker, can close this one. So CONNACK does not wait for
-// that write (rule 72).
+// A connection with a clean session and no will stores nothing that its client relies on. In a cluster its Connect
+// command is logged only so that the client's next connection, on any broker, can close this one. So CONNACK does not
+// wait for that write, and the connection is called provisional (rule 72). The ticket, which permits one Connect, is
+// explained at sessionPartition.
 
 // registerLater logs the Connect of a provisional connection in the background. replaced is the connection that it
 // has taken over, if any.
@@ -17,7 +18,8 @@ func (sv *saver) registerLater(connect mqttsession.Command, replaced mqttsession
 	sc, cancel := s.root().Child(0)
 	var ended host.Future[struct{}]
 	ended.Init(s.h)
-	// No Connect with a new ticket may follow the connection's Disconnect, so that has to wait for the task.
+	// The connection's Disconnect must wait for the task, which could otherwise get a new ticket and log a Connect after
+	// it.
 	sv.stopRegistering = func() {
 		cancel()
 		_, _ = ended.Wait(s.root(), 0) // it fails only if the broker has stopped
@@ -30,7 +32,8 @@ func (sv *saver) registerLater(connect mqttsession.Command, replaced mqttsession
 	})
 }
 
-// register repeats a Connect until it is durable or sc ends. It returns why the connection must end instead.
+// register repeats a Connect until it is durable, or sc or the connection ends. It returns an error if the connection
+// must end because it cannot have the session.
 func (sv *saver) register(sc *host.Scope, connect *mqttsession.Command, replaced mqttsession.Holder) *mqttproto.Error {
 	s := sv.c.s
 	for delays := retryDelays(); ; {

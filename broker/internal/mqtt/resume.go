@@ -16,9 +16,9 @@ var errSessionLapsed = errors.New("retention has deleted messages that the sessi
 type resumption struct {
 	*mqttsession.Session
 	c        *conn
-	sameLog  bool // the message topic was not created again
-	bounds   []routing.Result
-	retained routing.Result // only if the session refers to that log
+	sameLog  bool             // the message topic was not created again
+	bounds   []routing.Result // the current start and end of each partition
+	retained routing.Result   // the same for the log of retained messages, if the session refers to it
 }
 
 // resume continues the deliveries of a stored session.
@@ -63,7 +63,8 @@ func (r *resumption) findBounds(sc *host.Scope) (err error) {
 	return err
 }
 
-// hasLapsed reports whether retention has deleted messages that the session may have been due at QoS 1 or 2.
+// hasLapsed reports whether retention has deleted messages that the session had not read, and that it may have had to
+// get at QoS 1 or 2.
 func (r *resumption) hasLapsed() bool {
 	isOwed := func(s mqttsession.Subscription) bool { return !isShared(s) && mqttproto.Options(s.Options).QoS() > 0 }
 	if !r.sameLog || !slices.ContainsFunc(r.Subscriptions, isOwed) {
@@ -77,7 +78,8 @@ func (r *resumption) hasLapsed() bool {
 	return false
 }
 
-// intactBelow returns up to where a log still has the records that the session knew (rule 96).
+// intactBelow returns the offset below which a partition still has the records that the session knew. A log may have
+// lost its end, or have been created again (rule 96).
 func (r *resumption) intactBelow(partition int32) int64 {
 	origin, bounds := r.Progress.Origin, &r.retained
 	switch {
@@ -117,7 +119,7 @@ func (r *resumption) install() {
 			sub.From[i] = min(from[i], r.intactBelow(int32(i)))
 		}
 		f.put(sub)
-		if r.sameLog && !slices.Equal(from, sub.From) { // the next resumption cannot tell any more
+		if r.sameLog && !slices.Equal(from, sub.From) { // save now: a later resumption could not detect the loss
 			c.saver.saveSubscriptions(&mqttsession.Changes{Subscribe: []mqttsession.Subscription{sub}})
 		}
 	}

@@ -24,12 +24,13 @@ import (
 const (
 	// retainedEntryBytes is the memory of a retainedEntry in a tree that is half full, without its topic.
 	retainedEntryBytes = 80
-	// retainedBytesMax bounds the entries of a broker with little memory, because Kafka producers and wills are
-	// not refused.
+	// The index of retained messages may grow to retainedBytesMax, or to the limit of the client memory if that is larger.
+	// It needs a bound of its own, because the records of Kafka producers and wills are not refused.
 	retainedBytesMax = 512 << 20
-	// bodyBytesMax bounds the retained messages that a broker keeps whole, as does a sixteenth of its room.
+	// bodyBytesMax bounds the cache of whole retained messages, as does a sixteenth of the memory for clients' state.
 	bodyBytesMax = 256 << 20
-	// deletionSeconds is for how long compaction keeps a tombstone by default.
+	// deletionSeconds is how long the store remembers a deletion, which is how long compaction keeps a tombstone by
+	// default.
 	deletionSeconds = 24 * 60 * 60
 	// scanStepMax bounds the topics that one step of a scan looks at, because it holds locks.
 	scanStepMax           = 256
@@ -61,8 +62,8 @@ type retainedStore struct {
 	deleted  tombstones // only with layout.byPublisher
 	levels   levelIndexes
 	bodies   bodyCache
-	next     int64
-	started  bool
+	next     int64 // the first offset that is not applied yet
+	started  bool  // the task that follows the log has been started
 }
 
 type retainedEntry struct {
@@ -75,12 +76,14 @@ type retainedEntry struct {
 
 func (e retainedEntry) size() int64 { return int64(retainedEntryBytes + len(e.topic)) }
 
-// retainedOwner prefers the user, because a client can choose any number of identifiers.
+// retainedOwner returns who is charged for a retained message. That is the user if there is one, because a client can
+// choose any number of identifiers.
 func retainedOwner(user clientmem.Owner, clientID string) clientmem.Owner {
 	return cmp.Or(user, clientmem.OwnerOf(clientID))
 }
 
-// tombstones are the latest deletions. A deletion is never refused, so they count for no owner and the oldest go.
+// tombstones are the latest deletions. A deletion is never refused, so they are charged to no owner, and the oldest are
+// dropped when there are too many.
 type tombstones struct {
 	byTopic, byOffset *btree.BTreeG[retainedEntry]
 	bytes             int64
@@ -121,7 +124,7 @@ func (r *retainedStore) catchUp(sc *host.Scope) (routing.Result, error) {
 	return bounds[0], nil
 }
 
-// read fails only when sc or the hub ends.
+// read reads the log of retained messages, and retries errors. It fails only when sc or the hub ends.
 func (r *retainedStore) read(sc *host.Scope, reader *routing.Reader, q routing.Query) (routing.Result, error) {
 	h := r.hub
 	q.From = h.partition(mqttsession.RetainedPartition)
@@ -146,7 +149,7 @@ func (r *retainedStore) follow(sc *host.Scope) {
 	for next := int64(0); ; {
 		got, err := r.read(sc, reader, routing.Query{Offset: next, MaxBytes: readBytes, Wait: tailWait})
 		if err != nil {
-			r.expire(math.MaxUint32)
+			r.expire(math.MaxUint32) // drops every entry, to give back the memory
 			s.retainedStores.Add(-1)
 			return
 		}
@@ -172,7 +175,7 @@ func (r *retainedStore) apply(records []batch.Record, next int64) {
 		r.remove(topic)
 		m := newMessage(topic, &records[i], mqttsession.RetainedPartition)
 		switch {
-		case len(m.Payload) == 0 && !r.hub.byPublisher, m.expired(now):
+		case len(m.Payload) == 0 && !r.hub.byPublisher, m.expired(now): // removing the old value is all there is to do
 		case r.bytes > limit:
 			s.warn("not serving a retained MQTT message: the topic "+RetainedTopic+" has too many",
 				"mqtt_topic", fmt.Sprintf("%.200s", topic), "limit", limit)
@@ -240,7 +243,7 @@ func (r *retainedStore) remove(topic string) {
 	}
 }
 
-// expire takes Unix seconds.
+// expire removes the values and deletions that have expired by now, which is in Unix seconds.
 func (r *retainedStore) expire(now int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -305,7 +308,7 @@ func (r *retainedStore) latestLocked(topic string) (retainedEntry, bool) {
 	return r.deleted.byTopic.Get(retainedEntry{topic: topic})
 }
 
-// body returns nil if a message has to be read from the log.
+// body returns the cached message at an offset, or nil if it has to be read from the log.
 func (r *retainedStore) body(offset int64) *message {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -322,9 +325,9 @@ func (r *retainedStore) keep(m *message) {
 	}
 }
 
-// step returns the offset of the next message of a scan, and the topic after which the scan goes on; that is empty at
-// its end. It may return an offset of -1 before then. A message that was retained after the scan began reaches the
-// subscriber from the tail.
+// step advances a scan by at most scanStepMax topics. It returns the offset of the next matching message, or -1 if it
+// has found none, and the topic after which the scan continues, or "" if the scan is over. It skips the messages that
+// were retained after the scan began, which reach the subscriber from the tail.
 func (r *retainedStore) step(scan *mqttsession.Scan) (offset int64, after string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -354,7 +357,7 @@ func (r *retainedStore) step(scan *mqttsession.Scan) (offset int64, after string
 	return -1, after
 }
 
-// first returns the first entry from one name on and above another, or the zero value.
+// first returns the first entry whose topic is at least from and greater than above, or the zero value.
 func (r *retainedStore) first(from, above string) (found retainedEntry) {
 	r.byTopic.AscendGreaterOrEqual(retainedEntry{topic: max(from, above)}, func(e retainedEntry) bool {
 		if e.topic != above {

@@ -10,9 +10,10 @@ import (
 // the oldest is sent early.
 const correctionBytesMax = 32 << 10
 
-// correction is a topic whose last delivered value was replaced from another partition. The subscriber may have had the
-// replacement already, and must not end with the earlier value (rule 97). It waits for that partition, so that it
-// neither repeats nor overtakes a message that is still to come.
+// correction is a retained value that a subscriber has to be sent again. When messages are partitioned by publisher,
+// one topic's values lie in several partitions, so a subscriber may get an earlier value after the one that has
+// replaced it. It must not be left with the earlier value (rule 97). The correction waits until the feed has caught up
+// in the partition of the stored value, so that it neither repeats nor overtakes a message that is still to come.
 type correction struct {
 	mqttsession.Scan
 	// Set by the next tick: the offset that the feed has to reach.
@@ -49,7 +50,9 @@ func (r *retainedFeed) beginCorrection(i int) {
 	r.corrections = slices.Delete(r.corrections, i, i+1)
 }
 
-// tickCorrections gives each correction a whole tick, because a message is stored only after its retained copy.
+// tickCorrections starts the corrections that are due. At a correction's first tick it notes the tail of the stored
+// value's partition, and at a later tick it starts the correction if the feed has got that far. The delay is there
+// because a message is stored only after its retained copy.
 func (r *retainedFeed) tickCorrections() {
 	if len(r.corrections) == 0 {
 		return

@@ -26,14 +26,14 @@ type retainedFeed struct {
 	corrections []correction // oldest first
 }
 
-// bodyLoad reads the rest of a scan from the log. It goes by offset, so that it reads each part once, and downwards, so
-// that Scan.Below can store its progress.
+// bodyLoad reads the remaining messages of a scan from the log. It goes by offset, so that it reads each part of the
+// log once, and from the highest offset down, so that Scan.Below can store its progress.
 type bodyLoad struct {
 	scan mqttsession.Scan
 	stop func()
 
 	// Guarded by c.mu.
-	messages []*message // descending; the feed holds them
+	messages []*message // by descending offset; they are charged to the feed
 	done     bool
 }
 
@@ -96,7 +96,8 @@ func (r *retainedFeed) nextLoaded(take func(qos byte) bool) (d delivery, more bo
 	return d, more
 }
 
-// endScans keeps the corrections of a subscription that is only repeated, because its new scan sends no deletion.
+// endScans ends the scans of some filters. If the client has subscribed again rather than unsubscribed, it keeps their
+// corrections, because the new scan would not send a deletion.
 func (r *retainedFeed) endScans(filters []string, unsubscribed bool) {
 	sorted := slices.Sorted(slices.Values(filters))
 	ends := func(s mqttsession.Scan) bool {
@@ -176,10 +177,11 @@ type bodyReader struct {
 	c       *conn
 	reader  *routing.Reader
 	offsets []int64 // ascending
-	span    int64   // of offsets that is likely to fit a round
+	span    int64   // how wide a range of offsets is likely to fit one call of readLast
 }
 
-// readLast returns some messages, descending. Compaction may have removed those that were replaced.
+// readLast reads the messages at the highest remaining offsets, and returns them in descending order. Some may be
+// missing, because compaction removes messages that were replaced.
 func (b *bodyReader) readLast(sc *host.Scope) (messages []*message, _ error) {
 	s, store := b.c.s, &b.c.hub.retained
 	if len(b.offsets) == 0 {
@@ -215,7 +217,7 @@ func (b *bodyReader) readLast(sc *host.Scope) (messages []*message, _ error) {
 			messages = append(messages, m)
 			room -= m.size
 		}
-		for room < 0 && len(messages) > 1 { // the next round reads it again
+		for room < 0 && len(messages) > 1 { // too many bytes: leave the lowest offsets to the next call
 			room += pop(&messages).size
 			from = messages[0].offset
 			b.span = last + 1 - from

@@ -12,7 +12,7 @@ import (
 const (
 	// indexedLevels is how many of a topic's first levels can have an index.
 	indexedLevels = 16
-	// byLength is the position of the index by the number of levels.
+	// byLength is the position, in levelIndexes.indexes, of the index whose key is a topic's number of levels.
 	byLength = indexedLevels
 	// levelEntryBytes is the memory of a levelEntry in a tree that is half full. It shares its topic with retainedEntry.
 	levelEntryBytes = 48
@@ -95,7 +95,8 @@ func levelTerms(filter string) (terms []levelTerm) {
 	return terms
 }
 
-// seek returns a name up to which no topic from a given name on satisfies all the terms.
+// seek returns the name at which a scan may continue: no topic from the name from up to that one satisfies all the
+// terms. It uses only complete indexes.
 func (l *levelIndexes) seek(terms []levelTerm, from string) string {
 	for _, term := range terms {
 		index := l.indexes[term.position]
@@ -114,7 +115,8 @@ func (l *levelIndexes) seek(terms []levelTerm, from string) string {
 	return from
 }
 
-// build adds up to limit topics to an index that would have spared a scan its visit to a topic.
+// build adds up to limit topics to an index that would have let a scan skip the topic visited. It creates that index if
+// there is memory for it.
 func (l *levelIndexes) build(terms []levelTerm, visited string, limit int) {
 	for _, term := range terms {
 		if term.holdsFor(visited) {
@@ -154,7 +156,7 @@ func (l *levelIndexes) insertAt(position int, topic string) {
 	}
 }
 
-// insert takes a topic that is new in l.topics.
+// insert adds a topic that is new in l.topics to the indexes that cover it.
 func (l *levelIndexes) insert(topic string) {
 	for position, index := range l.indexes {
 		if index != nil && (index.complete || topic < index.builtTo) {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// updateBytes ends an Update, unless its first message alone is larger.
+	// updateBytes limits the size of an Update, unless its first message alone is larger.
 	updateBytes = 256 << 10
 	// idleSaveInterval is how often a session saves cursors that have only passed the messages of others. It bounds
 	// what the session reads again after a crash.
@@ -47,7 +47,7 @@ type saver struct {
 	failure  *mqttproto.Error // after which nothing is sent
 	dirty    bool             // deliveries were begun or completed since the last update
 	savedAt  host.Time
-	savedSum int64 // of the cursors in the last update
+	savedSum int64 // the sum of the cursors in the last update, to see whether any has moved
 }
 
 // update is an Update command on its way.
@@ -55,10 +55,11 @@ type update struct {
 	sequence uint64
 	changes  mqttsession.Changes
 	bytes    int
-	waiting  []*inbound // for changes.Publish
+	waiting  []*inbound // the messages of changes.Publish, which are acknowledged when it is durable
 }
 
-// connect makes the connection the holder of its session. It returns nil if none has to be stored.
+// connect makes the connection the holder of its session, and returns the session. That is nil if the connection needs
+// no stored session, or is provisional (see provisional.go).
 func (sv *saver) connect(sc *host.Scope, command *mqttsession.Command) (*mqttsession.Session, error) {
 	c, s := sv.c, sv.c.s
 	for delays := retryDelays(); ; {
@@ -98,7 +99,7 @@ func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqtts
 		return prepared, err
 	}
 	if s.evict(sc, c.sessionKey, prepared.Previous) != nil {
-		// Now, because the response that names it again may be lost.
+		// Keep trying from now on. The response to Connect names that connection too, but may be lost.
 		s.evictLater(c.sessionKey, prepared.Previous)
 	}
 	if c.ended() != nil {
@@ -138,7 +139,8 @@ func (sv *saver) next(bytes int) *update {
 	return sv.queue[last]
 }
 
-// saveSubscriptions is barrier with changes of the subscriptions.
+// saveSubscriptions queues changes of the subscriptions, and returns the sequence that durable must reach for them to
+// be stored. It returns 0 if there is nothing to store.
 func (sv *saver) saveSubscriptions(changes *mqttsession.Changes) uint64 {
 	size := changes.Size()
 	if !sv.c.persistent || size == 0 {
@@ -206,7 +208,8 @@ func (sv *saver) run() {
 	}
 }
 
-// take returns the oldest update. If there is none, the task must end.
+// take removes the oldest update, and returns it with its command and any earlier failure. If the update is nil, the
+// task must end.
 func (sv *saver) take() (*update, *mqttsession.Command, *mqttproto.Error) {
 	c := sv.c
 	c.mu.Lock()

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// writeBytes ends a write. A payload above copiedBytesMax ends it too, and is written from the shared message.
+	// A write takes no further packet once it has writeBytes. A payload above copiedBytesMax also ends a write, and is
+	// written straight from the shared message instead of being copied.
 	writeBytes     = 32 << 10
 	copiedBytesMax = 8 << 10
 	// Reading pauses while so many bytes of responses, or so many other packets, wait for the client.
@@ -36,19 +37,20 @@ type sender struct {
 	queue     []outgoing // packets that keep their order, and may wait for a save
 
 	flights []*flight // in the order in which they were begun
-	repeats int       // of flights
-	window  int
+	repeats int       // how many of flights must still be sent again; see flights.go
+	window  int       // the most flights that the client allows
 	lastID  uint16
 	// unverified says that the session was stored without the id of the retained topic. If that was created again, the
 	// offset of a repeat has some other message.
 	unverified bool
 
-	running, due, stopped bool
+	running, due, stopped bool      // the task exists; it has work to look for; stop has been called
 	broken                bool      // a write has failed
-	throttledUntil        host.Time // no delivery begins before
+	throttledUntil        host.Time // when to check the client's fetch quota again; 0 if it is not throttled
 }
 
-// outgoing is a PUBLISH if it has a delivery, and otherwise an acknowledgement.
+// outgoing is a packet in the sender's queue: a SUBACK or UNSUBACK if it has suback, a PUBLISH if it has a delivery,
+// and otherwise an acknowledgement.
 type outgoing struct {
 	suback    []byte        // encoded
 	ack       mqttproto.Ack // only the identifier, for a PUBLISH
@@ -131,7 +133,8 @@ func (s *sender) run() {
 	}
 }
 
-// awaitWork reports whether the task goes on.
+// awaitWork waits until the task is woken or a throttle ends. It reports false if there is no work for senderLinger, or
+// none after stop, and the task must then end.
 func (s *sender) awaitWork() bool {
 	c := s.c
 	c.mu.Lock()
@@ -160,7 +163,7 @@ func (s *sender) send(w *write) error {
 			return err
 		}
 	}
-	if w.deliveries > 0 { // a subscriber may never take them
+	if w.deliveries > 0 { // charge the buffer, because the subscriber may never read it
 		memory.add(cap(w.packets))
 		defer memory.add(-cap(w.packets))
 	}
@@ -234,7 +237,7 @@ func (s *sender) beginNext(filter *deliveryFilter) bool {
 	case d.message == nil:
 		return more
 	case filter.expired(d.message) || !filter.allows(d):
-		readable := s.c.mayRead(filter.permissions, d.message) // or else another member gets a shared one
+		readable := s.c.mayRead(filter.permissions, d.message) // if not, a shared message goes to another member
 		s.c.feed.release(d.message)
 		s.c.feed.endLease(d.lease, readable)
 	default:

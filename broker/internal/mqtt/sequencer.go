@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// roundStepsMax bounds for how long deliveries pause.
+	// roundStepsMax bounds the steps of a round, and so how long deliveries pause for it.
 	roundStepsMax = 256
 	// queuedStepsMax and queuedBytesMax bound the packets behind one that waits. Reading pauses there. A PUBLISH leaves
 	// the sequencer before its write begins, so they do not limit the rate of publishing.
 	queuedStepsMax, queuedBytesMax = 4096, 4 << 20
-	// sharesAtOnce bounds the tasks of one connection.
+	// sharesAtOnce bounds the queue groups that one connection creates at a time, each in a task.
 	sharesAtOnce = 64
 )
 
@@ -89,13 +89,13 @@ func (q *sequencer) take() (steps []step) {
 type round struct {
 	c         *conn
 	failure   error
-	requests  []*subscribeRequest // that have taken effect
-	ends      []int64
+	requests  []*subscribeRequest               // those that have taken effect, and await their response
+	ends      []int64                           // where new subscriptions begin; nil until they are needed
 	published []string                          // the topics of the client's messages that may lie above ends
 	scanned   mqttproto.Tree[*subscribeRequest] // the filters whose retained messages are due
 }
 
-// run returns the steps that need another round.
+// run executes steps until one needs a new round, and returns the remaining ones.
 func (r *round) run(steps []step) (rest []step) {
 	c := r.c
 	sc, cancel := c.Scope.Child(c.s.h.Now().Add(forward.Timeout))
@@ -126,8 +126,9 @@ func (r *round) run(steps []step) (rest []step) {
 	return rest
 }
 
-// endsBefore keeps a subscription from finding what the client retains after it. It also lets deliveries go on before
-// a request that waits for writes.
+// endsBefore reports whether the round must end before a step. It must before a retained PUBLISH that a new
+// subscription of this round would find, although the client sent it later. It also ends before a request that waits
+// for writes, so that deliveries go on meanwhile.
 func (r *round) endsBefore(s step) bool {
 	switch {
 	case len(r.requests) == 0:
@@ -151,8 +152,8 @@ func (r *round) fail(err error) {
 	}
 }
 
-// change makes packets take effect in order: a new subscription finds what the client has just retained, and does not
-// get what it has published before.
+// change applies a SUBSCRIBE or UNSUBSCRIBE. It first waits for the client's earlier messages that match it. A new
+// subscription then finds what the client has just retained, and does not get what the client published before.
 func (r *round) change(sc *host.Scope, req *subscribeRequest, later []step) (err error) {
 	c := r.c
 	if r.ends == nil {
@@ -207,8 +208,9 @@ func (r *round) createShares(sc *host.Scope, first *subscribeRequest, later []st
 	return cmp.Or(err, sc.Err())
 }
 
-// finish looks at the retained messages only after the subscriptions have joined the tail. A publisher stores the
-// retained copy first, so the subscriber gets each value one way or the other.
+// finish brings the retained store up to date, and queues the responses. It looks at the retained messages only after
+// the subscriptions have joined the tail. A publisher stores the retained copy first, so the subscriber gets each value
+// one way or the other.
 func (r *round) finish(sc *host.Scope) (err error) {
 	c := r.c
 	var retained routing.Result

@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	methodSession = rpc.BulkMethod | 112 // a command; its result
-	methodEvict   = rpc.BulkMethod | 113 // an Evict command; nothing
+	methodSession = rpc.BulkMethod | 112 // takes a command and returns its result
+	methodEvict   = rpc.BulkMethod | 113 // takes an Evict command and returns nothing
 	methodMembers = rpc.BulkMethod | 115 // see serveMembers; from feature level 7
 
 	// connBytes is the memory of an idle connection: the reader's stack and buffer, and the conn.
@@ -42,8 +42,8 @@ const (
 	evictWait = 3 * time.Second
 	// evictTimeout is how long a broker tries to close a connection that has lost its session.
 	evictTimeout = 5 * time.Minute
-	// hubIdleMax is how long a namespace without connections keeps its retained messages in memory. It is far above the
-	// time in which a connection that has opened the hub registers.
+	// hubIdleMax is how long a namespace without connections keeps its hub, and so its retained messages, in memory. It is
+	// far longer than a connection takes from openHub to Server.add, during which it does not count as a user.
 	hubIdleMax = 5 * time.Minute
 	// backlogReadsMax bounds the reads of subscribers that are behind, and so their memory.
 	backlogReadsMax = 16
@@ -274,7 +274,8 @@ func (s *Server) evict(sc *host.Scope, client string, holder mqttsession.Holder)
 	return err
 }
 
-// evictLater closes a connection that has lost its session without noticing.
+// evictLater closes a connection that has lost its session without noticing. It keeps trying in the background for
+// evictTimeout.
 func (s *Server) evictLater(client string, holder mqttsession.Holder) {
 	if holder == (mqttsession.Holder{}) {
 		return

@@ -18,6 +18,10 @@ import (
 	"github.com/weirmq/weir/internal/observe/failing"
 )
 
+// A shared subscription, $share/NAME/FILTER, gives each message to one of its members. weir serves it with a queue
+// group of package bus: a group of consumers of the message topic, whose partition leaders lease each matching message
+// to one broker. To accept a message is to acknowledge it to that leader.
+
 const (
 	filterKind = "mqtt"
 	// shareRenewal is how often a share checks whether its queue group needs renewing.
@@ -36,7 +40,7 @@ const (
 	leasesMax = 64
 )
 
-// compileFilter runs at the leaders of the message topic.
+// compileFilter returns the matcher for a shared subscription's filter. It runs at the leaders of the message topic.
 func (s *Server) compileFilter(filter string) (bus.Matcher, error) {
 	if !mqttproto.ValidFilter(filter) {
 		return nil, errors.New("not an MQTT topic filter")
@@ -61,9 +65,11 @@ func (f *shareFilter) Matches(r *batch.Record) bool {
 
 func (f *shareFilter) Read(sc *host.Scope, from forward.Partition, offset int64, limit int) (forward.Fetched, error) {
 	got, err := f.router.NewReader().Read(sc, routing.Query{From: from, Offset: offset, MaxBytes: limit}, f.key)
-	if int64(2*len(got.Records)) < got.Next-offset { // the group keeps them, and must not keep the rest of their batches
+	// The group keeps these records. If they are fewer than half of those read, copy them, so that they do not keep their
+	// whole batches in memory. A large record is not copied, so that all groups share it.
+	if int64(2*len(got.Records)) < got.Next-offset {
 		for i := range got.Records {
-			if routing.SizeOf(&got.Records[i]) <= queuedef.OrdinaryBytesMax { // all groups share a large one
+			if routing.SizeOf(&got.Records[i]) <= queuedef.OrdinaryBytesMax {
 				got.Records[i] = copyRecord(got.Records[i])
 			}
 		}
@@ -106,7 +112,7 @@ type share struct {
 	s     *Server
 	queue bus.Queue
 	stop  func()
-	turn  atomic.Uint64
+	turn  atomic.Uint64 // picks the member for the next message, in rotation
 
 	mu      host.Mutex      // guards the fields below; taken after conn.mu
 	members []*subscription // once it is empty, the hub has dropped the share
@@ -120,9 +126,9 @@ type shareConsumer struct {
 	*share
 	channel      bus.Channel
 	subscription *bus.Subscription
-	starved      atomic.Bool
+	starved      atomic.Bool  // Credit has been called since a lease last ended, so the next end wakes the subscription
 	pausedUntil  atomic.Int64 // a host.Time; see deal
-	users        atomic.Int64 // its leases, and its task
+	users        atomic.Int64 // counts its leases and its task; the last to end closes channel
 
 	refused atomic.Pointer[refusedMessage] // the latest, or nil
 }
@@ -244,8 +250,8 @@ func (k *shareConsumer) release() {
 	}
 }
 
-// lose ends the subscription after its holds were lost, so that the share starts a new one. The members keep their
-// connections, because QoS 1 allows a message to be delivered twice.
+// lose ends the subscription after the leader has lost its leases, so that the share starts a new one. The members keep
+// their connections, because QoS 1 allows a message to be delivered twice.
 func (k *shareConsumer) lose(err error) { k.subscription.Fail(err) }
 
 // Credit implements bus.Consumer. A member may also gain room when a write to its client ends, which wakes nobody here,
@@ -331,7 +337,7 @@ func (f *feed) offerShared(member *subscription, m *message, l *lease) bool {
 	if !c.serving || f.stalled || f.subscriptions[member.Filter] != member || f.leases >= min(leasesMax, c.out.window) {
 		return false
 	}
-	d, _ := newDelivery(m, member) // it has no start offsets and no No Local option
+	d, _ := newDelivery(m, member) // a shared subscription covers every message: it has no start offsets or No Local
 	d.lease = l
 	f.leases++
 	f.hold(m)

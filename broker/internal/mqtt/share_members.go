@@ -14,8 +14,9 @@ import (
 // membersTimeout is how long a SUBSCRIBE waits for a broker that may have members, before it assumes so.
 const membersTimeout = time.Second
 
-// skipUnclaimed precedes a new member of a shared subscription. If there is no other, connected or offline, then the
-// subscription has ended with its last, and what its group has collected since is dropped (rule 98).
+// skipUnclaimed runs before a client joins a shared subscription. If no other member exists, connected or offline, then
+// the subscription ended when its last member left. The messages that its queue group has collected since are skipped
+// (rule 98).
 func (h *hub) skipUnclaimed(sc *host.Scope, filter string) error {
 	if h.hasMember(filter) || !h.s.router.Enabled() {
 		return nil
@@ -41,7 +42,8 @@ func (h *hub) hasMember(filter string) bool {
 	return h.shares[filter] != nil
 }
 
-// mayHaveMembers is false only if every live broker and every partition of sessions denies it.
+// mayHaveMembers asks all live brokers whether a shared subscription has a member. It returns false only if all
+// respond, none has found one, and together they have checked every partition of SessionTopic.
 func (h *hub) mayHaveMembers(sc *host.Scope, filter string) bool {
 	s := h.s
 	until := s.h.Now().Add(membersTimeout)
@@ -70,6 +72,7 @@ func (h *hub) mayHaveMembers(sc *host.Scope, filter string) bool {
 	return err != nil || sc.Err() != nil || slices.Contains(denied, memberFound) || len(denied) < len(sessions.Streams)
 }
 
+// memberFound is the response of serveMembers if there may be a member. No partition of sessions has this index.
 const memberFound byte = 0xff
 
 // serveMembers takes a namespace followed by a filter. It returns memberFound, or else the index of each partition of

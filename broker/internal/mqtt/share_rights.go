@@ -13,8 +13,8 @@ import (
 // dropped. Keeping it for ever would stall a subscription whose filter also matches a topic that is denied to all.
 const unreadableDealsMax = 8
 
-// entitledMembers leaves out those that have lost the right to the group, or to all topics of the filter. They are
-// dealt nothing, so the messages wait for other members.
+// entitledMembers returns the members, except those that have lost the right to the group or to all topics of the
+// filter. Those get nothing, so the messages wait for other members.
 func (sh *share) entitledMembers() []*subscription {
 	return slices.DeleteFunc(sh.currentMembers(), sh.isRevoked)
 }
@@ -29,7 +29,8 @@ func (sh *share) isRevoked(member *subscription) bool {
 		!rights.MayReadFilter(c.resource(sh.queue.Filter.Expression))
 }
 
-// reportRevoked tells the operator, because MQTT cannot tell a client that one of its subscriptions has stopped.
+// reportRevoked logs a member that has lost its rights, because MQTT cannot tell a client that one of its subscriptions
+// has stopped.
 func (sh *share) reportRevoked() {
 	members := sh.currentMembers()
 	if i := slices.IndexFunc(members, sh.isRevoked); i >= 0 {
@@ -59,13 +60,15 @@ func (k *shareConsumer) deal(members []*subscription, m *message, l *lease) bool
 		readers++
 	}
 	switch {
-	case readers == len(members):
+	case readers == len(members): // all may read it, but none has room
 		return false
 	case readers > 0 || len(k.entitledMembers()) == 0:
-		// The room of the members that may not read it would fetch the message again at once.
+		// Pause, because the members that may not read the message still have room, and would fetch it again at once.
 		k.pausedUntil.Store(int64(k.s.h.Now().Add(sharePause)))
 		return false
 	}
+	// No member here may read the message. In a cluster, release it for the members on other brokers, a limited number of
+	// times. Otherwise accept it, which drops it.
 	othersMayRead := k.s.deps.Member.Failover() && l.receipt.Count < unreadableDealsMax
 	l.end(!othersMayRead)
 	return true

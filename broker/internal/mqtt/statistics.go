@@ -88,6 +88,8 @@ type statisticsReport struct {
 	messages []*message
 }
 
+// countSent counts a write. It finds the packets by their fixed headers: one byte, and the length of the body. The
+// length of the last one includes the payload of w.large, so size may end beyond w.packets.
 func (st *statistics) countSent(w *write) {
 	size, packets := 0, int64(0)
 	for ; size < len(w.packets); packets++ {
@@ -177,7 +179,8 @@ func (f *systemFeed) greet(h *hub, sub *subscription) {
 	}
 }
 
-// update queues the values that have changed, once the client has taken the last. It reports whether there are any.
+// update queues the values that have changed, at most every statisticsInterval and only when the client has taken the
+// previous ones. It reports whether it has queued any.
 func (f *systemFeed) update(h *hub, now host.Time) bool {
 	if len(f.subscriptions) == 0 || len(f.queue) > 0 || f.seen != nil && now.Sub(f.seen.at) < statisticsInterval {
 		return false

@@ -39,10 +39,10 @@ type subscribeRequest struct {
 	c           *conn
 	kind        mqttproto.Type
 	codes       []mqttproto.Code
-	problem     *mqttproto.Error // of the first filter that was refused
+	problem     *mqttproto.Error // why the first refused filter was refused
 	changes     mqttsession.Changes
 	scans       []string // the filters that get retained messages
-	sharesTaken bool
+	sharesTaken bool     // takeShares has been called
 }
 
 // changeSubscriptions serves SUBSCRIBE and UNSUBSCRIBE.
@@ -55,7 +55,8 @@ func (c *conn) changeSubscriptions(t mqttproto.Type, body []byte) error {
 	if err := r.checkSyntax(); err != nil {
 		return err
 	}
-	// They hold no request memory, so together they may be only as large as one.
+	// A queued request holds no request memory. Its size is scaled, so that the sequencer is full once the queued requests
+	// together reach requestBytesMax.
 	c.steps.add(step{subscribe: r, bytes: int64(len(body)) * queuedBytesMax / requestBytesMax})
 	return nil
 }
@@ -72,8 +73,8 @@ func (r *subscribeRequest) matchesAny(topics []string) bool {
 	return slices.ContainsFunc(topics, func(topic string) bool { return len(filters.AppendMatches(nil, topic)) > 0 })
 }
 
-// acknowledge queues the response, which waits until the session is saved, and the retained messages below an offset.
-// c.mu is held.
+// acknowledge queues the response, which waits until the session is saved. It also starts the scans for the retained
+// messages at offsets less than below. c.mu is held.
 func (r *subscribeRequest) acknowledge(below int64) {
 	c, f := r.c, &r.c.feed
 	f.retained.endScans(r.scans, false)
@@ -83,6 +84,7 @@ func (r *subscribeRequest) acknowledge(below int64) {
 			f.system.greet(c.hub, sub)
 		}
 	}
+	// SUBACK and UNSUBACK each have the type of their request plus one.
 	suback := c.encoder.AppendSuback(nil, r.kind+1, r.ID, r.codes, c.problem(r.problem))
 	c.out.enqueue(outgoing{suback: suback, after: c.saver.saveSubscriptions(&r.changes)})
 }
@@ -131,7 +133,8 @@ func (r *subscribeRequest) check(filter string) *mqttproto.Error {
 	return nil
 }
 
-// subscribe adds the subscriptions to the tail, to which their filters were announced.
+// subscribe adds the request's subscriptions to the feed, from ends on. The caller has passed their filters to
+// hub.announce.
 func (r *subscribeRequest) subscribe(ends []int64) {
 	c, f := r.c, &r.c.feed
 	for i, filter := range r.Filters {
@@ -219,7 +222,7 @@ func (r *subscribeRequest) add(i int, from []int64) {
 	old := f.subscriptions[sub.Filter]
 	switch {
 	case old != nil:
-		sub.From = old.From // its messages flow without a gap
+		sub.From = old.From // a replaced subscription keeps its start, so its messages flow without a gap
 	case len(f.subscriptions) >= subscriptionsMax || f.filterBytes+len(sub.Filter) > filterBytesMax:
 		r.refuse(i, mqttproto.Errorf(mqttproto.QuotaExceeded,
 			"a session may have %d subscriptions, with %d bytes of filters", subscriptionsMax, filterBytesMax))

@@ -57,6 +57,7 @@ func (t *transport) receive(p []byte) (int, error) {
 	deadline := t.limit
 	if t.patience > 0 {
 		silentAt := t.c.s.h.Now().Add(t.patience)
+		// Keep the current deadline while it lies within deadlineSlack after silentAt.
 		if t.deadline < silentAt {
 			silentAt = silentAt.Add(deadlineSlack)
 		} else {

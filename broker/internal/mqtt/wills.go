@@ -18,7 +18,7 @@ func mayPublishWill(client *access.Client, topic string) bool {
 	return client.Recheck("MQTT will", access.WriteTopic(client.Namespace.Add(acl.MQTTPrefix+topic))) == nil
 }
 
-// willAuthor returns nil below feature level 8.
+// willAuthor returns what the session's owner needs to authorize the will later, or nil below feature level 8.
 func (c *conn) willAuthor() *mqttsession.Author {
 	if !c.s.deps.Member.HasLevel(metadata.LevelSafeguards) {
 		return nil
@@ -40,7 +40,8 @@ func (p *sessionPartition) revokeWills(sc *host.Scope, commands ...*mqttsession.
 	}
 }
 
-// revokedWill returns the connection whose will a command must not publish, or none.
+// revokedWill returns the connection that has set the session's will, if the command could publish that will and its
+// author has lost the right to it. Otherwise it returns the zero Holder.
 func (p *sessionPartition) revokedWill(c *mqttsession.Command) (none mqttsession.Holder) {
 	if c.Kind == mqttsession.Update || c.Kind == mqttsession.Disconnect && c.Clean {
 		return none

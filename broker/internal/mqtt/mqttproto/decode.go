@@ -182,9 +182,9 @@ func (d *decoder) property(id uint32, p *properties) {
 		d.check(p.alias != 0, BadTopicAlias, "the topic alias is 0")
 	case propProblemInfo:
 		p.noProblemInfo = !d.flag()
-	case propResponseInfo: // a server need not respond with any
+	case propResponseInfo: // ignored: a server need not send response information
 		d.flag()
-	case propAliasMax: // nor use aliases
+	case propAliasMax: // ignored: a server need not use aliases
 		d.uint16()
 	case propReason, propServerRef:
 		d.string()
@@ -218,6 +218,7 @@ func DecodeConnect(body []byte) (Connect, error) {
 	c := Connect{Version: d.version}
 	name, level := d.string(), Version(d.byte())
 	d.check(name == "MQTT" || name == "MQIsdp", Malformed, "the protocol name is not MQTT")
+	// A mosquitto bridge sets the top bit of the protocol level. MQTT 3.1 has level 3 and the name MQIsdp.
 	const bridgeFlag, v31 = 0x80, 3
 	c.Bridge, c.Legacy = level&bridgeFlag != 0, name == "MQIsdp"
 	level &^= bridgeFlag
@@ -303,6 +304,8 @@ func DecodeSubscribe(v Version, t Type, body []byte) (Subscribe, error) {
 		s.Filters = append(s.Filters, d.string())
 		if t == TypeSubscribe {
 			o := Options(d.byte())
+			// Bits 4 and 5 are Retain Handling, from 0 to 2, and the higher bits are reserved. Before MQTT 5 there is only the
+			// QoS.
 			d.check(o.QoS() <= 2 && o>>4 <= 2 && (v == V5 || o <= 2), Malformed, "the subscription options are invalid")
 			s.Options = append(s.Options, o)
 		}

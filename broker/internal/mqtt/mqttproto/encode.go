@@ -34,7 +34,8 @@ func (e Encoder) appendPacket(dst []byte, t Type, head, properties, tail []byte)
 	return append(append(dst, head...), tail...)
 }
 
-// reason returns the property of a reason string, unless a packet with so many other bytes would become too large.
+// reason returns the encoded Reason String property. It returns nil if text is empty, or if the packet, whose body has
+// others bytes besides, would exceed the client's limit.
 func (e Encoder) reason(text string, others int) []byte {
 	const framing = 12 // the fixed header, and the lengths of the properties and the string
 	text = strings.ToValidUTF8(text[:min(len(text), reasonBytesMax)], "")
@@ -132,7 +133,8 @@ func (e Encoder) Fits(p *Publish) bool {
 	return Header{Length: length}.Size() <= e.PacketMax
 }
 
-// publishLength returns the size of the body, and that of the properties in it.
+// publishLength returns the size of a PUBLISH's body, and of the properties in it. Each property takes one byte for its
+// identifier, and each string two for its length. It must agree with AppendPublishHead.
 func (e Encoder) publishLength(p *Publish) (body, properties int) {
 	body = 2 + len(p.Topic) + len(p.Payload)
 	if p.QoS > 0 {

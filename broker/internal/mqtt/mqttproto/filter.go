@@ -86,8 +86,9 @@ func Matches(filter, topic string) bool {
 	}
 }
 
-// Seek returns a name up to which, in byte order, no topic matches a filter from a given one on that does not match.
-// It may be that topic.
+// Seek lets a scan of sorted topics skip ahead. Given a topic that does not match the filter, it returns a name such
+// that no topic from the given one up to, but excluding, that name matches, in byte order. The result may be topic
+// itself.
 func Seek(filter, topic string) string {
 	rest := topic
 	for want := range strings.SplitSeq(filter, "/") {
@@ -111,7 +112,7 @@ func Seek(filter, topic string) string {
 	return afterChildren(topic[:len(topic)-len(rest)])
 }
 
-// afterChildren returns the first name above all that have a prefix which ends with a slash.
+// afterChildren returns the first name that sorts after all names with a prefix. The prefix ends with a slash.
 func afterChildren(prefix string) string {
 	return strings.TrimSuffix(prefix, "/") + string(rune('/'+1))
 }
@@ -126,7 +127,7 @@ type Tree[V comparable] struct {
 	positions map[V]int // in values, once there are many
 }
 
-// Add stores a value under a valid filter that does not have it.
+// Add stores a value under a valid filter. The filter must not have that value already.
 func (t *Tree[V]) Add(filter string, v V) {
 	for level := range strings.SplitSeq(filter, "/") {
 		child := t.children[level]

@@ -202,13 +202,14 @@ func (o Options) WithQoS(qos byte) Options { return o&^3 | Options(qos) }
 // ForBridge adds No Local and Retain As Published.
 func (o Options) ForBridge() Options { return o | 4 | 8 }
 
-// NoLocal reports whether the client's own messages are withheld.
+// NoLocal reports whether the client's own messages are not delivered to it.
 func (o Options) NoLocal() bool { return o&4 != 0 }
 
 // RetainAsPublished reports whether forwarded messages keep their retain flag.
 func (o Options) RetainAsPublished() bool { return o&8 != 0 }
 
-// SendsRetained reports whether subscribing sends the retained messages.
+// SendsRetained reports whether subscribing sends the retained messages. Bits 4 and 5 say so: 0 is always, 1 only for a
+// new subscription, and 2 never.
 func (o Options) SendsRetained(isNew bool) bool { return o>>4 == 0 || o>>4 == 1 && isNew }
 
 // Subscribe is a SUBSCRIBE or UNSUBSCRIBE packet. The latter has only ID and Filters.

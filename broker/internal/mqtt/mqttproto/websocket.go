@@ -23,8 +23,8 @@ type Source interface {
 // IsHTTP reports whether a connection that begins with this byte may be an HTTP request. CONNECT begins with 0x10.
 func IsHTTP(first byte) bool { return first >= 'A' && first <= 'Z' }
 
-// Upgrade reads the opening handshake of RFC 6455, for any path. It returns the HTTP response, also with an error
-// that is not r's.
+// Upgrade reads the opening handshake of RFC 6455, for any path, and returns the HTTP response to send. If it refuses
+// the request, it returns both a response and an error. After an error from r there is no response.
 func Upgrade(r io.ByteReader) (response []byte, _ error) {
 	var request strings.Builder
 	for !strings.HasSuffix(request.String(), "\r\n\r\n") {
@@ -114,12 +114,12 @@ func AppendFrameHead(dst []byte, op Opcode, length int) []byte {
 // io.EOF, and a violation of RFC 6455 an *Error.
 type FrameReader struct {
 	From Source
-	Ping func(payload []byte) // must see to the pong
+	Ping func(payload []byte) // called for each ping; it must arrange the pong
 
-	left       uint64 // of the current frame
+	left       uint64 // unread bytes of the current frame
 	mask       [4]byte
-	position   int // in mask
-	fragmented bool
+	position   int  // in mask
+	fragmented bool // the latest data frame was not final, so a continuation must follow
 	scratch    [8]byte
 }
 

@@ -15,7 +15,7 @@ const (
 	magic           = 'M'
 	version         = 1
 	versionExtended = 2 // the body is followed by its extensions
-	versionAuthored = 3 // which also have the authors of wills
+	versionAuthored = 3 // the extensions also have the authors of wills, and Command.Revoked
 	kindSnapshot    = 16
 	kindResult      = 17
 	headBytes       = 3
@@ -26,7 +26,8 @@ var ErrCorrupt = errors.New("corrupt MQTT session data")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// extension points to the fields of a command or a session that need feature level 7 or 8.
+// extension points to the fields of a command or a session that need feature level 7 or 8. They are encoded after the
+// body, and only in frames of a later version.
 type extension struct {
 	user     *string
 	progress *Progress // may be nil
@@ -34,7 +35,7 @@ type extension struct {
 	revoked  *Holder   // nil for a session
 }
 
-// version returns the lowest one that has room for the fields.
+// version returns the lowest frame version that can carry the fields.
 func (e extension) version() byte {
 	switch {
 	case e.will != nil && e.will.Author != nil, e.revoked != nil && *e.revoked != (Holder{}):
@@ -94,7 +95,7 @@ func (s *snapshot) extensions() []extension {
 	return list
 }
 
-// encode uses the lowest version that has room for the contents.
+// encode returns a frame of the lowest version that can carry the contents.
 func encode(kind byte, extensions []extension, body func(*fieldcodec.Coder)) []byte {
 	frameVersion := byte(version)
 	for _, e := range extensions {

@@ -14,7 +14,8 @@ type Broker struct {
 	Epoch int64
 }
 
-// Holder names a connection, and fences the commands of all others. The zero value is none.
+// Holder names the connection that holds a session. The commands of all other connections are fenced, which means
+// refused. The zero value is no connection.
 type Holder struct {
 	Broker
 	Conn uint64 // from 1, within the broker's epoch
@@ -72,14 +73,15 @@ type Flight struct {
 	Offset    int64
 }
 
-// Scan is the retained messages that a subscription has yet to get: those with a topic after After and an offset below
-// Below.
+// Scan describes the retained messages that a subscription has yet to get: those whose topic sorts after After, and
+// whose offset is below Below.
 type Scan struct {
 	Filter, After string
 	Below         int64
 }
 
-// OneTopic as Below makes a Scan stand for the current value of the topic After. It needs feature level 7.
+// OneTopic is a special value of Scan.Below: the scan then stands only for the current retained message of the topic
+// After. It needs feature level 7.
 const OneTopic = math.MaxInt64
 
 // Progress is how far a session has got with its deliveries.
@@ -92,7 +94,8 @@ type Progress struct {
 	Origin  *Origin // from feature level 7
 }
 
-// Origin tells whether the offsets of a Progress still mean the same records.
+// Origin identifies the logs that a Progress was read from. A resumed session uses it to tell whether its offsets still
+// mean the same records.
 type Origin struct {
 	Retained metadata.UUID // the log of retained messages
 	// Epochs has the latest leader epoch that was read, or -1, for that log and then for each partition.
@@ -110,7 +113,7 @@ type Session struct {
 	Will      *Will
 	User      string // the principal of its latest holder; from feature level 7
 
-	Subscriptions []Subscription // by filter
+	Subscriptions []Subscription // sorted by filter
 	Received      []uint16       // ascending identifiers of QoS 2 messages that were published and not released
 	Progress      Progress
 }
@@ -153,7 +156,7 @@ type Batch struct {
 	Partition     int32
 	ProducerID    int64
 	ProducerEpoch int16
-	Numbers       []uint64 // ascending
+	Numbers       []uint64 // the Outgoing.Number of each message, ascending
 }
 
 // Command is an entry of the log.
@@ -171,8 +174,8 @@ type Command struct {
 	Changes  Changes
 	Progress *Progress // nil = unchanged
 	Batch    *Batch
-	// Revoked, unless zero, first discards the will that this connection has set. Naming the connection spares the will
-	// of a later one, whose Connect may be ahead in the log. It needs feature level 8.
+	// Revoked, unless zero, names a connection whose will is discarded before the command runs. Naming the connection
+	// spares the will of a later one, whose Connect may be ahead in the log. It needs feature level 8.
 	Revoked Holder
 }
 

@@ -14,7 +14,8 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// Store is the sessions of one partition, and their outbox.
+// Store is the sessions of one partition, and their outbox: the wills and QoS 2 messages that have yet to be appended
+// to their topics.
 //
 // A session has at most one holder, and only that connection's commands change it; those of an earlier one are fenced.
 // A repeated Update changes nothing. A will or a QoS 2 message enters the outbox in the same command that changes the
@@ -26,14 +27,14 @@ type Store struct {
 	sessions map[string]*Session
 	outbox   []Outgoing // by number
 	numbered uint64     // messages that have ever entered the outbox
-	sealed   *Batch
+	sealed   *Batch     // the batch that is fixed as the next to append, or nil
 
 	// Derived from the above.
-	due         *btree.BTreeG[deadline]  // of the offline sessions
-	held        map[Broker]int           // sessions
+	due         *btree.BTreeG[deadline]  // when each offline session needs an Expire
+	held        map[Broker]int           // how many sessions each broker's connections hold
 	unsent      map[string]int           // messages in the outbox, by client
-	members     map[sharedFilter]int     // sessions
-	offline     map[tenant.Namespace]int // sessions
+	members     map[sharedFilter]int     // how many sessions have each shared subscription
+	offline     map[tenant.Namespace]int // how many sessions of each tenant have no connection
 	bytes       int                      // of the sessions
 	outboxBytes int
 }
@@ -211,7 +212,7 @@ func (st *Store) HasMember(n tenant.Namespace, filter string) bool {
 	return st.members[sharedFilter{n, filter}] > 0
 }
 
-// Keys returns those of all sessions, in order.
+// Keys returns the sorted keys of all sessions.
 func (st *Store) Keys() []string { return slices.Sorted(maps.Keys(st.sessions)) }
 
 func (st *Store) connect(c *Command, s *Session) (*Session, Result) {
@@ -331,6 +332,8 @@ func (b *Batch) has(o *Outgoing) bool {
 	return found
 }
 
+// forwarded ends the sealed batch, if b names it. Its messages leave the outbox, unless the batch had their retained
+// copies: the messages themselves then still have to be appended.
 func (st *Store) forwarded(b *Batch) {
 	if st.sealed == nil || st.sealed.ProducerID != b.ProducerID || st.sealed.ProducerEpoch != b.ProducerEpoch {
 		return
@@ -360,8 +363,8 @@ func (st *Store) forwarded(b *Batch) {
 	}
 }
 
-// Outdate follows a loss of commands. The holders may have disconnected in them, so their sessions pass to a broker
-// epoch that never existed, without their wills.
+// Outdate is called after the log has lost commands, which may have included Disconnects. It drops all wills, and
+// assigns each held session to a broker epoch that never existed, so that its connection counts as gone.
 func (st *Store) Outdate() {
 	for _, client := range st.Keys() {
 		s := st.take(client)
@@ -470,7 +473,8 @@ func (st *Store) NextNamespace() tenant.Namespace {
 }
 
 // Key returns the name under which the session of a client identifier is stored, and from which tenant.Of tells its
-// tenant. No identifier contains U+0000.
+// tenant. If an identifier without a tenant looks like a tenant's, it gets the prefix U+0000, which no identifier
+// contains.
 func Key(n tenant.Namespace, clientID string) string {
 	if n == "" && tenant.Of(clientID) != "" {
 		return "\x00" + clientID

@@ -10,6 +10,10 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// The index maps each Key (a hashed filter; see key.go) to the spans, or ranges of offsets, in which records for it may
+// lie. It computes keys only for the shapes that readers have used, and notes for each shape which parts of the log it
+// has covered. A key that shrink evicts moves to packedKeys, or if it occurs too often, to a Bloom filter.
+
 const (
 	// indexShapesMax bounds the work for each record. Readers with a further shape look at every record, until one of
 	// the others has been unused for shapeIdle.
@@ -25,10 +29,10 @@ const (
 	spanBytes     = 16
 )
 
-// span is the offsets from from to below to.
+// span is a range of offsets that includes from and excludes to.
 type span struct{ from, to int64 }
 
-// spans ascend and do not touch.
+// spans is a sorted list of spans that neither overlap nor touch.
 type spans []span
 
 // search returns the index of the first span that ends above an offset.
@@ -46,7 +50,8 @@ func (s spans) add(x span, slack int64) spans {
 	return slices.Replace(s, first, end, x)
 }
 
-// coarsen closes the gap that is smallest for its age, because most readers are near the end.
+// coarsen joins the two neighbouring spans whose gap is smallest relative to its distance from the last span's end.
+// That keeps the index most precise near the end of the log, where most readers are.
 func (s spans) coarsen() spans {
 	best, least := 0, math.Inf(1)
 	for i := range len(s) - 1 {
@@ -81,14 +86,15 @@ type indexedShape struct {
 	usedAt  host.Time
 }
 
-// track returns nil if there is no room for the shape.
+// track returns the state of a shape, and starts to index the shape if it is new. It returns nil if there is no room
+// for another.
 func (x *index) track(s shape, now host.Time) *indexedShape {
 	i := slices.IndexFunc(x.shapes, func(t *indexedShape) bool { return t.shape == s })
 	if i >= 0 {
 		x.shapes[i].usedAt = now
 		return x.shapes[i]
 	}
-	if len(x.shapes) == indexShapesMax { // the spans of the idle ones stay true, and age out
+	if len(x.shapes) == indexShapesMax { // the spans of a dropped shape stay correct, and shrink removes them in time
 		x.shapes = slices.DeleteFunc(x.shapes, func(t *indexedShape) bool { return now.Sub(t.usedAt) >= shapeIdle })
 	}
 	if len(x.shapes) == indexShapesMax {
@@ -134,7 +140,7 @@ func (x *index) nextOf(k Key, offset int64, now host.Time) span {
 	return unknown
 }
 
-// add learns a chunk, for the shapes that do not know it.
+// add indexes a chunk's records for each shape that has not covered the chunk yet.
 func (x *index) add(c *chunk) {
 	for _, t := range x.shapes {
 		i := t.covered.search(c.from)
@@ -169,9 +175,9 @@ func (x *index) note(k Key, offset int64) {
 	x.bytes += own.bytes()
 }
 
-// shrink keeps the spans within a budget, and the packed keys within another as large. It evicts the busiest keys,
-// whose readers it saves the least, and frees a quarter, so that it runs rarely.
-// No reader may ask for an offset below logStart afterwards.
+// shrink keeps the spans within budget, and the packed keys within a second budget of the same size. It evicts the keys
+// with the most spans first, because the index saves their readers the least. It goes down to three quarters of the
+// budget, so that it runs rarely. No reader may ask for an offset below logStart afterwards.
 func (x *index) shrink(budget int, logStart int64) {
 	if x.bytes <= budget {
 		return

@@ -19,8 +19,8 @@ type Interest struct {
 	newID   func() []byte
 	uses    map[Key]keyUse
 	current Registration
-	unused  int // keys
-	wasted  int // bytes that were read for nobody while there were any
+	unused  int // keys of the generation that no subscription uses
+	wasted  int // bytes that were read for nobody while there were unused keys
 }
 
 type keyUse struct {
@@ -107,7 +107,7 @@ type selection struct {
 
 	mu    host.Mutex // guards the fields below
 	set   keySet
-	known int // keys
+	known int // how many keys of the generation it has
 }
 
 func newSelection(h host.Host, capacity int) *selection {
@@ -130,7 +130,8 @@ func (s *selection) extend(skipped int, keys []Key) (known int) {
 	return s.known
 }
 
-// collect moves a response through a chunk, until it has taken room bytes. It returns the room that is left.
+// collect appends the chunk's records that may match to a response, from into.Next on, until room bytes are used up. It
+// advances into.Next, and returns the room that is left.
 func (s *selection) collect(into *forward.Fetched, c *chunk, room int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,10 +6,17 @@ import (
 	"strings"
 )
 
+// A shape says which levels of a filter are literal, and how many levels it has: a/+/c and x/+/z have the same shape. A
+// Key is a shape with a hash of those literal levels. To match a topic against many filters, one computes the topic's
+// key for each shape in use, and looks that key up.
+//
+//	Key    16 bits of shape · 48 bits of hash
+//	shape  4 bits for the number of levels, or 0 for a filter that ends in # · 12 bits, one for each literal level
+
 const (
 	// keyLevels is how many levels of a filter a Key tells apart. Deeper ones count as wildcards.
 	keyLevels = 12
-	depthMax  = 15
+	depthMax  = 15 // the most levels that 4 bits can count; deeper topics count as this many
 	hashBits  = 48
 	// setShapesMax bounds the lookups for one record. A set with more shapes matches everything.
 	setShapesMax = 64
@@ -66,7 +73,8 @@ func levelsOf(topic []byte) (t topicLevels) {
 	return t
 }
 
-// key returns the key of the filter of a shape that matches the topic, if any can.
+// key returns the key that a filter of shape s would have if it matched the topic. It reports false if no filter of
+// that shape can match, because of the topic's number of levels.
 func (t *topicLevels) key(s shape) (Key, bool) {
 	depth, literals := uint8(s>>keyLevels), uint16(s&(1<<keyLevels-1))
 	if depth != 0 && depth != t.depth || literals>>t.depth != 0 {
@@ -90,6 +98,7 @@ type bloom []uint64
 
 func newBloom(capacity int) bloom { return make(bloom, 1+capacity/3) }
 
+// locate returns the word for a key, and a mask of up to four bits in it.
 func (b bloom) locate(k Key) (word *uint64, mask uint64) {
 	h := mix(uint64(k))
 	return &b[h>>32%uint64(len(b))], 1<<(h>>8&63) | 1<<(h>>14&63) | 1<<(h>>20&63) | 1<<(h>>26&63)

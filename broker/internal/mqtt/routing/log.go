@@ -37,7 +37,7 @@ func SizeOf(r *batch.Record) int {
 	return n
 }
 
-// chunk is all the committed records of a span.
+// chunk is all the committed records of a range of offsets, decoded once for all readers.
 type chunk struct {
 	span
 	records []batch.Record
@@ -45,7 +45,7 @@ type chunk struct {
 	bytes   int
 
 	// Guarded by ledLog.mu.
-	reader *forward.Reader // whose read-ahead continues the chunk; nil once a load has taken it
+	reader *forward.Reader // has read ahead beyond the chunk; nil once the load of the next has taken it
 	stale  bool            // no reader has used it since the last sweep
 }
 
@@ -118,7 +118,8 @@ func (l *ledLog) chunkAt(sc *host.Scope, wanted span, logStart int64) (*chunk, e
 	return c, err
 }
 
-// lookUp returns a reader if the caller has to load the chunk.
+// lookUp returns the cached chunk that has offset, after waiting for any load at that offset. If there is none, it
+// marks the offset as loading and returns a reader, with which the caller must load the chunk.
 func (l *ledLog) lookUp(sc *host.Scope, offset, logStart int64) (*chunk, *forward.Reader, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,7 +158,9 @@ func (l *ledLog) load(sc *host.Scope, reader *forward.Reader, wanted span) (*chu
 	if err != nil {
 		return nil, err
 	}
-	_, end, err := l.partition.Bounds() // the next leader may have served the read, and its records are not of this epoch
+	// The next leader may have served the read. Cut it off at this leader's end, since later records are not of this
+	// epoch.
+	_, end, err := l.partition.Bounds()
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// A block has 256 slots of 16 offsets. An entry is a key's fingerprint in its upper 24 bits, and a slot.
+	// The log is divided into blocks of 256 slots, and a slot is 16 offsets. An entry says that a key may be in a slot:
+	// its upper 24 bits are the key's fingerprint, and its lower 8 the slot within the block.
 	slotOffsets  = 16
 	blockSlots   = 256
 	blockOffsets = slotOffsets * blockSlots
@@ -18,8 +19,8 @@ const (
 	blockBytes = 32
 )
 
-// packedKeys locates the quiet keys that an index has evicted, at 4 bytes for each place. Unlike spans it grows with
-// the log, so it forgets the oldest places.
+// packedKeys locates the rare keys that an index has evicted, at 4 bytes for each slot in which a key occurs. Unlike a
+// key's spans, it grows with the log, so it forgets the oldest blocks.
 type packedKeys struct {
 	blocks []block // ascending
 	bytes  int
@@ -36,6 +37,7 @@ type block struct {
 // packing is new entries, by the first offset of their block.
 type packing map[int64][]uint32
 
+// fingerprint returns a 24-bit hash of a key, in the upper bits of an entry.
 func fingerprint(k Key) uint32 { return uint32(mix(uint64(k))>>40) * blockSlots }
 
 // add reports false, and adds nothing, if the key is in too many places.
@@ -77,7 +79,8 @@ func (p *packedKeys) merge(added packing) {
 	}
 }
 
-// shrink is as index.shrink.
+// shrink drops the oldest blocks until the rest fit budget, and notes their keys as forgotten. No reader may ask for an
+// offset below logStart afterwards.
 func (p *packedKeys) shrink(budget int, logStart int64) {
 	dropped := 0
 	for ; p.bytes > budget; dropped++ {
@@ -97,7 +100,8 @@ func (p *packedKeys) shrink(budget int, logStart int64) {
 	}
 }
 
-// next returns the first span from an offset on that may have a key, or else the given one, if that comes no later.
+// next returns the first span from offset on that may have a record of k, if it begins before otherwise. If not, it
+// returns otherwise.
 func (p *packedKeys) next(k Key, offset int64, otherwise span) span {
 	own := fingerprint(k)
 	if offset < p.forgottenBelow && p.forgotten.has(Key(own)) {

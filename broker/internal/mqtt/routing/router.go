@@ -26,7 +26,8 @@ const (
 	interestIdle = 30 * time.Second
 	// indexIdle keeps the index of a log for devices that wake once a day.
 	indexIdle = 48 * time.Hour
-	// A tail sees every change of leader, whereas a session may have been away for many.
+	// How many of the latest leader epochs a response lists. A read needs few, because a tail sees every change of leader.
+	// A query for the bounds needs more, because a session may have been away for many changes.
 	epochsOfRead, epochsOfBounds = 4, 64
 )
 
@@ -96,7 +97,8 @@ func (r *Router) serveEncoded(sc *host.Scope, body []byte) ([]byte, error) {
 	return encode(got.code), nil
 }
 
-// serve waits until a time for a partition that is on its way here.
+// serve answers a request as the partition's leader. If the partition is still moving here, it waits until the given
+// time.
 func (r *Router) serve(sc *host.Scope, req *request, until host.Time) (Result, error) {
 	t := r.deps.Topics.ByID(req.from.Topic)
 	if t == nil || t.Deleting || !t.Has(req.from.Index) || r.deps.Storage.CheckReady() != nil {
@@ -121,7 +123,7 @@ func (r *Router) bounds(sc *host.Scope, t *replica.Topic, p *replica.Partition) 
 		return got, err
 	}
 	got.End, got.Epochs = query[0].Found.Offset, p.LatestEpochs(epochsOfBounds)
-	got.Start, _, err = p.Bounds() // last: while p is open, the end is of its epoch
+	got.Start, _, err = p.Bounds() // last, because its success shows that End is from p's leader epoch
 	return got, cmp.Or(query[0].Err, err)
 }
 
@@ -142,7 +144,7 @@ func (r *Router) logOf(p *replica.Partition) *ledLog {
 }
 
 func (r *Router) selectionOf(req *request) *selection {
-	if req.capacity == 0 {
+	if req.capacity == 0 { // a single read, not a registered Interest
 		return newSelection(r.h, 4*len(req.keys))
 	}
 	r.mu.Lock()

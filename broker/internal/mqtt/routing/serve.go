@@ -10,7 +10,7 @@ import (
 const (
 	// searchTimeout ends a read that finds nothing, well before its caller gives up.
 	searchTimeout = time.Second
-	// fillTimeout is how long records that were found wait for more.
+	// fillTimeout is how long a search goes on for more records once it has found some.
 	fillTimeout = 20 * time.Millisecond
 	// chunksPerRead bounds the memory that the records of a response refer to.
 	chunksPerRead = 8
@@ -47,7 +47,9 @@ func (r *leaderRead) poll(sc *host.Scope, parker host.Parker, until host.Time) e
 		if done, err := r.search(sc); done {
 			return err
 		}
-		superseded := r.selection.extend(0, nil) > r.result.known // its caller has given it up for one with more keys
+		// If the selection has gained keys, the caller has abandoned this request for a newer one. extend(0, nil) only reads
+		// the count.
+		superseded := r.selection.extend(0, nil) > r.result.known
 		if superseded || r.h.Now() >= until || sc.Err() != nil || parker.Park(sc, until) != nil {
 			return sc.Err()
 		}
@@ -69,7 +71,7 @@ func (r *leaderRead) search(sc *host.Scope) (done bool, err error) {
 			return true, nil
 		}
 		wanted := span{got.Next, math.MaxInt64}
-		if r.req.capacity == 0 {
+		if r.req.capacity == 0 { // only a read that brings its own keys can use the index
 			wanted = r.candidate(r.req.keys, got.Next)
 		}
 		got.Next = min(wanted.from, got.End)

@@ -24,7 +24,8 @@ type request struct {
 	wait     time.Duration
 	keys     []Key
 
-	// Of an Interest, whose first keys are left out. capacity is 0 otherwise.
+	// For a tail: the id and capacity of its Interest's generation, and how many leading keys are left out of keys because
+	// the leader has them. capacity is 0 for any other read.
 	interest          [16]byte
 	capacity, skipped int
 }
@@ -35,10 +36,10 @@ type Result struct {
 	// Epochs are the latest leader epochs, up to that of the leader that responded. There are none below feature level 7.
 	Epochs []partition.EpochStart
 
-	known int // keys of the request's Interest
+	known int // how many keys of the request's Interest the leader has
 }
 
-// Epoch returns that of the leader that responded, or -1.
+// Epoch returns the leader epoch of the broker that responded, or -1 if the response has no epochs.
 func (r *Result) Epoch() int32 {
 	if len(r.Epochs) == 0 {
 		return -1
@@ -46,7 +47,9 @@ func (r *Result) Epoch() int32 {
 	return r.Epochs[len(r.Epochs)-1].Epoch
 }
 
-// EndOf returns the offset from which on the log has none of the records that the leader of an epoch served.
+// EndOf returns the offset at which the first leader epoch after the given one begins. Whatever the given epoch's
+// leader served from there on is no longer in the log. It returns math.MaxInt64 if there is no later epoch, or the
+// given one is negative.
 func (r *Result) EndOf(epoch int32) int64 {
 	for _, e := range r.Epochs {
 		if epoch >= 0 && e.Epoch > epoch {
