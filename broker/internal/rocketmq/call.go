@@ -34,11 +34,13 @@ const (
 	fieldsMax, fieldBytes = 50_000, 128
 	// copies is how often a request is in memory while it is served: on the wire, decoded, and in a record batch.
 	copies = 3
-	// smallBytes is what a call holds without request memory. So an ordinary one never waits for large ones that are slow.
+	// smallBytes is what a call may hold without taking request memory, so that an ordinary call never waits behind large,
+	// slow ones.
 	smallBytes = 12 << 10
-	// callBytes is the memory of a call: that, and the stacks of two tasks.
+	// callBytes is the memory of a call: smallBytes, and the stacks of two tasks.
 	callBytes = smallBytes + 12<<10
-	// callsAdmitted long polls of a connection need no room in the client memory, nor do as many other calls.
+	// callsAdmitted is how many long polls a connection may have even if the client memory is full. It may have the same
+	// number of other calls.
 	callsAdmitted = 8
 
 	// stallMax is how long a message may take in either direction, and as long again for each MiB.
@@ -96,7 +98,7 @@ type call struct {
 	stream grpcwire.Stream
 	sc     *host.Scope
 	memory *frontend.RequestMemory
-	charge int64 // of memory
+	charge int64 // what the call has taken from memory
 
 	// Once the call is authenticated:
 	client *access.Client
@@ -118,7 +120,7 @@ func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
 		inProgress = &c.polls
 	}
 	calls := c.calls
-	if client := c.nc.Client(); client != nil { // that of the previous call, because this one is not authenticated yet
+	if client := c.nc.Client(); client != nil { // the previous call's client, as this call is not authenticated yet
 		calls = calls.For(frontend.OwnersOf(client, ""))
 	}
 	admitted := inProgress.Add(1) <= callsAdmitted || calls.Fits(callBytes)
@@ -136,7 +138,7 @@ func (c *conn) handle(sc *host.Scope, stream grpcwire.Stream) grpcwire.Status {
 		return grpcwire.Status{}
 	}
 	status := k.failed(err)
-	if method == "Telemetry" { // whose responses clients take for commands
+	if method == "Telemetry" { // clients would take a status response on this stream for a command
 		return grpcwire.Status{Code: grpcwire.InvalidArgument, Message: status.Code.String() + ": " + status.Message}
 	}
 	_ = k.write(&pb.StatusResponse{Status: status}) // there is nobody else to tell
@@ -248,7 +250,8 @@ func parseAuthorization(header string) (id string, signature []byte, ok bool) {
 
 var errNoRequest = refuse(pb.Code_BAD_REQUEST, "the call has no request")
 
-// How long a request may take to begin: the only one of its call, and the next of a stream, which has no limit.
+// The values of read's wait, which is how long a request may take to begin. onlyRequest is for a call with a single
+// request, and nextRequest, which means no limit, is for a stream.
 const onlyRequest, nextRequest = stallMax, 0
 
 // read decodes a request, and holds memory for it until release.
@@ -285,7 +288,7 @@ func (k *call) read(request proto.Message, wait time.Duration) error {
 		return readError(err)
 	}
 	if wait != nextRequest {
-		// What followed would stay in the transport's buffers for as long as a long poll lasts.
+		// Require the end of the stream. Further bytes would stay in the transport's buffers throughout a long poll.
 		sender.BeginIO()
 		err := k.stream.Read(prefix[:1], stallMax)
 		sender.EndIO(0)
@@ -378,7 +381,8 @@ func (k *call) write(responses ...proto.Message) (err error) {
 	return nil
 }
 
-// awaitQuota keeps a throttled client from waiting in the bus with memory that others need.
+// awaitQuota waits until the client is within a quota, or fails if that would take more than waitMax. Waiting here
+// keeps a throttled client from waiting in the bus with memory that others need.
 func (k *call) awaitQuota(kind quota.Kind) error {
 	wait := k.client.Overdrawn(kind)
 	if wait > waitMax || wait > 0 && k.client.AwaitQuota(k.sc, kind) != nil {

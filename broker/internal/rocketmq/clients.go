@@ -30,8 +30,9 @@ var retryDelays = []time.Duration{
 	30 * time.Minute, time.Hour, 2 * time.Hour,
 }
 
-// messageQueue returns what clients take for a part of a topic. It stands for all of it, at the addresses that the
-// client was given: those work through load balancers, and let it fail over.
+// messageQueue returns a message queue, which clients take for one part of a topic. In weir each stands for the whole
+// topic. Its addresses are those that the client was configured with, which work through load balancers and let it fail
+// over.
 func messageQueue(topic *pb.Resource, id int32, endpoints *pb.Endpoints) *pb.MessageQueue {
 	return &pb.MessageQueue{
 		Topic: &pb.Resource{ResourceNamespace: topic.ResourceNamespace, Name: topic.Name}, Id: id,
@@ -142,8 +143,9 @@ func (k *call) respondToSettings(out *commands, own *pb.Settings) error {
 	return out.listen(own.Publishing.GetTopics())
 }
 
-// settingsFor tells no consumer to keep messages in order by itself: the group delivers the next message of a message
-// group only when the last is finished, and then its retries survive the consumer.
+// settingsFor returns the broker's settings for a client. It never tells a consumer to keep FIFO order by itself. The
+// consumer group delivers a message group's next message only when the previous one is finished, so retries survive the
+// consumer.
 func (k *call) settingsFor(own *pb.Settings) (*pb.Settings, error) {
 	if err := checkClientType(own.ClientType); err != nil {
 		return nil, err
@@ -170,8 +172,9 @@ func (k *call) settingsFor(own *pb.Settings) (*pb.Settings, error) {
 	return settings, nil
 }
 
-// retryPolicy has the delay after each failed attempt. The message is dead after the last, so that delay is short. One
-// more follows for a group that reads its own dead letters, which has no last attempt.
+// retryPolicy returns a push consumer's delay after each failed attempt. After the last attempt the message is a dead
+// letter, so that delay is short. One more delay follows for a group that reads its own dead letters, which has no last
+// attempt.
 func retryPolicy(rules bus.GroupRules) *pb.RetryPolicy {
 	backoff := &pb.CustomizedBackoff{}
 	for i := range int(rules.MaxReceives) + 1 {

@@ -17,9 +17,11 @@ const (
 	pollMax                    = 20 * time.Second
 	invisibleMin, invisibleMax = 10 * time.Second, 12 * time.Hour
 
-	// pollMargin ends a long poll so long before its client's deadline, so that no lease is taken for nobody.
+	// pollMargin is how long before its client's deadline a long poll ends, so that no message is leased to a client that
+	// has given up.
 	pollMargin = time.Second
-	// receiveMax and receiveBytesMax end a response. Its first message may be larger.
+	// receiveMax and receiveBytesMax limit the messages and bytes of a response. The first message is sent even if it is
+	// larger.
 	receiveMax, receiveBytesMax = 1000, 1 << 20
 	filterBytesMax              = 8 << 10
 
@@ -30,7 +32,8 @@ const (
 // membership is a client's use of a group on a topic. The principal fixes the tenant.
 type membership struct{ principal, topic, group string }
 
-// join creates a consumer group, unless the connection has done so. Its progress lasts as long as its topic.
+// join creates a consumer group, unless the connection has done so and again is false. The group's progress lasts as
+// long as its topic.
 func (k *call) join(sc *host.Scope, q bus.Queue, again bool) error {
 	key := membership{k.client.Principal, q.Name, q.Group}
 	k.mu.Lock()
@@ -139,7 +142,8 @@ func (k *call) receiveMessage() error {
 	if err != nil {
 		return err
 	}
-	if k.memory.Unsent() > k.gateway.Memory.Size() { // a leader on another broker cannot see them pile up here
+	// Refuse while too many responses wait to be written. A leader on another broker cannot see them pile up here.
+	if k.memory.Unsent() > k.gateway.Memory.Size() {
 		return errBusy
 	}
 	deliveries, err := k.await(p)
@@ -194,7 +198,7 @@ func (k *call) lease(q bus.Queue, want bus.Receive) ([]bus.Delivery, error) {
 			return nil, err
 		}
 		deliveries, err := k.queues.Receive(sc, q, want)
-		if again || !errors.Is(err, bus.ErrNotFound) { // the group goes with its topic, which may have been created anew
+		if again || !errors.Is(err, bus.ErrNotFound) { // a group is deleted with its topic, which may exist again
 			return deliveries, err
 		}
 	}
@@ -242,7 +246,7 @@ func (k *call) settle(topic, group *pb.Resource, ack bus.Ack, handles ...string)
 		if statuses[i] != nil {
 			continue
 		}
-		if errors.Is(errs[0], bus.ErrNotFound) { // the group has expired. Clients repeat what gets any other code
+		if errors.Is(errs[0], bus.ErrNotFound) { // the group has expired; clients would retry after any other code
 			errs[0] = bus.ErrReceipt
 		}
 		statuses[i], errs = k.outcome(errs[0]), errs[1:]
@@ -270,8 +274,8 @@ func (k *call) ackMessage(r *pb.AckMessageRequest) (proto.Message, error) {
 	return response, nil
 }
 
-// changeInvisibleDuration extends a lease, or delays a retry. Even a refusal has the handle, because clients replace
-// theirs with the response's before they look at its status.
+// changeInvisibleDuration extends a lease, or delays a retry. Even a refusal includes the receipt handle, because
+// clients replace their handle with the response's before they look at its status.
 func (k *call) changeInvisibleDuration(r *pb.ChangeInvisibleDurationRequest) (proto.Message, error) {
 	response := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: r.ReceiptHandle}
 	var statuses []*pb.Status

@@ -34,8 +34,9 @@ const (
 // The limits of names are RocketMQ's.
 const topicBytesMax, groupBytesMax = 127, 255
 
-// nameOf returns weir's name for a topic or a group. RocketMQ's names may have % and no period, and Kafka's the
-// reverse, so one stands for the other. As in RocketMQ's proxy, the namespace is no part of a name.
+// nameOf checks the name of a topic or a group, and returns weir's name for it. RocketMQ's names may have % but no
+// period, and Kafka's the reverse, so each % becomes a period. As in RocketMQ's proxy, the namespace is not part of a
+// name.
 func nameOf(r *pb.Resource, kind string, bytesMax int, code pb.Code) (string, error) {
 	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-%|"
 	name := r.GetName()
@@ -67,7 +68,8 @@ func queueOf(topic, group *pb.Resource) (bus.Queue, error) {
 // timeOf converts milliseconds, of a duration or since 1970.
 func timeOf(ms int64) *pb.Time { return &pb.Time{Seconds: ms / 1000, Nanos: int32(ms % 1000 * 1e6)} }
 
-// millisOf rounds up. It saturates at the year 10000, which no duration or time of the protocol may exceed.
+// millisOf converts to milliseconds, rounding up. It saturates at the year 10000, which no duration or time of the
+// protocol may exceed.
 func millisOf(t *pb.Time) int64 {
 	const secondsMax = 253_402_300_000
 	return min(max(t.GetSeconds(), -secondsMax), secondsMax)*1000 + (int64(t.GetNanos())+999_999)/1e6
@@ -76,7 +78,7 @@ func millisOf(t *pb.Time) int64 {
 // headersOf returns all that a record keeps of a message, besides its body and its message group.
 func headersOf(m *pb.Message) []batch.Header {
 	system := m.SystemProperties
-	const own = 5 // that most messages have
+	const own = 5 // the system headers that most messages have
 	headers := make([]batch.Header, 0, len(m.UserProperties)+len(system.Keys)+own)
 	for _, p := range m.UserProperties {
 		headers = append(headers, batch.Header{Key: p.Key, Value: []byte(p.Value)})
@@ -105,10 +107,10 @@ func headersOf(m *pb.Message) []batch.Header {
 	return headers
 }
 
-// text makes a field of what any client may have written. Protocol buffers refuse strings that are not UTF-8.
+// text returns value as valid UTF-8. Any client may have written it, and protocol buffers refuse other strings.
 func text[T string | []byte](value T) string { return strings.ToValidUTF8(string(value), "\uFFFD") }
 
-// headerTime returns nil for a header that is no time that clients can decode.
+// headerTime parses Unix milliseconds. It returns nil unless they fit 47 bits, so that clients can decode the time.
 func headerTime(value []byte) *pb.Time {
 	ms, err := strconv.ParseUint(string(value), 10, 47)
 	if err != nil {
@@ -192,7 +194,8 @@ func compileTags(expression string) (bus.Matcher, error) {
 // handleBytes is the size of a receipt handle before base64.
 const handleBytes = 36
 
-// handleOf ends with a checksum of the group, because all groups number their deliveries alike.
+// handleOf encodes a receipt handle: 16 bytes of topic id, 4 of partition, 8 of offset, 4 of delivery count, and a
+// 4-byte checksum of the group. Without the checksum, a handle would be valid in every group of the topic.
 func handleOf(group string, r bus.Receipt) string {
 	b := append(make([]byte, 0, handleBytes), r.Topic[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(r.Partition))

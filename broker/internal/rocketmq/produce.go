@@ -75,7 +75,7 @@ func (k *call) outcome(err error) *pb.Status {
 	return statusOf(nil)
 }
 
-// outgoing checks a message that is sent at a time, in Unix milliseconds.
+// outgoing checks a message and returns it as it is stored. now is in Unix milliseconds.
 func outgoing(m *pb.Message, now int64) (out bus.Message, _ error) {
 	if err := checkSystem(m.SystemProperties); err != nil {
 		return out, err
@@ -102,7 +102,7 @@ func outgoing(m *pb.Message, now int64) (out bus.Message, _ error) {
 
 func hasControls(s string) bool { return strings.ContainsFunc(s, unicode.IsControl) }
 
-// isIllegal is for a tag, a key or a message group, which may be empty.
+// isIllegal reports whether a tag, a key or a message group is blank or has control characters. It may be empty.
 func isIllegal(s string) bool { return s != "" && strings.TrimSpace(s) == "" || hasControls(s) }
 
 func checkSystem(p *pb.SystemProperties) error {

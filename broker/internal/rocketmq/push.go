@@ -38,8 +38,8 @@ type pushConsumer struct {
 	watches    []queueWatch // guarded by conn.mu
 }
 
-// queueWatch releases a consumer's messages of one queue when it may no longer read that. It could not acknowledge
-// them, and their leases would be renewed for hours.
+// queueWatch releases a consumer's messages of one queue when the consumer loses the right to read that queue. The
+// consumer could not acknowledge them, and their leases would be renewed for hours.
 type queueWatch struct {
 	queue bus.Queue
 	stop  func()
@@ -87,7 +87,8 @@ func (k *call) clientKey() string {
 	return k.client.Principal + "\x00" + id[:min(len(id), idBytesMax)]
 }
 
-// pushConsumer returns nil unless the call's client has received as one on this connection.
+// pushConsumer returns the state of the call's client, or nil if it has not received as a push consumer on this
+// connection.
 func (k *call) pushConsumer() *pushConsumer {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -123,7 +124,8 @@ func (k *call) beginPush(p *poll, assigned int32, attemptID string) error {
 	return nil
 }
 
-// dropIdleConsumer forgets one that has vanished behind a proxy, and whose leases have ended. c.mu is held.
+// dropIdleConsumer forgets one push consumer that has been idle for so long that its leases have ended, such as one
+// that has vanished behind a proxy. It reports whether it found one. c.mu is held.
 func (c *conn) dropIdleConsumer(now host.Time) bool {
 	for _, key := range slices.Sorted(maps.Keys(c.consumers)) {
 		if now.Sub(c.consumers[key].usedAt) > renewalMax+pollMax {
@@ -174,8 +176,8 @@ func (k *call) forgetAttempt(p *poll) {
 	k.takeAttempt(p.of)
 }
 
-// terminate releases what a push consumer has received and will not consume. Its long polls may still be open, and
-// must not take that again.
+// terminate releases the messages that a push consumer has received and will not consume. It also marks the consumer as
+// terminated, because its long polls may still be open and must not take those messages again.
 func (k *call) terminate(*pb.NotifyClientTerminationRequest) (proto.Message, error) {
 	k.client.ChargeRequest(0)
 	k.mu.Lock()

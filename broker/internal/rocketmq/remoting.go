@@ -29,8 +29,9 @@ type remotingHeader struct {
 	Remark string `json:"remark"`
 }
 
-// refuseStranger gets a client that does not speak gRPC. If it speaks the remoting protocol, its requests fail with
-// the reason. Closing after the first could reset the connection before the client has read that.
+// refuseStranger serves a client that does not speak gRPC. If the client speaks the remoting protocol, each of its
+// requests fails with the reason. Closing after the first could reset the connection before the client has read that
+// response.
 func (c *conn) refuseStranger(client io.ReadWriter) {
 	c.nc.Counters.Errors.Add(1)
 	if omitted, ok := c.strangers.Admit(c.h.Now()); ok {

@@ -73,15 +73,16 @@ func (*Server) Start() {}
 type conn struct {
 	*Server
 	nc *frontend.Conn
-	// The calls in progress that wait for something to happen, and the others, which those must not crowd out.
+	// polls counts the calls in progress that wait for something to happen, and others the rest. They are counted
+	// separately so that polls cannot crowd out the others.
 	polls, others atomic.Int64
 	// stopAccepting has the client make its further calls on another connection.
 	stopAccepting func()
 
 	mu        host.Mutex               // guards the fields below
-	joined    map[membership]bool      // when the group was last created or kept from expiring
+	joined    map[membership]bool      // the groups that the connection has created; see call.join
 	consumers map[string]*pushConsumer // by call.clientKey
-	attempts  []attempt                // whose response had messages
+	attempts  []attempt                // the recent attempts whose response had messages
 	ended     bool
 }
 
@@ -107,8 +108,8 @@ func (s *Server) serve(nc *frontend.Conn) {
 	})
 }
 
-// callsPerConnection returns as many calls as fill half of the memory for calls. A client queues those beyond its
-// limit, whereas the broker has to refuse those beyond its memory.
+// callsPerConnection returns the limit on a connection's concurrent calls: as many as fill half of the memory for
+// calls. A client queues the calls beyond this limit, whereas the broker would have to refuse those beyond its memory.
 func (s *Server) callsPerConnection() int {
 	const fewest, most = 1024, 1 << 16
 	return int(min(max(s.calls.Limit()/2/callBytes, fewest), most))

@@ -13,8 +13,11 @@ import (
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
+// A transactional message is first stored as a half message, which consumers get only after its producer commits. If
+// the outcome does not arrive, the broker sends a check, which asks a producer of the same group for it.
+//
 // This protocol has no producer groups. As in RocketMQ's proxy, the producers that name a topic in their settings form
-// one. A transaction's id is the position of its half message, and counts only together with the message's id.
+// one. A transaction's id is the position of its half message, and is valid only together with the message's id.
 
 // listenBytes is the memory for each topic of a producer. callBytes has room for listensAdmitted of them.
 const listenBytes, listensAdmitted = 512, 16
