@@ -75,6 +75,7 @@ func (b *backpressure) admit(sc *host.Scope, until host.Time, size int) error {
 	if at == 0 {
 		return nil
 	}
+	// cost is the interval that this append has reserved, and by which it delays the appends after it.
 	began, releases, cost := e.h.Now(), b.releases, b.next.Sub(at)
 	for at > e.h.Now() && !e.closed && e.dead == nil {
 		wake := at
@@ -102,7 +103,8 @@ func (b *backpressure) release() {
 	b.e.room.Broadcast()
 }
 
-// observe notes how long p took to upload. One outage moves the average only a little.
+// observe adds the duration of p's upload to the moving average, unless p is small. A sample counts for at most four
+// times the average, so that one outage moves it only a little.
 func (b *backpressure) observe(p *plan) {
 	if p.bytes >= b.e.uploads.usualBytes()/2 {
 		took := min(b.e.h.Now().Sub(p.began), 4*b.uploadTime)

@@ -5,8 +5,10 @@ import "slices"
 // When the checkpoint of a SharedShadow is due. A small state goes with every upload. A larger one is written once the
 // uploads since the last one have earned its size, so its cost follows the appended bytes.
 const (
+	// smallStateBytes is the largest state that is stored with every upload.
 	smallStateBytes = 2 << 10
-	// An upload earns a quarter of its records and a fixed amount, which stands for the GET that a replay spends on it.
+	// An upload without a checkpoint earns credit, in bytes: a quarter of its record bytes, and uploadCredit for the GET
+	// that a replay spends on it. A checkpoint is due when the credit reaches the size of the state.
 	recordBytesPerCredit = 4
 	uploadCredit         = 256
 	// replayObjectsMax bounds the objects that a replay reads. Merging normally keeps a stream below it.
@@ -47,7 +49,7 @@ func (e *Engine) replayIsLong(id ID, from, to int64) bool {
 	return len(list) == replayObjectsMax || slices.ContainsFunc(list, func(loc Location) bool { return loc.Manifest })
 }
 
-// locations returns the first replayObjectsMax roots that hold offsets in [from, to).
+// locations returns the first replayObjectsMax locations that hold offsets in [from, to). It does not expand manifests.
 func (e *Engine) locations(id ID, from, to int64) (list []Location) {
 	for from < to && len(list) < replayObjectsMax {
 		loc, err := e.cat.Lookup(id, from)
@@ -61,14 +63,14 @@ func (e *Engine) locations(id ID, from, to int64) (list []Location) {
 
 // RequestCheckpoint asks for a checkpoint with the upload that reaches offset. If that offset is uploaded already, the
 // next Flush writes one. A trim or a compaction needs this, because neither may pass the newest checkpoint (rule 65).
-// It does not wait, and appends go on.
+// RequestCheckpoint does not wait, and appends go on.
 func (s *Stream) RequestCheckpoint(offset int64) {
 	e, r := s.e, s.r
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r.checkpointWanted = max(r.checkpointWanted, min(offset, r.durable))
 	if r.checkpointDue() && !r.owing {
-		r.queued = false // the pipeline clears it only for ranges that owe something
+		r.queued = false // the pipeline clears the flag only for the ranges in e.owing
 		e.owe(r)
 	}
 }
@@ -80,8 +82,8 @@ func (s *Stream) CheckpointLag() (uploaded int64, lags bool) {
 	return s.r.committed, s.r.checkpointed < s.r.committed || s.r.stateDue || s.r.awaitsCheckpoint
 }
 
-// checkpointDue reports whether a checkpoint was requested and all records below it are committed, so that it has to be
-// uploaded without records. The caller holds e.mu.
+// checkpointDue reports whether r is open and has to upload a checkpoint even without records: a checkpoint was
+// requested, and all records below the requested offset are already committed. The caller holds e.mu.
 func (r *rangeLog) checkpointDue() bool {
 	return !r.closed && r.checkpointed < r.checkpointWanted && r.checkpointWanted <= r.committed
 }

@@ -29,8 +29,8 @@ func (s *Stream) Compacted(below int64) {
 type CompactedEntry struct {
 	Meta
 	ID    ID
-	Epoch Epoch // of its run
-	From  int64 // where the gap before it begins; at most Base
+	Epoch Epoch // the leader epoch of the range that it belongs to
+	From  int64 // start of the offsets that compaction removed just before it; Base if there are none
 	Data  []byte
 }
 

@@ -21,6 +21,8 @@ func DescribeObject(p []byte) ([]CommitEntry, error) {
 			return nil, err
 		}
 		n, compacted := len(runs)-1, b.kind == blockCompacted
+		// A block continues the last run only if it has the next offsets of the same range and is compacted or not as the run
+		// is. A checkpoint ends its run.
 		if n < 0 || runs[n].ID != b.stream || runs[n].Epoch != b.epoch || runs[n].End != b.start ||
 			runs[n].CheckpointBytes > 0 || runs[n].Compacted != compacted {
 			runs = append(runs, CommitEntry{

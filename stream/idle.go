@@ -51,8 +51,8 @@ func (l *idleRanges) remove(r *rangeLog) {
 	l.count--
 }
 
-// durableBelow reports whether an opening state that can be uploaded lies in a frame below limit. States become
-// durable in the order of the list.
+// durableBelow reports whether a listed range has a durable opening state in a WAL frame below limit. With noPin, any
+// frame counts. States become durable in the order of the list, so only the oldest range needs checking.
 func (l *idleRanges) durableBelow(limit wal.Position) bool {
 	return l.oldest != nil && l.oldest.stated && l.oldest.state.Frame < limit
 }

@@ -31,8 +31,8 @@ func (o *objectCache) reportDamage(err error) {
 	}
 }
 
-// RetryUploads resumes the ranges that could not be uploaded because their state is in a damaged object, except those
-// of streams that are still blocked. blocked must not call the engine.
+// RetryUploads resumes the uploads of ranges that had stopped because their state is in a damaged object. It skips the
+// streams for which blocked returns true. blocked must not call the engine.
 func (e *Engine) RetryUploads(blocked func(ID) bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -43,7 +43,7 @@ func (e *Engine) RetryUploads(blocked func(ID) bool) {
 		}
 		r.refused, r.stateless, r.needsObject, resumed = false, false, false, true
 		e.stats.RefusedRanges--
-		for i := r.find(r.discharged); i < len(r.entries); i++ { // the reverse of stick
+		for i := r.find(r.discharged); i < len(r.entries); i++ { // count the entries as pending again; undoes stick
 			bytes := r.load(&r.entries[i])
 			r.pending += int64(bytes)
 			if f := e.ring.find(r.entries[i].at.Frame); f != nil {
@@ -57,8 +57,9 @@ func (e *Engine) RetryUploads(blocked func(ID) bool) {
 	}
 }
 
-// RenewCheckpoint has the state of an open stream uploaded again, because the store has lost what it would be rebuilt
-// from. It does not wait for the upload, and does nothing unless memory or the log has the state.
+// RenewCheckpoint makes the engine upload a new checkpoint of an open stream, after the store has lost an object that
+// is needed to rebuild the stream's state. It does not wait for the upload, and does nothing unless the state is in
+// memory or in the WAL.
 func (e *Engine) RenewCheckpoint(sc *host.Scope, id ID) error {
 	if err := e.uploading.Acquire(sc, 1); err != nil {
 		return err
@@ -72,8 +73,10 @@ func (e *Engine) RenewCheckpoint(sc *host.Scope, id ID) error {
 	}
 	r := st.last()
 	r.deferred, r.renew = deferredMax, true // the next upload of a busy stream has a checkpoint
-	r.queued = r.queued && r.owing          // the pipeline clears it only for ranges that owe something
+	r.queued = r.queued && r.owing          // the pipeline clears the flag only for the ranges in e.owing
 	idle := !r.closed && !r.refused && r.hole == nil && !r.queued && r.committed == r.end
+	// An idle range has no next upload, so one is scheduled here. It needs the state at the committed offset: either the
+	// opening state that is still in the WAL, or the shadow in memory.
 	if idle && (r.stateDue && r.stated || r.shadow != nil && r.shadowAt == r.committed) {
 		r.awaitsCheckpoint = true
 		e.owe(r)
@@ -89,7 +92,7 @@ const (
 )
 
 // Verify reads runs of one data object, which are sorted as for Copy, and returns the parts that are unreadable.
-// missing says that the object does not exist. An error means that the store did not tell.
+// missing says that the object does not exist. After an error it is unknown whether the runs are intact.
 func (w *Rewriter) Verify(sc *host.Scope, runs []Run) (unreadable []Run, missing bool, err error) {
 	w.openSource()
 	index, err := w.readIndex(sc, runs[0].Location)
@@ -144,7 +147,8 @@ func (w *Rewriter) corruptBlocks(sc *host.Scope, loc Location, blocks []block) (
 	return corrupt, err
 }
 
-// dropIntact fetches blocks in one GET and removes the intact ones from the list. It fails unless all are.
+// dropIntact fetches blocks in one GET and removes the intact ones from the list. It returns a DamageError if any block
+// remains, so that the caller retries only the corrupt ones.
 func (w *Rewriter) dropIntact(sc *host.Scope, loc Location, blocks *[]block) error {
 	from, to := (*blocks)[0].position, (*blocks)[len(*blocks)-1].limit()
 	return w.source.get(sc, loc, from, to-from, rangeget.Background, func(p []byte) error {

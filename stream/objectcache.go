@@ -56,9 +56,9 @@ type objectCache struct {
 	getMax  int64         // bytes of a merged GET
 	catalog DamageCatalog // may be nil
 
-	indexSize            atomic.Int64 // of the largest recent index: the estimate for the next
-	readers              atomic.Int64 // that share the memory for read-ahead
-	hits, misses, unread atomic.Uint64
+	indexSize            atomic.Int64  // bytes of the largest recent index: the estimate for the next
+	readers              atomic.Int64  // the active Readers, which share the memory for read-ahead
+	hits, misses, unread atomic.Uint64 // unread counts bytes that were read ahead and dropped unused
 }
 
 func newObjectCache(h host.Host, cfg *Config, store objectstore.Store) *objectCache {
@@ -120,6 +120,7 @@ func (o *objectCache) fetchIndex(sc *host.Scope, loc Location, priority rangeget
 		}
 		return nil
 	}
+	// The first GET reads the object's end, from at on. A second one is needed only if the index begins before at.
 	at, foot := max(0, loc.Size-max(tailGuess, o.indexSize.Load()*9/8)), loc.Size-footerSize
 	err := o.get(sc, loc, at, loc.Size-at, priority, func(tail []byte) (err error) {
 		if f, err = decodeFooter(tail[foot-at:], loc.Size); err != nil {
@@ -228,9 +229,9 @@ func (bb *blockBatch) flush() {
 	})
 }
 
-// receive reads each block into a buffer of its own, so that it is freed on its own. It verifies a block while that is
-// still in the processor's cache, and on its own, so that a corrupt block does not fail its neighbours. accept
-// completes all entries together, which wakes their readers once.
+// receive reads each block into a separate buffer, so that the cache can free blocks one by one. It verifies each block
+// at once, while the bytes are in the processor's cache, and a corrupt block fails only its own entry. accept completes
+// all entries together, which wakes their readers once.
 func (bb *blockBatch) receive(body *bufio.Reader, missing []missingBlock) (accept func(), err error) {
 	buffers, damage := make([]*readcache.Buffer, len(missing)), make([]error, len(missing))
 	at := missing[0].position
@@ -272,7 +273,8 @@ func entriesOf(block *readcache.Buffer) []byte {
 	return block.Bytes[blockHeaderSize : len(block.Bytes)-crcSize]
 }
 
-// keepEntries is entriesOf for callers that do not track how long they use the entries. The buffer is never reused.
+// keepEntries is entriesOf for callers that do not track how long they use the entries. It adds a hold that is
+// deliberately never released, so the buffer is garbage collected instead of reused.
 func keepEntries(block *readcache.Buffer) []byte {
 	if block != nil {
 		block.Hold()

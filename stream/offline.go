@@ -6,8 +6,8 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// NewOfflineEngine returns an engine without a WAL, for a cluster that is not running. It reads objects and what
-// Config.Owed supplies. It must not be started or appended to.
+// NewOfflineEngine returns an engine without a WAL, for a cluster that is not running. It reads objects, and gets the
+// entries that were not uploaded from Config.Owed. It must not be started or appended to.
 func NewOfflineEngine(h host.Host, cfg Config, store objectstore.Store, cat Catalog) *Engine {
 	return NewEngine(h, cfg, emptyLog{}, store, cat)
 }

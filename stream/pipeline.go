@@ -12,6 +12,10 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
+// This file uploads the WAL's entries. A plan is the content of one new object: some entries and checkpoints of many
+// ranges, under one key. The driver is the task that holds Engine.uploading; it makes plans, starts their PUTs and
+// commits the stored objects to metadata. A range is the part of a stream that one leader epoch wrote.
+
 // pipeline overlaps the PUTs of several plans and hands them out for commit in the order they were made. Each plan
 // continues its ranges where the previous one ended, so abandoning a plan abandons all later ones.
 //
@@ -63,8 +67,8 @@ func (u *pipeline) next(sc *host.Scope, what scope) (*plan, error) {
 		if ended {
 			break
 		}
-		// Later plans carry idle opening states along, so that those never pin a busy WAL. A planning error is
-		// reported when it recurs with an empty queue.
+		// Later plans also take the opening states of idle ranges, which would otherwise keep a busy WAL from being trimmed.
+		// A planning error is ignored here, and reported if it recurs with an empty queue.
 		added, err := u.add(sc, takeStates)
 		switch {
 		case err != nil:
@@ -105,6 +109,7 @@ func (u *pipeline) wait(sc *host.Scope, what scope, state planning) (ended bool,
 
 // ready reports whether another plan should join a non-empty queue. The caller must hold Engine.mu.
 func (u *pipeline) ready(what scope) bool {
+	// No plan may follow one whose PUT failed, or one that had to leave ranges out.
 	troubled := func(p *plan) bool { return p.err != nil || p.left != nil }
 	if len(u.queue) == 0 || len(u.queue) >= u.depth() || slices.ContainsFunc(u.queue, troubled) {
 		return false
@@ -168,8 +173,8 @@ func (u *pipeline) repin() {
 	}
 }
 
-// retryFailed starts failed PUTs again, with the same keys and bytes. One that timed out waits until it is the oldest:
-// on a slow link, PUTs that share the bandwidth would all miss their deadlines again.
+// retryFailed starts failed PUTs again, with the same keys and bytes. A PUT that timed out is retried only when its
+// plan is the oldest: on a slow link, PUTs that share the bandwidth would all miss their deadlines again.
 func (u *pipeline) retryFailed(sc *host.Scope) {
 	for i, p := range u.queue {
 		u.e.mu.Lock()
@@ -207,7 +212,8 @@ func (u *pipeline) start(sc *host.Scope, p *plan) {
 	})
 }
 
-// addRunning changes the number of PUTs in flight. The caller must hold Engine.mu.
+// addRunning changes the number of PUTs in flight, after it has brought busy up to date. The caller must hold
+// Engine.mu.
 func (u *pipeline) addRunning(n int) {
 	now := u.e.h.Now()
 	u.busy += time.Duration(u.running) * now.Sub(u.busyAt)
@@ -215,7 +221,8 @@ func (u *pipeline) addRunning(n int) {
 	u.running += n
 }
 
-// clonedError is a foreign object under one of this broker's keys. Like a fence, it ends all commits.
+// clonedError says that another process has stored an object under one of this broker's keys. It also wraps ErrFenced,
+// so it ends all commits.
 type clonedError struct{ error }
 
 func (e clonedError) Unwrap() []error { return []error{e.error, ErrFenced} }
@@ -254,7 +261,8 @@ func (u *pipeline) obsolete(p *plan) bool {
 		errors.Is(p.err, host.ErrNoSpace) && slices.ContainsFunc(p.parts, func(pt part) bool { return pt.r.st.gone })
 }
 
-// abandon drops all plans and gives up their keys. None of them has been proposed.
+// abandon drops all plans and tells metadata that their keys will never be committed. No commit has been proposed for
+// any of them.
 func (u *pipeline) abandon(sc *host.Scope) error {
 	if err := cmp.Or(u.stop(sc), u.fenced()); err != nil {
 		return err // giving up the key of a foreign object would make that object garbage

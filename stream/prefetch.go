@@ -10,8 +10,8 @@ import (
 
 const checkpointPrefetchTasks = 32
 
-// prefetchCheckpoints loads, concurrently, the checkpoints that an upload of recovered ranges is about to read one
-// after the other. The caller calls stop when it has.
+// prefetchCheckpoints warms the cache, concurrently, with the checkpoints that an upload of recovered ranges is about
+// to read one after the other. The caller calls stop after its own reads.
 func (e *Engine) prefetchCheckpoints(sc *host.Scope, parts []part) (stop func()) {
 	var needed []part
 	for _, pt := range parts {
@@ -40,8 +40,8 @@ const (
 	replayPrefetchRunBytes = 64 << 10
 )
 
-// prefetchReplay loads, concurrently, the small runs that a replay with cursor c is about to read one after the other.
-// The caller calls stop when it has.
+// prefetchReplay warms the cache, concurrently, with the small runs that a replay with cursor c is about to read one
+// after the other. The caller calls stop after its own reads.
 func (e *Engine) prefetchReplay(sc *host.Scope, c cursor) (stop func()) {
 	runs := slices.DeleteFunc(e.locations(c.id, c.pos, c.limit), func(loc Location) bool {
 		return loc.Manifest || loc.Bytes > replayPrefetchRunBytes

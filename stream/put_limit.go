@@ -9,8 +9,8 @@ import (
 const (
 	// basePuts and maxPuts bound the adaptive limit.
 	basePuts, maxPuts = 4, 16
-	// putHeadroom is the limit as a multiple of the PUTs that run at full speed. It is how fast the limit rises, and how
-	// much slower PUTs get on a saturated link.
+	// putHeadroom is the ratio of the limit to the measured speedup. It sets how fast the limit rises, and how much slower
+	// each PUT gets on a saturated link.
 	putHeadroom = 1.5
 )
 
@@ -21,11 +21,11 @@ const (
 // Each PUT's task reports its outcome through pipeline.finish. A failure resets the limit to its minimum, so that a
 // store in trouble is not sent more requests.
 type putLimit struct {
-	puts        int
-	least, most int
+	puts        int // the current limit
+	least, most int // the bounds of puts
 	cfg         *Config
 	walBytes    int64
-	speed       float64 // bytes per second of a PUT among at most least; 0 = unknown
+	speed       float64 // bytes per second of one PUT at a concurrency of up to least; 0 = unknown
 }
 
 func newPutLimit(cfg *Config, walBytes int64) putLimit {
@@ -50,6 +50,7 @@ func (l *putLimit) observe(bytes int64, took, busy time.Duration) {
 	if overlap <= float64(l.least) {
 		l.speed = max(speed, l.speed*7/8) // it falls slowly, so that an outage does not make later PUTs look fast
 	}
+	// speedup is the throughput of all PUTs together, as a multiple of the speed of one PUT at low concurrency.
 	speedup := overlap * speed / max(speed, l.speed)
 	l.puts = min(max(int(math.Round(putHeadroom*speedup)), l.least), l.most)
 }
@@ -68,7 +69,8 @@ func (l *putLimit) objectBytes() int64 {
 // maxPending returns MaxPendingBytes, reduced by the share of the WAL's buffers that is lent to clients at the moment.
 func (c *Config) maxPending() int64 { return c.lessLent(c.MaxPendingBytes) }
 
-// lessLent reduces a limit that was sized for the whole slab pool by the share that is lent.
+// lessLent scales down a limit that was sized for the whole pool of WAL buffers (slabs), by the share of the pool that
+// is lent to clients.
 func (c *Config) lessLent(limit int64) int64 {
 	if c.LentSlabBytes == nil || c.SlabPoolBytes == 0 {
 		return limit

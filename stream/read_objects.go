@@ -8,7 +8,8 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// fromObjects adds what one object holds from c.pos on.
+// fromObjects adds to the read the entries that one object holds from c.pos on, and reports whether the read may
+// continue. If no object has that offset, it turns to the WAL of another broker.
 func (e *Engine) fromObjects(sc *host.Scope, c *cursor) (bool, error) {
 	loc, err := e.cat.Lookup(c.id, c.pos)
 	if err != nil && !errors.Is(err, ErrNoObject) {
@@ -41,13 +42,14 @@ func (e *Engine) fromObjects(sc *host.Scope, c *cursor) (bool, error) {
 	return n > 0 && !full, err
 }
 
-// moved tells that metadata says something else by now about where c.pos is.
+// moved reports whether loc is out of date: metadata now has c.pos in another object, in none, or below the log start.
 func (e *Engine) moved(c *cursor, loc Location) bool {
 	now, err := e.cat.Lookup(c.id, c.pos)
 	return err != nil || now.Key != loc.Key || now.LogStart > c.pos
 }
 
-// unheld is the error for an offset that is nowhere, although it is below the end.
+// unheld returns the error for an offset below the stream's end that neither a WAL nor an object holds: a HoleError, or
+// errMoved if this engine has the entry by now.
 func (e *Engine) unheld(c *cursor) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -56,14 +58,14 @@ func (e *Engine) unheld(c *cursor) error {
 		if r := st.rangeAt(c.pos); r != nil {
 			hole.Epoch = r.epoch
 			if r.at(c.pos) != nil {
-				return errMoved // it came while we looked
+				return errMoved // the entry was indexed during the lookup
 			}
 		}
 	}
 	return hole
 }
 
-// addObject adds entries of one object and returns how many; full when the next does not fit.
+// addObject adds entries of one object to the read and returns how many. full says that the next entry does not fit.
 func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full bool, err error) {
 	if loc, err = e.resolve(sc, c.id, loc, c.pos); err != nil {
 		return 0, false, err
@@ -91,7 +93,7 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 	return n, false, nil
 }
 
-// needs returns the leading blocks that continue the read and that it has room for.
+// needs returns the leading blocks that continue the read without a gap and that fit its limits.
 func (c *cursor) needs(blocks []block) []block {
 	pos, left := c.pos, int64(c.left)
 	if !c.free {
@@ -101,7 +103,7 @@ func (c *cursor) needs(blocks []block) []block {
 		if pos >= c.limit || left <= 0 || b.start > pos {
 			return blocks[:i]
 		}
-		if pos = b.end; b.start >= c.pos { // of a block that the read begins within, it may need almost nothing
+		if pos = b.end; b.start >= c.pos { // the read may need little of a block that it starts inside, so that is free
 			left -= int64(b.size)
 		}
 	}
@@ -120,7 +122,7 @@ func (e *Engine) indexed(id ID, offset int64) bool {
 	return r != nil && r.at(offset) != nil
 }
 
-// addBlock adds entries of the block body p from c.pos on; full when the next does not fit.
+// addBlock adds the entries of the block body p from c.pos on. full says that the next entry does not fit.
 func (c *cursor) addBlock(p []byte) (n int, full bool) {
 	for len(p) > 0 {
 		h := getEntryHeader(p)

@@ -9,11 +9,15 @@ import (
 	"github.com/weirmq/weir/stream/internal/rangeget"
 )
 
+// This file plans a Reader's read-ahead. A track is the consumer's position in one stream. A hop is the location of an
+// object that a track will read, looked up in advance. A piece is a block that is loaded or loading for a track, and
+// stays pinned in the cache until the consumer has passed it. The window bounds the bytes of all those pieces.
+
 const (
 	windowMin      = 2 << 20
-	windowPerTrack = 256 << 10 // of the first window
+	windowPerTrack = 256 << 10 // what each track contributes to the initial window
 	windowMax      = 64 << 20
-	// getCostMin is what a GET takes of the window at least, so that the window bounds requests as well as bytes.
+	// getCostMin is the least that a GET counts against the window, so that the window bounds requests as well as bytes.
 	getCostMin = 64 << 10
 	// overShareGrace is how long a reader may keep more than twice its share after other readers have arrived.
 	overShareGrace = 2 * time.Second
@@ -24,7 +28,8 @@ const (
 	// indexesAhead bounds a reader's prefetched indexes, lookupsMax its concurrent manifest lookups.
 	indexesAhead = 64
 	lookupsMax   = 32
-	lookupWait   = 250 * time.Millisecond
+	// lookupWait bounds how long planning waits for a track's first hop.
+	lookupWait = 250 * time.Millisecond
 )
 
 // readAhead chooses the blocks that a Reader loads from objects before the consumer asks for them, so that a consumer
@@ -44,9 +49,9 @@ type readAhead struct {
 	buffered int64 // cost of the pinned blocks
 	consumed int64 // cost of the blocks that were read; the window grows with it
 	passed   int   // objects finished; the index prefetch grows with it
-	indexes  int   // pinned
-	lookups  int   // running
-	turn     int
+	indexes  int   // object indexes that are pinned
+	lookups  int   // manifest lookups in progress
+	turn     int   // the index in Reader.order at which nextTrack starts
 
 	pace     func(bytes int64) host.Time // see Reader.SetPace; may be nil
 	refill   int64                       // cost of the blocks that were read and not replaced; it is not paced
@@ -56,6 +61,7 @@ type readAhead struct {
 	overSince, unknownSince host.Time // see overShare and locateAll
 }
 
+// share returns how many bytes of the block cache each active Reader may pin.
 func (a *readAhead) share() int64 { return a.cache.readAheadLimit() / max(a.cache.readers.Load(), 1) }
 
 func (a *readAhead) window() int64 {
@@ -133,8 +139,9 @@ func (a *readAhead) loadNext(getBytes int64) bool {
 	return more
 }
 
-// locateAll extends the hops of all tracks, first of those that have none. It reports false for a moment while the
-// next object of a track is still unknown: loads planned without it would leave its blocks to GETs of their own.
+// locateAll extends the hops of all tracks, beginning with the tracks that have none. While some track's next object is
+// still unknown, it reports false for up to lookupWait, and the caller starts no loads. That track's blocks could
+// otherwise not share the GETs of the other tracks.
 func (a *readAhead) locateAll() bool {
 	unknown := false
 	for _, t := range a.r.order {
@@ -170,6 +177,7 @@ func (a *readAhead) locate(t *track) {
 			t.manifestEnd = loc.End
 		}
 		switch {
+		// Read-ahead ends where no object has the offset, where it is trimmed, or where this engine has the entry.
 		case err != nil || loc.Start > t.located || loc.LogStart > t.located || e.indexed(t.id, t.located):
 			t.atEnd = true
 		case !loc.Manifest:
@@ -182,7 +190,7 @@ func (a *readAhead) locate(t *track) {
 	}
 }
 
-// expand finds t's next n locations within a manifest, in a task: that may need the store.
+// expand finds t's next n locations within a manifest. It does so in a new task, because it may have to read the store.
 func (a *readAhead) expand(t *track, manifest Location, n int) {
 	a.lookups++
 	from, h := t.located, a.r.e.h
@@ -221,6 +229,7 @@ func (a *readAhead) pushHop(t *track, loc Location) {
 		a.objects[loc.Key] = object
 	}
 	object.hops++
+	// The track counts as behind for this object if it has other objects to read first, and only once for each object.
 	behind := len(t.hops) > 0 && !slices.ContainsFunc(t.hops, func(h hop) bool { return h.object == object })
 	if behind {
 		object.behind++
@@ -248,7 +257,9 @@ func (a *readAhead) popHop(t *track) {
 	}
 }
 
-// nextTrack returns, round robin, a track whose next object is due and has its index loaded; nil if there is none.
+// nextTrack returns, round robin, a track whose next object is due and has its index loaded; nil if there is none. An
+// object is due when no track that will read it has another object to read first. If no object is due, the tracks are
+// waiting for each other in a cycle, and one of them goes ahead.
 func (a *readAhead) nextTrack() *track {
 	order := a.r.order
 	var held *track
@@ -274,7 +285,8 @@ func (a *readAhead) nextTrack() *track {
 	return nil
 }
 
-// hasIndex requests the index of t's next object and reports whether that load has ended.
+// hasIndex requests the index of t's next object and reports whether that load has ended. If the index cache has no
+// room, it stops t's read-ahead.
 func (a *readAhead) hasIndex(t *track) bool {
 	h := &t.hops[0]
 	if h.object.index == nil && a.indexes < 2*indexesAhead && !a.pinIndex(h, a.cache.indexes.Limit()) {
@@ -311,8 +323,8 @@ func (a *readAhead) prefetchIndexes() {
 	}
 }
 
-// load starts a GET of about getBytes in t's next object, for t or its neighbours there. It reports false when the
-// reader has to consume blocks before the cache has room for more.
+// load starts a GET of about getBytes in t's next object. The GET fetches blocks for t, or for other tracks whose
+// blocks lie close to t's. load reports false if the cache has no room until the consumer has read some blocks.
 func (a *readAhead) load(t *track, getBytes int64) bool {
 	h := t.hops[0]
 	index, err := h.object.index.Result()
@@ -342,7 +354,7 @@ func (a *readAhead) load(t *track, getBytes int64) bool {
 		}
 		p := piece{end: b.end, cost: b.memory(), block: entry}
 		if end == start {
-			p.cost = max(p.cost, getCostMin)
+			p.cost = max(p.cost, getCostMin) // the first block carries the minimum cost of the GET
 		}
 		a.pushPiece(owner, p)
 		end = b.limit()
@@ -363,7 +375,8 @@ func (a *readAhead) pushPiece(t *track, p piece) {
 	}
 }
 
-// runStart returns where in the index the run of wanted blocks begins that b is part of.
+// runStart returns the position in index at which a GET that includes b should begin. It goes back from b over the
+// blocks that tracks want, as long as they lie at most mergeGap apart.
 func (a *readAhead) runStart(index []block, object *upcomingObject, b block) int {
 	first := blockAt(index, b.position)
 	for i := first - 1; i >= 0 && index[first].position-index[i].limit() <= mergeGap; i-- {

@@ -25,19 +25,19 @@ const (
 // contiguousLog is a Log whose ReadAt may continue past the end of a frame into the next ones.
 type contiguousLog interface{ ReadsAcrossFrames() bool }
 
-// readBack reads the evicted entries of an upload from the log. An upload takes them stream by stream, while the log
-// has the streams interleaved, so it loads a window of the entries that come next, in the order of the log and with
-// few large reads. It belongs to one task.
+// readBack reads from the WAL the entries of an upload that were evicted from memory. An upload takes entries stream by
+// stream, while the WAL has the streams interleaved. So readBack loads a window, which is the entries that the upload
+// needs next, in the order of the WAL and with few large reads. It belongs to one task.
 //
 // Without it, a backlog of small entries would cost one disk read, or one GET, for each entry. It is only an
 // optimization: an entry that it fails to load is read again alone, and only that read can declare it corrupt.
 type readBack struct {
-	runs   []chunk       // what the task goes through, from the run of its last miss on
-	window []windowEntry // in that order, from the entry that was asked for last
-	data   []byte
+	runs   []chunk       // the upload's entries, from the run in which the window begins
+	window []windowEntry // in upload order, from the entry that was asked for last
+	data   []byte        // the bytes of the window's entries
 }
 
-// windowEntry is an entry of a window, and where data has its bytes if they were loaded.
+// windowEntry is an entry of a window. If loaded is set, its bytes are in readBack.data at off.
 type windowEntry struct {
 	en     *entry
 	off    uint32
@@ -53,8 +53,8 @@ func readBackOf(parts []part) readBack {
 	return readBack{runs: runs}
 }
 
-// bytes returns the bytes of an evicted entry until the next call, or nil if it has to be read alone. Only that read
-// decides whether the entry is damaged.
+// bytes returns the bytes of an evicted entry, which stay valid until the next call. It returns nil if the caller has
+// to read the entry alone. Only that read decides whether the entry is damaged.
 func (b *readBack) bytes(sc *host.Scope, e *Engine, en *entry) []byte {
 	if !e.readsTogether(en) {
 		return nil
@@ -90,7 +90,8 @@ func (b *readBack) choose(e *Engine, first *entry) {
 		for i := from; i < len(run.entries) && room > 0; i++ {
 			en := &run.entries[i]
 			room -= readBackEntryCost // also of a skipped entry, which bounds the scan
-			// The upload's entries are copies once the index has grown, and eviction does not update those.
+			// Look in the index to see whether the entry is evicted. The upload's slice is a stale copy if the index has grown
+			// since, and eviction does not update that copy.
 			indexed := run.r.at(en.base)
 			if (indexed == nil || indexed.at.Slab == nil) && e.readsTogether(en) {
 				b.window = append(b.window, windowEntry{en: en, off: size})
@@ -107,7 +108,7 @@ func (b *readBack) choose(e *Engine, first *entry) {
 	b.data = slices.Grow(b.data[:0], int(size))[:size]
 }
 
-// seek drops the runs before that of en, and returns where en is in it.
+// seek drops the runs before the one that contains en, and returns the index of en in that run.
 func (b *readBack) seek(en *entry) int {
 	for ; len(b.runs) > 0; b.runs = b.runs[1:] {
 		entries := b.runs[0].entries
@@ -191,7 +192,8 @@ func (b *readBack) read(sc *host.Scope, e *Engine, s logSpan, buf []byte) error 
 	return nil
 }
 
-// span returns the extent that one read takes for the first n entries of order.
+// span returns the extent of one read that covers the first n entries of order. The read ends before a gap of more than
+// readBackGap, before it exceeds maxLogRead, and at the end of the frame unless acrossFrames is set.
 func span(order []*windowEntry, acrossFrames bool) (at wal.Extent, n int) {
 	at = order[0].en.place()
 	for n = 1; n < len(order); n++ {
@@ -206,7 +208,7 @@ func span(order []*windowEntry, acrossFrames bool) (at wal.Extent, n int) {
 	return at, n
 }
 
-// readSpan reads from the log, and returns errMoved if that was trimmed past the span meanwhile.
+// readSpan reads an extent of the WAL. It returns errMoved if the WAL was trimmed past the extent meanwhile.
 func (e *Engine) readSpan(sc *host.Scope, at wal.Extent, dst []byte) error {
 	err := e.log.ReadAt(sc, at, dst)
 	e.mu.Lock()

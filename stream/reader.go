@@ -12,9 +12,9 @@ import (
 const (
 	// readerIdle is how long a Reader keeps its read-ahead without a request.
 	readerIdle = 10 * time.Second
-	// trackIdle is how long it keeps that of a stream which its requests no longer name.
+	// trackIdle is how long a Reader keeps the read-ahead of a stream that the requests no longer name.
 	trackIdle = 2 * time.Second
-	// readerTick is how often it checks its timeouts.
+	// readerTick is how often a Reader checks its timeouts.
 	readerTick = 500 * time.Millisecond
 )
 
@@ -33,17 +33,17 @@ type Reader struct {
 	wake   func()
 	signal *readcache.Signal // wakes the Reader's task
 
-	mu      host.Mutex // guards everything below; taken before the engine's and the caches'
-	tracks  map[ID]*track
-	order   []*track
+	mu      host.Mutex    // guards everything below; taken before the engine's and the caches'
+	tracks  map[ID]*track // the position and the loaded data of each stream
+	order   []*track      // the same tracks, oldest first
 	ahead   readAhead
 	direct  directReads
-	running bool // the task exists, as it does while there are tracks
+	running bool // the background task exists; it ends when no track is left
 
-	round        uint64
+	round        uint64    // the number of the current round, from 1
 	seen         host.Time // end of the last round
 	served       bool      // this round got data from read-ahead
-	starvedSince host.Time // no round has since; 0 = the last one did
+	starvedSince host.Time // since when rounds have got no data from read-ahead; 0 if the last one got some
 	expired      bool      // loaded data was dropped because the consumer stayed away
 }
 
@@ -57,12 +57,13 @@ func (e *Engine) NewReader(sc *host.Scope, wake func()) *Reader {
 	return r
 }
 
-// SetPace limits how fast the read-ahead grows. pace is told the bytes of each load that do not replace consumed ones,
-// and returns when the next such load may start. It must not block. Call SetPace before the first Read.
+// SetPace limits how fast the read-ahead grows. When a load takes more bytes than the consumer has freed by reading,
+// the Reader calls pace with the excess, and pace returns when the next such load may start. pace must not block. Call
+// SetPace before the first Read.
 func (r *Reader) SetPace(pace func(bytes int64) host.Time) { r.ahead.pace = pace }
 
-// Read is Engine.Read of what the Reader has loaded, for an offset at which Engine.ReadAtHand failed. It returns
-// ErrNotAtHand while the entry at from is being loaded.
+// Read returns entries as Engine.Read does, but only those that the Reader has loaded. Call it for an offset at which
+// Engine.ReadAtHand failed. It returns ErrNotAtHand while the entry at from is being loaded.
 func (r *Reader) Read(id ID, from, limit int64, maxBytes int, strictMax bool) (*Read, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -119,7 +120,8 @@ func (r *Reader) Expedite(id ID) {
 }
 
 // EndRound starts the loads for this round's reads, together, so that neighbouring streams share GETs. It reports
-// whether loaded data expired since the last round: a consumer that slow must wait for its loads to get any.
+// whether loaded data was dropped since the last round because the consumer came back too late. Such a consumer must
+// wait for its loads, or it would never get any data.
 func (r *Reader) EndRound() (expired bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,7 +154,7 @@ func (r *Reader) Advance(id ID, next int64) {
 	}
 }
 
-// seek moves t to an offset and keeps what it has from there on.
+// seek moves t to an offset. It keeps the pieces from that offset on, unless the offset is outside [t.pos, t.next].
 func (r *Reader) seek(t *track, to int64) {
 	sequential := t.pos <= to && to <= t.next
 	if t.pos = to; !sequential {
@@ -226,6 +228,8 @@ func (r *Reader) step(closing bool) (ready bool, next host.Time) {
 func (r *Reader) expire(closing bool) {
 	now := r.e.h.Now()
 	overShare := r.ahead.overShare(now)
+	// The predicate also releases data, including that of tracks which stay. away means that the consumer has not asked
+	// for the stream for a long time; left means that it keeps asking for other streams only.
 	r.order = slices.DeleteFunc(r.order, func(t *track) bool {
 		away := now.Sub(t.seen) > readerIdle
 		left := closing || r.seen.Sub(t.seen) > trackIdle

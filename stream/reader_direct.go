@@ -27,9 +27,9 @@ const (
 // Only the Reader's task starts reads, and it starts none for a track that already has data or a read in progress.
 type directReads struct {
 	r      *Reader
-	bytes  int64 // of Config.ColdBytes, for running reads and their results
-	turn   int
-	urgent *track // is read first, and beyond the bound
+	bytes  int64  // the part of Config.ColdBytes that running reads and their results take
+	turn   int    // the index in Reader.order at which start begins
+	urgent *track // set by Expedite; is read first, even if bytes is at its limit
 }
 
 // start begins the reads that are due, round robin, within a quarter of the memory for cold reads.
@@ -46,6 +46,7 @@ func (d *directReads) start() {
 		if !t.wanted || t.waitingSince == 0 || t.busy() {
 			continue
 		}
+		// Read directly if read-ahead has nothing more for the track, or has kept the consumer or the track waiting.
 		if (t.stopped || t.atEnd) && len(t.hops) == 0 || starved || t.seen.Sub(t.waitingSince) >= trackStarved {
 			d.read(t)
 			d.turn = at + 1
@@ -86,8 +87,8 @@ func (d *directReads) read(t *track) {
 	})
 }
 
-// detach copies rd into a piece and releases it, so that a slow consumer holds no slabs and no whole blocks. The piece
-// takes over as much of rd's memory budget as it needs.
+// detach copies rd into a piece and releases rd, so that a slow consumer holds no WAL buffers and no whole blocks. The
+// piece takes over as much of rd's memory budget as it needs.
 func detach(rd *Read) piece {
 	defer rd.Release()
 	p := piece{data: make([]byte, 0, rd.Bytes+len(rd.Chunks)*entryHeaderSize)}

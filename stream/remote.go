@@ -52,7 +52,7 @@ func (e *Engine) moveWindow(sc *host.Scope) {
 	}
 }
 
-// evictedFrames lists the frames that uploads have to read from the log.
+// evictedFrames lists the WAL frames that uploads need and that the tail cache no longer holds.
 func (e *Engine) evictedFrames() (frames []wal.Position) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -60,7 +60,8 @@ func (e *Engine) evictedFrames() (frames []wal.Position) {
 		if len(e.slabs) > 0 && f.pos >= e.slabs[0].firstFrame {
 			break
 		}
-		if f.bytes > 0 || f.states > 0 && f.recovered() { // the owner of an open range has its state in memory
+		// An opening state has to be read back only after a recovery. Otherwise its owner has it in memory.
+		if f.bytes > 0 || f.states > 0 && f.recovered() {
 			frames = append(frames, f.pos)
 		}
 	}
@@ -75,8 +76,8 @@ func (e *Engine) windowPlanBytes() int64 {
 	return max(e.window.bytes/plansPerWindow, e.cfg.ColdBytes/8, 1)
 }
 
-// plansInWindow returns how many plans may be in flight: those of the queue that the window covers, and one more if it
-// has room for that. The caller must hold Engine.mu.
+// plansInWindow returns how many plans may be in flight: the queued plans whose bytes fit the window, and one more if
+// the window has room for another. The caller must hold Engine.mu.
 func (u *pipeline) plansInWindow() int {
 	if !u.e.window.partial {
 		return math.MaxInt
@@ -95,7 +96,7 @@ func (u *pipeline) plansInWindow() int {
 }
 
 // fromRemoteLog adds the first entries of run with one round of concurrent reads, and reports whether it added any.
-// Other streams' entries lie between them, so a read for each in turn would take a round trip for each.
+// Other streams' entries lie between them, so reading them in turn would take one round trip for each entry.
 func (e *Engine) fromRemoteLog(sc *host.Scope, c *cursor, run loggedRun) bool {
 	var b readBack
 	size := uint32(0)

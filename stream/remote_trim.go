@@ -21,8 +21,8 @@ const (
 	bytesPerIdleRange  = 256
 )
 
-// worthTrimming reports whether the frames from a position on that satisfy counts reach a threshold. The caller holds
-// e.mu.
+// worthTrimming reports whether the frames at or after from reach one of the two thresholds. Only frames for which
+// counts returns true are counted. The caller holds e.mu.
 func (e *Engine) worthTrimming(from wal.Position, idleRanges int, counts func(*frameRef) bool) bool {
 	frames := trimWorthFrames + idleRanges/idleRangesPerFrame
 	bytes := trimWorthBytes + int64(idleRanges)*bytesPerIdleRange
@@ -37,13 +37,14 @@ func (e *Engine) worthTrimming(from wal.Position, idleRanges int, counts func(*f
 	return frames <= 0 || bytes <= 0
 }
 
-// statesBlockTrim reports whether the opening states of idle ranges keep a stretch of a remote log that is worth
-// trimming. The caller holds e.mu.
+// statesBlockTrim reports whether the opening states of idle ranges, which are not uploaded yet, keep a remote log from
+// being trimmed by a worthwhile amount. The caller holds e.mu.
 func (e *Engine) statesBlockTrim(counts func(*frameRef) bool) bool {
 	if e.remote == nil {
 		return false
 	}
-	// An upload moves idle ranges to e.owing before it takes them, so a failed one leaves them there.
+	// Find the frame of the oldest such state; noPin stands for none. Both lists are searched, because an upload moves
+	// idle ranges to e.owing before it takes them, and a failed upload leaves them there.
 	oldest := noPin
 	if e.idle.durableBelow(noPin) {
 		oldest = e.idle.oldest.state.Frame
@@ -59,12 +60,13 @@ func (e *Engine) statesBlockTrim(counts func(*frameRef) bool) bool {
 	return oldest != noPin && e.worthTrimming(oldest, e.idle.count, counts)
 }
 
-// withheldFrame returns the frame that the next upload should leave for the one after it, or noPin.
+// withheldFrame returns the WAL frame that the next upload should leave to the upload after it, or noPin for none.
 //
-// A commit carries the trim position from before itself, because a restore relies on the log still having the records
-// of the last upload (rule 51). If a large upload took everything, a recovery would read it all again, however long the
-// broker had been idle. So it leaves the newest frame. Under load that joins the next upload at no cost; otherwise it
-// is uploaded alone when it is due, and that commit carries the trim. The caller holds e.mu.
+// A commit records the trim position as it was before that commit, because a restore relies on the log still having the
+// records of the last upload (rule 51). If a large upload took everything, a recovery would read it all again, however
+// long the broker had been idle. So a large upload leaves out the newest frame. Under load that frame joins the next
+// upload at no cost. Otherwise it is uploaded alone when it is due, and that commit records the new trim position. The
+// caller holds e.mu.
 func (e *Engine) withheldFrame() wal.Position {
 	if e.remote == nil || e.dead != nil || e.rescue != 0 || !e.worthTrimming(0, 0, (*frameRef).hadRecords) {
 		return noPin

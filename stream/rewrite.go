@@ -13,7 +13,8 @@ import (
 
 const (
 	rewriteConcurrency = 16
-	// A run larger than this keeps its blocks and is streamed from object to object. Smaller runs are repacked.
+	// A run larger than repackBytes keeps its blocks and is streamed from object to object. A smaller run is repacked: its
+	// entries are loaded into memory and put in new blocks.
 	repackBytes       = 1 << 20
 	rewriteRangeBytes = 1 << 20 // of a GET for blocks to repack
 	rewriteBlockBytes = 512 << 10
@@ -133,8 +134,9 @@ func (s sourceRun) size() int64 { return spanBytes(s.blocks[0], s.blocks[len(s.b
 
 func spanBytes(first, last block) int64 { return last.limit() - first.position }
 
-// repacked returns how many of the run's blocks are loaded into memory. The first always is: it may need trimming.
-// So may the last, in a copy whose next input was merged elsewhere.
+// repacked returns how many of the run's leading blocks are loaded into memory and repacked. The first block always is,
+// because it may hold entries below the run's start. All blocks are if the run is small, or if its last block reaches
+// past the run's end, as happens when the following offsets were merged into another object.
 func (s sourceRun) repacked() int {
 	if s.size() > repackBytes && s.blocks[len(s.blocks)-1].end == s.End {
 		return 1
@@ -178,6 +180,7 @@ func (w *Rewriter) locateBlocks(sc *host.Scope, runs []Run) ([]sourceRun, error)
 // blocksIn returns the blocks that hold all of the run's live offsets, or nil.
 func (r *Run) blocksIn(index []block) []block {
 	if r.Start == r.End {
+		// The run is a checkpoint, which is the last block of its stream and epoch.
 		i := sort.Search(len(index), func(i int) bool {
 			return index[i].stream > r.ID || index[i].stream == r.ID && index[i].epoch > r.Epoch
 		}) - 1
@@ -239,7 +242,8 @@ func (w *Rewriter) loadBlocks(sc *host.Scope, sources []sourceRun) ([]loadedBloc
 	})
 }
 
-// blocksPerGet returns how many of count blocks of one object, at least one, are fetched together.
+// blocksPerGet returns how many leading blocks of one object share a GET: at least one, and then as many as span at
+// most limit bytes and lie at most mergeGap apart. at(i) returns block i of count.
 func blocksPerGet(count int, limit int64, at func(int) block) int {
 	n := 1
 	for n < count && spanBytes(at(0), at(n)) <= limit && at(n).position-at(n-1).limit() <= mergeGap {

@@ -34,9 +34,10 @@ type bodySegment struct {
 	blocks []block
 }
 
-// repack adds the live entries of src, continuing the open block if they follow it.
+// repack adds the entries of src that belong to its run and are not trimmed. They continue the open block if their
+// offsets follow it.
 func (b *rewrittenBody) repack(src loadedBlock) {
-	next := src.block // its start is where the gap before the next entry begins
+	next := src.block // next.start is the first offset that the next entry covers, with any compacted gap before it
 	for p := src.content; len(p) > 0; {
 		h := getEntryHeader(p)
 		data, end := p[entryHeaderSize:][:h.length], h.base+int64(h.count)

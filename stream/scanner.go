@@ -100,8 +100,9 @@ func findScanBlock(blocks []scanBlock, id ID, offset int64) (i int, held bool) {
 	return i, i < len(blocks) && blocks[i].stream == id && blocks[i].from <= offset
 }
 
-// load replaces the window by one that holds an offset. If it can, it takes that stream's range from its start and then
-// the following ranges, because a small range may be read more than once, and from anywhere.
+// load replaces the window by one that holds offset from of a stream. It first tries a window that begins at the start
+// of that stream's range and goes on into the following ranges, because the caller may read a small range several times
+// and from any offset. If that window does not reach from, the window begins at from.
 func (s *Scanner) load(sc *host.Scope, id ID, from int64) {
 	i, found := slices.BinarySearchFunc(s.ranges, id, func(r ScanRange, id ID) int { return cmp.Compare(r.ID, id) })
 	if !found || from >= s.ranges[i].To {
@@ -134,7 +135,8 @@ func (s *Scanner) pin(sc *host.Scope, blocks []int) {
 	}
 }
 
-// each runs the steps of a load. It fails only when sc ends, which the read that follows reports.
+// each runs n steps concurrently. It discards the error, which can only say that sc has ended: the read that follows
+// the load reports that.
 func (s *Scanner) each(sc *host.Scope, n int, step func(sc *host.Scope, i int)) {
 	_ = fanout.Each(sc, s.e.h, n, scanTasks, func(sc *host.Scope, i int) error {
 		step(sc, i)
@@ -224,7 +226,7 @@ func (s *Scanner) lookUp(ranges []ScanRange) (parts []scanPart) {
 	return parts
 }
 
-// expand returns the children of a manifest that can be read, and any other part as it is.
+// expand replaces a manifest by its children, or by nothing if it cannot be read. Any other part is returned as it is.
 func (s *Scanner) expand(sc *host.Scope, p scanPart) (parts []scanPart) {
 	if !p.loc.Manifest {
 		return []scanPart{p}
@@ -238,8 +240,8 @@ func (s *Scanner) expand(sc *host.Scope, p scanPart) (parts []scanPart) {
 	return parts
 }
 
-// blocksOf returns the leading blocks of parts that fill a window. It holds each index only while it looks at it, so
-// the indexes need not fit their cache together.
+// blocksOf returns the leading blocks of parts that fill a window. It pins one object's index only while it reads that
+// index, so the indexes need not all fit in the index cache at once.
 func (s *Scanner) blocksOf(sc *host.Scope, parts []scanPart) []scanBlock {
 	found := make([][]scanBlock, len(parts))
 	objects := groupByKey(len(parts), func(i int) string { return parts[i].loc.Key })

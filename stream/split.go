@@ -28,11 +28,11 @@ type SplitDraft interface {
 	Bytes() []byte
 }
 
-// split is where the log has the pieces of the entry at base.
+// split records where the WAL has the head and the fragments of the split entry at offset base.
 type split struct {
 	base      int64
 	head      wal.Extent
-	fragments []wal.Extent // the first one's frame is counted in the ring until the entry is discharged
+	fragments []wal.Extent // the first one keeps the WAL from being trimmed until the entry is discharged
 }
 
 // splitAppend writes one entry that is too large for a WAL frame. It appends the fragments one after the other, acting
@@ -54,7 +54,7 @@ type splitAppend struct {
 	fragments []wal.Extent // guarded by Engine.mu; nil once the range's index has them
 }
 
-// largestEntry returns the limit of a log that tells it.
+// largestEntry returns the size of the largest entry that log takes, or math.MaxInt if log states no limit.
 func largestEntry(log Log) int {
 	if bounded, ok := log.(interface{ MaxEntry() int }); ok {
 		return bounded.MaxEntry()
@@ -78,6 +78,7 @@ func (e *Engine) appendSplit(sc *host.Scope, until host.Time, w *appendDraft) er
 		return err
 	}
 	defer e.splitting.Release(1)
+	// The id skips 0 when it wraps around, because 0 marks an entry that is not split.
 	e.splitID = max(e.splitID+1, 1)
 	s := &splitAppend{e: e, r: w.r, id: e.splitID, data: w.d.(SplitDraft).Bytes()}
 	defer s.abandon()
@@ -106,6 +107,8 @@ func (s *splitAppend) append(sc *host.Scope, until host.Time, d wal.Draft) error
 	}
 }
 
+// blocksTrim reports whether the WAL is more than half full and this append's first fragment is in the oldest frame
+// that cannot be trimmed.
 func (s *splitAppend) blocksTrim() bool {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
@@ -140,6 +143,8 @@ func (s *splitAppend) Place(dst []byte, at wal.Extent) (wal.Entry, error) {
 		e.ring.add(at.Frame, 0, e.h.Now())
 	}
 	s.fragments, e.newest = append(s.fragments, at), at.Frame
+	// A fragment has no offsets or timestamp, so two fields are reused: Base is the fragment's byte position in the whole
+	// entry, and MaxTimestamp is the size of the whole entry.
 	return wal.Entry{Stream: r.st.id, Epoch: r.epoch, Kind: wal.KindFragment, Split: s.id, Base: int64(s.from),
 		MaxTimestamp: int64(len(s.data))}, nil
 }
@@ -215,7 +220,8 @@ func (e *Engine) piecesOf(r *rangeLog, base int64) []wal.Extent {
 	return nil
 }
 
-// fragmentsOf maps the index of each complete split entry among found to those of its fragments, in order.
+// fragmentsOf finds the complete split entries among the entries that WAL recovery found. It maps the index of each
+// head in found to the indexes of its fragments, in order.
 func fragmentsOf(found []wal.Found) map[int][]int {
 	type splitKey struct {
 		rangeKey
@@ -240,7 +246,8 @@ func fragmentsOf(found []wal.Found) map[int][]int {
 	return complete
 }
 
-// tiles reports whether fragments hold all of an entry from byte next on.
+// tiles reports whether fragments cover an entry from byte next to its end, without a gap. In a fragment, Base is a
+// byte position and MaxTimestamp is the size of the whole entry.
 func tiles(found []wal.Found, fragments []int, next int64) bool {
 	if len(fragments) == 0 {
 		return false

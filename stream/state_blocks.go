@@ -5,9 +5,9 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// stateBlocks keeps the latest blocks of a volume WAL from which opening states were read. A block has the states of
-// dozens of partitions, which open again in about the same order, and each would otherwise cost a disk read. A position
-// is written once, so no block becomes stale.
+// stateBlocks caches the blocks of a volume WAL from which opening states were last read. One block holds the states of
+// dozens of partitions, which open again in about the same order, and each would otherwise cost a disk read. A WAL
+// position is written only once, so a cached block never becomes stale.
 //
 // The tasks that open partitions call read concurrently, without Engine.mu. A block's position selects its slot, and
 // each slot has its own semaphore.
@@ -29,6 +29,7 @@ func (s *stateBlocks) init(h host.Host) {
 func (s *stateBlocks) read(sc *host.Scope, e *Engine, in wal.Extent, dst []byte) error {
 	log, ok := e.log.(contiguousLog)
 	skip := in.FrameOff % wal.BlockSize
+	// Bypass the cache if the WAL cannot read whole blocks, if the state is still in memory, or if it spans two blocks.
 	if !ok || !log.ReadsAcrossFrames() || in.Slab != nil || skip+in.Len > wal.BlockSize {
 		return e.readPatiently(sc, in, dst)
 	}

@@ -56,8 +56,9 @@ func (e *Engine) awaitCheckpoint(sc *host.Scope, until host.Time, r *rangeLog) e
 // deferredMax bounds the uploads without a checkpoint in a row, and so the objects that a replay reads.
 const deferredMax = 32
 
-// deferCheckpoint reports whether pt is committed without a checkpoint, and accounts for it. A state larger than a
-// block is rewritten only when as much log has accumulated, or after deferredMax uploads.
+// deferCheckpoint reports whether pt is committed without a checkpoint, and counts the upload towards the next one. A
+// state larger than a block is stored again only when the records uploaded since the last checkpoint are as large as
+// the state, or after deferredMax uploads.
 func (e *Engine) deferCheckpoint(pt *part) bool {
 	r := pt.r
 	if r.stateBytes <= int64(e.cfg.BlockBytes) || len(pt.entries) == 0 || e.cfg.SparseCheckpoints == nil ||

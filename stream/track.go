@@ -18,12 +18,12 @@ type track struct {
 
 	atEnd   bool   // the last lookup found no object to read at located; each request looks again
 	stopped bool   // read-ahead failed at located; a direct read takes over there
-	cancel  func() // of the task that works for the track: a direct read or a manifest lookup
+	cancel  func() // ends the track's direct read or manifest lookup; nil if none is running
 	outcome *directOutcome
 
 	round        uint64    // of the last request for it
 	seen         host.Time // of the last request for it
-	waitingSince host.Time // requests have found nothing since; 0 = the last one found data
+	waitingSince host.Time // since when requests have found nothing; 0 if the consumer is not waiting
 	wanted       bool      // a request found nothing, and no direct read has started since
 	limit        int64     // of that request
 	maxBytes     int       // of that request
@@ -36,7 +36,7 @@ type piece struct {
 	end  int64
 	cost int64 // bytes of the read-ahead window, or of Config.ColdBytes for a direct read
 
-	block *cachedBlock
+	block *cachedBlock // nil for a direct read, which sets the two fields below
 
 	data     []byte
 	loadedAt host.Time
@@ -54,7 +54,7 @@ type hop struct {
 
 // upcomingObject is an object that some of a Reader's tracks will read.
 type upcomingObject struct {
-	hops   int
+	hops   int          // the hops that refer to it
 	behind int          // tracks that have other objects to read first
 	index  *cachedIndex // nil until requested
 }
@@ -68,8 +68,8 @@ func (p *piece) body() []byte {
 	return entriesOf(buffer)
 }
 
-// lend keeps a loaded piece's bytes valid until rd is released, and returns their memory. A response is written after
-// the Reader has advanced past its blocks, when the cache may evict them.
+// lend keeps a loaded piece's bytes valid until rd is released, and returns how much memory they take. This is needed
+// because a response is written after the Reader has advanced past its blocks, when the cache may evict them.
 func (p *piece) lend(rd *Read) int64 {
 	if p.block == nil {
 		return int64(len(p.data))

@@ -10,8 +10,8 @@ import (
 )
 
 // UploadUncommitted stores the durable records that wait behind an unanswered commit, so that a restore finds them in
-// the bucket. It commits nothing, and they stay in the log. It does nothing unless the oldest upload is stored, because
-// otherwise the store is the obstacle. Appends must have stopped, and only Close may follow.
+// the bucket. It commits nothing, and the records stay in the WAL. If the oldest upload is not stored yet, the store is
+// the obstacle and not the commit, and it does nothing. Appends must have stopped, and only Close may follow.
 //
 // A broker calls it while it stops without a controller quorum, after its last Flush has timed out.
 func (e *Engine) UploadUncommitted(sc *host.Scope) error {
@@ -51,7 +51,7 @@ func (u *pipeline) blockedByCommit() bool {
 	return u.e.pending > u.bytes || slices.ContainsFunc(u.queue, func(p *plan) bool { return !p.put })
 }
 
-// store waits for the PUT of a queued plan, and repeats it until it succeeds or cannot.
+// store waits for the PUT of a queued plan. It retries a failed PUT until the plan is obsolete or sc ends.
 func (u *pipeline) store(sc *host.Scope, p *plan) error {
 	retry := backoff.Exponential{Min: u.e.cfg.RetryMin, Max: u.e.cfg.RetryMax}
 	for {

@@ -70,8 +70,9 @@ func New(h host.Host, store objectstore.Store, memory int64) *Getter {
 	return g
 }
 
-// Receive consumes one response, or returns its reader's error. Retries and hedges call it again, also concurrently.
-// Of all the accept functions that it returns, Get calls one if it succeeds. accept must not block.
+// Receive consumes one response, or returns the error from reading body. Retries and hedges call it again, also
+// concurrently, so it must publish its result only in accept. A Get that succeeds calls exactly one of the accept
+// functions. accept must not block.
 type Receive func(body io.Reader) (accept func(), err error)
 
 // Get reads r.
@@ -91,6 +92,7 @@ func (g *Getter) Get(sc *host.Scope, r Range, priority Priority, receive Receive
 	began, delay := g.h.Now(), g.hedges.delay(r.Length)
 	race := host.NewGroup(g.h, sc)
 	var won atomic.Bool
+	// finish accepts the first complete response and cancels the other attempts.
 	finish := func(accept func()) bool {
 		if !won.CompareAndSwap(false, true) {
 			return false
@@ -114,8 +116,8 @@ func (g *Getter) Get(sc *host.Scope, r Range, priority Priority, receive Receive
 	return err
 }
 
-// hedge repeats a slow GET beside the original until sc ends. Each hedge has twice the time of the one before.
-// Only the original reports errors.
+// hedge repeats a slow GET beside the original until sc ends. A hedge is cancelled when the next one is due, and that
+// interval doubles up to a limit. Only the original GET reports errors.
 func (g *Getter) hedge(sc *host.Scope, r Range, delay time.Duration, receive Receive, finish func(func()) bool) {
 	interval := backoff.Exponential{Min: delay, Max: max(delay, hedgeIntervalMax)}
 	next := g.h.Now().Add(interval.Next())

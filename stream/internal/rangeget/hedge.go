@@ -27,14 +27,14 @@ type hedgePolicy struct {
 	fullAt  host.Time  // when the bucket is full again
 }
 
-// latency is a moving estimate, as TCP keeps of round trips.
+// latency is a moving estimate of the duration of a GET, computed like TCP's round-trip time. A zero mean is unknown.
 type latency struct{ mean, deviation time.Duration }
 
 func (p *hedgePolicy) class(length int64) *latency {
 	return &p.classes[min(bits.Len64(uint64(length)>>18), len(p.classes)-1)]
 }
 
-// delay returns after how long a GET of length bytes is slow.
+// delay returns how long a GET of length bytes may run before it is hedged.
 func (p *hedgePolicy) delay(length int64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

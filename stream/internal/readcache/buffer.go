@@ -14,13 +14,14 @@ const (
 	pooledShiftMin, pooledShiftMax = 12, 24
 	stepShift                      = 4
 
+	// poison is the byte with which the simulator overwrites a released buffer.
 	poison = 0xDB
 )
 
 // Buffers hands out reference-counted buffers and reuses them. The garbage collector takes those that stay idle.
 type Buffers struct {
-	// simulated makes a use after the last Release visible at once: the buffer is overwritten, and never reused,
-	// because a sync.Pool does not replay.
+	// simulated is set in the simulator. A released buffer is then overwritten, so that a later use shows at once. It is
+	// also never reused, because a sync.Pool is not deterministic.
 	simulated bool
 	classes   [(pooledShiftMax - pooledShiftMin) << stepShift]sync.Pool // of *Buffer
 }
@@ -70,8 +71,9 @@ func (p *Buffers) Get(n int) *Buffer {
 	return b
 }
 
-// Exchange takes the caller's hold on b, and returns a held buffer with the same bytes. In simulation that is another
-// one, so that a response which relies on the cache's hold fails without waiting for an eviction.
+// Exchange takes over the caller's hold on b, and returns a held buffer with the same bytes. In production that is b.
+// The simulator returns a copy and releases b, so a response that lacks its own hold on b is corrupted at once and not
+// only after an eviction.
 func (p *Buffers) Exchange(b *Buffer) *Buffer {
 	if !p.simulated {
 		return b

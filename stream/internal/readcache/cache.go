@@ -47,7 +47,7 @@ type Entry[K comparable, V any] struct {
 	err   error
 
 	size       int64
-	pins, uses int
+	pins, uses int           // uses counts the readers that consumed the value; two make the entry protected
 	element    *list.Element // nil while pinned
 	waiters    []*Signal
 }
@@ -72,8 +72,8 @@ func (c *Cache[K, V]) Bytes() (total, pinned int64) {
 	return c.pinned + c.probation.bytes + c.protected.bytes, c.pinned
 }
 
-// Pin returns the entry for key, which the caller must Release, or nil if more than pinLimit bytes would be pinned.
-// With load set, the entry is new and reserves size bytes, and the caller must arrange for Complete to be called.
+// Pin returns the entry for key, which the caller must Release, or nil if more than pinLimit bytes would be pinned. If
+// load is true, the entry is new and reserves size bytes, and the caller must arrange for Complete to be called.
 func (c *Cache[K, V]) Pin(key K, size, pinLimit int64) (e *Entry[K, V], load bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,7 +136,7 @@ func (e *Entry[K, V]) unlist() {
 	e.element = nil
 }
 
-// Complete ends the load, corrects the entry's size and wakes its waiters.
+// Complete ends the load and drops the load's pin. It corrects the entry's size and wakes its waiters.
 func (e *Entry[K, V]) Complete(value V, size int64, err error) {
 	c := e.cache
 	c.mu.Lock()
