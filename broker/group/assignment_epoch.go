@@ -11,7 +11,7 @@ import (
 // commit may name any epoch from that one on. Otherwise every change of the group would fail the commits in flight.
 
 // AllowAssignmentEpochs lets assignment epochs be stored, which needs feature level 6. Until then the next coordinator
-// takes each member's epoch for those of its partitions.
+// uses a member's epoch as the assignment epoch of all its partitions.
 func (c *Coordinator) AllowAssignmentEpochs() { c.storesEpochs = true }
 
 // assignmentEpoch returns the assignment epoch of a partition that m is assigned or is revoking.
@@ -33,6 +33,7 @@ func (m *memberState) acquiredAfter(before *memberState) []int32 {
 	for i, p := range slices.Concat(m.assigned, m.revoking) {
 		epoch, owned := before.assignmentEpoch(p)
 		switch {
+		// The partition is new to the member, or is assigned again after the member was told to revoke it.
 		case !owned, i < len(m.assigned) && before.revoking.has(p):
 			epoch = m.epoch
 		case m.id != before.id, m.epoch == StaticLeaveEpoch: // the member id fences an instance's earlier commits
@@ -46,7 +47,8 @@ func (m *memberState) acquiredAfter(before *memberState) []int32 {
 	return epochs
 }
 
-// checkCommit validates the sender of an OffsetCommit or TxnOffsetCommit request.
+// checkCommit validates the sender of an OffsetCommit or TxnOffsetCommit request. An older epoch than the member's is
+// accepted if the member has owned every committed partition since that epoch.
 func (cg *consumerGroup) checkCommit(e Commit) Kind {
 	k, m := cg.checkEpoch(e.MemberID, e.Generation), cg.member(e.MemberID)
 	if k == OK || m == nil || e.Generation > m.epoch {

@@ -35,8 +35,8 @@ func NewCatalog(topics []Topic, previous *Catalog) *Catalog {
 	return (&Catalog{}).With(topics, nil)
 }
 
-// With returns a catalog in which topics replace those of their names, and the names in gone are free. It returns c if
-// that changes nothing. The cost is logarithmic in the size of c. Calls on one catalog must not overlap.
+// With returns a catalog without the topics named in gone, and with topics, which replace any of the same name. It
+// returns c if that changes nothing. The cost is logarithmic in the size of c. Calls on one catalog must not overlap.
 func (c *Catalog) With(topics []Topic, gone []string) *Catalog {
 	next := c
 	remove := func(name string) {
@@ -75,7 +75,8 @@ func (c *Catalog) clone() *Catalog {
 // SetCatalog tells the coordinator which topics exist. A consumer group reacts at its next heartbeat.
 func (c *Coordinator) SetCatalog(topics *Catalog) { c.catalog = topics }
 
-// topics lists the topics by name. The first call visits them all, and only pattern subscriptions need that.
+// topics lists the topics by name. The list is built on first use, because that visits every topic and most groups
+// never need it.
 func (c *Catalog) topics() []Topic {
 	if sorted := c.sorted.Load(); sorted != nil {
 		return *sorted

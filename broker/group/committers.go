@@ -31,8 +31,9 @@ func (s *Store) removeCommitter(topic, id string) {
 	}
 }
 
-// offsetsOf returns by group the partitions of deleted topics, given by name and id, that have a committed or pending
-// offset. It visits only their committers, and the groups in open transactions.
+// offsetsOf returns, by group, the partitions of deleted topics that have a committed or pending offset. topics maps
+// their names to their ids. An offset that was stored without a topic id matches by name. Only the groups that have
+// committed to these topics, and the groups in open transactions, are visited.
 func (s *Store) offsetsOf(topics map[string][16]byte) map[string][]Part {
 	found := map[string][]Part{}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {

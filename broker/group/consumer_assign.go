@@ -39,6 +39,7 @@ func (cg *consumerGroup) assignorName() string {
 	if cg.share {
 		return shareAssignor
 	}
+	// lead is the votes for range minus the votes for uniform. A tie goes to uniform.
 	lead := 0
 	for _, m := range cg.members {
 		switch m.assignor {
@@ -114,6 +115,7 @@ func (cg *consumerGroup) available(m *consumerMember) partitionSet {
 // gets the target's epoch, and each new partition as soon as the previous owner has released it. owned is what m
 // reports that it owns, or nil if it did not report.
 func (cg *consumerGroup) reconcile(m *consumerMember, owned partitionSet) {
+	// A member that has not reported its partitions is assumed to own them all still.
 	ownsAny := func(s partitionSet) bool { return len(s) > 0 && (owned == nil || slices.ContainsFunc(s, owned.has)) }
 	if ownsAny(m.revoking) {
 		return
@@ -123,6 +125,7 @@ func (cg *consumerGroup) reconcile(m *consumerMember, owned partitionSet) {
 	keep, revoke := m.assigned.split(m.target.has)
 	if ownsAny(revoke) {
 		next.assigned, next.revoking = keep, revoke
+		// The member has confirmed one revocation and gets another straight away.
 		if len(m.revoking) > 0 {
 			next.epoch = min(m.epoch+1, cg.targetEpoch)
 		}

@@ -34,6 +34,8 @@ func (cg *consumerGroup) classicJoin(e Join) JoinResult {
 	if m != nil {
 		next = m.memberState
 	}
+	// Only a member that rejoins under its own id can still own partitions. The empty set is not nil, because to reconcile
+	// nil means "not reported".
 	owned := partitionSet{}
 	if next.id == id && next.epoch > 0 {
 		owned = cg.g.coord.catalog.resolve(subscription.owned)
@@ -55,7 +57,8 @@ func (cg *consumerGroup) classicJoin(e Join) JoinResult {
 	return JoinResult{Generation: m.epoch, ProtocolType: consumerProtocol, Protocol: m.protocols[0].Name, MemberID: id}
 }
 
-// classicSubscription requires a protocol that all classic members support, so that the group can be downgraded.
+// classicSubscription decodes the subscription in a classic member's join. It requires a protocol that all classic
+// members support, so that the group can be downgraded.
 func (cg *consumerGroup) classicSubscription(e Join) (classicSubscription, Kind) {
 	unnamed := slices.ContainsFunc(e.Protocols, func(p Protocol) bool { return p.Name == "" })
 	if e.ProtocolType != consumerProtocol || len(e.Protocols) > protocolsMax || unnamed ||

@@ -9,6 +9,10 @@ import (
 	"github.com/weirmq/weir/internal/invariant"
 )
 
+// This file keeps the members of a KIP-848 group. A step is the handling of one event, such as a heartbeat or a timer.
+// A member's target is the partitions that the assignor wants it to have. Its assigned partitions are those that it may
+// use now, and its revoking ones are those that it was told to give up and has not released yet.
+
 // consumerGroup is the live state of a KIP-848 group. It runs inside a machine, whose classic state is Empty meanwhile
 // and which keeps the offsets, the timer and the order of records. The live state is ahead of the log, so every
 // response waits for the group's latest record.
@@ -22,23 +26,23 @@ type consumerGroup struct {
 	overrides Overrides
 
 	epoch       int32
-	targetEpoch int32             // the epoch that the members' targets were computed for
-	members     []*consumerMember // by id
-	statics     map[string]*consumerMember
+	targetEpoch int32                                  // the epoch that the members' targets were computed for
+	members     []*consumerMember                      // by id
+	statics     map[string]*consumerMember             // static members, by instance id
 	owners      map[assignor.Partition]*consumerMember // of partitions that are assigned or being revoked
 
 	catalog       *Catalog                    // that the targets were computed from
 	subscriptions map[string][]assignor.Topic // resolved in catalog, by subscriptionKey
 	patterns      map[string]*pattern         // by regular expression
 	matching      bool                        // the targets were computed before every topic was tested
-	derived       int                         // derivedMemory when they were
+	derived       int                         // the result of derivedMemory when the targets were computed
 	racks         rackBasis
 
 	// The changes of the current step, which flush turns into one record.
 	changed bool
 	updated []*consumerMember
 	removed []string
-	growth  int
+	growth  int // bytes by which the stored state grows; may be negative
 
 	latest *pendingUpdate // nil if every record is durable
 }
@@ -55,6 +59,8 @@ type consumerMember struct {
 // pendingUpdate holds the responses that wait for one record.
 type pendingUpdate struct{ responses []heldResponse }
 
+// heldResponse is a response that waits for a record. The client gets result once the record is durable, or aborted if
+// the coordinator stops first.
 type heldResponse struct {
 	token           Token
 	result, aborted Result
@@ -78,7 +84,7 @@ func (p *pendingUpdate) abort(g *machine) {
 	}
 }
 
-// newConsumerGroup takes the members' assignments as the target until the first heartbeat.
+// newConsumerGroup builds a live group from u. Each member's assignment serves as its target until the first heartbeat.
 func newConsumerGroup(g *machine, u *consumerUpdate) *consumerGroup {
 	cg := &consumerGroup{
 		g: g, share: u.share, epoch: u.epoch, targetEpoch: u.epoch,
@@ -111,7 +117,8 @@ func (cg *consumerGroup) member(id string) *consumerMember {
 	return nil
 }
 
-// find looks a member up and fences instance ids.
+// find looks a member up, by instance id if one is given. It returns FencedInstance if that instance id now belongs to
+// another member id.
 func (cg *consumerGroup) find(id, instance string) (*consumerMember, Kind) {
 	m := cg.member(id)
 	if instance != "" {
@@ -150,8 +157,9 @@ func (cg *consumerGroup) unindex(m *consumerMember) {
 	}
 }
 
-// admit reports whether the state has room for m to become next. A nil m is a new member. The first member of a new
-// group gets a lower limit, which leaves room for existing groups.
+// admit returns OK if m may change to next: the step's record stays within its size limit, and the coordinator's state
+// has room. A nil m is a new member. The first member of a new group gets a lower limit, which leaves room for existing
+// groups.
 func (cg *consumerGroup) admit(m *consumerMember, next *memberState) Kind {
 	g := cg.g
 	more, limit := cg.growth+next.size(), g.room.limit()
@@ -234,7 +242,8 @@ func (cg *consumerGroup) flush() bool {
 	return true
 }
 
-// respond ends a step. It sends result once everything up to here is durable, or aborted if the coordinator stops.
+// respond ends a step. It sends result once all of the group's changes so far are durable, or aborted if the
+// coordinator stops first. If the step leaves only classic members, respond also downgrades the group.
 func (cg *consumerGroup) respond(token Token, result, aborted Result) {
 	changed := cg.flush()
 	if cg.latest == nil {
@@ -298,7 +307,8 @@ func (cg *consumerGroup) validateCommit(e Commit) Kind {
 	return cg.checkCommit(e)
 }
 
-// ValidateFetch checks the member that an OffsetFetch request names, if it names one and id has member epochs.
+// ValidateFetch checks the member id and epoch of an OffsetFetch request. It returns OK if the request names no member,
+// or if the group is neither a consumer group nor a streams group.
 func (c *Coordinator) ValidateFetch(id, memberID string, epoch int32) Kind {
 	if memberID == "" && epoch < 0 {
 		return OK

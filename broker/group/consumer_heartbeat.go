@@ -91,6 +91,7 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 	r := ConsumerHeartbeatResult{Epoch: m.epoch, Interval: cg.heartbeatInterval()}
 	// A client repeats all fields after an error or a timeout, when it may have missed an assignment.
 	full := e.RebalanceTimeout >= 0 && (e.Topics != nil || e.Regex != nil) && e.Owned != nil
+	// behind means that the client's epoch or partitions differ from the coordinator's, or that it is joining.
 	behind := e.Epoch != before.epoch || e.Epoch == JoinEpoch || owned != nil && !slices.Equal(owned, m.assigned)
 	if full || behind || !slices.Equal(before.assigned, m.assigned) {
 		r.Assignment = m.assigned.byTopic()
@@ -111,7 +112,8 @@ func (cg *consumerGroup) sender(e ConsumerHeartbeat, owned partitionSet) (*consu
 	if k != OK || e.Epoch == m.epoch || e.Epoch == LeaveEpoch || e.Epoch == StaticLeaveEpoch {
 		return m, k
 	}
-	// The response that carried the member's epoch may have been lost.
+	// The response that carried the member's epoch may have been lost. So the previous epoch is accepted too, if the
+	// member reports its partitions and all of them are assigned to it.
 	_, foreign := owned.split(m.assigned.has)
 	if e.Epoch < m.epoch && e.Epoch == m.previousEpoch && owned != nil && len(foreign) == 0 {
 		return m, OK

@@ -7,6 +7,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
+// This file routes events to a consumer group, and converts between the two protocols while the group is in use. A
+// classic group is upgraded when its first KIP-848 member joins, and is downgraded when only classic members remain.
+
 // stepConsumer handles the events that concern a consumer group or create one, and reports whether ev was one.
 func stepConsumer(g *machine, ev Event) bool {
 	cg := g.consumer
@@ -79,6 +82,7 @@ func convertClassic(g *machine) (*consumerGroup, error) {
 	u := &consumerUpdate{epoch: g.generation}
 	var claims []partitionSet
 	taken := map[assignor.Partition]bool{}
+	// take reports whether p is still unclaimed, and claims it. So each partition goes to the first member that has it.
 	take := func(p assignor.Partition) bool {
 		free := !taken[p]
 		taken[p] = true

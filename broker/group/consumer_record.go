@@ -31,7 +31,7 @@ type memberState struct {
 
 func (m *memberState) isClassic() bool { return len(m.protocols) > 0 }
 
-// consumerUpdate is the body of a record that changes a consumer or share group. A snapshot's lists all members.
+// consumerUpdate is the body of a record that changes a consumer or share group. In a snapshot it lists all members.
 type consumerUpdate struct {
 	share   bool  // encoded as the record's kind or the group's type
 	since   int64 // Unix milliseconds of the update
@@ -104,6 +104,7 @@ func (s *Store) clearConsumers(g *stored) {
 // consumersSize bounds the encoding of a consumer group without members.
 const consumersSize = most64 + 3*most32
 
+// size is an upper bound of m's bytes in a snapshot. most32 and most64 are the longest varints of those widths.
 func (m *memberState) size() int {
 	n := 11*most32 + 2*most64 + len(m.id) + len(m.instance) + len(m.clientID) + len(m.clientHost) + len(m.rack) +
 		len(m.assignor) + len(m.regex) + m.assigned.size() + m.revoking.size()

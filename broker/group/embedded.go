@@ -78,8 +78,8 @@ func decodeSubscription(metadata []byte) (s classicSubscription, ok bool) {
 	return s, !r.bad && version >= 0
 }
 
-// decodeAssignment also reports whether the assignment is valid and has no user data, which only its client-side
-// assignor could maintain.
+// decodeAssignment returns the partitions of a classic assignment. plain says that the assignment is valid and has no
+// user data. Only the client-side assignor that wrote such data could maintain it.
 func decodeAssignment(assignment []byte) (parts []Part, plain bool) {
 	if len(assignment) == 0 {
 		return nil, true

@@ -5,7 +5,7 @@ package group
 
 // AllowLeaderless lets a new generation be stored with its members and no leader, from which the next coordinator
 // resumes the rebalance. Releases before feature level 4 would load such a record as a stable group. Until this is
-// called a new generation is stored without members, and they join the next coordinator as new ones.
+// called a new generation is stored without members, who then join the next coordinator as new members.
 func (c *Coordinator) AllowLeaderless() { c.leaderless = true }
 
 // SkipGenerations makes every new generation and group epoch at least first. It is for a coordinator that has lost
@@ -35,7 +35,9 @@ func storeGeneration(g *machine) bool {
 	if g.coord.leaderless {
 		record, k = g.record(next)
 	}
-	if !g.coord.leaderless || k != OK && !g.peopled { // without stored members, none owns a partition
+	// Store the generation without its members if the feature level demands that. Do so too if the full record was refused
+	// and the previous record had no members either (g.peopled is false), because then no member owns a partition.
+	if !g.coord.leaderless || k != OK && !g.peopled {
 		next.Protocol, next.Members = "", nil
 		record, k = g.record(next)
 	}
@@ -44,6 +46,7 @@ func storeGeneration(g *machine) bool {
 		return false
 	}
 	g.generation, g.state, g.peopled = next.Generation, CompletingRebalance, len(next.Members) > 0
+	// persist gives the record its id, so the callback reads id only after it is set below.
 	var id uint64
 	g.persist(record, groupSize(g.id)+next.size(), func() { generationStored(g, id) }, nil)
 	id = *g.ids

@@ -82,13 +82,13 @@ func (g *stored) memory() int {
 // Counts returns how many groups and committed offsets the store has.
 func (s *Store) Counts() (groups, offsets int) { return len(s.groups), s.offsets }
 
-// LimitMemory says by how many bytes Memory may grow in the next step: for new groups and new offsets, and for what
-// existing groups need to go on. Steps that take no more memory are never refused.
+// LimitMemory says by how many bytes Memory may grow in the next step. newcomers applies to new groups and new offsets,
+// and growth to what existing groups need in order to go on. Steps that take no more memory are never refused.
 func (c *Coordinator) LimitMemory(newcomers, growth int) {
 	c.room.freeForNew, c.room.freeForGrowth = newcomers, growth
 }
 
-// charge counts what g takes besides its stored state and its classic members.
+// charge updates the memory estimate for g, apart from its stored state and its classic members.
 func (c *Coordinator) charge(g *machine) {
 	n := 0
 	if !g.idle() {

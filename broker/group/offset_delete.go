@@ -24,6 +24,7 @@ func deleteOffsets(g *machine, e DeleteOffsets) {
 			result.Kinds[i] = Subscribed
 			continue
 		}
+		// The offset may be stored with the topic's id or without one.
 		for _, p := range []Part{asked, {Topic: asked.Topic, Partition: asked.Partition}} {
 			if _, stored := g.room.store.Offset(g.id, p); (stored || pending(p)) && !seen[p] {
 				parts, seen[p] = append(parts, p), true
@@ -37,7 +38,8 @@ func deleteOffsets(g *machine, e DeleteOffsets) {
 	dropOffsets(g, parts, func() { g.reply(e.Token, result) }, func() { refuse(NotCoordinator) })
 }
 
-// dropOffsets deletes offsets, in as many records as that takes. then and abort are those of the last one.
+// dropOffsets deletes offsets, in as many records as that takes. It calls then when the last record is durable, or
+// abort if the coordinator stops first.
 func dropOffsets(g *machine, parts []Part, then, abort func()) {
 	keepSimpleGroup(g, len(parts))
 	start, empty := 0, recordHead+recordTail+groupSize(g.id)
@@ -62,7 +64,8 @@ func keepSimpleGroup(g *machine, dropped int) {
 	}
 }
 
-// pendingOffsets returns a test for the partitions that a group has a commit in flight or in a transaction for.
+// pendingOffsets returns a function that reports whether a group has an offset for a partition in an open transaction,
+// or in a record that is not durable yet.
 func (c *Coordinator) pendingOffsets(id string) func(Part) bool {
 	inFlight := NewStore()
 	for _, record := range c.records[id] {

@@ -81,7 +81,7 @@ func (t *offsetTable) put(o Offset) (old Offset, replaced bool) {
 	return old, true
 }
 
-// remove deletes an offset and returns it. To delete many, begin with the last.
+// remove deletes an offset and returns it. Delete many offsets in descending order, which moves the fewest elements.
 func (t *offsetTable) remove(p Part) (old Offset, removed bool) {
 	i, found := t.findTopic(p)
 	if !found {

@@ -95,15 +95,15 @@ const (
 	unmatched
 )
 
-// pattern is what is known about one regular expression.
+// pattern records which topics of a catalog match one regular expression, as far as they have been tested.
 type pattern struct {
 	catalog  *Catalog
 	topics   []Topic   // of catalog
 	verdicts []verdict // of topics
-	next     int       // none before it is untested
+	next     int       // every topic before this index has been tested
 }
 
-// follow moves the verdicts to another catalog.
+// follow switches p to another catalog, and keeps the verdicts of the topic names that both catalogs have.
 func (p *pattern) follow(c *Catalog) {
 	if p.catalog == c {
 		return
@@ -149,7 +149,8 @@ func (p *pattern) test(stored string, budget int) int {
 	return budget
 }
 
-// matchPatterns works on the members' regular expressions, and reports whether every topic has been tested.
+// matchPatterns spends one matchBudget on testing topic names against the members' regular expressions. It reports
+// whether every topic has been tested.
 func (cg *consumerGroup) matchPatterns() (complete bool) {
 	complete = true
 	budget, inUse := matchBudget, map[string]*pattern{}
@@ -194,6 +195,7 @@ func (cg *consumerGroup) matchedTopics(expr string) (topics []Topic) {
 // subscription returns a test for the topics that any member subscribes to, or may subscribe to by pattern.
 func (cg *consumerGroup) subscription() func(topic string) bool {
 	cg.matchPatterns()
+	// nil counts as seen, which skips the members without a pattern.
 	names, seen := map[string]bool{}, map[*pattern]bool{nil: true}
 	for _, m := range cg.members {
 		for _, t := range m.topics {

@@ -6,8 +6,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/groupcoord/assignor"
 )
 
-// SetRacks tells the coordinator where the leaders of partitions are. Only groups whose members have racks ask, and
-// they react to a change at their next heartbeat.
+// SetRacks tells the coordinator in which racks the leaders of partitions are. Only groups whose members have racks use
+// this, and they react to a change at their next heartbeat.
 func (c *Coordinator) SetRacks(racks assignor.Racks) { c.racks = racks }
 
 // unknownRacks is the assignor.Racks of a coordinator that has been given none.

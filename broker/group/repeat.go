@@ -29,7 +29,8 @@ type RepeatResult struct{ CommitResult }
 // below feature level 8 can take over, because that would expire the offsets by their stored commit time.
 func (c *Coordinator) AllowRepeats() { c.skipsRepeats = true }
 
-// RepeatedAt returns o as a repeated commit at a later time leaves it. The time is in Unix milliseconds.
+// RepeatedAt returns o as it would be after the same commit at the time wall, in Unix milliseconds. The commit time and
+// any expiry time move forward by the same amount.
 func (o *Offset) RepeatedAt(wall int64) Offset {
 	repeated, later := *o, max(0, wall-o.Committed)
 	repeated.Committed += later
@@ -45,7 +46,8 @@ func periodEnd(wall int64) int64 {
 	return wall - wall%period + period
 }
 
-// repeats reports whether next needs no record when old is stored.
+// repeats reports whether next needs no record when old is stored: both lie in one repeatPeriod, and they differ only
+// in their times.
 func repeats(old, next Offset) bool {
 	if next.Committed < old.Committed || next.Committed >= periodEnd(old.Committed) {
 		return false
@@ -108,7 +110,8 @@ func (g *machine) trackCommit(offsets []Offset) {
 	g.afterPending(len(offsets)*offsetInFlightCost, forget, forget)
 }
 
-// commitRepeated answers a valid commit without a record if that would change nothing, and reports whether it could.
+// commitRepeated answers a valid commit without writing a record if every offset in it is a repeat. It reports whether
+// it has taken the commit. If not, the caller must store it.
 func (g *machine) commitRepeated(token Token, kinds []Kind, offsets []Offset) bool {
 	// Any other record in flight may delete offsets or add them to a transaction. The commit then follows it in the log.
 	if !g.coord.skipsRepeats || len(g.pending) > g.commits.records {
@@ -145,8 +148,8 @@ func (g *machine) commitRepeated(token Token, kinds []Kind, offsets []Offset) bo
 	return true
 }
 
-// mayBeReplaced reports whether an open transaction will replace the partition's offset if it commits. Only a record
-// can prevent that.
+// mayBeReplaced reports whether an open transaction will replace the partition's offset if it commits. A later commit
+// takes precedence over the transaction only if it is in the log, so it must not be treated as a repeat.
 func (s *Store) mayBeReplaced(id string, p Part) bool {
 	return slices.ContainsFunc(s.groups[id].pending[p], func(o pendingOffset) bool { return !o.superseded })
 }
@@ -165,8 +168,9 @@ func (s *Store) repeat(id string, parts []Part, wall int64) {
 	}
 }
 
-// lastCommit returns a stored offset as of the latest time at which a client may have committed it. Repeats at earlier
-// coordinators are unknown, but each came before this one began and within the period of the stored commit.
+// lastCommit returns a stored offset with the latest commit time that it can have had. The repeats that earlier
+// coordinators accepted are unknown, but each came before this coordinator began and within the repeatPeriod of the
+// stored commit.
 func (c *Coordinator) lastCommit(g *stored, p Part) Offset {
 	o, found := g.offsets.get(p)
 	if !found {

@@ -37,7 +37,7 @@ func (CreateShareResult) result() {}
 
 func isShare(g *machine) bool { return g.consumer != nil && g.consumer.share }
 
-// foundShare makes g, which did not exist, a share group if ev asks for one.
+// foundShare creates a share group in g, which must be new, if ev is a ShareHeartbeat or a CreateShare.
 func foundShare(g *machine, ev Event) {
 	switch ev.(type) {
 	case ShareHeartbeat, CreateShare:
@@ -95,7 +95,7 @@ func (cg *consumerGroup) create() Kind {
 	case cg.g.room.crowded() || cg.g.admit(cg.growth) != OK:
 		return NotAvailable
 	}
-	cg.changed = cg.growth > 0 // only a group that foundShare has just made has any
+	cg.changed = cg.growth > 0 // growth is positive only if foundShare has just created the group
 	return OK
 }
 
@@ -147,7 +147,7 @@ func (cg *consumerGroup) shareHeartbeat(e ShareHeartbeat) ConsumerHeartbeatResul
 	return r
 }
 
-// exclusive returns the partitions that no other member may have along with m.
+// exclusive returns the partitions that m alone may have. In a share group there are none.
 func (cg *consumerGroup) exclusive(m *consumerMember) []assignor.Partition {
 	if cg.share {
 		return nil

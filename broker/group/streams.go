@@ -243,7 +243,8 @@ func (c streamsCoordinator) MayStore(more int, newcomer bool) bool {
 	return k == OK
 }
 
-// Reserve leaves classic members the part of the memory that they may grow into.
+// Reserve accounts for more bytes of live memory, or frees them if more is negative, and reports whether they fit. It
+// allows only three quarters of the limit, which leaves the members of classic groups room to grow.
 func (c streamsCoordinator) Reserve(more int) bool {
 	r := c.g.room
 	if more > 0 && (r.live+more > r.liveLimit()/4*3 || more > r.freeForGrowth) {
@@ -267,7 +268,8 @@ func (f *fields) streams() *streamsgroup.Update {
 	return u
 }
 
-// updateStreams applies u. An update has no effect if the one that founded its group was lost with an object.
+// updateStreams applies u. It ignores an update of an unknown streams group, which happens if the update that created
+// the group was in a lost object.
 func (s *Store) updateStreams(id string, u *streamsgroup.Update) {
 	g := s.groups[id]
 	switch {

@@ -27,6 +27,7 @@ func (cg *consumerGroup) setFilter(m *consumerMember, f TopicFilter) {
 	if m.filter = f; resolved && slices.Equal(before, cg.subscribedTopics(m)) {
 		cg.subscriptions[string(m.subscriptionKey(nil))] = before
 	} else {
+		// A catalog that differs from the coordinator's makes updateTargets resolve the subscriptions again.
 		cg.catalog = nil
 	}
 }

@@ -36,8 +36,9 @@ type EndTxnResult struct{ Kind Kind }
 func (EndTxn) event()        {}
 func (EndTxnResult) result() {}
 
-// Guard changes whenever the coordinator forgets a marker. A TxnCommit that was verified earlier must be verified
-// again: its transaction may have ended, and no further marker would resolve its offsets.
+// Guard returns a number that changes whenever the coordinator forgets a producer's last marker. A TxnCommit that was
+// verified before such a change must be verified again: its transaction may have ended, and no further marker would
+// resolve its offsets.
 func (c *Coordinator) Guard() uint64 { return c.store.evictions }
 
 // pendingMarker is a marker that is not durable yet.
@@ -56,6 +57,7 @@ func (c *Coordinator) stepMarker(now Now, ev Event, out []Effect) ([]Effect, boo
 		if c.room.crowded() {
 			return append(out, Reply{e.Token, EndTxnResult{NotAvailable}}), true
 		}
+		// A marker is written even if the state is full. It is then transient: the store remembers no new producer for it.
 		record := encodeMarker(markerRecord{e.Marker, now.Wall, c.room.admit(lastMarkerSize, c.room.limit()) != OK})
 		c.lastID++
 		c.markers = append(c.markers, pendingMarker{e, c.lastID, record})
@@ -128,10 +130,13 @@ func validateTxnCommit(g *machine, e TxnCommit) Kind {
 	switch k := c.store.checkTransaction(e.Transaction); {
 	case k != OK:
 		return k
+	// The client must retry if the group is being deleted, too many records wait for the log, the verification is out of
+	// date (see Guard), or a marker that ends this transaction is on its way to the log.
 	case g.state == Dead, g.room.crowded(), e.Guard != c.Guard(), slices.ContainsFunc(c.markers, ends):
 		return NotAvailable
 	case isShare(g):
 		return NotFound
+	// The request names no member, or the group has none to check it against.
 	case e.Generation < 0 && (e.MemberID == "" && e.InstanceID == "" || !hasMembers(g)):
 		return OK
 	case g.streams != nil:

@@ -8,6 +8,10 @@ import (
 	"slices"
 )
 
+// This file keeps the offsets that transactions commit. Such an offset is pending until a marker, which is the record
+// of a commit or an abort, ends its transaction. The ordinal numbers the transactions of one producer id. The store
+// remembers each producer's last marker, so that it can recognize late offsets and duplicate markers.
+
 // The store fences transactional records when it applies them, so the outcome depends only on their order in the log.
 
 // producersMax bounds the producers whose last marker is remembered. One more evicts the older half. Replay depends on
@@ -27,7 +31,7 @@ type openTransaction struct {
 	groups map[string]int // how many pending offsets it has in each
 }
 
-// lastMarker is what a producer's markers leave behind.
+// lastMarker is what the store remembers of a producer's newest marker.
 type lastMarker struct {
 	Transaction
 	coordinatorEpoch int32
@@ -73,6 +77,7 @@ func (s *Store) checkMarker(m Marker) (k Kind, duplicate bool) {
 	if last, known := s.markers[m.ProducerID]; known && m.CoordinatorEpoch < last.coordinatorEpoch {
 		return FencedCoordinator, false
 	}
+	// Passing the highest epoch makes checkTransaction compare only the ordinal. An operator's abort has the ordinal -1.
 	if m.Ordinal >= 0 && s.checkTransaction(Transaction{m.ProducerID, math.MaxInt16, m.Ordinal}) != OK {
 		return OK, true
 	}
@@ -104,6 +109,8 @@ func (s *Store) addPending(id string, o pendingOffset) {
 	s.overhead += pendingCost
 }
 
+// removePending removes the pending offsets of a partition for which test returns true. The DeleteFunc predicate also
+// updates the sizes and the transaction's counts.
 func (s *Store) removePending(id string, part Part, test func(pendingOffset) bool) {
 	g := s.groups[id]
 	kept := slices.DeleteFunc(g.pending[part], func(p pendingOffset) bool {
@@ -154,7 +161,7 @@ func (s *Store) applyMarker(m markerRecord) {
 		s.end(open, m.Commit && m.Ordinal == open.Ordinal)
 	}
 	switch _, known := s.markers[m.ProducerID]; {
-	case m.Ordinal < 0: // the coordinator's own marker follows an operator's abort
+	case m.Ordinal < 0: // an operator's abort is not remembered: the coordinator's own marker is still to come
 	case m.transient && !known:
 		s.evictions++
 	default:
@@ -257,6 +264,7 @@ func (s *Store) resolve(id string, producer int64, commit bool) {
 		}
 		s.removePending(id, part, own)
 	}
+	// With no partitions, drop only deletes the group if nothing is left of it.
 	s.drop(id, nil)
 }
 
