@@ -14,17 +14,22 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
+// This file enrolls partitions in transactions. To enroll is to ask the producer's coordinator, on whichever broker it
+// runs, to add partitions to the open transaction or to verify that they are in it. The answer includes the ordinal,
+// which numbers the transactions of a producer id, and is -1 after a failure.
+
 const (
 	// enrollRetryFor is how long an enrollment follows a coordinator that is moving or loading.
 	enrollRetryFor = time.Second
 	enrollCallMax  = 5 * time.Second
-	// enrollCallsMax bounds the enrollments in flight to one broker. Held ones must leave room on the connection for the
-	// markers that release them, and for heartbeats.
+	// enrollCallsMax bounds the enrollments in flight to one broker. Enrollments that wait for a previous transaction must
+	// leave room on the connection for that transaction's markers, and for heartbeats.
 	enrollCallsMax = 512
 )
 
 // Enroll implements replica.Enroller. The errors are those of package txn, replica.ErrUnknownPartition, and
-// coordinator.ErrNotAvailable if the coordinator did not respond. The first enrollment decides between add and verify.
+// coordinator.ErrNotAvailable if the coordinator did not respond. The first element of list gives the producer, and
+// decides whether all partitions are added or only verified.
 func (c *Coordinator) Enroll(sc *host.Scope, until host.Time, list []replica.Enrollment) (int64, []error) {
 	if len(list) == 0 {
 		return -1, nil

@@ -90,8 +90,8 @@ func (p *logPart) noteLosses() {
 	}
 }
 
-// trimLimit returns the checkpoint of the previous call. The records since then tell a restore what the recent
-// transactions wrote to.
+// trimLimit returns the offset up to which the log may be trimmed, which is the checkpoint of the previous call. The
+// records after it are kept because they tell a restore which partitions the recent transactions wrote to.
 func (p *logPart) trimLimit(checkpoint int64) int64 {
 	limit := min(p.trimAt, checkpoint)
 	p.trimAt = checkpoint
@@ -172,6 +172,7 @@ func (p *logPart) attempt(
 	}.Inject(sc, fault)
 }
 
+// ask is attempt without fault injection.
 func (p *logPart) ask(sc *host.Scope, id string, request func(*txn.Machine) error) (*supervisor.Gate, error) {
 	var gate *supervisor.Gate
 	var outcome error
@@ -201,6 +202,8 @@ func (p *logPart) ask(sc *host.Scope, id string, request func(*txn.Machine) erro
 		return nil, err
 	case err != nil:
 		return nil, coordinator.ErrNotAvailable
+	// A durable record proves that this broker is still the coordinator. An answer without one needs a fence check, unless
+	// the caller is going to repeat the request.
 	case gate == nil && !wrote && !errors.Is(outcome, txn.ErrNeedProducerID) && !p.c.Storage.HoldsFence(sc):
 		return nil, coordinator.ErrNotCoordinator
 	}

@@ -20,16 +20,17 @@ import (
 
 const (
 	markerBatchMax = 1024 // markers in one request
-	// markerCallsMax bounds the requests in flight to one broker. Beyond it, markers are batched, and wait for an earlier
-	// request's WAL write before their own. So it is sized for the transactions that end during one write of an object
-	// WAL. Together with enrollCallsMax it leaves room on the connection for other calls.
+	// markerCallsMax bounds the requests in flight to one broker. At the limit, further markers are batched, and wait for
+	// an earlier request's WAL write as well as for their own. So the limit is sized for the transactions that end during
+	// one write of an object WAL. Together with enrollCallsMax it leaves room on the connection for other calls.
 	markerCallsMax = 128
 	markerCallMax  = 2 * time.Second
-	// markerWriteMax is shorter, so that one slow partition does not fail the rest of its batch.
+	// markerWriteMax bounds the receiver's wait for its writes. It is shorter than markerCallMax, so that one slow
+	// partition does not fail the rest of its batch.
 	markerWriteMax = markerCallMax - 500*time.Millisecond
 	retryMin       = 10 * time.Millisecond
 	retryMax       = 500 * time.Millisecond
-	// warnAfter is the failed attempt, some 30 s after the first, that is logged.
+	// warnAfter is the number of failed attempts after which a warning is logged. They take some 30 s.
 	warnAfter = 64
 	// noBroker queues the markers whose partition has no known leader.
 	noBroker = -1
@@ -51,7 +52,7 @@ type delivery struct {
 type markerJob struct {
 	*delivery
 	target   txn.Partition
-	inDoubt  bool // the partition refuses the commit, and gets an abort
+	inDoubt  bool // the partition lost offsets and refused the commit marker, so it is sent an abort
 	failures int
 	retryAt  host.Time
 }
@@ -160,6 +161,7 @@ func (s *markerSender) enqueue(sc *host.Scope, jobs []markerJob, leaders []int32
 			s.queues[broker] = &brokerQueue{}
 		}
 		q := s.queues[broker]
+		// Start another task whenever this job begins a new batch.
 		if len(q.jobs)%markerBatchMax == 0 && q.tasks < markerCallsMax {
 			q.tasks++
 			s.h.Go(sc, "broker.txn.send", func(sc *host.Scope) { s.drain(sc, broker, q) })
@@ -216,8 +218,9 @@ func (s *markerSender) call(sc *host.Scope, broker int32, batch []markerJob) (er
 	return errs
 }
 
-// skipDeleted returns nil for the markers whose topic is deleted, or whose partition a restore has dropped. Another
-// broker may have enrolled a topic that is too new for this one, so only current metadata can tell.
+// skipDeleted handles markers without a known leader. A marker's result is nil, which counts as written, if its topic
+// is deleted or a restore has dropped its partition. The others get an error and are retried. It refreshes metadata
+// first, because another broker may have enrolled a topic that this one does not know yet.
 func (s *markerSender) skipDeleted(sc *host.Scope, batch []markerJob) []error {
 	errs := slices.Repeat([]error{replica.ErrNotLeader}, len(batch))
 	if _, err := s.Member.SyncUntil(sc, s.h.Now().Add(markerCallMax)); err != nil {
@@ -233,8 +236,9 @@ func (s *markerSender) skipDeleted(sc *host.Scope, batch []markerJob) []error {
 	return errs
 }
 
-// settle retries a marker, or completes the transaction after its last one. A fenced coordinator may do that too: its
-// record never becomes durable, and its successor sends every marker again.
+// settle handles the outcome of one marker: it schedules a retry, or completes the transaction after its last marker.
+// It is safe for a fenced coordinator to complete it too, because that coordinator's record never becomes durable, and
+// its successor sends every marker again.
 func (s *markerSender) settle(j markerJob, err error) {
 	final := errors.Is(err, partition.ErrProducerEpoch) || errors.Is(err, partition.ErrCoordinatorFenced)
 	if j.failures++; (final || err != nil && j.failures == warnAfter) && !j.warned.Swap(true) {

@@ -36,13 +36,13 @@ const (
 type orphanSweep struct {
 	c     *Coordinator
 	seen  map[markerWrite]sighting // by the marker that would abort the transaction
-	stuck atomic.Pointer[Stuck]    // those about which some coordinator cannot be asked
+	stuck atomic.Pointer[Stuck]    // the transactions about which some coordinator has long failed to answer
 }
 
 // sighting is what the sweep remembers of an open transaction from one pass to the next.
 type sighting struct {
-	askAt    host.Time
-	failedAt host.Time // of the first question without an answer since the last with one; 0 if there is none
+	askAt    host.Time // when the next routine question is due
+	failedAt host.Time // since when the questions have gone unanswered; 0 if the last one was answered
 	pending  bool      // a coordinator had it when it last answered
 }
 
@@ -93,6 +93,8 @@ func (o *orphanSweep) findSuspects() (suspects []markerWrite) {
 				s = sighting{askAt: now.Add(askEvery)}
 			}
 			seen[w] = s
+			// Ask when the routine question is due. Unless a coordinator has claimed the transaction, ask earlier if the
+			// partition has it in doubt, or if it has been open for a whole pass after a known loss.
 			if now >= s.askAt || !s.pending && (open.InDoubt || known && o.followsLoss(w)) {
 				suspects = append(suspects, w)
 			}

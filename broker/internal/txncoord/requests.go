@@ -16,7 +16,8 @@ import (
 // after txn.ErrConcurrent, which is far longer than markers usually take.
 const holdMax = time.Second
 
-// execute runs a request on the coordinator of id, and repeats it when the machine asks for that.
+// execute runs a request on the coordinator of id. It repeats the request after the previous transaction has completed,
+// if that takes at most holdMax, or after it has fetched a producer id that the machine needs.
 func (c *Coordinator) execute(
 	sc *host.Scope, site callsite.Site, id string, producer txn.Producer, request func(*txn.Machine, txn.Request) error,
 ) error {
@@ -51,7 +52,7 @@ func (c *Coordinator) execute(
 	}
 }
 
-// InitProducer is txn.Machine.Init within the cluster's longest timeout.
+// InitProducer is txn.Machine.Init, but refuses a timeout above transaction.max.timeout.ms.
 func (c *Coordinator) InitProducer(sc *host.Scope, id string, p txn.Producer, timeoutMs int32) (txn.Producer, error) {
 	if !c.allowsTimeout(sc, timeoutMs) {
 		return txn.NoProducer, txn.ErrTimeoutRange
@@ -61,8 +62,8 @@ func (c *Coordinator) InitProducer(sc *host.Scope, id string, p txn.Producer, ti
 	})
 }
 
-// allowsTimeout catches up before it refuses: that is fatal to a producer, and another broker may just have raised the
-// limit.
+// allowsTimeout reports whether a transaction timeout is within the cluster's limit. It refreshes metadata before it
+// refuses, because a refusal is fatal to a producer and another broker may just have raised the limit.
 func (c *Coordinator) allowsTimeout(sc *host.Scope, timeoutMs int32) bool {
 	allowed := func() bool { return int(timeoutMs) <= c.Topics.Settings().Int(clustersettings.TransactionTimeout) }
 	return allowed() || c.Topics.CatchUp(sc) == nil && allowed()

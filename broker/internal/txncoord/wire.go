@@ -20,10 +20,11 @@ const (
 )
 
 const (
-	partitionBytes   = 20
-	enrollHeader     = 13
+	partitionBytes   = 20 // topic id (16), partition index (4)
+	enrollHeader     = 13 // producer id (8), epoch (2), add flag (1), length of the transactional id (2)
 	enrollRequestMax = enrollHeader + txn.MaxIDBytes + txn.MaxPartitions*partitionBytes
-	markerBytes      = partitionBytes + 23
+	// After its partition a marker has: producer id (8), epoch (2), commit flag (1), coordinator epoch (4), ordinal (8).
+	markerBytes = partitionBytes + 23
 )
 
 var be = binary.BigEndian

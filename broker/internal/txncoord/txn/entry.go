@@ -67,8 +67,8 @@ type Entry struct {
 	ID       string
 	Status   Status
 	Producer Producer
-	// Previous is what the producer presents if it missed the response with the last epoch bump. It is NoProducer if
-	// the bump fenced it, and once the next transaction has begun.
+	// Previous is the id and epoch from before the last epoch bump, which a client still sends if it missed that response.
+	// It is NoProducer if the bump fenced the client, and once the next transaction has begun.
 	Previous  Producer
 	TimeoutMs int32
 	Ordinal   int64 // of the latest transaction, counting from 1

@@ -10,13 +10,14 @@ const interruptedTimeoutMs = 60_000
 
 // Losses bounds the producer ids about which the log may have lost records. The zero value stands for none.
 type Losses struct {
-	MissingBelow int64 // such an id may have no entry
-	StaleBelow   int64 // its entry may be out of date
+	MissingBelow int64 // a producer id below this may have lost its entry
+	StaleBelow   int64 // the entry of a producer id below this may be out of date
 }
 
 func (e *Entry) interrupted() bool { return e.Status == Empty && e.Producer.Epoch == exhausted }
 
-// Interrupt interrupts an id. If it has a transaction, the caller ends that on its partitions.
+// Interrupt makes an id Empty at the exhausted epoch. If the id has an open transaction, the caller must end that
+// transaction on its partitions.
 func (m *Machine) Interrupt(now Now, id string) {
 	e := *m.store.Get(id)
 	if e.interrupted() {
@@ -44,7 +45,9 @@ func (m *Machine) InterruptAll(now Now) {
 	}
 }
 
-// outlived reports whether p has outlived the loss of its records. e is the entry of its id, or nil.
+// outlived reports whether p is a producer that is still running although the log has lost records about it: its id has
+// no entry after a loss, the id was interrupted, or p's epoch is ahead of an entry that may be stale. e is the entry of
+// its transactional id, or nil.
 func (m *Machine) outlived(e *Entry, p Producer) bool {
 	switch {
 	case p.ID < 0 || p.Epoch < 0 || p.Epoch == exhausted:
@@ -57,7 +60,8 @@ func (m *Machine) outlived(e *Entry, p Producer) bool {
 	return p.ID < m.Losses.StaleBelow && p.ID == e.Producer.ID && p.Epoch > e.Producer.Epoch && !e.Status.open()
 }
 
-// endOutlived is End for a producer that has outlived its records. Without bump it goes on to Init.
+// endOutlived is End for a producer that has outlived its records. It can only abort. With bump it gets a new producer
+// id here; without bump it gets one from the Init that it sends next.
 func (m *Machine) endOutlived(r Request, old *Entry, commit, bump bool) (Producer, error) {
 	switch {
 	case commit:
@@ -83,7 +87,7 @@ type Fate uint8
 // The fates.
 const (
 	Unknown   Fate = iota // this coordinator will send no marker
-	Pending               // it will
+	Pending               // this coordinator has the transaction, and will send its marker
 	Committed             // it has sent a commit marker, which the partition has lost
 )
 

@@ -124,6 +124,7 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 	if timeoutMs <= 0 {
 		return NoProducer, ErrTimeoutRange
 	}
+	// Unless a case below sets e.Producer, the exhausted epoch makes grant assign a new producer id.
 	e := Entry{ID: r.ID, Producer: Producer{-1, exhausted}, Previous: r.Producer}
 	switch old := m.store.Get(r.ID); {
 	case old == nil:
@@ -139,7 +140,7 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 	case old.Status == Ongoing:
 		m.decide(r.Now, *old, PrepareAbort, old.Producer.bumped(), r.Producer)
 		return NoProducer, ErrConcurrent
-	case r.Producer != NoProducer && r.Producer == old.Previous:
+	case r.Producer != NoProducer && r.Producer == old.Previous: // the client missed the last bump, and gets its result
 		e.Producer, e.Ordinal = old.Producer, old.Ordinal
 	case old.Producer.ID < m.Losses.StaleBelow && r.Producer == NoProducer:
 		e.Ordinal = old.Ordinal // and a new producer id, because partitions may know later epochs of this one
@@ -239,6 +240,7 @@ func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
 	if m.outlived(e, r.Producer) {
 		return m.endOutlived(r, e, commit, bump)
 	}
+	// A client that sends the previous epoch has missed the response that bumped it.
 	retry := bump && e != nil && e.Status != Empty && r.Producer == e.Previous && r.Producer != NoProducer
 	if err := e.check(r.Producer); err != nil && !retry {
 		return NoProducer, err
@@ -252,7 +254,7 @@ func (m *Machine) End(r Request, commit, bump bool) (Producer, error) {
 		m.decide(r.Now, *e, decision, e.Producer.bumped(), e.Producer)
 	case e.Status == Ongoing:
 		m.decide(r.Now, *e, decision, e.Producer, NoProducer)
-	case retry || !bump:
+	case retry || !bump: // a repeated request, which must ask for the recorded outcome
 		if e.Status == Empty || e.Status.committed() != commit {
 			return NoProducer, ErrState
 		}
@@ -296,8 +298,8 @@ func (m *Machine) Complete(now Now, id string) {
 	m.write(now, e)
 }
 
-// setDeadline carries a transaction's remaining time over to the monotonic clock. However wrong the wall clocks are,
-// that is at most the timeout.
+// setDeadline converts a transaction's remaining time to a deadline on the monotonic clock. The remaining time is
+// clamped to the transaction's timeout, however wrong the wall clocks are.
 func (m *Machine) setDeadline(now Now, e *Entry) {
 	elapsed := min(max(now.Wall-e.StartMs, 0), int64(e.TimeoutMs))
 	at := now.Time.Add(time.Duration(int64(e.TimeoutMs)-elapsed+1) * time.Millisecond)

@@ -20,7 +20,7 @@ const (
 	recordPrefix   = 9  // magic, version, status, id length, partition count
 	recordFields   = 48 // from the producer id to the update time
 	checksumBytes  = 4
-	partitionBytes = 20
+	partitionBytes = 20 // topic id (16), partition index (4)
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -83,8 +83,9 @@ func (s *Store) apply(e Entry) {
 	s.size += e.size()
 }
 
-// Outdate is for a store whose next records are lost, so that any of its epochs may have been raised since. It forgets
-// the idle ids and ends the open transactions with the last epoch: every id gets a new producer id next.
+// Outdate prepares a store whose following records are lost, so that any producer's epoch may have risen since. It
+// forgets the idle ids, aborts the ongoing transactions, and gives every unfinished transaction the exhausted epoch.
+// Every transactional id therefore gets a new producer id next.
 func (s *Store) Outdate() {
 	for _, old := range s.Entries() {
 		e := *old

@@ -84,7 +84,8 @@ func listLogs(s *metadata.State) (logs []*streamLog) {
 	return logs
 }
 
-// readPending implements stream.Config.Owed. The state of a record partition needs only the header of a data batch.
+// readPending implements stream.Config.Owed, which supplies the entries that were not uploaded. To rebuild the state of
+// a record partition, the header of a data batch is enough.
 func (e *ender) readPending(sc *host.Scope, q stream.OwedRead) ([]stream.OwedEntry, error) {
 	i, _ := slices.BinarySearchFunc(e.logs, q.ID, func(l *streamLog, id stream.ID) int {
 		return cmp.Compare(l.stream, id)
@@ -236,7 +237,8 @@ func (l *streamLog) endOffsets(t *stream.Tail, markers []partition.Marker) error
 	return nil
 }
 
-// endRecords applies the markers as a replay does, because a leader would take a transaction before a gap for in doubt.
+// endRecords appends markers to a record partition. It applies them as a replay does and not as a leader does, because
+// a leader would treat a transaction that began before a gap as in doubt.
 func (l *streamLog) endRecords(t *stream.Tail, markers []partition.Marker) error {
 	for i, m := range markers {
 		b, err := l.records.MarkerBatch(m, t.Timestamp)

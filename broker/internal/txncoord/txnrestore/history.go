@@ -9,16 +9,20 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 )
 
+// This file collects what the surviving logs say about each producer. An ordinal numbers the transactions of one
+// producer id. A marker is the commit or abort record that ends a transaction on one participant. A gap is a range of
+// offsets that a log has lost.
+
 // participant is a record partition, or a partition of the offsets topic.
 type participant struct {
 	id        txn.Partition
 	name      string
-	offsets   bool // it knows the ordinals of its open transactions
+	offsets   bool // it is of the offsets topic, which stores the exact ordinals of its open transactions
 	truncated bool // it may have lost its last records
 	holed     bool // its state includes records that it has lost, so a marker does not prove that they are there
 }
 
-// progress is how far a producer has come on a participant.
+// progress is a producer's last marker on one participant, and its open transaction there, if it has one.
 type progress struct {
 	*participant
 	partition.LastMarker
@@ -40,16 +44,16 @@ type transaction struct {
 	outcome    outcome
 	epoch      int16 // of its records, or -1
 	bumps      bool  // its end raised the epoch, so that no other transaction has records of that epoch
-	atMs       int64 // when it began, or else ended
+	atMs       int64 // when it began or, if that is unknown, when it ended
 	partitions map[txn.Partition]bool
-	fromStart  bool // the log has all its records so far
-	recorded   bool // the log has its decision
+	fromStart  bool // the transaction log has every record of it so far
+	recorded   bool // the transaction log has its decision
 }
 
 // listed reports whether t.partitions is complete.
 func (t *transaction) listed() bool { return t.fromStart && t.recorded }
 
-// producer is everything that is left of one producer id.
+// producer is everything that the surviving logs say about one producer id.
 type producer struct {
 	id              int64
 	transactionalID string
@@ -113,6 +117,7 @@ func (h *history) addLog(records []txn.Entry) {
 		if t == nil {
 			continue
 		}
+		// The first record of a transaction is written at its start time.
 		begun[t] = begun[t] || e.Status == txn.Ongoing && e.UpdateMs == e.StartMs
 		t.fromStart = begun[t]
 	}
@@ -182,7 +187,8 @@ func (h *history) addParticipant(x *participant, markers []partition.LastMarker,
 const forgottenAfterMs = 15 * 60 * 1000
 
 // markForgotten notes that the transactions of expired and replaced producer ids were all decided. Without it they
-// would look like transactions whose records the coordinator has lost.
+// would look like transactions whose records the coordinator has lost. A producer id without an entry counts as expired
+// or replaced if all logs ended at one moment, if its epochs are used up, or if it has no recent marker.
 func (h *history) markForgotten(consistent bool) {
 	for _, p := range h.sorted() {
 		recent, exhausted := false, false
@@ -204,8 +210,9 @@ func (p *producer) lastMarker() (ordinal int64) {
 	return ordinal
 }
 
-// aheadOfCoordinators returns for each participant the producers of which it has markers that the transaction log does
-// not explain, with the lowest such ordinal.
+// aheadOfCoordinators finds the markers whose decisions the transaction log lacks. For each participant with such a
+// marker, it maps the producer id to the first ordinal that the log has not decided. It also marks the outcomes of
+// those markers' transactions as unclear, until addMarker supplies them.
 func (h *history) aheadOfCoordinators() map[txn.Partition]map[int64]int64 {
 	ahead := map[txn.Partition]map[int64]int64{}
 	for _, p := range h.sorted() {

@@ -11,6 +11,10 @@ import (
 	"github.com/weirmq/weir/internal/store/restore"
 )
 
+// This file decides how each open transaction ends. A record partition knows only a lower bound for the ordinal of its
+// open transaction, so the planner first identifies which of the producer's transactions it is. One that cannot be
+// identified is aborted. A transaction that may be visible on only some of its partitions is reported as partial.
+
 // plan is how all transactions end.
 type plan struct {
 	restore.Transactions
@@ -25,7 +29,7 @@ type planner struct {
 	partitionsLost bool
 	// consistent says that the logs ended at one moment, so a transaction with a decision has all its records.
 	consistent bool
-	pieces     map[*transaction][]*progress // where each is open
+	pieces     map[*transaction][]*progress // the participants on which each transaction is open
 }
 
 // plan ends every open transaction. The arguments are as in restore.Logs.
@@ -54,7 +58,7 @@ func (p *planner) showsSkew() bool {
 	})
 }
 
-// lacking returns the participants of t that lost their last records before they got its marker. A nil one stands
+// lacking returns the participants of t that lost their last records before they got t's marker. A nil element stands
 // for a partition that is not restored.
 func (p *planner) lacking(t *transaction) (list []*participant) {
 	for _, id := range slices.SortedFunc(maps.Keys(t.partitions), txn.Partition.Compare) {
@@ -79,15 +83,16 @@ func (p *planner) identify(x *progress) *transaction {
 	if after, known := p.epochAfter[epoch]; known {
 		lowest = max(lowest, after+1)
 	}
-	// Every transaction leaves a marker on each of its partitions, so it is the first from lowest on that has x.
+	// Every transaction leaves a marker on each of its partitions, so the open one is the first, from lowest on, that
+	// includes x. next is the lowest ordinal that has not been ruled out.
 	next := lowest
 	for _, t := range p.sorted() {
 		fits := t.epoch == epoch || t.epoch < 0 && t.outcome == aborted // an abort's record may have a later epoch
 		switch {
 		case t.ordinal < lowest:
-		case t.epoch == epoch && t.bumps:
+		case t.epoch == epoch && t.bumps: // no other transaction has records of this epoch
 			return t
-		case x.open.InDoubt: // a gap may hide that marker
+		case x.open.InDoubt: // a gap may hide a marker, so the order of the transactions proves nothing
 		case fits && t.partitions[x.id] && (t.ordinal == next || p.consistent && p.current(t)):
 			return t
 		case t.ordinal == next && t.listed() && !t.partitions[x.id]:
@@ -172,8 +177,8 @@ func (p *planner) mayBeVisibleElsewhere(x *progress) bool {
 	return false
 }
 
-// canRollBack reports whether a committed transaction has lost a whole partition, and is visible on none yet. An abort
-// then keeps it atomic.
+// canRollBack reports whether a committed transaction should be aborted after all. That is so if one of its partitions
+// has lost all of the transaction's records, and no partition has its marker yet. An abort then keeps it atomic.
 func (p *planner) canRollBack(t *transaction) bool {
 	if p.consistent || !t.listed() || slices.ContainsFunc(p.order, func(x *progress) bool {
 		return t.partitions[x.id] && x.Ordinal >= t.ordinal

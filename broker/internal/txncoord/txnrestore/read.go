@@ -46,8 +46,10 @@ type streamLog struct {
 	runs        [][]txn.Entry // its records since the log start offset, cut at gaps
 }
 
-// newestState returns the state from which the restored brokers will start, or nil for that of an empty stream. Behind
-// a gap, a range's opening state in an object WAL knows of transactions that no checkpoint or record shows.
+// newestState returns the state from which the restored brokers will start, or nil for an empty stream, and the offset
+// of that state. Normally it is the newest checkpoint. If a gap follows the checkpoint, it prefers the state that a
+// later leader wrote to an object WAL when it opened the partition, because that state knows of transactions that no
+// checkpoint or record shows.
 func (l *streamLog) newestState(sc *host.Scope, e *stream.Engine, logs *restore.Logs) ([]byte, int64, error) {
 	checkpoint, at, err := e.Checkpoint(sc, l.stream)
 	if err != nil && !errors.Is(err, stream.ErrNoObject) {
@@ -147,8 +149,9 @@ func (l *streamLog) loadCoordinator(sc *host.Scope, e *stream.Engine, snapshot [
 	})
 }
 
-// findMarkers returns the markers of some producers from an ordinal on. It reads ever more of the end of the log, until
-// it has seen an earlier marker of each producer.
+// findMarkers returns the markers of the producers in from, starting at the ordinal that from gives for each. It reads
+// a growing part of the log's end, until it has seen an earlier marker of each producer, or has read the whole log or
+// scanBytesMax.
 func (l *streamLog) findMarkers(sc *host.Scope, e *stream.Engine, from map[int64]int64) ([]seenMarker, error) {
 	for offsets := int64(64); ; offsets *= 4 {
 		start := l.lastOffsets(offsets)
@@ -166,7 +169,7 @@ func (l *streamLog) findMarkers(sc *host.Scope, e *stream.Engine, from map[int64
 	}
 }
 
-// lastOffsets returns the offset from which the log has n offsets, not counting gaps.
+// lastOffsets returns where the last n offsets of the log begin, not counting the offsets in gaps.
 func (l *streamLog) lastOffsets(n int64) int64 {
 	at := l.end
 	for i := len(l.gaps) - 1; i >= 0 && at-l.gaps[i].To < n; i-- {
