@@ -42,7 +42,7 @@ func (l *groupLog) open(store *group.Store, absent []group.Part) {
 	})
 }
 
-// wake needs the part's mutex.
+// wake ends the waits of all long polls. The caller holds the part's mutex.
 func (l *groupLog) wake() {
 	for _, p := range l.waiters {
 		p.Unpark()

@@ -35,7 +35,7 @@ type groupPart struct {
 	effects []group.Effect
 	tenure  Tenure
 
-	freeForNew, freeForGrowth int // in the latest step
+	freeForNew, freeForGrowth int // what the latest step passed to Coordinator.LimitMemory
 }
 
 // stateMax bounds one partition's state from feature level 5 on. Every checkpoint holds all of it.
@@ -85,8 +85,9 @@ func (g *groupPart) Serve() {
 	})
 }
 
-// firstGeneration returns the generation from which groups continue. The lost records of an accepted loss may have
-// issued generations, so each loss skips a million. The cap keeps the result within half the range of an int32.
+// firstGeneration returns the generation from which groups continue. When an operator has accepted a loss of records,
+// those records may have issued generations, so each such loss skips a million. The cap keeps the result within half
+// the range of an int32.
 func (g *groupPart) firstGeneration() int32 {
 	var losses uint32
 	g.gs.member.Meta.Read(func(s *metadata.State) { losses = s.StateLosses(uint64(g.ID)) })
@@ -96,11 +97,12 @@ func (g *groupPart) firstGeneration() int32 {
 func (gs *Groups) groupConfig() group.Config {
 	c := group.DefaultConfig().WithTimeouts(gs.timeouts())
 	c.MaxRecordBytes = min(c.MaxRecordBytes, gs.storage.Log.MaxEntry())
-	c.MaxState = gs.storage.Log.MaxEntry() // the next range begins with it
+	c.MaxState = gs.storage.Log.MaxEntry() // the next leader writes the whole state as one WAL entry
 	return c
 }
 
-// maxState rises with the feature level. It reads the metadata, so a partition's mutex must not be held.
+// maxState returns the size limit of a partition's state, which rises with the feature level. It reads the metadata, so
+// a partition's mutex must not be held.
 func (gs *Groups) maxState() int { return min(gs.storage.MaxState(), stateMax) }
 
 // ask delivers an event to a group and waits for the reply. If another broker may have taken over, it returns
@@ -159,7 +161,8 @@ func (s submission) wait(sc *host.Scope, h host.Host) (group.Result, error) {
 	}.Inject(sc, s.fault)
 }
 
-// injectedFault is callsite.Begin for an event, which it builds only in a simulation.
+// injectedFault returns the fault that the simulator injects into a request, as callsite.Begin does. Outside the
+// simulator it returns no fault and does not build the event.
 func injectedFault(h host.Host, event func(group.Token) group.Event) callsite.Fault {
 	injector, ok := h.(callsite.Injector)
 	if !ok {

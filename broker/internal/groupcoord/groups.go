@@ -102,15 +102,15 @@ func (gs *Groups) PartitionOf(id string) int32 {
 // coordinatorOf returns the part that coordinates a group on this broker.
 func (gs *Groups) coordinatorOf(id string) (*groupPart, error) { return gs.router().Route(id) }
 
-// Locate is which broker coordinates a group; -1: nobody for the moment.
+// Locate returns the id of the broker that coordinates a group, or -1 if none does at the moment.
 func (gs *Groups) Locate(id string) int32 { return gs.router().Locate(id) }
 
 // coordinatorParts returns every coordinator partition that this broker serves.
 func (gs *Groups) coordinatorParts() []*groupPart { return gs.router().Open() }
 
-// ForgetTopic drops the committed offsets of a topic that is deleted. When it returns those that were durable
-// or on their way are forgotten for good, so that the next topic of that name begins without any. A coordinator that
-// is being opened forgets what is not there when it is; one that has gone to another broker does so there.
+// ForgetTopic drops the committed offsets of deleted topics. When it returns, the offsets that were durable or in
+// flight are durably deleted, so a new topic of the same name begins without any. A coordinator partition that is still
+// opening, or has moved to another broker, drops them itself when it opens.
 func (gs *Groups) ForgetTopic(sc *host.Scope, topics ...*replica.Topic) error {
 	ids := make(map[string][16]byte, len(topics))
 	for _, t := range topics {
@@ -132,8 +132,9 @@ func (gs *Groups) ForgetTopic(sc *host.Scope, topics ...*replica.Topic) error {
 	return nil
 }
 
-// settled waits until what a coordinator has asked for is durable, or it has gone to another broker, or has stopped for
-// damage in its log.
+// settled waits until the records that g has appended so far are durable. It also returns nil if g has moved to another
+// broker or has stopped because its log is damaged. A stop is an error only if the WAL has failed, or if a broker
+// without failover is shutting down.
 func (gs *Groups) settled(sc *host.Scope, g *groupPart) error {
 	err := g.settle(sc)
 	stopped := errors.Is(err, coordinator.ErrNotCoordinator)
@@ -143,9 +144,9 @@ func (gs *Groups) settled(sc *host.Scope, g *groupPart) error {
 	return err
 }
 
-// absent returns which topics that offsets are kept for are not there any more: they may have been deleted while nobody
-// coordinated. None of them is yet to come: metadata here is as new as the range that is opened, and so newer than all
-// that its records tell of.
+// absent returns the topics that have offsets in store and no longer exist. They may have been deleted while no broker
+// coordinated the partition. None of them can be a topic that this broker has yet to hear of, because its metadata is
+// as new as the leader epoch that it opens, and so newer than every record in the log.
 func (gs *Groups) absent(store *group.Store) []group.Part {
 	return slices.DeleteFunc(store.Topics(), func(x group.Part) bool {
 		id, there := gs.topics.PendingID(x.Topic)
@@ -156,7 +157,7 @@ func (gs *Groups) absent(store *group.Store) []group.Part {
 // TrimOffsets moves the log start offset of each coordinator partition up to its newest checkpoint.
 func (gs *Groups) TrimOffsets(sc *host.Scope) { gs.router().Trim(sc, gs.h) }
 
-// ExpireOffsets forgets the offsets that are past their retention, and returns when it is due again.
+// ExpireOffsets deletes the offsets that are past their retention, and returns the time until the next call is due.
 func (gs *Groups) ExpireOffsets() time.Duration {
 	timeouts := gs.timeouts()
 	for _, g := range gs.coordinatorParts() {

@@ -9,10 +9,11 @@ import (
 
 // ownership confirms that this broker still leads its partitions, for offset commits that wrote no record (rule 28).
 // One check covers all requests that were handled before it began. A connection awaits its pipelined commits one by
-// one, so a check for each would limit it to one commit per round trip.
+// one, so a separate check for each commit would limit the connection to one commit per round trip.
 //
-// A request takes its number after the coordinator has handled it, and confirm reads submitted before it checks. In
-// that order, no request is covered by a check that began before it. Any task may call it, without a lock.
+// A request takes its number after the coordinator has handled it, and confirm reads submitted before it checks. This
+// order ensures that no request is covered by a check that began before the request was handled. Any task may call the
+// methods, without a lock.
 type ownership struct {
 	storage   *storage.Storage
 	submitted atomic.Uint64 // the number of the latest request

@@ -11,8 +11,8 @@ import (
 // A partition without a leader keeps its last rack, so neither a move nor a failover within a rack runs an assignor.
 type leaderRacks struct {
 	mu      host.Mutex                 // no other is taken under it
-	topics  map[metadata.UUID][]string // without those that have no racks; a change replaces the slice
-	shape   uint64                     // of the metadata that topics reflects
+	topics  map[metadata.UUID][]string // racks by partition, of topics that have any; a change replaces the slice
+	shape   uint64                     // the value of metadata.State.Shape when topics was last updated
 	version uint64
 }
 

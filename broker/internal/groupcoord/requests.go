@@ -99,7 +99,7 @@ func (gs *Groups) IDs(prefix string) ([]string, error) {
 	return collect(gs, func(c *group.Coordinator) []string { return c.IDs(prefix) })
 }
 
-// Lacks reports whether this broker would coordinate a group that does not exist.
+// Lacks reports whether this broker is the coordinator for id and has no such group.
 func (gs *Groups) Lacks(id string) (lacks bool) {
 	if g, err := gs.coordinatorOf(id); err == nil {
 		g.Locked(func() { lacks = !g.coord.Has(id) })
@@ -120,8 +120,10 @@ func collect[T any](gs *Groups, of func(*group.Coordinator) []T) (list []T, _ er
 	return list, nil
 }
 
-// Offsets reads a group's committed offsets, unless the broker could not learn what has become of their topics.
-// unstable lists the partitions that have offsets in open transactions. Both are sorted by topic and partition.
+// Offsets returns a group's committed offsets. unstable lists the partitions that have offsets in open transactions.
+// Both are sorted by topic and partition. The caller sets stale if it could not bring its view of the topics up to
+// date. The group's coordinator then fails with coordinator.ErrLoading, because it cannot tell which topics still
+// exist.
 func (gs *Groups) Offsets(
 	sc *host.Scope, id string, stale bool,
 ) (offsets []group.Offset, unstable []group.Part, err error) {
@@ -150,8 +152,8 @@ func (gs *Groups) OffsetCount(id string) (count int) {
 	return count
 }
 
-// counting keeps those of a group's offsets that were committed for topics that are there now, one a partition. offsets
-// are sorted as group.Store gives them.
+// counting returns the offsets that still count: those of topics that exist now, at most one for each partition. An
+// offset with a topic id replaces one that was stored without. offsets must be sorted as group.Store returns them.
 func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {
 	var t *replica.Topic
 	for i := range offsets {
@@ -165,7 +167,7 @@ func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {
 			continue
 		}
 		if n := len(kept); n > 0 && kept[n-1].Topic == o.Topic && kept[n-1].Partition == o.Partition {
-			kept = kept[:n-1] // it had no id, and comes first
+			kept = kept[:n-1] // the offset without a topic id sorts first
 		}
 		kept = append(kept, *o)
 	}

@@ -5,10 +5,11 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// Tenure is an unbroken time for which this broker coordinates a group. It dates state that is kept beside the group.
+// Tenure is an unbroken period in which this broker coordinates a group. Code that keeps its own state for a group can
+// compare tenures to tell whether another broker may have coordinated the group in between.
 type Tenure struct{ Since host.Time }
 
-// Tenure fails unless this broker coordinates the group, which need not exist.
+// Tenure returns the current tenure. It fails unless this broker coordinates the group, which need not exist.
 func (gs *Groups) Tenure(id string) (t Tenure, _ error) {
 	g, err := gs.coordinatorOf(id)
 	if err != nil {

@@ -25,8 +25,8 @@ type Topic struct {
 
 // Member is a member of a group.
 type Member struct {
-	Subscription int // index into Group.Subscriptions
-	Previous     []Partition
+	Subscription int         // index into Group.Subscriptions
+	Previous     []Partition // its last target assignment
 	Rack         string
 }
 
@@ -35,7 +35,8 @@ type Member struct {
 type Group struct {
 	Subscriptions [][]Topic
 	Members       []Member
-	// Racks is Racks.Of, or nil to ignore racks. After balance, every assignor prefers a member in the partition's rack.
+	// Racks is Racks.Of, or nil to ignore racks. Every assignor puts balance first, and then prefers a member in the
+	// partition's rack.
 	Racks func(topic [16]byte) []string
 }
 
@@ -45,7 +46,7 @@ type pool struct {
 	members []int // ascending
 }
 
-// pools divides the subscribed topics, and returns the pool of each.
+// pools groups the subscribed topics by their subscribers. It returns the pools, and the pool of each topic id.
 func (g Group) pools() ([]*pool, map[[16]byte]*pool) {
 	// Each subscription splits the pools so far into the topics that it names and the rest.
 	var topics []Topic

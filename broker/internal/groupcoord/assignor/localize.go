@@ -7,17 +7,17 @@ type Unit struct {
 	Rack     string // "" if it is not known
 	Owner    int    // index of a member
 	Previous int    // the owner in the last assignment, or Nobody
-	Standbys []int  // the members that are the next best, because they have its state
+	Standbys []int  // members that already have its state, and so are the next best owners
 }
 
 // Nobody is the index of no member.
 const Nobody = -1
 
 // Localize changes the owners of a balanced assignment so that as many units as possible are in their owner's rack.
-// racks has that of each member. Units otherwise stay with their previous owner, earlier ones first.
+// racks has the rack of each member. Units otherwise stay with their previous owner, and earlier units have priority.
 //
-// Each member keeps its number of units. If the members are interchangeable, their numbers must differ by at most one,
-// and two of them may trade those.
+// Each member keeps its number of units, unless interchangeable is set. The members' numbers must then differ by at
+// most one, and a member may pass its extra unit to another.
 func Localize(units []Unit, racks []string, interchangeable bool) {
 	l := localizer{units: units, racks: racks, room: make([]int, len(racks))}
 	for _, u := range units {
@@ -28,6 +28,7 @@ func Localize(units []Unit, racks []string, interchangeable bool) {
 	}
 	l.owners = slices.Repeat([]int{Nobody}, len(units))
 	l.fill(true)
+	// Keep the balanced assignment unless the new one has more units in their own racks.
 	gain := 0
 	for i, u := range units {
 		if l.owners[i] != Nobody {
@@ -51,14 +52,15 @@ type localizer struct {
 	units  []Unit
 	owners []int    // by unit
 	racks  []string // by member
-	room   []int    // by member
+	room   []int    // by member: how many more units it may take
 }
 
 func (l *localizer) isLocal(u Unit, member int) bool {
 	return u.Rack != "" && u.Rack == l.racks[member]
 }
 
-// tradeRemainders passes the larger numbers from racks with more room than units to racks with less.
+// tradeRemainders decides which members get the extra units of an uneven division. It moves room for one unit from a
+// member whose rack has more room than units to a member whose rack has more units than room.
 func (l *localizer) tradeRemainders() {
 	excess, had := map[string]int{}, make([]int, len(l.racks))
 	for _, u := range l.units {

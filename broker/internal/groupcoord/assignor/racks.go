@@ -13,7 +13,8 @@ type Racks interface {
 	Version() uint64
 }
 
-// CommonRack returns the rack that has the partition of this number for most topics, given the racks of each topic.
+// CommonRack returns the rack in which most of the topics have their partition with this index, or "" if none is known.
+// Each element of topics lists the racks of one topic's partitions.
 func CommonRack(topics [][]string, index int32) (best string) {
 	votes := map[string]int{}
 	for _, racks := range topics {
@@ -29,7 +30,7 @@ func CommonRack(topics [][]string, index int32) (best string) {
 	return best
 }
 
-// bundle is the partitions of one number in topics that are assigned alike.
+// bundle is the partitions with one index in some topics. They all go to the same member.
 type bundle struct {
 	topics []Topic
 	index  int32
@@ -48,7 +49,8 @@ func (g Group) bundles(topics []Topic) []bundle {
 	return list
 }
 
-// separately makes one set of all of a pool's partitions. Its order spreads each topic over the members.
+// separately puts each partition of a pool in a bundle of its own, all in one set. They are sorted by index, which
+// spreads each topic over the members.
 func (g Group) separately(p *pool) [][]bundle {
 	var list []bundle
 	for i := range p.topics {
@@ -58,7 +60,7 @@ func (g Group) separately(p *pool) [][]bundle {
 	return [][]bundle{list}
 }
 
-// copartitioned makes a set for each partition count among a pool's topics.
+// copartitioned bundles the topics of a pool that have the same partition count, and returns one set for each count.
 func (g Group) copartitioned(p *pool) (sets [][]bundle) {
 	byCount := map[int32][]Topic{}
 	for _, t := range p.topics {
@@ -72,7 +74,8 @@ func (g Group) copartitioned(p *pool) (sets [][]bundle) {
 	return sets
 }
 
-// localized applies Localize to each set of each pool of a balanced assignment.
+// localized makes a balanced assignment rack-aware. sets divides a pool into sets of bundles, and Localize runs on
+// each.
 func (g Group) localized(
 	balanced [][]Partition, pools []*pool, sets func(*pool) [][]bundle, interchangeable bool,
 ) [][]Partition {

@@ -48,7 +48,8 @@ func (g Group) sharePool(topics []Topic, members []Member) [][]Partition {
 	if len(partitions) == 0 {
 		return result
 	}
-	// The roles are swapped: Uniform spreads the members, as partitions of one topic, over the partitions.
+	// There are more members than partitions, so the roles are swapped: Uniform treats each member as a partition of one
+	// topic, and each real partition as a member.
 	swapped := Group{[][]Topic{{{Partitions: int32(len(members))}}}, make([]Member, len(partitions)), nil}
 	if g.Racks != nil {
 		racks := make([]string, len(members))

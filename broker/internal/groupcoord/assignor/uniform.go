@@ -86,6 +86,7 @@ func (b *balancer) place(p *pool, free map[Partition]bool) {
 // call no member both gives and receives, so neither queue needs the other's updates.
 func (b *balancer) level(p *pool) (moved bool) {
 	lightest, heaviest := b.queue(p, 1), b.queue(p, -1)
+	// The keys of heaviest are negated loads, so the loop runs while the two loads differ by at least two.
 	for len(heaviest) > 0 && -heaviest[0].key-lightest[0].key >= 2 {
 		from := heaviest[0].at
 		held := b.held[p][from]
@@ -106,6 +107,7 @@ func (b *balancer) level(p *pool) (moved bool) {
 // queue is a min-heap of a pool's members.
 type queue []entry
 
+// entry is a member in a queue. key is its load or the negated load, and at is its position in the pool.
 type entry struct{ key, at int }
 
 func compareEntries(a, b entry) int {

@@ -27,7 +27,7 @@ const (
 // Limits bound what a Log keeps beyond the latest value of each key, in bytes.
 type Limits struct {
 	Recent     int // the newest records, which are not compacted
-	Tombstones int // in addition to the store's recent size, so that a mass deletion reaches every live reader
+	Tombstones int // allowed on top of the store's recent peak size, so that a mass deletion reaches every live reader
 }
 
 // Log is one partition of __consumer_offsets during one leader epoch.
@@ -100,7 +100,9 @@ func New(store *group.Store, o Opening, limits Limits) *Log {
 		}
 	}
 	l.peakState = store.Size()
-	if l.next == first && o.Written { // the end must not fall below that of earlier epochs, and needs a record before it
+	// The store is empty but earlier epochs had records. End must not fall below theirs, and needs a record before it, so
+	// this adds a tombstone for a key that no group has.
+	if l.next == first && o.Written {
 		l.append(group.Change{Kind: group.OffsetDeleted, Offset: group.Offset{Partition: -1}}, o.Now)
 	}
 	return l
@@ -234,7 +236,8 @@ func (g *groupKeys) hasOffset(p group.Part) bool {
 	return found && !g.topics[i].slots[j].tombstone
 }
 
-// tombstoneBytes is the memory that one tombstone of t keeps in use, or that of the group's own if t is nil.
+// tombstoneBytes is the memory that one tombstone of topic t keeps in use. A nil t stands for the tombstone of the
+// group's metadata.
 func (g *groupKeys) tombstoneBytes(t *topicKeys) int {
 	if t == nil {
 		return keysBytes + len(g.id)
