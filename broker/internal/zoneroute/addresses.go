@@ -9,20 +9,23 @@ import (
 	"github.com/weirmq/weir/internal/zone"
 )
 
-// metadataAgeMax is the longest that common clients keep their metadata. One that connects directly later than that has
-// not been told of the route, as when its first connection passes source NAT, and would only come back.
+// metadataAgeMax is the longest that common clients keep their metadata. A client that connects directly when a route
+// is older than that has not been told of the route, as happens when its first connection passes through source NAT. If
+// it were disconnected, it would only connect directly again.
 const metadataAgeMax = 10 * time.Minute
 
 // Routes reports whether a listener is the routed one. r may be nil.
 func (r *Router) Routes(listener string) bool { return r != nil && listener == r.listener.Name }
 
-// ShouldReroute reports whether a client that connected directly at some time would now be given an entry's address.
+// ShouldReroute reports whether a client that made a direct connection at the time connected would now be given the
+// address of an entry, the broker in its own zone that tunnels to this one.
 func (r *Router) ShouldReroute(clientZone string, connected host.Time) bool {
 	since, routed := r.table.Load().routedSince[clientZone]
 	return routed && connected.Sub(since) < metadataAgeMax
 }
 
-// routedSince returns that field for the next table. It is empty while some broker gives out only direct addresses.
+// routedSince computes table.routedSince for the next table. The result is empty while some broker takes no part in
+// routing, and so gives out only direct addresses.
 func (r *Router) routedSince(next *table) map[string]host.Time {
 	self := next.byEpoch[r.Member.Epoch]
 	if self == nil || next.absent != "" {
@@ -48,8 +51,9 @@ func (r *Router) Rewrite(brokers []session.Endpoint, clientZone string) {
 	}
 }
 
-// Fallbacks returns a second id with a direct address for each broker outside a zone, sorted by id. They do not depend
-// on routes. Without them, a client that loses all brokers of its zone would know no address that responds.
+// Fallbacks returns an extra endpoint for each broker outside the client's zone, sorted by id. It has a second broker
+// id and a direct address, whatever the routes are. Without these endpoints, a client that loses all brokers of its
+// zone would know no address that responds.
 func (r *Router) Fallbacks(clientZone string) (list []session.Endpoint) {
 	for _, m := range r.table.Load().members {
 		if m.zone != clientZone && m.Listener == r.listener.Name && m.ID < zone.FallbackIDBase {

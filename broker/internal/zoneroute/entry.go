@@ -33,7 +33,7 @@ type entry struct {
 	mu         host.Mutex
 	link       *tunnel.Link // the latest, which may have ended
 	connecting bool
-	connected  host.Cond // signaled when connecting ends
+	connected  host.Cond // signaled when connecting changes
 }
 
 func (r *Router) startEntry(sc *host.Scope, target tunnel.Broker, via route) *entry {
@@ -112,8 +112,8 @@ func (e *entry) awaitLink(sc *host.Scope) *tunnel.Link {
 	return e.link
 }
 
-// decline adds the target to those that this broker's offer refuses, so that its route is assigned elsewhere. It starts
-// a task that withdraws the refusal once the port and the target are usable again, or the target is gone.
+// decline lists the target in this broker's offer as one that it cannot serve, so that the route is assigned elsewhere.
+// It starts a task that withdraws the refusal once the port and the target are usable again, or the target is gone.
 func (e *entry) decline(reason error) {
 	r := e.r
 	r.mu.Lock()

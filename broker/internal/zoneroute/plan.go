@@ -2,7 +2,8 @@ package zoneroute
 
 import "slices"
 
-// planner assigns routes. It does no I/O.
+// planner assigns routes. A route gives one broker, the target, an entry in another zone: the broker that accepts that
+// zone's clients on one of its ports and tunnels them to the target. The planner does no I/O.
 type planner struct {
 	*table
 	routes map[*member][]route // by target
@@ -10,7 +11,7 @@ type planner struct {
 }
 
 // plan returns the routes of each target. A change disconnects clients, so it keeps every route that still works. With
-// rebalance it also moves at most one route in each zone, to an entry that has at least two fewer.
+// rebalance it also moves at most one route in each zone, to an entry that serves at least two routes fewer.
 func plan(t *table, rebalance bool) map[*member][]route {
 	p := planner{table: t, routes: map[*member][]route{}, ports: map[*member][]int32{}}
 	var zones []string
@@ -38,6 +39,8 @@ func plan(t *table, rebalance bool) map[*member][]route {
 	return p.routes
 }
 
+// canServe reports whether entry can take one more route to target. It must be in another zone, have the same kind of
+// listener, not be draining, not have declined the target, and have a free port besides its fallback port.
 func (p *planner) canServe(entry, target *member) bool {
 	return entry.zone != target.zone && entry.sameListener(&target.offer) && !entry.draining &&
 		!slices.Contains(entry.Declined, target.Epoch) && len(p.ports[entry]) < int(entry.Ports-1)
@@ -70,7 +73,8 @@ func (p *planner) leastLoaded(target *member, zone string) (best *member) {
 	return best
 }
 
-// assign derives the port from the target's id, so that a stale address rarely leads elsewhere. entry may be nil.
+// assign adds a route to target through entry, and does nothing if entry is nil. It derives the port from the target's
+// id, so that a client's stale address rarely leads to another broker.
 func (p *planner) assign(target, entry *member) {
 	if entry == nil {
 		return
@@ -80,10 +84,13 @@ func (p *planner) assign(target, entry *member) {
 	for p.uses(entry, first+slot) {
 		slot = (slot + 1) % count
 	}
-	// The change is applied only if the target's routes are as of this version, and then raises it.
+	// The version of the entities serves as the generation. Metadata applies the change only at that version and then
+	// raises it, so a later route has a higher generation.
 	p.add(target, route{Entry: entry.Epoch, Port: first + slot, Generation: p.version})
 }
 
+// moveOne moves the route of a zone that gains most from going to the least loaded entry, if the loads of the two
+// entries differ by at least two.
 func (p *planner) moveOne(zone string) {
 	var moved, to *member
 	widest := 1

@@ -85,6 +85,8 @@ func (p *proxied) Read(buf []byte) (int, error) {
 	return n, err
 }
 
+// load returns how many bytes data counts as in the traffic counters. That is its length, except in a scaled
+// simulation.
 func (p *proxied) load(data []byte) int64 {
 	if p.scale != nil {
 		return int64(p.scale.Load(data))
@@ -92,7 +94,8 @@ func (p *proxied) load(data []byte) int64 {
 	return int64(len(data))
 }
 
-// awaitFirstByte completes a TLS handshake, which gives the name of the client's certificate.
+// awaitFirstByte waits until the client has sent something. That completes any TLS handshake, so the name in the
+// client's certificate is known before the tunnel opens.
 func (p *proxied) awaitFirstByte(requests *bufio.Reader) error {
 	until := p.h.Now().Add(firstRequestMax)
 	if p.client.Listener.Security.RequiresLogin() {
@@ -132,7 +135,8 @@ func (p *proxied) copyRequests(stream *tunnel.Stream, requests *bufio.Reader) er
 	}
 }
 
-// peekRequest returns the size of the next frame with its prefix. Only the target judges whether a frame is valid.
+// peekRequest returns the size of the next frame, including its length prefix, and whether it is a Produce request and
+// so holds records. Only the target judges whether a frame is valid.
 func peekRequest(requests *bufio.Reader) (size int64, _ tunnel.Content, _ error) {
 	head, err := requests.Peek(sizeBytes)
 	if err != nil {

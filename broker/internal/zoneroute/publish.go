@@ -26,7 +26,7 @@ const (
 // metadata rejects one that was planned from an outdated table.
 func (r *Router) publish(sc *host.Scope) error {
 	rebalanceAt := r.h.Now().Add(rebalanceEvery)
-	var planned *table // needs no change
+	var planned *table // the last table whose routes were found to need no change
 	for {
 		t := r.table.Load()
 		changes := r.offerChanges(t)

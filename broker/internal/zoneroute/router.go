@@ -23,7 +23,8 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// reportAfter keeps health quiet about what a failover or the next assignment repairs.
+// reportAfter is how long a problem must last before health checks report it. A failover or the next assignment of
+// routes repairs most problems sooner.
 const reportAfter = 5 * time.Second
 
 // Deps are the parts of the broker that a Router uses.
@@ -34,7 +35,7 @@ type Deps struct {
 	Memory   clientmem.Share
 	Counters *stats.RoutingCounters
 	Zone     string
-	// Listeners has the routed one.
+	// Listeners are the broker's Kafka listeners, of which one is routed.
 	Listeners frontend.Listeners
 	// ExpectRound is the WAL's objectwal.Log.ExpectRound.
 	ExpectRound func(end, until host.Time)
@@ -124,7 +125,7 @@ func (r *Router) Start() {
 // Register makes s serve the tunnels of other brokers.
 func (r *Router) Register(s *rpc.Server) { r.mux.Register(s) }
 
-// Stop sends what the connections that the Gateway has drained left in their tunnels.
+// Stop delivers the bytes that are left in the tunnels after the Gateway has drained their connections.
 func (r *Router) Stop(sc *host.Scope) { r.mux.Stop(sc) }
 
 // follow keeps the table current, and runs an entry for each of this broker's routes.
@@ -180,7 +181,8 @@ func (r *Router) logChange(target tunnel.Broker, via *member) {
 	r.h.Log().Info("zone route changed", "zone", r.Zone, "target", target.ID, "entry", id)
 }
 
-// unroutedReason returns why the clients in the zone of a broker epoch reach some broker directly, or "".
+// unroutedReason returns why the clients in the zone of the broker with this epoch have to reach some broker in another
+// zone directly, or "" if they do not.
 func unroutedReason(t *table, in tableInputs, epoch int64) string {
 	self := t.byEpoch[epoch]
 	switch {

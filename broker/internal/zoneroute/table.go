@@ -25,10 +25,10 @@ const (
 // offer says that a broker epoch takes part in routing.
 type offer struct {
 	Listener  string `json:"listener"`
-	Security  string `json:"security"`   // a target trusts its entry to check what its own listener would
+	Security  string `json:"security"`   // must match, because a target trusts its entry to authenticate TLS clients
 	FirstPort int32  `json:"first_port"` // the fallback port; the others are for routes
 	Ports     int32  `json:"ports"`
-	// Declined are the epochs of the targets for which it cannot be the entry.
+	// Declined lists the epochs of the targets for which this broker cannot be the entry.
 	Declined []int64 `json:"declined,omitempty"`
 }
 
@@ -50,7 +50,7 @@ func (o *offer) sameListener(other *offer) bool {
 type route struct {
 	Entry      int64  `json:"entry"` // a broker epoch
 	Port       int32  `json:"port"`
-	Generation uint64 `json:"generation"`
+	Generation uint64 `json:"generation"` // higher for a later route of the same zone and target
 }
 
 // member is a live broker with an offer.
@@ -59,7 +59,7 @@ type member struct {
 	offer
 	zone, host string
 	draining   bool
-	routes     []route // to it, as stored
+	routes     []route // the routes that lead to it, as stored
 }
 
 // table is the state of routing at one metadata index.
@@ -134,7 +134,8 @@ func (t *table) member(id int32) *member {
 	return t.members[i]
 }
 
-// entryFor returns the live entry of a zone for a target, which may be nil, with its route.
+// entryFor returns the live broker through which a zone's clients reach target, and the route. It returns nil if there
+// is none or if target is nil.
 func (t *table) entryFor(target *member, zone string) (*member, route) {
 	if target == nil {
 		return nil, route{}

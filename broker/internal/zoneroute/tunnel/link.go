@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// silenceMax ends a link. It is far below the time after which a client retries a request elsewhere, and above
-	// that in which rpc finds a way round a failed connection.
+	// silenceMax is how long a link survives without a successful call. It is far below the time after which a client
+	// retries a request elsewhere, and above the time that rpc needs to get round a failed connection.
 	silenceMax = 4 * time.Second
 	pingEvery  = time.Second
 	// deliverMax bounds one batch, which may wait behind other large calls while pings succeed.
@@ -48,13 +48,13 @@ type Link struct {
 	streams    map[uint64]*Stream
 	lastStream uint64
 
-	work        host.Cond // signaled when changed or queue grows
-	changed     []*Stream // in order, so that streams open in the order of their ids
-	queue       []outgoing
-	sending     bool
-	unconfirmed int64 // bytes of all streams, closed ones included
+	work        host.Cond  // signaled when changed or queue grows
+	changed     []*Stream  // streams with a status to send; in order, so that they open in the order of their ids
+	queue       []outgoing // segments to send directly
+	sending     bool       // a batch is in flight
+	unconfirmed int64      // bytes that the peer has not confirmed, of all streams, closed ones included
 
-	relaying []*peerRange // that have segments of it, which are neither confirmed nor resent
+	relaying []*peerRange // parts of relay objects with segments of this link that are neither confirmed nor resent
 	hurried  bool         // it is about to end, so everything goes directly
 	breaker  breaker
 	scarceAt host.Time // when records last went directly for lack of memory
@@ -90,8 +90,8 @@ func (l *Link) Close(sc *host.Scope) {
 	l.end(host.ErrClosed)
 }
 
-// drain waits up to drainMax for the streams to finish. Halfway it sends a direct copy of what is in relay objects,
-// whose own fallback would come too late.
+// drain waits up to drainMax for the streams to finish. After half that time it sends a direct copy of the bytes that
+// are still in relay objects, because the normal fallback for a late object would come after drainMax.
 func (l *Link) drain(sc *host.Scope) {
 	began := l.m.h.Now()
 	l.awaitIdle(sc, began.Add(drainMax/2))
@@ -119,6 +119,7 @@ func (l *Link) awaitIdle(sc *host.Scope, until host.Time) {
 	}
 }
 
+// isEntry reports whether this broker is the link's entry, and not its target.
 func (l *Link) isEntry() bool { return l.id.entryEpoch != l.peer.Epoch }
 
 func (l *Link) addStream(id uint64, client host.Peer) *Stream {

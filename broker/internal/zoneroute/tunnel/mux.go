@@ -23,7 +23,7 @@ const (
 	drainMax = 2 * time.Second
 	// connectMax leaves a target the time to drain the old route.
 	connectMax = drainMax + time.Second
-	// scarceReported is how long a lack of memory is reported after it has last diverted records.
+	// scarceReported is how long Problem reports a lack of memory after that lack last made records go directly.
 	scarceReported = 10 * time.Second
 )
 
@@ -36,7 +36,7 @@ type Config struct {
 	Interval time.Duration
 	MinRate  int64
 	Scale    zone.Scale
-	// RequiresLogin is set if the target calls Stream.LoggedIn. Otherwise every stream begins that way.
+	// RequiresLogin is set if the target calls Stream.LoggedIn. Otherwise every stream is logged in from the start.
 	RequiresLogin bool
 	// Call sends a request to a live broker.
 	Call func(sc *host.Scope, until host.Time, broker int32, e rpc.Endpoint, request []byte) ([]byte, error)
@@ -64,7 +64,7 @@ type Mux struct {
 	mu        host.Mutex
 	links     []*Link
 	lastLink  uint64
-	newest    map[string]connectRequest // by zone
+	newest    map[string]connectRequest // by zone: the newest request for a link to this target
 	memory    memory
 	relay     relay
 	linkEnded host.Cond
@@ -193,11 +193,12 @@ func (m *Mux) serveConnect(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte,
 	if !m.started.Load() || r.targetEpoch != m.self.Epoch {
 		return nil, refuse("that broker epoch is not serving")
 	}
+	// An empty delivery checks that calls also work in the other direction.
 	_, err = m.callWithRetry(sc, m.h.Now().Add(connectMax), r.entry, methodDeliver, encode(nil, nil, codeMessages))
 	if err != nil {
 		return nil, refuse("the target cannot call the entry: " + err.Error())
 	}
-	if r.generation == 0 {
+	if r.generation == 0 { // only a Probe
 		return nil, nil
 	}
 	return nil, m.acceptLink(sc, r)
@@ -237,7 +238,8 @@ func (m *Mux) serveMessages(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte,
 	return nil, nil
 }
 
-// deliver reports whether all of the messages' links are alive.
+// deliver applies messages to their links, and passes the streams that they open to Config.Accept. It reports whether
+// all of those links are alive.
 func (m *Mux) deliver(messages []message) (alive bool) {
 	alive = true
 	var opened []*Stream
@@ -256,8 +258,8 @@ func (m *Mux) deliver(messages []message) (alive bool) {
 	return alive
 }
 
-// callWithRetry repeats a call until it has a handler's response, or the broker's process is known to be gone. It
-// returns when the last attempt was sent.
+// callWithRetry repeats a call until a handler has responded, the broker's process is known to be gone, or until
+// passes. sentAt is the time at which the last attempt was sent.
 func (m *Mux) callWithRetry(
 	sc *host.Scope, until host.Time, broker int32, method rpc.Method, request []byte,
 ) (sentAt host.Time, err error) {

@@ -21,8 +21,9 @@ const (
 	objectBytes = 8 << 20
 	// lateAfter bounds the PUT and the GET of a relay object together, besides the time for its bytes.
 	lateAfter = 2 * time.Second
-	// busyRate is the bytes per second that relay objects get of a full network link. A direct copy would wait for the
-	// same link, so a backlog must not count as a failure of the store.
+	// busyRate is the bytes per second that relay objects are assumed to get on a saturated network link. An object's
+	// timeout grows with the backlog at this rate. A direct copy would wait for the same link, so a backlog must not count
+	// as a failure of the store.
 	busyRate = 8 << 20
 	// lateMax leaves deliverMax for the direct copy within a client's default request timeout of 30 s.
 	lateMax = 15 * time.Second
@@ -50,7 +51,7 @@ type relay struct {
 
 	open      []*peerRange // the next object
 	openBytes int
-	sealAt    host.Time
+	sealAt    host.Time // when the open object is sealed; 0 if none is open
 	tickAt    host.Time // when an object was last sealed on time
 	rounds    rounds    // of the objects that entries send to this broker
 	opened    host.Cond
@@ -59,7 +60,7 @@ type relay struct {
 	used      []string     // the keys to delete
 
 	periodEnd                  host.Time
-	periodBytes, previousBytes int64
+	periodBytes, previousBytes int64 // record bytes in the current and the previous ratePeriod
 }
 
 // peerRange is the part of an object that one peer reads. Two brokers have two links if each is the other's entry.
@@ -91,7 +92,8 @@ func (r *relay) pays(size int) bool {
 	return max(r.periodBytes, r.previousBytes)/int64(ratePeriod/time.Second) >= r.m.cfg.MinRate
 }
 
-// add puts segments into the next object. Without any, that object tests the path.
+// add puts segments into the next object. A call without segments makes that object test the path through the store for
+// l; see breaker.
 func (r *relay) add(l *Link, segments ...outgoing) {
 	if len(r.open) == 0 {
 		r.sealAt = r.nextTick()
@@ -142,7 +144,8 @@ func (r *relay) sealOnTime(sc *host.Scope) {
 	}
 }
 
-// seal starts to send the open object. The streams' memory bounds the objects in flight.
+// seal closes the open object and starts a task that sends it. The objects in flight need no limit of their own,
+// because their bytes count against the memory of the streams.
 func (r *relay) seal() {
 	r.sequence++
 	ranges, size, sequence := r.open, r.openBytes, r.sequence
@@ -256,6 +259,7 @@ func (r *relay) serveNotice(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 		return nil, err
 	}
 	r.m.deliver(messages) // the next ping tells the sender of a link that has ended
+	// Data from the entry's end of a link is client requests, which the WAL should expect; see rounds.
 	if slices.ContainsFunc(messages, func(m message) bool { return m.link.entryEpoch == n.epoch && len(m.segments) > 0 }) {
 		r.m.cfg.ExpectRound(r.noteRequests(n.epoch))
 	}
@@ -298,7 +302,7 @@ func (r *relay) deleteUsed(sc *host.Scope) {
 	failing.RelayDelete.UntilSuccess().Report(r.m.h.Log(), failure)
 }
 
-// countedStore counts requests below the hedging.
+// countedStore counts the requests to the store. The hedging store wraps it, so hedges are counted too.
 type countedStore struct {
 	objectstore.Store
 	counters *stats.RoutingCounters

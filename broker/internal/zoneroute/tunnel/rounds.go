@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// appendShare is the part of the interval that a target allows for reading and appending the requests of a relay
-	// object after its arrival.
+	// A target allows 1/appendShare of the interval for reading and appending the requests of a relay object after its
+	// arrival.
 	appendShare = 16
 	// pauseTicks is for how many ticks after a round a target expects another. Producers that wait for their responses
 	// leave a few ticks empty.
@@ -19,11 +19,12 @@ const (
 // rounds lets routed records wait for one timer instead of two.
 //
 // Entries seal their relay objects on the same ticks of the wall clock, so a target receives them in rounds of one
-// object from each busy entry. If its object WAL spent the request budget on a timer of its own, a round would wait for
-// that timer too. Instead rounds tells the WAL when a round is complete, and the WAL keeps a token for that moment.
+// object from each busy entry. The target's object WAL limits its PUTs with a token bucket. If it spent the tokens on a
+// timer of its own, a round would wait for that timer too. Instead rounds tells the WAL when a round is complete, and
+// the WAL keeps a token for that moment.
 //
-// It goes by arrivals alone and reads no wall clock. A skewed clock or a missing object therefore costs only time: a
-// round ends half an interval after its first object at the latest. It does no I/O, and Mux.mu guards it.
+// rounds uses only the times of arrival and reads no wall clock. A skewed clock or a missing object therefore costs
+// only time: a round ends half an interval after its first object at the latest. It does no I/O, and Mux.mu guards it.
 type rounds struct {
 	interval time.Duration
 	entries  []entryArrival // of the entries that were busy lately

@@ -36,8 +36,8 @@ type Stream struct {
 	reserved  int64 // the memory counted for in
 	announced int64 // the credit in the latest status
 
-	sent, wanted, credit int64 // offsets of the sending half
-	unconfirmed          int64 // bytes
+	sent, wanted, credit int64 // offsets: bytes are queued up to sent, ready up to wanted, and allowed up to credit
+	unconfirmed          int64 // bytes that are reserved or sent, and that the other end has not confirmed
 }
 
 // Peer returns the client.
@@ -85,7 +85,7 @@ func (s *Stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Next is Read without a copy. The bytes count as the stream's until the next call.
+// Next is Read without a copy. The returned bytes count against the stream's window until the next call.
 func (s *Stream) Next() ([]byte, error) {
 	if err := s.awaitSegment(); err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (s *Stream) wake() {
 	s.writable.Broadcast()
 }
 
-// windowFor returns the size of a window of this stream that holds some bytes.
+// windowFor returns the size to which a window of this stream may grow, given that it holds held bytes now.
 func (s *Stream) windowFor(held int64) int64 {
 	if !s.flags.has(loggedIn) {
 		return BaseWindow
@@ -178,7 +178,8 @@ func (s *Stream) windowFor(held int64) int64 {
 	return s.m.memory.windowFor(held)
 }
 
-// grant updates the credit. It sends a status of its own only if the sender waits for one.
+// grant raises the credit, which is the offset up to which the other end may send. It sends a status just for that only
+// if the sender is waiting for credit, and the new credit covers all that it wants or adds half a BaseWindow.
 func (s *Stream) grant() {
 	if s.link.streams[s.id] == nil {
 		return
@@ -222,6 +223,7 @@ func (s *Stream) applyStatus(st status) {
 	} else if !s.peerFlags.has(writeClosed) {
 		s.in.wanted = max(s.in.wanted, st.wanted)
 	}
+	// scarce follows the latest status. The other flags stay set once they are set.
 	s.peerFlags = s.peerFlags&^scarce | st.flags
 	if s.link.isEntry() {
 		s.flags |= st.flags & loggedIn

@@ -62,7 +62,8 @@ func (s *Stream) Send(r io.Reader, size int64, content Content) (sent int64, _ e
 	return sent, nil
 }
 
-// reserve waits for credit and memory for some of so many bytes, and says whether they may enter a relay object.
+// reserve waits until there is credit and memory for at least one of size bytes. It returns how many it has reserved,
+// and whether they may travel in a relay object.
 func (s *Stream) reserve(size int64, content Content) (room int64, relay bool, _ error) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()

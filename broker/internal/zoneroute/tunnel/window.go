@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// BaseWindow is what each direction of a stream may hold whatever the memory, so that every frame can proceed.
+	// BaseWindow is the bytes that each direction of a stream may hold even when memory is short, so that every frame can
+	// proceed.
 	BaseWindow = 32 << 10
 	// relayWindowMin is the smallest window worth a relay object's latency: it carries about 5 MB/s.
 	relayWindowMin = 1 << 20
@@ -26,8 +27,8 @@ type window struct {
 	waiting  []segment // by offset
 	taken    int64     // the end of the segments that take has returned
 	consumed int64     // up to here the reader needs no memory any more
-	credit   int64
-	wanted   int64 // see status
+	credit   int64     // the offset up to which the sender may send
+	wanted   int64     // the offset up to which the sender has bytes to send
 }
 
 // insert keeps a segment unless it is a duplicate.
@@ -77,8 +78,8 @@ func (m *memory) add(bytes int64) {
 	m.share.Add(bytes)
 }
 
-// windowFor returns the size to which a window that holds some bytes may grow. It leaves as much to the others, so a
-// few stalled clients cannot take all.
+// windowFor returns the size to which a window that holds held bytes may grow: half of the memory that the other
+// windows leave. So a few stalled clients cannot take all of it.
 func (m *memory) windowFor(held int64) int64 {
 	return min(max((m.share.Limit()-m.used+held)/2, BaseWindow), windowMax)
 }

@@ -60,7 +60,8 @@ type message struct {
 	segments []segment
 }
 
-// status is the state of one end of a stream. Only scarce ever goes back, so a repeated status does no harm.
+// status is the state of one end of a stream. Its credit only grows, and no flag but scarce is ever cleared, so a
+// repeated status does no harm.
 type status struct {
 	stream uint64
 	client *host.Peer // opens the stream
