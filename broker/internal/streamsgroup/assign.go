@@ -6,6 +6,10 @@ import (
 	"sort"
 )
 
+// This file is the task assignor. A task has one active replica, and standby replicas if it has state. A member is one
+// thread of a process, which is an instance of the application. A member's target is the replicas that it should have.
+// Every member gets base active tasks, and some get one of the spare tasks that the division leaves over.
+
 // AssignorName is the name that Kafka's tools show for the only assignor.
 const AssignorName = "sticky"
 
@@ -38,7 +42,7 @@ type assignee struct {
 // process is an instance of the application. Its members are its threads.
 type process struct {
 	members []*assignee
-	spare   int // how many more of them may get one active task above the base
+	spare   int // how many more of its members may get one active task above assignor.base
 }
 
 // placement is where the replicas of one task go.
@@ -52,17 +56,18 @@ type assignor struct {
 	members    []*assignee
 	placements []placement // sorted by task
 	first      []int       // index in placements of each subtopology's first task, and the end
-	base       int         // active tasks of every member
+	base       int         // the active tasks that every member gets at least
 	spare      int         // how many more members may get one above that
-	byLoad     []*assignee
+	byLoad     []*assignee // the members, sorted by rank in dealActive and by load from placeStandbys on
 }
 
-// assign returns each member's target.
+// assign returns each member's target. Assigning again changes nothing. The rules for active tasks, by priority:
 //
-// Counts of active tasks differ by at most one, and a process gets its proportion of the remainder, rounded up. Within
-// that, a task goes to the rack of its inputs. Within that, it stays where it is, or else goes to a process that has
-// its state. Standby replicas avoid processes that have the task, and move only to a member with at least two replicas
-// fewer. Assigning again changes nothing.
+//  1. Counts differ by at most one, and a process gets at most its proportion of the remainder, rounded up.
+//  2. A task goes to the rack of its inputs.
+//  3. A task stays where it is, or else goes to a process that has its state.
+//
+// Standby replicas avoid processes that have the task, and move only to a member with at least two replicas fewer.
 func assign(in assignorInput) []replicaSet {
 	if len(in.members) == 0 {
 		return nil
@@ -138,7 +143,8 @@ func (a *assignor) offerActive(p *placement, m *assignee) {
 	m.load++
 }
 
-// keepActive goes by partition number, so that a member with too many tasks gives up some of each subtopology.
+// keepActive lets members keep their previous active tasks as far as they have room. It offers them in the order of
+// their partition numbers, so that a member with too many tasks gives up some of each subtopology.
 func (a *assignor) keepActive() {
 	for _, m := range a.members {
 		active := slices.DeleteFunc(slices.Clone(m.previous), func(r replica) bool { return r.standby })
@@ -200,7 +206,8 @@ func (p *placement) accepts(m, except *assignee) bool {
 		!slices.ContainsFunc(p.standbys, func(x *assignee) bool { return x.host == m.host && x != except })
 }
 
-// placeStandbys needs more than n processes.
+// placeStandbys gives each stateful task n standby replicas, on members that had the task if possible, and then evens
+// out the loads. The group must have more than n processes.
 func (a *assignor) placeStandbys(stateful []bool, n int) {
 	for _, m := range a.members {
 		for _, r := range m.previous { // a member that loses an active task has its state too
@@ -247,7 +254,8 @@ func (a *assignor) lightest(p *placement, except *assignee) *assignee {
 	return a.byLoad[slices.IndexFunc(a.byLoad, func(m *assignee) bool { return p.accepts(m, except) })]
 }
 
-// addLoad adds 1 or -1. It keeps byLoad sorted by first swapping m to that end of the members with its load.
+// addLoad changes m's load by 1 or -1. To keep byLoad sorted, it first swaps m with the last of the members that have
+// the same load or, for -1, with the first.
 func (a *assignor) addLoad(m *assignee, delta int) {
 	at := sort.Search(len(a.byLoad), func(i int) bool { return a.byLoad[i].load >= m.load })
 	if delta > 0 {

@@ -27,7 +27,8 @@ func (g *Group) endpointsChanged() {
 	g.endpoints = nil
 }
 
-// endpointsFor returns nil if the sender of h knows the endpoints. All responses of one epoch share a list.
+// endpointsFor returns the partitions that each endpoint serves, or nil if the sender of h already knows them. All
+// responses of one endpoint epoch share a list.
 func (g *Group) endpointsFor(h *Heartbeat) []EndpointPartitions {
 	if h.EndpointEpoch == g.endpointEpoch && (h.Epoch != JoinEpoch || g.endpointEpoch == 0) {
 		return nil
@@ -45,7 +46,8 @@ func (g *Group) endpointsFor(h *Heartbeat) []EndpointPartitions {
 	return g.endpoints
 }
 
-// inputsOf omits the partitions that a topic lacks because it is narrower than another input of its subtopology.
+// inputsOf returns the partitions that some tasks read. An input topic may have fewer partitions than its subtopology
+// has tasks, so the partitions that do not exist are left out.
 func (g *Group) inputsOf(list []Tasks) (inputs []TopicPartitions) {
 	if g.layout.problem != nil {
 		return nil
@@ -92,7 +94,8 @@ type Member struct {
 	Assignment, Target   Assignment
 }
 
-// currentLayout is for readers, which must not change the group.
+// currentLayout returns the layout for the topics that exist now. Unlike refreshLayout it stores nothing, because
+// describing a group must not change it.
 func (g *Group) currentLayout() *layout {
 	if catalog := g.coord.Catalog(); g.layout == nil || !slices.Equal(g.layout.found, g.topology.lookUp(catalog)) {
 		return newLayout(g.topology, catalog)

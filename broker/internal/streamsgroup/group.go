@@ -95,14 +95,14 @@ type Group struct {
 	layout      *layout
 	assignedFor assignorBasis
 	targetEpoch int32
-	delayEnds   host.Time // of the first assignment
-	reserved    int       // memory for the targets
-	endpoints   []EndpointPartitions
-	wake        host.Time
+	delayEnds   host.Time            // of the first assignment
+	reserved    int                  // bytes of memory that are reserved for the targets
+	endpoints   []EndpointPartitions // cached by endpointsFor; nil if out of date
+	wake        host.Time            // see Wake
 
 	// The changes that Flush has not returned yet.
 	unflushed Update
-	flushed   header
+	flushed   header // the header as of the last Flush
 	growth    int
 }
 
@@ -130,7 +130,8 @@ type member struct {
 // New returns a group that has never had members. Its epochs are above after.
 func New(c Coordinator, after int32) *Group { return Load(c, &Stored{header: header{epoch: after}}) }
 
-// Load returns the live state of s. If a revocation was lost with an object, one of the two owners is removed.
+// Load returns the live state of s. If the update that revoked a task was in a lost object, two members may own that
+// task. Load then removes the one with the higher id.
 func Load(c Coordinator, s *Stored) *Group {
 	g := &Group{
 		header: s.header, flushed: s.header, coord: c, topology: s.topology, targetEpoch: s.epoch,
@@ -334,7 +335,7 @@ func (g *Group) CheckFetch(id string, epoch int32) error {
 }
 
 // CheckCommit validates a member's commit for one partition. An earlier epoch will do if the member has had the
-// partition's task ever since (KIP-1251); without that, any rebalance would abort its transaction.
+// partition's task ever since (KIP-1251). Otherwise every rebalance would abort the member's transaction.
 func (g *Group) CheckCommit(id string, epoch int32, topic string, partition int32) error {
 	if m := g.member(id); m != nil && epoch < m.epoch {
 		subtopology, isInput := g.topology.readers[topic]

@@ -179,6 +179,7 @@ func (g *Group) update(m *member, h *Heartbeat) (*member, error) {
 	if m != nil && bytes.Equal(before.appendMetadata(nil), next.appendMetadata(nil)) {
 		return m, nil
 	}
+	// The first member brings the topology, whose bytes are stored with it.
 	founding := 0
 	if g.topology == nil {
 		founding = headerSize + len(h.Topology.encoded)
@@ -190,7 +191,7 @@ func (g *Group) update(m *member, h *Heartbeat) (*member, error) {
 		g.topology, g.unflushed.topology = h.Topology, h.Topology
 		g.growth += founding
 	}
-	if g.Empty() { // members wait for the first assignment under an epoch of its own
+	if g.Empty() { // during the initial delay, members need an epoch that precedes the first assignment
 		g.bumpEpoch()
 		g.targetEpoch, g.delayEnds = g.epoch, g.coord.Now().Add(h.Settings.InitialDelay)
 	}
@@ -198,7 +199,7 @@ func (g *Group) update(m *member, h *Heartbeat) (*member, error) {
 		g.bumpEpoch()
 	}
 	if before.rack != next.rack {
-		g.assignedFor = assignorBasis{}
+		g.assignedFor = assignorBasis{} // makes updateTargets run the assignor again
 	}
 	return g.put(m, next), nil
 }

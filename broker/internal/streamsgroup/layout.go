@@ -40,9 +40,9 @@ func statusf(code StatusCode, format string, args ...any) *Status {
 // layout is a topology applied to the topics that exist. It is immutable.
 type layout struct {
 	found   []int32          // partition counts of Topology.topics in the catalog
-	counts  map[string]int32 // those that the topology needs
+	counts  map[string]int32 // the partition count that the topology needs for each topic
 	problem *Status          // why there are no tasks
-	missing []InternalTopic  // with MissingInternalTopics
+	missing []InternalTopic  // the topics to create, if problem is MissingInternalTopics
 
 	tasks  []int32 // how many each subtopology has; nil with a problem
 	inputs int     // partitions that they read
@@ -177,7 +177,8 @@ func (l *layout) copartition(s *Subtopology) *Status {
 	return nil
 }
 
-// countTasks also gives each changelog topic a partition for every task that writes it.
+// countTasks returns the number of tasks of each subtopology, and how many partitions they read in all. It also sizes
+// each changelog topic in l.counts, with a partition for every task that writes it.
 func (l *layout) countTasks(t *Topology) (tasks []int32, inputs int) {
 	tasks = make([]int32, len(t.Subtopologies))
 	for i := range t.Subtopologies {

@@ -91,7 +91,8 @@ func (g *Group) reconcile(m *member, owned replicaSet) {
 
 func isRevoked(h heldReplica) bool { return h.revoking }
 
-// available returns the replicas of m's target that next lacks, and that no other member stands in the way of.
+// available returns the replicas of m's target that next lacks and that m can take now. No other member of m's process
+// may hold the task, and an active replica must have no other owner.
 func (g *Group) available(m *member, next *memberState) (gained []heldReplica) {
 	for _, r := range m.target {
 		if _, kept := next.holding(r); kept {
@@ -99,7 +100,7 @@ func (g *Group) available(m *member, next *memberState) (gained []heldReplica) {
 		}
 		others := g.hosted[processTask{m.process, r.task}]
 		for _, standby := range []bool{false, true} {
-			if _, own := m.holding(replica{r.task, standby}); own { // it releases that one in this step
+			if _, own := m.holding(replica{r.task, standby}); own { // m releases its own replica in this step
 				others--
 			}
 		}

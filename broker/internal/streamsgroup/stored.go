@@ -11,7 +11,7 @@ type header struct {
 	updated       int64 // Unix milliseconds
 	epoch         int32
 	endpointEpoch int32
-	shutdownBy    string // the first bytes of the id of the member that asked; cleared when the group is empty
+	shutdownBy    string // start of the id of the member that asked for a shutdown; "" if none has, or the group is empty
 }
 
 const (
@@ -56,7 +56,8 @@ func (m *memberState) holding(r replica) (heldReplica, bool) {
 	return m.held[i], true
 }
 
-// size bounds the encoding of m. It does not depend on any number, so new epochs and revocations need no room.
+// size bounds the encoding of m. It counts every number at its longest, so a new epoch or a revocation never needs more
+// room.
 func (m *memberState) size() int {
 	n := 17*varintMax + len(m.id) + len(m.instance) + len(m.process) + len(m.rack) + len(m.clientID) +
 		len(m.clientHost) + len(m.endpoint.Host) + len(m.held)*(3*varintMax+1)
@@ -74,7 +75,7 @@ type Update struct {
 	members  []memberState // new or changed
 }
 
-// Founds reports whether u replaces the whole state.
+// Founds reports whether u creates the group. Such an update carries the topology and replaces the whole state.
 func (u *Update) Founds() bool { return u.topology != nil }
 
 // Stored is the durable state of a group. The zero value precedes the first update.

@@ -58,7 +58,7 @@ func (s replicaSet) has(r replica) bool {
 	return ok
 }
 
-// resolve returns nil only if a is nil.
+// resolve converts an assignment that a client reports to a replicaSet. It returns nil only if a is nil.
 func (t *Topology) resolve(a *Assignment) replicaSet {
 	if a == nil {
 		return nil
