@@ -21,7 +21,7 @@ const (
 	aclCommandBytes = 512 << 10
 )
 
-// ACLChange is the permission to change ACLs, for one request.
+// ACLChange creates or deletes ACLs for one request. BeginChange returns it once the request may proceed.
 type ACLChange struct {
 	Stored []acl.Binding // as of the controllers' latest acknowledgement; read-only
 	acls   *ACLs
@@ -56,6 +56,8 @@ func (d *Deps) requireLevel(feature string) error {
 	return replica.Explain(ErrFeatureLevel, session.NeedsLevel(feature, metadata.LevelTransactions))
 }
 
+// needsConfirmation reports whether b grants more now than when its MQTT wildcards and variables were plain text. If an
+// earlier release stored such an ACL, they take effect only after an operator creates it again.
 func needsConfirmation(b acl.Binding) bool { return b.Permission == acl.Allow && b.IsTemplate() }
 
 // storedForm returns the settings of a new ACL's entity at the newest feature level (docs/format/acls.md).
@@ -71,8 +73,9 @@ func storedForm(b acl.Binding) []metadata.Config {
 
 func formOfVersion(v string) []metadata.Config { return []metadata.Config{{Key: "v", Value: v}} }
 
-// formToStore leaves a stored prefix as it is, because scripts create their ACLs again and again, and must not lose a
-// grant or a denial by that.
+// formToStore returns the settings with which b is stored now. If b is a prefix that may match stored names and exists
+// already, it keeps its version: scripts create their ACLs again and again, and that must not change what a grant or a
+// denial matches.
 func (a *ACLs) formToStore(b acl.Binding) (form []metadata.Config) {
 	if b.MayPrefixStoredName() {
 		a.deps.Member.Meta.Read(func(s *metadata.State) { form = s.Entities().Get(aclKind, b.Encode()) })
@@ -94,7 +97,8 @@ func (a *ACLs) Validate(b acl.Binding) error {
 	return cmp.Or(b.Validate(), b.ValidateWildcards())
 }
 
-// Create stores valid ACLs. A large change takes several commands, so denials come first.
+// Create stores valid ACLs. A large change takes several commands, so denials are stored first: no grant takes effect
+// without the denials that limit it.
 func (c *ACLChange) Create(sc *host.Scope, bindings []acl.Binding) error {
 	return c.store(sc, denialsFirst(bindings), c.acls.formToStore, "CreateACL")
 }
@@ -106,7 +110,7 @@ func (c *ACLChange) Delete(sc *host.Scope, bindings []acl.Binding) error {
 	return c.store(sc, bindings, func(acl.Binding) []metadata.Config { return nil }, "DeleteACL")
 }
 
-// denialsFirst also drops repetitions.
+// denialsFirst returns bindings without repetitions, with every Deny before any Allow.
 func denialsFirst(bindings []acl.Binding) (list []acl.Binding) {
 	seen := make(map[acl.Binding]bool, len(bindings))
 	for _, b := range bindings {

@@ -51,10 +51,10 @@ type ACLs struct {
 	watches    *watches
 	namesOf    func(topic string) acl.Names // constant once the broker starts
 
-	mu          host.Mutex // serializes refresh, and guards the fields below
-	version     uint64     // of the entity table
-	names       []string   // of the entities in current
-	unconfirmed []acl.Binding
+	mu          host.Mutex    // serializes refresh, and guards the fields below
+	version     uint64        // of the entity table
+	names       []string      // of the entities in current
+	unconfirmed []acl.Binding // see findUnconfirmed
 }
 
 // aclSnapshot is the ACLs and tenants at one version of the entity table.
@@ -129,6 +129,7 @@ func (a *ACLs) refresh() *aclSnapshot {
 	protected := len(names) > 0 || tenants.Active > 0
 	next.enforced = cfg.Enabled || protected && !cfg.IgnoreStored
 	switch {
+	// Log only when a broker without --acls first finds that its cluster has ACLs or tenants.
 	case cfg.Enabled || !protected || len(a.names) > 0 || previous != nil && previous.tenants.Active > 0:
 	case next.enforced:
 		log.Error("enforcing the cluster's ACLs although this broker was started without --acls; " +
@@ -144,8 +145,8 @@ func (a *ACLs) refresh() *aclSnapshot {
 	return next
 }
 
-// findUnconfirmed lists the ACLs that were stored when wildcards and variables were plain text, or when ACLs saw only
-// stored names. a.mu is held.
+// findUnconfirmed sets a.unconfirmed to the ACLs that an earlier release stored, when wildcards and variables were
+// plain text or when ACLs saw only stored names (see acl.Names). a.mu is held.
 func (a *ACLs) findUnconfirmed(bindings []acl.Binding) {
 	var found []acl.Binding
 	a.deps.Member.Meta.Read(func(state *metadata.State) {

@@ -33,7 +33,7 @@ var unconfirmed = []error{
 }
 
 // LogChange logs who has made a change and from where, unless its outcome shows that it was refused. Unlike denials,
-// these lines have no limit on their rate: an audit needs all, and each has cost a durable write.
+// these lines have no rate limit: an audit needs all of them, and each change has cost a durable write anyway.
 func (c *Client) LogChange(change Change, outcome error) {
 	if outcome != nil && !slices.ContainsFunc(unconfirmed, func(err error) bool { return errors.Is(outcome, err) }) {
 		return

@@ -75,8 +75,8 @@ func New(deps Deps, cfg Config) *Control {
 	return c
 }
 
-// CatchUp makes the next decisions see every change that was confirmed before. Without the controllers, they go by
-// what this broker knows.
+// CatchUp makes the next decisions see every change that was confirmed before. If the controllers do not respond, the
+// decisions use the metadata that this broker has.
 func (c *Control) CatchUp(sc *host.Scope) {
 	if c.deps.Topics.CatchUp(sc) == nil {
 		c.ACLs.refresh()
@@ -92,7 +92,7 @@ type Identity struct {
 	// Namespace is that of the user's tenant when it logged in. Front ends pass stored names to Permissions.
 	Namespace tenant.Namespace
 
-	stored bool   // the user had stored credentials then, so its deletion revokes the client
+	stored bool   // the user had stored credentials at the login, so deleting the user revokes the client
 	key    string // the id of the access key that it has signed with, if any
 }
 
@@ -116,7 +116,8 @@ type Client struct {
 // Client returns the client with an identity that the caller has verified.
 func (c *Control) Client(id Identity) *Client { return &Client{Identity: id, control: c} }
 
-// Absent returns a client that has left work behind, from what was recorded of its Identity and HasStoredUser.
+// Absent rebuilds a client that is no longer connected, from what was recorded of its Identity and HasStoredUser. It is
+// for authorizing work that the client has left behind, such as an MQTT will.
 func (c *Control) Absent(id Identity, storedUser bool) *Client {
 	id.stored = storedUser
 	return c.Client(id)

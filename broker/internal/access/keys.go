@@ -72,7 +72,8 @@ func (k *Keys) derive(text string) []byte {
 	return mac.Sum(nil)
 }
 
-// checked returns a key id: its random part, and characters by which a broker recognizes the ids of its own root.
+// checked completes a key id. It appends to the random part a few check characters, derived from the root secret, by
+// which a broker recognizes the ids that were made with its own root.
 func (k *Keys) checked(random string) string {
 	return random + base32.StdEncoding.EncodeToString(k.derive("id:" + random))[:keyCheckChars]
 }
@@ -81,7 +82,7 @@ func (k *Keys) secret(id, user string) string {
 	return base64.RawURLEncoding.EncodeToString(k.derive("secret:" + id + ":" + user)[:keySecretBytes])
 }
 
-// Add makes c create an access key, which is valid once Users.Alter has succeeded.
+// Add adds the creation of an access key to c. The key is valid once Users.Alter has stored c.
 func (k *Keys) Add(c *UserChange) (id, secret string) {
 	if !k.deps.Member.HasLevel(metadata.LevelRecovery) {
 		c.Reject(replica.Explain(ErrFeatureLevel, session.NeedsLevel("creating an access key", metadata.LevelRecovery)))
@@ -127,7 +128,8 @@ func (k *Keys) Lookup(sc *host.Scope, id string) (user, secret string, _ error) 
 		return "", "", replica.Explain(ErrNoCredential,
 			"the access key was created under another --access-key-file than this broker has")
 	}
-	// Another broker may just have created it. An id that was made up never costs a request to the controllers.
+	// Another broker may just have created the key. A made-up id fails the check above, and so never costs a request to
+	// the controllers.
 	if user == "" && ours {
 		if k.deps.Topics.CatchUp(sc) != nil {
 			return "", "", replica.Explain(replica.ErrTimeout, "waiting for controller quorum to look up the access key")

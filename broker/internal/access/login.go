@@ -40,8 +40,8 @@ func (c *Client) StartLogin(m sasl.Mechanism) *Login {
 	return &Login{client: c, mechanism: m, exchange: c.control.Users.authenticator.Start(m)}
 }
 
-// Step processes a message. It returns the response, and a session once the client is authenticated. The client may
-// learn of an error only what sasl.ErrCredentials and sasl.ErrBusy allow.
+// Step processes a message. It returns the response, and a session once the client is authenticated. If an error wraps
+// sasl.ErrCredentials or sasl.ErrBusy, the caller must tell the client no more than that error's documentation allows.
 func (l *Login) Step(sc *host.Scope, message []byte) ([]byte, *Session, error) {
 	h := l.client.control.Users.deps.Supervisor.Host
 	start := h.Now()
@@ -61,7 +61,8 @@ func (l *Login) Step(sc *host.Scope, message []byte) ([]byte, *Session, error) {
 		return response, nil, nil
 	}
 	client := l.client.As(verified.User)
-	client.stored = l.mechanism != sasl.OAuthBearer // the user may have been deleted during the exchange
+	// This overrides As. A password login always had a stored user, even if that user was deleted during the exchange.
+	client.stored = l.mechanism != sasl.OAuthBearer
 	return response, &Session{client, min(verified.Lifetime, sessionLifetimeMax)}, nil
 }
 

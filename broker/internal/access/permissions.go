@@ -11,15 +11,16 @@ import (
 )
 
 // Permissions is what a client may do at one moment. Obtaining it and asking it take no lock, and only a denial
-// allocates. The exception is a name that is stored with a hash, which is looked up: do not ask while reading metadata.
+// allocates. The exception is a topic whose stored name has a hash (see acl.Names): that name is looked up in the
+// metadata, so do not ask about a topic while reading metadata.
 type Permissions struct {
 	from   *ACLs
 	acls   *aclSnapshot // nil if the client may do everything
 	client acl.Client
 
 	namespace tenant.Namespace // nothing outside it is allowed, whatever ACLs say
-	revoked   bool             // nothing is allowed
-	full      bool             // what ACLs do not deny is allowed
+	revoked   bool             // the client's tenant was deleted or has changed, so nothing is allowed
+	full      bool             // the user has full access to its tenant: what ACLs do not deny is allowed
 }
 
 // Permissions returns what the client may do now. Obtain it anew for each operation, so that changes take effect.
@@ -71,8 +72,8 @@ func (p Permissions) Operations(t acl.ResourceType, name string) acl.Operations 
 	return allowed
 }
 
-// contains reports whether a resource is in the client's namespace. So are the names that no topic can have, which get
-// their usual errors that way.
+// contains reports whether a resource is in the client's namespace. Names that no topic can have count as inside it, so
+// that a request for one gets the usual error and not a denial.
 func (p Permissions) contains(t acl.ResourceType, name string) bool {
 	switch t {
 	case acl.Topic:
@@ -87,10 +88,11 @@ func (p Permissions) contains(t acl.ResourceType, name string) bool {
 // NamesNoTopic reports whether a name is invalid for a topic although it would be valid behind a tenant's prefix.
 func NamesNoTopic(name string) bool { return name == "" || name == "." || name == ".." }
 
-// Namespace returns that of the client's tenant, or none.
+// Namespace returns the namespace of the client's tenant, which is empty if it has no tenant.
 func (p Permissions) Namespace() tenant.Namespace { return p.namespace }
 
-// May is for filtering listings and trying alternatives, where a denial is not worth logging.
+// May reports whether the client may perform op on a resource. Unlike Client.Authorize it logs no denial, so it suits
+// filtering listings and trying alternatives.
 func (p Permissions) May(op acl.Operation, t acl.ResourceType, name string) bool {
 	return p.Operations(t, name).Has(op)
 }
@@ -108,8 +110,8 @@ func (p Permissions) DenialUnder(op acl.Operation, prefix string, except ...stri
 	return p.acls.DenialUnder(p.client, op, prefix, except...)
 }
 
-// MayReadFilter reports false if the client may read none of the MQTT topics that a filter matches. It takes the
-// filter as a resource. With wildcards it may also report true for such a client.
+// MayReadFilter reports whether the client may be able to read some MQTT topic that a filter matches. filter is given
+// as a resource name. False is certain, but for a filter with wildcards true is not.
 func (p Permissions) MayReadFilter(filter string) bool {
 	if p.May(acl.Read, acl.Topic, filter) {
 		return true

@@ -63,7 +63,8 @@ func (q *Quotas) CountThrottle(k quota.Kind, wait time.Duration) {
 	throttled.Nanos.Add(int64(wait))
 }
 
-// Pause waits until a time, but no longer than limits are valid. It returns host.ErrClosed once the broker drains.
+// Pause waits until the given time, but for at most quota.LimitsValid, so that the caller notices a changed quota. It
+// returns host.ErrClosed once the broker drains.
 func (q *Quotas) Pause(sc *host.Scope, until host.Time) error {
 	sup := q.deps.Supervisor
 	err := sup.AwaitDraining(sc, min(until, sup.Host.Now().Add(quota.LimitsValid)))
@@ -140,13 +141,13 @@ func (c *Client) Charge(k quota.Kind, units float64) time.Duration {
 	return wait
 }
 
-// ChargeRequest charges quota.Request for a request that has so many bytes together with its response.
+// ChargeRequest charges quota.Request for one request. bytes is the size of the request and its response together.
 func (c *Client) ChargeRequest(bytes int) time.Duration {
 	return c.Charge(quota.Request, RequestCost+ByteCost*float64(bytes))
 }
 
-// Overdrawn returns for how long a quota stays overdrawn by all clients that share it, or 0. Ask before an operation:
-// otherwise a client could avoid its throttle with a new connection.
+// Overdrawn returns for how long the client's quota stays overdrawn, or 0. It counts the usage of all clients that
+// share the quota. Call it before an operation: otherwise a client could avoid its throttle with a new connection.
 func (c *Client) Overdrawn(k quota.Kind) time.Duration {
 	b, now := c.bucket(k)
 	if b == nil {

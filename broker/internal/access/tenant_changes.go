@@ -64,7 +64,7 @@ func (ts *Tenants) Alter(sc *host.Scope, by *Client, c *tenant.Change, validateO
 	return nil
 }
 
-// checkUsers keeps operators from confining themselves.
+// checkUsers refuses to put the caller or a super user in a tenant, which would end their access to the cluster.
 func (ts *Tenants) checkUsers(by *Client, c *tenant.Change) error {
 	for _, m := range c.Users {
 		if m.Access != "" && (m.User == by.User() || slices.Contains(ts.acls.superUsers, "User:"+m.User)) {
@@ -124,8 +124,9 @@ func (ts *Tenants) entitiesOf(n tenant.Namespace) (entities []*metadatapb.Entity
 	return entities
 }
 
-// removeData follows the deletion of a tenant, after which its clients create nothing. Committed offsets and the state
-// of queues go with their topics. Groups, transactional ids and MQTT sessions expire.
+// removeData removes the entities and topics of a tenant that was just deleted, whose clients can create no more.
+// Committed offsets and the state of queues are deleted with their topics. Groups, transactional ids and MQTT sessions
+// are left to expire.
 func (ts *Tenants) removeData(sc *host.Scope, by *Client, c *tenant.Change) error {
 	n, admins := tenant.NamespaceOf(c.Name), ts.deps.Admin
 	for entities := range slices.Chunk(ts.entitiesOf(n), removalsMax) {

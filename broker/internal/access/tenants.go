@@ -46,7 +46,8 @@ func (ts *Tenants) Current() *tenant.Table { return ts.acls.refresh().tenants }
 // OnChange sets a function that is called after tenants or users have changed. It must not block.
 func (ts *Tenants) OnChange(f func()) { ts.onChange = f }
 
-// follow acts on the newest table, and the newest version of the users.
+// follow calls onChange if the tenants or the users have changed, and starts measuring storage once a tenant has a
+// limit on it. users is the version of the users in the entity table.
 func (ts *Tenants) follow(table *tenant.Table, users uint64) {
 	if users == ts.usersVersion && (table == ts.announced || len(table.Tenants) == 0) {
 		return
@@ -91,7 +92,7 @@ func (u Usage) Bytes() int64 { return u.Uploaded + u.Pending }
 // StoredBytes returns the bytes of a namespace's records in the object store.
 func (ts *Tenants) StoredBytes(n tenant.Namespace) int64 { return ts.Usage(n).Uploaded }
 
-// Usage does no I/O. It looks at every object of the namespace.
+// Usage returns what a namespace holds. It does no I/O, but visits the metadata of every object of the namespace.
 func (ts *Tenants) Usage(n tenant.Namespace) (u Usage) {
 	for _, t := range append(ts.topicsOf(n), ts.deps.Topics.InternalOf(n)...) {
 		if !t.Internal {
@@ -130,7 +131,7 @@ func uploaded(s *metadata.State, stream uint64) (bytes, end int64) {
 	return bytes, end
 }
 
-// topicsOf leaves out the topics that are being deleted.
+// topicsOf returns the topics of a namespace, except those that are being deleted.
 func (ts *Tenants) topicsOf(n tenant.Namespace) (topics []*replica.Topic) {
 	all := ts.deps.Topics.All()
 	first, _ := slices.BinarySearchFunc(all, string(n), func(t *replica.Topic, prefix string) int {

@@ -52,7 +52,7 @@ func (u *Users) exists(user string) bool {
 	return user == u.cfg.SASL.BootstrapUser || len(u.Settings(user)) > 0
 }
 
-// Credentials returns those that a user can log in with, which are none before Start.
+// Credentials returns the credentials that a user can log in with. Before Start it returns none.
 func (u *Users) Credentials(user string) []sasl.Credential {
 	if u.authenticator == nil {
 		return nil
@@ -60,7 +60,7 @@ func (u *Users) Credentials(user string) []sasl.Credential {
 	return u.authenticator.CredentialsOf(user)
 }
 
-// UserChange is what one request does to one user: all of it, or nothing.
+// UserChange is what one request does to one user. It is applied as a whole or not at all.
 type UserChange struct {
 	Name string
 	Err  error // the first problem, or the outcome after Users.Alter

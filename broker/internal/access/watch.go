@@ -41,13 +41,13 @@ func (c *Client) Recheck(request string, rights ...Right) error {
 }
 
 // Watch calls revoke once, as soon as Recheck fails. It is for what a client holds without further requests, such as
-// its place in a group. revoke runs in a task of its own, so the caller may hold any lock, but a call that has begun
-// may come after stop. stop may be repeated.
+// its place in a group. revoke runs in a task of its own, so the caller may hold any lock. If the watch was revoked
+// just before stop, revoke may still run after stop has returned. stop may be called more than once.
 func (c *Client) Watch(request string, revoke func(*host.Scope, error), rights ...Right) (stop func()) {
 	all := &c.control.watches
 	w := &watch{client: c, request: request, rights: rights, revoke: revoke}
 	all.add(w)
-	all.check(w) // after add, so that either this or follow sees a change
+	all.check(w) // after add, so that a concurrent change is seen either here or by follow
 	return func() { all.remove(w) }
 }
 

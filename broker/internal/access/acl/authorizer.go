@@ -35,7 +35,8 @@ type Authorizer struct {
 	prefixLengths [User + 1][]int      // of the prefixed patterns of each type, ascending
 	allowed       map[string][]Pattern // by principal
 	templates     templates
-	// earlierPrefixes has the ACLs that match any prefix of a stored name, or is nil. See StoredName.
+	// earlierPrefixes has the prefixed ACLs of earlier releases, which match any prefix of a stored name; nil if there are
+	// none. See StoredName.
 	earlierPrefixes *Authorizer
 }
 
@@ -52,7 +53,8 @@ type grant struct {
 }
 
 // New indexes valid bindings, and keeps the slice. With allowIfNoACL, everyone may access a resource that no pattern
-// matches. The unconfirmed ones are from before templates or typed names were understood, and keep their meaning.
+// matches. unconfirmed lists the bindings that were stored by a release that understood neither MQTT templates nor
+// typed names (see Names). They keep the meaning that they had then.
 func New(bindings []Binding, allowIfNoACL bool, unconfirmed ...Binding) *Authorizer {
 	a := &Authorizer{
 		bindings: bindings, allowIfNoACL: allowIfNoACL, patterns: map[Pattern]struct{}{},
@@ -70,7 +72,7 @@ func New(bindings []Binding, allowIfNoACL bool, unconfirmed ...Binding) *Authori
 		if isTemplate {
 			a.templates.add(b, t, grantOf(b))
 		}
-		if !isTemplate || b.Permission == Deny { // what its text has denied stays denied
+		if !isTemplate || b.Permission == Deny { // a Deny also keeps denying the template's literal text
 			a.add(b)
 		}
 		a.addOtherNames(*b, plain[*b])
@@ -182,7 +184,7 @@ func (a *Authorizer) MayAllowUnder(c Client, op Operation, t ResourceType, prefi
 }
 
 // DenialUnder returns an ACL that denies c an operation on some topic resource whose name begins with prefix, or nil.
-// It passes over those whose pattern begins with one of except after its tenant's prefix. It reads every ACL.
+// It skips an ACL whose name, without its tenant's prefix, begins with one of except. It reads every ACL.
 func (a *Authorizer) DenialUnder(c Client, op Operation, prefix string, except ...string) *Binding {
 	for i := range a.bindings {
 		b := &a.bindings[i]

@@ -84,7 +84,8 @@ func (o Operation) String() string {
 		"AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit")
 }
 
-// nameOf takes the names of the values that follow Any.
+// nameOf returns the name of an enumeration's value, or its number if it has none. names begins with the value after
+// Any.
 func nameOf[E ~int8](value E, names ...string) string {
 	if value > Any && int(value)-Any <= len(names) {
 		return names[value-Any-1]
@@ -154,7 +155,9 @@ func addressOf(host string) netip.Addr {
 	return ip.Unmap().WithZone("")
 }
 
-// Encode returns the name of the entity that stores b. The ACLs of one pattern sort together.
+// Encode returns the name of the entity that stores b. The ACLs of one pattern sort together. The layout is the
+// resource type and pattern type, a byte each; the name, principal and host, each after a 16-bit length; and the
+// operation and permission, a byte each.
 func (b Binding) Encode() string {
 	p := []byte{byte(b.Type), byte(b.Kind)}
 	for _, s := range []string{b.Name, b.Principal, b.Host} {

@@ -6,27 +6,28 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// Names are what one resource is called. Most resources have only the name that users type. A queue or a virtual host
-// whose name no topic may have is stored under another, in which hyphens replace characters and a hash follows.
+// Names are the names of one resource. The typed name is the one that users type, and most resources have no other. A
+// queue or a virtual host whose name is not valid for a topic also has a stored name, in which hyphens replace the
+// invalid characters and a hash follows.
 type Names struct {
 	Typed string
-	// Stored has the name after the virtual host was mapped, and after the queue was. Either may be empty.
+	// Stored has the name with its virtual host mapped, and then with its queue mapped too. Either may be empty.
 	Stored [2]StoredName
 }
 
 // StoredName is a name that the broker has made from a typed one.
 type StoredName struct {
 	Text string
-	// HashEnd is where its hash ends. A shorter prefix cannot tell "billing.jobs:high" from "billing-jobs:high", so
-	// it matches only in an ACL of an earlier release, which saw nothing but stored names.
+	// HashEnd is the index in Text at which the hash ends. A shorter prefix cannot tell "billing.jobs:high" from
+	// "billing-jobs:high", so it matches only in an ACL of an earlier release, which saw nothing but stored names.
 	HashEnd int
 }
 
 // DependsOnTypedNames reports whether p matches other resources than it did when ACLs saw only stored names.
 func (p Pattern) DependsOnTypedNames() bool { return p.MayPrefixStoredName() || p.hasRocketMQName() }
 
-// MayPrefixStoredName reports whether p can match a stored name without matching the typed one. That takes a hyphen.
-// No stored name has a percent sign.
+// MayPrefixStoredName reports whether p can match a stored name without matching the typed one. Such a prefix must
+// contain a hyphen. RocketMQ names are excluded, because no stored name has a percent sign.
 func (p Pattern) MayPrefixStoredName() bool {
 	return p.Type == Topic && p.Kind == Prefixed && strings.Contains(p.Name, "-") && !p.hasRocketMQName() &&
 		!strings.HasPrefix(tenant.Of(p.Name).Strip(p.Name), MQTTPrefix)
@@ -39,7 +40,7 @@ func (p Pattern) hasRocketMQName() bool {
 	return (p.Type == Topic || p.Type == Group) && strings.Contains(name, "%") && strings.Trim(name, legal) == ""
 }
 
-// addOtherNames indexes what a binding matches besides its own text.
+// addOtherNames indexes what a binding matches besides its own text. earlier says that it is unconfirmed; see New.
 func (a *Authorizer) addOtherNames(b Binding, earlier bool) {
 	switch {
 	case earlier && b.MayPrefixStoredName():

@@ -8,6 +8,10 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
+// This file matches ACLs for MQTT. A template is a resource name such as mqtt:dev/%u/+/#, with MQTT's wildcards or with
+// variables: %u stands for the user name and %c for the client id. Its head is the text before the first of those. A
+// level is the text between two slashes.
+
 // MQTTPrefix begins the resource of an MQTT topic or client identifier, after the prefix of its tenant.
 const MQTTPrefix = "mqtt:"
 
@@ -20,13 +24,13 @@ const (
 // template is an MQTT resource name with wildcards or variables.
 type template struct {
 	root     string // up to the end of MQTTPrefix
-	parts    []part
+	parts    []part // plain text, which may be empty, alternates with wildcards and variables
 	prefixed bool
 }
 
 type part struct {
 	text    string
-	special bool
+	special bool // text is a wildcard or a variable
 }
 
 // parseTemplate reports false for a pattern that is plain text.
@@ -98,11 +102,12 @@ func (p Pattern) ValidateWildcards() error {
 // head returns what every matching resource begins with.
 func (t *template) head() string { return t.root + t.parts[0].text }
 
-// matches takes a resource that begins with head. A name is substituted as plain text. If c is nil, a variable
-// stands for the rest of its level.
+// matches reports whether t matches a resource, which must begin with t's head. A variable is replaced by c's user name
+// or client id, as plain text. If c is nil, a variable matches the rest of its level.
 func (t *template) matches(resource string, c *Client) bool {
 	rest := resource[len(t.root):]
-	if t.parts[0].text == "" && t.parts[1].text[0] != '%' && strings.HasPrefix(rest, "$") { // as in a subscription
+	// As in an MQTT subscription, a leading wildcard does not match a topic that begins with $.
+	if t.parts[0].text == "" && t.parts[1].text[0] != '%' && strings.HasPrefix(rest, "$") {
 		return false
 	}
 	skipsLevel := false
@@ -146,7 +151,8 @@ func (c *Client) valueOf(variable string) string {
 	return user
 }
 
-// grantsTo reports whether the names that t substitutes keep within one level. Others could reach a neighbour's topics.
+// grantsTo reports whether an Allow with this template may apply to c. It may not if a name that t substitutes is
+// empty, begins with $, or has a slash or a wildcard, because such a name could reach another client's topics.
 func (t *template) grantsTo(c *Client) bool {
 	return !slices.ContainsFunc(t.parts, func(p part) bool {
 		if !p.special || p.text != userName && p.text != clientID {
@@ -164,8 +170,8 @@ type templateRule struct {
 	resourceType ResourceType
 }
 
-// templates indexes such ACLs by their principal and head, so that a rule for each of many devices costs the others
-// nothing.
+// templates indexes templateRules by principal and head, so that one rule for each of many devices does not slow down
+// the decisions for the other devices.
 type templates struct {
 	rules       map[grantKey][]*templateRule // each pattern also once without a principal
 	byPrincipal map[string][]*templateRule
@@ -188,7 +194,8 @@ func (ts *templates) add(b *Binding, t template, g grant) {
 	ts.headLengths = withLength(ts.headLengths, len(key.Name))
 }
 
-// apply adds the rules that match a resource. It finds out whether any principal's does only if asked.
+// apply adds to d the rules that match a resource for c. With findCover it also sets d.covered if a rule of any other
+// principal could match the resource.
 func (ts *templates) apply(d *decision, c *Client, p Pattern, findCover bool) {
 	for _, n := range ts.headLengths {
 		if n > len(p.Name) {
@@ -214,7 +221,8 @@ func (ts *templates) apply(d *decision, c *Client, p Pattern, findCover bool) {
 	}
 }
 
-// allowsAny ignores denials, because each resource is authorized again when it is used.
+// allowsAny reports whether some template allows c the operation. It ignores denials, because each resource is
+// authorized again when it is used.
 func (ts *templates) allowsAny(c *Client, op Operation, t ResourceType) bool {
 	allows := func(r *templateRule) bool {
 		return r.resourceType == t && r.allow.Has(op) && r.appliesTo(c.Host) && r.grantsTo(c)

@@ -14,7 +14,8 @@ import (
 const (
 	// Burst is how much unused quota a client can save up. It equals Kafka's default measurement window.
 	Burst = 10 * time.Second
-	// tenantBurst is the same for a tenant. Its limit protects its neighbours, whose writes wait behind a burst.
+	// tenantBurst is Burst for a tenant's quota. It is shorter because that quota protects other tenants, whose writes
+	// wait behind a burst.
 	tenantBurst = time.Second
 	// ThrottleMax bounds a throttle; usage beyond it is forgiven.
 	ThrottleMax = 10 * time.Minute
@@ -81,7 +82,7 @@ type bucketKey struct {
 	// namespace keeps tenants apart that use the same client id, or overflow. A tenant's own bucket has no group.
 	namespace tenant.Namespace
 	ofTenant  bool
-	outerRate float64
+	outerRate float64 // the rate of the tenant's bucket, or 0
 }
 
 func (k bucketKey) burst() time.Duration {
@@ -101,7 +102,8 @@ type Ledger struct {
 	swept   host.Time
 }
 
-// Limits returns the buckets that apply to a client. While the ledger is full, new clients with equal quotas share one.
+// Limits returns the buckets that apply to a client. While the ledger is full, new clients with equal quotas share one
+// overflow bucket.
 func (l *Ledger) Limits(now host.Time, t *Table, c Client) (limits Limits) {
 	if now.Sub(l.swept) >= Burst {
 		l.sweep(now)
@@ -140,7 +142,7 @@ func (l *Ledger) bucket(now host.Time, key bucketKey) *Bucket {
 	return b
 }
 
-// sweep drops the buckets that are unused and have refilled, and so equal new ones.
+// sweep drops the buckets that are unused and have refilled, because a new bucket would behave the same.
 func (l *Ledger) sweep(now host.Time) {
 	l.swept = now
 	l.list = slices.DeleteFunc(l.list, func(b *Bucket) bool {

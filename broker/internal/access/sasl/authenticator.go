@@ -32,7 +32,7 @@ type Config struct {
 	Tokens TokenVerifier
 	// MaxSession is the time after which a connection must authenticate again; 0 is no limit.
 	MaxSession time.Duration
-	// AccessKeyRoot is the secret from which those of access keys are derived. It must be the same on all brokers.
+	// AccessKeyRoot is the secret from which the secrets of access keys are derived. All brokers must have the same.
 	AccessKeyRoot string
 }
 

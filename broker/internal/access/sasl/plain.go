@@ -50,7 +50,7 @@ type passwordChecker struct {
 	h       host.Host
 	key     [32]byte // of the digests in verified
 	hashing host.Semaphore
-	pause   time.Duration // owed for the hashing so far; guarded by hashing
+	pause   time.Duration // the duration of the last hash, which the next one waits first; guarded by hashing
 	memory  clientmem.Share
 
 	mu       host.Mutex
