@@ -12,7 +12,7 @@ import (
 const (
 	// attemptLifetime is how long SQS lets a client repeat a ReceiveRequestAttemptId.
 	attemptLifetime = 5 * time.Minute
-	// attemptBytesMax ends a generation of attempts, of which a broker keeps two.
+	// attemptBytesMax is the size at which a generation of attempts is full. A broker keeps two generations.
 	attemptBytesMax = 2 << 20
 	// deliveryOverhead is about what a remembered delivery takes besides its body and headers.
 	deliveryOverhead = 1 << 10
@@ -63,8 +63,8 @@ func (a *attempts) find(key attemptKey) attempt {
 	return a.older[key]
 }
 
-// receiveAttempt is receive for a request that may have an attempt id. A repeated one gets the same deliveries with
-// renewed leases, unless one of those has ended.
+// receiveAttempt is receive for a request that may have an attempt id. A request that repeats an id gets the same
+// deliveries with renewed leases. If one of those leases has ended, it is an ordinary receive.
 func (k *call) receiveAttempt(q *bus.Info, want bus.Receive, id string) ([]bus.Delivery, error) {
 	if id == "" || !q.FIFO {
 		return k.receive(q, want)

@@ -21,11 +21,11 @@ type call struct {
 	*httpwire.Request
 	id        string
 	body      []byte
-	read      bool           // the request has been read to its end
-	continued bool           // the client has been asked for the body
-	arriving  *transfer.Hold // of the body, until the call has request memory
-	charge    int64
-	memory    *frontend.RequestMemory // that charge is from
+	read      bool                    // the request has been read to its end
+	continued bool                    // the client has been asked for the body
+	arriving  *transfer.Hold          // the memory for the body while it arrives, until holdFor replaces it
+	charge    int64                   // the request memory that the call holds
+	memory    *frontend.RequestMemory // the pool that charge was taken from
 
 	// Once the request is authenticated:
 	payer  string // its tenant, if it has one
@@ -203,14 +203,14 @@ func readError(err error) error {
 	return codeBadRequest.errorf("malformed HTTP request: %.200s", err)
 }
 
-// holdFor makes sure that the call holds request memory for so many bytes.
+// holdFor makes sure that the call holds enough request memory for bytes. It waits for up to memoryWaitMax.
 func (k *call) holdFor(bytes int) error {
 	memory := k.gateway.Memory.For(k.client)
 	charge := memory.Charge(int64(bytes))
 	if charge <= k.charge {
 		return nil
 	}
-	if k.charge > 0 { // calls that each waited with a part could block one another
+	if k.charge > 0 { // calls that waited while holding a part could block one another
 		k.memory.Release(k.charge)
 		k.charge = 0
 	}
@@ -235,7 +235,7 @@ func (k *call) release() {
 	k.charge, k.body = 0, nil
 }
 
-// refuse returns the response to a request of so many bytes that has failed.
+// refuse returns the response to a failed request, whose body had the given size.
 func (k *call) refuse(r *refusal, bytes int) *httpwire.Response {
 	if r.code != codeNoMessage {
 		k.nc.Counters.Errors.Add(1)
@@ -246,8 +246,10 @@ func (k *call) refuse(r *refusal, bytes int) *httpwire.Response {
 	return k.proto.refuse(k, r)
 }
 
-// respond reports whether the connection is good for another request.
+// respond writes the response, and reports whether the connection is good for another request.
 func (k *call) respond(resp *httpwire.Response) bool {
+	// Close if that was asked for, if unread input remains, if the client has not logged in, or if the broker is suspended
+	// or draining.
 	resp.Close = k.Close || !k.read || !k.loggedIn || k.nc.Suspended() || k.nc.Draining()
 	resp.Header = append(resp.Header, httpwire.Field{Name: k.proto.requestIDHeader, Value: k.id})
 	head := k.cfg.HTTP.AppendHead(make([]byte, 0, 256), resp)

@@ -16,15 +16,15 @@ import (
 const (
 	// headBytes holds the request line and headers. A signed request with a session token has about 2 KiB.
 	headBytes = 8 << 10
-	// smallBytes is the largest body that a connection reads or writes without admission. So an ordinary request
-	// never waits for large ones that are slow.
+	// smallBytes is the largest body that a connection reads or writes without reserving memory for the transfer. So an
+	// ordinary request never waits for large ones that are slow.
 	smallBytes = 32 << 10
 	// connBytes is the memory of a connection: its buffer, a small body and the stacks of two tasks.
 	connBytes = headBytes + smallBytes + 16<<10
-	// copies is how often a body is in memory while it is served: on the wire, decoded, and in a record batch.
+	// copies is how many copies of a body are in memory while it is served: as received, decoded, and in a record batch.
 	copies = 3
 
-	// A head has stallMax to arrive. A body has as long for each stepBytes, in either direction.
+	// A request's head has stallMax to arrive. Each stepBytes of a body get another stallMax, in either direction.
 	stallMax  = 10 * time.Second
 	stepBytes = 256 << 10
 	// memoryWaitMax is well below the SDKs' timeouts, so that they see a refusal and back off.
@@ -58,7 +58,8 @@ type conn struct {
 	// polls ends when the client goes away during a long poll.
 	polls    *host.Scope
 	endPolls func()
-	// watcher is the task that owns in since a long poll began, until it sees the next request or the end.
+	// watcher completes when the task that watch has started stops using in, because it has seen the next request or the
+	// end of the connection. It is nil if there is no such task.
 	watcher *host.Future[struct{}]
 }
 
@@ -144,7 +145,8 @@ func (c *conn) exchange() bool {
 func (c *conn) write(head, body []byte) error {
 	c.allow(idleMax, stallMax)
 	if !c.answered {
-		// Closing a connection after a single write would reset it (host.OrderlyAfter), and lose the response.
+		// Send the first byte of the first response separately. Closing a connection after a single write would reset it
+		// (host.OrderlyAfter), and lose the response.
 		c.answered = true
 		if _, err := c.nc.Write(head[:1]); err != nil {
 			return err

@@ -19,7 +19,7 @@ const (
 	statusNoContent = 204
 )
 
-// code is a kind of refusal, as each protocol names it. One that only one protocol has is empty in the other.
+// code is a kind of refusal, with its HTTP status and name in each protocol. A protocol that lacks it has zero values.
 type code struct {
 	sqsStatus int
 	sqs       string // as SDKs report it, which is the name in SQS's older query protocol
@@ -129,7 +129,8 @@ var busCodes = []struct {
 	{replica.ErrTimeout, codeUnavailable},
 }
 
-// refusalOf returns what the client learns of an error. Only a status of 500 or more leaves the outcome open.
+// refusalOf returns what the client learns of an error. Only a status of 500 or more means that the request may have
+// taken effect.
 func refusalOf(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r

@@ -24,7 +24,7 @@ const (
 func sqsProtocol() *protocol {
 	return &protocol{
 		name: "SQS", requestIDHeader: "x-amzn-RequestId", signature: awsSignature, handle: handleSQS, refuse: refuseSQS,
-		bodyBytesMax: 7 * messageBytesMax, // JSON may escape a byte in six
+		bodyBytesMax: 7 * messageBytesMax, // JSON may take six bytes to escape one
 	}
 }
 
@@ -138,8 +138,8 @@ func countValues(body []byte) (n int) {
 	return n
 }
 
-// text is a JSON string that is never repaired. Package json replaces what is not Unicode, which would change a message
-// instead of refusing it.
+// text is a JSON string whose invalid Unicode stays invalid. Package json would replace it with U+FFFD, which would
+// change a message that should be refused.
 type text []byte
 
 // MarshalText implements encoding.TextMarshaler.
@@ -157,7 +157,7 @@ func (t *text) UnmarshalJSON(raw []byte) error {
 	}
 	*t = text(s)
 	if replacements := strings.Count(s, "\uFFFD"); replacements > 0 && replacements > countReplacements(raw) {
-		*t = text{0xFF} // it had half of a surrogate pair
+		*t = text{0xFF} // json has replaced half of a surrogate pair; this invalid byte gets the text refused
 	}
 	return nil
 }

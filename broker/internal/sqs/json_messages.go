@@ -111,7 +111,7 @@ func attributesMD5(list []attribute) string {
 	return md5Hex(b)
 }
 
-// sequenceNumber has 20 digits as SQS's do, so that it sorts as text too.
+// sequenceNumber formats an offset with 20 digits, like SQS's sequence numbers, so that it also sorts as text.
 func sequenceNumber(offset int64) string { return strconv.FormatUint(1e19+uint64(offset), 10) }
 
 type sendResult struct {
@@ -327,7 +327,8 @@ func receiveMessage(k *call, in *receiveRequest) (out receiveResult, _ error) {
 	return out, err
 }
 
-// setAttributes adds the attributes that selectors name. The flag of an encoded body is added unasked.
+// setAttributes adds the attributes that selectors name. It always adds encodingAttribute, which marks a body in
+// base64.
 func (r *receivedMessage) setAttributes(all []attribute, selectors []string) {
 	selected := slices.DeleteFunc(all, func(a attribute) bool {
 		return a.name != encodingAttribute && !slices.ContainsFunc(selectors, func(selector string) bool {

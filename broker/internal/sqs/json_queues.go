@@ -64,7 +64,8 @@ func (k *call) parseEdits(queue string, attributes map[string]string) (edits []e
 	return edits, nil
 }
 
-// parseEdit returns nil for a value that every queue has.
+// parseEdit returns the edit that sets one attribute. It returns nil if the value needs no change in any queue, such as
+// an empty Policy.
 func (k *call) parseEdit(queue, name, value string) (edit, error) {
 	if i := slices.IndexFunc(sqsNumbers, func(n numberSetting) bool { return n.name == name }); i >= 0 {
 		return sqsNumbers[i].edit(value)
@@ -393,7 +394,7 @@ func getQueueAttributes(k *call, in *attributesRequest) (out attributesResult, _
 	return attributesResult{values}, nil
 }
 
-// attributesOf returns all but the counts.
+// attributesOf returns a queue's attributes, except countAttributes.
 func (k *call) attributesOf(q *bus.Info) map[string]string {
 	values := map[string]string{
 		"CreatedTimestamp": unixSeconds(q.Created), "LastModifiedTimestamp": unixSeconds(q.Modified),

@@ -20,7 +20,8 @@ import (
 
 // The record format; see docs/format/sqs-message.md.
 const (
-	// extrasHeader holds what a record has no place for, as a URL query.
+	// extrasHeader holds, as a URL query, what a record has no other place for: the type of each attribute that is not a
+	// String, under the prefix extraType, and the system attributes, under extraSystem.
 	extrasHeader = "weir.sqs"
 	extraType    = "t."
 	extraSystem  = "s."
@@ -148,7 +149,7 @@ func isToken(s string) bool {
 	return len(s) <= tokenBytesMax && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// isName reports whether s has 1 to limit characters, which are letters, digits or among others.
+// isName reports whether s has 1 to limit characters, each of them an ASCII letter, a digit or a character of others.
 func isName(s, others string, limit int) bool {
 	return s != "" && len(s) <= limit && !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(others, r)
@@ -180,9 +181,10 @@ func (m *message) record() bus.Message {
 	return r
 }
 
-// messageOf returns a record as clients receive it. Any Kafka producer may have written it, so nothing is trusted: what
-// a client could not parse would keep it from the other messages of the response too.
+// messageOf returns a record as clients receive it. Any Kafka producer may have written the record, so nothing in it is
+// trusted: one value that a client cannot parse would cost it the other messages of the response too.
 func messageOf(d *bus.Delivery) message {
+	// A stored deduplication id may begin with the message group and a space; see deduplicated.
 	m := message{body: d.Body, dedupID: d.DedupID[strings.LastIndexByte(d.DedupID, ' ')+1:]}
 	if isText(d.Key) {
 		m.group = string(d.Key)
@@ -200,6 +202,7 @@ func messageOf(d *bus.Delivery) message {
 	m.attributes = distinct(m.attributes)
 	for i := range m.attributes {
 		a := &m.attributes[i]
+		// The loop assigns to a.dataType, and so leaves it at the first type that fits the value. Binary fits any.
 		for _, a.dataType = range []string{extras.Get(extraType + a.name), typeString, typeBinary} {
 			if a.fitsType() {
 				break
@@ -251,7 +254,8 @@ const (
 	receiptBytes = 32
 )
 
-// handleOf returns a receipt handle. MNS clients put it in URLs without escaping it.
+// handleOf returns a receipt handle: the topic id, partition, offset, delivery count and a CRC, in base64. The alphabet
+// is safe for URLs, because MNS clients put the handle in one without escaping it.
 func handleOf(r bus.Receipt) string {
 	b := append(make([]byte, 0, receiptBytes+crc32.Size), r.Topic[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(r.Partition))

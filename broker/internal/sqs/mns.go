@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// mnsNamespace ends in a slash in MNS's documentation and notifications, but the Java SDK cannot parse an error so.
+	// mnsNamespace lacks the final slash that it has in MNS's documentation and notifications, because the Java SDK cannot
+	// parse an error whose namespace has it.
 	mnsNamespace = "http://mns.aliyuncs.com/doc/v1"
 	mnsVersion   = "2015-06-06"
 )
@@ -138,7 +139,7 @@ func deleted(err error) (*httpwire.Response, error) {
 	return noContent(err)
 }
 
-// located responds to a creation, which succeeds if the same exists.
+// located responds to a creation with the resource's location. A creation also succeeds if an equal resource exists.
 func located(location string, created bool, err error) (*httpwire.Response, error) {
 	resp := mnsResponse(statusNoContent, nil)
 	if created {
@@ -161,7 +162,8 @@ func (m *mnsCall) flag(name string) (bool, error) {
 	return value == "true", nil
 }
 
-// settings returns the body of a PUT, which may be left out, and whether it changes what exists.
+// settings parses the body of a PUT, which may be empty. override says that the request alters an existing resource
+// instead of creating one.
 func (m *mnsCall) settings(root string, children ...string) (_ *element, override bool, _ error) {
 	override, err := m.flag("metaoverride")
 	if err != nil || len(m.body) == 0 {

@@ -22,7 +22,8 @@ var propertyTypes = map[string]string{
 	"STRING": typeString, "NUMBER": typeNumber, "BINARY": typeBinary, "BOOLEAN": typeBoolean,
 }
 
-// parseMessage takes the elements that queues and topics share, and allows others.
+// parseMessage parses the elements that the messages of queues and topics share. others names further elements that are
+// allowed, which the caller parses.
 func parseMessage(e *element, others ...string) message {
 	m := message{body: e.content("MessageBody"), group: e.value("MessageGroupId")}
 	var userErr, systemErr error
@@ -33,6 +34,7 @@ func parseMessage(e *element, others ...string) message {
 	if body := e.child("MessageBody"); body != nil && len(body.children) > 0 {
 		m.err = codeMalformed.errorf("MessageBody contains an element; escape the body, or put it in a CDATA section")
 	}
+	// systemNames[1:] leaves out traceHeader, which only SQS has.
 	for _, a := range m.system {
 		if !slices.Contains(systemNames[1:], a.name) || a.dataType != typeString || len(a.value) > systemBytesMax {
 			m.err = codeInvalid.errorf("the system properties are %s, each a STRING of up to %d bytes",
@@ -109,7 +111,7 @@ func checkMNSBatch(e *element) error {
 	return nil
 }
 
-// identify returns the elements that confirm a message, with MNS's upper-case digits.
+// identify returns the MessageId and MessageBodyMD5 elements of a message. MNS writes the digest in upper case.
 func identify(id string, body []byte) []*element {
 	return []*element{leaf("MessageId", id), leaf("MessageBodyMD5", strings.ToUpper(md5Hex(body)))}
 }

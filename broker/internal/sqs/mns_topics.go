@@ -33,7 +33,7 @@ const (
 	topicRetention = "86400"
 )
 
-// ofTopic gives the errors of an exchange the codes of a topic.
+// ofTopic translates an error about an exchange into MNS's error for a topic.
 func (m *mnsCall) ofTopic(err error) error {
 	switch {
 	case errors.Is(err, bus.ErrNotFound):
@@ -110,7 +110,7 @@ func listTopics(m *mnsCall) (*httpwire.Response, error) {
 	return listing(m, "Topics", topics, func(x *bus.Exchange) string { return x.Name }, m.describeTopic)
 }
 
-// subscriptionAttributes returns those that the request gives.
+// subscriptionAttributes validates and returns the attributes that a request sets, under their stored keys.
 func subscriptionAttributes(e *element) (map[string]string, error) {
 	attributes := map[string]string{}
 	for _, c := range e.children {

@@ -16,7 +16,7 @@ const (
 	visibilityMax    = 12 * 60 * 60
 	retentionDefault = 4 * 24 * time.Hour
 	pageMax          = 1000
-	// receiveBytes ends a response, unless its first message alone is larger.
+	// receiveBytes bounds the messages of one response. A first message that is larger is still returned.
 	receiveBytes = 1 << 20
 	// listsMax bounds the calls that list at once, each of which copies the description of every queue.
 	listsMax = 4
@@ -96,7 +96,8 @@ func seconds(name string, value *int64, high int64) (*time.Duration, error) {
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
-// createQueue reports whether the queue is new. One that exists will do if the edits would not change it.
+// createQueue creates a queue and reports whether it is new. It also succeeds if the queue exists and the edits would
+// not change it.
 func (k *call) createQueue(name string, s bus.Settings, edits []edit) (created bool, _ error) {
 	s.Attributes = map[string]string{}
 	if k.cfg.EncryptedAtRest { // SQS's default
@@ -109,7 +110,9 @@ func (k *call) createQueue(name string, s bus.Settings, edits []edit) (created b
 	if !errors.Is(err, bus.ErrConflict) || existing.Name != name {
 		return created, err
 	}
-	if existing.Plain { // otherwise a program that expects a queue of its own would write to it, and consume its history
+	// A Plain topic is a Kafka topic that was never declared as a queue. A program that expects a queue of its own must
+	// not write to one, or consume its history.
+	if existing.Plain {
 		return false, codeQueueExists.errorf("%s is a Kafka topic; choose another name, or use the topic as a queue "+
 			"without creating it", name)
 	}
@@ -137,7 +140,8 @@ func (k *call) list(prefix string) ([]bus.Info, error) {
 	return k.queues.List(k.sc, prefix)
 }
 
-// page copies up to limit of the sorted items whose names follow after, and the last one's name if more remain.
+// page returns a copy of up to limit of the sorted items whose names come after the name after. If more items remain,
+// last is the name of the last one returned.
 func page[T any](items []T, nameOf func(*T) string, after string, limit int) (_ []T, last string) {
 	for len(items) > 0 && nameOf(&items[0]) <= after {
 		items = items[1:]
@@ -199,7 +203,7 @@ func deduplicated(q *bus.Info, m *message) bus.Message {
 	return r
 }
 
-// consumed returns q with the delivery rules of the call's service, SQS or MNS.
+// consumed returns q with the delivery rules of the call's service, SQS or MNS. See bus.Rules for each rule.
 func (k *call) consumed(q *bus.Info) bus.Queue {
 	const receivesInPlace, inFlightMax = 3, 120_000
 	strict := q.FIFO || k.proto.strictReceipts
@@ -219,7 +223,8 @@ func (k *call) receive(q *bus.Info, want bus.Receive) ([]bus.Delivery, error) {
 		return nil, codeRequestTooLarge.errorf("the body of a request for messages exceeds %d bytes", smallBytes)
 	}
 	k.release()
-	// A leader on another broker cannot see the responses that pile up here, so a poll then asks for less, or nothing.
+	// A partition leader on another broker cannot see the responses that wait here for slow clients. So when many bytes
+	// are unsent, a receive asks for less, or is refused.
 	switch waiting := k.gateway.Memory.For(k.client).Unsent(); {
 	case waiting > k.gateway.Memory.Size():
 		return nil, errBusy
@@ -238,16 +243,16 @@ func (k *call) receive(q *bus.Info, want bus.Receive) ([]bus.Delivery, error) {
 	defer cancel()
 	deliveries, err := k.queues.Receive(sc, k.consumed(q), want)
 	if errors.Is(err, bus.ErrOverLimit) && (q.FIFO || *want.Wait > 0) {
-		return nil, nil // SQS tells only a short poll of a standard queue
+		return nil, nil // SQS reports this limit only to a short poll of a standard queue
 	}
 	if err != nil && k.polls.Err() != nil {
-		return nil, nil // no error, and probably no reader
+		return nil, nil // the client has gone, which is not an error
 	}
 	k.nc.Counters.MessagesOut.Add(int64(len(deliveries)))
 	return deliveries, err
 }
 
-// hiding returns the acknowledgements that end the leases of deliveries so long from now.
+// hiding returns the acknowledgements that make the leases of deliveries end d from now.
 func hiding(deliveries []bus.Delivery, d time.Duration) []bus.Ack {
 	acks := make([]bus.Ack, len(deliveries))
 	for i := range deliveries {

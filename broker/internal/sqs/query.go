@@ -17,7 +17,7 @@ import (
 
 const queryNamespace = "http://queue.amazonaws.com/doc/2012-11-05/"
 
-// isQuery is false for a request that could not be parsed.
+// isQuery reports whether a request uses the query protocol and not JSON. It is false for one that could not be parsed.
 func isQuery(r *httpwire.Request) bool {
 	return r.Method != "" && r.Header.Get(targetHeader) == "" && !strings.Contains(r.Header.Get("Content-Type"), "json")
 }

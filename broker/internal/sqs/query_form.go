@@ -43,7 +43,8 @@ func parseForm(target string, body []byte) (*form, error) {
 	return f, nil
 }
 
-// items returns the paths of a collection's items, by number. A single item needs none.
+// items returns the paths of a collection's items, such as Attribute.1 and Attribute.2, in numerical order. A single
+// item may come without a number, and then has the path of the collection.
 func (f *form) items(path string) (paths []string) {
 	if f.values.Get(path) != "" { // SDKs send an empty value for an empty list
 		paths = append(paths, path)
@@ -82,7 +83,8 @@ func (f *form) decodeStruct(prefix string, v reflect.Value) error {
 	return nil
 }
 
-// decodeValue follows the type and not the input, so its depth is bounded.
+// decodeValue fills v from the parameters at path. The recursion follows v's type and not the input, so its depth is
+// bounded.
 func (f *form) decodeValue(path string, v reflect.Value) error {
 	switch {
 	case v.Kind() == reflect.Struct:

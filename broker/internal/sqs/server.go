@@ -21,7 +21,7 @@ type protocol struct {
 	name            string
 	bodyBytesMax    int64
 	requestIDHeader string
-	strictReceipts  bool // a receipt ends with its lease in every queue
+	strictReceipts  bool // a receipt handle expires with its lease in every queue, and not only in FIFO queues
 	signature       func(*httpwire.Request) (*signature, error)
 	handle          func(*call) (*httpwire.Response, error)
 	refuse          func(*call, *refusal) *httpwire.Response
@@ -77,7 +77,7 @@ func (s *Server) bind(p *protocol, listeners []frontend.Listener) error {
 
 // Start implements frontend.Frontend.
 func (s *Server) Start() {
-	if len(s.cfg.SQS)+len(s.cfg.MNS) > 0 { // otherwise seeds would draw other random numbers
+	if len(s.cfg.SQS)+len(s.cfg.MNS) > 0 { // drawing it needlessly would change what each simulator seed does
 		s.h.Secret(s.idPrefix[:])
 	}
 }

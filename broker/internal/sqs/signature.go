@@ -34,7 +34,7 @@ type signature struct {
 	keyID    string
 	signedAt time.Time
 	given    string
-	// expected returns what the holder of secret would have given.
+	// expected returns the signature that the holder of secret would have computed for the request.
 	expected func(secret string, body []byte) string
 
 	user, secret string // of keyID, once it has been looked up
@@ -215,7 +215,8 @@ func mnsSignature(r *httpwire.Request) (*signature, error) {
 		a.check(signedAt, "mns", "aliyun_v4_request")
 }
 
-// mnsHeaders returns the sorted lines of the x-mns- headers and of others, whose names are canonical.
+// mnsHeaders returns the lines that an MNS signature covers, sorted: those of the x-mns- headers, and of the headers
+// named in others. Those names must be in canonical form, such as Content-Type.
 func mnsHeaders(header httpwire.Header, others ...string) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(header)) {
