@@ -9,21 +9,27 @@ import (
 	"github.com/weirmq/weir/internal/elastic/load"
 )
 
+// This file plans how to move connections off overloaded brokers. Only movable connections can go: those of protocols
+// other than Kafka, whose clients can use any broker. In a round, one broker ends some of them.
+
 // Ending a connection has effects that its client sees, and the client decides where it connects next. So connections
 // move in rounds that begin small, and grow only if the clients turn up elsewhere. Spans are in polls.
 const (
 	overloadPolls = 6 // before the first round; longer than delaySaturated, so that partitions move first
 	settlePolls   = 2 // after a round, for its clients to connect again
-	// Each overload that rounds have ended doubles overloadPolls, up to so many times, in case the load only goes round.
+	// Each overload that rounds have ended doubles the wait of overloadPolls, up to so many times, in case the load only
+	// passes from broker to broker.
 	doublingsMax = 6
 	// A round ends between firstShare and shareMax of a broker's movable connections.
 	firstShare, shareMax = 0.05, 0.2
-	// The pause after a round without effect is futilePolls, and doubles. After futileMax of them a broker is left
-	// alone until another joins, or it has had no overload for forgetPolls.
+	// The pause after a round without effect is futilePolls, and doubles each time. After futileMax such rounds a broker
+	// is left alone until another broker joins, or until it has had no overload for forgetPolls.
 	futilePolls, futileMax, forgetPolls = 8, 4, 720
 )
 
-// connectionPlanner decides which brokers end connections during one leadership. It does no I/O.
+// connectionPlanner decides which brokers end connections during one leadership. It does no I/O, and one task owns it.
+// It orders no more connections ended than the other brokers have room for, and gives up on a broker whose clients keep
+// coming back, so that it does not disconnect clients for nothing.
 type connectionPlanner struct {
 	target  float64
 	brokers map[member]*rounds
@@ -31,15 +37,15 @@ type connectionPlanner struct {
 
 // rounds is what has been tried for one broker.
 type rounds struct {
-	overloaded, calm int // polls in a row
-	wait             int // polls until the next step
-	share            float64
-	futile           int  // rounds without effect, less those with
-	relieved         bool // connections were ended in the present overload
-	doublings        int
+	overloaded, calm int     // polls in a row
+	wait             int     // polls until the next step
+	share            float64 // of its movable connections, to end in the next round
+	futile           int     // rounds without effect, less those with an effect
+	relieved         bool    // connections were ended in the present overload
+	doublings        int     // how often its wait of overloadPolls has doubled
 
-	ended  int                    // in the last round, until its effect is judged
-	before map[int32]load.Clients // when that began
+	ended  int                    // connections ended in the last round; 0 once its effect is judged
+	before map[int32]load.Clients // every broker's connections when that round began
 }
 
 // order is a round for one broker.
@@ -53,18 +59,21 @@ type order struct {
 type standing struct {
 	*load.Broker
 	clients load.Clients
-	// The lower and the higher of its smoothed and its recent egress. It gives by the one and takes by the other.
+	// low and high are the lower and the higher of its smoothed and its recent egress. To err on the side of moving less,
+	// its overload is judged by low, and its room by high.
 	low, high float64
 }
 
-// room is what the brokers below the target can take.
+// room is the traffic and the connections that the brokers below the target can take in total. heaviest is the most
+// traffic that a single one of them can take.
 type room struct{ traffic, heaviest, connections float64 }
 
 func newConnectionPlanner(target float64) *connectionPlanner {
 	return &connectionPlanner{target: cmp.Or(target, 0.8)}
 }
 
-// decide takes each view. The caller sets rounds.ended of every order before the next. notes are for operators.
+// decide takes each view in turn. Before the next call, the caller must set rounds.ended of every order. notes are for
+// operators.
 func (p *connectionPlanner) decide(view *load.Cluster) (orders []order, notes []string) {
 	p.noteMembers(view)
 	if view.Recovering { // clients are catching up
@@ -97,7 +106,8 @@ func (p *connectionPlanner) decide(view *load.Cluster) (orders []order, notes []
 	return orders, notes
 }
 
-// noteMembers forgets the brokers that are gone. A new one earns each broker that was given up one more round.
+// noteMembers forgets the brokers that are gone. When a broker joins, each broker that the planner had given up on gets
+// one more round.
 func (p *connectionPlanner) noteMembers(view *load.Cluster) {
 	joined := slices.ContainsFunc(view.Brokers, func(b load.Broker) bool {
 		return p.brokers[member{b.ID, b.Epoch}] == nil
@@ -157,7 +167,8 @@ func (b standing) above(level float64) (traffic, connections float64) {
 	return traffic, connections
 }
 
-// overloaded counts a poll. An overload begins halfway between the target and the capacity, and ends at the target.
+// overloaded counts a poll in r, and reports whether b has been overloaded for long enough to start rounds. An overload
+// begins halfway between the target and the capacity. Once it has lasted that long, it ends only at the target.
 func (p *connectionPlanner) overloaded(b standing, r *rounds) bool {
 	level := (1 + p.target) / 2
 	patience := overloadPolls << r.doublings
@@ -199,7 +210,9 @@ func (p *connectionPlanner) relief(b standing, share float64, free *room) load.R
 	return r
 }
 
-// judge looks for the clients of the last round at the other brokers. Growth that all brokers share proves nothing.
+// judge decides whether the clients of the last round turned up at other brokers, and sets the next round's size or
+// pause. The others must have gained a quarter of the ended connections. Their mean gain must also exceed this broker's
+// by that much, because growth that all brokers share proves nothing.
 func (r *rounds) judge(broker int32, brokers []standing) {
 	var own, others float64
 	for _, b := range brokers {

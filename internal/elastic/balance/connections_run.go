@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// Relieve asks the broker at a cluster address to end connections, and returns how many it did.
+// Relieve asks the broker at a cluster address to end connections, and returns how many it ended.
 type Relieve func(sc *host.Scope, address string, r load.Relief) (int, error)
 
 // RunConnections moves connections off overloaded brokers, until sc ends. It runs beside Run.
@@ -63,7 +63,7 @@ func (b *Balancer) runRound(sc *host.Scope, leader Leader, relieve Relieve, o or
 	ended, err := relieve(sc, broker.Address, o.relief)
 	if err != nil {
 		b.h.Log().Info("a broker did not confirm that it ended connections", "broker", o.broker, "error", err)
-		ended = o.relief.Connections // it may have, so the round must show an effect like any other
+		ended = o.relief.Connections // it may have ended them, so judge the round like any other
 	}
 	o.rounds.ended = ended
 }

@@ -38,7 +38,7 @@ func (h *history) add(p *load.Partition, from, to int32, reason string, at time.
 
 func (h *history) recent() []pastMove { return h.moves[max(0, len(h.moves)-historyMax):] }
 
-// forgetPlacement is for a new leadership: the previous view is too old to compare with.
+// forgetPlacement drops the previous view when a new leadership begins, because it is too old to compare with.
 func (h *history) forgetPlacement() { h.leaders, h.brokers, h.shape = map[uint64]int32{}, nil, 0 }
 
 // observe records the moves that others have made since the previous view.

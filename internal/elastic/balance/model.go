@@ -8,6 +8,10 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
+// This file defines the model in which the balancer tries out moves. Demand is what a partition uses of each resource.
+// The even level is the lowest peak utilisation that any placement could have. A broker's excess measures how far it is
+// above that level, or above the target utilisation; search.go moves partitions to lower it.
+
 // resource is something that traffic uses up on a broker. All are expressed in bytes per second of its capacity.
 type resource int
 
@@ -28,7 +32,8 @@ const (
 	// requestCapacity is the partition reads and appends per second that a broker of average capacity can serve.
 	requestCapacity = 200_000
 
-	// tolerance is how far above the even level a broker may stay, and the least gain for which partitions trade places.
+	// tolerance is the share by which a broker may stay above the even level, and the least gain for which two partitions
+	// trade places.
 	tolerance = 0.025
 	// idleLevel is the utilisation below which traffic is ignored and only partition counts matter.
 	idleLevel = 0.0002
@@ -40,11 +45,11 @@ const (
 type partition struct {
 	*load.Partition
 	demand demand
-	capped demand  // the part of its traffic that setLimits left out of demand
-	topic  int     // index
+	capped demand  // the part of its traffic above one full broker, which setLimits leaves out of demand
+	topic  int     // the index of its topic in the model
 	origin *broker // before the plan
 	broker *broker
-	free   bool  // it is in the movable list of its broker
+	free   bool  // the search may move it; it is in the movable list of its broker
 	cause  cause // of its latest move
 }
 
@@ -64,8 +69,9 @@ type broker struct {
 	demandBefore demand // including what was capped
 }
 
-// model is a placement that a plan changes step by step. Its potential is the sum of the brokers' excess and then the
-// sum of count²/capacity. Every step lowers it, so plans end and no sequence of them returns to an earlier placement.
+// model is a placement that a plan changes step by step. Every step of the search lowers the sum of the brokers' excess
+// or, without raising that, the sum of count²/capacity. So a search ends, and while the traffic stays the same no
+// sequence of plans returns to an earlier placement.
 type model struct {
 	brokers    []*broker
 	partitions []*partition
@@ -77,7 +83,8 @@ type model struct {
 	onBroker, inRack []int32
 }
 
-// newModel models the given brokers and their part of all. target is the utilisation at which a broker is saturated.
+// newModel models the given brokers and those partitions of all that they lead. target is the utilisation at which a
+// broker is saturated.
 func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, target float64) *model {
 	m := &model{}
 	byID, racks := map[int32]*broker{}, map[string]int{}
@@ -193,7 +200,8 @@ func (d demand) plus(o *demand, sign float64) demand {
 	return d
 }
 
-// excess measures how far demand d is above b's limits, and names the resource that contributes most.
+// excess measures how far demand d is above b's limits, and names the resource that contributes most. Each overshoot is
+// squared, so that one broker far above a limit costs more than several a little above it.
 func (m *model) excess(b *broker, d demand) (sum float64, worst resource) {
 	var most float64
 	for r := range resources {
@@ -221,7 +229,8 @@ func (m *model) gain(from, to *broker, d *demand) float64 {
 	return (a - c) - (e - b)
 }
 
-// evening returns by how much the sum of n²/capacity falls if one of a partitions joins b others.
+// evening returns how much more even a move makes the partition counts: the fall in the sum of count²/capacity when one
+// partition goes from a broker or rack that has a partitions to one that has b.
 func evening(a int, capacityA float64, b int, capacityB float64) float64 {
 	return float64(2*a-1)/capacityA - float64(2*b+1)/capacityB
 }

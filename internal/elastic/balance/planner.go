@@ -13,9 +13,9 @@ import (
 const (
 	// worthwhile is the share by which a plan must lower a broker's utilisation, or raise its partition count.
 	worthwhile = 0.05
-	// movesPerIdleLevel is the most partitions that are worth moving to relieve a broker of idleLevel.
+	// movesPerIdleLevel is the most partitions that are worth moving to lower a broker's utilisation by idleLevel.
 	movesPerIdleLevel = 8
-	// noiseMax bounds how far that share rises for a broker whose traffic fluctuates.
+	// noiseMax is the most that the worthwhile share rises to for a broker whose traffic fluctuates.
 	noiseMax = 0.15
 	// A plan must be worthwhile for the same broker for a number of polls in a row. That number doubles with each
 	// rebalance, so that traffic which only fluctuates stops causing moves, and halves after quietPolls without a need.
@@ -44,14 +44,16 @@ type Decision struct {
 	State string // for operators
 }
 
-// Planner decides when and what to move during one leadership. It does no I/O and reads no clock.
+// Planner decides when and what to move during one leadership. It does no I/O and reads no clock. One task passes it
+// the view of every poll. It releases a plan only after the plan has been worthwhile for the same broker for several
+// polls in a row, so that a burst of traffic does not send partitions back and forth.
 type Planner struct {
 	target  float64
-	members []member
+	members []member      // the brokers that took part in the last plan
 	streaks map[int32]int // polls in a row in which the plan was worthwhile for a broker
-	delay   int
-	quiet   int
-	paused  int
+	delay   int           // the streak at which moves begin
+	quiet   int           // polls in a row without a need for moves
+	paused  int           // polls in a row with an obstacle to balancing
 	verdict verdict
 }
 
@@ -86,7 +88,7 @@ func (p *Planner) Decide(view *load.Cluster) Decision {
 }
 
 func (p *Planner) decideAmong(view *load.Cluster, brokers []*load.Broker) Decision {
-	relieved := p.streaks != nil && len(brokers) > len(p.members)
+	relieved := p.streaks != nil && len(brokers) > len(p.members) // a broker has joined since the last poll
 	p.noteMembers(brokers)
 	if len(brokers) < 2 {
 		return Decision{State: "idle: fewer than two brokers can take partitions"}
@@ -125,8 +127,9 @@ func (p *Planner) decideAmong(view *load.Cluster, brokers []*load.Broker) Decisi
 	return Decision{Moves: moves, State: fmt.Sprintf("moving %d partitions", len(moves))}
 }
 
-// derateBacklogged counts each broker that is busy with a backlog of uploads, as after an overload, as full at the
-// traffic that it carries. It carries little because it delays appends, and would otherwise be given more.
+// derateBacklogged lowers the capacity of each broker that is busy with a backlog of uploads, as after an overload, to
+// the traffic that it carries. Such a broker carries little because it delays appends, and would otherwise look idle
+// and be given more partitions.
 func derateBacklogged(view *load.Cluster, brokers []*load.Broker) []*load.Broker {
 	derated := slices.Clone(brokers)
 	for i, b := range brokers {
@@ -208,7 +211,8 @@ const (
 	needUrgent
 )
 
-// needs judges the plan for each broker.
+// needs returns, by broker, how much it needs the plan. A broker needs it if the plan evens out partition counts by
+// giving it noticeably more, lowers its utilisation of a resource by more than noise, or returns a pinned partition.
 func (m *model) needs() []need {
 	needs := make([]need, len(m.brokers))
 	evens := m.evensCounts()

@@ -17,8 +17,8 @@ const (
 	causeOverflow
 )
 
-// reason explains a move by what was measured before the plan. Where that does not justify it, because the move
-// answers an earlier step of the plan, it says so instead.
+// reason explains a move by what was measured before the plan. If those measurements do not justify the move, because
+// it compensates for an earlier step of the plan, the text says that instead.
 func (m *model) reason(p *partition) string {
 	from, to := p.origin, p.broker
 	switch p.cause {

@@ -14,7 +14,7 @@ const (
 	sampleMax = 128
 	// swapCandidates is how many of a broker's busiest partitions are tried in swaps.
 	swapCandidates = 24
-	// rackBonus is the share of its gain that a move wins for spreading its topic over racks, or loses for the reverse.
+	// A move's gain counts rackBonus more if it spreads its topic over racks, and that much less if it does the opposite.
 	rackBonus = 0.25
 	// rounding is the relative error below which a gain counts as none.
 	rounding = 1e-9
@@ -53,7 +53,8 @@ func (m *model) restorePins() (steps int) {
 	return steps
 }
 
-// relieveOne takes traffic off the broker with the most excess that is not stuck, and reports whether it found one.
+// relieveOne makes one move or swap that takes traffic off the broker with the most excess, and reports whether it made
+// any. It skips the brokers marked in stuck, and marks those for which it finds none.
 func (m *model) relieveOne(stuck []bool) bool {
 	excess := func(b *broker) float64 {
 		sum, _ := m.excess(b, b.demand)
@@ -93,7 +94,8 @@ func sample(list []*partition) []*partition {
 	return some
 }
 
-// shed moves the best of a broker's candidates off it.
+// shed moves the candidate that gains most to one of targets, which are sorted by their use of resource r. It reports
+// false if no move gains more than leastGain.
 func (m *model) shed(from *broker, candidates []*partition, targets []*broker, r resource, leastGain float64) bool {
 	var best *partition
 	var bestTarget *broker
@@ -166,6 +168,7 @@ func busiest(b *broker, r resource) []*partition {
 // evenOutOne makes one move that evens out partition counts and adds no excess, and reports whether there was one.
 // stuck holds the pairs of brokers that have none.
 func (m *model) evenOutOne(stuck map[[2]int]bool) bool {
+	// 2n-1 is what count² falls by when a broker loses a partition, and 2n+1 what it rises by when it gains one.
 	sources := m.sortedBy(func(b *broker) float64 { return float64(2*b.count - 1) })
 	for _, to := range m.sortedBy(func(b *broker) float64 { return float64(2*b.count + 1) }) {
 		for _, from := range slices.Backward(sources) {

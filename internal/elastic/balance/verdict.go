@@ -10,13 +10,14 @@ import (
 // partitionsPerPoll is how many partitions a poll may model on average while the brokers' loads stay as they are.
 const partitionsPerPoll = 4096
 
-// verdict is a view that needed no move. It saves modelling every partition again while little changes.
+// verdict remembers a view of the load that needed no move. While later views differ little from it, the Planner skips
+// modelling every partition again.
 type verdict struct {
 	state   string // empty if there is no verdict
 	idle    uint64 // the view's Shape if all its partitions were idle, and otherwise 0
 	brokers []load.Broker
 	totals  map[int32]*total // nil for a cluster that is modelled at every poll
-	polls   int              // that it has covered
+	polls   int              // how many later polls it has covered
 }
 
 // total is what one broker leads.

@@ -9,8 +9,9 @@ import (
 
 // plan returns a better placement, what each of its brokers stands to gain, and whether it stopped at stepsMax.
 //
-// A move to another zone rebalances the groups that read locally and sends pending records across. So each zone is
-// balanced by itself, and a partition leaves its zone only for a pin, for the spread, or for lack of room.
+// A move to another zone rebalances the consumer groups that read within their zone, and sends records that are pending
+// upload across zones. So each zone is balanced by itself. A partition leaves its zone only to return to the broker
+// that it is pinned to, to spread its topic evenly over the zones, or because its zone has no room.
 func plan(view *load.Cluster, brokers []*load.Broker, target float64) (_ *model, _ []need, truncated bool) {
 	all, zones := view.All(), byZone(brokers)
 	if len(zones) < 2 {
@@ -62,15 +63,16 @@ type crossing struct {
 	steps int
 }
 
-// utilisation returns b's egress over its capacity, if it sent that much more.
+// utilisation returns b's egress over its capacity, if it sent more bytes per second in addition.
 func (b *broker) utilisation(more float64) float64 { return (b.demand[saturation] + more) / b.Capacity }
 
 func leastUtilised(brokers []*broker, more float64) *broker {
 	return slices.MinFunc(brokers, func(a, b *broker) int { return cmp.Compare(a.utilisation(more), b.utilisation(more)) })
 }
 
-// overflow brings a broker down to the target if its zone has left it over halfway from there to its capacity. The gap
-// gives the zone time to grow, and keeps partitions from returning at once.
+// overflow moves partitions to other zones until a broker is down to the target utilisation. It acts only if balancing
+// the zone has left the broker more than halfway from the target to its capacity. That gap gives the zone time to grow,
+// and keeps partitions from returning at once.
 func (c *crossing) overflow(from *broker) {
 	target := c.limit[saturation]
 	gap := (1 - target) / 2
@@ -124,7 +126,8 @@ func (c *crossing) seat(p *partition, zone []*broker) *broker {
 	sent := p.demand[saturation]
 	ceiling := c.limit[saturation]
 	if sent == 0 {
-		// An idle partition needs no room. But where a zone overflows, rack-aware producers would fill it and push it out.
+		// An idle partition needs no room, so it may go to a broker above the target. But it stays out of a zone that
+		// overflows, where rack-aware producers would fill it and it would be moved out again.
 		ceiling += (1 - ceiling) / 2
 	}
 	fits := func(b *broker) bool { return b.utilisation(sent) <= ceiling }
@@ -140,8 +143,8 @@ func (c *crossing) seat(p *partition, zone []*broker) *broker {
 	return to
 }
 
-// judge adds the needs for the moves between zones. A zone's first broker stands for it, because the brokers of those
-// moves can differ from poll to poll.
+// judge adds the needs for the moves between zones. It books each on a zone's first broker: the Planner waits until the
+// same broker has had a need for several polls, and the brokers of those moves can differ from poll to poll.
 func (c *crossing) judge() {
 	for _, p := range c.partitions {
 		if p.broker.rack == p.origin.rack {
