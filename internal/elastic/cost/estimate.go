@@ -36,7 +36,7 @@ type Deployment struct {
 
 	Target   float64       // network utilisation that the autoscaler stays below
 	Lead     time.Duration // how long a broker is paid for before the load needs it
-	Cooldown time.Duration // and how long afterwards
+	Cooldown time.Duration // how long a broker is paid for after the load needed it
 
 	UploadBytes int64
 	UploadAge   time.Duration
@@ -68,8 +68,9 @@ type Estimation struct {
 	Warnings               []string
 }
 
-// Estimate returns the usage of one day of a workload, on instances with the given network bytes per second. The day
-// is the one at whose end a store that began empty first holds the most that the retention allows.
+// Estimate returns the usage of one day of a workload, on instances with the given network bytes per second. For
+// storage, it assumes a store that began empty, and takes the day that ends when the store first reaches the largest
+// size that the retention allows.
 func Estimate(w Workload, d Deployment, network float64) Estimation {
 	m := model{w, d, network * d.Target}
 	return m.estimate(0, Day, w.Traffic(), m.stored())
@@ -99,7 +100,8 @@ func (m model) estimate(from, to time.Duration, traffic Traffic, stored Size) Es
 		serving := brokers
 		if d.zoneAware() {
 			brokers = m.fillZones(brokers)
-			// Timers pace most requests here, and a broker that boots makes none.
+			// With zones, timers cause most requests, so their number follows the brokers that serve. A broker that is still
+			// booting is paid for but makes none.
 			serving = m.fillZones(m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute)))
 			m.addZoneMinute(&u, w.ByteRate(at+time.Minute/2), serving)
 		}
@@ -137,8 +139,8 @@ func (m model) partitionEgress(byteRate float64) float64 {
 	return byteRate * m.Egress(m.Workload) / float64(m.Partitions())
 }
 
-// brokers returns how many brokers a produce rate needs besides the controllers. Partitions are indivisible, unless
-// one alone exceeds a broker.
+// brokers returns how many brokers a produce rate needs besides the controllers. A broker takes only whole partitions,
+// unless a single partition exceeds a broker; the load is then assumed to divide freely.
 func (m model) brokers(byteRate float64) int {
 	least := 0
 	if m.ControllerCapacity == 0 {
@@ -147,7 +149,7 @@ func (m model) brokers(byteRate float64) int {
 	if byteRate == 0 {
 		return least
 	}
-	perBroker := min(m.brokerEgress/m.partitionEgress(byteRate), 1e18)
+	perBroker := min(m.brokerEgress/m.partitionEgress(byteRate), 1e18) // partitions that one broker can carry
 	perController := perBroker * m.ControllerCapacity
 	if perBroker+roundingSlack >= 1 {
 		perBroker, perController = math.Floor(perBroker+roundingSlack), math.Floor(perController+roundingSlack)
@@ -191,6 +193,7 @@ func (m model) stored() Size {
 		return float64((until-ofDay)/Day)*sinceMidnight[dayMinutes] + sinceMidnight[ofDay/time.Minute] +
 			m.Bytes(ofDay.Truncate(time.Minute), ofDay)
 	}
+	// Find the time of day at which the most is retained. The store began empty one retention, or at least a day, earlier.
 	var end time.Duration
 	most := 0.0
 	for at := time.Duration(0); at < Day; at += time.Minute {

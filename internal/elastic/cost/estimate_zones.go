@@ -5,19 +5,23 @@ import (
 	"time"
 )
 
+// This file estimates the traffic between zones. With zone routing, brokers pass records for other zones through the
+// object store, in relay objects, which costs requests instead of cross-zone transfer.
+
 const (
 	// zoneBrokersMin is what the autoscaler keeps in each zone.
 	zoneBrokersMin = 2
 	// relayObjectBytes is the size at which a relay object is written without waiting for its interval.
 	relayObjectBytes = 8 << 20
-	// readersPerZone is how many brokers of each other zone read a relay object: one if the writer's entry there is also
-	// its target, and otherwise two. The value is taken from simulated runs, which had 1 to 1.4.
+	// readersPerZone is how many brokers in each other zone read a relay object. That is one if the writer's entry there
+	// (the broker that tunnels that zone's clients to it) is also its target, and otherwise two. The value is taken from
+	// simulated runs, which had 1 to 1.4.
 	readersPerZone = 1.25
 	// usualOtherZones is how many zones read a broker's relay objects in the usual cluster of three.
 	usualOtherZones = 2
 )
 
-// RelayNever is the result of RelayBreakEven for prices at which relay objects pay at no rate.
+// RelayNever is the result of RelayBreakEven for prices at which relay objects are not cheaper at any rate.
 const RelayNever = math.MaxInt64
 
 // RelayBreakEven returns the bytes per second at which the requests for a broker's relay objects, one per interval,
@@ -32,8 +36,8 @@ func (p Prices) RelayBreakEven(interval time.Duration) int64 {
 	return int64(math.Ceil(perObject / perByte / interval.Seconds()))
 }
 
-// DirectShare returns what still crosses zones, as a share of what would without affinity and zone routing. The values
-// are taken from simulated peaks with spot losses.
+// DirectShare returns the traffic that still crosses zones, as a share of the traffic that would cross without affinity
+// and zone routing. The values are taken from simulated peaks with spot losses.
 func (d Deployment) DirectShare() float64 {
 	if d.Routing.Enabled {
 		return 0.002 // requests without records, and moves
@@ -68,7 +72,8 @@ func (d Deployment) Egress(w Workload) float64 {
 	return copies
 }
 
-// fillZones adds brokers until every zone has equally many, and its minimum.
+// fillZones rounds a number of brokers up until all zones have equally many, and at least zoneBrokersMin. Controllers
+// that serve count towards the zones, but are in neither the argument nor the result.
 func (m model) fillZones(brokers int) int {
 	perZone := (brokers + m.servingControllers() + m.Zones - 1) / m.Zones
 	return max(zoneBrokersMin, perZone)*m.Zones - m.servingControllers()

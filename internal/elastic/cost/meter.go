@@ -18,18 +18,18 @@ type Meter struct {
 	streams     map[uint64]*TopicUsage
 	unnamed     map[uint64]transfer // the traffic of streams that no inventory has listed yet
 
-	wals, stored, overhead Size
+	wals, stored, overhead Size // WAL volumes, the object store, and its bytes beyond retained records
 	requests               Requests
 	walStore               WALStoreUsage
 	total, peak            transfer
 	window                 transfer // since windowStart
 	windowStart            time.Duration
-	fanOut, windowFanOut   float64 // bytes beside total and window; see FanOut
+	fanOut, windowFanOut   float64 // fan-out bytes, which total and window lack; see FanOut
 	connections            int     // the most in one sample
 	zones                  int
 	byZone                 ZoneUsage
-	unmeasured             uint64
-	closed                 int // partitions whose counters disappeared between two readings
+	unmeasured             uint64 // Inventory.UnmeasuredBytes of the last sample
+	closed                 int    // partitions whose counters disappeared between two readings
 }
 
 // transfer is record bytes produced and fetched, or their rates.
@@ -123,6 +123,9 @@ func (m *Meter) addInventory(hours float64, inv Inventory) {
 	m.zones, m.unmeasured = max(m.zones, inv.Zones), inv.UnmeasuredBytes
 }
 
+// addReading adds what a node's counters have gained since its previous reading. step is the time since the previous
+// sample. The first reading of a node that was there from the start is only a baseline. The counters of a node that
+// arrived later or has restarted count from zero.
 func (m *Meter) addReading(n *nodeMeter, r *Reading, step time.Duration) {
 	switch {
 	case n.reading == nil && !n.late:
@@ -159,8 +162,8 @@ func (n *nodeMeter) price() {
 	}
 }
 
-// addCounters adds the difference between two readings. recent is the part of it that falls after the previous
-// sample; it keeps a node that was unreachable for a while from looking like a peak.
+// addCounters adds the difference between two readings. recent is the fraction of it that falls after the previous
+// sample. Only that fraction counts towards the peak, so that a node which was unreachable for a while causes none.
 func (m *Meter) addCounters(before, after *Reading, recent float64) {
 	m.requests = m.requests.Add(after.Requests.Add(before.Requests.Scale(-1)))
 	m.walStore = m.walStore.Add(after.WALStore.Add(before.WALStore.Scale(-1)))

@@ -62,7 +62,8 @@ func (u *ZoneUsage) Add(earlier, after *ZoneReading) {
 	u.relay = u.relay.Add(after.Relay.Add(before.Relay.Scale(-1)))
 }
 
-// addRecords stands in for the counters of an older release.
+// addRecords counts record bytes as client traffic of unknown zones, for a node of an older release without zone
+// counters.
 func (u *ZoneUsage) addRecords(t transfer) {
 	u.Bytes.Unknown.FromClients += int64(t.in)
 	u.Bytes.Unknown.ToClients += int64(t.out)
@@ -86,7 +87,8 @@ func (u *ZoneUsage) countUnknown(nodes []NodeSample) {
 	u.brokers, u.located = max(u.brokers, located+unknown), u.located || located > 0
 }
 
-// crossed returns the traffic to bill, or nil if no broker has a zone. Unknown ends count as spread evenly.
+// crossed returns the traffic between zones to bill, or nil if no broker has a zone. Traffic whose other end is in an
+// unknown zone counts as spread evenly over the zones.
 func (u *ZoneUsage) crossed(zones int) *CrossZone {
 	if !u.located {
 		return nil

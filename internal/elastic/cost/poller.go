@@ -31,7 +31,8 @@ func NewPoller(h host.Host, pool *rpc.Pool, meta metadata.Service, addr string, 
 	return &Poller{h: h, pool: pool, meta: meta, addr: addr, members: controllersIn(status)}
 }
 
-// controllersIn returns the members of a status. A founder lists itself without node id and address at first.
+// controllersIn returns the members of a status. The controller that created the cluster at first lists itself without
+// node id and address, so its entry is replaced by status.Self.
 func controllersIn(status api.StatusAnswer) []api.Member {
 	for i, m := range status.Members {
 		if m.ID == status.Self.ID {

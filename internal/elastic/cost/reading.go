@@ -34,7 +34,8 @@ type ListenerReading struct {
 	Read        uint64 `json:"read"`        // read from its partitions for such clients of any broker
 }
 
-// fanOut returns the bytes sent less the bytes read since an earlier reading. Only the sum of all brokers counts.
+// fanOut returns the bytes sent less the bytes read since an earlier reading. Only the sum over all brokers is
+// meaningful, because one broker may read the records that another sends.
 func (r ListenerReading) fanOut(before ListenerReading) float64 {
 	if before.Epoch != r.Epoch {
 		before = ListenerReading{}

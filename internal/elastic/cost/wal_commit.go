@@ -99,7 +99,7 @@ func EstimateWALPolicies(w Workload, d Deployment, p Prices) []WALPolicyCost {
 // WALReading is the settings and counters of a node's object WAL. The counters begin at zero in each broker epoch.
 type WALReading struct {
 	Policy  string        `json:"policy"`
-	Linger  time.Duration `json:"linger_ns"`   // earns one token of the request budget; 0 without a budget
+	Linger  time.Duration `json:"linger_ns"`   // the budget allows one PUT per Linger; 0 without a budget
 	PutTime time.Duration `json:"put_time_ns"` // the mean so far
 	Puts    uint64        `json:"puts"`        // with retries and hedges
 	Batches uint64        `json:"batches"`
@@ -157,7 +157,7 @@ func (m *WALMeter) addInterval(before, now walSample) {
 }
 
 // Result returns the cost per hour of each policy over a measurement of so many seconds, or nil if no node had an
-// object WAL. If the nodes differ in their policies, each current row covers only its own nodes.
+// object WAL. If the nodes differ in their policies, each row with Current covers only the nodes that use its policy.
 func (m *WALMeter) Result(p Prices, seconds float64) []WALPolicyCost {
 	if len(m.measured) == 0 || seconds <= 0 {
 		return nil
