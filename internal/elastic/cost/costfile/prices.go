@@ -114,7 +114,8 @@ func readInstancePrices(d *yamlfile.Document, p *cost.Prices) {
 	}
 }
 
-// readWALStorePrices reads the optional prices of a separate WAL store. A missing one is as in the data store.
+// readWALStorePrices reads the optional prices of a separate WAL store. A missing request price is that of the data
+// store, and a missing price per GiB is 0.
 func readWALStorePrices(d *yamlfile.Document, p *cost.Prices) {
 	w := cost.WALStorePrices{Put: p.Put, Get: p.Get}
 	read := func(key string, into *float64) {
