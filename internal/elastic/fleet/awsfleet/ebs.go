@@ -28,8 +28,8 @@ type EBSConfig struct {
 
 // EBS is a host.Volumes with one EBS volume per WAL. Its tags match those of docs/examples/volumes-ebs.sh.
 //
-// Every description may be stale. Fencing does not depend on one: AttachVolume refuses a volume that is in use, and
-// a volume is mounted only once its device exists here.
+// Any response of DescribeVolumes may be stale, so fencing does not depend on one: AttachVolume refuses a volume that
+// is in use, and a volume is mounted only once its device exists on this instance.
 type EBS struct {
 	api    volumeAPI
 	fs     filesystem
@@ -208,7 +208,8 @@ func (e *EBS) checkUsable(v *volume) error {
 	return e.checkZone(v)
 }
 
-// detacher takes a volume from the first instance that it sees it on: gracefully, then by force.
+// detacher detaches a volume during one call, gracefully at first and by force after forceAfter. It detaches only from
+// the first instance that it sees the volume on, so that it never takes the volume from a newer recoverer.
 type detacher struct {
 	*EBS
 	holder string

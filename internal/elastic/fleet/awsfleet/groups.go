@@ -42,7 +42,7 @@ var _ fleet.Zoned = (*Groups)(nil)
 type group struct {
 	name string
 	pool fleet.Key
-	// fullAt is when the group last had all its desired instances. Launches that failed earlier are history.
+	// fullAt is when the group last had all its desired instances. Launches that failed earlier explain no shortfall.
 	fullAt time.Time
 	// terminated holds the instances that this process terminated and that AWS still lists.
 	terminated []string

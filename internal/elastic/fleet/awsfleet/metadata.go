@@ -96,7 +96,8 @@ func (m *Metadata) Notice(ctx context.Context) (*Notice, error) {
 	return nil, errors.Join(errSpot, errState)
 }
 
-// spotNotice decodes spot/instance-action. The item exists only during an interruption, so a malformed one counts.
+// spotNotice decodes spot/instance-action. The item exists only during an interruption, so even a malformed one is a
+// notice, without a deadline.
 func spotNotice(body string) *Notice {
 	var action struct{ Time time.Time }
 	if json.Unmarshal([]byte(body), &action) != nil {
