@@ -57,6 +57,7 @@ func (s VolumeSpec) Validate() error {
 // SizeGiB is the smallest valid volume for a WAL of walBytes, its index and the file system.
 func (s VolumeSpec) SizeGiB(walBytes int64) int32 {
 	t := volumeTypes[s.Type]
+	// Add an eighth and 256 MiB, and round up to whole GiB.
 	size := max(int32((walBytes+walBytes/8+256<<20+1<<30-1)>>30), t.minGiB)
 	if s.IOPS > t.baselineIOPS {
 		size = max(size, (s.IOPS+t.iopsPerGiB-1)/t.iopsPerGiB)
