@@ -91,9 +91,9 @@ type Fleet struct {
 	keys         []fleet.Key
 	desired      map[fleet.Key]int
 	zoneRefusals map[string]string
-	refusal      string
+	refusal      string // why the spot pools refuse launches, or ""
 	unavailable  bool
-	described    []fleet.Pool
+	described    []fleet.Pool // the last response of Describe, which a stale one repeats
 	counts       Counts
 }
 
