@@ -20,7 +20,7 @@ import (
 
 const (
 	assignedDelay = 10 * time.Second // for a broker whose id the cluster assigned
-	chosenDelay   = time.Hour        // an operator who chose the id expects the broker back, and is warned meanwhile
+	chosenDelay   = time.Hour        // for an id that an operator chose: they expect the broker back, and are warned
 	walDelay      = time.Hour        // for late PUTs of the WAL's writer to land, and to be collected
 	pollEvery     = time.Second
 	callTimeout   = 30 * time.Second
@@ -46,13 +46,15 @@ type Config struct {
 	Autoscaled bool
 }
 
-// job is the state of one leadership.
+// job removes the records of stopped brokers and unused object WALs during one leadership, so that the metadata does
+// not grow with every broker that ever ran. Only Run uses it. Its delays start again under a new leader, which can only
+// postpone a removal.
 type job struct {
 	h       host.Host
 	leader  Leader
 	cfg     Config
 	term    uint64
-	brokers map[epoch]host.Time // when each is due
+	brokers map[epoch]host.Time // when each may be forgotten
 	wals    map[metadata.UUID]host.Time
 }
 
@@ -103,7 +105,8 @@ func (j *job) poll(sc *host.Scope) {
 	}
 }
 
-// dueBrokers never includes a controller's node, which status lists for as long as it is a member.
+// dueBrokers returns the recovered brokers whose delay is over, and starts the delay of new ones. It never includes a
+// controller's node, which the cluster's status lists for as long as it is a member.
 func (j *job) dueBrokers(s *metadata.State, members []api.Member) (due []epoch) {
 	now, seen := j.h.Now(), map[epoch]host.Time{}
 	instances := map[int32]bool{}
@@ -141,7 +144,8 @@ func (j *job) dueWALs(s *metadata.State) (due []metadata.UUID) {
 	return due
 }
 
-// swept reports whether a WAL has nothing but tombstones left. The collector ignores the keys of unknown WALs.
+// swept reports whether the store has nothing left of a WAL but tombstones, the empty objects that fence its writer.
+// The WAL must stay known until then, because the collector never deletes the keys of an unknown WAL.
 func (j *job) swept(sc *host.Scope, id metadata.UUID) bool {
 	const page = 100
 	released := func(wal.UUID) (wal.Position, bool) { return objectwal.Everything, true }
