@@ -20,11 +20,11 @@ func (c *ClientCounters) fields() []*uint64 {
 // Clients is the load that ClientCounters show. Rates are bytes per second, smoothed like those of partitions.
 type Clients struct {
 	In, Out float64
-	// Egress is what the broker sends beyond the rates of its partitions, and Recent that over the last poll interval.
+	// Egress is what the broker sends beyond the rates of its partitions. Recent is the same over the last poll interval.
 	Egress, Recent float64
 
 	Connections, Movable, Limit int
-	// Lasting is Movable, but rises only gradually.
+	// Lasting follows Movable: it falls at once but rises only gradually, so that a burst of connections counts little.
 	Lasting float64
 }
 
@@ -35,7 +35,7 @@ type clientSample struct {
 	load     Clients
 }
 
-// observe takes the counters so many seconds after the previous ones, or after 0 if they are the first.
+// observe takes the next counters. seconds is the time since the previous ones, or 0 if these are the first.
 func (s *clientSample) observe(now ClientCounters, seconds float64) {
 	before, l := s.counters, &s.load
 	s.counters = now

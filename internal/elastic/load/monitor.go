@@ -24,7 +24,11 @@ const (
 	pollTimeout     = 2 * time.Second
 )
 
-// Monitor polls the brokers while its controller leads. It implements Source.
+// Monitor polls the brokers while its controller leads, and publishes the resulting views. It implements Source.
+//
+// One task calls Run, and the balancer and the autoscaler wait for views in Next. Measurements start afresh in each
+// term, and a view is published only if the controller still leads in the term of its poll. So no plan rests on rates
+// from before another leader's changes.
 type Monitor struct {
 	h host.Host
 

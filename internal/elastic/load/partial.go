@@ -11,7 +11,9 @@ import (
 // is partial: it lists only the partitions that have had traffic since. Leaders and brokers of older releases know no
 // versions, and exchange whole reports.
 
-// versioned begins a response that has a version. No plain report does, because broker epochs begin at 1.
+// versioned is the first byte of a response that has a version. A plain report never begins with it, because broker
+// epochs begin at 1. It is followed by a byte that is 1 for a partial report, a byte with the length of the version,
+// the version, and the report.
 const versioned = 0
 
 // polled is a broker's response to a poll.

@@ -16,9 +16,10 @@ const ReliefMethod = rpc.BulkMethod | 118
 type Relief struct {
 	Epoch       int64 `json:"epoch"`       // of the broker
 	Connections int   `json:"connections"` // at most
-	// Traffic is how much is enough. At 0 the broker has too many connections, so idle ones count too.
+	// Traffic is how much the ended connections should carry in total. 0 means that the broker has too many connections
+	// rather than too much traffic, so that ending idle ones helps too.
 	Traffic float64 `json:"traffic"`
-	// Heaviest is the traffic of one connection that some other broker has room for.
+	// Heaviest is the most traffic that one connection may have, because no other broker has room for more.
 	Heaviest float64 `json:"heaviest"`
 	// The broker measures its connections for one Period, and ends them in the course of another.
 	Period time.Duration `json:"period_ns"`
@@ -35,10 +36,11 @@ func DecodeRelief(b []byte) (r Relief, _ error) {
 	return r, nil
 }
 
-// Choose returns the indexes of the connections to end, given the traffic of each. It takes the first that will do.
+// Choose returns the indexes of the connections to end, given the traffic of each. It takes the first ones that
+// qualify.
 func (r Relief) Choose(traffic []float64) (chosen []int) {
 	var least, moved float64
-	if r.Traffic > 0 { // a connection with under a quarter of the mean is not worth its will
+	if r.Traffic > 0 { // under a quarter of the mean traffic is not worth a disconnect, which may publish an MQTT will
 		for _, t := range traffic {
 			least += t / float64(4*len(traffic))
 		}

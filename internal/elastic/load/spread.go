@@ -41,6 +41,7 @@ func Spread(partitions []Placed, zones int, accept func(i, zone int) bool) {
 		}
 		for moved := true; moved; {
 			moved = false
+			// First try the moves that also even out traffic, busiest first. Then allow any move, quietest first.
 			candidates := quietestFirst(partitions, target)
 			for _, i := range slices.Backward(candidates) {
 				moved = try(i, false) || moved
@@ -102,12 +103,15 @@ func (s *tally) emptiest(counts []int) (best int) {
 	return best
 }
 
+// forTopic returns the zone with the fewest partitions of p's topic, and whether moving p there evens out the topic.
 func (s *tally) forTopic(p *Placed) (zone int, better bool) {
 	counts := s.topics[p.Topic]
 	zone = s.emptiest(counts)
 	return zone, counts[p.Zone]-counts[zone] > 1 && canSpare(counts, p.Zone)
 }
 
+// forTotal returns the same zone as forTopic, and whether moving p there evens out the zones' total counts without
+// making its topic less even.
 func (s *tally) forTotal(p *Placed) (zone int, better bool) {
 	counts := s.topics[p.Topic]
 	zone = s.emptiest(counts)

@@ -24,9 +24,11 @@ const stampRange = 15 * time.Minute
 // negligible is the rate per second below which a partition's past traffic no longer needs to decay.
 const negligible = 0.01
 
-// tracker turns one leader's polls into rates. It does no I/O.
+// tracker turns one leader's polls into rates. It does no I/O, and belongs to the task that runs Monitor.Run.
 //
-// A partition without traffic falls asleep, and is not visited while its broker's reports are partial and omit it.
+// A broker's report is whole, or partial if it lists only the partitions that have had traffic since the last one. A
+// partition without traffic falls asleep: the tracker does not visit it while its broker's reports are partial and omit
+// it. So a poll costs nothing for idle partitions.
 type tracker struct {
 	poll       int
 	now        host.Time // of this poll
@@ -53,12 +55,12 @@ type partitionSample struct {
 	at       host.Time // on the clock of the broker that led the partition in counters.LeaderEpoch
 	counters Counters
 
-	samples          int
+	samples          int // how many the mean is over, up to smoothing; 0 while the rates are unknown
 	smoothed, recent Rates
 	variance         float64
 
 	stamp    stampSample // it survives a move, as a producer's backlog does
-	progress Progress    // up to stamp
+	progress Progress    // from the previous stamp to this one
 }
 
 // stampSample is the mean timestamp of the batches that one poll found.
@@ -92,6 +94,7 @@ func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expir
 	}
 	active := t.active[:0]
 	for _, p := range t.active {
+		// A partial report that omits the partition says that its counters are unchanged, which is a sample of zero.
 		if b := t.brokers[p.broker]; b.partial && b.poll == t.poll && p.poll == t.poll-1 {
 			t.observe(p.broker, b.at, p.counters)
 		}
@@ -120,7 +123,7 @@ func (t *tracker) sampleClients(r *polled) (s clientSample) {
 	return s
 }
 
-// wakeFor wakes the partitions that the reports list, and all of a broker whose report is missing or whole.
+// wakeFor wakes the partitions that the reports list, and all partitions of a broker whose report is missing or whole.
 func (t *tracker) wakeFor(reports []*polled) {
 	continued := map[int32]bool{}
 	for _, r := range reports {
@@ -200,11 +203,14 @@ func (p *partitionSample) sample(c Counters, seconds float64) {
 	}
 }
 
+// sampleStamps derives the mean timestamp of the bytes produced since the last poll from Counters.Stamps, and from that
+// the partition's Progress.
 func (t *tracker) sampleStamps(p *partitionSample, c Counters) {
 	if c.In <= p.counters.In || c.Stamps == p.counters.Stamps {
 		return
 	}
-	// The sum wraps around, but its distance from the same bytes stamped with the current time is small.
+	// Stamps wraps around. But it differs little from the sum that the same bytes would give if they were stamped now, so
+	// that difference fits an int64. ahead is the mean of it in milliseconds.
 	bytes, now := c.In-p.counters.In, t.wall.UnixMilli()
 	ahead := float64(int64(c.Stamps-p.counters.Stamps-bytes*uint64(now))) / float64(bytes)
 	if math.Abs(ahead) > float64(stampRange.Milliseconds()) {

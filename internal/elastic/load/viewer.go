@@ -30,7 +30,8 @@ func (v *viewer) previous(broker int32) *polled {
 	return v.reports[i]
 }
 
-// view takes the reports, by broker, of a poll that began at a time. It leaves the view's time to the caller.
+// view builds the view of a poll from its reports, which are sorted by broker. began is when the poll started. The
+// caller sets the view's At and Wall.
 func (v *viewer) view(leader Leader, reports []*polled, began host.Time, wall time.Time) *Cluster {
 	v.reports = reports
 	expired := v.tracker.track(began, wall, reports)
