@@ -1,14 +1,15 @@
 package scale
 
-// For a backlog, the fleet has at most one broker more for every brokersPerExtra that the traffic needs. Each further
-// one shortens the backlog less, and all of them are surplus afterwards.
+// To clear a backlog, the fleet gets at most one extra broker for every brokersPerExtra brokers that the traffic needs.
+// Each further broker would shorten the backlog less, and all of them are surplus afterwards.
 const brokersPerExtra = 3
 
-// sizeForBacklog returns how many brokers to launch and to keep so that clients catch up after an overload of most
-// brokers. More brokers would not help one that has a hot partition.
+// sizeForBacklog returns the fleet size to launch up to, and the size to keep, so that clients catch up after an
+// overload. Both are 0 unless most brokers were overloaded: more brokers would not help one that has a hot partition.
 //
-// The capacity above the target would take several times as long to clear a backlog as the overload lasted. So the
-// launches are to clear, within half a lead time, the backlog that will be left when they serve.
+// With only the capacity above the target utilisation, a backlog would take several times as long to clear as the
+// overload lasted. So the fleet is sized to clear, within half a lead time (Config.Lead), the backlog that will be left
+// when the new brokers begin to serve.
 func (p *Planner) sizeForBacklog(pack *packing) (launch, keep int) {
 	o, traffic, lead := &p.demand.offered, p.demand.forecast.now, p.cfg.Lead
 	if !o.widespread || p.mostlyClients() {
@@ -17,11 +18,11 @@ func (p *Planner) sizeForBacklog(pack *packing) (launch, keep int) {
 	needed := pack.size(traffic, p.cfg.Max)
 	usable := pack.size(2*traffic, p.cfg.Max) // few partitions cannot use many brokers
 	most := min(usable, needed+(needed+len(pack.outside))/brokersPerExtra)
-	backlog := o.behind.Seconds()*traffic + o.unread
+	backlog := o.behind.Seconds()*traffic + o.unread // bytes that producers and consumers are behind
 	if o.uploading || o.significant(backlog, traffic) {
 		keep = most
 	}
-	sendable := o.capacity * lead.Seconds() // until an instance that is launched now serves
+	sendable := o.capacity * lead.Seconds() // bytes that brokers can send until an instance launched now serves
 	for _, m := range p.roster.in(starting) {
 		sendable += pack.model.Capacity * min(p.roster.absent(m), lead).Seconds()
 	}

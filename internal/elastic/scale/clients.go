@@ -11,8 +11,9 @@ import (
 // change how they pack.
 const clientParts = 64
 
-// withClientTraffic returns a view that has the egress of movable connections as further partitions, which are only
-// read. Like a partition, a connection can go to another broker but cannot be split.
+// withClientTraffic returns a copy of c in which the egress of movable connections (those of protocols other than
+// Kafka) appears as extra partitions that have only reads. Like a partition, a connection can go to another broker but
+// cannot be split.
 func withClientTraffic(c *load.Cluster) *load.Cluster {
 	view := *c
 	view.Partitions = slices.Clip(c.Partitions) // c is shared
@@ -44,11 +45,12 @@ func (p *Planner) mostlyClients() bool {
 	return 2*egress > p.demand.forecast.carried
 }
 
-// sizeForConnections returns how many fleet brokers to launch and to keep so that the movable connections, which it
-// counts too, stay within the target share of the brokers' limits.
+// sizeForConnections returns the fleet size to launch up to, and the size to keep, so that movable connections stay
+// within the target share of the brokers' connection limits. open is the current number of movable connections.
 func (p *Planner) sizeForConnections(pack *packing) (launch, keep, open int) {
-	// Kafka's clients connect to every broker, so more brokers do not thin them out. The floor keeps a broker that is
-	// full of them from asking for the largest fleet.
+	// room returns how many movable connections the brokers can hold, and how many of the brokers accept any. Kafka's
+	// connections are subtracted: those clients connect to every broker, so more brokers do not thin them out. The floor
+	// of a quarter keeps a broker that is full of them from asking for the largest fleet.
 	room := func(brokers []load.Broker) (sum, listening float64) {
 		for _, b := range brokers {
 			if c := p.view.Clients[b.ID]; c.Limit > 0 {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// The history covers Config.Lead, with this many samples at the least and at the most.
+	// The history of samples covers one lead time (Config.Lead), with this many samples at the least and at the most.
 	minSamples, maxSamples = 6, 32
 	// saturatedBoost is how much more than the measured traffic saturated brokers are assumed to be asked for, if the
 	// timestamps of the records do not tell.
@@ -29,10 +29,10 @@ type sample struct {
 
 // forecast is the cluster's traffic, in and out, in bytes per second.
 type forecast struct {
-	now     float64 // what clients offer
-	growth  float64 // what its trend adds within Config.Lead; negative if it falls
-	carried float64 // smoothed; it includes clients that catch up
-	behind  time.Duration
+	now     float64       // the load that clients offer, which saturated brokers may not carry in full
+	growth  float64       // what its trend adds within Config.Lead; negative if it falls
+	carried float64       // what brokers carry, smoothed; it includes clients that catch up
+	behind  time.Duration // how far producers have fallen behind in the present overload
 	// capped says that all brokers are saturated and now is only a lower bound.
 	capped bool
 }
@@ -47,14 +47,14 @@ type demand struct {
 
 	failover host.Time // when the last failover that paused sampling was seen
 	guessed  bool      // a forecast of the present overload was capped
-	relieved host.Time // when capacity last grew after that
-	paused   bool
+	relieved host.Time // when capacity last grew while guessed was set
+	paused   bool      // no samples are taken, because clients may be catching up
 }
 
-// observe takes the next view. failover says that one has begun or ended since the previous view.
+// observe takes the next view. failover says that a failover has begun or ended since the previous view.
 //
-// Clients catch up after a failover, and after new brokers relieve an overload. Unless timestamps tell the two apart,
-// their backlog looks like lasting demand, so sampling pauses.
+// Clients catch up after a failover, and after new brokers relieve an overload. Unless record timestamps tell the
+// backlog from new traffic, it looks like lasting demand, so sampling pauses for half a lead time.
 func (d *demand) observe(c *load.Cluster, failover bool) {
 	// Pauses are spaced out, so that repeated failovers cannot stop scale-out.
 	if failover && len(d.samples) > 0 && (d.failover == 0 || c.At.Sub(d.failover) > d.cfg.Lead) {
@@ -89,9 +89,9 @@ func (d *demand) settled() bool {
 	return n >= minSamples && d.samples[n-1].at.Sub(d.samples[0].at) >= d.cfg.Lead/3
 }
 
-// slope returns the trend per second: the Theil-Sen estimate, or 0 unless three quarters of all pairs of samples agree
-// on its sign. A rise counts only as far as the newer half of the samples continues it. Noise, a burst and a single
-// step therefore have no trend.
+// slope returns the trend per second: the median of the slopes between all pairs of samples (the Theil-Sen estimate),
+// or 0 unless three quarters of the pairs agree on its sign. A rise counts only as far as the newer half of the samples
+// continues it. Noise, a burst and a single step therefore have no trend.
 func (d *demand) slope() float64 {
 	if !d.settled() {
 		return 0
@@ -118,6 +118,9 @@ func pairSlopes(samples []sample) (slopes []float64) {
 	return slopes
 }
 
+// estimate makes a forecast from the samples. The present level is the median of the newest third of them (at least
+// three), each projected along the trend to the time of the last. The forecast is capped if at least three, and over
+// three quarters, of those samples are.
 func (d *demand) estimate() forecast {
 	n := len(d.samples)
 	last, slope := d.samples[n-1], d.slope()
@@ -147,10 +150,12 @@ func (d *demand) estimate() forecast {
 
 func byOffered(a, b sample) int { return cmp.Compare(a.offered, b.offered) }
 
-// traffic returns what to launch brokers for and what to keep them for. room is what one broker carries at the target.
+// traffic returns the traffic to launch brokers for, and the traffic to keep them for. room is what one broker carries
+// at the target utilisation.
 //
-// A rise may end at any moment, and all that was launched for the rest of it is then surplus. So a trend adds at most
-// trendShare of the traffic or trendBrokers; a steeper one uses the capacity above the target until the launches serve.
+// A rise may end at any moment, and the brokers launched for the rest of it are then surplus. So a trend adds at most
+// trendShare of the traffic or the room of trendBrokers brokers, whichever is more. A steeper rise uses the capacity
+// above the target until the new brokers serve.
 func (f forecast) traffic(room float64) (launch, keep float64) {
 	growth := min(f.growth, max(trendShare*f.now, trendBrokers*room))
 	launch = f.now + max(0, growth)

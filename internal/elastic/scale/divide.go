@@ -9,6 +9,9 @@ import (
 	"github.com/weirmq/weir/internal/elastic/load"
 )
 
+// This file divides the fleet's size among its sections, which are its zones. Each section gets three numbers: need is
+// what its own load and ZoneMinimum require, want is the size to launch up to, and keep is the size to drain down to.
+
 // ZoneMinimum is the fewest brokers in a zone that has a pool. With two, one can take the other's partitions and
 // recover its WAL volume.
 const ZoneMinimum = 2
@@ -70,7 +73,8 @@ func (p *Planner) zoneLoads() map[string][]load.Partition {
 	return loads
 }
 
-// sizeZone sizes a zone for its share of the forecast. A forecast of its own would take moves for trends.
+// sizeZone sizes a zone for its share of the cluster's forecast. A forecast for the zone alone would mistake partition
+// moves for trends.
 func (p *Planner) sizeZone(s *section, whole sizing, all *packing, partitions []load.Partition) {
 	elsewhere := func(b load.Broker) bool { return p.zoneOf[b.ID] != s.zone }
 	pack := &packing{
@@ -94,12 +98,14 @@ func (p *Planner) sizeZone(s *section, whole sizing, all *packing, partitions []
 	s.want, s.keep = s.need, headroom.size(pack, s.kept, p.cfg.Max)
 }
 
-// bySpare puts the zone first that has the least beyond its need. Among equals, one that has a further instance
-// running comes first, so that none is replaced by one elsewhere.
+// bySpare sorts first the zone whose want exceeds its need the least. Among equals, a zone that already runs more
+// instances than it wants comes first, so that a running instance is not replaced by a launch in another zone.
 func bySpare(a, b *section) int {
 	return cmp.Or((a.want-a.need)-(b.want-b.need), min(1, b.capacity()-b.want)-min(1, a.capacity()-a.want))
 }
 
+// divideWanted adjusts each section's want in four steps. It deals out what the whole fleet wants beyond the sum, cuts
+// back the zones that cannot grow, gives their shortfall to healthy zones, and takes away what exceeds Config.Max.
 func (p *Planner) divideWanted(whole sizing) {
 	wanted := func(s *section) int { return s.want }
 	p.deal(whole.want-p.sum(wanted), func(*section) bool { return true }, bySpare, func(s *section) {
@@ -118,6 +124,8 @@ func (p *Planner) divideWanted(whole sizing) {
 		s.want++
 		s.reason = whole.reason + "; another zone is down or cannot grow"
 	})
+	// The first to give up an instance is a zone above its floor, then the one with the most beyond its need, then the one
+	// with the most launches outstanding.
 	richest := func(a, b *section) int {
 		return cmp.Or(min(1, b.want-b.floor)-min(1, a.want-a.floor), (b.want-b.need)-(a.want-a.need),
 			b.lacking()-a.lacking())
@@ -125,6 +133,8 @@ func (p *Planner) divideWanted(whole sizing) {
 	p.deal(p.sum(wanted)-p.cfg.Max, func(s *section) bool { return s.want > 0 }, richest, func(s *section) { s.want-- })
 }
 
+// divideKept adjusts each section's keep, so that the sum reaches the whole fleet's as far as brokers are serving, and
+// stays within Config.Max. No section keeps fewer than it wants, or than its brokers that must not be drained.
 func (p *Planner) divideKept(whole sizing) {
 	least := func(s *section) int { return max(s.want, s.serving.held()) }
 	for _, s := range p.sections {

@@ -11,11 +11,17 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
+// This file estimates the load that clients offer, which saturated brokers carry only in part. A poll is one
+// measurement of all brokers, and a lead time is Config.Lead, the time from a launch until the broker serves. The pace
+// is how fast the timestamps of produced records advance relative to the clock: below 1 while producers fall behind,
+// and above 1 while they catch up. A load is proven once the estimates of several polls in a row have reached it.
+
 const (
-	// An overload ends after calmPolls without a saturated broker or a backlog. One that lasts overloadLeads lead times
-	// is taken for the normal state, as on a broker with one hot partition, and measured afresh.
+	// An overload ends after calmPolls without a saturated broker or a backlog. An overload that lasts overloadLeads lead
+	// times is taken for the normal state, as on a broker with one hot partition, and is measured afresh.
 	calmPolls, overloadLeads = 3, 10
-	// A load counts at once when proofPolls in a row have shown it, over at least a lead time divided by proofsPerLead.
+	// A load is proven when at least proofPolls polls in a row have shown it, over at least Config.Lead/proofsPerLead. The
+	// forecast then uses it at once, without waiting for the median of its samples to rise.
 	proofPolls, proofsPerLead = 3, 24
 	// maxFactor bounds the ratio of offered to carried load, either way, in case timestamps mislead.
 	maxFactor = 10
@@ -25,17 +31,17 @@ const (
 	// heldBack is how far producers must have fallen behind to count as limited by the brokers. A full buffer of
 	// 32 MiB delays a producer of 64 MiB/s by that much.
 	heldBack = 500 * time.Millisecond
-	// A smoothed pace within paceNoise of 1 is that of the clock.
+	// A smoothed pace within paceNoise of 1 counts as keeping up with the clock.
 	paceNoise = 0.03
-	// Smoothing, in polls.
+	// The numbers of polls over which offeredLoad.drift and topicFlow.usual are smoothed.
 	pacePolls, usualPolls = 4, 6
 )
 
 // reading is the cluster's traffic at one poll, in and out, in bytes per second.
 type reading struct {
 	offered  float64 // by clients, without their backlog
-	smoothed float64 // of what brokers carried
-	fresh    float64 // the share of that which is not backlog
+	smoothed float64 // what brokers carried, smoothed
+	fresh    float64 // the share of the carried traffic that is not backlog
 	capped   bool    // all brokers are saturated, and offered is only a lower bound
 }
 
@@ -53,7 +59,7 @@ type offeredLoad struct {
 	lastIn    float64
 	capacity  float64
 	topics    map[metadata.UUID]*topicFlow
-	unread    float64 // of all topics
+	unread    float64 // the sum of topicFlow.unread
 	uploading bool    // some broker is busy with pending uploads
 
 	began            host.Time // of the overload; 0 = there is none
@@ -62,8 +68,8 @@ type offeredLoad struct {
 	widespread       bool          // most brokers have been busy at once in it
 	behind, furthest time.Duration // by how much producers have fallen behind in it, now and at most
 	drift            float64       // the smoothed pace less 1
-	polls            []sample      // its last few
-	proven           float64       // the least that all of those show
+	polls            []sample      // the estimates of the overload's last few polls
+	proven           float64       // the proven load, or 0; see prove
 }
 
 // topicFlow is a topic's traffic.
@@ -112,9 +118,11 @@ func (o *offeredLoad) observe(c *load.Cluster) (r reading, measured bool) {
 		}
 		r.offered = max(estimate, o.proven)
 		r.fresh = min(1, (expected/max(t.pace, 1)+extra)/carried)
-		// Timestamps tell the offered load while they drift from the clock, and what they told may still stand.
+		// told says that timestamps reveal the offered load: they drift from the clock now, or a load that they proved
+		// earlier is well above this poll's estimate.
 		told := math.Abs(o.drift) > paceNoise || r.offered > 1.25*estimate
-		// Full brokers may also be carrying exactly what is offered.
+		// Full brokers may also be carrying exactly what is offered. limited says that clients may want more: there are no
+		// timestamps to tell, producers are behind, ingress is full, or consumers read over a tenth extra.
 		limited := t.stamped == 0 || o.behind > heldBack || t.ingressFull || extra > expected/10
 		r.capped = (t.egressFull || t.ingressFull) && limited && !told
 	}
@@ -133,11 +141,14 @@ type totals struct {
 
 	capacity                float64
 	brokers, busy           int  // a busy one is saturated or has a backlog of uploads
-	saturated, uploading    bool // some broker is
-	egressFull, ingressFull bool // the cluster's
+	saturated, uploading    bool // some broker is saturated; some broker has a backlog of uploads
+	egressFull, ingressFull bool // the whole cluster's traffic is at its capacity
 }
 
+// measure sums up a view. It also replaces o.topics by the topics that have a measured partition in the view.
 func (o *offeredLoad) measure(c *load.Cluster) (t totals) {
+	// Without any measured partition in the list, the load is still known if there are idle partitions, which the view
+	// only counts, or if the cluster has no partitions and none is missing because of a failover.
 	t.measured = c.Count() > len(c.Partitions) || len(c.Partitions) == 0 && !c.Recovering
 	brokers, topics := map[int32]load.Rates{}, make(map[metadata.UUID]*topicFlow, len(o.topics))
 	var steady progress
@@ -156,13 +167,15 @@ func (o *offeredLoad) measure(c *load.Cluster) (t totals) {
 		}
 		f.recent, f.writes = f.recent.Add(p.Recent), f.writes+p.Rates.In
 		f.progress.add(p)
-		// A larger jump says nothing about the rate: the mix of producers has changed, or a clock.
+		// Timestamps count only if their pace is within maxFactor of 1. A larger jump says nothing about the rate: the mix of
+		// producers has changed, or a clock was set.
 		if x := p.Progress; x.Over > 0 && (x.Advanced-x.Over).Abs() <= maxFactor*x.Over {
 			t.stamped += p.Recent.In
 			steady.add(p)
 		}
 	}
 	o.topics, t.pace = topics, steady.pace()
+	// A broker is saturated at 92% of its capacity, or halfway from the target to all of it if that is higher.
 	t.judge(c, brokers, max(0.92, (1+o.cfg.Target)/2))
 	return t
 }
@@ -195,8 +208,8 @@ func (o *offeredLoad) advance(now host.Time, elapsed time.Duration, t *totals) {
 	if t.saturated || o.farBehind() && t.smoothed > o.proven/(2*maxFactor) {
 		o.calm, o.lastBusy, o.began = 0, now, cmp.Or(o.began, now)
 	}
-	// Consumers can be waiting behind pending uploads, and their later reads would look like new demand. They may also
-	// have left, so they get only a lead time.
+	// The overload stays open for consumers that are behind, or are waiting for pending uploads, because their later reads
+	// would look like new demand. They may also have left, so it waits at most a lead time.
 	awaited := (t.uploading || o.significant(o.unread, t.smoothed)) && now.Sub(o.lastBusy) < o.cfg.Lead
 	expired := o.overloaded() && now.Sub(o.began) > overloadLeads*o.cfg.Lead
 	if !o.overloaded() || o.calm >= calmPolls && !awaited || expired {
@@ -227,7 +240,7 @@ func (o *offeredLoad) advance(now host.Time, elapsed time.Duration, t *totals) {
 // farBehind reports whether producers have a backlog that neither noise nor a full buffer explains.
 func (o *offeredLoad) farBehind() bool { return o.behind > max(o.cfg.Lead/proofsPerLead, o.furthest/5) }
 
-// significant reports whether a backlog of so many bytes is more than the noise of this traffic.
+// significant reports whether a backlog of so many bytes is more than noise for traffic of so many bytes per second.
 func (o *offeredLoad) significant(bytes, traffic float64) bool {
 	return bytes > traffic*(o.cfg.Lead/proofsPerLead).Seconds()
 }
@@ -237,14 +250,14 @@ func (o *offeredLoad) factor(t *totals) float64 {
 	if t.stamped == 0 {
 		return 1
 	}
-	// The pace is that between the middles of the last two poll intervals, and so must the rate be.
+	// The pace is measured between the middles of the last two poll intervals, so the rate is the mean of both.
 	rate := (t.recent.In + o.lastIn) / 2
 	factor := min(rate/t.recent.In/max(t.pace, 1.0/maxFactor), maxFactor)
 	return 1 + (factor-1)*t.stamped/t.recent.In
 }
 
-// consume follows each topic's consumers. It returns the traffic that the produced bytes cause, in and out, if they are
-// read as often as usual, and the reads beyond that which no backlog explains.
+// consume updates how far each topic's consumers are behind. expected is the produce rate plus the reads that it causes
+// if each topic is read as often as usual. extra is the rate of further reads that no backlog explains.
 func (o *offeredLoad) consume(flows []*topicFlow, elapsed time.Duration) (expected, extra float64) {
 	o.unread = 0
 	for _, f := range flows {
@@ -269,8 +282,10 @@ func (o *offeredLoad) consume(flows []*topicFlow, elapsed time.Duration) (expect
 	return expected, extra
 }
 
-// prove takes this poll's estimate of the offered load. Once the oldest records expire, timestamps keep pace with
-// the clock however much is offered, so what has been proven stands until producers begin to catch up.
+// prove takes this poll's estimate of the offered load, and raises o.proven to the lowest estimate of the last few
+// polls. Once producers drop their oldest records as expired, timestamps keep pace with the clock however much is
+// offered. So the proven load stands until producers begin to catch up: they are no longer far behind, or have made up
+// a fifth of their greatest lag.
 func (o *offeredLoad) prove(now host.Time, estimate float64) {
 	span := o.cfg.Lead / proofsPerLead
 	o.polls = append(o.polls, sample{now, reading{offered: estimate}})

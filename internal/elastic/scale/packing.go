@@ -9,7 +9,7 @@ import (
 
 // packing tells how many fleet brokers a set of partitions needs.
 type packing struct {
-	target     float64
+	target     float64       // Config.Target
 	model      load.Broker   // what a new instance's broker is like
 	outside    []load.Broker // available brokers that the autoscaler does not manage
 	fleet      []load.Broker // available fleet brokers, the last to be drained first
@@ -44,7 +44,8 @@ func (p *packing) total() (total load.Rates) {
 	return total
 }
 
-// trafficOf returns the traffic, in and out, for which the model broker sends this much.
+// trafficOf converts the model broker's egress to the traffic, in plus out, that causes it, at the partitions' present
+// mix of reads and writes.
 func (p *packing) trafficOf(egress float64) float64 {
 	total := p.total()
 	if total.In+total.Out <= 0 {
@@ -53,8 +54,9 @@ func (p *packing) trafficOf(egress float64) float64 {
 	return egress * (total.In + total.Out) / p.model.Egress(total)
 }
 
-// weigh returns the egress of each partition that is free to move, ascending, and each broker's room for those. Both
-// are in the model broker's terms.
+// weigh scales the partitions to the given total traffic. It returns the egress of each partition that is free to move,
+// ascending, and the egress that each broker has left within the target after its pinned partitions. Egress depends on
+// a broker's kind of WAL, so both are converted to what the model broker would send.
 func (p *packing) weigh(traffic float64, brokers []load.Broker) (weights, rooms []float64) {
 	total := p.total()
 	rooms = make([]float64, len(brokers))
@@ -79,8 +81,10 @@ func (p *packing) weigh(traffic float64, brokers []load.Broker) (weights, rooms 
 	return weights, rooms
 }
 
-// fits places the heaviest partition on the broker with the most room, and so on, as a balancer would; rest can be
-// split freely. A partition heavier than a whole new broker takes one for itself: more brokers would not help it.
+// fits reports whether brokers with the given rooms can take partitions of the given ascending weights. It places the
+// heaviest partition on the broker with the most room, and so on, as a balancer would. rest is further load that can be
+// split freely, and whole is the room of a new broker. A partition heavier than whole takes one broker for itself: more
+// brokers would not help it. fits overwrites rooms.
 func fits(rooms, weights []float64, rest, whole float64) bool {
 	if len(rooms) == 0 {
 		return false

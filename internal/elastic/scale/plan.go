@@ -52,14 +52,20 @@ func (a Action) String() string {
 type Plan struct {
 	// Actions are to be taken in order. Pools shrink before others grow.
 	Actions []Action
-	// Spare is what the planned sizes leave of Config.Max. If pools fail to shrink by more, others must grow less.
+	// Spare is how many instances the planned sizes leave below Config.Max. If failed calls leave more instances than that
+	// in pools that were to shrink, the other pools must grow less.
 	Spare   int
 	Summary string
 	// Blocked says which zones cannot grow in any market, and why.
 	Blocked error
 }
 
-// Planner makes the plans of one leadership.
+// Planner makes the autoscaler's decisions during one leadership, without I/O. The Scaler passes it each view of the
+// load with Observe, and asks for a plan with Decide. It is not safe for concurrent use.
+//
+// It remembers only measurements and timers, and derives each plan afresh from the pools and nodes. So an action that
+// failed is planned again, and a new leader repeats no launch. While the load is uncertain it picks no broker to drain,
+// because a failover or a missing report can make a busy cluster look idle (invariant S3).
 type Planner struct {
 	cfg    Config
 	view   *load.Cluster
@@ -67,10 +73,10 @@ type Planner struct {
 	roster roster
 	last   host.Time // of the last plan
 
-	model      load.Broker                     // the smallest fleet broker when there last was one
+	model      load.Broker                     // the smallest fleet broker last seen; zero until one reports
 	sections   []*section                      // by zone
 	sampled    *load.Cluster                   // the view of the demand's last sample
-	zoneOf     map[int32]string                // by broker, also for those that have left since that view
+	zoneOf     map[int32]string                // by broker, including brokers that have left since sampled
 	unlisted   map[metadata.UUID]time.Duration // by nonce, since when a node's instance is gone, on the roster's clock
 	nextExpiry time.Duration                   // when the next unresponsive broker's instance may be terminated
 }
@@ -140,7 +146,7 @@ func unmeasuredShare(c *load.Cluster) float64 {
 	return float64(unmeasured) / float64(max(1, c.Count()))
 }
 
-// Decide returns what to do at now, given the last observed view, of which there must be one. nodes must reflect the
+// Decide returns what to do at now, given the last observed view. Observe must have been called. nodes must reflect the
 // commands of earlier plans; pools may be stale.
 func (p *Planner) Decide(now host.Time, pools []fleet.Pool, nodes []Node) Plan {
 	if p.last == 0 {
@@ -193,7 +199,8 @@ func (p *Planner) due(s *section) (n int) {
 	return n
 }
 
-// scaleIn drains the brokers that are due, unless the whole fleet needs them until another zone has grown.
+// scaleIn drains the brokers that have been surplus for the cooldown, unless the whole fleet needs them until another
+// zone has grown. It drains none while a partition is moving.
 func (p *Planner) scaleIn(whole sizing) (actions []Action) {
 	if slices.ContainsFunc(p.view.Partitions, func(x load.Partition) bool { return x.Moving }) {
 		return nil
@@ -207,8 +214,8 @@ func (p *Planner) scaleIn(whole sizing) (actions []Action) {
 
 // drain removes up to limit brokers of a section.
 func (p *Planner) drain(s *section, limit int) (actions []Action) {
-	// Brokers that leave together pass no partitions to each other, but half of them at once is enough. The last two of
-	// a zone count as half.
+	// Brokers that leave together pass no partitions to each other, so one plan drains several, but at most half of the
+	// section, rounded up. If the section spans zones, that cap is at least two, because a zone's last two leave together.
 	zones, half := p.unmanagedZones(s), (len(s.serving)+1)/2
 	if len(zones) > 1 {
 		half = max(half, 2)
@@ -261,7 +268,8 @@ func (p *Planner) terminate() (actions []Action) {
 	return actions
 }
 
-// release frees the node ids of instances that are gone. It waits, because a stale pool may lack a new instance.
+// release frees the node ids of instances that are gone. It first waits a lead time, because a stale description of a
+// pool may lack a new instance.
 func (p *Planner) release(nodes []Node) (actions []Action) {
 	r := &p.roster
 	unlisted := map[metadata.UUID]time.Duration{}

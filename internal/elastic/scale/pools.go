@@ -12,7 +12,7 @@ import (
 // supply is what the planner knows of a pool's ability to deliver.
 type supply struct {
 	asked     int           // instances that the last plan wanted in the pool
-	delivered time.Duration // when the pool last had that many, on the roster's clock
+	delivered time.Duration // when the pool last had as many as asked, on the roster's clock
 	retry     time.Duration // when to try again after instances failed to join
 	trouble   string        // why launches fall back to on-demand or to other zones, or ""
 	failing   bool          // instances launch but do not join, so asking for more would only fill the fleet with them
@@ -50,6 +50,8 @@ func (p *Planner) resize() (actions []Action, spare int) {
 		s.granted = 0
 	}
 	running := len(p.roster.members)
+	// Grant the launches that the limit allows one by one, each to the section with the smallest share of what it wants.
+	// The comparison is of those two fractions, cross-multiplied.
 	p.deal(p.limit()-running, func(s *section) bool { return s.granted < s.lacking() },
 		func(a, b *section) int { return (a.capacity()+a.granted)*b.want - (b.capacity()+b.granted)*a.want },
 		func(s *section) { s.granted++ })
@@ -79,12 +81,14 @@ func (p *Planner) resize() (actions []Action, spare int) {
 			actions = append(actions, a)
 		}
 	}
+	// Pools shrink before others grow.
 	slices.SortStableFunc(actions, func(a, b Action) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
 	return actions, max(0, spare)
 }
 
-// launches returns a section's launches by market. spare is what Config.Max leaves beyond all granted launches. A
-// refused spot request stands, so that spot instances arrive when capacity returns and make on-demand ones surplus.
+// launches returns a section's launches, indexed by fleet.Market. spare is what Config.Max leaves beyond all granted
+// launches. While spot launches are refused, on-demand instances are launched but the spot request stays in place. Spot
+// instances then arrive when capacity returns, and make the on-demand ones surplus.
 func (p *Planner) launches(s *section, spare int) (launches [2]int, reason string) {
 	spot, onDemand := s.offers(fleet.Spot), s.offers(fleet.OnDemand)
 	lacking, room := s.lacking(), s.granted
@@ -118,9 +122,10 @@ func (s *section) offers(market fleet.Market) bool {
 	return slices.ContainsFunc(s.pools, func(p fleet.Pool) bool { return p.Market == market && p.Error == "" })
 }
 
-// limit returns the most instances to run. Instances with an unrecovered WAL are never terminated, so a fleet or a zone
-// that has only those needs one more broker to recover their WALs. An instance that replaces one in another zone starts
-// before that one leaves.
+// limit returns the most instances to run. That is Config.Max, or one more in two cases:
+//   - The fleet or a zone has only instances with an unrecovered WAL. Those are never terminated, so it needs another
+//     broker to recover their WALs.
+//   - A section has a broker that is due to be drained. Its replacement in another zone starts before it leaves.
 func (p *Planner) limit() int {
 	for _, s := range p.sections {
 		held := slices.DeleteFunc(s.members.in(missing), func(m *member) bool { return !m.node.Unrecovered })

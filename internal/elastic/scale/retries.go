@@ -10,8 +10,8 @@ import (
 	"github.com/weirmq/weir/internal/observe/failing"
 )
 
-// retries spaces the provider calls that fail. Each has a backoff of its own, so that a broken pool does not slow the
-// others down. Only the scaler's acting task uses it.
+// retries delays the repetition of provider calls that have failed. Each call has a backoff of its own, so that a
+// broken pool does not slow the others down. Only the task that runs Scaler.act uses it.
 type retries struct {
 	h      host.Host
 	lead   time.Duration

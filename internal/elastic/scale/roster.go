@@ -67,24 +67,27 @@ type member struct {
 	joined     bool          // its broker has served, as far as this leader can tell
 	lastServed time.Duration // on the roster's clock; when it was first listed if it has not served since
 	expiredAt  time.Duration // when it was last chosen for termination for having no broker
-	held       bool          // its broker must not be drained
+	held       bool          // must not be drained: it has pinned or offline partitions, or is inferred
 	inferred   bool          // its pool cannot be described, so nothing can be done to it
 	terminated bool          // by this leader, whatever a stale pool says
 }
 
-// roster tracks the fleet's instances from one plan to the next.
+// roster tracks the fleet's instances from one plan to the next, and works out each one's phase from its broker's
+// state. Only the Planner uses it. Its timeouts run on a clock of its own, which advances by at most half a lead time
+// for each plan, so that a leader that was paused does not find every starting instance overdue and terminate it.
 type roster struct {
-	lead       time.Duration
-	clock      time.Duration
-	joinFactor time.Duration
-	known      map[string]*member
+	lead       time.Duration      // Config.Lead
+	clock      time.Duration      // the time for which this leader has watched the fleet
+	joinFactor time.Duration      // a plain multiplier of new instances' timeouts; failed launches double it
+	known      map[string]*member // by instance id; includes terminating instances
 	members
-	listed map[string]bool // terminating instances too
+	listed map[string]bool // the ids of all instances in the pools, terminating ones too
 }
 
 // update matches instances with brokers. elapsed is the time since the last update.
 func (r *roster) update(elapsed time.Duration, c *load.Cluster, pools []fleet.Pool, nodes []Node) {
-	// A leader that was paused or cut off from the provider has seen nothing meanwhile, and holds it against nobody.
+	// A leader that was paused or cut off from the provider has seen nothing meanwhile, so most of that time does not
+	// count towards any timeout.
 	r.clock += min(elapsed, r.lead/2)
 	byInstance := map[string]Node{}
 	for _, n := range nodes {
@@ -103,7 +106,7 @@ func (r *roster) update(elapsed time.Duration, c *load.Cluster, pools []fleet.Po
 	for _, pool := range pools {
 		for _, i := range pool.Instances {
 			n := byInstance[i.ID]
-			fenced := n.Epoch != 0 && !n.Live && !n.Deregistered // under an earlier leader
+			fenced := n.Epoch != 0 && !n.Live && !n.Deregistered // so it ran before this leader first saw it
 			m := cmp.Or(r.known[i.ID], &member{id: i.ID, lastServed: r.clock, joined: fenced})
 			m.zone = pool.Zone
 			m.market = pool.Market
@@ -119,11 +122,13 @@ func (r *roster) update(elapsed time.Duration, c *load.Cluster, pools []fleet.Po
 	r.known = known
 }
 
-// rank orders the nodes of one instance, which has several if its data directory was wiped.
+// rank orders the nodes of one instance, which has several if its data directory was wiped. The highest rank represents
+// the instance: 0 is stopped, 1 is stopped with an unrecovered WAL, 2 is draining, and 3 is any other live node.
 func (n *Node) rank() int {
 	return slices.Index([]bool{!n.Live && !n.Unrecovered, !n.Live, n.Draining, true}, true)
 }
 
+// classify updates a member from its node n, which is zero if it has none, and sets its phase.
 func (r *roster) classify(m *member, n Node, c *load.Cluster) {
 	m.node, m.broker = n, load.Broker{}
 	if n.Live {
@@ -132,7 +137,8 @@ func (r *roster) classify(m *member, n Node, c *load.Cluster) {
 			m.broker = *b
 		}
 	}
-	// A broker registers before it creates its WAL, so one that fails at that is live again and again.
+	// Being live does not count as serving. A broker registers before it creates its WAL, so one that keeps failing to
+	// create it is live again and again.
 	if m.broker.Available || n.Draining {
 		if !m.joined {
 			r.joinFactor = 1
@@ -154,7 +160,7 @@ func (r *roster) classify(m *member, n Node, c *load.Cluster) {
 
 func (r *roster) absent(m *member) time.Duration { return r.clock - m.lastServed }
 
-// expired reports whether a missing instance has had all its time.
+// expired reports whether an instance has been without a serving broker for long enough to be terminated.
 func (r *roster) expired(m *member) bool {
 	if m.joined {
 		return r.absent(m) > terminateLeads*r.lead

@@ -182,7 +182,7 @@ func (s *Scaler) round(sc *host.Scope, term uint64) error {
 // carryOut takes the actions of a plan, except for those whose calls have failed too recently.
 func (s *Scaler) carryOut(sc *host.Scope, term uint64, plan Plan) {
 	s.retries.keepPlanned(plan.Actions)
-	spare := plan.Spare
+	spare := plan.Spare // negative once pools that failed to shrink may take the fleet above Config.Max
 	// A call may take its whole timeout to fail, so its pool gets no other in this round.
 	failed := map[fleet.Key]bool{}
 	for _, a := range plan.Actions {
@@ -254,7 +254,9 @@ func (s *Scaler) perform(sc *host.Scope, term uint64, a Action) (done bool, err 
 	return err == nil, err
 }
 
-// stillValid checks an action against metadata that is newer than its plan.
+// stillValid checks an action against metadata that is newer than its plan. A drain needs another broker that can take
+// the partitions. A termination must not interrupt a WAL recovery, and the instance must have no node that is live or
+// has an unrecovered WAL, other than the planned node in its planned state.
 func stillValid(a Action, s *metadata.State) bool {
 	if a.Node.Live && neededForRecovery(s, a.Node.ID) {
 		return false

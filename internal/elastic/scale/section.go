@@ -20,9 +20,9 @@ type section struct {
 	sizing
 	pools   []fleet.Pool
 	members members
-	floor   int // instances that bring the zone to ZoneMinimum
-	need    int // instances for its floor and its own load
-	granted int // launches that Config.Max leaves it
+	floor   int // instances that bring the zone to ZoneMinimum, with its brokers outside the fleet
+	need    int // the larger of floor and the instances that the zone's own load takes
+	granted int // how many of the launches that it lacks fit within the fleet's limit
 }
 
 // updateSections groups the pools and the roster by zone.
@@ -53,7 +53,7 @@ func (s *section) capacity() int { return len(s.members.in(starting, active)) }
 
 func (s *section) lacking() int { return max(0, s.want-s.capacity()) }
 
-// blocked reports whether no pool of a zone delivers brokers.
+// blocked reports whether the section is a zone in which every pool fails to deliver brokers.
 func (s *section) blocked() bool {
 	delivers := func(pool fleet.Pool) bool { return s.supply[pool.Market].trouble == "" }
 	return s.zone != "" && !slices.ContainsFunc(s.pools, delivers)
@@ -117,7 +117,8 @@ func (p *Planner) sum(of func(*section) int) (n int) {
 	return n
 }
 
-// deal calls give up to n times, each time for the eligible section that comes first in the order.
+// deal calls give up to n times, each time for the eligible section that comes first in the order. It does nothing if n
+// is not positive.
 func (p *Planner) deal(n int, eligible func(*section) bool, order func(a, b *section) int, give func(*section)) {
 	for range n {
 		list := slices.DeleteFunc(slices.Clone(p.sections), func(s *section) bool { return !eligible(s) })

@@ -22,9 +22,12 @@ type sizing struct {
 	kept    float64 // the traffic that keep is for
 }
 
+// size sizes the whole fleet for the largest of three needs: the forecast traffic with its headroom, a backlog, and the
+// number of connections. It then applies the minimum and Config.Max.
 func (p *Planner) size(serving members, pack *packing) sizing {
 	f, limit := p.demand.forecast, p.cfg.Max
-	// What timestamps showed before records began to expire has been launched for, and may prove enough.
+	// While producers are far behind and instances are starting, do not boost the traffic as if it were unknown. Those
+	// instances were launched for the load that timestamps showed before records began to expire, and may be enough.
 	f.capped = f.capped && (!p.demand.offered.farBehind() || len(p.roster.in(starting)) == 0)
 	launch, keep := f.traffic(pack.model.Capacity * p.cfg.Target)
 	s := sizing{serving: serving, want: p.cfg.Headroom.size(pack, launch, limit), wanted: launch, kept: keep}
@@ -84,8 +87,8 @@ func (p *Planner) minimum() (size int, reason string) {
 	return p.cfg.Min, "the minimum size"
 }
 
-// servingByValue returns the serving members: first those that are held, then spot before on-demand,
-// then those with more connections to end, then those with more partitions, which would cost more moves.
+// servingByValue returns the serving members, the last to be drained first: those that must not be drained, then spot
+// before on-demand, then those with more connections to end, then those with more partitions to move.
 func (p *Planner) servingByValue() (serving members) {
 	held, partitions := map[int32]int{}, p.view.Led()
 	serving = p.roster.in(active)
@@ -110,7 +113,8 @@ func (p *Planner) packing(serving []*member, nodes []Node) *packing {
 		instances[n.ID] = n.Instance
 	}
 	for _, b := range p.view.Brokers {
-		// A silent broker whose instance is not listed has been reclaimed, and waits to be fenced.
+		// A broker is outside the fleet if it has no instance, or if it still reports although no pool lists its instance. An
+		// unlisted broker that is silent has been reclaimed by the provider, and only waits to be fenced.
 		instance, assigned := instances[b.ID]
 		if b.Available && !b.Draining && (!assigned || b.Reported && !p.roster.listed[instance]) {
 			pack.outside = append(pack.outside, b)

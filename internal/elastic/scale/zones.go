@@ -12,8 +12,8 @@ import (
 // broker with a volume alone in one.
 type zones map[string][]load.Broker
 
-// unmanagedZones returns the zones over which the provider spreads a section. A section of one zone has none, and
-// ZoneMinimum protects its volumes.
+// unmanagedZones returns the brokers by zone for a section whose pools have no zone, so that the provider chooses where
+// its instances run. For a section of one zone the result is empty, because ZoneMinimum protects its volumes.
 func (p *Planner) unmanagedZones(s *section) zones {
 	z := zones{}
 	if s.zone != "" {
@@ -27,8 +27,9 @@ func (p *Planner) unmanagedZones(s *section) zones {
 	return z
 }
 
-// dependant returns the broker whose only possible recoverer b is. In a cluster of one zone there is none, because any
-// broker that the autoscaler launches can take its place.
+// dependant returns the broker whose WAL volume only b could recover: the only other broker in b's zone, unless that
+// has an object WAL. In a cluster of one zone there is none, because any broker that the autoscaler launches can
+// replace b.
 func (z zones) dependant(b load.Broker) (other load.Broker, found bool) {
 	pair := z[b.Rack]
 	if len(z) < 2 || len(pair) != 2 {
@@ -48,7 +49,8 @@ func (z zones) remove(b load.Broker) {
 	}
 }
 
-// choose returns up to limit members to drain, from the end of serving. A zone's last two go together or stay.
+// choose returns up to limit members to drain, from the end of serving, and removes their brokers from z. A member with
+// a dependant is chosen only together with it.
 func (z zones) choose(serving []*member, limit int) (chosen []*member) {
 	for _, m := range slices.Backward(serving) {
 		if m.held || slices.Contains(chosen, m) {
