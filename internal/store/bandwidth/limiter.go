@@ -101,7 +101,7 @@ func (l *Limiter) acquire(sc *host.Scope, c Class, n int64) error {
 		next, at := l.next()
 		if next != turn {
 			next.Signal()
-			at = 0
+			at = 0 // no deadline: wait for a signal
 		} else if at <= l.h.Now() {
 			n -= l.grant(c, n)
 			continue
@@ -136,6 +136,7 @@ func (l *Limiter) grant(c Class, n int64) int64 {
 			l.skipped[other] += n
 		}
 	}
+	// The loop has added n for c too, so a grant pays off maxSkipped times its size of the class's waiting.
 	l.skipped[c] = max(0, l.skipped[c]-(maxSkipped+1)*n)
 	l.queues[c] = append(l.queues[c][1:], l.queues[c][0])
 	return n

@@ -8,14 +8,17 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// A tail consumer reads records as they are produced. A backlog reader is behind and could read as fast as the broker
+// can send, which would take CPU time from producers. The inflow of a consumer is what is produced to its partitions.
+
 const (
-	// pacedRatePerProcessor is how many bytes per second all backlog readers get beside producers.
+	// pacedRatePerProcessor is how many bytes per second all backlog readers together get while producers are active.
 	pacedRatePerProcessor = 64 << 20
 	defaultProcessors     = 2
-	// pacedSlice is the time's worth of that rate in one response. The broker and the client each handle a response
-	// in one burst of CPU, which delays whatever shares their processors.
+	// A paced response holds what that rate allows in pacedSlice. The broker and the client each handle a response in one
+	// burst of CPU, which delays whatever shares their processors.
 	pacedSlice = 8 * time.Millisecond
-	// pacedBytesPerPartition keeps a response worth the pass over its request's partitions.
+	// A response may have at least pacedBytesPerPartition for each partition, to be worth the work of visiting them all.
 	pacedBytesPerPartition = 4 << 10
 	// pacedSlack is how far readers may run ahead of the rate, because a shorter wait than this oversleeps.
 	pacedSlack = 2 * time.Millisecond
@@ -31,9 +34,9 @@ const (
 	creditMax = 64 << 20
 )
 
-// Pacer spreads the work of backlog readers over time while producers are active. Tail consumers need no signal of
-// their own, since they have records to fetch only then. It does no I/O and reads no clock: callers pass the time and
-// do the waiting. The zero value is ready for use.
+// Pacer spreads the work of backlog readers over time while producers are active. It need not watch for active tail
+// consumers too, because they have records to fetch only when producers are active. It does no I/O and reads no clock:
+// callers pass the time and do the waiting. The zero value is ready for use.
 type Pacer struct {
 	// Processors is how many the node has; 0 = 2. Set it before use.
 	Processors int
@@ -94,13 +97,13 @@ func (p *Pacer) TotalWait() time.Duration { return time.Duration(p.waited.Load()
 // Flow is what a Pacer knows of one consumer. One task uses it at a time. The zero value is a backlog reader, until
 // a response reaches the end of its partitions.
 type Flow struct {
-	caughtUp  bool
-	tailUntil host.Time // it is behind, and still counts as a tail consumer
+	caughtUp  bool      // its latest response reached the end of its partitions
+	tailUntil host.Time // until then it counts as a tail consumer although it is behind
 	sentAt    host.Time // of its latest response
 	resumeAt  host.Time
 
-	earned int64 // from the inflow before its latest response
-	credit int64 // earned and not used
+	earned int64 // unpaced bytes that the inflow before its latest response gave it
+	credit int64 // bytes earned and not used yet
 }
 
 // Response describes a response to a consumer.
@@ -144,7 +147,8 @@ func (p *Pacer) Sent(f *Flow, now host.Time, r Response) {
 		*f = Flow{tailUntil: now.Add(behindGrace)}
 	}
 	f.earned = r.Inflow + r.Inflow/2
-	// What arrived during a wait is kept whole, even if it takes many responses. What arrived during a pause is not.
+	// Unused credit is capped at creditMax, or at recent if that is more. recent is all that was just earned if the
+	// previous response was no longer ago than pacing explains, and shrinks the longer the consumer itself paused.
 	recent := f.earned / int64(1+now.Sub(f.sentAt)/(2*pacedWaitMax))
 	excess := r.Bytes - f.credit - f.earned
 	f.credit, f.sentAt = min(max(-excess, 0), max(creditMax, f.credit, recent)), now

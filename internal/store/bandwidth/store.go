@@ -64,14 +64,14 @@ func (b pacedBody) Open(sc *host.Scope) io.Reader {
 	return &pacedReader{r: b.Body.Open(sc), sc: sc, store: b.store, unpaid: b.Size()}
 }
 
-// pacedReader pays for a whole slice at a time. With one small grant per Read, lower classes would take a slice
-// between any two reads.
+// pacedReader takes bandwidth from the Limiter at least a whole slice at a time. With one small grant per Read, lower
+// classes would take a slice between any two reads.
 type pacedReader struct {
 	r      io.Reader
 	sc     *host.Scope
 	store  *limitedStore
-	unpaid int64 // bytes of the body
-	credit int64 // bytes paid for and not read yet
+	unpaid int64 // bytes of the body that have not been granted yet
+	credit int64 // bytes granted and not read yet
 }
 
 func (r *pacedReader) Read(p []byte) (int, error) {
