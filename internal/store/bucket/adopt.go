@@ -10,17 +10,20 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
+// This file decides whether to adopt a store that has no marker, the object that names the cluster which a store
+// belongs to. Older releases wrote none, so the decision rests on the keys in the store.
+
 // sampledObjects is how many committed objects an adoption looks for.
 const sampledObjects = 16
 
-// evidence is what the data keys tell about a store. Releases without markers leave nothing else.
+// evidence is what the keys of data objects and object WALs tell about a store.
 type evidence struct {
 	epoch       int64                    // the highest in a key of the cluster
 	wals        map[metadata.UUID]uint64 // the lowest sequence of each object WAL
 	inUse       []metadata.WAL           // object WALs that had open or pending ranges before the listing
 	uncommitted int                      // keys that the metadata has neither committed nor given up
-	present     int                      // of the sampled objects
-	absent      []metadata.ObjectID
+	present     int                      // how many of the sampled objects the store has
+	absent      []metadata.ObjectID      // the sampled objects that it lacks
 }
 
 // survey lists the whole store if complete is set. Otherwise it lists one page, which is a random sample because keys
@@ -83,6 +86,7 @@ func (g *Guard) sample(sc *host.Scope, v View, e *evidence) error {
 
 // judgeUnmarked decides whether a store without the marker is the cluster's.
 func (g *Guard) judgeUnmarked(s *metadata.State, e *evidence) error {
+	// An object that has been destroyed since the sample was taken may have been deleted on purpose.
 	absent := slices.DeleteFunc(e.absent, func(id metadata.ObjectID) bool { _, _, live := s.Object(id); return !live })
 	switch {
 	case len(absent) > 0 && e.present == 0 && !g.AdoptEmpty:

@@ -60,13 +60,14 @@ func Clusters(sc *host.Scope, store objectstore.Store) ([]metadata.UUID, error) 
 		if id, err := metadata.ParseUUID(name); err == nil {
 			ids = append(ids, id)
 		}
+		// Skip the rest of this cluster's keys: "~" sorts after all of their names.
 		after = max(after, Prefix+name+"/~")
 	}
 }
 
 func (b Bucket) key(name string) string { return Prefix + b.Cluster.String() + "/" + name }
 
-// List yields the objects of the whole store that start with prefix and sort behind after. An error ends it.
+// List yields the objects of the whole store whose keys start with prefix and are greater than after. An error ends it.
 func (b Bucket) List(sc *host.Scope, prefix, after string) iter.Seq2[objectstore.Info, error] {
 	return func(yield func(objectstore.Info, error) bool) {
 		for limit := listPage; ; limit = 5 * listPage { // a file store reads its whole root for each page
@@ -132,7 +133,8 @@ func (b Bucket) Marker(sc *host.Scope) (Marker, error) {
 	return Read(sc, b, b.key(markerName), decode[Marker])
 }
 
-// PutMarker replaces the cluster marker. A put that lands late only makes the marker older, which refuses no node.
+// PutMarker replaces the cluster marker. A put that lands late only makes the marker older, which is harmless: a node
+// is refused only if the marker is ahead of its metadata.
 func (b Bucket) PutMarker(sc *host.Scope, m Marker) error {
 	if wait := b.Pace.wait(b.Host); wait > 0 {
 		if err := b.Host.Sleep(sc, wait); err != nil {

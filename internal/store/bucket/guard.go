@@ -69,8 +69,8 @@ type Guard struct {
 // Verify returns ErrWrong or ErrStale, having written nothing, unless the store is the cluster's and the metadata is
 // current. It then writes the marker if that is missing. v must have been synced once.
 //
-// Other nodes may be running. So whatever must be in the store is read from the metadata first, and whatever must be
-// in the metadata is read from the store first.
+// Other nodes may be changing both meanwhile, so the order of reads matters. To check that the store has something,
+// Verify reads the metadata first. To check that the metadata has something, it reads the store first.
 func (g *Guard) Verify(sc *host.Scope, v View) error {
 	var newest metadata.Registration
 	v.Read(func(s *metadata.State) {
@@ -148,8 +148,8 @@ func (g *Guard) checkClaim(sc *host.Scope, v View, newest metadata.Registration)
 	return nil
 }
 
-// checkUnclaimed tells an old copy of the bucket from a store that was too full for the claim of an epoch: the copy
-// also lacks what the epoch wrote.
+// checkUnclaimed decides why the store lacks the claim of an epoch in which a broker ran. The store may have been too
+// full for the claim, which is harmless. Or it is an old copy of the bucket, and then also lacks what the epoch wrote.
 func (g *Guard) checkUnclaimed(sc *host.Scope, v View, epoch int64) error {
 	var prefix string
 	v.Read(func(s *metadata.State) {

@@ -30,15 +30,16 @@ func (p *MarkerPace) wait(h host.Host) time.Duration {
 	return max(host.Time(p.next.Load()).Sub(h.Now()), 0)
 }
 
-// written records a write of that age.
+// written notes that the marker was written age ago, and delays the next write accordingly.
 func (p *MarkerPace) written(h host.Host, age time.Duration) {
 	if p != nil && p.interval-age > p.wait(h) {
 		p.next.Store(int64(h.Now().Add(p.interval - age)))
 	}
 }
 
-// found records the write of m, which may be that of an earlier process or another node. Its time was taken before
-// the request and perhaps on another clock, so it may have landed an interval later. A wrong clock costs one interval.
+// found notes the write of a marker that was read from the store, which an earlier process or another node may have
+// made. Its time was taken before the request and perhaps on another clock, so the write is assumed to have landed an
+// interval later. A wrong clock delays the next write by at most one interval.
 func (p *MarkerPace) found(h host.Host, m Marker) {
 	if p != nil {
 		landed := time.UnixMilli(m.WallMs).Add(p.interval)

@@ -40,8 +40,8 @@ type Leader interface {
 	Read(func(*metadata.State))
 }
 
-// Watch answers pings in a WAL store while c leads, and keeps Lacks current, until sc ends. The store's meter reports
-// the errors.
+// Watch runs until sc ends. While c leads, it answers the pings that Running leaves in a WAL store. It also reads the
+// store's marker from time to time, so that Lacks stays current. It drops errors, which the store's meter reports.
 func (ws *WALStores) Watch(sc *host.Scope, w *WALStore, c Leader) error {
 	const roundsPerMarker = 12
 	for round := 0; ws.Data.Host.Sleep(sc, takeoverCheck) == nil; round++ {
@@ -57,7 +57,7 @@ func (ws *WALStores) Watch(sc *host.Scope, w *WALStore, c Leader) error {
 	return sc.Err()
 }
 
-// ping reports whether a controller leader deletes an object at key.
+// ping stores an empty object at key, and reports whether a controller leader deletes it within pingWait.
 func (b Bucket) ping(sc *host.Scope, key string) (bool, error) {
 	if err := b.Store.Put(sc, key, objectstore.BytesBody(nil)); err != nil {
 		return false, err

@@ -40,16 +40,16 @@ type Publisher struct {
 	Period     time.Duration // of the collector
 	Private    bool          // the store is inside the data directory, so a clone has its own
 
-	saved    SnapshotID
+	saved    SnapshotID // the last snapshot that this publisher stored
 	savedAt  host.Time
-	size     int64
-	covered  uint64 // the index up to which only the record of the snapshot differs from it
-	failures int    // of snapshots, in a row
-	marker   []byte // as last written, without the time
-	markerAt host.Time
-	deferred bool // an update of the marker waits for its MarkerPace
-	checkAt  host.Time
-	scanAt   host.Time
+	size     int64     // its bytes
+	covered  uint64    // up to this log index, nothing but its RecordBackup has changed the metadata
+	failures int       // of snapshots, in a row
+	marker   []byte    // as last written, without the time
+	markerAt host.Time // each marker write adds a Period; writes pause while it is over markerBurst periods ahead
+	deferred bool      // an update of the marker waits for its MarkerPace
+	checkAt  host.Time // when to look for a takeover and a ping next
+	scanAt   host.Time // when due may next scan for objects that await deletion
 	warnAt   host.Time
 }
 
@@ -132,7 +132,8 @@ func (p *Publisher) round(sc *host.Scope) error {
 // timeout grows with each failure, so that a slow store is not mistaken for a full one for ever.
 func (p *Publisher) timeout() time.Duration { return putTimeout * time.Duration(1+min(p.failures, 3)) }
 
-// closeGate makes deletions wait for snapshots as soon as the feature level allows it.
+// closeGate makes deletions wait for snapshots as soon as the feature level allows it. It records a snapshot at index
+// 1, which covers no deletion: metadata.State.Deletable holds nothing back only while the recorded index is 0.
 func (p *Publisher) closeGate(sc *host.Scope) error {
 	var open bool
 	p.View.Read(func(s *metadata.State) { open = s.Level() >= metadata.LevelStorage && s.Progress().Backup == 0 })
@@ -172,8 +173,9 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 	// This request also tells a store that rejects writes from one that is unreachable.
 	err := p.Guard.within(sc, p.timeout(), func(sc *host.Scope) error { return p.Guard.checkSuperseded(sc, p.View) })
 	recorded := id.Index
-	// A single failure may be a short outage.
+	// The store counts as full if it says so, or from the second failure in a row: a single one may be a short outage.
 	full := errors.Is(putErr, host.ErrNoSpace) || p.failures > 0
+	// A failure is recorded too if a full store holds back deletions, so that deleting expired data can make room.
 	if err == nil && s.Level() >= metadata.LevelStorage && (putErr == nil || full && holdsBackDeletions(s)) {
 		window.Enter(p.Guard.Host, window.SnapshotStored)
 		recorded, err = p.record(sc, &metadatapb.RecordBackup{Index: id.Index, Failed: putErr != nil})

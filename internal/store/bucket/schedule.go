@@ -18,8 +18,8 @@ const (
 	markerBurst  = 16              // marker updates in quick succession; after that, one per period
 )
 
-// snapshotDue reports whether to write a snapshot when the last one, of size bytes, is age old. period is the
-// collector's.
+// snapshotDue reports whether to write a snapshot, given that the last one had size bytes and is age old. period is the
+// interval of the collector, which deletes destroyed objects.
 func snapshotDue(c change, age time.Duration, size int64, period time.Duration) bool {
 	cost := min(time.Duration(size)*time.Second/snapshotRate, urgentMax)
 	switch c {

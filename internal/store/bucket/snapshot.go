@@ -51,12 +51,13 @@ func (b Bucket) Snapshots(sc *host.Scope) (ids []SnapshotID, stops []int64, err 
 	return ids, stops, nil
 }
 
-// Snapshot reads and checks a snapshot.
+// Snapshot reads and checks a snapshot. No checksum covers its format version, so a version that is too new is first
+// treated as corruption, which makes Read try again. Snapshot returns metadata.ErrNewer only if that persists.
 func (b Bucket) Snapshot(sc *host.Scope, id SnapshotID) (*metadata.State, error) {
 	var newer bool
 	s, err := Read(sc, b, b.SnapshotKey(id), func(raw []byte) (*metadata.State, error) {
 		s, err := metadata.Restore(raw)
-		if newer = errors.Is(err, metadata.ErrNewer); err != nil { // no checksum covers the version, so read it again
+		if newer = errors.Is(err, metadata.ErrNewer); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 		if cluster, _ := s.Cluster(); cluster != b.Cluster || snapshotID(s) != id {

@@ -27,8 +27,9 @@ type WALStore struct {
 	// Outage returns for how long the store has not responded to this node, or 0. It may be nil.
 	Outage func() time.Duration
 
-	seen   atomic.Pointer[metadata.UUID] // the id when the marker was last read: nil before, zero without a marker
-	marked metadata.UUID                 // the id that Mark left; only the broker's start uses it
+	// seen is the id in the store's marker at the last read: nil before the first read, and zero if there was no marker.
+	seen   atomic.Pointer[metadata.UUID]
+	marked metadata.UUID // the store's id after Mark; used only while the broker starts
 }
 
 // WALStores are the separate WAL stores of one node. The metadata names each WAL's store by the id in that store's
@@ -48,7 +49,7 @@ type WALStores struct {
 	// AdoptEmpty extends Adopt to a store that has no object of a WAL that may hold records.
 	AdoptEmpty bool
 
-	verified atomic.Bool // a Verify has passed; the operator's word does not cover a marker that is lost later
+	verified atomic.Bool // a Verify has passed, so Adopt no longer applies to a marker that is lost later
 }
 
 // WALNeeds is what a broker or a restore needs of the separate WAL stores.
@@ -143,9 +144,11 @@ func (ws *WALStores) Verify(sc *host.Scope, needed WALNeeds) error {
 }
 
 // adopt writes the lost marker of store again, if the operator asked for that and the store has an object of each of
-// its WALs. Opening a range writes one, and a commit carries only the trim from before it, so an idle WAL normally has
-// one too. A WAL whose broker crashed before the first PUT has none. Neither the store nor the metadata, whose durable
-// position lags, tells that from an emptied store, so it takes AdoptEmpty.
+// its WALs, which shows that it was not emptied.
+//
+// Even an idle WAL normally has an object: opening a range writes one, and a commit trims only what came before it. But
+// a WAL whose broker crashed before the first PUT has none. Neither the store nor the metadata, whose durable position
+// lags, can tell that from an emptied store, so adopting it requires AdoptEmpty.
 func (ws *WALStores) adopt(sc *host.Scope, store metadata.WALStore, wals []metadata.WAL) error {
 	w := ws.unmarked(store)
 	if w == nil || !ws.Adopt || ws.verified.Load() {
@@ -224,8 +227,8 @@ func markerOf(id metadata.UUID) objectstore.Body {
 	return objectstore.BytesBody(encode(walMarker{ID: id.String()}))
 }
 
-// Mark gives each store an id, unless it has one. It follows Verify. The id is random, so a store that is emptied and
-// marked again never passes for what it was.
+// Mark gives each store an id, unless it has one. Call it after Verify. The id is random, so a store that is emptied
+// and marked again never passes for what it was.
 func (ws *WALStores) Mark(sc *host.Scope, level metadata.Level) error {
 	if ws.Own != nil && level < metadata.LevelRecovery {
 		return fmt.Errorf("%w: --wal-objstore-config needs feature level %d, but the cluster is at level %d. Start every "+
@@ -253,7 +256,8 @@ func (ws *WALStores) Mark(sc *host.Scope, level metadata.Level) error {
 	return nil
 }
 
-// Describe sets the store of a new object WAL, and the stores that it may succeed as the cluster's. It follows Mark.
+// Describe fills in the store of a new object WAL, and the stores that this one may replace as the cluster's WAL store.
+// Call it after Mark.
 func (ws *WALStores) Describe(cmd *metadatapb.CreateWal, level metadata.Level) {
 	if level < metadata.LevelRecovery {
 		return
@@ -269,7 +273,8 @@ func (ws *WALStores) Describe(cmd *metadatapb.CreateWal, level metadata.Level) {
 	}
 }
 
-// Lacks reports, without I/O, whether the node is known not to have a separate store.
+// Lacks reports, without I/O, whether the node is known not to have the given separate store. It reports false while
+// the marker of any configured store has not been read, and for an abandoned store.
 func (ws *WALStores) Lacks(store metadata.WALStore) bool {
 	mayBe := func(w *WALStore) bool { return w.seen.Load() == nil || w.id() == store.ID }
 	return store.Separate() && !ws.IsAbandoned(store) && !slices.ContainsFunc(ws.All(), mayBe)
