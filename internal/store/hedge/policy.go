@@ -12,8 +12,8 @@ const (
 	minDelay = 200 * time.Millisecond
 	// maxDelay is AWS's advice for retrying small requests.
 	maxDelay = 2 * time.Second
-	// Two answers that each took slowAnswer, within maxDelay of each other, show a full link or a slow store. A hedge
-	// would only take bandwidth from the original.
+	// Two responses that each took over slowAnswer, within maxDelay of each other, show a full link or a slow store. A
+	// hedge (a duplicate of a slow request) would then only take bandwidth from the original.
 	slowAnswer = time.Second
 	// Until a request of similar size has been measured, the delay is firstDelay plus the transfer at firstRate.
 	firstDelay = 400 * time.Millisecond
@@ -33,7 +33,7 @@ type latencies [7]latency
 type latency struct{ mean, deviation time.Duration }
 
 func (l *latencies) class(size int64) *latency {
-	return &l[min(bits.Len64(uint64(size)>>18), len(l)-1)]
+	return &l[min(bits.Len64(uint64(size)>>18), len(l)-1)] // 2^18 is 256 KiB
 }
 
 // policy decides when a request counts as slow, from the measured latency of requests of a similar size, and whether it

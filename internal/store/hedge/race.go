@@ -39,7 +39,8 @@ type race struct {
 	send      func(*host.Scope) ([]byte, error)
 
 	began host.Time
-	// kept is left to finish, so that a store which is only slow still answers. Each hedge replaces latest.
+	// kept is the older live attempt. It is left to finish, so that a store which is only slow still answers. latest is
+	// the newest hedge, or nil. A new hedge replaces latest, or kept while mayAbandon allows that.
 	kept, latest *attempt
 	hedges       uint64
 
@@ -76,8 +77,8 @@ func (r *race) run(sc *host.Scope) ([]byte, error) {
 			failure = cmp.Or(failure, a.err)
 			r.kept, r.latest = r.latest, nil
 		case a == r.latest && errors.Is(a.err, objectstore.ErrConcurrentPut) && r.mayAbandon():
-			// The slow attempt holds the key, so no hedge can win before it is cancelled. If it was healthy, the
-			// sample gives the caller's retry more time.
+			// The slow attempt holds the key, so no hedge can win before it is cancelled: fail, and let the caller retry. In
+			// case that attempt was healthy, a long latency sample gives the retry more time before its first hedge.
 			r.policy.observe(r.latencies, r.size, 2*r.h.Now().Sub(r.began))
 			return nil, a.err
 		case a == r.latest:
@@ -87,7 +88,8 @@ func (r *race) run(sc *host.Scope) ([]byte, error) {
 	return nil, failure
 }
 
-// mayAbandon reports whether the original request may be given up. Later, too much progress would be lost.
+// mayAbandon reports whether kept is the original request and may still be cancelled. After maxDelay, that would throw
+// away too much progress.
 func (r *race) mayAbandon() bool { return !r.kept.hedge && r.h.Now().Sub(r.began) < maxDelay }
 
 // hedge starts another attempt, if the budget allows it.
@@ -108,8 +110,8 @@ func (r *race) hedge(sc *host.Scope) bool {
 	return true
 }
 
-// account learns from the winner. A hedge that won quickly is refunded: the store was healthy, and the original
-// would have needed a retry anyway.
+// account updates the latency estimate and the hedge budget from the winning attempt. A hedge that won quickly is
+// refunded: the store was healthy, and the original would have needed a retry anyway.
 func (r *race) account(winner *attempt, delay time.Duration) {
 	r.policy.observe(r.latencies, r.size, winner.took)
 	r.policy.refund(answerRefund)
