@@ -43,7 +43,7 @@ func (h Head) key(dir string, n uint64) string { return fmt.Sprintf("%s%016x", h
 
 func (h Head) segmentOf(sequence uint64) uint64 { return sequence / uint64(h.SegmentRecords) }
 
-// record is one batch of entries. That of a takeover has none.
+// record is one batch of Raft log entries. The record with which a server takes the journal over has none.
 type record struct {
 	recordHeader
 	entries []api.Entry
@@ -76,6 +76,7 @@ func cutFixed[T Head | recordHeader | entryHeader](b []byte) (v T, rest []byte, 
 	return v, b[n:], nil
 }
 
+// wrap returns body in an envelope: 8 bytes of magic, the CRC-32C of all that follows it, and a 4-byte version.
 func wrap(magic string, body []byte) []byte {
 	covered := append(binary.LittleEndian.AppendUint32(nil, version), body...)
 	return append(binary.LittleEndian.AppendUint32([]byte(magic), checksum(covered)), covered...)

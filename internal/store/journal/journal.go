@@ -27,15 +27,18 @@ var ErrFenced = errors.New("another server has taken over the metadata journal")
 type Journal struct {
 	b      bucket.Bucket
 	head   Head
-	writer metadata.UUID
-	next   uint64 // the sequence of the next record
-	due    uint64 // the sequence at which the next snapshot is taken
+	writer metadata.UUID // random for each takeover, so that a writer recognises its own records
+	next   uint64        // the sequence of the next record
+	due    uint64        // the sequence at which the next snapshot is taken
 
 	compacting atomic.Bool
-	snapshot   uint64 // the newest one that is known to be intact; owned by the task that set compacting
+	snapshot   uint64 // sequence of the newest intact snapshot; owned by the task that set compacting
 }
 
 // Open takes the journal over and returns its state. The previous writer can add nothing afterwards.
+//
+// It writes an empty record at the end of the journal. If the previous writer takes that sequence first, Open applies
+// that writer's record and tries the next one.
 func Open(sc *host.Scope, b bucket.Bucket, head Head) (*Journal, *metadata.State, error) {
 	j := &Journal{b: b, head: head}
 	r, err := replayThen(sc, b, head, func(r *replay) error {
@@ -71,8 +74,8 @@ func (j *Journal) put(sc *host.Scope, rec record) (rival *record, err error) {
 	return &found, nil
 }
 
-// Append returns once entries are durable, however long the store is away. It fails only with ErrFenced or when sc
-// ends, and must not be called after that. state returns a copy of the state before the entries.
+// Append returns once entries are durable, however long the store is unavailable. It fails only with ErrFenced or when
+// sc ends, and must not be called after that. state returns a copy of the state before the entries.
 func (j *Journal) Append(sc *host.Scope, entries []api.Entry, state func() *metadata.State) error {
 	rec := record{recordHeader{j.next, j.writer}, entries}
 	retry := backoff.Exponential{Min: 100 * time.Millisecond, Max: time.Second}
@@ -167,7 +170,8 @@ func (j *Journal) markPruned(sc *host.Scope, end uint64) error {
 	return nil
 }
 
-// deleteBelow works from a listing, so that it also removes what late PUTs and fenced writers left.
+// deleteBelow deletes the keys in dir whose numbers are below end. It works from a listing, so that it also removes
+// what late PUTs and fenced writers left.
 func (j *Journal) deleteBelow(sc *host.Scope, dir string, end uint64) error {
 	numbers, err := list(sc, j.b, j.head.dir(dir))
 	if err != nil {
