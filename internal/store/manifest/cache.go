@@ -33,7 +33,11 @@ type pendingLoad struct {
 	corrupt error // set if the load found the manifest missing or damaged
 }
 
-// cache keeps two generations of entries. When the young one reaches half of the limit, the old one is dropped.
+// cache holds the manifest headers and pages that a Reader has fetched. Any task may call get, and only one of them
+// loads a given entry at a time, so the partitions in one manifest share a request.
+//
+// It keeps two generations of entries, and a hit in the old one copies the entry to the young one. When the young
+// generation reaches half of the limit, the old one is dropped and the young one takes its place.
 type cache struct {
 	limit int64
 

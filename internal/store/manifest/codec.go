@@ -11,10 +11,14 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
+// A stored manifest is a fixed prefix, a header and pages; docs/format/manifest.md has the layout. The header lists the
+// children and locates the pages. A page lists the extents (runs of offsets, and checkpoints) of consecutive streams
+// and has its own checksum, so a reader can fetch and verify one stream's page alone.
+
 const (
 	magic      = "weir.man"
 	version    = 1
-	prefixSize = 20       // magic, version, size of the header, its checksum
+	prefixSize = 20       // 8 bytes of magic, then version, header size and header checksum, 4 bytes each
 	pageTarget = 16 << 10 // a page ends with the stream that takes it past this size
 
 	flagManifest = 1
@@ -128,7 +132,7 @@ func Decode(id metadata.ObjectID, p []byte) (Manifest, error) {
 	return m, nil
 }
 
-// decodePages returns the content of the intact pages of the manifest p, and the error of the first other one.
+// decodePages returns the content of the intact pages of the manifest p, and the error of the first corrupt page.
 func (h *header) decodePages(p []byte) (m Manifest, first error) {
 	m.Children = h.children
 	for _, pg := range h.pages {

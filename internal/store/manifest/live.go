@@ -36,7 +36,8 @@ func Subtract(extents, others []metadata.Extent) (rest []metadata.Extent) {
 
 func compareStarts(a, b metadata.Extent) int { return cmp.Compare(a.Start, b.Start) }
 
-// appendUncovered appends what the extents of x's stream, which are sorted by offset, leave of it.
+// appendUncovered appends the parts of x that others do not cover. others belong to x's stream and are sorted by
+// offset.
 func appendUncovered(rest []metadata.Extent, x metadata.Extent, others []metadata.Extent) []metadata.Extent {
 	if x.IsCheckpoint() {
 		if slices.ContainsFunc(others, func(y metadata.Extent) bool {
@@ -92,7 +93,7 @@ func (r *Reader) LoadFor(sc *host.Scope, m Child, needed []metadata.Extent) (con
 }
 
 // Descend returns the live extents of the last object of a path, in which each object is a child of the one before.
-// live are those of the first.
+// live has the live extents of the first object.
 func (r *Reader) Descend(sc *host.Scope, path []Child, live []metadata.Extent) ([]metadata.Extent, error) {
 	for ; len(path) > 1 && len(live) > 0; path = path[1:] {
 		m, err := r.LoadFor(sc, path[0], live)
@@ -100,7 +101,7 @@ func (r *Reader) Descend(sc *host.Scope, path []Child, live []metadata.Extent) (
 			return nil, err
 		}
 		listed := In(m.Extents, path[1].ID)
-		live = Subtract(listed, Subtract(listed, live))
+		live = Subtract(listed, Subtract(listed, live)) // the intersection of listed and live
 	}
 	return live, nil
 }
