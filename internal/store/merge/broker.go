@@ -35,7 +35,8 @@ type Broker struct {
 	Damaged func(metadata.ObjectID, []metadata.Extent)
 }
 
-// reportDamage tells of the object that err names, if any. extents are those that the job wanted of its inputs.
+// reportDamage passes the missing or corrupt object that err names, if any, to Damaged. extents are those that the job
+// wanted from its inputs.
 func (b *Broker) reportDamage(err error, extents []metadata.Extent) {
 	damage, ok := errors.AsType[*stream.DamageError](err)
 	if !ok || b.Damaged == nil {

@@ -42,7 +42,8 @@ func NewCompaction(cfg Config, b Broker) *Compaction {
 	}
 }
 
-// Append adds the next entry of a span, whose last entry must end where the span does.
+// Append adds the next entry of a span (a stretch of one range without holes). The last entry of a span must end where
+// the span does.
 func (c *Compaction) Append(sc *host.Scope, id stream.ID, span metadata.Span, meta stream.Meta, data []byte) error {
 	if c.object.Size() >= c.objectBytes {
 		c.flush(sc)
@@ -54,6 +55,7 @@ func (c *Compaction) Append(sc *host.Scope, id stream.ID, span metadata.Span, me
 		c.current, c.runs = id, nil
 	}
 	var run *metadatapb.CompactedRun
+	// The entry continues the last run if that is in the same span and output object. Otherwise a new run begins.
 	from, output := span.Start, uint32(len(c.cmd.Outputs))
 	if n := len(c.runs); n > 0 && c.runs[n-1].End > span.Start {
 		run, from = c.runs[n-1], c.runs[n-1].End

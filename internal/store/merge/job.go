@@ -101,7 +101,8 @@ func (j *job) buildCopy(sc *host.Scope) error {
 	return err
 }
 
-// buildIndex writes a manifest over the inputs. It inherits the dead bytes that are worth reclaiming.
+// buildIndex writes a manifest over the inputs. Its Payload is the live bytes plus the dead bytes of the children that
+// are worth rewriting, so that only those dead bytes count towards a later prune.
 func (j *job) buildIndex(sc *host.Scope) error {
 	m := j.content()
 	out, err := j.putManifest(sc, m)
@@ -136,7 +137,8 @@ type copied struct {
 	extents []metadata.Extent
 }
 
-// copyExtents copies what is live in v of the extents of src, whose children are data objects.
+// copyExtents copies the extents of src, from the log start offsets in v on, into new data objects. The children of src
+// must be data objects. After an error it still returns the objects that were stored.
 func (j *job) copyExtents(sc *host.Scope, v *view, src manifest.Manifest) ([]copied, error) {
 	objects := make(map[metadata.ObjectID]stream.Location, len(src.Children))
 	for _, c := range src.Children {

@@ -64,7 +64,8 @@ func (m *Merger) Run(sc *host.Scope) error {
 	return tasks.Wait()
 }
 
-// repeat runs step at most once per interval: after a failure or a metadata change, or while timed reports true.
+// repeat runs step at most once per interval. After a success it first waits for the metadata to change, unless timed
+// reports that work can become due without a change. After a failure it backs off.
 func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error, timed func() bool) error {
 	h := m.broker.Host
 	pause := backoff.Exponential{Min: m.cfg.Interval, Max: maxBackoff * m.cfg.Interval}
@@ -92,7 +93,7 @@ func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error, timed func
 // candidates is what a planning step reads from metadata.
 type candidates struct {
 	roots   []metadata.Root // none if the broker may not merge
-	rank    int
+	rank    int             // the broker's place among the active brokers by id, from 0
 	streams int
 	index   uint64
 }
@@ -131,8 +132,8 @@ func (m *Merger) round(sc *host.Scope) error {
 	return failure
 }
 
-// indexOverflow indexes tiers that are far past their threshold. The next two brokers do so too, at higher thresholds,
-// in case the first cannot reach the store.
+// indexOverflow indexes tiers that are far past their threshold: at twice the threshold on the merging broker. The next
+// two brokers do so too, at four and six times, in case the first cannot reach the store.
 func (m *Merger) indexOverflow(sc *host.Scope) error {
 	for {
 		c := m.readCandidates(2)
@@ -174,7 +175,8 @@ func (m *Merger) execute(sc *host.Scope, p plan) (err error) {
 	return err
 }
 
-// classify turns a failure to read an input that has since been deleted into errStale. A corrupt object is set aside.
+// classify turns a failure to read an input that has since been deleted into errStale. If the inputs are all live, it
+// has the policy leave the unreadable object alone for corruptRetry.
 func (m *Merger) classify(err error, inputs []metadata.Root) error {
 	damage, ok := errors.AsType[*stream.DamageError](err)
 	if !ok {

@@ -10,6 +10,10 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
+// This file decides which merges are due. A root is an object that streams refer to directly, and its extents are the
+// runs of offsets and the checkpoints in it. Uploads are in tier 0, and merging a batch of one tier produces the next.
+// Live bytes are those that a stream still refers to; the others are dead. doc.go explains copy, index and prune.
+
 const (
 	kindCopy  = metadatapb.ReplaceKind_REPLACE_KIND_COPY
 	kindIndex = metadatapb.ReplaceKind_REPLACE_KIND_INDEX
@@ -27,7 +31,8 @@ type plan struct {
 	purge  bool   // prune: remove deleted topics even from objects that are mostly live
 }
 
-// byTier groups the measured roots by tier, keeping their order.
+// byTier groups the roots by tier, keeping their order. It leaves out roots without byte counts, which cannot be
+// merged.
 func byTier(roots []metadata.Root) [][]metadata.Root {
 	var tiers [][]metadata.Root
 	for _, r := range roots {
@@ -41,7 +46,8 @@ func byTier(roots []metadata.Root) [][]metadata.Root {
 	return tiers
 }
 
-// fullBatch returns the oldest roots of a tier that reach factor times a merge threshold, or nil if there are too few.
+// fullBatch returns the oldest roots of a tier that together reach factor times one of the merge thresholds, in roots
+// or in extents. It returns nil if there are too few. A root counts as one extent for each stream in it.
 func (c Config) fullBatch(tier []metadata.Root, streams, factor int) []metadata.Root {
 	extents := 0
 	for i, r := range tier {
@@ -64,7 +70,8 @@ func (c Config) planOverflow(roots []metadata.Root, streams, factor int) (plan, 
 
 func deadBytes(c manifest.Child, live uint64) uint64 { return c.Payload - min(c.Payload, live) }
 
-// worthRewriting reports whether the dead bytes in or below an object justify copying or pruning it.
+// worthRewriting reports whether the dead bytes in or below an object justify copying or pruning it. A data object must
+// be over two fifths dead. For a manifest, a quarter of the data below it is enough, or four times its own size.
 func worthRewriting(c manifest.Child, live uint64) bool {
 	dead := deadBytes(c, live)
 	if c.Manifest {
@@ -73,20 +80,21 @@ func worthRewriting(c manifest.Child, live uint64) bool {
 	return dead > c.Payload/5*2
 }
 
-// policy chooses the jobs that depend on age and on live bytes.
+// policy chooses the jobs that depend on age and on live bytes. Only the task that runs Merger.round uses it. It holds
+// only timers and a budget, so losing it in a restart delays merges but loses nothing.
 type policy struct {
 	cfg     Config
 	budget  uint64                          // bytes to copy per job; it shrinks while jobs fail, as on a full disk
 	waiting map[int]host.Time               // by tier: since when it has been worth copying
-	dirty   map[metadata.ObjectID]decay     // of the roots that are worth rewriting
+	dirty   map[metadata.ObjectID]decay     // the roots that are to be rewritten for their dead bytes
 	corrupt map[metadata.ObjectID]host.Time // until when an object is not read
 }
 
 // decay is how a root has lost live bytes since it became worth rewriting.
 type decay struct {
 	since  host.Time
-	shrank host.Time // when it last lost a sixteenth of them
-	live   uint64    // at that time
+	shrank host.Time // when it last lost a sixteenth of its live bytes
+	live   uint64    // its live bytes at that time
 }
 
 func newPolicy(cfg Config) *policy {
@@ -127,6 +135,7 @@ func (p *policy) planTiers(now host.Time, roots []metadata.Root, use usages, str
 		case !p.worthCopying(tier, use):
 			continue
 		default:
+			// Each tier waits 8 times longer than the one below, up to tier 5.
 			if since := firstSeen(p.waiting, t, now); now.Sub(since) < p.cfg.Age<<(3*min(t, 5)) {
 				waiting[t] = since
 				continue
@@ -166,6 +175,7 @@ func (p *policy) worthCopying(roots []metadata.Root, use usages) bool {
 	// would be copied again without end.
 	boundaries := int(2 * size / uint64(p.cfg.ObjectBytes))
 	shrinks := len(roots) > 1 && sum.joinable >= 2*boundaries && 2*sum.joinable >= sum.runs
+	// The copy must also fit the budget, and three quarters of the record bytes must be in small runs.
 	return shrinks && sum.live <= p.budget && 4*sum.smallBytes >= 3*sum.recordBytes
 }
 
@@ -197,6 +207,7 @@ func (p *policy) planReclaim(now host.Time, roots []metadata.Root, use usages) [
 			switch {
 			case r.Manifest && overdue:
 				plans = append(plans, plan{kind: kindPrune, inputs: []metadata.Root{r}, tier: r.Tier, purge: purge})
+			// A root that has waited long enough makes the batch due. Roots that are soon due are copied with it.
 			case !r.Manifest && fits && (overdue || left <= p.cfg.ReclaimDelay-p.cfg.ReclaimDelay/3):
 				batch, bytes, extents, due = append(batch, r), bytes+live, extents+r.Streams, due || overdue
 			}
@@ -220,9 +231,10 @@ func (p *policy) decayOf(id metadata.ObjectID, live uint64, now host.Time) decay
 	return d
 }
 
-// reclaimAt returns when a root with dead bytes is rewritten. A copy expires over as long a time as its records span,
-// and each rewrite meanwhile would store again what is about to expire. So one that is mostly dead waits while it keeps
-// shrinking, and any other is rewritten at most once per ExpireDelay.
+// reclaimAt returns when a root with dead bytes is to be rewritten. A manifest or an upload waits ReclaimDelay.
+//
+// An object that a copy wrote expires over as long a time as its records span, and each rewrite meanwhile would store
+// again what is about to expire. So it waits ExpireDelay, unless it is worth rewriting and has stopped shrinking.
 func (c Config) reclaimAt(r metadata.Root, live uint64, d decay) host.Time {
 	if r.Manifest || r.Tier == 0 {
 		return d.since.Add(c.ReclaimDelay)
@@ -233,11 +245,12 @@ func (c Config) reclaimAt(r metadata.Root, live uint64, d decay) host.Time {
 	}
 	pause := c.ReclaimDelay
 	for tier := uint32(1); tier < r.Tier && pause < c.ExpireDelay; tier++ {
-		pause *= 8 // as the span of a copy grows
+		pause *= 8 // each tier spans about 8 times as long as the one below
 	}
 	return min(latest, d.shrank.Add(pause))
 }
 
+// cheapToCopy reports whether the live bytes of all selected roots come to at most a quarter of Config.JobBytes.
 func (p *policy) cheapToCopy(roots []metadata.Root, use usages, selected func(metadata.Root) bool) bool {
 	var live uint64
 	for _, r := range roots {

@@ -16,7 +16,9 @@ import (
 // releasedPerJob keeps a prune's command well below the size limit of a Raft proposal.
 const releasedPerJob = 8192
 
-// pruner rewrites the manifests of one tree that lead to dead data. Other subtrees are shared with the old version.
+// pruner is a job that rewrites those manifests of one tree that lead to dead data. The new tree shares the other
+// subtrees with the old one. A data object that is mostly dead is evacuated: its live extents are copied to a new
+// object.
 type pruner struct {
 	*job
 	policy      *policy
@@ -52,7 +54,8 @@ func (p *pruner) build(sc *host.Scope) error {
 	return nil
 }
 
-// loadLive reads a manifest, drops its dead extents and flags the children that hold a deleted topic.
+// loadLive reads the manifest node, drops its dead extents and flags the children that hold a deleted topic. parent is
+// the view from node's parent, and v the view from inside node.
 func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, parent, v *view) (manifest.Manifest, error) {
 	wanted := manifest.In(parent.extents, node.ID)
 	m, err := manifest.NewReader(p.Host, p.Store, p.Cluster, 0).LoadFor(sc, node, wanted)
@@ -89,7 +92,9 @@ func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, parent, v *view) 
 	return m, err
 }
 
-// prune stores a new version of node. Its parent has the given view, and counts nodeLive bytes for it.
+// prune stores a new version of the manifest node. parent is the view from node's parent, which counts nodeLive live
+// bytes for it. The result's Payload adds the dead bytes whose removal was postponed, so that a later prune returns to
+// them.
 func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLive uint64) (manifest.Child, error) {
 	v := parent.within(node.ID)
 	m, err := p.loadLive(sc, node, parent, v)
@@ -105,10 +110,10 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLi
 	for _, old := range m.Children {
 		child, bytes := old, live[old.ID]
 		switch {
-		case bytes == 0:
+		case bytes == 0: // nothing in or below the child is live
 			p.release(old, old.Manifest)
 			continue
-		case !p.wants(old, bytes):
+		case !p.wants(old, bytes): // the child stays as it is
 		case p.storedBytes+evacuatedBytes >= p.policy.budget || len(p.cmd.Released) >= releasedPerJob:
 			p.unfinished = true
 		case old.Manifest:
@@ -144,10 +149,12 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLi
 	return out, err
 }
 
+// wants reports whether a child should be rewritten.
 func (p *pruner) wants(c manifest.Child, live uint64) bool {
 	return (c.Purge || worthRewriting(c, live)) && !p.policy.isCorrupt(c.ID)
 }
 
+// release adds c to the objects that the command gives up for deletion. With subtree, its descendants go too.
 func (p *pruner) release(c manifest.Child, subtree bool) {
 	p.cmd.Released = append(p.cmd.Released, &metadatapb.ReleasedObject{Id: protoID(c.ID), Size: c.Size, Subtree: subtree})
 }

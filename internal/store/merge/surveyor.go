@@ -9,14 +9,14 @@ import (
 // streamsPerRound is how many streams of known roots a round may visit on average.
 const streamsPerRound = 4096
 
-// surveyor keeps the usage of the roots. It surveys a new root at once. With many streams it surveys the others only
-// every few rounds, so that idle partitions do not make a round more expensive. Until then their usage is too high,
-// which only delays reclaiming them.
+// surveyor keeps the usage (live bytes and runs) of each root up to date for the policy. It surveys a new root at once.
+// With many streams it surveys the others only every few rounds, so that idle partitions do not make a round more
+// expensive. Until then their live bytes are overestimated, which only delays reclaiming them.
 type surveyor struct {
 	usages usages
 	index  uint64 // of the metadata at the last complete survey
-	credit int    // visits that the rounds since then have earned
-	stale  bool   // a complete survey is outstanding, even if metadata changes no more
+	credit int    // how many streams the rounds since then were allowed to visit
+	stale  bool   // a complete survey is still due, even if the metadata does not change again
 }
 
 func (v *surveyor) update(meta metadata.Service, c candidates, smallRunBytes uint64) {

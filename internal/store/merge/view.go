@@ -10,7 +10,8 @@ import (
 // streamsPerRead bounds how long a scan holds the metadata lock.
 const streamsPerRead = 256
 
-// view is what was live in a set of roots when metadata was scanned. Anything that it calls dead stays dead.
+// view is what was live in a set of roots when metadata was scanned. Objects only lose references, so whatever is dead
+// in a view stays dead.
 type view struct {
 	index    uint64           // of metadata when the scan began
 	logStart map[uint64]int64 // by stream; a stream that is absent has no extent in the roots
@@ -121,7 +122,8 @@ type usage struct {
 // usages has the usage of each root.
 type usages map[metadata.ObjectID]*usage
 
-// survey returns the usage of the wanted roots, which are among roots. That of the others is incomplete.
+// survey returns a usage for each of roots. It scans only the streams that refer to the wanted roots, which are among
+// them, so the usage of the other roots is incomplete.
 func survey(meta metadata.Service, roots, wanted []metadata.Root, smallRunBytes uint64) usages {
 	all := make(usages, len(roots))
 	for _, r := range roots {
