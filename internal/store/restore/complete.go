@@ -9,15 +9,22 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// listing is the cluster's keys in the bucket.
+// This file judges how much the bucket can have missed of the lost cluster. The object WALs (write-ahead logs that are
+// stored as objects) are "whole" if they and the uploads hold every acknowledged record; offsets then continue without
+// a jump. The streams are "consistent" if all were cut off at the same moment, which decides how transactions are
+// ended.
+
+// listing holds the sequence numbers in the keys that the restore has listed. A broker epoch numbers its uploads, and
+// an object WAL numbers its objects.
 type listing struct {
-	uploads map[int64][]uint64         // sequences by broker epoch
-	wals    map[metadata.UUID][]uint64 // sequences, ascending; those of other clusters too
+	uploads map[int64][]uint64         // by broker epoch, the sequences of this cluster's data objects and manifests
+	wals    map[metadata.UUID][]uint64 // by object WAL, its sequences in ascending order; includes other clusters' WALs
 }
 
 // uploadsAfter returns how many objects a live broker has stored since the snapshot, and whether their sequences are
 // consecutive. A sequence may be missing because its upload failed, but also because the store lost the object.
 func (l *listing) uploadsAfter(b metadata.Broker) (count uint64, consecutive bool) {
+	// The snapshot knows each lower sequence as committed or given up.
 	first := max(b.Low, b.Used)
 	end := first
 	for _, seq := range l.uploads[b.Epoch] {
@@ -28,8 +35,8 @@ func (l *listing) uploadsAfter(b metadata.Broker) (count uint64, consecutive boo
 	return count, count == end-first
 }
 
-// hasAllUploads reports whether the snapshot knows every broker that ran, and nothing that they stored is missing,
-// except perhaps their last objects.
+// hasAllUploads reports whether the snapshot knows every broker epoch that ran, and none of their objects is missing.
+// It cannot notice that a broker's last objects are missing, because those leave no gap in the sequences.
 func (r *run) hasAllUploads() bool {
 	if r.damaged || r.ranEpoch > r.base.Progress().Epoch {
 		return false
@@ -49,6 +56,7 @@ func (r *run) consistent() bool {
 			writers++
 		}
 	}
+	// Any one suffices: a clean stop with nothing missing, WALs with every record, or a single WAL with all its uploads.
 	return r.Clean && !r.damaged || r.Whole || r.hasAllUploads() && writers == 1
 }
 
@@ -73,6 +81,8 @@ func (r *run) walsAreWhole() bool {
 	for _, b := range r.base.Brokers() {
 		w, hasWAL := writing[b.ID]
 		uploads, _ := r.listing.uploadsAfter(b)
+		// A live broker without an open WAL in the snapshot may have begun one that was not read. A WAL that was trimmed
+		// although no upload is listed shows that an upload is missing.
 		if b.Live && (!hasWAL || uploads == 0 && r.listing.trimmedSince(w)) {
 			return false
 		}
@@ -80,7 +90,8 @@ func (r *run) walsAreWhole() bool {
 	return true
 }
 
-// trimmedSince reports whether keys of w were deleted that the snapshot needs. Only a later commit allows that.
+// trimmedSince reports whether objects of w were deleted at or after the trim position that the snapshot has for it. A
+// broker deletes those only after it has committed another upload.
 func (l *listing) trimmedSince(w metadata.WAL) bool {
 	keys := l.wals[w.ID]
 	if len(keys) == 0 {
@@ -89,7 +100,8 @@ func (l *listing) trimmedSince(w metadata.WAL) bool {
 	return objectwal.Position(keys[0]) > wal.Position(w.Trim)
 }
 
-// hasUnknownWriter reports whether a broker of the first release, which claims no epoch, may have begun another WAL.
+// hasUnknownWriter reports whether a broker may have begun a WAL that the snapshot does not know. Only a cluster at the
+// base feature level needs the check: brokers of the first release claim no epoch, so ranEpoch can miss their runs.
 func (r *run) hasUnknownWriter() bool {
 	if r.base.Level() > metadata.LevelBase {
 		return false

@@ -9,13 +9,15 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// inventory finds out which objects of a snapshot have been deleted since, including those below its manifests.
+// inventory finds out which objects of a snapshot have been deleted since. That includes the objects below its
+// manifests (objects that list other objects, and stand for them in the metadata). If a manifest has lost a descendant,
+// the rebuild drops every reference to the manifest, so the inventory collects what is still readable below it.
 type inventory struct {
 	bucket.Bucket
-	unreferenced map[metadata.ObjectID]bool // listed, and not checked yet
-	missing      map[metadata.ObjectID]bool
+	unreferenced map[metadata.ObjectID]bool // in the listing, and not reached by any check so far
+	missing      map[metadata.ObjectID]bool // absent objects, and corrupt manifests
 	incomplete   map[metadata.ObjectID]bool // manifests with a missing descendant
-	survivors    []metadata.Piece           // in the intact children of those
+	survivors    []metadata.Piece           // the extents in the intact children of incomplete manifests
 }
 
 func newInventory(b bucket.Bucket) *inventory {
@@ -25,8 +27,9 @@ func newInventory(b bucket.Bucket) *inventory {
 	}
 }
 
-// checkBelow is check for an object whose parent has the given extents. It drops the survivors that the parent does not
-// refer to, because compaction has replaced them.
+// checkBelow calls check for an object, and cuts the survivors that it finds down to the offsets that the object's
+// parent (a manifest or the snapshot) still refers to. Compaction or a trim has made the other offsets dead. parent
+// returns the parent's extents, and is called only if there are survivors.
 func (v *inventory) checkBelow(
 	sc *host.Scope, id metadata.ObjectID, isManifest bool, parent func() []metadata.Extent,
 ) error {
@@ -47,10 +50,10 @@ func (v *inventory) checkBelow(
 	return nil
 }
 
-// check looks for an object and its descendants.
+// check looks for an object and its descendants, and records the outcome in v. An absent object is not an error.
 func (v *inventory) check(sc *host.Scope, id metadata.ObjectID, isManifest bool) error {
 	key := id.Key(v.Cluster)
-	if !v.unreferenced[id] { // the listing may lag
+	if !v.unreferenced[id] { // not listed, but the listing may lag, so ask the store directly
 		if found, err := v.Has(sc, key); !found {
 			v.missing[id] = true
 			return err

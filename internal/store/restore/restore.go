@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// skippedEpochs covers brokers that registered and never reached the store.
+	// skippedEpochs is how far the restore's broker epoch jumps past the highest one in the bucket. The lost cluster may
+	// have issued further epochs to brokers that registered and never reached the store.
 	skippedEpochs = 1000
 	saveTimeout   = 2 * time.Minute
 )
@@ -25,11 +26,11 @@ var ErrNoSnapshot = errors.New("no metadata snapshot to restore from")
 // Result is a rebuilt state and how it came about.
 type Result struct {
 	State    *metadata.State
-	Snapshot string   // key
+	Snapshot string   // the key of the snapshot that the restore started from
 	Clean    bool     // every broker had stopped by the time of the snapshot, and none started later
-	Objects  int      // data objects written after the snapshot
+	Objects  int      // how many data objects were read that the snapshot does not refer to
 	Warnings []string // for the operator
-	Whole    bool     // the object WALs had every acknowledged record that was not uploaded
+	Whole    bool     // after an unclean stop, the object WALs had every acknowledged record that was not uploaded
 	Transactions
 }
 
@@ -40,8 +41,8 @@ type Result struct {
 type run struct {
 	bucket.Bucket
 	Result
-	base  *metadata.State
-	found metadata.Salvage
+	base  *metadata.State  // the snapshot
+	found metadata.Salvage // what the bucket holds besides the snapshot; the steps fill it in
 	// ranEpoch is the highest epoch with which a broker is known to have run.
 	ranEpoch int64
 	// abandoned has the epochs of earlier restores that failed before they stored their snapshot.
@@ -49,11 +50,11 @@ type run struct {
 	listing   listing
 	damaged   bool // a snapshot, an object or a part of a WAL is missing or corrupt
 	end       EndFunc
-	wals      []*objectwal.Log
-	pending   map[rangeID]*pendingRange
+	wals      []*objectwal.Log          // the object WALs that were read; Run closes them
+	pending   map[rangeID]*pendingRange // what those WALs hold of each range
 
 	walStores *bucket.WALStores
-	sources   map[metadata.UUID]objectstore.Store // by WAL store id: those that are read; zero is the data store
+	sources   map[metadata.UUID]objectstore.Store // the stores to read WALs from, by WAL store id; zero is the data store
 }
 
 // Run restores the cluster of stores.Data for the node with the given disk. From then on earlier data directories are
@@ -94,12 +95,13 @@ func (r *run) rebuild(*host.Scope) (err error) {
 	return nil
 }
 
-// warnf reports something that the bucket should have, and does not.
+// warnf warns of something that the bucket should have and does not. It also sets r.damaged.
 func (r *run) warnf(format string, args ...any) {
 	r.Warnings, r.damaged = append(r.Warnings, fmt.Sprintf(format, args...)), true
 }
 
-// load reads the marker and the newest intact snapshot.
+// load reads the cluster's marker, which records how far the cluster had got, and the newest intact snapshot. It sets
+// Clean provisionally, if it skipped no newer snapshot; findEnds checks the other conditions.
 func (r *run) load(sc *host.Scope) error {
 	marker, err := r.Marker(sc)
 	if err != nil && !bucket.Unusable(err) {
@@ -110,6 +112,7 @@ func (r *run) load(sc *host.Scope) error {
 	if err != nil {
 		return err
 	}
+	// The listing may lag behind the marker. Index 0 means that the marker names no snapshot.
 	if marker.Snapshot.Index != 0 && !slices.Contains(ids, marker.Snapshot) {
 		ids = append(ids, marker.Snapshot)
 		slices.SortFunc(ids, bucket.SnapshotID.Compare)
@@ -125,7 +128,8 @@ func (r *run) load(sc *host.Scope) error {
 		ErrNoSnapshot, r.Store.Name(), r.Cluster.Base64()), err)
 }
 
-// fence claims the first free epoch, which also stops a cluster that is still running.
+// fence claims the first free broker epoch, which also stops a cluster that is still running. From the claims that are
+// newer than the snapshot, it learns which epochs brokers have run with and which belong to failed restores.
 func (r *run) fence(sc *host.Scope) error {
 	r.found.Epoch = r.base.Progress().Epoch
 	epochs, err := r.ClaimsAfter(sc, r.found.Epoch)
@@ -142,13 +146,14 @@ func (r *run) fence(sc *host.Scope) error {
 			r.abandoned[epoch] = true
 		} else {
 			r.ranEpoch = epoch
-			clear(r.abandoned)
+			clear(r.abandoned) // a broker ran after those restores, so their objects may be in use
 		}
 	}
 	r.found.Epoch = max(r.found.Epoch, r.found.Progress.Epoch) + 1
 	return r.claim(sc)
 }
 
+// claim reserves r.found.Epoch for this restore with a conditional write.
 func (r *run) claim(sc *host.Scope) error {
 	err := r.PutClaim(sc, r.found.Epoch, bucket.Claim{Nonce: r.found.Nonce.String(), Restore: true})
 	if errors.Is(err, bucket.ErrStale) {
@@ -158,12 +163,14 @@ func (r *run) claim(sc *host.Scope) error {
 	return err
 }
 
-// findEnds determines whether the cluster had stopped, and if so where its streams end.
+// findEnds decides whether the cluster had stopped cleanly by the time of the snapshot, and if so where its streams
+// end. That takes a stop record from every live broker, and no sign in the bucket that the cluster went on afterwards.
 func (r *run) findEnds(sc *host.Scope) error {
 	s := r.base
 	index, _ := s.Index()
 	r.Clean = r.Clean && r.ranEpoch <= s.Progress().Epoch
-	// The record of a snapshot always comes after it.
+	// The metadata records a snapshot only after it is stored, so the marker's Backup may be ahead of the snapshot without
+	// any other change.
 	reported := r.found.Progress
 	reported.Backup = 0
 	r.Clean = r.Clean && !s.Behind(reported)
@@ -176,7 +183,7 @@ func (r *run) findEnds(sc *host.Scope) error {
 		if err != nil && !bucket.Unusable(err) {
 			return err
 		}
-		if err == nil && stop.Index <= index {
+		if err == nil && stop.Index <= index { // the snapshot has every change of topics or owners that the broker saw
 			stops[b.ID] = stop
 		} else if b.Live {
 			r.Clean = false

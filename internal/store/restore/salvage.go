@@ -18,13 +18,15 @@ import (
 const (
 	// concurrentReads is how many whole objects are in memory at a time.
 	concurrentReads = 4
-	// headBytes of each WAL entry stay in memory: a batch's header, and all of most markers and coordinator records.
+	// The first headBytes of each WAL entry stay in memory. That covers a batch's header, and the whole of most
+	// transaction markers and coordinator records.
 	headBytes = 256
-	// walCacheBytes of each WAL are cached for reading the longer ones.
+	// walCacheBytes of each WAL are cached for reading the entries that are longer than headBytes.
 	walCacheBytes = 64 << 20
 )
 
-// salvage compares the keys in the bucket with the snapshot, and reads what is newer.
+// salvage compares the keys in the bucket with the snapshot, and reads the objects and object WALs that the snapshot
+// does not cover. It collects their content in r.found as pieces: runs of offsets of one stream and leader epoch.
 func (r *run) salvage(sc *host.Scope) error {
 	inv := newInventory(r.Bucket)
 	brokers := map[int32]bool{}
@@ -49,11 +51,13 @@ func (r *run) salvage(sc *host.Scope) error {
 			return err
 		}
 	}
-	r.found.Pieces = slices.Clip(inv.survivors) // those of destroyed manifests, below, are not wanted
+	r.found.Pieces = slices.Clip(inv.survivors) // taken now, to leave out survivors that the next loop finds
 	if len(inv.missing) > 0 {
 		r.warnf("%d objects of the snapshot are gone: retention or a topic deletion removed them later, or the store "+
 			"lost them. Transactions with records in lost objects are partial", len(inv.missing))
 	}
+	// Destroyed objects only await deletion. Checking them takes them and their descendants out of inv.unreferenced, so
+	// that they are not mistaken for new uploads.
 	for _, d := range r.base.Destroyed() {
 		if !inv.unreferenced[d.ID] {
 			continue
@@ -85,6 +89,7 @@ func (r *run) baseExtents() (extents []metadata.Extent) {
 	return extents
 }
 
+// readObjects adds the pieces in the given objects to r.found. It skips a missing or corrupt object with a warning.
 func (r *run) readObjects(sc *host.Scope, ids []metadata.ObjectID) error {
 	for batch := range slices.Chunk(ids, concurrentReads) {
 		pieces, errs := make([][]metadata.Piece, len(batch)), make([]error, len(batch))
@@ -157,6 +162,8 @@ func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 			return err
 		}
 		r.wals = append(r.wals, log)
+		// Only entries after the last gap are used. A gap usually comes from a trim that deleted later objects before earlier
+		// ones.
 		for _, d := range rec.Damage { // as a rule, trimmed objects whose predecessors were not deleted yet
 			start, r.damaged = max(start, d.To), true
 		}
@@ -164,6 +171,7 @@ func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 			r.damaged = true
 		}
 		r.found.WALStarts[w.ID] = uint64(start)
+		// A fragment is a part of an oversized entry, and has no offsets of its own.
 		entries := slices.DeleteFunc(rec.Entries, func(e wal.Found) bool {
 			return e.Frame < start || e.Kind == wal.KindFragment
 		})
@@ -173,9 +181,10 @@ func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 	return nil
 }
 
-// walPieces joins the adjacent entries of each stream.
+// walPieces turns the entries of a WAL into pieces, one for each run of consecutive offsets in a stream and leader
+// epoch.
 func walPieces(id metadata.UUID, entries []wal.Found) (pieces []metadata.Piece) {
-	latest := map[wal.StreamID]int{}
+	latest := map[wal.StreamID]int{} // by stream, the index of its last piece
 	for _, e := range entries {
 		i, seen := latest[e.Stream]
 		if !seen || pieces[i].LeaderEpoch != int32(e.Epoch) || pieces[i].End != e.Base {
@@ -189,7 +198,8 @@ func walPieces(id metadata.UUID, entries []wal.Found) (pieces []metadata.Piece) 
 	return pieces
 }
 
-// reportUnknownStreams warns of partitions that cannot be restored because only lost metadata had their names.
+// reportUnknownStreams warns of partitions that cannot be restored because only lost metadata had their names. It also
+// raises r.found.Progress.Streams to the highest stream id found, so that the rebuilt cluster reuses none.
 func (r *run) reportUnknownStreams() {
 	for _, p := range r.found.Pieces {
 		r.found.Progress.Streams = max(r.found.Progress.Streams, p.Stream)

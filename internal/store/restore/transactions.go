@@ -14,7 +14,7 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// Logs is the streams of a rebuilt cluster.
+// Logs gives an EndFunc the streams of a rebuilt cluster, including the records that exist only in object WALs.
 type Logs struct {
 	bucket.Bucket
 	State *metadata.State
@@ -28,6 +28,7 @@ type Logs struct {
 	pending map[rangeID]*pendingRange
 }
 
+// rangeID names a range: the part of a stream that was written in one leader epoch.
 type rangeID struct {
 	stream stream.ID
 	epoch  stream.Epoch
@@ -37,7 +38,7 @@ type rangeID struct {
 type pendingRange struct {
 	log     *objectwal.Log
 	entries []wal.Found // by offset
-	state   *wal.Found  // with which the range opened; nil if it is trimmed
+	state   *wal.Found  // the partition state with which the range began; nil if the WAL no longer has it
 }
 
 // Transactions is how a restore has ended the unfinished transactions.
@@ -46,7 +47,7 @@ type Transactions struct {
 	Partial            []Partial // by transactional id
 }
 
-// Partial is a producer's committed transactions of which consumers may get only a part.
+// Partial describes those committed transactions of one producer of which consumers may get only a part.
 type Partial struct {
 	TransactionalID string // empty if the coordinator's record of it is lost
 	ProducerID      int64
@@ -54,7 +55,7 @@ type Partial struct {
 	Since           time.Time // about when the first one ran; zero if that is unknown
 	// Partitions may lack records or offsets of the transactions. Each is written as TOPIC-PARTITION.
 	Partitions []string
-	// Elsewhere says that other partitions may too, because the list of those that took part is lost.
+	// Elsewhere says that other partitions may lack some too, because the list of the transactions' partitions is lost.
 	Elsewhere bool
 }
 
@@ -65,10 +66,12 @@ type Ending struct {
 	Warnings []string
 }
 
-// EndFunc ends the transactions of a rebuilt cluster (rule 61). It stores the records that do so in new objects.
+// EndFunc commits or aborts the unfinished transactions of a rebuilt cluster (rule 61). It writes the records that end
+// them to new objects.
 type EndFunc func(*host.Scope, *Logs) (Ending, error)
 
-// ReadPending implements stream.Config.Owed. An entry is cut to its first headBytes unless needsAll wants the rest.
+// ReadPending implements stream.Config.Owed: it reads records that were never uploaded from their object WAL. It
+// returns only the first headBytes of an entry, unless needsAll, given those bytes, asks for the rest.
 func (l *Logs) ReadPending(sc *host.Scope, q stream.OwedRead, needsAll func([]byte) bool) ([]stream.OwedEntry, error) {
 	st, _ := l.State.Stream(uint64(q.ID))
 	for _, r := range st.Ranges {
@@ -80,8 +83,9 @@ func (l *Logs) ReadPending(sc *host.Scope, q stream.OwedRead, needsAll func([]by
 	return nil, stream.ErrNoObject
 }
 
-// OpeningState returns the newest state above an offset with which a range of the stream opened in an object WAL, and
-// the offset of that state. It returns stream.ErrNoObject if there is none.
+// OpeningState returns the partition state with which a range of the stream began, and the offset of that state. It
+// takes the newest range that starts after the offset above and whose state an object WAL still has. It returns
+// stream.ErrNoObject if there is none.
 func (l *Logs) OpeningState(sc *host.Scope, id stream.ID, above int64) (state []byte, at int64, _ error) {
 	st, _ := l.State.Stream(uint64(id))
 	for _, r := range slices.Backward(st.Ranges) {
@@ -135,7 +139,8 @@ func (r *run) notePending(log *objectwal.Log, entries []wal.Found) {
 	}
 }
 
-// endTransactions has end append to the streams of r.State, and rebuilds that with the result.
+// endTransactions calls the EndFunc, which appends the records that end unfinished transactions to the streams of
+// r.State. If it appended any, r.State is built again from the snapshot so that it includes them.
 func (r *run) endTransactions(sc *host.Scope) error {
 	brokers := r.State.Brokers()
 	if len(brokers) == 0 { // the feature level says nothing: it may have been raised after the snapshot

@@ -25,7 +25,8 @@ func (r *run) uploaded(w metadata.WAL) bool {
 	return w.Clean && w.OpenRanges == 0 && len(r.base.Owed(w.ID)) == 0
 }
 
-// findWALStores finds the store of each object WAL. It precedes the fence, so a restore that lacks one changes nothing.
+// findWALStores finds the store of each object WAL, which may differ from the data store. It runs before fence, so a
+// restore that is not given a store it needs fails without having changed anything.
 func (r *run) findWALStores(sc *host.Scope) error {
 	r.sources = map[metadata.UUID]objectstore.Store{{}: r.Store}
 	r.found.AbandonedWALStore = r.walStores.Abandoned
@@ -47,7 +48,7 @@ func (r *run) findWALStores(sc *host.Scope) error {
 		switch {
 		case err == nil:
 			r.sources[w.Store.ID] = store
-		case lacking && r.uploaded(w):
+		case lacking && r.uploaded(w): // the restore needs nothing from this WAL
 		case lacking && r.walStores.IsAbandoned(w.Store):
 			r.Warnings = append(r.Warnings, fmt.Sprintf("WAL %s is in the abandoned store %q and was not read",
 				w.ID, w.Store.Name))
