@@ -19,7 +19,8 @@ const (
 	searchCacheBytes = 1 << 20
 )
 
-// locate returns an object with all its live extents, as if it were lost. It has none if nothing needs the object.
+// locate returns the Loss that the object would be if all of it were unreadable, for check to narrow down. The Loss has
+// no extents if no stream needs the object.
 func (s *Scrubber) locate(sc *host.Scope, id metadata.ObjectID, hints []metadata.Extent) (metadata.Loss, error) {
 	reader := manifest.NewReader(s.cfg.Host, s.cfg.Store, s.cluster(), searchCacheBytes)
 	path, err := s.pathTo(sc, reader, id, hints)
@@ -38,7 +39,8 @@ func (s *Scrubber) locate(sc *host.Scope, id metadata.ObjectID, hints []metadata
 	return withExtents(metadata.Loss{Object: id, Root: path[0].ID, Size: last.Size, Manifest: last.Manifest}, live), nil
 }
 
-// pathTo returns the objects from a root down to id, or nil if no hint leads there.
+// pathTo returns the objects from a root (an object that streams refer to directly) through its manifests down to id,
+// or nil if no hint leads there. A hint is an extent that the object is known to hold.
 func (s *Scrubber) pathTo(
 	sc *host.Scope, reader *manifest.Reader, id metadata.ObjectID, hints []metadata.Extent,
 ) (path []manifest.Child, err error) {
@@ -95,7 +97,7 @@ func search(
 	return path, nil
 }
 
-// check reads the extents of l, and returns it with those that are unreadable.
+// check reads the extents of l, and returns l with only the unreadable ones.
 func (s *Scrubber) check(sc *host.Scope, l metadata.Loss) (metadata.Loss, error) {
 	read := s.checkData
 	if l.Manifest {

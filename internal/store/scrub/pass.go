@@ -25,13 +25,13 @@ const (
 	burst = time.Minute
 
 	readBytes = 1 << 20
-	// listPage is large because a file store reads its whole directory for each page. S3 takes a request for 1,000 keys,
-	// and charges as much for it as for listCost reads.
+	// listPage is large because a file store reads its whole directory for each page. S3 needs one request for every
+	// keysPerRequest keys, and charges as much for that request as for listCost reads.
 	listPage       = 5000
 	keysPerRequest = 1000
 	listCost       = 12
 
-	// backlogMax makes a pass wait for the checks, so that the suspects of reads find room.
+	// A pass waits while backlogMax suspects are unchecked, which leaves room for the suspects that failed reads report.
 	backlogMax = suspectsMax / 4
 
 	// roundsMax ends a pass in a cluster that replaces a manifest during every round.
@@ -43,22 +43,24 @@ var (
 	errEnough  = errors.New("scrub: the pass has read all that it may")
 )
 
-// pass goes over every live object, in random order: a broker that restarts before the end of a pass does not check
-// the same objects again and again.
+// pass goes over every live object and queues those that look missing or corrupt as suspects, for Tend to check. It
+// records no loss itself. One task owns it. It goes in random order, so that a broker which restarts before the end of
+// a pass does not check the same objects again and again.
 type pass struct {
 	*Scrubber
 	random  *rand.Rand
 	perCall time.Duration // the time that one request uses up
 	paidTo  host.Time     // requests so far have used up the time until then
 	budget  int64         // bytes that findCorrupt may read; negative = all
-	// await returns when the suspects so far are being checked.
+	// await gives Tend a chance to check the queued suspects: it sleeps, or on a stopped server calls Tend itself.
 	await func(*host.Scope) error
 
 	skipped int                        // manifests whose children this round has not reached
 	covered map[metadata.ObjectID]bool // manifests whose descendants this pass has all reached
 }
 
-// repeat makes passes at half of the rate while this broker leads, until sc ends.
+// repeat makes passes while this broker leads, until sc ends. It uses half of Config.Rate, because the passes for
+// missing and for corrupt objects run side by side.
 func (s *Scrubber) repeat(sc *host.Scope, run func(*pass, *host.Scope) error) error {
 	h := s.cfg.Host
 	p := &pass{
@@ -105,6 +107,7 @@ func (p *pass) pace(sc *host.Scope, n int) error {
 	return nil
 }
 
+// charge books n requests against the rate without waiting. The next call of pace waits for them.
 func (p *pass) charge(n int) {
 	p.paidTo = max(p.paidTo, p.cfg.Host.Now().Add(-burst)).Add(time.Duration(n) * p.perCall)
 }
@@ -136,7 +139,8 @@ func (p *pass) findMissing(sc *host.Scope) error {
 	if len(p.roots()) == 0 {
 		return nil
 	}
-	// The price of the listings delays the next pass and not this one, whose findings would come hours later.
+	// list charges one request for every keysPerRequest keys. The rest of the listings' price is charged at the end, so
+	// that it delays the next pass and not this one, whose findings would otherwise come hours later.
 	price := 0
 	defer func() { p.charge(price) }()
 	err := p.cover(func() error {
@@ -200,7 +204,7 @@ func (p *pass) findCorrupt(sc *host.Scope) error {
 			}
 			buffer = slices.Grow(buffer[:0], n)[:n]
 			err := p.cfg.Store.GetRange(sc, o.ID.Key(cluster), int64(at), buffer)
-			if err != nil { // one object that is denied must not end the pass
+			if err != nil { // any other error, such as denied access, counts as intact and does not end the pass
 				return !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, objectstore.ErrRange), sc.Err()
 			}
 			sum = crc32.Update(sum, table, buffer)
@@ -211,7 +215,7 @@ func (p *pass) findCorrupt(sc *host.Scope) error {
 	return p.cover(func() error { return p.walk(sc, nil, p.roots(), verify) })
 }
 
-// allow waits until a read of n bytes is allowed.
+// allow waits until a read of n bytes is allowed. It returns errEnough once the budget is used up.
 func (p *pass) allow(sc *host.Scope, n int) error {
 	if p.budget == 0 {
 		return errEnough
@@ -258,7 +262,8 @@ func (p *pass) walk(
 	return p.suspectChildren(sc, reader, *parent, suspects)
 }
 
-// descend walks the children of a manifest, and reports whether its header is intact.
+// descend walks the children of a manifest, and reports whether its header is intact. If the header cannot be read for
+// another reason than corruption or absence, it counts the manifest as skipped and reports true.
 func (p *pass) descend(
 	sc *host.Scope, reader *manifest.Reader, m manifest.Child, seemsIntact func(manifest.Child) (bool, error),
 ) (bool, error) {
@@ -288,7 +293,8 @@ func (p *pass) suspectRoot(sc *host.Scope, id metadata.ObjectID) error {
 	return p.submit(sc, id, hints)
 }
 
-// suspectChildren names children by their extents, because the root that the pass began with may be gone by now.
+// suspectChildren queues children of parent as suspects. It gives their extents as hints, by which the check finds them
+// from the current root: the root that the pass began with may be gone by now.
 func (p *pass) suspectChildren(
 	sc *host.Scope, reader *manifest.Reader, parent manifest.Child, ids []metadata.ObjectID,
 ) error {

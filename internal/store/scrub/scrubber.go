@@ -53,14 +53,14 @@ type Scrubber struct {
 
 	mu       host.Mutex
 	suspects map[metadata.ObjectID]suspect
-	harmless map[metadata.ObjectID]bool // listed by a manifest, but dead for good
+	harmless map[metadata.ObjectID]bool // objects that a manifest lists but no stream will need again
 }
 
 // suspect is an object that is to be checked.
 type suspect struct {
-	hints []metadata.Extent // in it, by which it is found below a manifest
-	found metadata.Loss     // by the last check; it has extents if metadata did not take it
-	due   host.Time
+	hints []metadata.Extent // extents in the object, by which the check finds it below a manifest
+	found metadata.Loss     // what the last check found; it has extents only if that loss could not be recorded
+	due   host.Time         // when to check it again; 0 before its first check
 }
 
 // New returns a scrubber that Run starts.
@@ -101,7 +101,7 @@ func (s *Scrubber) Suspect(id metadata.ObjectID, hints []metadata.Extent) {
 // Quiet reports whether nothing has ever been suspected, so that nothing on this broker can be waiting for an object.
 func (s *Scrubber) Quiet() bool { return !s.suspected.Load() }
 
-// Unrecorded returns by object the losses that this scrubber has found and metadata did not take.
+// Unrecorded returns, sorted by object, the losses that this scrubber has found and could not record in the metadata.
 func (s *Scrubber) Unrecorded() (list []metadata.Loss) {
 	for _, x := range s.all() {
 		if len(x.found.Extents) > 0 {

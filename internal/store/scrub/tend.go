@@ -17,7 +17,8 @@ import (
 const (
 	// checkConcurrency is high because a check of a lost object mostly waits between its attempts.
 	checkConcurrency = 32
-	// A lost object is checked again after recheckMin, or after recheckEach for every lost object if that is longer.
+	// A lost object is checked again after recheckMin, or after recheckEach times the number of lost objects if that is
+	// longer.
 	recheckMin  = 2 * time.Second
 	recheckEach = 250 * time.Millisecond
 )
@@ -33,7 +34,7 @@ func (s *Scrubber) nextCheck(lost int) host.Time {
 	return s.cfg.Host.Now().Add(max(recheckMin, time.Duration(lost)*recheckEach))
 }
 
-// each runs n checks, of which none stops another, and returns the first error.
+// each runs n checks concurrently and returns the first error. A check that fails does not stop the others.
 func (s *Scrubber) each(sc *host.Scope, n int, check func(*host.Scope, int) error) error {
 	if n == 0 {
 		return nil
@@ -63,7 +64,8 @@ func (s *Scrubber) tendSuspects(sc *host.Scope) error {
 	})
 }
 
-// examine checks a suspect, and reports whether it is intact, not needed, or recorded. Otherwise it updates x.
+// examine checks a suspect and tries to record its loss. settled says that the object is intact, is no longer needed,
+// or is recorded as lost. Otherwise x must be kept for another check, and has the hints and the loss that were found.
 func (s *Scrubber) examine(sc *host.Scope, x *namedSuspect) (settled bool, err error) {
 	recorded := false
 	s.cfg.Meta.Read(func(state *metadata.State) { recorded = state.HasLoss(x.id) })
@@ -127,6 +129,7 @@ func (s *Scrubber) tendLosses(sc *host.Scope) error {
 	return cmp.Or(first, err)
 }
 
+// takeDue returns the losses to check now, and schedules their next check.
 func (s *Scrubber) takeDue(losses []metadata.Loss) (due []metadata.Loss) {
 	if len(losses) == 0 {
 		s.recheckAt = nil
@@ -147,7 +150,8 @@ func requested(l metadata.Loss) bool {
 	return slices.ContainsFunc(l.Extents, func(x metadata.LostExtent) bool { return x.Requested != 0 })
 }
 
-// recheck reads a loss that was recorded at an index, and proposes the outcome if that changes anything.
+// recheck reads a lost object again, and proposes the outcome if it differs from the record or an operator has asked to
+// accept the loss. index is the log index at which the record was read.
 func (s *Scrubber) recheck(sc *host.Scope, was metadata.Loss, index uint64) (repaired bool, err error) {
 	key := was.Object.Key(s.cluster())
 	if was.Missing && !requested(was) { // one request instead of all the attempts of a check
@@ -174,8 +178,8 @@ func (s *Scrubber) bucket() bucket.Bucket {
 	return bucket.Bucket{Host: s.cfg.Host, Store: s.cfg.Store, Cluster: s.cluster()}
 }
 
-// record proposes the outcome of a check that began after an index. A store that has lost the cluster's marker too may
-// be an unmounted directory or a wrong endpoint, and proves no loss.
+// record proposes the outcome of a check that began after log index checkedAfter. Before it reports a loss it reads the
+// cluster's marker: a store that lacks that too may be an unmounted directory or a wrong endpoint, and proves no loss.
 func (s *Scrubber) record(sc *host.Scope, l metadata.Loss, checkedAfter uint64) error {
 	var level metadata.Level
 	live := false
