@@ -31,7 +31,7 @@ type File struct {
 	Ignored error
 
 	raw    []byte
-	source string // of the settings that a URL leaves out; "" for a file
+	source string // for errors, where the settings that a URL leaves out come from; "" for a file
 }
 
 // RewriteInterval is the least time that the store allows between two writes to one key; 0 if it has no such limit.

@@ -27,7 +27,8 @@ type bucketKind struct {
 	parameters []string // that the URL may have
 	// settings completes the URL from the environment.
 	settings func(bucketURL) (urlSettings, error)
-	// source says where the settings come from, because the errors of a store name those of a file.
+	// source says which environment variables supply the settings. Errors add it, because a store's own errors name the
+	// settings of a configuration file.
 	source string
 }
 
@@ -198,10 +199,12 @@ func fileOf(storeType objectstore.Type, prefix string, settings urlSettings) (*F
 	return Parse(raw)
 }
 
-// YAML returns the text of the file. That of a URL includes an Azure or OSS key from the environment.
+// YAML returns the text of the file. For a URL that text is generated, and includes any Azure or OSS key from the
+// environment.
 func (f *File) YAML() []byte { return slices.Clone(f.raw) }
 
-// WithSource adds to a store's error where the settings of its URL come from. The error of a file stays as it is.
+// WithSource adds to a store's error where the settings of its URL come from. If the store was configured by a file,
+// the error stays as it is.
 func (f *File) WithSource(err error) error {
 	if err == nil || f.source == "" {
 		return err

@@ -36,7 +36,7 @@ type urlSettings struct {
 	SecurityToken   string `yaml:"security_token,omitempty"`
 }
 
-// setting is a value, with what an error calls the place that it came from.
+// setting is a value and, for errors, the name of the parameter or variable that it came from.
 type setting struct{ value, place string }
 
 // lookup returns a parameter of the URL, or else the first of the variables that is not empty.
