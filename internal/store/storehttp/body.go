@@ -14,8 +14,9 @@ import (
 // truncated object.
 var errAborted = errors.New("upload aborted")
 
-// Body is an upload's content as an HTTP transport reads it, from a goroutine that can outlive the call when the
-// server responds early or the call is cancelled.
+// Body is an upload's content as an HTTP transport reads it. The transport's goroutine can outlive the call when the
+// server responds early or the call is cancelled. Once Stop has returned, Body no longer reads the content, so the
+// caller may reuse its memory.
 type Body struct {
 	size    int64
 	mu      sync.Mutex // held during Read

@@ -14,9 +14,9 @@ import (
 // shortest hedge delay.
 const deadAfter = 150 * time.Millisecond
 
-// Pool sends requests through a transport's connections, and hedges on connections of their own. If a hedge gets a
-// response while the pooled connections are silent, they are all replaced: a NAT or load balancer drops them together,
-// and HTTP/2 would keep using its dead one.
+// Pool sends requests through a transport's connections, but gives each hedge (a duplicate of a slow request) a new
+// connection of its own. If a hedge gets a response while the pooled connections are silent, they are all replaced: a
+// NAT or load balancer drops them together, and HTTP/2 would keep using its dead one. It is safe for concurrent use.
 type Pool struct {
 	transport atomic.Pointer[http.Transport]
 	created   time.Time
