@@ -47,8 +47,8 @@ type Store struct {
 	silent   host.Time  // since when calls have had no response; 0 if none waits or has failed
 	failed   bool       // a call has failed since then
 	down     bool       // a probe has failed since then
-	watching bool
-	probes   int
+	watching bool       // the task that runs watch has been started and has not ended
+	probes   int        // in flight
 }
 
 type call struct {
@@ -98,7 +98,7 @@ func (s *Store) do(sc *host.Scope, fn func(*host.Scope) error) error {
 	switch {
 	case responded(err):
 		s.noteResponse(c.began)
-	case child.Err() != nil && sc.Err() == nil:
+	case child.Err() != nil && sc.Err() == nil: // noteResponse cancelled the call, not the caller
 		err = errAborted
 	case !errors.Is(err, host.ErrCancelled) && !errors.Is(err, errors.ErrUnsupported):
 		s.failed = true
@@ -162,7 +162,7 @@ func (s *Store) probe(sc *host.Scope) {
 	switch {
 	case responded(err):
 		s.noteResponse(sent)
-	case !s.down && s.silent != 0 && s.silent <= sent:
+	case !s.down && s.silent != 0 && s.silent <= sent: // no response has arrived since the probe was sent
 		s.down = true
 		s.changed(true)
 	}
