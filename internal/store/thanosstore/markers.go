@@ -9,7 +9,7 @@ import (
 const maxMarkers = 64
 
 // pageMarker is the opaque marker that requested the page starting at firstKey. A listing resumes by reading its last
-// page again: the marker of the following page could skip a key written between the two pages since.
+// page again, because the marker of the following page could skip a key that has since been written between the two.
 type pageMarker struct {
 	prefix, firstKey string
 	marker           *string

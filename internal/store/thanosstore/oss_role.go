@@ -25,8 +25,9 @@ func (k roleKeys) GetSecurityToken() string   { return k.SecurityToken }
 
 func (k roleKeys) valid() bool { return time.Now().Before(k.Expiration) }
 
-// ramRole renews a role's keys in the background, halfway to their expiry, so that a slow metadata service delays no
-// request while the old keys are valid.
+// ramRole holds the keys of a RAM role, Alibaba Cloud's identity for an instance. Every request of the Store calls
+// await first. The keys are renewed in the background, halfway to their expiry and by one fetch at a time, so that a
+// slow metadata service delays no request while the old keys are valid.
 type ramRole struct {
 	fetch func(context.Context) (roleKeys, error)
 
