@@ -39,7 +39,8 @@ func (h Hint) Of(id wal.UUID) Hint {
 	return h
 }
 
-// Complete reports whether h covers every acknowledgement: the kernel that took the write is still running.
+// Complete reports whether h covers every acknowledged write. Hints are not synced, so that is certain only if the
+// kernel that cached the last one is still running. now is the boot id of the running kernel.
 func (h Hint) Complete(now host.BootID) bool { return now != host.BootID{} && h.Boot == now }
 
 func (h Hint) encode(b *[size]byte) {

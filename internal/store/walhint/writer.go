@@ -34,15 +34,15 @@ type Writer struct {
 	createAt host.Time
 }
 
-// NewWriter returns a writer of hints that are like hint but for the position. It writes nothing until allowed
-// returns true.
+// NewWriter returns a writer whose hints are copies of hint with the position filled in. It writes nothing until
+// allowed returns true.
 func NewWriter(h host.Host, vol host.Volume, name string, hint Hint, allowed func() bool) *Writer {
 	hint.Boot = host.BootOf(h.Disk())
 	return &Writer{h: h, vol: vol, name: name, allowed: allowed, hint: hint}
 }
 
-// Record stores the position below which the WAL is durable. It returns an error only if an overwrite fails: a file
-// that cannot be created, as on a full volume, is done without.
+// Record stores the position below which the WAL is durable. It returns an error only if an overwrite fails. If the
+// file cannot be created, as on a full volume, the Writer goes on without it and tries again later.
 func (w *Writer) Record(durable wal.Position) error {
 	w.hint.Durable = durable
 	w.hint.encode(&w.buf)
