@@ -8,7 +8,7 @@ import (
 )
 
 // compactStreams replaces a prefix of each stream by compacted runs (rule 52). It skips the streams whose compaction is
-// out of date; the proposer reads the outcome from the state.
+// out of date, and the result does not say which: the proposer reads the outcome from the state.
 func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadatapb.Result {
 	b := s.live(c.GetBroker(), c.GetEpoch())
 	if b == nil {
@@ -37,7 +37,7 @@ func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadata
 		}
 	}
 	for _, id := range outputs {
-		if o := s.objects[id]; len(o.live) == 0 {
+		if o := s.objects[id]; len(o.live) == 0 { // all of its runs were skipped or already trimmed
 			o.destroyedIndex, o.destroyedMs = s.index, ms
 			s.dead++
 		}
@@ -65,7 +65,7 @@ func wellFormedCompaction(c *metadatapb.CompactStreams) bool {
 		})
 }
 
-// liveRuns returns the runs of e that no trim has passed.
+// liveRuns returns the runs of e that end above the log start offset.
 func (st *stream) liveRuns(e *metadatapb.CompactedStream) []*metadatapb.CompactedRun {
 	runs := e.GetRuns()
 	for len(runs) > 0 && runs[0].GetEnd() <= st.logStart {
@@ -90,6 +90,7 @@ func (s *State) mayCompact(st *stream, e *metadatapb.CompactedStream) bool {
 	if to > s.CompactionLimit(st.id) {
 		return false
 	}
+	// The runs must cover each span (a stretch of one range without holes) from its start to its end, in order.
 	for _, span := range s.Spans(st.id, to) {
 		r := st.containing(span.LeaderEpoch)
 		for at := span.Start; at < span.End; at, runs = runs[0].GetEnd(), runs[1:] {
@@ -105,6 +106,7 @@ func (s *State) mayCompact(st *stream, e *metadatapb.CompactedStream) bool {
 // replacePrefix carries out a compaction that mayCompact has allowed.
 func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs []ObjectID, ms int64) {
 	runs := st.liveRuns(e)
+	// unaccounted is the bytes that the compaction read, less those of the references dropped so far.
 	to, unaccounted := runs[len(runs)-1].GetEnd(), e.GetReadBytes()
 	next := Compaction{Version: st.compaction.Version + 1, Cleaned: e.GetCleaned(), Marks: st.compaction.marksAfter(e, ms)}
 	for _, r := range st.ranges {
@@ -128,7 +130,7 @@ func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs
 				s.objects[x.object].replaced = true // also if a checkpoint keeps it alive a little longer
 				continue
 			}
-			if x.start < to {
+			if x.start < to { // the compaction ends inside x, and read the remaining bytes from it
 				x.start, x.bytes = to, x.bytes-min(x.bytes, unaccounted)
 			}
 			refs = append(refs, x)
@@ -138,7 +140,8 @@ func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs
 	st.compaction = next
 }
 
-// marksAfter returns the tombstone marks that remain after e, which is applied at wall time ms.
+// marksAfter returns the tombstone marks that remain after e, which is applied at wall time ms. If e kept new
+// tombstones, they get a mark that is no older than the others; it replaces the last mark if the list is full.
 func (c Compaction) marksAfter(e *metadatapb.CompactedStream, ms int64) (marks []TombstoneMark) {
 	for _, m := range c.Marks {
 		if m.End > e.GetTombstoneHorizon() {

@@ -7,8 +7,9 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// recordLoss takes the outcome of a check of one object. Nothing below a live root is ever deleted on purpose, so a
-// loss is taken only while its root lives (rule 59).
+// recordLoss applies the outcome of a check of one object; loss.go defines the terms. Nothing below a live root is ever
+// deleted on purpose, so it records a loss only while the object's root is live (rule 59). A loss without extents says
+// that the object is intact. A command without a loss drops what no longer matters from all records.
 func (s *State) recordLoss(c *metadatapb.RecordLoss, ms int64) *metadatapb.Result {
 	if c.GetLoss() == nil {
 		for _, l := range slices.Clone(s.losses) {
@@ -35,8 +36,8 @@ func (s *State) recordLoss(c *metadatapb.RecordLoss, ms int64) *metadatapb.Resul
 	return &metadatapb.Result{}
 }
 
-// inheritRequest gives x the request for a recorded extent that contains it. An operator has not seen a loss that has
-// grown, and must ask again.
+// inheritRequest copies the operator's request for acceptance from the recorded extent that contains x, if there is
+// one. If the loss has grown beyond that extent, the operator has not seen all of it and must ask again.
 func (x *LostExtent) inheritRequest(recorded []LostExtent) {
 	x.Operator, x.Requested = "", 0
 	if i, found := slices.BinarySearchFunc(recorded, *x, CompareLost); found {
@@ -46,11 +47,14 @@ func (x *LostExtent) inheritRequest(recorded []LostExtent) {
 	}
 }
 
-// settleLoss gives up the superseded checkpoints of l, whose extents are all referenced, and what was requested up to
-// an index (rule 60). It records the rest.
+// settleLoss gives up two kinds of extents of l, and records the rest as still lost (rule 60):
+//   - checkpoints that a later one supersedes;
+//   - extents whose acceptance was requested at or before checkedAfter, the log index at which the check began.
+//
+// Streams must still refer to every extent of l.
 func (s *State) settleLoss(l Loss, checkedAfter uint64, ms int64) {
 	var kept []LostExtent
-	var counted *stream
+	var counted *stream // the last stream whose stateLosses rose; each counts once
 	for _, x := range l.Extents {
 		st, needed := s.streams[x.Stream], !s.superseded(x)
 		if needed && (x.Requested == 0 || x.Requested > checkedAfter) {
@@ -96,6 +100,7 @@ func (s *State) cutOut(st *stream, x LostExtent, ms int64) {
 	r.refs = slices.Concat(r.refs[:i], rest, r.refs[i+1:]) // a Clone may share the old slice
 	live := s.objects[whole.object].live
 	k, _ := slices.BinarySearchFunc(live, st.id, func(x streamCount, id uint64) int { return cmp.Compare(x.stream, id) })
+	// Count the remaining parts before unref, which would otherwise destroy an object that is still in use.
 	live[k].count += uint32(len(rest))
 	s.unref(whole.object, st.id, ms)
 	st.addGap(&hole{
@@ -110,7 +115,8 @@ func (x ref) part(start, end int64) ref {
 	return x
 }
 
-// addGap adds an accepted hole, joined with equal neighbors: every read of the stream goes through its holes.
+// addGap adds an accepted hole. It absorbs adjacent holes of the same epoch, reason and operator into h, to keep the
+// list short: every read of the stream goes through its holes.
 func (st *stream) addGap(h *hole) {
 	st.holes = slices.DeleteFunc(st.holes, func(x *hole) bool {
 		if x.epoch != h.epoch || x.why != h.why || x.operator != h.operator || x.to != h.from && x.from != h.to {
@@ -126,8 +132,8 @@ func (st *stream) addGap(h *hole) {
 	st.holes = slices.Insert(st.holes, at, h)
 }
 
-// carryLosses moves the losses below the inputs of a merge to the manifest that replaces them. What a merge has copied
-// is not lost, and a record under its old root no longer matters.
+// carryLosses gives the losses below the inputs of a merge their new root, the manifest that replaces those inputs. It
+// skips objects that the merge copies or releases: streams stop referring to them, so their records no longer matter.
 func (s *State) carryLosses(c *metadatapb.ReplaceObjects) {
 	if len(s.losses) == 0 || c.GetKind() == metadatapb.ReplaceKind_REPLACE_KIND_COPY {
 		return

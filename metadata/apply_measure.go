@@ -7,7 +7,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// measuredOrder sorts objects that were committed without byte counts before all others.
+// measuredOrder is the object.order of an object that was committed without byte counts and measured later. It sorts
+// such objects before those whose order is the log index of their commit. An order of 0 means not measured.
 const measuredOrder = 1
 
 func payloadOf(entries []*metadatapb.CommitEntry) (bytes uint64) {
@@ -17,7 +18,8 @@ func payloadOf(entries []*metadatapb.CommitEntry) (bytes uint64) {
 	return bytes
 }
 
-// measureObjects records byte counts. It skips objects that have them already or are gone.
+// measureObjects records the byte counts of objects that were committed without them, as happens below LevelStorage. It
+// skips objects that have them already or are gone.
 func (s *State) measureObjects(c *metadatapb.MeasureObjects) *metadatapb.Result {
 	unshared := map[*rng]bool{}
 	for _, p := range c.GetObjects() {
@@ -30,7 +32,7 @@ func (s *State) measureObjects(c *metadatapb.MeasureObjects) *metadatapb.Result 
 		for _, e := range p.GetEntries() {
 			st := s.streams[e.GetStream()]
 			if st == nil {
-				o.purgeIndex = s.index
+				o.purgeIndex = s.index // the object holds data of a deleted topic
 			} else if r := st.containing(e.GetLeaderEpoch()); r != nil {
 				if !unshared[r] {
 					unshared[r], r.refs = true, slices.Clone(r.refs) // a Clone may share them

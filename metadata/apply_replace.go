@@ -10,6 +10,10 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
+// This file applies the merges of internal/store/merge. A copy rewrites the live data of its inputs into new objects.
+// An index puts its inputs under a new manifest, an object that lists them and stands for them in the metadata. A prune
+// replaces a manifest by a new version, and releases for deletion the objects below it that the new one does not list.
+
 // replaceObjects moves every reference from the inputs to the outputs. The command need not list the references: an
 // object only ever loses them, so outputs that were built from an earlier state hold everything that is still live.
 func (s *State) replaceObjects(c *metadatapb.ReplaceObjects, ms int64) *metadatapb.Result {
@@ -64,8 +68,9 @@ func compareFirstExtent(out *metadatapb.MergedObject, stream uint64, epoch int32
 		cmp.Compare(out.GetFirstOffset(), offset))
 }
 
-// checkReplaced keeps every object under one parent. A copy tolerates an input that is gone, since no reference moves
-// from it. A manifest does not: it would later delete objects that another manifest owns.
+// checkReplaced refuses a command that would put an object under two parents. A copy tolerates an input that is gone,
+// since no reference moves from it. An index or a prune does not: deleting its manifest would later delete objects that
+// another manifest owns.
 func (s *State) checkReplaced(c *metadatapb.ReplaceObjects) *metadatapb.Result {
 	copies := c.GetKind() == metadatapb.ReplaceKind_REPLACE_KIND_COPY
 	prunes := c.GetKind() == metadatapb.ReplaceKind_REPLACE_KIND_PRUNE
@@ -75,6 +80,7 @@ func (s *State) checkReplaced(c *metadatapb.ReplaceObjects) *metadatapb.Result {
 			if !copies {
 				return refuse(metadatapb.Refusal_REFUSAL_STALE_INPUT, "object %s is no longer a live root", objectIDOf(p))
 			}
+		// Every input must have byte counts. A copy takes only data objects, and a prune only a manifest.
 		case o.order == 0, copies && o.manifest, prunes && !o.manifest:
 			return invalid("object %s cannot be an input of kind %s", objectIDOf(p), c.GetKind())
 		}
@@ -103,6 +109,7 @@ func (s *State) swapObjects(c *metadatapb.ReplaceObjects, ms int64) {
 		}
 		swap.inputs[id] = true
 		base.order = min(base.order, o.order)
+		// The input has data of a deleted topic that the merge did not remove, so the outputs still need a purge.
 		if o.purgeIndex > c.GetPurgedIndex() {
 			base.purgeIndex = s.index
 		}
@@ -110,6 +117,7 @@ func (s *State) swapObjects(c *metadatapb.ReplaceObjects, ms int64) {
 			affected[x.stream] = true
 		}
 		s.removeObject(id)
+		// The inputs of an index live on below their manifest, without a record. Other inputs await deletion.
 		if c.GetKind() != metadatapb.ReplaceKind_REPLACE_KIND_INDEX {
 			s.addObject(id, &object{size: o.size, replaced: true, destroyedIndex: s.index, destroyedMs: ms})
 		}
@@ -148,7 +156,8 @@ func (w *objectSwap) outputID(i int) ObjectID {
 	return ObjectID{Broker: w.cmd.GetBroker(), Epoch: w.cmd.GetEpoch(), Seq: w.cmd.GetOutputs()[i].GetSeq()}
 }
 
-// outputFor returns the output that holds an extent.
+// outputFor returns the output that holds an extent: the last one that does not begin after it. sortOffset is the
+// extent's Extent.SortOffset.
 func (w *objectSwap) outputFor(stream uint64, epoch int32, sortOffset int64) (ObjectID, *object) {
 	i := sort.Search(len(w.outputs)-1, func(i int) bool {
 		return compareFirstExtent(w.cmd.GetOutputs()[i+1], stream, epoch, sortOffset) > 0

@@ -66,7 +66,7 @@ func (s *State) TrimLimit(streamID uint64) int64 {
 	return limit
 }
 
-// trimmedHoles returns the streams of a TrimStreams command whose holes may change.
+// trimmedHoles returns those streams of a TrimStreams command in which the trim may change a hole.
 func (s *State) trimmedHoles(c *metadatapb.TrimStreams) (ids []uint64) {
 	for _, e := range c.GetEntries() {
 		if st := s.streams[e.GetStream()]; st != nil && st.holesMayChange(e.GetOffset()) {

@@ -7,7 +7,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// MaxBindingBytes is MaxEntityKindBytes for bindings. It is below the default capacity of the metadata.
+// MaxBindingBytes takes the place of MaxEntityKindBytes for bindings, the entities that connect an exchange to a queue.
+// It is below the default capacity of the metadata.
 const MaxBindingBytes = 32 << 20
 
 const (
@@ -18,10 +19,12 @@ const (
 	recentBindingsMax = 16 << 10
 )
 
-// bindingHistory is what the table keeps because bindings are many, and come and go with clients.
+// bindingHistory is the entity table's extra record of changes to bindings. Bindings need it because there are many,
+// and they come and go with clients.
 type bindingHistory struct {
-	// removals has the version of the last removal in each bucket of names, and is empty before the first. With one
-	// version for all, every removal would refuse every concurrent creation.
+	// removals has, for each hash bucket of names, the version of the last removal. It is empty before the first one.
+	// Entities.alter refuses to create an entity that may have been removed since the proposer read the table, so with one
+	// version for all names, every removal would refuse every concurrent creation.
 	removals []uint64
 	recent   []bindingChange // derived: every change after the version since, in order
 	since    uint64
@@ -41,7 +44,7 @@ func (k entityKey) kindBytesMax() int {
 	return MaxEntityKindBytes
 }
 
-// lastRemovalOf is at least the version that last removed an entity.
+// lastRemovalOf returns an upper bound on the version at which the entity was last removed.
 func (t *Entities) lastRemovalOf(key entityKey) uint64 {
 	switch {
 	case key.kind != bindingKind:
@@ -64,7 +67,7 @@ func (t *Entities) noteRemoval(key entityKey, version uint64) {
 }
 
 // BindingsChangedSince returns the names of the bindings that were added or removed after a Version. If the table does
-// not remember that far, it returns all that exist instead. The caller must not change them.
+// not remember that far back, it returns the names of all bindings and sets all. The caller must not change the names.
 func (t *Entities) BindingsChangedSince(version uint64) (names []string, all bool) {
 	if version < max(t.loaded, t.bindings.since) {
 		return t.Names(bindingKind), true

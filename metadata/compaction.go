@@ -10,7 +10,7 @@ import (
 type Compaction struct {
 	Version    uint64 // how often the stream was compacted
 	Cleaned    int64  // no record below this offset supersedes another
-	CleanBytes uint64 // of the references that the last compaction wrote and no trim has dropped
+	CleanBytes uint64 // bytes in the references that the last compaction wrote and no trim has dropped
 	// Marks cover the tombstones below Cleaned that await removal, by offset. The slice is shared: do not change it.
 	Marks []TombstoneMark
 }
@@ -19,7 +19,7 @@ type Compaction struct {
 type TombstoneMark struct{ End, WallMs int64 }
 
 // maxTombstoneMarks is enough for every tombstone to expire within twice its retention: the first mark stays until it
-// expires, while each compaction moves the second.
+// expires, while each compaction that keeps new tombstones replaces the second.
 const maxTombstoneMarks = 2
 
 // Span is a stretch of one range that objects hold without interruption.

@@ -33,11 +33,13 @@ type kindIndex struct {
 	bytes   int
 	version uint64   // the table version that last changed one of them
 	names   []string // sorted; replaced, never changed in place
-	// unmerged are the names that were added or removed since names was built. A change would otherwise copy them all.
+	// unmerged are the names that were added or removed since names was built. Collecting them here saves copying the
+	// whole of names for each change.
 	unmerged []string
 }
 
-// A kind with n names may have n/unmergedShare unmerged ones, so a change copies that many names on average.
+// A kind with n names may have n/unmergedShare unmerged ones before names is built again. A change therefore copies
+// about unmergedShare names on average.
 const unmergedShare = 64
 
 type entityKey struct {
@@ -53,7 +55,8 @@ type entity struct {
 // Entities returns the entity table. Like s, it is valid only during Service.Read.
 func (s *State) Entities() *Entities { return &s.entities }
 
-// Version is the log index of the table's last change. Readers cache by it, and AlterEntities names the one it read.
+// Version is the log index of the table's last change. Readers use it to tell whether their cache is current, and an
+// AlterEntities command carries the version that its proposer read.
 func (t *Entities) Version() uint64 { return t.version }
 
 // VersionOf is at least the version that last changed an entity of a kind. Changes of other kinds do not move it, so
@@ -146,6 +149,7 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 		if slices.Equal(old.configs, configs) {
 			continue
 		}
+		// An entity that does not exist has version 0, and may have been removed after the proposer's read.
 		if cmp.Or(old.version, t.lastRemovalOf(key)) > c.GetVersion() {
 			return refuse(metadatapb.Refusal_REFUSAL_CONFIG_VERSION, "entity %.100q may have changed after version %d",
 				key.name, c.GetVersion())
@@ -175,6 +179,7 @@ func (t *Entities) alter(c *metadatapb.AlterEntities, index uint64) *metadatapb.
 	return &metadatapb.Result{}
 }
 
+// put stores an entity, or removes it if it has no settings, and updates the index of its kind.
 func (t *Entities) put(key entityKey, e entity) {
 	if t.rows == nil {
 		t.rows, t.kinds = map[entityKey]entity{}, map[metadatapb.EntityKind]kindIndex{}
@@ -199,7 +204,7 @@ func (t *Entities) clone() Entities {
 	c.rows, c.kinds = maps.Clone(t.rows), maps.Clone(t.kinds)
 	for _, kind := range slices.Sorted(maps.Keys(c.kinds)) {
 		k := c.kinds[kind]
-		k.unmerged = slices.Clip(k.unmerged) // both append
+		k.unmerged = slices.Clip(k.unmerged) // the original and the clone both append to it
 		c.kinds[kind] = k
 	}
 	return c

@@ -28,8 +28,8 @@ func (st *stream) foldable(r *rng) bool {
 	return r.committed == r.end && !slices.ContainsFunc(st.holes, func(h *hole) bool { return h.epoch == r.epoch })
 }
 
-// foldRanges folds each run of old foldable ranges that is followed by a range with a checkpoint. That checkpoint
-// supersedes those of the run, so no later range needs them to rebuild its state.
+// foldRanges folds each run of old foldable ranges that is followed by a range with a checkpoint (a stored copy of the
+// partition's state). That checkpoint supersedes those of the run, so no later range needs them to rebuild its state.
 func (s *State) foldRanges(st *stream, ms int64) {
 	if s.level < LevelStorage || len(st.ranges) <= foldAbove {
 		return
@@ -50,12 +50,14 @@ func (s *State) foldRanges(st *stream, ms int64) {
 	}
 }
 
-// foldRun makes the first range of run cover all of it.
+// foldRun makes the first range of run cover all of it, and drops the run's checkpoints. The caller removes the other
+// ranges from the stream.
 func (s *State) foldRun(st *stream, run []*rng, ms int64) {
 	probe.Hit(probe.MetadataFolded)
 	var refs []ref
 	for i, r := range run {
 		for _, x := range r.refs {
+			// If join succeeds, it has extended the previous reference over x, so the object has one reference fewer.
 			if len(refs) > 0 && s.IsManifest(x.object) && refs[len(refs)-1].join(x, true) {
 				s.unref(x.object, st.id, ms)
 			} else {

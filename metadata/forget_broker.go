@@ -6,18 +6,19 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// forgotten is what remains of all forgotten brokers (rule 62).
+// forgotten is what remains of all the brokers whose records ForgetBroker has removed (rule 62). It lets the state
+// still treat their epochs as fenced and keep their node ids from new nodes.
 type forgotten struct {
 	epoch  int64 // the highest epoch among them; 0 if there is none
 	nonce  UUID  // of that registration, which the bucket's claim is compared with
 	nodeID int32 // the highest of their ids; no unused id up to it is assigned to a new node
 }
 
-// Fenced reports whether an epoch of a broker has ended, also if the broker is forgotten since.
+// Fenced reports whether an epoch of a broker has ended, even if the broker has been forgotten since.
 func (s *State) Fenced(id int32, epoch int64) bool { return s.fenced(id, epoch) }
 
-// RecoveredBrokers returns by id the brokers that ForgetBroker accepts: those that are not live and whose WALs are all
-// released.
+// RecoveredBrokers returns the brokers that ForgetBroker accepts, sorted by id: those that are not live and whose WALs
+// are all released.
 func (s *State) RecoveredBrokers() []Broker {
 	unreleased := map[int32]bool{}
 	for _, w := range s.sortedWals() {

@@ -5,6 +5,11 @@ import (
 	"sort"
 )
 
+// This file answers questions about objects that the store has lost. A root is an object that streams refer to
+// directly, and a manifest is an object that lists others, so a lost object is either a root or lies below one. An
+// extent is a run of a stream's offsets in an object, or a checkpoint: the partition's producer and transaction state
+// at an offset. An operator accepts a loss to give the data up, which turns its offsets into a hole that readers skip.
+
 // Loss is a missing or corrupt object whose loss no operator has accepted. Streams keep their references to it, so
 // putting the object back is all that a repair takes (rule 59).
 type Loss struct {
@@ -16,10 +21,11 @@ type Loss struct {
 	Extents  []LostExtent // by stream
 }
 
-// LostExtent is an unreadable run of offsets, or checkpoint. Of its Extent it has the stream, leader epoch and offsets.
+// LostExtent is an unreadable run of offsets, or an unreadable checkpoint. Only the stream, leader epoch and offsets of
+// its Extent are set.
 type LostExtent struct {
 	Extent
-	// Operator asked to accept the loss at index Requested, which is 0 if nobody has.
+	// Operator is who asked to accept the loss, and Requested is the log index of that request, or 0 if there is none.
 	Operator  string
 	Requested uint64
 }
@@ -30,8 +36,8 @@ const objectLost = "their object was missing or corrupt"
 // OfObject reports whether h is the accepted loss of an object, which says nothing about h's WAL.
 func (h Hole) OfObject() bool { return h.Why == objectLost }
 
-// Losses returns by object the recorded losses that still matter: without what was trimmed, compacted, copied or
-// superseded since.
+// Losses returns the recorded losses that still matter, sorted by object. It leaves out the extents that were trimmed,
+// compacted, copied or superseded after they were recorded.
 func (s *State) Losses() (list []Loss) {
 	for _, l := range s.losses {
 		if l = s.Current(l); len(l.Extents) > 0 {
@@ -100,13 +106,14 @@ func (r *rng) refAt(offset int64) int {
 	return sort.Search(len(r.refs), func(i int) bool { return r.refs[i].end > offset })
 }
 
-// superseded reports whether x is a referenced checkpoint that nothing will be rebuilt from.
+// superseded reports whether x is a checkpoint that a later one has made unnecessary. Its stream must still refer to x.
 func (s *State) superseded(x LostExtent) bool {
 	st := s.streams[x.Stream]
 	return x.IsCheckpoint() && st.superseded(slices.Index(st.ranges, st.find(x.LeaderEpoch)))
 }
 
-// superseded reports whether a later range has a checkpoint, and nothing from range i up to that is pending upload.
+// superseded reports whether the checkpoint of range i is unnecessary: a later range has a checkpoint, and no range
+// from i up to that one has records pending upload.
 func (st *stream) superseded(i int) bool {
 	for ; i+1 < len(st.ranges) && st.frontier(st.ranges[i]) >= st.ranges[i].end; i++ {
 		if st.ranges[i+1].checkpointAt >= 0 {
@@ -118,7 +125,8 @@ func (st *stream) superseded(i int) bool {
 
 func (r *rng) lacksCheckpoint() bool { return r.checkpointLost && r.checkpointAt < 0 }
 
-// StateLost reports whether a stream's state has to be rebuilt without the checkpoint that its trims relied on.
+// StateLost reports whether a stream has lost a checkpoint that no later one supersedes. Its state then has to be
+// rebuilt without that checkpoint, although records below it may already have been trimmed.
 func (s *State) StateLost(streamID uint64) bool {
 	st := s.streams[streamID]
 	if st == nil {
@@ -132,7 +140,8 @@ func (s *State) StateLost(streamID uint64) bool {
 	return false
 }
 
-// StateLosses counts how often a part of a stream's state was given up with an object.
+// StateLosses counts the accepted losses that took away a checkpoint or records that the stream's state is rebuilt
+// from.
 func (s *State) StateLosses(streamID uint64) uint32 {
 	if st := s.streams[streamID]; st != nil {
 		return st.stateLosses
@@ -140,7 +149,8 @@ func (s *State) StateLosses(streamID uint64) uint32 {
 	return 0
 }
 
-// HoldsState reports whether rebuilding a stream's state reads x, an extent of a Current loss.
+// HoldsState reports whether x is needed to rebuild its stream's state: it is a checkpoint, or has records above
+// TrimLimit. x must be an extent of a loss that Current has returned.
 func (s *State) HoldsState(x Extent) bool {
 	return x.IsCheckpoint() || x.End > s.TrimLimit(x.Stream)
 }
@@ -154,7 +164,7 @@ func (s *State) Root(id ObjectID) (Root, bool) {
 	return o.root(id), true
 }
 
-// ExtentsIn returns by stream the live extents of a root, without trimmed offsets.
+// ExtentsIn returns the live extents of a root, sorted by stream and without trimmed offsets.
 func (s *State) ExtentsIn(root ObjectID) (list []Extent) {
 	o := s.objects[root]
 	if o == nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// lossTable has the recorded losses by object. A Clone shares their extents, which are replaced and never changed.
+// lossTable has the recorded losses, sorted by object. A Clone shares their lists of extents, so a list is replaced and
+// never changed in place.
 type lossTable []Loss
 
 // Limits of the table, which keep it below about 10 MB when a whole bucket is emptied. Further losses are recorded once
@@ -40,7 +41,8 @@ func (t *lossTable) put(l Loss) {
 	}
 }
 
-// fits reports whether there is room for l. A record can always be replaced, or it could never be accepted.
+// fits reports whether there is room for l. Removing or replacing a record is always allowed, because accepting a loss
+// replaces its record, and that must work in a full table.
 func (t lossTable) fits(l Loss) bool {
 	extents := len(l.Extents)
 	for i := range t {
@@ -70,7 +72,8 @@ func (t lossTable) hasCheckpoint(stream uint64, r *rng) bool {
 	})
 }
 
-// request notes an operator's request. It gives nothing up: only a check of the object that begins later does.
+// request notes an operator's request to accept losses. It gives up no data yet. That happens in settleLoss, once a
+// check that began after the request has found the object still lost.
 func (t lossTable) request(c *metadatapb.RequestAcceptance, index uint64) *metadatapb.Result {
 	if c.GetOperator() == "" || !rising(c.GetStreams(), cmp.Compare) {
 		return invalid("RequestAcceptance needs an operator, and streams in ascending order")

@@ -18,7 +18,7 @@ const (
 // NodeAssignment is a node id that the cluster gave to a broker.
 type NodeAssignment struct {
 	ID       int32
-	Nonce    UUID
+	Nonce    UUID   // identifies the node that asked for the id; zero once the id is released
 	Instance string // the fleet instance that the broker runs on, if any
 }
 
@@ -35,6 +35,8 @@ func (s *State) sortedNodeIDs() []NodeAssignment {
 	return list
 }
 
+// assignNodeID gives a node the id that its nonce already has. Failing that, the node gets its previous id back if
+// ForgetBroker removed it, and otherwise a free one.
 func (s *State) assignNodeID(c *metadatapb.AssignNodeId) *metadatapb.Result {
 	nonce, ok := uuidOf(c.GetNonce())
 	if !ok || len(c.GetInstance()) > maxInstanceID {
@@ -60,7 +62,8 @@ func (s *State) NodeIDWasAssigned(id int32) bool {
 	return assigned
 }
 
-// nodeIDForgotten reports whether an id went with its broker. No other node gets it, because that broker may return.
+// nodeIDForgotten reports whether ForgetBroker may have removed the assignment of an id along with its broker.
+// freeNodeID gives such an id to no other node, because that broker may return.
 func (s *State) nodeIDForgotten(id int32) bool {
 	_, assigned := s.nodeIDs[id]
 	return !assigned && id >= FirstAssignedNodeID && id <= s.forgotten.nodeID

@@ -8,7 +8,13 @@ import (
 
 // References dominate a snapshot, so format 3 stores them as deltas and derives the objects' reference counts.
 
-// packedFields is how many numbers encode one reference.
+// packedFields is how many numbers encode one reference. In order, they are:
+//   - its start, less the end of the previous reference (or less the range's start, for the first);
+//   - its length;
+//   - its maximum timestamp, less that of the previous reference;
+//   - its object's ordinal, which is the position in the snapshot's list of objects;
+//   - its bytes;
+//   - its leader epoch, less that of the range.
 const packedFields = 6
 
 func ordinalsOf(ids []ObjectID) map[ObjectID]int {

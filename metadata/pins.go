@@ -15,6 +15,7 @@ func (s *State) beginMoveWithPin(c *metadatapb.BeginMove) *metadatapb.Result {
 		return invalid("a move by an operator or the balancer needs a target")
 	}
 	pin, pinned := s.pins[c.GetStream()]
+	// The balancer may move a pinned partition elsewhere only while the broker of the pin cannot take partitions.
 	if origin == metadatapb.MoveOrigin_MOVE_ORIGIN_BALANCER && pinned && pin != c.GetTo() && s.target(pin, nil) != nil {
 		return refuse(metadatapb.Refusal_REFUSAL_PINNED, "stream %d is pinned to broker %d", c.GetStream(), pin)
 	}
@@ -25,6 +26,7 @@ func (s *State) beginMoveWithPin(c *metadatapb.BeginMove) *metadatapb.Result {
 	return result
 }
 
+// setPins pins partitions of a topic to a broker, or unpins them if c has no broker. No partitions means all of them.
 func (s *State) setPins(c *metadatapb.SetPins) *metadatapb.Result {
 	t, found := s.TopicByName(c.GetTopic())
 	if !found {
@@ -63,6 +65,7 @@ func (s *State) importPins(p *metadatapb.Snapshot) bool {
 		if st.Pin == nil {
 			continue
 		}
+		// A pin may name an unknown broker only if some broker has been forgotten.
 		if s.level < LevelElastic || s.brokers[st.GetPin()] == nil && s.forgotten.epoch == 0 {
 			return false
 		}

@@ -8,18 +8,19 @@ import (
 // A rack is crowded when each of its brokers leads crowdedFactor times the cluster's mean, and crowdedSlack more.
 const crowdedFactor, crowdedSlack = 2, 4
 
-// PlaceEvenly is Place, except that every rack gets an equal share of the topic whatever its number of brokers, because
-// clients that stay in their zone need partitions there. If a seat has no rack, it is Place.
+// PlaceEvenly is like Place, but gives every rack an equal share of the topic whatever its number of brokers, because
+// clients that stay in their zone need partitions there. If any seat has no rack, it falls back to Place.
 func PlaceEvenly(seats []Seat, n int) []int32 {
 	if len(seats) == 0 || n <= 0 || slices.ContainsFunc(seats, func(x Seat) bool { return x.Rack == "" }) {
 		return Place(seats, n)
 	}
 	h := seated(slices.Clone(seats))
-	open := make([]int, len(h.shares))
+	open := make([]int, len(h.shares)) // by rack, the open ranges of its brokers
 	for i, x := range seats {
 		open[h.rack[i]] += x.Open
 	}
-	// Whole rounds go by name, so that co-partitioned topics have the same partitions in a rack.
+	// A round gives each rack one partition. In whole rounds, ties between racks go by rack name, so that co-partitioned
+	// topics have the same partitions in a rack. The remaining partitions go to the racks with the fewest open ranges.
 	wholeRounds := n - n%len(h.shares)
 	owners := make([]int32, n)
 	for k := range owners {

@@ -55,7 +55,8 @@ type Registration struct {
 	Started  bool // the broker finished its start
 }
 
-// Registrations returns the newest registration of every broker, and of all forgotten ones together, by epoch.
+// Registrations returns the newest registration of every broker, sorted by epoch. All forgotten brokers together have
+// one entry, that of the highest epoch among them.
 func (s *State) Registrations() []Registration {
 	var list []Registration
 	if f := s.forgotten; f.epoch > 0 {
@@ -73,6 +74,7 @@ func (s *State) Registrations() []Registration {
 	return list
 }
 
+// verifiedPrefix is how many bytes of the cluster id begin a nonce that VerifiedNonce has marked.
 const verifiedPrefix = 6
 
 // VerifiedNonce marks a random Register nonce as that of a broker whose bucket has the cluster marker. The nonce

@@ -9,6 +9,11 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
+// This file builds the metadata of a restored cluster from a snapshot and the pieces (runs of offsets) found in the
+// bucket. A stream is a chain of ranges, one for each leader epoch. A range maps its offsets to objects by references
+// up to its committed end; a hole marks offsets that cannot be read, and once accepted it is a gap that readers skip. A
+// checkpoint is the partition's producer and transaction state at an offset.
+
 // How far Rebuild skips past the highest known value, because the lost cluster may have issued more.
 const (
 	skippedOffsets      = 1 << 40
@@ -29,10 +34,10 @@ type Salvage struct {
 	Nonce    UUID     // of that epoch's claim; random
 	Disk     UUID     // of the restored node
 	Progress Progress // the newest that the lost cluster reported
-	Brokers  []int32  // every broker id in a key
+	Brokers  []int32  // every broker id that appears in an object key
 
-	// Pieces are runs of records and checkpoints that the snapshot does not refer to, or only through a manifest
-	// that is not intact.
+	// Pieces are the runs of records and the checkpoints that the snapshot does not refer to, or refers to only through a
+	// manifest that is not intact.
 	Pieces []Piece
 	// WALStarts has the position of the first remaining object of each object WAL.
 	WALStarts map[UUID]uint64
@@ -40,7 +45,8 @@ type Salvage struct {
 	AbandonedWALStore UUID
 	// Intact reports whether an object of the snapshot and everything below it is still there.
 	Intact func(ObjectID) bool
-	// Ends has the final end of each stream that is known to have had no owner after the snapshot's.
+	// Ends has, by stream, the final end offset. It lists only streams that are known to have had no later owner than the
+	// one in the snapshot.
 	Ends map[uint64]int64
 	// Whole says that the snapshot and Pieces hold every record that was acknowledged, so no offset is skipped.
 	Whole bool
@@ -55,7 +61,7 @@ type Piece struct {
 	Stream     uint64
 	Checkpoint bool // the object holds the stream's state at End
 	WAL        UUID
-	Payload    uint64 // of the object, if a manifest recorded it; Bytes is then set too
+	Payload    uint64 // the object's Root.Payload, if a manifest recorded it; Bytes is then set too
 	Compacted  bool   // written by a compaction that the snapshot does not know
 }
 
@@ -86,8 +92,8 @@ func (s *State) Rebuild(found Salvage) (*State, error) {
 	return Restore(b.Snapshot()) // derives the remaining fields and checks every invariant
 }
 
-// RestoredProducerIDs returns a bound above the producer ids that were issued before the last restore, and not above
-// the later ones. It is 0 in a cluster that was never restored.
+// RestoredProducerIDs returns the boundary between the producer ids issued before the last restore, which are below it,
+// and the later ones. It is 0 in a cluster that was never restored.
 func (s *State) RestoredProducerIDs() int64 {
 	return s.nextProducer / skippedProducerIDs * skippedProducerIDs
 }
@@ -101,6 +107,7 @@ func comparePieces(a, b Piece) int {
 		cmp.Compare(b.End, a.End))
 }
 
+// rebuild is one call of Rebuild. It changes a clone of the snapshot, whose invariants hold again only at the end.
 type rebuild struct {
 	*State
 	found   Salvage
@@ -127,20 +134,22 @@ func (b *rebuild) retireBrokers() {
 		w.lost = w.lost || abandoned(w.store) && w.opened > 0
 		w.release()
 		if _, fenced := b.found.WALStarts[w.id]; fenced {
-			w.generation++ // as in its tombstone
+			w.generation++ // to match the tombstone with which the restore fenced the WAL
 		}
 		w.deleted = w.kind == metadatapb.WalKind_WAL_KIND_VOLUME
 	}
 }
 
+// rebuildStream attaches a stream's sorted pieces, closes its last range and records holes for what is missing.
 func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
+	// complete says that the stream's end is known: no offset from finalEnd on was acknowledged.
 	finalEnd, complete := b.found.Ends[st.id]
 	whole := b.found.Whole
 	for _, h := range st.holes {
 		if !h.accepted { // its WAL is gone, so no operator could decide otherwise
 			h.accepted, h.operator = true, RestoreOperator
 		}
-		if h.to == Open {
+		if h.to == Open { // a loss of unknown length, so the stream's end is unknown too
 			h.to, complete, whole = h.from+1, false, false
 		}
 	}
@@ -172,6 +181,7 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 	for _, r := range st.ranges {
 		b.fillHoles(st, r)
 	}
+	// Offsets jump if records may have been acknowledged beyond the known end, or if some were seen there.
 	if from := st.nextStart(); !complete && !whole || highest > from {
 		highest = max(highest, from)
 		b.skipTo(st, highest+min(skippedOffsets, (math.MaxInt64-highest)/2))
@@ -223,8 +233,8 @@ func (b *rebuild) dropMissing(st *stream) (lostCheckpoint bool) {
 	return lostCheckpoint
 }
 
-// startWithHole lowers the log start offset by one if no checkpoint reaches it. That offset becomes a hole, over which
-// the replay of the partition's state jumps to the first record.
+// startWithHole lowers the log start offset by one if no checkpoint reaches it, and fillHoles then makes that offset a
+// hole. The replay of the partition's state, which has no checkpoint to start from, jumps over it to the first record.
 func (st *stream) startWithHole() {
 	if st.logStart == 0 || slices.ContainsFunc(st.ranges, func(r *rng) bool { return r.checkpointAt >= st.logStart }) {
 		return
@@ -300,7 +310,7 @@ func (b *rebuild) walFillsGapBefore(st *stream, p Piece, pieces []Piece) bool {
 }
 
 // attach extends a stream by a piece. Brokers upload only durable records, so an object is valid whether or not its
-// commit was applied.
+// commit was applied. A piece in a WAL adds no reference: it is noted in b.pending, for the WAL's recovery to upload.
 func (b *rebuild) attach(st *stream, p Piece) {
 	r := b.rangeFor(st, p)
 	if r == nil {
@@ -313,7 +323,8 @@ func (b *rebuild) attach(st *stream, p Piece) {
 		}
 		return
 	}
-	// A piece below the committed end is a merged copy or the child of a manifest, and stands in for missing objects.
+	// The loop adds references only where the range has none. So a piece below the committed end, which is a merged copy
+	// or the child of a manifest, stands in only for missing objects.
 	i, _ := slices.BinarySearchFunc(r.refs, p.Start+1, func(x ref, at int64) int { return cmp.Compare(x.end, at) })
 	for at := p.Start; at < p.End; i++ {
 		x := ref{start: at, end: p.End, maxTimestamp: p.MaxTimestamp, object: p.Object, epoch: p.LeaderEpoch}
@@ -349,8 +360,8 @@ func (st *stream) holds(from, to int64) bool {
 	return from >= to
 }
 
-// foldUnder folds the ranges that a compacted piece spans, as the lost cluster did before it wrote the piece. It
-// reports whether it folded any, which drops their checkpoints.
+// foldUnder joins the ranges that a compacted piece spans into one (see fold.go), as the lost cluster did before it
+// wrote the piece. It reports whether it folded any, which drops their checkpoints.
 func (b *rebuild) foldUnder(st *stream, p Piece) bool {
 	first := slices.Index(st.ranges, st.containing(p.LeaderEpoch))
 	last := slices.IndexFunc(st.ranges, func(r *rng) bool { return r.end == Open || r.end >= p.End })
@@ -372,7 +383,8 @@ func (b *rebuild) foldUnder(st *stream, p Piece) bool {
 	return true
 }
 
-// attachCompacted displaces the references that begin within a compacted piece: a compacted run cannot end early.
+// attachCompacted attaches a compacted piece in place of the references that begin within it. Those have to give way,
+// because a reference to a compacted run must reach to the run's end.
 func (b *rebuild) attachCompacted(st *stream, p Piece) {
 	r := b.rangeFor(st, p)
 	if r == nil {
@@ -392,8 +404,8 @@ func (b *rebuild) attachCompacted(st *stream, p Piece) {
 	b.attach(st, p)
 }
 
-// fillHoles leaves the end of a closed range to the recovery of its object WAL, if that holds all of it, and records
-// a hole wherever else the range has no object.
+// fillHoles records a hole wherever a closed range has no object. If an object WAL holds everything from the range's
+// committed end to its end, those offsets get no hole: the WAL is marked for recovery, which uploads them.
 func (b *rebuild) fillHoles(st *stream, r *rng) {
 	if end, ok := b.pending[r]; ok && end == r.end {
 		w := b.wals[r.wal]
@@ -402,7 +414,7 @@ func (b *rebuild) fillHoles(st *stream, r *rng) {
 		r.committed = r.end
 	}
 	at := max(st.logStart, r.start)
-	for _, x := range append(slices.Clip(r.refs), ref{start: r.committed}) {
+	for _, x := range append(slices.Clip(r.refs), ref{start: r.committed}) { // the extra reference finds a gap at the end
 		if at < x.start {
 			st.holes = append(st.holes, st.unsettled(restoreHole(r, at, x.start))...)
 		}
@@ -430,7 +442,8 @@ func (b *rebuild) skipTo(st *stream, next int64) {
 func (b *rebuild) countReferences() {
 	ids := slices.SortedFunc(maps.Keys(b.objects), ObjectID.Compare)
 	for _, id := range ids {
-		// A manifest that is not intact has lost its children to the streams or the sweep, and is deleted alone.
+		// Deleting a manifest deletes its children. One that is not intact is therefore demoted to an ordinary object:
+		// streams now refer to its surviving children directly, or the sweep for orphaned objects removes them.
 		o := b.objects[id]
 		o.live, o.manifest = nil, o.manifest && b.found.Intact(id)
 	}

@@ -23,8 +23,8 @@ func (r Replicas) Of(partition int32) (assigned []int32, factor int) {
 	return nil, int(r.Factor)
 }
 
-// with returns r after a change, for a topic with that many partitions. Once all of them are assigned equally many
-// brokers, that becomes the factor, which partitions added later inherit.
+// with returns r after a change, for a topic with the given number of partitions. Once every partition is assigned the
+// same number of brokers, that number becomes the factor, which partitions added later inherit.
 func (r Replicas) with(change *metadatapb.Replicas, partitions int) (Replicas, *metadatapb.Result) {
 	factor := change.GetFactor()
 	if factor < 0 || factor > math.MaxInt16 {

@@ -14,7 +14,7 @@ type Root struct {
 	Size     uint64
 	CRC      uint32
 	Manifest bool
-	Streams  int    // how many refer to it
+	Streams  int    // how many streams refer to it
 	Tier     uint32 // 0 for an upload; merging a tier produces the next one
 	Measured bool   // its extents have byte counts; only then can it be replaced
 	Payload  uint64 // bytes of records and checkpoints that were live when it was written
@@ -42,7 +42,8 @@ func (x Extent) SortOffset() int64 {
 	return x.Start
 }
 
-// Roots returns the live roots, oldest data first. Quarantine objects are not roots.
+// Roots returns the live roots, oldest data first. Quarantine objects, which keep the corrupt WAL bytes of a hole, are
+// not roots.
 func (s *State) Roots() []Root {
 	var roots []Root
 	for _, id := range s.Objects() {
@@ -56,7 +57,8 @@ func (s *State) Roots() []Root {
 	return roots
 }
 
-// Manifests returns by id the manifests that own other objects. No stream refers to those that are destroyed.
+// Manifests returns the manifests that own other objects, sorted by id. It includes destroyed ones, which await
+// deletion and which no stream refers to.
 func (s *State) Manifests() []Root {
 	var roots []Root
 	for id, o := range s.objects {
@@ -77,7 +79,8 @@ func (s *State) StreamCount() int { return len(s.streams) }
 // StreamIDs returns the ids of all streams in ascending order.
 func (s *State) StreamIDs() []uint64 { return s.sortedStreams() }
 
-// AppendExtents appends a stream's extents to dst by leader epoch and SortOffset, and returns its log start offset.
+// AppendExtents appends a stream's extents to dst, ordered by leader epoch and SortOffset, and returns its log start
+// offset. For a stream that does not exist that offset is math.MaxInt64, as if everything were trimmed.
 func (s *State) AppendExtents(dst []Extent, streamID uint64) (extents []Extent, logStart int64) {
 	st := s.streams[streamID]
 	if st == nil {
@@ -144,7 +147,8 @@ func (s *State) releaseObjects(t *topic, ms int64) {
 	}
 }
 
-// release removes the references of streams, which are in ascending order. It visits only the counts between them.
+// release removes the references of the given streams, which are in ascending order. It visits only the part of o.live
+// between the first and the last of them.
 func (o *object) release(streams []uint64) {
 	byStream := func(x streamCount, id uint64) int { return cmp.Compare(x.stream, id) }
 	from, _ := slices.BinarySearchFunc(o.live, streams[0], byStream)
@@ -167,7 +171,7 @@ func (o *object) deleteCounts(from, to int) {
 	}
 }
 
-// addReference counts one reference. Callers go through streams in ascending order.
+// addReference counts one reference. To keep o.live sorted, callers must go through streams in ascending order.
 func (o *object) addReference(stream uint64) {
 	if n := len(o.live); n > 0 && o.live[n-1].stream == stream {
 		o.live[n-1].count++

@@ -12,7 +12,7 @@ const (
 	ClusterSettings = "settings"
 	// DynamicSettings has the values that clients have set. They take precedence, and the entity is never removed.
 	DynamicSettings = "dynamic"
-	// RestoredSettings has those of them that a restore brought and no flag has replaced.
+	// RestoredSettings has the cluster settings that a restore took from the snapshot and no flag has replaced since.
 	RestoredSettings = "restored"
 	// NodeFlagsPrefix and a node id name the flags that the node published.
 	NodeFlagsPrefix = "node/"

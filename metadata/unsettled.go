@@ -11,8 +11,9 @@ import (
 // Nearly every stream has a leader, no hole and no closed range pending upload. The state tracks the exceptions, so
 // that periodic work does not visit the rest.
 
-// unsettledOn reports whether st has a closed range pending upload on w, or has lost offsets with w. An accepted loss
-// matters only to a WAL that can still be read; a restore leaves one in every stream.
+// unsettledOn reports whether st is "unsettled" on w: it has a closed range pending upload there, or has lost offsets
+// with w (a hole). An accepted hole counts only while w can still be read, because a restore leaves one in every
+// stream, and never if it comes from a lost object.
 func (st *stream) unsettledOn(w *wal) bool {
 	readable := w.state != metadatapb.WalState_WAL_STATE_RELEASED
 	pending := func(r *rng) bool { return r.wal == w.id && st.frontier(r) < r.end }
@@ -60,8 +61,8 @@ func checkUnsettled(s *State) error {
 	return nil
 }
 
-// UnsettledOn returns, sorted, the streams on a WAL that have a closed range pending upload or have lost offsets
-// there. The cost is that of the result.
+// UnsettledOn returns, sorted, the streams on a WAL that have a closed range pending upload or have lost offsets there.
+// Its cost depends only on the number of those streams.
 func UnsettledOn(s *State, id UUID) []uint64 {
 	if w := s.wals[id]; w != nil {
 		return w.sortedUnsettled()
@@ -69,15 +70,15 @@ func UnsettledOn(s *State, id UUID) []uint64 {
 	return nil
 }
 
-// Impaired returns, sorted, streams that include every one without a leader, with a hole that is not accepted, or of a
-// topic that is being deleted. It visits no stream that is in order, except on a WAL that is being recovered.
+// Impaired returns a sorted superset of the streams that have no leader, have a hole that is not accepted, or belong to
+// a topic that is being deleted. It visits healthy streams only on a WAL that is being recovered.
 func Impaired(s *State) []uint64 {
 	ids := slices.Sorted(maps.Keys(s.unowned))
 	for _, id := range slices.SortedFunc(maps.Keys(s.deleting), UUID.compare) {
 		ids = append(ids, s.topics[id].streams...)
 	}
 	for _, w := range s.sortedWals() {
-		if w.old > 0 || w.open > 0 && !w.resumed {
+		if w.old > 0 || w.open > 0 && !w.resumed { // nobody may append to some of its open ranges
 			ids = append(ids, w.sortedStreams()...)
 		} else {
 			ids = append(ids, w.sortedUnsettled()...)

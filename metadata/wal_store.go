@@ -39,8 +39,9 @@ func walStoreOf(p *metadatapb.WalStore, kind metadatapb.WalKind) (_ WALStore, va
 // WALStore returns the cluster's WAL store: that of the newest object WAL.
 func (s *State) WALStore() WALStore { return s.walStore }
 
-// enterWALStore makes the store of a new WAL the cluster's. Only a broker that names the cluster's separate store as
-// its predecessor may replace it, so brokers that start at the same time cannot settle on different stores.
+// enterWALStore makes the store of a new object WAL the cluster's WAL store. If the cluster already has a separate
+// store, the command must use it or list it as one that it replaces. So brokers that start at the same time cannot
+// settle on different stores.
 func (s *State) enterWALStore(c *metadatapb.CreateWal) (WALStore, *metadatapb.Result) {
 	store, valid := walStoreOf(c.GetStore(), c.GetKind())
 	if !valid {
@@ -58,7 +59,7 @@ func (s *State) enterWALStore(c *metadatapb.CreateWal) (WALStore, *metadatapb.Re
 	return store, nil
 }
 
-// importWALStores follows importWals and importLevel.
+// importWALStores reads the WAL stores from a snapshot. It must run after importWals and importLevel.
 func (s *State) importWALStores(p *metadatapb.Snapshot) (valid bool) {
 	s.walStore, valid = walStoreOf(p.GetWalStore(), metadatapb.WalKind_WAL_KIND_OBJECT)
 	separate := s.walStore.Separate()
