@@ -55,6 +55,7 @@ func (t ClusterTLS) orEnvironment() ClusterTLS {
 	}
 }
 
+// FlagOrEnv returns value or, if that is empty, the environment variable of the named flag.
 func FlagOrEnv(value, flag string) string {
 	return cmp.Or(value, os.Getenv(VariableName(flag)))
 }

@@ -7,15 +7,17 @@ import (
 
 // BrokerStatus is one broker as the metadata knows it, in the JSON of weir broker list.
 type BrokerStatus struct {
-	ID             int32  `json:"id"`
-	Epoch          int64  `json:"epoch"`
-	State          string `json:"state"`
-	Rack           string `json:"rack"`
-	Kafka          string `json:"kafka"`
-	Partitions     int    `json:"partitions"`
-	PendingRanges  int    `json:"pendingRanges"`
-	PendingRecords int64  `json:"pendingRecords"`
-	RecoveringWALs int    `json:"recoveringWals"`
+	ID         int32  `json:"id"`
+	Epoch      int64  `json:"epoch"`
+	State      string `json:"state"`
+	Rack       string `json:"rack"`
+	Kafka      string `json:"kafka"`
+	Partitions int    `json:"partitions"`
+	// PendingRanges counts the closed ranges (leader epochs of partitions) that are not fully uploaded from the broker's
+	// WALs, and PendingRecords their offsets that are not uploaded.
+	PendingRanges  int   `json:"pendingRanges"`
+	PendingRecords int64 `json:"pendingRecords"`
+	RecoveringWALs int   `json:"recoveringWals"`
 }
 
 // Brokers describes every broker in the metadata. A command calls it for a cluster, and a standalone server for itself.

@@ -20,13 +20,13 @@ import (
 // Interrupted returns a context that ends with one of StopSignals. A second Ctrl-C or SIGTERM ends the process.
 func Interrupted(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 	ctx, cancel := signal.NotifyContext(cmd.Context(), StopSignals()...)
-	context.AfterFunc(ctx, cancel)
+	context.AfterFunc(ctx, cancel) // stop catching the signals after the first
 	return ctx, cancel
 }
 
-// Dial returns a client that has reached the broker, or one line that says why not. If conn has a user but no SASL
-// mechanism, dial sets the first that works. Each attempt needs its own connection, which a broker closes after a
-// failed login.
+// Dial returns a client that has reached the broker, or a one-line error that says why it could not. If conn has a user
+// but no SASL mechanism, Dial tries the mechanisms in turn and leaves the first that works in conn. Each attempt needs
+// its own connection, because a broker closes the connection after a failed login.
 func Dial(ctx context.Context, conn *ClientOptions, opts ...kgo.Opt) (*kgo.Client, error) {
 	if err := conn.ReadEnvironment(); err != nil {
 		return nil, err

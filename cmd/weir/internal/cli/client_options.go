@@ -65,7 +65,7 @@ func (o *ClientOptions) ZoneFlag(f *pflag.FlagSet) {
 	f.StringVar(&o.zone, "zone", "", "availability zone of this client, as in the brokers' --rack")
 }
 
-// KafkaOptions reads the environment and the files that the options name.
+// KafkaOptions returns the options of a Kafka client. It reads the environment, and the files that o names.
 func (o *ClientOptions) KafkaOptions() ([]kgo.Opt, error) {
 	if err := o.ReadEnvironment(); err != nil {
 		return nil, err
@@ -105,6 +105,7 @@ func (o *ClientOptions) usesTLS() bool {
 	return o.TLS || o.Files != tlsnet.Files{} || o.serverName != ""
 }
 
+// ReadEnvironment sets each flag of Inherited that the command line has not set from its WEIR_CLIENT_ variable.
 func (o *ClientOptions) ReadEnvironment() (err error) {
 	o.Inherited.VisitAll(func(f *pflag.Flag) {
 		name := VariableName("client-" + f.Name)

@@ -20,7 +20,8 @@ import (
 
 const (
 	ProfileEnv = "WEIR_PROFILE"
-	// portAnnotation marks the flags that hold an address to connect to. Servers and ACLs have others of the same names.
+	// portAnnotation marks the flags that hold an address to connect to. The name alone does not tell, because the server
+	// and the ACL commands have flags of the same names with other meanings.
 	portAnnotation = "weir-port"
 	// OwnProfileAnnotation marks a command with such a flag that needs no profile, or applies it itself.
 	OwnProfileAnnotation = "weir-own-profile"
@@ -53,10 +54,11 @@ func useProfilesBelow(cmd *cobra.Command) {
 	}
 }
 
-// ProfileUse is what became of the profile in one command. The zero value means that there is none.
+// ProfileUse records which client profile a command found, and whether it was applied. The zero value means that there
+// is no profile.
 type ProfileUse struct {
 	*profile.Profile
-	unlisted string // the given address for which it was not applied
+	unlisted string // a given address that the profile does not list, and that kept it from being applied
 }
 
 func (u ProfileUse) Applied() bool { return u.Profile != nil && u.unlisted == "" }
@@ -68,7 +70,7 @@ func (e ConnectError) Error() string { return e.Err.Error() }
 
 func (e ConnectError) Unwrap() error { return e.Err }
 
-// Explain adds the profile to a ConnectError.
+// Explain adds to a ConnectError a line that says whether the profile was used. It returns other errors as they are.
 func (u ProfileUse) Explain(err error) error {
 	if _, failed := errors.AsType[ConnectError](err); !failed || u.Profile == nil {
 		return err
@@ -122,7 +124,9 @@ func ApplyProfile(cmd *cobra.Command, brokers string) (ProfileUse, error) {
 	return use, use.setAddresses(cmd, ports)
 }
 
-// findProfile returns the profile for a command that was given these addresses.
+// findProfile returns the profile for a command that was given these addresses. If the profile does not list one of
+// them, it may be for another cluster, and is not applied. An explicit --profile is applied even then, provided that
+// the address is on the command line too; otherwise that is an error.
 func findProfile(cmd *cobra.Command, addresses map[profile.Port]string) (ProfileUse, error) {
 	f := cmd.Flags()
 	name := PathFlagOrEnv(f.Lookup("profile").Value.String(), "profile")
@@ -166,7 +170,8 @@ func givenSetting(f *pflag.FlagSet, port profile.Port, name string) (string, boo
 	return value, value != ""
 }
 
-// setAddresses replaces all default addresses of a command, because they may belong to another cluster.
+// setAddresses sets the command's address flags from the profile. It clears those for which the profile has no address,
+// because their defaults may lead to another cluster.
 func (u ProfileUse) setAddresses(cmd *cobra.Command, ports []profile.Port) error {
 	f := cmd.Flags()
 	known := slices.ContainsFunc(ports, func(port profile.Port) bool { return len(u.Addresses(port)) > 0 })
@@ -175,7 +180,7 @@ func (u ProfileUse) setAddresses(cmd *cobra.Command, ports []profile.Port) error
 		return nil
 	case !known:
 		return fmt.Errorf("the profile %s has no %s address; add one, or pass --%[2]s", u.Path, ports[0])
-	case recovers: // it cannot be undone, so it must not guess
+	case recovers: // weir recover cannot be undone, so it must not guess its target
 		data := f.Lookup("data").DefValue
 		if _, err := os.Stat(data); err == nil {
 			return fmt.Errorf("there is both a profile, %s, and a standalone server's %s; pass --cluster %s or --data %[2]s",
@@ -192,13 +197,14 @@ func (u ProfileUse) setAddresses(cmd *cobra.Command, ports []profile.Port) error
 		case port == profile.Cluster:
 			address = respondingController(f, list)
 		default:
-			address = list[0] // if it is down, cost asks the controllers
+			address = list[0] // the HTTP port; if that is down, weir cost asks the controllers
 		}
 		err = errors.Join(err, f.Lookup(string(port)).Value.Set(address))
 	}
 	return err
 }
 
+// recoversStandalone reports whether cmd is weir recover with the flags of a standalone server, which needs no profile.
 func recoversStandalone(cmd *cobra.Command) bool {
 	local := slices.ContainsFunc([]string{"data", "objstore-config", "diskless"}, cmd.Flags().Changed)
 	return cmd.Name() == "recover" && local && !cmd.Flags().Changed("cluster")

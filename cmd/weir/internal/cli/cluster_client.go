@@ -18,7 +18,7 @@ type ClusterClient struct {
 	Meta *remote.Client
 }
 
-// WithCluster runs fn with the metadata of the cluster that the target controller is of, as it is now.
+// WithCluster connects to the target controller's cluster, reads its current metadata, and runs fn.
 func WithCluster(target AdminTarget, fn func(*host.Scope, *ClusterClient) error) error {
 	addr := target.Addr
 	_, err := WithControllers(target, func(sc *host.Scope, h host.Host) (struct{}, error) {

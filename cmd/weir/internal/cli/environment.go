@@ -17,7 +17,8 @@ func VariableName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// foreignVariable matches NAME=value for the variables that are not settings, but no mistake either.
+// foreignVariable matches NAME=value for the WEIR_ variables that are not settings, but that other programs set on
+// purpose, so that they deserve no warning.
 var foreignVariable = regexp.MustCompile(`^WEIR_(` + strings.Join([]string{
 	// Kubernetes sets these for each Service whose name starts with weir.
 	`(\w+_)?SERVICE_(HOST|PORT(_\w+)?)=`, `(\w+_)?PORT=(tcp|udp|sctp)://`,
@@ -56,7 +57,8 @@ func WarnUnknownVariables(log *slog.Logger, cmd *cobra.Command, environ []string
 // knownVariables lists the variables of servers and clients alike, which often share an environment.
 func knownVariables(cmd *cobra.Command) []string {
 	known := []string{"WEIR_CONFIG", "WEIR_BROKER", ProfileEnv, BootstrapPasswordEnv, clientEnvPrefix + "PASSWORD"}
-	if cmd.Flags().Lookup("objstore-config") == nil { // otherwise it takes the server's settings, and maybe more
+	// A command with --objstore-config takes server settings itself. For any other, use the flags of weir server.
+	if cmd.Flags().Lookup("objstore-config") == nil {
 		if server, _, err := cmd.Root().Find([]string{"server"}); err == nil {
 			cmd = server
 		}
@@ -90,7 +92,7 @@ func nearestVariable(cmd *cobra.Command, rest string, known []string) string {
 
 // NearestName returns the name that differs from given in the smallest share of its letters, or "" if none is alike.
 func NearestName(given string, names []string) (nearest string) {
-	least := 0.6 // unrelated names differ in more
+	least := 0.6 // names that differ in this share of their letters, or more, count as unrelated
 	for _, name := range names {
 		share := float64(editDistance(given, name)) / float64(max(len(given), len(name)))
 		if share < least {

@@ -29,9 +29,9 @@ func IsTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// EscapingWriter escapes invalid UTF-8, bidirectional overrides and control characters other than tab and newline.
-// JSON keeps its meaning: encoders leave raw only the characters that get JSON's \u form here. A write must not end
-// inside a character.
+// EscapingWriter escapes invalid UTF-8, bidirectional overrides and control characters other than tab and newline. JSON
+// output keeps its meaning: of these, a JSON encoder leaves unescaped only characters that this writer turns into
+// JSON's own \u form. A write must not end inside a character.
 type EscapingWriter struct{ io.Writer }
 
 func (w EscapingWriter) Write(p []byte) (int, error) {

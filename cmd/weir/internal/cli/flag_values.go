@@ -92,7 +92,7 @@ var (
 // PathFlag expands ~, which no shell does in a file, in a quoted variable or in --data=~/weir.
 type PathFlag struct {
 	pflag.Value
-	Secret bool // the value may be a secret in place of its file, and an error from Set would be shown with it
+	Secret bool // a user may give the secret itself by mistake, so Set never fails: pflag would print the value
 	Store  bool // the value may be the URL of an object store
 }
 
@@ -102,9 +102,9 @@ func (f PathFlag) Set(s string) error {
 	case err == nil:
 		return f.Value.Set(path)
 	case f.Secret:
-		return f.Value.Set(s) // opening it fails
+		return f.Value.Set(s) // the error comes later, when the file is opened
 	case f.Store && storefile.IsURL(s):
-		return f.Value.Set(s) // storefile.ParseURL refuses it without repeating it
+		return f.Value.Set(s) // storefile.ParseURL refuses the URL later, without printing it
 	}
 	return err
 }

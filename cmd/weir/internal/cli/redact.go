@@ -59,7 +59,8 @@ func RedactFlagError(_ *cobra.Command, err error) error {
 	return errors.New(strings.Join(words, " "))
 }
 
-// NoServerArgs is cobra.NoArgs without the argument, which is often the value of a mistyped flag.
+// NoServerArgs is like cobra.NoArgs, but its error does not print the argument, which is often the value of a mistyped
+// flag and may be a secret.
 func NoServerArgs(_ *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return errors.New("weir server takes flags only; check for a missing -- or a space after =")

@@ -24,7 +24,7 @@ func PrepareRoot(root *cobra.Command) {
 	useProfilesBelow(root)
 	acceptUnitsBelow(root)
 	for _, c := range root.Commands() {
-		if !c.Runnable() { // cobra would answer a subcommand that is not there with help and status 0
+		if !c.Runnable() { // otherwise cobra answers an unknown subcommand with the help and exit status 0
 			c.Args, c.RunE = noUnknownSubcommand, func(c *cobra.Command, _ []string) error { return c.Help() }
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 
-// StopSignals are the signals that end a client command in good order. They include SIGHUP, which means that its
-// terminal has closed, unless it runs under nohup.
+// StopSignals returns the signals on which a client command shuts down cleanly. They include SIGHUP, which means that
+// the command's terminal has closed, unless the process ignores SIGHUP, as it does under nohup.
 func StopSignals() []os.Signal {
 	if signal.Ignored(syscall.SIGHUP) {
 		return []os.Signal{os.Interrupt, syscall.SIGTERM}
@@ -18,18 +18,21 @@ func StopSignals() []os.Signal {
 	return []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
 }
 
-// DiscardSignal takes away a signal's default action. Unlike with signal.Ignore, child processes keep it.
+// DiscardSignal keeps sig from having its default action, such as killing the process, by delivering it to a channel
+// that nobody reads. signal.Ignore would do that too, but child processes would then ignore the signal as well.
 func DiscardSignal(sig os.Signal) { signal.Notify(make(chan os.Signal, 1), sig) }
 
-// surviveHangup keeps SIGHUP from killing a command: one that watches StopSignals stops in good order, even if its
-// terminal sends two, and any other finishes its work.
+// surviveHangup keeps SIGHUP from killing a command. A command that watches StopSignals then shuts down cleanly, even
+// if its terminal sends a second SIGHUP, and any other command finishes its work. If SIGHUP is already ignored it is
+// left alone, because a handler would hide that fact from StopSignals.
 func surviveHangup() {
 	if !signal.Ignored(syscall.SIGHUP) {
 		DiscardSignal(syscall.SIGHUP)
 	}
 }
 
-// ReloadOnHangup acknowledges SIGHUP in a server's log. The owners of the files reload them through OnHangup.
+// ReloadOnHangup makes a server log each SIGHUP, and survive SIGPIPE. It reloads nothing itself: the code that loads a
+// certificate or key file registers the reload of that file with OnHangup.
 func ReloadOnHangup() {
 	DiscardSignal(syscall.SIGPIPE) // a hangup also ends the reader in `weir server 2>&1 | tee log`
 	OnHangup(func() {
@@ -48,7 +51,7 @@ func OnHangup(reload func()) {
 	}()
 }
 
-// LoadServerTLS loads TLS files that SIGHUP reloads.
+// LoadServerTLS loads a server's TLS files, and arranges for each SIGHUP to reload them.
 func LoadServerTLS(files tlsnet.Files, log *slog.Logger) (*tlsnet.Credentials, error) {
 	credentials, err := tlsnet.Load(files, log)
 	if err == nil {

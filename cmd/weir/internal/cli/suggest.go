@@ -10,8 +10,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Suggest returns the name that the user most likely meant, or "". A name that continues given with another word, as
-// mqtt-listen continues mqtt, comes before one that is merely spelt alike, unless that differs in a single letter.
+// Suggest returns the one of names that the user most likely meant by given, or "". It prefers a name that adds a word
+// to given, as mqtt-listen does to mqtt, over one that is merely spelt alike, unless the latter differs in a single
+// letter.
 func Suggest(given string, names []string) string {
 	names = slices.Sorted(slices.Values(names)) // so that a tie has one outcome
 	var longer string
