@@ -87,7 +87,7 @@ func (c Clouds) refuseUnlinkedStore(flag, path string) error {
 		return nil
 	}
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil // a pipe can be read only once, so openStore refuses its store
+		return nil // a pipe can be read only once, so leave the check to openStore
 	}
 	raw, err := os.ReadFile(path)
 	if err != nil {

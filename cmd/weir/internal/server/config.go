@@ -16,19 +16,19 @@ import (
 	"github.com/weirmq/weir/internal/observe/health"
 )
 
-// serverConfig is what a server is told. A flag wins over its environment variable, that over the
-// configuration file, that over the default. File and variables use the flags' names: `upload-age`,
+// serverConfig holds the settings of a server. A flag overrides its environment variable, which overrides the
+// configuration file, which overrides the default. The file and the variables use the flags' names: `upload-age`,
 // `WEIR_UPLOAD_AGE`.
 type serverConfig struct {
 	Listen    string        // Kafka address
 	Advertise string        // host:port given to clients; "" = Listen
 	HTTP      string        // address of /readyz, /metrics, /debug/pprof; "" = none
 	Data      string        // directory of all volumes
-	Memory    cli.ByteSize  // bytes for slabs, caches and requests
-	WAL       string        // what the write-ahead log lies on: WALOnVolume or WALOfObjects
-	WALSize   cli.ByteSize  // ring capacity in bytes, fixed at the WAL's birth
-	MetaSize  cli.ByteSize  // of the ring with the metadata, on a controller
-	WALLinger time.Duration // the time that earns a token of the default request budget
+	Memory    cli.ByteSize  // the memory limit of the process
+	WAL       string        // where the write-ahead log is stored: WALOnVolume or WALOfObjects
+	WALSize   cli.ByteSize  // capacity of a WAL on a volume, fixed when the WAL is created
+	MetaSize  cli.ByteSize  // capacity of a controller's metadata log
+	WALLinger time.Duration // average time between an object WAL's PUTs, unless --wal-budget sets it
 	UploadAge time.Duration // upload records this long after their append
 	ObjStore  string        // URL, or file with the Thanos objstore YAML; "" = file system under Data
 
@@ -50,13 +50,13 @@ type serverConfig struct {
 	zones     zoneSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
-	AllowFaults bool   // on the command line only: nobody inherits it from a file or an environment
+	AllowFaults bool   // on the command line only, so that it is never inherited from a file or a variable
 
-	file        string
-	memoryGiven bool
+	file        string // --config
+	memoryGiven bool   // Memory was set explicitly; otherwise its default depends on the roles
 
 	clouds Clouds
-	waits  *health.Waits // set by a server, which waits for an unreachable store
+	waits  *health.Waits // set by a server, which waits for an unreachable store; nil in other commands
 
 	markerInterval time.Duration // set by openStore, because the store's file may be a pipe and is read once
 	fencingFault   string        // set by checkFencing
@@ -104,7 +104,8 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	cli.AcceptUnits(f)
 }
 
-// load fills what no flag set from the environment and the configuration file, and checks the result.
+// load takes the settings that no flag has set from the environment or the configuration file, and validates the
+// result.
 func (c *serverConfig) load(f *pflag.FlagSet) error {
 	fromFile := map[string]string{}
 	c.file = cli.PathFlagOrEnv(c.file, "config")
@@ -147,7 +148,8 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 	)
 }
 
-// setFlag sets a flag from the environment or the file. A list may have several lines: pflag would read only the first.
+// setFlag sets a flag to a value from the environment or the file. It sets a list line by line, because pflag would
+// read only the first line.
 func setFlag(fl *pflag.Flag, value string) error {
 	if fl.Value.Type() != "stringSlice" || !strings.Contains(value, "\n") {
 		return fl.Value.Set(value)
@@ -205,6 +207,7 @@ func (c *serverConfig) validate() error {
 	return nil
 }
 
+// splitAddr checks that addr has the form host:port, and returns the port.
 func splitAddr(addr string) (uint16, error) {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {

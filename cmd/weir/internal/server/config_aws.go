@@ -83,7 +83,8 @@ func (a *awsSettings) open(ctx context.Context, c *serverConfig) (err error) {
 		return fmt.Errorf("instance %s has a termination notice (%s); not starting", instance, notice.Reason)
 	}
 	c.Rack, c.elastic.spot = cmp.Or(c.Rack, zone), spot
-	if !slices.Contains(c.Roles, roleController) && !c.nodeIDSet { // other nodes must run outside the fleet's groups
+	// Only a broker without a fixed id becomes a fleet instance. Other nodes must run outside the fleet's groups.
+	if !slices.Contains(c.Roles, roleController) && !c.nodeIDSet {
 		c.elastic.instance = instance
 	}
 	return c.elastic.checkWAL(c)
@@ -134,8 +135,9 @@ func (a *awsSettings) watchNotice(h *oshost.Host) <-chan TerminationNotice {
 	return notices
 }
 
-// groups returns the arguments of fleet.ParseNames. The name of an Auto Scaling group may contain "=", so only a list
-// makes that the end of a zone.
+// groups returns the two group flags as arguments for fleet.ParseNames, which reads ZONE=NAME. The name of an Auto
+// Scaling group may itself contain "=". So unless a flag has a comma-separated list, groups puts "=" before such a
+// name, which gives it an empty zone.
 func (a *awsSettings) groups() (spot, onDemand string) {
 	isList := strings.Contains(a.spotGroup+a.onDemandGroup, ",")
 	escape := func(name string) string {

@@ -20,7 +20,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// clusterSettings are those of a node that is one of a cluster. Without ClusterListen none of them counts.
+// clusterSettings are the settings of a cluster node. Most of them apply only if ClusterListen is set.
 type clusterSettings struct {
 	optionalSteps
 
@@ -28,7 +28,7 @@ type clusterSettings struct {
 	NodeID           int32
 	nodeIDSet        bool   // otherwise NodeID is the default
 	MaxLevel         uint32 // applies to a standalone server too; 0 = the newest
-	ClusterListen    string // address for other nodes; "" = a server by itself
+	ClusterListen    string // address for other nodes; "" = a standalone server
 	ClusterAdvertise string // host:port given to other nodes; "" = ClusterListen
 	Join             []string
 	Form             bool
@@ -41,10 +41,10 @@ type clusterSettings struct {
 	gossipKeyFile    string
 	Volumes          string        // directory that the brokers of this machine share; "" = below Data
 	VolumesExec      string        // program that attaches and detaches volumes; "" = Volumes
-	VolumesTimeout   time.Duration // of one call of it
-	NoticeFile       string        // the node leaves when it appears; "" = none
-	Drain            time.Duration // how long a stop lets the broker drain …
-	NoticeDrain      time.Duration // … and a notice
+	VolumesTimeout   time.Duration // for one call of that program, or of EBS
+	NoticeFile       string        // the node drains and exits when this file appears; "" = none
+	Drain            time.Duration // how long the broker may drain after SIGTERM
+	NoticeDrain      time.Duration // how long it may drain after a termination notice
 	drainDelay       drainDelayFlag
 }
 
@@ -98,7 +98,8 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 }
 
 func (c *clusterSettings) validate(s *serverConfig) error {
-	if c.NodeID < 0 || c.NodeID == math.MaxInt32 { // a data directory keeps the one it was begun with
+	// This is checked for a standalone server too, because a data directory keeps the id of its first start.
+	if c.NodeID < 0 || c.NodeID == math.MaxInt32 {
 		return fmt.Errorf("--node-id %d: must be between 0 and %d", c.NodeID, math.MaxInt32-1)
 	}
 	if level := metadata.Level(c.MaxLevel); level != 0 && (level < metadata.LevelBase || level > metadata.LevelNewest) {
@@ -175,7 +176,7 @@ func (c *clusterSettings) loadGossipKey() (err error) {
 	return nil
 }
 
-// alone refuses settings that would silently do nothing.
+// alone validates a standalone server. It refuses the cluster settings, which would silently have no effect there.
 func (c *clusterSettings) alone() error {
 	for _, s := range []struct {
 		name string
@@ -212,6 +213,7 @@ func (c *clusterSettings) checkAddresses() error {
 		if err != nil {
 			return fmt.Errorf("--%s %q: %w", a.name, a.addr, err)
 		}
+		// Port 0 is allowed only for gossip, and for a --cluster-listen that is advertised under another address.
 		if port == 0 && a.name != "gossip-listen" && (a.name != "cluster-listen" || c.ClusterAdvertise == a.addr) {
 			return fmt.Errorf("--%s %q: other nodes need a fixed port", a.name, a.addr)
 		}
@@ -230,7 +232,8 @@ func (c *serverConfig) volumes() string {
 	return c.Volumes
 }
 
-// provide gives a node's broker the provider of volumes that is asked for, if it is another than the directory.
+// provide gives the broker the program of --volumes-exec, if that is set, as its provider of volumes. It also sets how
+// long the controllers wait for the recovery of a WAL.
 func (c *clusterSettings) provide(h *oshost.Host, _ *serverConfig, cfg *node.Config) (err error) {
 	if c.VolumesExec != "" {
 		cfg.Volumes, err = h.ExecVolumes(oshost.ExecConfig{Script: c.VolumesExec, Timeout: c.VolumesTimeout})
@@ -248,7 +251,7 @@ func (c *clusterSettings) configure(_ *serverConfig, cfg *node.Config) error {
 	return nil
 }
 
-// cluster fills in what a node of a cluster is told.
+// cluster copies the cluster settings into cfg. A standalone server gets only the node id and the feature level.
 func (c *clusterSettings) cluster(cfg *node.Config) {
 	cfg.NodeID, cfg.MaxLevel = c.NodeID, metadata.Level(c.MaxLevel)
 	if c.ClusterListen == "" {

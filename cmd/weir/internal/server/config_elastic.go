@@ -85,7 +85,7 @@ func (e *elasticSettings) validate(c *serverConfig) error {
 		return fmt.Errorf("--load-interval %s: must be between 100ms and 1m", e.interval)
 	case e.capacity != 0 && e.capacity < 1<<10:
 		return fmt.Errorf("--capacity %s: must be at least 1KiB; give a unit, such as 100MiB", e.capacity)
-	case !(e.scale.Target >= 0.1 && e.scale.Target <= 0.95):
+	case !(e.scale.Target >= 0.1 && e.scale.Target <= 0.95): // negated, so that NaN is refused too
 		return fmt.Errorf("--scale-target %v: must be between 0.1 and 0.95", e.scale.Target)
 	case e.scale.Lead <= 0 || e.scale.Cooldown <= 0:
 		return errors.New("--scale-lead and --scale-cooldown must be positive")
@@ -117,6 +117,7 @@ func (e *elasticSettings) checkPools(flags, spot, onDemand string) error {
 	return nil
 }
 
+// walUnderData reports whether the WAL is in the node's own data directory, where no other broker can recover it.
 func (e *elasticSettings) walUnderData(c *serverConfig) bool {
 	return c.WAL == WALOnVolume && c.Volumes == "" && c.VolumesExec == "" && !e.aws.useEBS
 }

@@ -26,7 +26,8 @@ func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]s
 	if err != nil {
 		return nil, err
 	}
-	// Earlier releases accept such a file, but it is also what a failed template or a truncated copy leaves.
+	// An empty file only gets a warning, because earlier releases accept it. It may come from a failed template or a
+	// truncated copy.
 	if len(doc) == 0 {
 		log.Warn("the configuration file is empty; authentication, TLS and ACLs are off unless flags or variables "+
 			"turn them on", "file", file)
@@ -49,7 +50,8 @@ func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]s
 				return nil, err
 			}
 		}
-		// Released files use `http:` for "", but it is also what a template with an unset variable leaves.
+		// A key without a value, such as `http:`, counts as "", because files of earlier releases rely on that. It gets a
+		// warning, because a template with an unset variable looks the same.
 		if isNull(&node) && node.Value == "" {
 			log.Warn(`a setting has no value and counts as empty; write "" if that is intended`,
 				"file", file, "line", node.Line, "setting", name)
@@ -130,7 +132,8 @@ func settingValue(n *yaml.Node, flag *pflag.Flag) (string, error) {
 	case !isNull(n) || n.Value == "":
 		return n.Value, nil
 	}
-	// Without the line, a server whose data an earlier release put into ./null would start an empty cluster.
+	// An earlier release may have put the data into ./null. The advice below, to remove the line, would then make the
+	// server start an empty cluster.
 	if _, err := os.Stat(n.Value); err == nil && isPath {
 		return "", fmt.Errorf("is null; to keep using the existing ./%s, write ./%[1]s", n.Value)
 	}

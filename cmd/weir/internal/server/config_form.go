@@ -22,10 +22,10 @@ const (
 	formCheckTimeout = time.Minute
 )
 
-// formSettings is --form-node, a --form for deployments in which all controllers keep the same settings for good. The
-// cluster's marker in the object store records that it was formed, and outlives every data directory.
+// formSettings holds --form-node, a variant of --form that can stay set on all controllers for good. That is safe
+// because the cluster's marker object in the store records that it was formed, and outlives every data directory.
 //
-// It also has the flags that override the checks of a node's identity.
+// formSettings also has the flags that override the checks of a node's identity.
 type formSettings struct {
 	optionalSteps
 
@@ -73,6 +73,7 @@ func (s *formSettings) validate(c *serverConfig) error {
 	return nil
 }
 
+// selects reports whether --form-node names this node.
 func (s *formSettings) selects(c *serverConfig) bool { return c.nodeIDSet && s.node == c.NodeID }
 
 func (s *formSettings) apply(h host.Host, c *serverConfig, cfg *node.Config) error {

@@ -49,15 +49,15 @@ type listenerSettings struct {
 	optionalSteps
 
 	first listenerSpec // --listen; also the defaults of the others
-	more  []string
-	// others has the values of the flag of each of clientProtocols.
+	more  []string     // the values of --listener
+	// others[i] has the values of the listen flag of clientProtocols[i], such as --mqtt-listen.
 	others [][]string
 	sasl   saslSettings
 
 	encryptedAtRest     bool
 	amqpConsumerTimeout time.Duration
 
-	specs []listenerSpec // all of them; set by validate
+	specs []listenerSpec // every listener, with --listen first; set by validate
 }
 
 // listenerSpec is one listener as the operator described it.
@@ -174,7 +174,8 @@ func parseListener(text string, first listenerSpec) (s listenerSpec, err error) 
 	return s, s.validate()
 }
 
-// inherit fills in the defaults of a further listener.
+// inherit fills in what an additional listener leaves unset, from first, the listener of --listen. It also checks the
+// listener's addresses.
 func (s *listenerSpec) inherit(first listenerSpec) error {
 	if s.usesTLS() && s.files.Cert == "" && s.files.Key == "" {
 		s.files.Cert, s.files.Key = first.files.Cert, first.files.Key
@@ -210,6 +211,7 @@ func isWildcardHost(name string) bool { return name == "" || net.ParseIP(name).I
 func (s *listenerSpec) usesTLS() bool  { return strings.HasSuffix(s.protocol, protocolSSL) }
 func (s *listenerSpec) usesSASL() bool { return strings.HasPrefix(s.protocol, "SASL_") }
 
+// namesByCertificate reports whether a client's certificate, and not a SASL login, determines its user name.
 func (s *listenerSpec) namesByCertificate() bool {
 	return s.files.CA != "" && s.clientAuth != clientAuthNone && !s.usesSASL()
 }
@@ -282,7 +284,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 		}
 	}
 	cfg.Listeners.HTTP, cfg.Listeners.GRPC = nethttp.Framing{}, h2grpc.Transport{}
-	cfg.Listeners.AMQPConsumerTimeout = cmp.Or(l.amqpConsumerTimeout, -1)
+	cfg.Listeners.AMQPConsumerTimeout = cmp.Or(l.amqpConsumerTimeout, -1) // the flag's 0 means no limit
 	cfg.Listeners.EncryptedAtRest = l.encryptedAtRest
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err
@@ -319,7 +321,8 @@ func (s *listenerSpec) open(h host.Host, pendingFiles int) (broker.Listener, err
 	return l, nil
 }
 
-// warn logs what other machines can do on a listener that is not on loopback.
+// warn logs a warning if the listener is not on loopback, and either admits unauthenticated clients or receives
+// passwords unencrypted.
 func (s *listenerSpec) warn(log *slog.Logger) {
 	name, _, _ := net.SplitHostPort(s.listen)
 	clients := "Kafka"

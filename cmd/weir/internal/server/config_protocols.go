@@ -12,7 +12,7 @@ import (
 
 // clientProtocol is a protocol besides Kafka's. It is served only if its flag is given.
 type clientProtocol struct {
-	name      string // in messages, and of its first listener
+	name      string // used in messages and in its flag, and as the name of its first listener
 	title     string // in the help, if that needs more than the name
 	listeners func(*broker.Listeners) *[]broker.Listener
 	// clearPasswords means that a login sends the password itself, so that only TLS protects it.
@@ -27,7 +27,7 @@ var clientProtocols = []clientProtocol{
 	{name: "SQS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.SQS }},
 	{name: "MNS", accessKeys: true, listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.MNS }},
 	{
-		name: "RocketMQ", accessKeys: true, clearPasswords: true, alpn: []string{"h2"}, // a signature can be replayed
+		name: "RocketMQ", accessKeys: true, clearPasswords: true, alpn: []string{"h2"}, // its signatures can be replayed
 		listeners: func(l *broker.Listeners) *[]broker.Listener { return &l.RocketMQ },
 	},
 	{
@@ -49,13 +49,16 @@ func (p *clientProtocol) usage() string {
 		"requires SASL; takes the options of --listener after a ?; repeatable", cmp.Or(p.title, p.name))
 }
 
-// parse returns the protocol's listener with that index. kafka is the Kafka listeners, whose security it inherits.
+// parse parses text, the value number index (from 0) of the protocol's listen flag. kafka has the Kafka listeners,
+// whose security settings the new listener inherits.
 func (p *clientProtocol) parse(text string, index int, kafka []listenerSpec) (listenerSpec, error) {
 	address, options, _ := strings.Cut(strings.TrimSpace(text), "?")
 	if _, _, err := net.SplitHostPort(address); err != nil || strings.Contains(address, "/") {
 		return listenerSpec{}, fmt.Errorf("--%s %q: expected host:port, such as 127.0.0.1:9000", p.flag(), address)
 	}
-	// An unauthenticated --listen is usually for a private network, and must not open the cluster on another port.
+	// The defaults come from --listen. If that has no SASL but another Kafka listener does, --listen is usually meant for
+	// a private network. The new listener then requires SASL too, so that it does not open the cluster to everyone, unless
+	// it inherits required client certificates.
 	defaults := kafka[0]
 	if i := slices.IndexFunc(kafka, func(s listenerSpec) bool { return s.usesSASL() }); i > 0 {
 		defaults.mechanisms = kafka[i].mechanisms

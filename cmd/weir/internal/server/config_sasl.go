@@ -16,7 +16,8 @@ import (
 	"github.com/weirmq/weir/internal/security/jwtauth"
 )
 
-// accessKeyRootMin keeps the holder of one access key from guessing the root, and with it every other key.
+// accessKeyRootMin is the least length of the secret in --access-key-file, from which all access keys derive. It keeps
+// the holder of one access key from guessing that secret, and with it every other key.
 const accessKeyRootMin = 32
 
 var serverMechanisms = []broker.Mechanism{broker.Plain, broker.ScramSHA256, broker.ScramSHA512, broker.OAuthBearer}
@@ -50,6 +51,7 @@ func (s *saslSettings) validate(listeners []listenerSpec) error {
 	offered := func(mechanisms ...broker.Mechanism) bool {
 		return slices.ContainsFunc(listeners, func(l listenerSpec) bool { return l.offers(mechanisms...) })
 	}
+	// signed is the first listener whose clients must sign their requests with an access key, or -1.
 	signed := slices.IndexFunc(listeners, func(l listenerSpec) bool {
 		return l.serves != nil && l.serves.accessKeys && l.usesSASL()
 	})

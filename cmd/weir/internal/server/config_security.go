@@ -82,7 +82,7 @@ func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.
 		Host: h, Client: credentials.PeerConfig(s.tls.ServerName), DialPlaintext: s.mode == tlsAccept,
 		Server: tlsnet.ListenerConfig{
 			TLS: credentials.ServerConfig(tls.RequireAndVerifyClientCert), AllowPlaintext: s.mode != tlsRequire,
-			PendingFiles: int(c.Memory / memoryPerHandshake), // open files are kept for other nodes already
+			PendingFiles: int(c.Memory / memoryPerHandshake), // only by memory: files are already reserved for nodes
 		},
 	}
 	return nil

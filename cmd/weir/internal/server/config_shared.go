@@ -14,11 +14,11 @@ type sharedSettings struct {
 	optionalSteps
 
 	set *pflag.FlagSet
-	// given has those that were set, on the command line, in the environment or in the file, even to their default.
+	// given has the settings that the command line, the environment or the file has set, even to their default.
 	given map[clustersettings.ID]int64
 }
 
-// flags defines one for each row of clustersettings.Table.
+// flags defines a flag for each row of clustersettings.Table.
 func (s *sharedSettings) flags(f *pflag.FlagSet) {
 	s.set, s.given = f, map[clustersettings.ID]int64{}
 	for id, setting := range clustersettings.Table {
@@ -55,7 +55,8 @@ func (s *sharedSettings) configure(_ *serverConfig, cfg *node.Config) error {
 	return nil
 }
 
-// texts returns the shared flags that were set, and the others that nodes compare and that differ from their default.
+// texts returns, by flag name, the values that this node reports to the others: the shared flags that were set, and any
+// other flag that nodes compare with each other, if it differs from its default.
 func (s *sharedSettings) texts() map[string]string {
 	texts := map[string]string{}
 	if s.set == nil {

@@ -78,6 +78,8 @@ func (s *tracingSettings) collectorURL() string {
 	if given == "" || err != nil {
 		return ""
 	}
+	// OTEL_EXPORTER_OTLP_ENDPOINT is a base URL, which always gets the route for traces. --trace-endpoint gets it only if
+	// it has no path, and OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is used as it is.
 	isBase := s.endpoint == "" && otelValue(otelTracesEndpoint) == ""
 	if isBase || s.endpoint != "" && strings.Trim(u.Path, "/") == "" {
 		u.Path = strings.TrimSuffix(u.Path, "/") + tracesRoute

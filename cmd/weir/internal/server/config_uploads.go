@@ -40,7 +40,8 @@ func (s *uploadSettings) flags(f *pflag.FlagSet) {
 		"broker looks for missing and corrupt objects; 0 turns the scrub off")
 }
 
-// configure also checks the settings, against the node's WAL. weir fsck uploads nothing, and accepts any values.
+// configure also validates the settings, whose limits depend on the node's WAL. They are not checked in validate, so
+// that weir fsck, which uploads nothing, accepts any values.
 func (s *uploadSettings) configure(_ *serverConfig, cfg *node.Config) error {
 	least := cli.ByteSize(bandwidthMin)
 	if cfg.ObjectWAL {

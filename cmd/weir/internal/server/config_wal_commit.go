@@ -24,7 +24,7 @@ type walCommitSettings struct {
 	optionalSteps
 	CommitFlag
 
-	lingerGiven bool // even with its default, which then applies to a store without request fees too
+	lingerGiven bool // --wal-linger was set, even to its default; it then applies to a store without request fees too
 }
 
 // CommitFlag is the --wal-commit flag, which weir cost estimate has too.
@@ -77,7 +77,8 @@ func (s *walCommitSettings) validate(c *serverConfig) error {
 	return s.CheckLinger(c.WAL, c.WALLinger)
 }
 
-// apply leaves a store without request fees without a default budget.
+// apply turns the default request budget off if the WAL's store charges nothing for requests, unless --wal-linger was
+// given.
 func (s *walCommitSettings) apply(_ host.Host, c *serverConfig, cfg *node.Config) error {
 	free := !c.walInBucket || c.prices.hasFreeWALRequests(c.walStore.file != "")
 	if free && !s.lingerGiven {

@@ -63,7 +63,8 @@ func (s *walStoreSettings) configure(_ *serverConfig, cfg *node.Config) error {
 	return nil
 }
 
-// refuseUnused refuses a standalone server that would never use the store. In a cluster every broker recovers others.
+// refuseUnused refuses a WAL store on a standalone server whose WAL is on a volume, because it would never be used. In
+// a cluster, any broker may need the store to recover the WALs of others.
 func (s *walStoreSettings) refuseUnused(c *serverConfig) error {
 	if s.file == "" || c.WAL == WALOfObjects || c.ClusterListen != "" {
 		return nil
@@ -84,7 +85,7 @@ func (s *walStoreSettings) open(h host.Host, c *serverConfig, faults *fault.Inje
 	return nil
 }
 
-// openWALStore returns nil for an empty path.
+// openWALStore opens and checks the WAL store that path configures. It returns nil for an empty path.
 func (c *serverConfig) openWALStore(
 	h host.Host, faults *fault.Injector, path string, role storeRole,
 ) (objectstore.Store, error) {
@@ -115,8 +116,8 @@ func (c *serverConfig) openWALStore(
 	return store, err
 }
 
-// probeWALStore checks that the store works. A broker waits for it and a command does not. A controller-only
-// node skips the check, so that the quorum does not depend on the WAL store.
+// probeWALStore checks that the store works. A broker waits until it does, whereas a command such as weir restore
+// fails. A controller-only node skips the check, so that the quorum does not depend on the WAL store.
 func (c *serverConfig) probeWALStore(sc *host.Scope, h host.Host, store objectstore.Store) (err error) {
 	switch {
 	case c.waits == nil:

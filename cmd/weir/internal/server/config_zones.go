@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// routingIntervalMax leaves time for the PUT and the GET before a relay object counts as late.
+	// routingIntervalMax leaves time for the PUT and the GET before a relay object, which carries records between zones
+	// through the object store, counts as late.
 	routingIntervalMax = time.Second
 	// routingNodeIDMax is below the ids that Metadata gives to fallback brokers.
 	routingNodeIDMax = zone.FallbackIDBase - 1
@@ -80,7 +81,7 @@ func (z *zoneSettings) validate(c *serverConfig) error {
 	return z.checkListener(c)
 }
 
-// needsRack returns a flag that has no effect on a broker without a zone, or "".
+// needsRack returns the name of a flag that is set and that needs the broker's zone (--rack), or "" if there is none.
 func (z *zoneSettings) needsRack() string {
 	switch {
 	case z.routing:
@@ -116,7 +117,8 @@ func (z *zoneSettings) checkListener(c *serverConfig) error {
 	return nil
 }
 
-// findListener returns the routed listener. It gives the flag one spelling for each, because nodes compare it.
+// findListener returns the Kafka listener that zone routing applies to. It also normalises z.listener, to upper case or
+// to "" for the first listener, because nodes compare the flag's value with each other.
 func (z *zoneSettings) findListener(specs []listenerSpec) (listenerSpec, error) {
 	z.listener = strings.ToUpper(strings.TrimSpace(z.listener))
 	if z.listener == "" || z.listener == specs[0].name {
@@ -231,7 +233,8 @@ func (f *MinRateFlag) Set(s string) error {
 	return f.rate.Set(s)
 }
 
-// For returns the rate that was given, or else the one from which relay objects pay at some prices.
+// For returns the rate that was given. For auto, it returns the rate above which relaying records through the object
+// store costs less, at these prices, than sending them between zones directly.
 func (f *MinRateFlag) For(prices cost.Prices, interval time.Duration) int64 {
 	if f.given {
 		return int64(f.rate)

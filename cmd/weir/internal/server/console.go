@@ -51,7 +51,8 @@ func addConsoleUsers(mux *http.ServeMux, security httpSecuritySettings, log *slo
 	}))
 }
 
-// isForConsoleUsers reports whether an escaped path is a static file that users need, or a route with its own login.
+// isForConsoleUsers reports whether a path, in its escaped form, is served without the HTTP token. That holds for the
+// login page, the console's static files, and the routes that check a user's own login.
 func isForConsoleUsers(path string) bool {
 	if route, found := strings.CutPrefix(path, userapi.Prefix); found {
 		return !strings.ContainsAny(route, "/.%")

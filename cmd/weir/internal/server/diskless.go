@@ -55,7 +55,8 @@ func cachesJournal(data string) bool {
 	return err == nil
 }
 
-// checkDiskless checks the bucket of a diskless server. Only its own directory can show that it still runs.
+// checkDiskless runs fsck on the bucket of a diskless server. It can tell that the server is still running only if
+// --data is that server's own directory, whose lock it then takes.
 func checkDiskless(c *serverConfig, o fsck.Options) (*fsck.Report, error) {
 	if c.ObjStore == "" {
 		return nil, errors.New("--objstore-config: specify the object store of the diskless server")

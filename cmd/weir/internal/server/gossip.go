@@ -34,6 +34,8 @@ func (c *clusterSettings) gossipAddresses(cfg *node.Config) {
 		_, port, _ := net.SplitHostPort(c.GossipAdvertise)
 		cfg.GossipListen, cfg.GossipOptional = net.JoinHostPort(listenHost, cmp.Or(port, "0")), c.GossipAdvertise == ""
 	}
+	// Without --gossip-advertise or a specific listen address, advertise the host of --cluster-advertise. Port 0 stands
+	// for the port that gossip binds.
 	if c.GossipAdvertise == "" && (c.GossipListen == gossipAuto || c.GossipListen != "" && unspecified(listenHost)) {
 		advertised, _, _ := net.SplitHostPort(c.ClusterAdvertise)
 		cfg.GossipAdvertise = net.JoinHostPort(advertised, "0")
@@ -67,7 +69,8 @@ func (r resolver) startGossip(sc *host.Scope, h host.Host, cfg node.GossipConfig
 }
 
 // isOwnNameOnLoopback reports whether a node that listens on all interfaces has resolved the name in its
-// --cluster-advertise to a loopback address, as Debian's /etc/hosts makes it. Other nodes would probe themselves.
+// --cluster-advertise to a loopback address, as happens with Debian's /etc/hosts. If the node advertised that address,
+// other nodes would probe themselves.
 func isOwnNameOnLoopback(advertise, resolved, listen string) bool {
 	name, port, _ := net.SplitHostPort(advertise)
 	ip, _, _ := net.SplitHostPort(resolved)

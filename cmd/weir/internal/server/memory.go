@@ -23,6 +23,8 @@ func defaultMemory(root fs.FS) cli.ByteSize {
 	return memoryWithin(root, procSize(root, "proc/meminfo", "MemTotal:")/4)
 }
 
+// memoryWithin limits ofMachine, a share of the machine's memory, to three quarters of the cgroup limit. The result is
+// rounded down to whole MiB, and is at least memoryMin.
 func memoryWithin(root fs.FS, ofMachine cli.ByteSize) cli.ByteSize {
 	return max(memoryMin, min(ofMachine, cgroupLimit(root)/4*3)>>20<<20)
 }
@@ -89,15 +91,16 @@ func cgroupDirs(root fs.FS) (dirs []string) {
 	return dirs
 }
 
-// goMemoryLimit returns what the Go runtime may use of total when outside bytes are not its own. If the live data does
-// not fit, the limit follows it, because the garbage collector would otherwise run continuously.
+// goMemoryLimit returns the Go runtime's memory limit for a process that may use total bytes. outside is the memory
+// that the runtime does not manage, and live is the live heap with the stacks. If the live data does not fit, the limit
+// rises with it and fits is false, because the garbage collector would otherwise run continuously.
 func goMemoryLimit(total, outside, live cli.ByteSize) (limit cli.ByteSize, fits bool) {
 	limit = max(total-total/8-outside, live+live/4) // the runtime overshoots its limit under load
 	return limit, limit+outside <= total
 }
 
-// limitMemory keeps Go's memory limit at what the slabs and the program's code leave of total, until h is closed.
-// GOMEMLIMIT overrides it.
+// limitMemory keeps adjusting Go's memory limit to what is left of total after the WAL's buffers (slabs) and the
+// program's code, until h is closed. GOMEMLIMIT overrides it.
 func limitMemory(h *oshost.Host, total cli.ByteSize) {
 	const interval, warnInterval = 250 * time.Millisecond, 10 * time.Minute
 	root := os.DirFS("/")

@@ -31,9 +31,9 @@ func defaultControllerMemory(root fs.FS) cli.ByteSize {
 	return memoryWithin(root, procSize(root, "proc/meminfo", "MemTotal:")/3*2)
 }
 
-// controllerMemoryNeeded returns the --memory that a controller-only node needs for its metadata. Its memory peaks
-// while it replaces its state by the leader's snapshot, and so holds both. The line bounds what bench/controllers
-// measures for that.
+// controllerMemoryNeeded returns the --memory that a controller-only node needs for its metadata. The node's memory
+// peaks while it replaces its state by the leader's snapshot, and so holds both. The formula is a linear upper bound on
+// what bench/controllers measures for that peak.
 func controllerMemoryNeeded(metadataBytes int64) cli.ByteSize {
 	const base, perByte = 192 << 20, 44
 	return cli.ByteSize(base + perByte*metadataBytes)

@@ -20,25 +20,25 @@ const (
 type heapSample struct {
 	allocated uint64 // since the start
 	live      uint64 // at the last collection
-	resident  uint64
+	resident  uint64 // objects, and free memory that the runtime has not returned
 }
 
 // heapWatch decides when to return unused heap to the operating system. The runtime keeps twice the live heap, which
 // after a start or a bulk creation is hundreds of MiB that a quiet server has no use for.
 type heapWatch struct {
-	allocated  uint64 // at the previous sample
-	releasedAt uint64 // allocated at the last release
-	quiet      int    // samples in a row
+	allocated  uint64 // heapSample.allocated at the previous sample
+	releasedAt uint64 // heapSample.allocated at the last release
+	quiet      int    // quiet samples in a row
 }
 
-// due takes a sample every second, and reports whether to release memory now.
+// due records a sample, and reports whether to release memory now. It must be called once a second.
 func (w *heapWatch) due(s heapSample) bool {
 	w.quiet++
 	if s.allocated-w.allocated >= quietBytes {
 		w.quiet = 0
 	}
 	w.allocated = s.allocated
-	// A collection costs in proportion to the live heap, so it takes as much garbage to earn one.
+	// A collection costs in proportion to the live heap, so a larger heap must have more garbage to justify one.
 	worthwhile := max(releaseMin, s.live/3)
 	if w.quiet < quietSeconds || s.allocated-w.releasedAt < worthwhile || s.resident < worthwhile {
 		return false

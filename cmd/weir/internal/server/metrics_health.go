@@ -34,7 +34,7 @@ func oneIf(b bool) float64 {
 	return 0
 }
 
-// collectHealth takes a nil node while that starts.
+// collectHealth exports the node's health and its view of the cluster. n is nil while the node starts.
 func collectHealth(n *node.Node, emit emitFunc) {
 	report := nodeHealth(n)
 	emit(metricReady, oneIf(report.Ready))

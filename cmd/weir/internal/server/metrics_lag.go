@@ -65,8 +65,9 @@ func emitLags(lags []broker.GroupLag, emit emitFunc) {
 	}
 }
 
-// groupLabel turns a group id, which may be any bytes, into a label value that no other id has. An altered id is longer
-// than groupLabelMax or holds U+FFFD, and an id that is kept is neither.
+// groupLabel turns a group id, which may be any bytes, into a label value that no other id has. An id that is too long
+// or contains U+FFFD or invalid UTF-8 is cut, repaired and given a hash. The result is then longer than groupLabelMax
+// or contains U+FFFD, so it cannot equal an id that was kept as it is.
 func groupLabel(id string) string {
 	if len(id) <= groupLabelMax && !strings.ContainsRune(id, utf8.RuneError) {
 		return id

@@ -10,12 +10,12 @@ import (
 	"github.com/weirmq/weir/broker"
 )
 
-// noticeEvery is how often the notice file is looked for: a notice comes minutes before the end.
+// noticeEvery is how often the server looks for the notice file. A termination notice comes minutes before the end.
 const noticeEvery = 250 * time.Millisecond
 
-// noticed is what a notice does.
+// noticed has the sources of a termination notice, and the time that the broker may drain after one.
 type noticed struct {
-	seen  <-chan struct{} // nil: none comes
+	seen  <-chan struct{} // closed when the notice file appears; nil without --notice-file
 	aws   <-chan TerminationNotice
 	drain time.Duration
 }
@@ -31,8 +31,8 @@ func (n *noticed) drainBefore(deadline, now time.Time) time.Duration {
 	return min(n.drain, max(deadline.Add(-noticeMargin).Sub(now), time.Second))
 }
 
-// watchNotice returns a channel that is closed when the file appears; nil for "". A file that is there already is
-// refused: it is of an earlier notice, or the machine goes away before the node has begun.
+// watchNotice returns a channel that is closed when the file appears, or nil if file is "". It refuses a file that
+// already exists: either that is left from an earlier notice, or the machine is about to go away.
 func watchNotice(file string) (<-chan struct{}, error) {
 	if file == "" {
 		return nil, nil
@@ -81,7 +81,8 @@ func (f *drainDelayFlag) Set(s string) (err error) {
 	return err
 }
 
-// orDefault needs no delay for Kafka clients, which learn from metadata where to go.
+// orDefault returns the flag's value if it was set, and otherwise the default for these listeners. Kafka alone needs no
+// delay, because its clients learn from metadata where to go.
 func (f *drainDelayFlag) orDefault(l *broker.Listeners) time.Duration {
 	if f.set || len(l.MQTT)+len(l.AMQP)+len(l.SQS)+len(l.MNS)+len(l.RocketMQ)+len(l.Remoting) == 0 {
 		return f.value

@@ -8,8 +8,9 @@ import (
 	"sync"
 )
 
-// uncountedShare divides the open file limit. The broker keeps a sixteenth of it from its clients: half for TLS
-// handshakes, which it counts only once they are complete, and half for the HTTP port.
+// uncountedShare is the divisor of the open file limit for each of two uses that the broker does not count: TLS
+// handshakes in progress, and connections to the HTTP port. The broker withholds a sixteenth of the limit from its
+// clients for them.
 const uncountedShare = 32
 
 const (
@@ -36,9 +37,9 @@ func handshakesMax(openFiles, memory int64, specs []listenerSpec) int {
 	return int(limit)
 }
 
-// httpConns bounds the HTTP connections that wait for a request, and apart from them those that have one in progress.
-// It closes the oldest instead of refusing the newest, so that health probes get in beside a client that leaks
-// connections, or pauses within its requests.
+// httpConns limits the idle HTTP connections and, separately, those with a request in progress. At a limit it closes
+// the oldest connection instead of refusing the newest, so that health probes get through even if a client leaks
+// connections or stalls within its requests.
 type httpConns struct {
 	limit int // of each list
 

@@ -23,7 +23,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// recoverFlags is what `weir recover` is told.
+// recoverFlags holds the flags of `weir recover`.
 type recoverFlags struct {
 	data, abandon, accept, operator string
 	objStore                        string
@@ -129,7 +129,8 @@ func (f *recoverFlags) request() (recoverRequest, error) {
 	return r, nil
 }
 
-// onStandalone works on the data of a stopped server, or else has the running server do it.
+// onStandalone carries out the request on the data directory of a stopped server. If the server is running, it sends
+// the request to that server instead.
 func (f *recoverFlags) onStandalone(sc *host.Scope, h host.Host, out io.Writer, request recoverRequest) error {
 	cfg, err := f.stoppedConfig(sc, h)
 	if err == nil {
@@ -174,7 +175,7 @@ func (f *recoverFlags) stoppedStore(sc *host.Scope, h host.Host) (objectstore.St
 	return f.clouds.buildStore(sc, h, file)
 }
 
-// recoverPatience bounds what an operator waits for the controllers.
+// recoverPatience bounds how long the command waits for the controllers, or for a running server's work.
 const recoverPatience = 20 * time.Second
 
 // onCluster runs fn with the metadata of a cluster as it is now.
@@ -220,7 +221,8 @@ func (f *recoverFlags) onData(fn func(*host.Scope, host.Host) error) error {
 	return err
 }
 
-// stoppedConfig leaves the metadata log as large as it is: a smaller size than it has changes nothing.
+// stoppedConfig returns the configuration with which to open a stopped server. It asks for the smallest metadata log,
+// which leaves an existing log at its size.
 func (f *recoverFlags) stoppedConfig(sc *host.Scope, h host.Host) (cfg node.Config, err error) {
 	cfg = node.Default(memoryMin)
 	if !f.diskless && !cachesJournal(f.data) {

@@ -26,7 +26,7 @@ type recoverRequest struct {
 	JSON        bool   `json:"json"`
 }
 
-// recoverSite is what a recovery works on.
+// recoverSite says whether a recovery works on a cluster, or on a running or a stopped standalone server.
 type recoverSite int
 
 const (
@@ -43,9 +43,9 @@ type recovery struct {
 	out      io.Writer
 	where    recoverSite
 
-	unrecorded  []metadata.Loss  // of a standalone server
-	inspection  *node.Inspection // of a stopped one,
-	uninspected error            // or why there is none
+	unrecorded  []metadata.Loss  // losses that a standalone server found but could not record
+	inspection  *node.Inspection // the check of a stopped server's objects; otherwise nil
+	uninspected error            // why a stopped server's objects could not be checked
 }
 
 func (r *recovery) run(sc *host.Scope) error {
@@ -184,7 +184,7 @@ func printLostObjects(out io.Writer, lost []node.Lost) error {
 
 func partitionName(x node.Lost) string { return fmt.Sprintf("%s/%d", x.Topic, x.Partition) }
 
-// groupLost returns the entries that share a key, by topic and partition.
+// groupLost groups the entries for which key returns the same string. The groups are ordered by topic and partition.
 func groupLost(lost []node.Lost, key func(node.Lost) string) (groups [][]node.Lost) {
 	lost = slices.Clone(lost)
 	slices.SortStableFunc(lost, func(a, b node.Lost) int {
@@ -296,7 +296,8 @@ func (r *recovery) acceptObjects(sc *host.Scope, lost []node.Lost) error {
 			"object back"))
 }
 
-// lostState says by topic what it means that a partition has lost a part of its state.
+// lostState tells the operator, by topic, what follows when a partition has lost a part of its state. The entry "" is
+// for all other topics.
 var lostState = map[string]string{
 	"": "a producer's retry may be stored twice, and transactions that were open at the loss are aborted",
 	"__consumer_offsets": "its groups return to earlier commits, or follow auto.offset.reset if none is left; " +

@@ -23,7 +23,8 @@ import (
 // A standalone server has no cluster port, and whoever can scrape its HTTP port must not be able to give up data. So it
 // takes the requests of weir recover on a loopback port, from those who can read a token in its data directory.
 
-// recoveryFile is the name of the recoveryEndpoint in the data directory. It counts only while that is locked.
+// recoveryFile is the file in the data directory that holds the recoveryEndpoint. It is valid only while a server has
+// the directory locked.
 const recoveryFile = "recover.json"
 
 type recoveryEndpoint struct {
@@ -36,7 +37,8 @@ type recoveryResponse struct {
 	Error  string `json:"error"`
 }
 
-// serveRecovery serves weir recover for a standalone server until stop is called. The server runs on if it cannot.
+// serveRecovery serves weir recover for a standalone server until stop is called. If it cannot listen, it logs a
+// warning and the server runs without it.
 func serveRecovery(h host.Host, n *node.Node, data string) (stop func()) {
 	if !n.Standalone() {
 		return func() {}
@@ -96,7 +98,8 @@ func recoveryHandler(h host.Host, n *node.Node, token string) http.HandlerFunc {
 	}
 }
 
-// askRunningServer sends a request to the server that has locked a data directory. inUse says so.
+// askRunningServer sends a request to the server that has locked a data directory. inUse is the error that reported the
+// lock, and is wrapped if the server cannot be asked.
 func askRunningServer(data string, request recoverRequest, out io.Writer, inUse error) error {
 	var endpoint recoveryEndpoint
 	raw, err := os.ReadFile(filepath.Join(data, recoveryFile))

@@ -10,8 +10,9 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 )
 
-// nextCommand returns the command that starts a server with the settings of a restore, whose flags are f. It names
-// the configuration and the data wherever they were set, and repeats the other flags: they may turn security on.
+// nextCommand returns the command line that starts a server after a restore whose flags are f. It names the
+// configuration file, the data directory and the stores, however they were set. It also repeats the other flags of the
+// command line, because they may turn security on.
 func nextCommand(c *serverConfig, f *pflag.FlagSet) string {
 	locations := []string{"config", "data", "objstore-config", walStoreFlag, previousWALStoreFlag}
 	restoreOnly := []string{"cluster-id", "adopt-store", "adopt-empty-store", "adopt-copy", abandonWALStoreFlag}

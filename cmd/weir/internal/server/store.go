@@ -13,7 +13,7 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
-// node turns the settings into a node's configuration, but for the store.
+// node turns the settings into a node's configuration. It opens nothing, so the stores are left unset.
 func (c *serverConfig) node() (node.Config, error) {
 	cfg := node.Default(int64(c.Memory))
 	cfg.Listen = c.Listen
@@ -39,8 +39,8 @@ func (c *serverConfig) node() (node.Config, error) {
 	return cfg, nil
 }
 
-// probeAloud checks that the store can carry weir, and says so when that takes longer than after. A server, which has
-// waits, waits for an unreachable store; a command gives up after ten seconds.
+// probeAloud checks that the store supports what weir needs, and logs a line if the check takes longer than after. A
+// server passes waits, and then waits for an unreachable store. A command passes nil, and gives up after ten seconds.
 func probeAloud(sc *host.Scope, h host.Host, store objectstore.Store, after time.Duration, waits *health.Waits) error {
 	late := time.AfterFunc(after, func() {
 		waits.SetStore(true)

@@ -25,8 +25,9 @@ const (
 // walObjects is the key prefix of object WALs.
 const walObjects = "wal/"
 
-// checkFencing tests a store on which fencing depends (rule 106). If the store cannot fence, it refuses a new use of
-// it. A cluster that uses it already must still reach its data, so that node starts and reports a health failure.
+// checkFencing tests that a store's put-if-absent is atomic, if the node's fencing depends on that (rule 106). If it is
+// not, checkFencing refuses a new use of the store. A cluster that already uses the store must still reach its data, so
+// its nodes start and report a health problem.
 func (c *serverConfig) checkFencing(sc *host.Scope, h host.Host, store objectstore.Store, role storeRole) error {
 	if !c.fencesIn(role) {
 		return nil
@@ -89,8 +90,9 @@ func (c *serverConfig) usesAlready(sc *host.Scope, store objectstore.Store, role
 	if err != nil || hasWAL || standalone {
 		return hasWAL, err
 	}
-	// An object WAL that was trimmed to its end has no key until its tombstone is written, and the store's copy of the
-	// metadata may be out of date. So a cluster that has only used volumes cannot be told from one that has crashed.
+	// In a cluster, the absence of WAL objects proves nothing. An object WAL that was trimmed to its end has no key until
+	// its tombstone is written, and the store's copy of the metadata may be out of date. So a cluster that has only used
+	// volumes looks like one with object WALs that has crashed, and any uploaded record counts as use.
 	return hasRecords(sc, store)
 }
 

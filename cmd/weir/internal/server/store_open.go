@@ -142,8 +142,8 @@ func openDirectory(sc *host.Scope, h host.Host, dir string) (objectstore.Store, 
 	return filestore.New(h, vol, "objects", dir)
 }
 
-// checkStore probes the store. Without conditional writes it falls back to checked writes, unless the store has to
-// fence an object WAL.
+// checkStore probes the store. If the store has no conditional writes, checkStore wraps it so that each key is checked
+// before it is written. That cannot fence an object WAL, so with objectWAL it returns an error instead.
 func checkStore(
 	sc *host.Scope, h host.Host, store objectstore.Store, objectWAL bool, waits *health.Waits,
 ) (objectstore.Store, error) {
