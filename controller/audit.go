@@ -19,9 +19,10 @@ type servedCall struct {
 	err               error
 }
 
-// logChange logs a change that an operator's command has made, as brokers log those of their clients. Commands have no
-// node id, and the cluster port has no users, so the address says who asked.
+// logChange logs an administrative change that an operator's command has made, as brokers log the changes of their
+// clients. The cluster port has no user names, so the line identifies the requester by address.
 func (call servedCall) logChange(log *slog.Logger) {
+	// Skip the calls of nodes (a command has no node id), and calls that certainly failed.
 	if call.peer.Node >= 0 || call.err != nil && !errors.Is(call.err, ErrUnknown) {
 		return
 	}
@@ -31,7 +32,8 @@ func (call servedCall) logChange(log *slog.Logger) {
 	}
 }
 
-// describe returns no action for a call that is no administrative change. The handler has decoded the request before.
+// describe returns the name and the details of the change, or "" if the call made no administrative change. It ignores
+// decoding errors, because the handler has already decoded the same request.
 func (call servedCall) describe() (action, detail string) {
 	switch call.method {
 	case api.Upgrade:

@@ -11,7 +11,8 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// Reseed is Seed for a volume whose log, if it has one, is only a cache of a Journal.
+// Reseed deletes the volume's log, if it has one, and then calls Seed. It is only for a volume whose log is a cache of
+// a Journal.
 func Reseed(sc *host.Scope, h host.Host, cfg Config, disk metadata.UUID, state *metadata.State) error {
 	if err := cfg.fill(); err != nil {
 		return err
@@ -49,6 +50,7 @@ func Seed(sc *host.Scope, h host.Host, cfg Config, disk metadata.UUID, state *me
 	id := wal.Identity{Cluster: wal.UUID(cluster), Volume: wal.UUID(disk), Generation: 1}
 	h.Secret(id.WAL[:])
 	ring := wal.Config{Capacity: cfg.LogBytes, Slabs: pool}
+	// The log is written under the temporary name birthName, and takeName renames it once it is complete.
 	if err := removeBirth(vol); err != nil {
 		return err
 	}

@@ -31,14 +31,14 @@ type snapshotter struct {
 	job       *snapshotJob     // the snapshot in progress, or nil
 	latest    *raftpb.Snapshot // the newest encoded snapshot, or nil
 	state     api.Part         // the newest state that was encoded, read back or installed; for brokers
-	requested bool             // Raft needs a newer one than latest
+	requested bool             // Raft needs a newer snapshot than latest, for a lagging member
 }
 
 // snapshotJob is one snapshot on its way from a clone to the log.
 type snapshotJob struct {
 	header  chunk        // without data
 	persist bool         // write it even if the log does not need trimming yet
-	logEnd  wal.Position // when the state was cloned
+	logEnd  wal.Position // the end of the log when the state was cloned
 	grown   int64        // sizeEstimate.grown when the state was cloned
 	encoded host.Future[encodedSnapshot]
 	writer  *snapshotWriter // nil while encoding
@@ -50,7 +50,8 @@ type encodedSnapshot struct {
 	took    time.Duration
 }
 
-// start begins encoding state, a clone that no other task uses.
+// start begins encoding state, a clone that no other task uses. roll lists the controllers' ids and addresses, which
+// the snapshot includes. persist is as in snapshotJob.
 func (s *snapshotter) start(sc *host.Scope, state *metadata.State, roll []member, persist bool) {
 	index, term := state.Index()
 	job := &snapshotJob{
@@ -93,8 +94,9 @@ func (s *snapshotter) advance(sc *host.Scope, applied uint64) error {
 	if s.outOfSpace() {
 		return s.finish(sc)
 	}
-	// Replay needs the entry after the snapshot to be the oldest one left by the trim. If that entry preceded the first
-	// chunk and a new leader replaced it, later entries between the chunks would come first. So wait until it commits.
+	// Replay requires the oldest entry that the trim leaves to be the one right after the snapshot. Suppose that this
+	// entry was written before the first chunk, and a new leader then replaced it: later entries that lie between the
+	// chunks would come first. So if the entry exists, do not write the first chunk until it has been applied.
 	if !job.writer.started() && applied == job.header.index && s.st.last() > applied {
 		return nil
 	}
@@ -126,7 +128,8 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 	s.size.grown -= job.grown
 	s.size.at, s.size.took = s.h.Now(), result.took
 	changed, steady := s.size.refreshAfter()
-	s.h.Go(sc, "controller.measure", func(sc *host.Scope) { // a single member has no ticks
+	// Wake the raft task when the measurement expires. A controller that is the only member has no Raft ticks to do so.
+	s.h.Go(sc, "controller.measure", func(sc *host.Scope) {
 		if s.h.Sleep(sc, changed) == nil {
 			s.wake()
 		}
@@ -134,6 +137,7 @@ func (s *snapshotter) collect(sc *host.Scope) error {
 			s.wake()
 		}
 	})
+	// Do not write the snapshot if the log has one that is as new, or if nobody asked for that and no trim is due.
 	if snap.index <= s.disk.snapIndex || !job.persist && !s.disk.due(s.size.bytes()) {
 		s.job = nil
 		return nil
@@ -149,7 +153,8 @@ func (s *snapshotter) offer(snap chunk) {
 	}
 }
 
-// outOfSpace reports whether more entries would crowd this snapshot, or the next one, out of the ring.
+// outOfSpace reports whether more entries would leave too little space in the log, a ring of fixed size, for this
+// snapshot or for the next one.
 func (s *snapshotter) outOfSpace() bool {
 	unwritten := s.size.bytes()
 	if w := s.job.writer; w != nil {
@@ -190,7 +195,10 @@ func (c *Controller) tendSnapshots(sc *host.Scope) error {
 	if s.job != nil || c.applied == 0 {
 		return nil
 	}
+	// Write the snapshot if the log needs trimming, or if a member waits to join a log that has no snapshot yet.
 	persist := c.applied > c.disk.snapIndex && (c.snapshotNow && c.st.base == 0 || c.disk.due(c.size.bytes()))
+	// Otherwise encode one only for a lagging member, for proposals that wait for a measurement of the size (held), or
+	// because the size estimate is due.
 	if !persist && !s.requested && len(c.held) == 0 && !c.size.due(c.h.Now(), c.applied, c.room.most) {
 		return nil
 	}

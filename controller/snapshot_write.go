@@ -16,7 +16,7 @@ type snapshotWriter struct {
 	st   *storage
 	next chunk  // header of the next chunk
 	rest []byte // not appended yet
-	size int    // of a chunk
+	size int    // the most bytes of the snapshot in one chunk
 
 	first    *draft                 // the first record, nil before it is appended
 	inFlight *host.Future[struct{}] // completes when everything appended is durable

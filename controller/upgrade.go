@@ -38,7 +38,8 @@ type roster struct {
 	brokers []lease.Epoch
 }
 
-// reportedLevel interprets the level field of a message.
+// reportedLevel returns the feature level that a message's level field stands for. Releases without feature levels
+// leave the field 0, which means metadata.LevelBase.
 func reportedLevel(field uint32) metadata.Level {
 	return max(metadata.Level(field), metadata.LevelBase)
 }
@@ -145,6 +146,8 @@ func (c *Controller) proposeUpgrades() {
 	c.upgrades = nil
 }
 
+// rosterHolds reports whether the checked nodes are still the whole cluster: no change of membership is waiting
+// (goals), the controllers and the broker epochs are the same, and no entry that is not yet applied could add a node.
 func (c *Controller) rosterHolds(r *roster) bool {
 	return len(c.goals) == 0 && slices.Equal(r.members, c.Members()) && slices.Equal(r.brokers, c.epochs()) &&
 		!slices.ContainsFunc(c.st.entries[c.applied-c.st.base:], admitsNode)
@@ -170,7 +173,7 @@ func (c *Controller) checkJoinLevel(g *goal) error {
 	}
 	err := fmt.Errorf("%w: the cluster is at level %d and controller %d supports only level %d; upgrade it",
 		ErrLevel, level, g.join.node, g.maxLevel)
-	if c.refusedJoin != g.join.id { // it retries several times a second
+	if c.refusedJoin != g.join.id { // log once, because the refused controller retries several times a second
 		c.refusedJoin = g.join.id
 		c.h.Log().Warn("refused a controller's request to join", "address", g.join.addr, "error", err)
 	}
