@@ -14,10 +14,12 @@ type Capacities interface {
 	Capacity(broker int32) float64
 }
 
-// weightOfLargest is what a partition counts for on the largest broker. Placement compares whole numbers.
+// weightOfLargest is the weight of one partition on the largest broker. It is 100 and not 1 because placement compares
+// whole numbers.
 const weightOfLargest = 100
 
-// weights returns what one partition counts for on each seat. A broker of unknown capacity counts as the largest.
+// weights returns the weight of one partition on each seat, that is, on each broker that can take partitions. The
+// weight is inversely proportional to the broker's capacity. A broker of unknown capacity counts as the largest.
 func weights(seats []metadata.Seat, signs Signs) []float64 {
 	capacities := make([]float64, len(seats))
 	if known, ok := signs.(Capacities); ok {
@@ -37,11 +39,12 @@ func weights(seats []metadata.Seat, signs Signs) []float64 {
 // RackLoads may be implemented by Signs, so that a drain does not overload the other brokers of its rack.
 type RackLoads interface {
 	Capacities
-	// RackLoad returns the load of a rack's brokers, with those that drain, in the unit of Capacity.
+	// RackLoad returns the load of a rack's brokers, including the draining ones, in the unit of Capacity.
 	RackLoad(rack string) float64
 }
 
-// carries reports whether the seats of a rack have the capacity for all of its load, as far as that is known.
+// carries reports whether the brokers of a rack that can take partitions have the capacity for all of the rack's load.
+// An unknown capacity counts as unlimited.
 func (h *hall) carries(rack string) bool {
 	loads, known := h.signs.(RackLoads)
 	if !known {

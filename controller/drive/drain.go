@@ -25,7 +25,7 @@ type drain struct {
 func (p *planner) drains() {
 	moving, all := map[int32]int{}, 0
 	for _, m := range p.hall.moves {
-		if !m.Recovering { // otherwise the recovery ends it
+		if !m.Recovering { // a recovering move is ended by the WAL's recovery, and does not count
 			moving[m.From]++
 			all++
 		}
@@ -56,7 +56,8 @@ func (p *planner) drains() {
 	}
 }
 
-// next takes a partition that may move now from the backlog. Those that may not are found again by a later scan.
+// next takes the next partition that may move now from d's backlog. It drops the partitions that may not move yet,
+// which a later scan finds again. It reports false if there is none, or if d has reached Config.MovesOfOne.
 func (p *planner) next(d *drain) (metadata.Partition, bool) {
 	for d.moving < p.d.cfg.MovesOfOne {
 		if len(d.backlog) == 0 && !p.refill(d) {
@@ -82,7 +83,7 @@ func (p *planner) refill(d *drain) bool {
 	for _, w := range held {
 		open += w.OpenRanges
 	}
-	if open <= d.moving {
+	if open <= d.moving { // every partition of the owner is already moving
 		return false
 	}
 	planned := make(map[uint64]bool, len(p.plan.Commands))
@@ -99,7 +100,9 @@ func (p *planner) refill(d *drain) bool {
 	return len(d.backlog) > 0
 }
 
-// movable reports whether owner leads x and a move of it may begin now.
+// movable reports whether owner leads x and a move of it may begin now. The partition must not be moving, being
+// deleted, or offline for lost records (Holed). The plan must have room for a command about it. It must also be below
+// the limit of owed ranges: the logs of earlier leader epochs that are not fully uploaded yet.
 func (p *planner) movable(x metadata.Partition, owner Epoch) bool {
 	_, moving := p.s.Move(x.Stream)
 	return x.Owned && owner == Epoch{x.Owner, x.OwnerEpoch} && !moving && !x.Holed && !x.Deleting &&

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// pausePerPartition spaces the counts during a large failover, because each visits every offline partition.
+	// pausePerPartition, times the number of offline partitions, is the pause between two counts of them. Each count
+	// visits every offline partition, which is expensive during a large failover.
 	pausePerPartition = 5 * time.Microsecond
-	// remindEvery spaces the lines about partitions that stay offline.
+	// remindEvery is the time between two log lines about partitions that stay offline.
 	remindEvery = 30 * time.Second
 )
 
@@ -23,17 +24,17 @@ const (
 //
 // The leadership's task calls observe while it holds the metadata's lock, and flush after it has released that.
 type failoverLog struct {
-	index      uint64
+	index      uint64                    // the metadata index that observe saw last
 	changedAt  host.Time                 // when index was first seen; a count may come later
 	brokers    map[int32]metadata.Broker // nil before the first state
-	recoveries map[metadata.UUID]int64   // the last generation that was logged
+	recoveries map[metadata.UUID]int64   // by WAL: the last generation that was logged
 
-	offline, mostOffline int
-	offlineSince         host.Time
-	countedIndex         uint64
-	countAt, remindAt    host.Time
+	offline, mostOffline int       // offline partitions at the last count, and their peak in this failover
+	offlineSince         host.Time // when this failover's first offline partition was counted
+	countedIndex         uint64    // the metadata index of the last count
+	countAt, remindAt    host.Time // the earliest times for the next count and the next reminder
 
-	lines []logLine
+	lines []logLine // waiting for flush
 }
 
 type logLine struct {
@@ -73,7 +74,8 @@ func (f *failoverLog) observe(now host.Time, s *metadata.State) {
 	}
 }
 
-// observeBrokers reports whether an epoch has ended.
+// observeBrokers logs the brokers that have registered, restarted, left or been fenced since the last call. It reports
+// whether a broker epoch has ended, which may have taken partitions offline.
 func (f *failoverLog) observeBrokers(s *metadata.State) (ended bool) {
 	before := f.brokers
 	f.brokers = make(map[int32]metadata.Broker, len(before))

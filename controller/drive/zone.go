@@ -36,9 +36,10 @@ func (h *hall) recoverers(w metadata.WAL) []metadata.Seat {
 // limit does not apply once the recoverer has only uploads left.
 const releaseWait = 5 * time.Second
 
-// reached reports whether the recoverer appears to have attached the volume, because a range on the WAL has been
-// closed. Ranges that disappeared with a deleted topic do not count. Something other than the recoverer may have closed
-// the range, so the proof expires after releaseWait if ranges are still open, or if an empty WAL has not been released.
+// reached reports whether the recoverer, the broker assigned to recover w, appears to have attached the volume. The
+// evidence is that a range (one leader epoch of a partition) on the WAL has been closed. Ranges that disappeared with a
+// deleted topic do not count. Something other than the recoverer may have closed the range, so the evidence expires
+// after releaseWait if ranges are still open, or if the WAL has nothing left to upload and is still not released.
 func (p *planner) reached(w metadata.WAL, x *recovery) bool {
 	if p.now >= x.since.Add(releaseWait) && (x.open > 0 || len(p.s.Owed(w.ID)) == 0) {
 		return false
@@ -52,9 +53,9 @@ func (p *planner) reached(w metadata.WAL, x *recovery) bool {
 	return x.open < existing
 }
 
-// bringHome reassigns w to a broker in its zone if its recoverer is in another zone and has not shown that it can
-// attach the volume. asked says that it has planned that command. If every broker in the zone has been tried already,
-// it reports the recoverer as misplaced instead.
+// bringHome reassigns w to a broker in w's zone if its recoverer is in another zone and has not shown that it can
+// attach the volume. asked says that bringHome has planned the reassignment. misplaced says that it could not, because
+// every broker in the zone has been tried already.
 func (p *planner) bringHome(w metadata.WAL, x *recovery) (asked, misplaced bool) {
 	holder, _ := p.s.Broker(w.Holder)
 	if w.OfObjects() || inZone(w, holder.ID, holder.Rack) || p.reached(w, x) {
