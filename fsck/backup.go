@@ -15,7 +15,7 @@ import (
 
 const doBackup = "no record is affected; the server writes a new marker and snapshot when it starts"
 
-// backupPrefix starts the keys of docs/format/bucket.md.
+// backupPrefix returns the prefix of the cluster's keys that docs/format/bucket.md describes.
 func (c *checker) backupPrefix() string {
 	cluster, _ := c.clusterID()
 	return "clusters/" + cluster.String() + "/"
@@ -51,7 +51,8 @@ func (c *checker) checkBackupObject(key string, check func([]byte) error) {
 	}
 }
 
-// recordBody returns the JSON of a record.
+// recordBody checks a bucket record and returns its JSON. The record's first line is "weir-bucket <version>
+// <checksum>", where the checksum is the CRC-32C of the JSON plus the version, which is 1.
 func recordBody(raw []byte) ([]byte, error) {
 	line, body, _ := bytes.Cut(raw, []byte("\n"))
 	if string(line) != fmt.Sprintf("weir-bucket 1 %08x", crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))+1) {
@@ -77,8 +78,9 @@ func (c *checker) checkBackupRecord(key, name string, raw []byte) error {
 	return nil
 }
 
-// checkSnapshot also notes objects that a restore would miss. The collector deletes them early below feature level 3
-// and while the store is full.
+// checkSnapshot checks that a metadata snapshot decodes and matches its key. It also notes the objects that the
+// snapshot refers to but that are gone, which a restore would miss. That is not a fault, because the garbage collector
+// deletes such objects early below feature level 3 and while the store is full.
 func (c *checker) checkSnapshot(key string, raw []byte) error {
 	s, err := metadata.Restore(raw)
 	if err != nil {

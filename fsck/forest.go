@@ -7,12 +7,13 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// forest is every object that metadata refers to, directly or through manifests.
+// forest is every object that metadata refers to, directly or through manifests. A manifest is an object that lists and
+// owns other objects, which may be manifests too, so the objects form trees.
 type forest struct {
 	live      []storedObject
-	destroyed map[metadata.ObjectID]bool
-	manifests map[metadata.ObjectID]*manifestFile // the live ones that are valid
-	invalid   map[metadata.ObjectID]error         // the other live ones
+	destroyed map[metadata.ObjectID]bool          // due for deletion, directly or with a manifest
+	manifests map[metadata.ObjectID]*manifestFile // the live manifests that are valid
+	invalid   map[metadata.ObjectID]error         // the live manifests that are unreadable or corrupt
 }
 
 // loadForest reads all manifests and checks that no object has two owners.
@@ -88,6 +89,8 @@ func (c *checker) coverages(s *streamCheck) (list []metadata.Coverage) {
 	return list
 }
 
+// appendLeaves appends x, a run of a stream's offsets in one object, to list. If that object is a valid manifest, it
+// appends the runs in the manifest's descendants instead, leaving out those that are no longer live.
 func (f *forest) appendLeaves(list []metadata.Coverage, st *metadata.Stream, x metadata.Coverage) []metadata.Coverage {
 	m := f.manifests[x.Object]
 	if m == nil {
@@ -97,6 +100,7 @@ func (f *forest) appendLeaves(list []metadata.Coverage, st *metadata.Stream, x m
 		if y.Start < y.End && y.Start < x.End && y.End > max(x.Start, st.LogStart) {
 			y.Start = max(y.Start, x.Start)                      // compaction may have replaced its beginning
 			y.MaxTimestamp = min(y.MaxTimestamp, x.MaxTimestamp) // a lookup by time relies on every level's bound
+			// If a lost object has left a hole right after x, the manifest may still list the lost offsets.
 			if slices.ContainsFunc(st.Holes, func(h metadata.Hole) bool { return h.OfObject() && h.From == x.End }) {
 				y.End = min(y.End, x.End)
 			}

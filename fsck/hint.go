@@ -8,7 +8,8 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// The durable position hint, as docs/format/wal.md describes it.
+// A hint is a small file beside a WAL that records up to which position the WAL is durable. It lets a reader notice
+// that the end of the WAL is missing. docs/format/wal.md describes it.
 const (
 	hintMagic      = "WEIRHINT"
 	hintSize       = 80
@@ -18,11 +19,14 @@ const (
 
 type hint struct {
 	wal     metadata.UUID
-	boot    host.BootID
-	durable uint64
+	boot    host.BootID // the boot of the machine during which it was written; zero if unknown
+	durable uint64      // the WAL is durable below this position
 }
 
-// decodeHint reports false for bytes that are no hint. That is not a finding: the file is never synced.
+// decodeHint reports false if b is not a valid hint. That is not a finding, because the file is never synced.
+//
+// The fields that it reads are the magic at byte 0, the version at 8, the WAL's UUID at 16, the boot id at 32, the
+// position at 48, and at 76 the checksum of all bytes before it.
 func decodeHint(b []byte) (hint, bool) {
 	le := binary.LittleEndian
 	if len(b) != hintSize || string(b[:8]) != hintMagic || le.Uint32(b[8:]) != 1 || crc(b[:76]) != le.Uint32(b[76:]) {
@@ -56,8 +60,8 @@ func (c *checker) objectHint(id metadata.UUID) hint {
 	return hint{}
 }
 
-// noteUnverified says which partitions may have had records past the end of a WAL that was not closed cleanly. A hint
-// from the running kernel rules that out.
+// noteUnverified remembers a WAL that was not closed cleanly, for reportUnverified: it may have had records past its
+// apparent end. A hint written since the machine last booted rules that out, because it covers every acknowledgement.
 func (c *checker) noteUnverified(where string, m *metadata.WAL, h hint) {
 	if c.o.Boot != (host.BootID{}) && h.boot == c.o.Boot {
 		return
@@ -70,7 +74,8 @@ type unverifiedWAL struct {
 	where string
 }
 
-// reportUnverified needs the ends of the streams.
+// reportUnverified notes, for each WAL that noteUnverified remembered, the partitions whose newest records could be
+// missing unnoticed. It must run after the streams' end offsets are known.
 func (c *checker) reportUnverified() {
 	for _, w := range c.unverified {
 		var ends []string

@@ -14,17 +14,22 @@ import (
 
 // The layout of docs/format/journal.md.
 const (
-	journalPrefix      = "clusters/diskless/"
-	journalHeadKey     = journalPrefix + "head"
-	journalEnvelope    = 16
-	journalHeadBytes   = 56
+	journalPrefix  = "clusters/diskless/"
+	journalHeadKey = journalPrefix + "head"
+	// A head or record begins with an envelope: magic (8 bytes), CRC-32C of all that follows it (4) and version (4).
+	journalEnvelope = 16
+	// The body of a head: the UUIDs of the cluster, the journal and the disk (16 each), node id (4), segment length (4).
+	journalHeadBytes = 56
+	// The body of a record, before its entries: sequence number (8) and writer (16).
 	journalRecordBytes = 24
-	journalEntryBytes  = 20
+	// An entry, before its command: Raft index (8), term (8) and length of the command (4).
+	journalEntryBytes = 20
 )
 
 const doJournal = "put the object back; if it is lost, run weir restore"
 
-// loadJournal returns the metadata of a diskless server; nil if there is none that can be believed.
+// loadJournal returns the metadata of a diskless server, which it rebuilds from the journal in the bucket. If the
+// journal is missing or damaged, it reports a finding and returns nil.
 func (c *checker) loadJournal() *metadata.State {
 	state, key, err := c.replayJournal()
 	if err == nil {
@@ -73,7 +78,8 @@ func (c *checker) sequences(dir string) (list []uint64) {
 	return list
 }
 
-// journalObject returns the body of a head or record, which has at least so many bytes.
+// journalObject reads a head or record, checks its envelope, and returns its body, which must have at least least
+// bytes.
 func (c *checker) journalObject(key, magic string, least int) ([]byte, error) {
 	raw, err := c.bucket.Get(key)
 	if err != nil {
@@ -105,7 +111,8 @@ func (c *checker) applyJournalRecord(state *metadata.State, key string, sequence
 		e := raftEntry{index: le.Uint64(b), term: le.Uint64(b[8:]), kind: raftNormal}
 		end := journalEntryBytes + int(le.Uint32(b[16:]))
 		if end > journalEntryBytes {
-			e.data = b[journalEntryBytes-proposalHead : end] // applyEntry skips the place of the proposer's id
+			// applyEntry skips the proposer's id, which a Raft entry has and a journal entry lacks. Any bytes do in its place.
+			e.data = b[journalEntryBytes-proposalHead : end]
 		}
 		if index, _ := state.Index(); e.index != index+1 {
 			return fmt.Errorf("entry %d follows entry %d", e.index, index)

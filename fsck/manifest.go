@@ -43,6 +43,12 @@ func objectIDFrom(f []uint64) metadata.ObjectID {
 	return metadata.ObjectID{Broker: int32(f[0]), Epoch: int64(f[1]), Seq: f[2]}
 }
 
+// parseManifest decodes a manifest. After the magic (8 bytes), the version (4), the header's size (4) and the header's
+// CRC (4) come the header and then the pages. Both are sequences of varints. The header has these fields:
+//
+// - once: the manifest's broker, broker epoch and sequence, and the number of children;
+// - for each child: broker, broker epoch, sequence, size, CRC, payload, flags (1 marks a manifest);
+// - for each page: first stream, size, CRC.
 func parseManifest(b []byte) (*manifestFile, error) {
 	const prefix, fixedFields, childFields, pageFields = 20, 4, 7, 3
 	if len(b) < prefix || string(b[:12]) != "weir.man\x01\x00\x00\x00" {
@@ -80,7 +86,9 @@ func parseManifest(b []byte) (*manifestFile, error) {
 	return m, nil
 }
 
-// addPage decodes a page that begins at a stream, and returns its last stream.
+// addPage decodes the page b, whose first stream is stream and whose checksum is sum, and returns its last stream. A
+// page lists extents, which are runs of offsets in one child. The fields of an extent are stream, leader epoch, start
+// offset, number of offsets, maximum timestamp, bytes, and the index of the child.
 func (m *manifestFile) addPage(b []byte, stream, sum uint64) (uint64, error) {
 	const extentFields = 7
 	numbers, err := checkedVarints(b, sum)

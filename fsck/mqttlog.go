@@ -11,14 +11,15 @@ import (
 const (
 	mqttTopic       = "__mqtt_sessions"
 	mqttMagic       = 'M'
-	mqttExtended    = 2 // a version
-	mqttAuthored    = 3 // the next one
-	mqttHead        = 3
-	mqttLastCommand = 6
-	mqttSnapshot    = 16
+	mqttExtended    = 2  // the version that adds the user and the origin to commands and sessions
+	mqttAuthored    = 3  // the version that adds the author of a will
+	mqttHead        = 3  // bytes before the body: magic, version and kind
+	mqttLastCommand = 6  // the kinds from 1 to this are commands
+	mqttSnapshot    = 16 // the kind of a snapshot
 )
 
-// mqttFields reads a body, in which every number is a zigzag varint.
+// mqttFields reads the body of a frame, in which every number is a zigzag varint. Each method consumes the field that
+// it is named after, and sets bad if the field is malformed. Most values are only checked, not returned.
 type mqttFields struct{ varints }
 
 // mqttFrame checks a frame and returns its kind and body.
@@ -102,6 +103,7 @@ func decodeMQTTState(p []byte) (sessions int, _ error) {
 	return sessions, nil
 }
 
+// upTo reads a number that must be between 0 and limit.
 func (r *mqttFields) upTo(limit int64) int64 {
 	n := r.v()
 	r.bad = r.bad || n < 0 || n > limit
@@ -122,12 +124,14 @@ func (r *mqttFields) text() string {
 	return s
 }
 
+// each reads a count, and calls element that many times.
 func (r *mqttFields) each(element func()) {
 	for n := r.upTo(int64(len(r.p))); n > 0 && !r.bad; n-- {
 		element()
 	}
 }
 
+// optional reads a flag, and calls element if it is 1.
 func (r *mqttFields) optional(element func()) {
 	if r.upTo(1) == 1 {
 		element()
@@ -137,6 +141,7 @@ func (r *mqttFields) optional(element func()) {
 func (r *mqttFields) packetID() { r.upTo(math.MaxUint16) }
 func (r *mqttFields) position() { r.upTo(math.MaxInt64) }
 
+// holder reads the identity of a connection, such as the one that holds a session.
 func (r *mqttFields) holder() {
 	r.upTo(math.MaxInt32) // broker
 	r.v()                 // its epoch
@@ -194,7 +199,7 @@ func (r *mqttFields) batch() {
 	r.each(r.position)
 }
 
-// session reports whether the session has a will.
+// session reads one session of a snapshot, and reports whether it has a will.
 func (r *mqttFields) session() bool {
 	r.holder()
 	r.v()                  // sequence
@@ -216,6 +221,7 @@ func (r *mqttFields) session() bool {
 	return hasWill
 }
 
+// extension reads the fields that versions 2 and 3 append for a command, or for each session of a snapshot.
 func (r *mqttFields) extension(version byte, hasProgress, hasWill bool) {
 	if version < mqttExtended {
 		return

@@ -7,22 +7,31 @@ import (
 	"slices"
 )
 
-// Transactions in a partition's log and state, as docs/format/partition-state.md draws them.
+// This file checks the transactions in a partition's state against its log; see docs/format/partition-state.md. A
+// marker is the control batch that commits or aborts a transaction, and its ordinal numbers the transactions of one
+// producer. The abort index is a tree of the aborted transactions. The state holds the newest spans of each level, and
+// older ones move into the log as a page, which an abort marker carries.
+//
+// A parameter named whole says that fsck has read the log from its beginning. Otherwise the state may rightly know of
+// transactions that fsck has not seen.
+
 const (
-	abortLevels      = 6
-	operatorsOrdinal = -1
+	abortLevels      = 6  // levels of the abort index
+	operatorsOrdinal = -1 // the ordinal in a marker with which an operator aborted a transaction
 )
 
-// abortSpan is an entry of the abort index: ref is a producer id at level 0, and the offset of a page above.
+// abortSpan is an entry of the abort index. At level 0 it is one transaction, and ref is its producer id. At higher
+// levels it covers a page of spans, and ref is the offset of the marker that carries the page. first is the lowest
+// first offset of the transactions that it covers, and last the highest offset of their markers.
 type abortSpan struct{ ref, first, last int64 }
 
 // markerInfo is the record of a control batch.
 type markerInfo struct {
 	commit      bool
-	coordinator int32
+	coordinator int32 // the coordinator's epoch
 	ordinal     int64
 	pageLevel   int
-	page        []abortSpan
+	page        []abortSpan // empty unless the marker carries a page, of level pageLevel
 }
 
 var errMarker = errors.New("the control batch is not a transaction marker")
@@ -35,6 +44,7 @@ func decodeMarker(b *batchInfo, records []byte) (*markerInfo, error) {
 	}
 	key, rest := varintBytes(record[3:]) // after the attributes and two deltas of 0
 	value, rest := varintBytes(rest)
+	// The key is version 0 and the type, 0 for abort or 1 for commit. Only a header count of 0 may follow the value.
 	if len(key) != 4 || binary.BigEndian.Uint32(key) > 1 || len(rest) != 1 || !blank(rest) || !blank(record[:3]) {
 		return nil, errMarker
 	}
@@ -70,6 +80,7 @@ func (r *fields) abortSpan(list []abortSpan, end int64) []abortSpan {
 	return append(list, s)
 }
 
+// abortIndex reads that many spans into s.aborts. Each follows its level, and the levels must not decrease.
 func (r *fields) abortIndex(s *partState, spans uint32) {
 	for previous := 0; spans > 0 && !r.bad; spans-- {
 		level := int(r.u8())
@@ -79,7 +90,7 @@ func (r *fields) abortIndex(s *partState, spans uint32) {
 	}
 }
 
-// judgeTransaction says why a data batch may not follow the producer's open transaction or marker.
+// judgeTransaction says why a data batch may not follow the producer's open transaction or marker, or returns "".
 func (p *producerState) judgeTransaction(b *batchInfo) string {
 	switch {
 	case b.pepoch < p.epoch:
@@ -94,7 +105,8 @@ func (p *producerState) judgeTransaction(b *batchInfo) string {
 func (t *tracker) addMarker(p *producerState, b *batchInfo) (why string) {
 	m := b.marker
 	stale := m.coordinator < p.coordinator || m.ordinal != operatorsOrdinal && m.ordinal <= p.ordinal
-	fence := m.coordinator == -1 && !m.commit && p.open < 0 && m.ordinal >= p.ordinal // after the producer had expired
+	// A fence is an abort that ends nothing. The leader writes it to restore the ordinal of a producer that had expired.
+	fence := m.coordinator == -1 && !m.commit && p.open < 0 && m.ordinal >= p.ordinal
 	if b.pepoch < p.epoch || stale && !fence {
 		why = fmt.Sprintf("producer %d has a marker of epoch %d, coordinator epoch %d and ordinal %d after %d, %d and %d",
 			p.id, b.pepoch, m.coordinator, m.ordinal, p.epoch, p.coordinator, p.ordinal)
@@ -109,8 +121,9 @@ func (t *tracker) addMarker(p *producerState, b *batchInfo) (why string) {
 	return why
 }
 
-// transactionDiffers compares p, as the log shows it, with a state's entry. Unless the log was read whole, the last
-// marker and the beginning of the open transaction may lie below what was read.
+// transactionDiffers compares p, a producer as the log shows it, with s, its entry in a stored state. It returns the
+// difference, or "". Unless the log was read whole, the last marker and the beginning of the open transaction may lie
+// below what was read.
 func (p *producerState) transactionDiffers(s *producerState, whole bool) string {
 	switch {
 	case (whole || p.ordinal >= 0) && (s.ordinal != p.ordinal || s.coordinator != p.coordinator):
@@ -124,10 +137,10 @@ func (p *producerState) transactionDiffers(s *producerState, whole bool) string 
 
 // abortTracker collects what an abort index must hold.
 type abortTracker struct {
-	markers []abortSpan // aborts; first is -1 if no record of the transaction was seen
-	pages   map[int64]*markerInfo
-	seen    bool  // any marker
-	since   int64 // offset of the first
+	markers []abortSpan           // aborts; first is -1 if no record of the transaction was seen
+	pages   map[int64]*markerInfo // the markers that carry a page, by offset
+	seen    bool                  // a marker has been read
+	since   int64                 // the offset of the first marker that was read
 }
 
 func (t *abortTracker) add(b *batchInfo, first int64) {
@@ -142,7 +155,8 @@ func (t *abortTracker) add(b *batchInfo, first int64) {
 	}
 }
 
-// expand appends the transactions below spans to list, leaving out pages that lie below what was read.
+// expand appends to list the transactions that spans cover, following their pages down to level 0. It leaves out the
+// pages at offsets below what was read. why is set if a page is missing or does not match its span.
 func (t *abortTracker) expand(list []abortSpan, level int, spans []abortSpan, whole bool) (_ []abortSpan, why string) {
 	if level == 0 {
 		return append(list, spans...), ""
@@ -174,6 +188,8 @@ func (t *abortTracker) differs(s *partState, whole bool) (why string) {
 	}
 	listed = slices.DeleteFunc(listed, func(x abortSpan) bool { return !whole && (!t.seen || x.last < t.since) })
 	for _, m := range t.markers {
+		// The next listed transaction must be this one. If the log was not read whole, the transaction may have begun earlier
+		// than the log showed.
 		found := len(listed) > 0 && listed[0].ref == m.ref && listed[0].last == m.last &&
 			(listed[0].first == m.first || !whole && (m.first < 0 || listed[0].first < m.first))
 		if found {

@@ -34,7 +34,8 @@ func checkQueues(c *checker) {
 	}
 }
 
-// checkMoveTasks does not compare a task's end with the log, which a restore may have shortened.
+// checkMoveTasks checks the message move tasks in a queue's settings, which list the latest task first. It does not
+// compare a task's end offset with the log, which a restore may have shortened.
 func checkMoveTasks(settings string) error {
 	var queue struct {
 		Moves []struct {
@@ -67,6 +68,7 @@ func checkSubscription(entity, value string) error {
 	if err := json.Unmarshal([]byte(value), &s); err != nil {
 		return err
 	}
+	// The entity is a binding. Its name ends with the destination "-", empty arguments, and the subscription's name.
 	if !strings.HasSuffix(entity, " -  "+s.Name) || s.Queue == "" || len(s.ID) != 16 {
 		return errors.New("it lacks its name, its queue or that queue's id")
 	}

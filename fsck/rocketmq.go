@@ -13,15 +13,19 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// RocketMQ's half messages and remoting offsets, as docs/format/rocketmq.md describes them.
+// RocketMQ's half messages (transactional messages that wait for their commit) and the offsets that clients of its
+// remoting protocol commit, as docs/format/rocketmq.md describes them.
 const (
 	halfTopic, halfHeader = "__half", "weir.half"
 
 	remotingMark, remotingClientMax = "weir.remoting", 255
 )
 
+// remotingRetries matches a list of failed retries. Each entry is OFFSET/DELAY-LEVEL/MOST-RETRIES, except that the last
+// may be OFFSET+.
 var remotingRetries = regexp.MustCompile(`^(\d+/-?\d+/\d+,)*(\d+/-?\d+/\d+|\d+\+)$`)
 
+// rocketMQNumbers are the record headers whose values must be decimal numbers.
 var rocketMQNumbers = []string{"weir.rocketmq.born", "weir.rocketmq.flag", "weir.rocketmq.retries"}
 
 func holdsHalves(t *metadata.Topic) bool {
@@ -94,7 +98,9 @@ func decodeHalfHeader(value []byte) error {
 	return nil
 }
 
-// isBadRemotingOffset tells such an offset by its expiry too, because a Kafka client may commit any metadata.
+// isBadRemotingOffset reports whether a committed offset belongs to a remoting client and has malformed metadata
+// (note). The forms are "weir.remoting:OWNER" and "weir.remoting+RETRIES:OWNER". A Kafka client may commit any
+// metadata, so an offset counts as a remoting client's only if it also never expires.
 func isBadRemotingOffset(note string, expires int64) bool {
 	head, lockOwner, complete := strings.Cut(note, ":")
 	retries, listed := strings.CutPrefix(head, remotingMark+"+")

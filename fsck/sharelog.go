@@ -9,9 +9,11 @@ import (
 
 // The share group state, as docs/format/share-state.md describes it.
 const (
-	shareTopic        = "__share_group_state"
-	shareMagic        = 'S'
-	shareHead         = 8
+	shareTopic = "__share_group_state"
+	shareMagic = 'S'
+	// shareHead is the bytes before a frame's body: magic, version, kind, a zero, and the body's length (4).
+	shareHead = 8
+	// The kinds of frame: 1 to 6 are commands about share groups, 7 to 10 commands about queues, and 16 a snapshot.
 	shareLastCommand  = 6
 	queueFirstCommand = 7
 	queueLastCommand  = 10
@@ -25,7 +27,7 @@ const (
 // shareBody reads the body of a frame.
 type shareBody struct {
 	varints
-	extended, labelled bool
+	extended, labelled bool // the frame's version is at least shareExtended, or shareLabelled
 }
 
 // shareFrame checks a frame and returns its kind and body.
@@ -76,6 +78,7 @@ func decodeShareState(p []byte) (int, error) {
 	lastEpoch, groups, lastGroup := r.u(), r.count(), ""
 	for i := uint64(0); i < groups && !r.bad; i++ {
 		id, n, lastKey := r.str(), r.count(), ""
+		// Groups are never empty and are sorted by id. Their share-partitions are sorted by topic id and partition.
 		r.bad = r.bad || n == 0 || i > 0 && id <= lastGroup
 		for lastGroup = id; n > 0 && !r.bad; n-- {
 			key, epoch := r.sharePartition()
@@ -94,8 +97,8 @@ func (r *shareBody) sharePartition() (key string, stateEpoch uint64) {
 	topic := string(r.p[:min(16, len(r.p))])
 	r.topicID()
 	partition, leaderEpoch, stateEpoch := r.u(), r.u(), r.u()
-	r.u() // sequence
-	at := r.u()
+	r.u()       // sequence
+	at := r.u() // the start offset; runs of offsets follow, each with its failed deliveries (-1: never deliver again)
 	r.bad = r.bad || partition > math.MaxInt32 || leaderEpoch > math.MaxInt32 || at >= math.MaxInt64
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		length, deliveries := r.u(), r.v()
@@ -141,7 +144,8 @@ func (r *shareBody) queueGroup() string {
 	return topic + r.str()
 }
 
-// queueEntry reads a range of offsets with their lease. A state below 2 finishes them.
+// queueEntry reads a range of offsets with their lease. state is 0 if they are purged, 1 if they are finished, and
+// otherwise 2 plus their number of deliveries.
 func (r *shareBody) queueEntry() (start, end, state uint64) {
 	start, length, state := r.u(), r.u(), r.u()
 	r.numbers(2) // end of the lease, first delivery
@@ -171,6 +175,8 @@ func (r *shareBody) queueGroups(lastEpoch uint64) (groups uint64) {
 	return groups
 }
 
+// queueLedger reads the delivery state of one partition of a queue group. Its entries must be in order, unfinished, and
+// below the next offset.
 func (r *shareBody) queueLedger() {
 	next, purged, at := r.u(), r.u(), uint64(0)
 	r.list(func() {

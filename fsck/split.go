@@ -5,10 +5,12 @@ import (
 	"slices"
 )
 
-// partial collects the fragments of a split entry. A writer splits one entry at a time.
+// partial collects the fragments of a split entry. A writer splits a large batch, one at a time, by writing all but its
+// first bytes as fragments, and then those first bytes as a data entry, the head. In a fragment, base is its byte
+// position in the batch and stamp is the size of the batch.
 type partial struct {
-	split      uint32
-	from, size int64 // where tail begins in the entry, and the bytes of the entry
+	split      uint32 // the split number, which the head and its fragments share
+	from, size int64  // where tail begins in the entry, and the bytes of the entry
 	tail       []byte
 }
 
@@ -31,7 +33,8 @@ func (p *partial) completes(head *entry) bool {
 	return p.split == head.split && p.from == int64(len(head.data)) && p.from+int64(len(p.tail)) == p.size
 }
 
-// join takes a piece of a split entry, and reports whether e is the whole entry now.
+// join takes a fragment or the head of a split entry. If e is the head and all its fragments are there, join appends
+// them to e and returns true. It reports a finding if they are missing and the records are still needed.
 func (c *checker) join(s *streamCheck, r *rangeCheck, e *entry) bool {
 	if e.kind == kindFragment {
 		r.partial.add(e)
@@ -43,7 +46,8 @@ func (c *checker) join(s *streamCheck, r *rangeCheck, e *entry) bool {
 		e.data, e.length = slices.Concat(e.data, p.tail), uint32(p.size)
 		return true
 	}
-	if !s.deleting && e.end() > r.Frontier && !c.inHole(s, r, e) { // otherwise trimming may have taken fragments
+	// Trimming the WAL may have removed the fragments of a batch that is deleted, uploaded or already known to be lost.
+	if !s.deleting && e.end() > r.Frontier && !c.inHole(s, r, e) {
 		c.find(Finding{Kind: Lost, Where: s.name(), Span: s.span(e.base, e.end()),
 			What: fmt.Sprintf("WAL %s lacks fragments of the batch at offsets %d to %d", r.WAL, e.base, e.end()),
 			Do:   "resolve the other findings first; if there are none, " + doBug})

@@ -14,10 +14,12 @@ const (
 	txnRecordFixed    = 57 // the bytes before the transactional id
 	txnPartitionBytes = 20
 	txnPartitionsMax  = 32768
-	txnDead           = 6 // the highest status
+	txnDead           = 6 // the highest status, which removes the transactional id
 )
 
-// decodeTxnRecord checks the record that p begins with, and returns its transactional id and its size.
+// decodeTxnRecord checks the record that p begins with, and returns its transactional id and its size. A record has the
+// magic at byte 0, the version at 1, the status at 2, the length of the id at 3 and the number of partitions at 5. The
+// id, the partitions and a CRC follow the fixed part.
 func decodeTxnRecord(p []byte) (id []byte, size int, err error) {
 	if len(p) < txnRecordFixed || p[0] != 'T' || p[1] != 1 || p[2] > txnDead {
 		return nil, 0, errors.New("invalid transaction record header")

@@ -8,7 +8,8 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// loadWALStores takes the keys of each WAL that is in a separate store from that store alone. The id in its marker
+// loadWALStores lists the separate WAL stores. For a WAL that the metadata places in such a store, it forgets any keys
+// found in the data store, and uses those in the WAL store instead. The id in each store's marker
 // (docs/format/bucket.md) tells which store is which.
 func (c *checker) loadWALStores() {
 	wals := c.state.WALs()
