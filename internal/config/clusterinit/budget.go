@@ -42,8 +42,9 @@ func (c *cluster) budgetSetting() string {
 	return help + "wal-budget: " + c.Budget + "\n"
 }
 
-// mayBeSelfHosted reports whether the default budget may be saving requests that are free. Only the user can tell,
-// because many providers charge for the requests to their S3 endpoints.
+// mayBeSelfHosted reports whether the object WAL has the default request budget on an S3 endpoint that is not a known
+// cloud's. The budget may then be delaying writes to save requests that are free. Only the user can tell, because many
+// other providers charge for requests too.
 func (c *cluster) mayBeSelfHosted() bool {
 	file, err := storefile.Parse(c.files[storeFile])
 	if err != nil || file.Type != objectstore.TypeS3 || c.WAL != WALObject || c.Budget != "" {

@@ -29,7 +29,7 @@ const (
 )
 
 const (
-	// CADir is the directory that no node needs.
+	// CADir is the directory with the CA's key and the records for adding nodes later. No running node needs it.
 	CADir = "ca"
 	// ConfigFile is the configuration in a node's directory.
 	ConfigFile = "weir.yaml"
@@ -74,13 +74,13 @@ type Result struct {
 	WAL        string
 	OneMachine bool
 	OwnStore   bool // the store is in SharedDir
-	OwnVolumes bool // so are the WAL volumes
+	OwnVolumes bool // the WAL volumes are in SharedDir
 	// MayBeSelfHosted is set if the object WAL has the default budget on an S3 server that is no known cloud's.
 	MayBeSelfHosted bool
 	Warnings        []string
 }
 
-// record is what a cluster's later nodes have in common with its first.
+// record holds the choices made for a cluster's first nodes that nodes added later must share. It is stored in CADir.
 type record struct {
 	WAL      string `json:"wal"`
 	Budget   string `json:"walBudget,omitempty"`
@@ -106,7 +106,7 @@ func Create(o Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if entries, _ := os.ReadDir(c.dir); len(entries) > 0 { // any other problem stops the first write
+	if entries, _ := os.ReadDir(c.dir); len(entries) > 0 { // if it cannot be read, the first write fails
 		return Result{}, fmt.Errorf("%s is not empty, and weir init overwrites nothing; choose another --dir, or use "+
 			"--add or --renew if it holds your cluster", o.Dir)
 	}
@@ -122,7 +122,7 @@ func Create(o Options) (Result, error) {
 	if err := errors.Join(c.addNodes(&t, c.nodes), c.addClient(&t)); err != nil {
 		return Result{}, err
 	}
-	// The record is last, so that Add refuses what a crash has left.
+	// Write the record last, so that Add refuses a directory that a crash left incomplete.
 	data, err := json.Marshal(c.record)
 	if err != nil {
 		return Result{}, err
@@ -186,7 +186,7 @@ func randomBytes() []byte {
 	return b
 }
 
-// randomSecret needs no escaping in a URL, a shell or a properties file.
+// randomSecret returns a secret in hexadecimal, which needs no escaping in a URL, a shell or a properties file.
 func randomSecret() []byte { return fmt.Appendf(nil, "%x\n", randomBytes()) }
 
 func absoluteDir(dir string) (string, error) {
@@ -370,7 +370,7 @@ func (c *cluster) result(dir string, nodes []Node) Result {
 	}
 }
 
-// warnings names what is valid, but seldom meant on several machines.
+// warnings describes the choices that are valid, but probably a mistake for a cluster on several machines.
 func (c *cluster) warnings() (list []string) {
 	if oneMachine(c.nodes) {
 		return nil

@@ -54,7 +54,8 @@ func (n Node) address(offset int) string {
 	return net.JoinHostPort(n.Host, strconv.Itoa(n.Port+offset))
 }
 
-// bindHost is a wildcard off loopback, because a machine behind NAT cannot bind the address that others reach it at.
+// bindHost returns the host to listen on. Except on loopback that is a wildcard, because a machine behind NAT cannot
+// bind the address at which others reach it.
 func (n Node) bindHost() string {
 	switch {
 	case n.Loopback():
@@ -73,13 +74,16 @@ func (n Node) sharesMachine(other Node) bool {
 	return n.Host == other.Host || n.Loopback() && other.Loopback()
 }
 
-// sharesPorts is false for two loopback addresses, because each node binds only its own. localhost may be either.
+// sharesPorts reports whether two nodes compete for the same ports. Nodes on two different loopback addresses do not,
+// because each binds only its own address. localhost may be any of them.
 func (n Node) sharesPorts(other Node) bool {
 	return n.Host == other.Host || n.sharesMachine(other) && (n.Host == "localhost" || other.Host == "localhost")
 }
 
 var offsets = []int{0, clusterOffset, gossipOffset, httpOffset}
 
+// collides reports whether one of n's four fixed ports is a port of other, routing ports included. A node without a
+// port yet collides with nothing.
 func (n Node) collides(other Node) bool {
 	placed := n.Port != 0 && other.Port != 0
 	return placed && n.sharesPorts(other) && slices.ContainsFunc(offsets, func(offset int) bool {
@@ -168,8 +172,8 @@ func place(nodes []Node, hosts []string) ([]Node, error) {
 	return nodes, nil
 }
 
-// appoint makes controllers of the nodes from first on, until the cluster has total. It prefers the zones with the
-// fewest, and there the machines with the fewest.
+// appoint makes controllers of nodes at index first and above, until the cluster has total controllers. It prefers the
+// zones with the fewest controllers, and within those the machines with the fewest.
 func appoint(nodes []Node, first, total int) error {
 	have := len(controllers(nodes))
 	most := have + len(nodes) - first

@@ -30,7 +30,8 @@ func parseNode(text string) (Node, error) {
 	if err != nil {
 		return n, err
 	}
-	if name == "localhost" || strings.ContainsAny(name, ".:") { // most zones would pass for hosts
+	// Catch HOST=ZONE, the wrong order. parseHost cannot, because most zone names are valid host names.
+	if name == "localhost" || strings.ContainsAny(name, ".:") {
 		return n, errors.New("expected ZONE=HOST, with a zone such as us-east-1a first")
 	}
 	n.Zone = name
@@ -108,7 +109,7 @@ func (c *cluster) nodeZone(n Node) string {
 	return text
 }
 
-// zoneWarnings names what is valid, but seldom meant with zones.
+// zoneWarnings describes the choices of zones that are valid, but probably a mistake.
 func (c *cluster) zoneWarnings() (list []string) {
 	var zones []string
 	votes := map[string]int{}
