@@ -25,8 +25,8 @@ type Cluster interface {
 	Read(fn func(*metadata.State))
 	// Propose sends a command to the controller leader. After an error the outcome is unknown.
 	Propose(sc *host.Scope, cmd *metadatapb.Command) (*metadatapb.Result, error)
-	// Controllers returns their cluster addresses by node id, and whether this node leads them. The map is nil on a
-	// node without a controller.
+	// Controllers returns the controllers' cluster addresses by node id, and whether this node is their leader. The map is
+	// nil on a node without a controller.
 	Controllers() (addresses map[int32]string, leads bool)
 	// Ask returns the flags of the node at an address, or nil if its release does not publish them.
 	Ask(sc *host.Scope, address string) (Flags, error)
@@ -42,11 +42,12 @@ type Agent struct {
 
 	// Used by one task at a time.
 	roster   roster
-	loggedAs string
-	logAt    host.Time
+	loggedAs string    // the warning that was logged last
+	logAt    host.Time // when the current warning may be logged
 }
 
-// NewAgent returns the agent of a node that has not started. Its view deletes nothing until it knows the cluster.
+// NewAgent returns the agent of a node that has not started. Until the agent knows the cluster, its view has cautious
+// values for the settings that delete data, so that this node's flags alone cannot make it delete more.
 func NewAgent(h host.Host, local Local) *Agent {
 	a := &Agent{h: h, own: local.Flags()}
 	for id := range count {
@@ -125,7 +126,8 @@ func (a *Agent) observe() snapshot {
 	return seen
 }
 
-// step does what is due. Whatever fails is still due at the next one.
+// step publishes this node's flags if that is needed, asks other nodes for theirs and, on the leader, stores the
+// decision. Whatever fails is tried again by the next step.
 func (a *Agent) step(sc *host.Scope) {
 	seen := a.observe()
 	sc, cancel := sc.Child(a.h.Now().Add(stepTimeout))

@@ -7,7 +7,7 @@ import (
 
 // How long a node must be down before the others can change a setting without it.
 const (
-	// overruleAfter applies if the running nodes are at least two, and half of all. It outlasts a restart.
+	// overruleAfter applies if at least two of the voting nodes run, and at least half. It is longer than a restart.
 	overruleAfter = time.Minute
 	// forgetAfter applies if at least two brokers run.
 	forgetAfter = time.Hour
@@ -62,7 +62,9 @@ func Decide(s State, nodes []Node) (next State, forget []int32) {
 			return !given
 		})
 		if next.Values[id] != s.Values[id] {
-			forget = append(forget, overruled...) // or the next leader, whose timers are younger, would undo the change
+			// Forget the overruled nodes for good. Otherwise the next leader, which has not seen them down for as long, would
+			// count their votes again and undo the change.
+			forget = append(forget, overruled...)
 		}
 	}
 	slices.Sort(forget)
@@ -71,7 +73,9 @@ func Decide(s State, nodes []Node) (next State, forget []int32) {
 
 func runningBroker(n Node) bool { return n.Down == 0 && !n.Flags.controllerOnly() }
 
-// withoutForgotten leaves out the nodes that are not expected back.
+// withoutForgotten separates out the nodes that are not expected back. Those are an autoscaler's broker whose instance
+// is gone, once other brokers have replaced it; a node that has been down for forgetAfter, if at least two brokers run,
+// or it is retired, or its flags are unknown; and a removed broker that has been down for abandonAfter.
 func withoutForgotten(nodes []Node) (rest []Node, forgotten []int32) {
 	brokers, fleet := 0, false
 	for _, n := range nodes {
@@ -92,6 +96,8 @@ func withoutForgotten(nodes []Node) (rest []Node, forgotten []int32) {
 	return rest, forgotten
 }
 
+// withoutOverruled separates out the votes of nodes that have been down for overruleAfter. It keeps all votes unless at
+// least two of the voters run, and at least half of them.
 func withoutOverruled(votes []vote) (rest []vote, overruled []int32) {
 	running := 0
 	for _, v := range votes {
@@ -128,15 +134,15 @@ func (s State) asks(id ID, f Flags) (value int64, ok bool) {
 		return n, true
 	}
 	switch {
-	case f.controllerOnly(): // these flags have never been required there
+	case f.controllerOnly(): // a controller-only node has never needed these flags, so omitting one means nothing
 		return 0, false
-	case !s.Decided && f == nil:
+	case !s.Decided && f == nil: // its flags are unknown, so it votes only against deleting data
 		return id.cautious(), setting.Has(Deletes) || id == CleanupPolicy
 	case !s.Decided:
 		return setting.Default, true
-	case f == nil, s.Restored[id]:
+	case f == nil, s.Restored[id]: // unknown flags, or no flag after a restore, keep the current value
 		return s.Values[id], true
-	case setting.Has(Deletes): // a forgotten flag must not delete
+	case setting.Has(Deletes): // omitting a flag by mistake must not delete more data
 		return max(setting.Default, s.Values[id]), true
 	case id == CleanupPolicy:
 		return setting.Default & s.Values[id], true
@@ -144,6 +150,9 @@ func (s State) asks(id ID, f Flags) (value int64, ok bool) {
 	return setting.Default, true
 }
 
+// elect returns the value of a setting, given the votes for it. A limit that deletes data rises to the median vote, but
+// falls no lower than the highest vote, which is also its first value. Any other setting takes the value of a majority.
+// Without one it keeps its value, or at first takes the vote of the node with the lowest id.
 func (s State) elect(id ID, votes []vote) int64 {
 	if len(votes) == 0 {
 		return Table[id].Default
@@ -170,8 +179,8 @@ func (s State) elect(id ID, votes []vote) int64 {
 	return votes[0].value
 }
 
-// electPolicy treats compaction and retention each as a limit that deletes data, because neither keeps all that the
-// other does.
+// electPolicy decides the cleanup policy. Compaction and retention each delete data that the other keeps, so each is
+// decided separately: it is turned on only if all nodes ask for it, and stays on while more than half do.
 func (s State) electPolicy(values []int64) (policy int64) {
 	for _, bit := range []int64{policyCompact, policyDelete} {
 		asking := 0

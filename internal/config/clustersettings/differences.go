@@ -62,7 +62,8 @@ func (s State) difference(id ID, own Flags, nodes []Node) string {
 	return text
 }
 
-// outnumbering returns the running nodes of a role that have another value of a flag, unless they are a minority.
+// outnumbering returns the running nodes with a role whose value of the flag name differs from own's. It returns nil if
+// own lacks the role, or if more such nodes agree with own than differ.
 func outnumbering(name, role string, own Flags, nodes []Node) (others []Node) {
 	if own.text(role) == "" {
 		return nil

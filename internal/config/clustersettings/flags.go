@@ -31,7 +31,8 @@ type Local struct {
 	Given map[string]string
 }
 
-// Flags returns what the node publishes. Of a flag outside the table, that is only a digest.
+// Flags returns what the node publishes: its roles, its values of the settings in Table, and a digest of each other
+// flag that nodes compare.
 func (l Local) Flags() (f Flags) {
 	for id, s := range Table {
 		if _, given := l.Given[s.Flag]; given || l.Values[id] != s.Default {
@@ -76,7 +77,8 @@ func (f Flags) text(key string) string {
 	return ""
 }
 
-// value returns a setting. One that no flag could have produced counts as absent, because it might delete everything.
+// value returns the value that the node gave for a setting. A value that no flag could have produced counts as not
+// given, because acting on it might delete all data.
 func (f Flags) value(id ID) (n int64, given bool) {
 	text := f.text(Table[id].Flag)
 	if text == "" {

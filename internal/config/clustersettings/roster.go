@@ -11,6 +11,10 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
+// Each node publishes its flags as its row: an entity in the metadata, named after the node. The roster combines the
+// rows, the metadata's brokers and the controllers into the list of nodes that Decide counts. While the feature level
+// is too low to store rows, brokers ask each other for their flags instead.
+
 const (
 	// probeEvery is how often the leader checks that a controller-only node with flags is running.
 	probeEvery = 5 * time.Second
@@ -25,10 +29,10 @@ type snapshot struct {
 	version  uint64 // of the entity table
 
 	nodes       []Node
-	strangers   []int32 // have a row, but are no members any more; only for the leader
+	strangers   []int32 // have a row but are no longer members; the leader deletes their rows
 	unpublished bool    // this node is a member, and its row does not have its flags
 	leads       bool
-	questions   []question
+	questions   []question // for roster.ask
 }
 
 // question is a node to ask for its flags.
@@ -73,6 +77,7 @@ func newRoster(h host.Host, cluster Cluster, self Node, disk metadata.UUID) rost
 	}
 }
 
+// look returns the cluster as the current metadata shows it. It also updates the record of which nodes are down.
 func (r *roster) look() (v snapshot) {
 	controllers, leads := r.cluster.Controllers()
 	v.leads = leads
@@ -95,6 +100,8 @@ func (r *roster) look() (v snapshot) {
 	return v
 }
 
+// addBrokers adds the brokers that the metadata lists to v.nodes, except for those whose flags do not count. Where rows
+// cannot be stored, it also notes which brokers must be asked for their flags.
 func (r *roster) addBrokers(v *snapshot, s *metadata.State) {
 	for _, b := range s.Brokers() {
 		n := Node{ID: b.ID, Flags: published(s, b.ID)}
@@ -121,19 +128,22 @@ func (r *roster) addBrokers(v *snapshot, s *metadata.State) {
 			v.questions = append(v.questions, question{b.ID, b.Epoch, b.Address})
 		}
 		switch {
-		case n.Flags != nil:
+		case n.Flags != nil: // it has a row; the other cases are about brokers without one
 		case !b.Live && (forgotten || n.Retired || b.Address == ""):
 			continue // a restore leaves its brokers without an address
 		case !v.writable && answered && heard.flags == nil:
 			continue // an older release, which applies its own flags
-		case !v.writable || !b.Live: // a live broker is about to publish them, and may have restarted since it answered
+		// Use the broker's answer, unless it is live and can write a row. It is then about to publish its flags, and may have
+		// restarted with others since it answered.
+		case !v.writable || !b.Live:
 			n.Flags = heard.flags
 		}
 		v.nodes = append(v.nodes, n)
 	}
 }
 
-// addRows adds the nodes that only their row tells of.
+// addRows adds the nodes that have a row but are not among the metadata's brokers: controller-only nodes, and brokers
+// that were removed.
 func (r *roster) addRows(v *snapshot, s *metadata.State, controllers map[int32]string) {
 	for _, name := range s.Entities().Names(kind) {
 		id, ok := rowNode(name)
@@ -152,7 +162,7 @@ func (r *roster) addRows(v *snapshot, s *metadata.State, controllers map[int32]s
 		}
 		if !v.leads {
 			r.setRunning(id, true) // only the leader probes
-		} else if len(flags) > 1 && r.h.Now() >= r.probeAt {
+		} else if len(flags) > 1 && r.h.Now() >= r.probeAt { // it has flags besides its role
 			v.questions = append(v.questions, question{node: id, address: address})
 		}
 		v.nodes = append(v.nodes, Node{ID: id, Flags: flags, Down: r.downFor(id)})
@@ -167,8 +177,8 @@ func (r *roster) addSilent(v *snapshot, s *metadata.State) {
 	}
 }
 
-// addRemoved adds a broker unless the metadata lists it. The leader removes some within seconds of their failure, so
-// their flags must count for longer.
+// addRemoved adds n as a removed broker, unless the metadata still lists it. The leader removes some brokers within
+// seconds of their failure, and their flags must count for longer than that.
 func (r *roster) addRemoved(v *snapshot, s *metadata.State, n Node) {
 	if _, listed := s.Broker(n.ID); listed {
 		return
@@ -195,6 +205,8 @@ func (r *roster) setRunning(node int32, running bool) {
 	}
 }
 
+// downFor returns how long a node has been seen down. The result is at least 1 for such a node, because 0 means that it
+// runs.
 func (r *roster) downFor(node int32) time.Duration {
 	since, down := r.downSince[node]
 	if !down {
@@ -203,7 +215,8 @@ func (r *roster) downFor(node int32) time.Duration {
 	return max(r.h.Now().Sub(since), 1)
 }
 
-// ask puts the snapshot's questions, and reports whether there were any.
+// ask asks the nodes in v.questions for their flags, and reports whether there were any to ask. For a controller-only
+// node, the answer only shows that it runs.
 func (r *roster) ask(sc *host.Scope, v snapshot) bool {
 	if len(v.questions) == 0 {
 		return false

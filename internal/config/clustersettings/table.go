@@ -264,8 +264,9 @@ func Compared(flag string) bool {
 	return slices.Contains(brokerFlags, flag) || slices.Contains(controllerFlags, flag)
 }
 
-// cautious returns what a setting that deletes data has to be while some node's flags are unknown. The defaults of
-// topics stay as they are, or one such node would stop compaction in the whole cluster.
+// cautious returns the value that a setting which deletes data must have while some node's flags are unknown. That is
+// Unlimited, except for the defaults of topic settings. Those keep their own default, because otherwise one such node
+// would stop compaction in the whole cluster.
 func (id ID) cautious() int64 {
 	if id >= FirstTopicDefault {
 		return Table[id].Default
@@ -311,7 +312,8 @@ func (v *Values) Conflicts() (list []Conflict) {
 	return list
 }
 
-// repair orders the pairs that were valid on every node, but of which only one value has changed yet.
+// repair puts each of pairs back in order. The two settings of a pair are decided separately, so they can be out of
+// order while only one has changed, although they are valid on every node.
 func (v *Values) repair() {
 	for _, p := range pairs {
 		if !p.strict {

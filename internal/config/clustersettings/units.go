@@ -206,7 +206,7 @@ type Alias struct {
 	step int64
 }
 
-// Aliases lists them by precedence. A setting's own name comes before all. It is read-only.
+// Aliases lists the aliases, highest precedence first. A setting's own name overrides them all. It is read-only.
 var Aliases = []Alias{
 	{"log.retention.minutes", Retention, minute},
 	{"log.retention.hours", Retention, hour},

@@ -8,8 +8,9 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// keyAltered keeps the entity of the dynamic settings when the last one is deleted, and with it the version that
-// fences the trims and compactions that were decided under them (rule 69).
+// keyAltered is a dummy key that keeps the entity of the dynamic settings in the metadata when its last setting is
+// deleted. The entity's version must survive, because it fences the trims and compactions that were decided under
+// earlier settings (rule 69).
 const keyAltered = "altered"
 
 // Dynamic is the cluster-wide defaults that clients have set, under Kafka's names and sorted by them. They take
@@ -63,10 +64,10 @@ type Effective struct {
 	Dynamic Dynamic
 	Version uint64 // of the stored settings; 0 if there are none
 
-	local *Values // of the view, when this was derived
+	local *Values // View.local at the time that this was derived
 }
 
-// Derive returns the effective values for those of the flags and the dynamic settings.
+// Derive returns the effective values, given the values of the flags (static) and the dynamic settings.
 func Derive(static Values, dynamic Dynamic) *Effective {
 	static.repair()
 	e := &Effective{Values: dynamic.Over(static), Static: static, Dynamic: dynamic}
@@ -122,7 +123,8 @@ func Fixed(values Values) *View {
 	return v
 }
 
-// setLocal keeps the pointer to equal values, because In tells by it whether they have changed.
+// setLocal sets the values that apply while none are stored. If they are unchanged it keeps the old pointer, because In
+// compares pointers to detect a change.
 func (v *View) setLocal(values Values) {
 	if old := v.local.Load(); old == nil || *old != values {
 		v.local.Store(new(values))
