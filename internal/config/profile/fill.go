@@ -31,7 +31,7 @@ type setting struct {
 	replacedBy []string
 }
 
-// Password and HTTPToken name the secrets that only the environment can hold, for Fill's given.
+// Password and HTTPToken are the names under which Fill asks its given function about secrets in the environment.
 const (
 	Password  = "password"
 	HTTPToken = "http-token"

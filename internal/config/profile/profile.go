@@ -53,7 +53,7 @@ func search() (*Profile, error) {
 	switch info, err := os.Stat(local); {
 	case err == nil:
 		return loadIfTrusted(local, info)
-	case !isAbsent(err): // another profile would lead to another cluster
+	case !isAbsent(err): // do not fall back to the user's profile, which may be for another cluster
 		return nil, fmt.Errorf("read the profile: %w; --profile %s ignores it", err, None)
 	}
 	dir := os.Getenv("XDG_CONFIG_HOME")
@@ -76,8 +76,9 @@ func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// loadIfTrusted loads a profile that nobody has named. A profile can send any file as a password, and this one may have
-// come with a checkout, an archive or a shared directory.
+// loadIfTrusted loads a profile that was found in the working directory, and not named by the user. Such a profile may
+// have come with a checkout, an archive or a shared directory, and could send any file to a server as a password. So it
+// must be private to the user, and may name only files in its own directory.
 func loadIfTrusted(path string, info fs.FileInfo) (*Profile, error) {
 	advice := fmt.Sprintf("if you trust it, pass --profile %s, and otherwise --profile %s", DefaultDir, None)
 	stat, known := info.Sys().(*syscall.Stat_t)
@@ -97,7 +98,8 @@ func loadIfTrusted(path string, info fs.FileInfo) (*Profile, error) {
 	return p, nil
 }
 
-// resolved returns an absolute path without links. That of a missing file has none in its directory.
+// resolved returns path as an absolute path without symbolic links. If the file is missing, only its directory is
+// resolved.
 func resolved(path string) string {
 	path, _ = filepath.Abs(path) // it fails only without a working directory, where no profile is found
 	if target, err := filepath.EvalSymlinks(path); err == nil {
