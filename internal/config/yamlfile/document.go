@@ -88,8 +88,8 @@ func (v Value) null() bool { return v.node.ShortTag() == "!!null" }
 // Document is a file's top-level mapping. Its accessors collect errors and return zero for a bad or absent value.
 type Document struct {
 	file   string
-	keys   []Value // in file order; Name is the key and node its value
-	known  []string
+	keys   []Value  // in file order; Name is the key and node its value
+	known  []string // the keys that the format has declared, by asking for them
 	errors []error
 }
 
@@ -245,7 +245,7 @@ var decimal = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 
 func (v Value) digits() string { return strings.ReplaceAll(strings.TrimSpace(v.node.Value), "_", "") }
 
-// Exact returns a number as it is written, given what Number has returned for it.
+// Exact returns the number exactly as the file has it. rounded is what Document.Number has returned for v.
 func (v Value) Exact(rounded float64) *big.Rat {
 	if rounded == 0 { // also a bad or absent value
 		return new(big.Rat)
@@ -253,7 +253,7 @@ func (v Value) Exact(rounded float64) *big.Rat {
 	if exact, ok := new(big.Rat).SetString(v.digits()); ok {
 		return exact
 	}
-	return new(big.Rat).SetFloat64(rounded) // it has about a million digits
+	return new(big.Rat).SetFloat64(rounded) // big.Rat refuses a number with about a million digits
 }
 
 func (v Value) float() (float64, bool) {
@@ -292,7 +292,8 @@ func (d *Document) Number(v Value, low, high float64) float64 {
 
 var dottedThousands = regexp.MustCompile(`^[1-9]\d{0,2}\.\d{3}$`)
 
-// AmbiguousCount refuses a count such as 50.000, which is fifty thousand in some locales.
+// AmbiguousCount reports whether v is a count such as 50.000, which is fifty thousand in some locales. If so, it also
+// records an error.
 func (d *Document) AmbiguousCount(v Value) bool {
 	if v.node == nil || !dottedThousands.MatchString(v.node.Value) {
 		return false
