@@ -50,7 +50,8 @@ type TopicCost struct {
 	Kafka      float64 `json:"kafka"`
 }
 
-// meters measures a sliding period with two overlapping meters.
+// meters approximates a sliding window with two overlapping meters. A new one starts every meterRotation, and the older
+// one gives the result.
 type meters struct {
 	older, newer *cost.Meter
 	rotated      time.Duration

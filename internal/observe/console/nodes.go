@@ -57,6 +57,7 @@ func (b *builder) addNodes(controllers []api.Member) {
 		if live && row.Pending != nil {
 			b.out.Summary.Totals.LiveBrokers++
 		}
+		// The point is partial if a live broker did not report, or has no rates although there was a previous sample.
 		b.point.Partial = b.point.Partial || live && (row.Pending == nil || b.previous != nil && row.In == nil)
 		b.out.Nodes = append(b.out.Nodes, row)
 	}
@@ -65,7 +66,7 @@ func (b *builder) addNodes(controllers []api.Member) {
 	b.point.WALP99 = wal.quantile(0.99)
 }
 
-// addLoad fills in a broker's load, and adds it to the cluster's.
+// addLoad fills in a broker's load in row, and adds it to the cluster's point and to the histograms produce and wal.
 func (b *builder) addLoad(row *Node, r *Report, produce, wal *Histogram) {
 	now := r.Broker
 	row.Pending, row.WAL, row.Connections = ptr(now.Pending), ptr(now.WALUsed), ptr(now.Connections)

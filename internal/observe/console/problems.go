@@ -54,7 +54,7 @@ func (b *builder) problem(critical bool, text string) {
 
 func (b *builder) addHealth() {
 	var list findings
-	offline := 0 // every node counts the whole cluster's
+	offline := 0 // the maximum and not the sum, because every node counts the whole cluster's partitions
 	var damage health.Damage
 	for _, r := range b.sample.Reports {
 		id := r.Usage.Node
@@ -80,7 +80,7 @@ func (b *builder) addHealth() {
 	b.report(list)
 }
 
-// limitProblems keeps the most severe problems.
+// limitProblems keeps the most severe problems. It relies on "critical" sorting before "warning".
 func (b *builder) limitProblems() {
 	all := b.out.Summary.Problems
 	slices.SortStableFunc(all, func(x, y Problem) int { return cmp.Compare(x.Severity, y.Severity) })

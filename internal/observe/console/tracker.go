@@ -42,7 +42,7 @@ type builder struct {
 	billed            []cost.NodeSample
 }
 
-// Add returns the snapshot of a sample, which it takes over.
+// Add returns the snapshot of a sample. It keeps and modifies s, so the caller must not use s afterwards.
 func (t *Tracker) Add(s *Sample) *Snapshot {
 	if s.At.Sub(t.at) > gapMax || s.At <= t.at {
 		t.previous, t.meters = nil, meters{}
