@@ -14,7 +14,7 @@ import (
 	"github.com/weirmq/weir/internal/observe/console"
 )
 
-// The size of one fetch.
+// Limits of one fetch, and of the window: the number of offsets that one backward step reads.
 const (
 	fetchPartitions = 256
 	fetchBytes      = 4 << 20
@@ -27,8 +27,9 @@ const (
 
 var errNotLoaded = errors.New("its records came too late; the object store may be slow, or a quota throttles you")
 
-// step is the offsets of one partition that one fetch is to read. They lie on one side of the last stable offset,
-// because only a read_committed fetch tells the aborted transactions, and only the other kind reads beyond it.
+// step is the offsets [from, to) of one partition that one fetch is to read. They lie on one side of the last stable
+// offset, because only a read_committed fetch lists the aborted transactions, and only a read_uncommitted fetch reads
+// beyond that offset.
 type step struct {
 	*part
 	from, to int64
@@ -56,7 +57,8 @@ func (st step) isolation() int8 {
 	return readUncommitted
 }
 
-// nextRound returns the steps of one fetch: that of the first partition that needs one, and those that can go with it.
+// nextRound returns the steps of the next fetch. It takes the first partition that needs more records, and adds those
+// with the same leader and isolation level, unless a partition has to be fetched alone.
 func (s *scan) nextRound() (round []step) {
 	leader := func(st step) int32 { return s.topic.Partitions[st.id].Leader }
 	for _, p := range s.parts {
@@ -74,7 +76,8 @@ func (s *scan) nextRound() (round []step) {
 	return round
 }
 
-// read runs one fetch. The partitions that it has served go to the end of the line.
+// read runs one fetch and offers its records to the page. It then moves the partitions that got records to the end of
+// s.parts, so that the others have their turn.
 func (s *scan) read(ctx context.Context, round []step) error {
 	allowance := min(fetchBytes/len(round), partitionBytes)
 	fetched, err := s.fetch(ctx, round, allowance)
@@ -96,6 +99,8 @@ func (s *scan) read(ctx context.Context, round []step) error {
 			return kerr.TopicAuthorizationFailed
 		case got.ErrorCode != 0:
 			st.err = kerr.ErrorForCode(got.ErrorCode)
+		// Leave the partition for later if the page has no room for it, if nothing came, or if the budget is spent. The first
+		// partition with records is decoded even then, so that every fetch makes progress.
 		case st.full || len(got.RecordBatches) == 0 || len(served) > 0 && s.spent():
 		case s.backward():
 			s.stepBackward(st, got, allowance)
@@ -105,7 +110,9 @@ func (s *scan) read(ctx context.Context, round []step) error {
 			served[st.part] = true
 		}
 	}
-	if len(served) == 0 { // its records are still loading, so it must not hold up other leaders
+	// Nothing came, as when the broker is still loading the records. Move the first partition back anyway, so that it does
+	// not hold up the partitions of other leaders.
+	if len(served) == 0 {
 		served[round[0].part] = true
 		if s.spent() {
 			round[0].err = cmp.Or(round[0].err, errNotLoaded)
@@ -132,7 +139,7 @@ func (s *scan) fetch(
 	if err != nil {
 		return nil, err
 	}
-	// The client would sleep that long before its next request.
+	// The client sleeps for the throttle time before its next request, so end the page if that would pass the deadline.
 	s.page.Throttled = time.Duration(resp.ThrottleMillis)*time.Millisecond > max(0, time.Until(s.deadline))
 	fetched := map[int32]*kmsg.FetchResponseTopicPartition{}
 	for _, t := range resp.Topics {
@@ -144,7 +151,8 @@ func (s *scan) fetch(
 	return fetched, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// skipTooLarge narrows a response that was too large down to one offset, and lists that as too large.
+// skipTooLarge handles a response that was too large. Successive calls narrow the fetch to one partition and then to
+// one offset, which is listed as too large and skipped.
 func (s *scan) skipTooLarge(round []step) {
 	s.Budget -= console.ResultBytesMax
 	st := round[0]
@@ -178,8 +186,9 @@ func (s *scan) stepForward(st step, got *kmsg.FetchResponseTopicPartition) {
 	}
 }
 
-// stepBackward takes a window only if the fetch has covered all of it, and otherwise halves it. A window of one offset
-// is always covered.
+// stepBackward offers the records of a window, newest first. Kafka only fetches forward, so the records are of use only
+// if the fetch has reached the window's end. Otherwise stepBackward drops them and halves the window. A window of one
+// offset is always covered.
 func (s *scan) stepBackward(st step, got *kmsg.FetchResponseTopicPartition, allowance int) {
 	if first, err := batch.Parse(got.RecordBatches); err == nil { // so that no batch is decoded twice
 		st.from = max(st.low, min(st.from, first.BaseOffset()))
@@ -187,7 +196,7 @@ func (s *scan) stepBackward(st step, got *kmsg.FetchResponseTopicPartition, allo
 	var newest []Record
 	scanned := s.page.Scanned
 	reached, size := s.decode(st, got, func(r Record) bool {
-		if len(newest) > s.Limit { // one more than a page ends the partition's part in it
+		if len(newest) > s.Limit { // keep one more than a page: the extra one marks the partition as full
 			newest = newest[1:]
 		}
 		newest = append(newest, r)
@@ -274,6 +283,8 @@ type outcomes struct {
 	stable   int64
 }
 
+// stateOf returns the transaction state of the records in b. It must be called for each batch in order, because it
+// tracks which aborted transactions have begun and ended.
 func (o *outcomes) stateOf(b batch.Batch) string {
 	o.pending = slices.DeleteFunc(o.pending, func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 		begun := t.FirstOffset < b.NextOffset()
@@ -283,7 +294,7 @@ func (o *outcomes) stateOf(b batch.Batch) string {
 		return begun
 	})
 	switch key, _, _ := b.ControlRecord(); {
-	case b.Control() && len(key) >= 4 && key[2] == 0 && key[3] == 0:
+	case b.Control() && len(key) >= 4 && key[2] == 0 && key[3] == 0: // the key is a version and a type; 0 is abort
 		delete(o.aborting, b.ProducerID())
 		return stateAbortMarker
 	case b.Control():

@@ -19,7 +19,8 @@ import (
 // Limits of a page.
 const (
 	LimitMax = 200 // records
-	// A page ends with the batch that exhausts its bytes, which count before and after decompression, or its time.
+	// A page ends with the batch that uses up its budget of bytes or of time. Compressed records count against the bytes
+	// both before and after decompression.
 	budgetBytes      = 64 << 20
 	budgetTime       = 3 * time.Second
 	unpackedBytesMax = 16 << 20 // of one batch
@@ -54,14 +55,15 @@ type Cursor struct {
 	Places  []place `json:"places"` // in the order in which they are to be read
 }
 
-// place is a partition, an offset, and the number of offsets that its next backward step reads.
+// place is a partition's position in a Cursor: [0] is the partition, [1] an offset or unplaced, and [2] the number of
+// offsets that its next backward step reads.
 type place [3]int64
 
 // Page is a part of a search.
 type Page struct {
 	Records []Record `json:"records"`
 	Next    *Cursor  `json:"next"`  // nil after the last page
-	Newer   *Cursor  `json:"newer"` // of the first page of the newest records
+	Newer   *Cursor  `json:"newer"` // for Query.After; set only on the first page of the newest records
 	// Exhausted is set if the budget ended the page, so that the next one may have records that sort before these.
 	Exhausted  bool     `json:"exhausted"`
 	Throttled  bool     `json:"throttled"`  // a quota ended the page
@@ -110,7 +112,9 @@ func (t *Topic) Lookup(ctx context.Context, partition int32, offset int64, clip 
 	return nil, fmt.Errorf("%w: compaction has removed it, or a recovery skipped it", ErrNoRecord)
 }
 
-// scan fills one page.
+// scan fills one page. It fetches from the partitions in turn, and offers each matching record to best, which keeps the
+// first Limit records in the order of their timestamps. A scan runs forward from Query.From, or backward from the
+// newest records.
 type scan struct {
 	Query
 	topic    *Topic
@@ -125,21 +129,22 @@ type scan struct {
 // part is one partition of a scan.
 type part struct {
 	id        int32
-	low, high int64 // the offsets that are left to read
-	stable    int64
-	window    int64 // how many offsets the next backward step reads
-	rank      int64 // of its latest candidate
-	full      bool  // a record did not fit on the page, so no later one may
-	alone     bool  // it is fetched by itself, to find the batch that made a response too large
-	offered   bool
+	low, high int64  // the offsets that are left to read
+	stable    int64  // the last stable offset
+	window    int64  // how many offsets the next backward step reads
+	rank      int64  // of its latest candidate
+	full      bool   // a record did not fit on the page, so no later one may
+	alone     bool   // it is fetched by itself, to find the batch that made a response too large
+	offered   bool   // it has offered a record to this page
 	newer     *place // its place in Page.Newer
 	err       error
 }
 
 func (p *part) wantsMore() bool { return p.low < p.high && !p.full && p.err == nil }
 
-// candidate is a record that is on the page unless better ones displace it. Its rank is its timestamp, negated when
-// reading backward, and raised so that it never falls within a partition.
+// candidate is a record that is on the page unless records of lower rank displace it. Its rank is its timestamp,
+// negated when reading backward. A rank is raised to that of the partition's previous record if it would be lower, so
+// that a partition's records stay in offset order whatever their timestamps.
 type candidate struct {
 	Record
 	rank int64
@@ -191,7 +196,7 @@ func (c *Cursor) partitions() (ids []int32) {
 	return ids
 }
 
-// index accepts a nil cursor.
+// index returns the cursor's places by partition. It returns an empty map for a nil cursor.
 func (c *Cursor) index() map[int32]place {
 	places := map[int32]place{}
 	if c != nil {
@@ -262,7 +267,8 @@ func (s *scan) timedOffsets(ctx context.Context, ids []int32, resumed map[int32]
 	return s.topic.listOffsets(ctx, ids, ms, readUncommitted)
 }
 
-// firstWindow expects the records of a page to be spread evenly, and a filter to match few.
+// firstWindow returns how many offsets the first backward step of each partition reads. It assumes that the records of
+// a page are spread evenly over the partitions, and that a filter matches few.
 func (s *scan) firstWindow(partitions int) int64 {
 	if s.selective() {
 		return 256
@@ -294,8 +300,10 @@ func (s *scan) run(ctx context.Context) (*Page, error) {
 		}
 		switch {
 		case p.low >= p.high:
+		// The caller follows new records, and an error or a quota kept this partition from giving any. Move its place in
+		// Newer back, so that the next poll tries these offsets again.
 		case s.After != nil && p.newer != nil && !p.offered && (p.err != nil || s.page.Throttled):
-			p.newer[1] = p.low // the tail's next page tries again
+			p.newer[1] = p.low
 		default:
 			s.page.Unread = true
 		}
@@ -317,7 +325,8 @@ func (s *scan) noteFailure(p *part) {
 	}
 }
 
-// offer puts a partition's next record on the page, and displaces the last one if the page is full.
+// offer puts a partition's next record on the page. If the page is then over its limit, offer removes the last record,
+// marks that record's partition as full, and sets its offsets back so that the next page reads the record again.
 func (s *scan) offer(p *part, r Record) {
 	r.Partition, p.offered = p.id, true
 	switch {
@@ -327,7 +336,7 @@ func (s *scan) offer(p *part, r Record) {
 	default:
 		p.rank = max(p.rank, r.Timestamp)
 	}
-	// After all of its rank, so that a partition's records keep their order.
+	// Insert it after all candidates of equal rank, so that a partition's records keep their order.
 	i, _ := slices.BinarySearchFunc(s.best, p.rank, func(c candidate, rank int64) int {
 		return cmp.Or(cmp.Compare(c.rank, rank), -1)
 	})

@@ -55,7 +55,8 @@ type Bounds struct {
 func (t *Topic) Bounds(ctx context.Context, partitions []int32) map[int32]Bounds {
 	starts := t.listOffsets(ctx, partitions, earliest, readUncommitted)
 	ends := t.listOffsets(ctx, partitions, latest, readUncommitted)
-	// After the ends, or records that arrive in between would seem to be held back by a transaction.
+	// Ask for the stable offsets after the ends. Otherwise records that arrive in between would seem to be held back by a
+	// transaction.
 	stable := t.listOffsets(ctx, partitions, latest, readCommitted)
 	bounds := make(map[int32]Bounds, len(partitions))
 	for _, p := range partitions {
