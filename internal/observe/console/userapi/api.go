@@ -27,7 +27,8 @@ const Prefix = "/console/user/"
 
 const (
 	bodyBytesMax = 3 << 20 // with its framing, below console.CallBytesMax
-	// A browser that is slower to send or to take a response loses its place at the gates.
+	// A browser that takes longer to send a request or to receive a response loses its place at the gates, the semaphores
+	// that limit concurrent requests.
 	readTimeout  = 30 * time.Second
 	writeTimeout = 2 * time.Minute
 )
@@ -73,7 +74,7 @@ type route struct {
 	serve   func(*request) error
 	needs   string
 	reads   bool // it reads records
-	changes bool
+	changes bool // it changes something, so a success is logged
 }
 
 var routes = map[string]route{
@@ -99,7 +100,7 @@ var routes = map[string]route{
 	"POST configure":   {serve: serveConfigure, needs: "AlterConfigs on the topic", changes: true},
 	"POST grow":        {serve: serveGrow, needs: "Alter on the topic", changes: true},
 
-	// The broker explains their denials, and logs their changes.
+	// The broker explains the denials of the following routes, and logs their changes.
 	"GET connections":     managed(manage.ListConnections),
 	"GET sessions":        managed(manage.ListSessions),
 	"GET exchanges":       managed(manage.ListExchanges),
@@ -173,9 +174,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, name string) error {
 	return nil
 }
 
-// admit runs a route within the user's and the node's limits. While the browser sends or receives, the bytes count
-// as in transit and the node's gate is free, so that a slow one does not hold up other users. Bytes that find no room
-// there travel inside the gate.
+// admit runs a route within the limits of the user's gate and then of the node's. While the browser sends the body or
+// receives the response, the bytes count against a.transit and the node's gate is not held, so that a slow browser does
+// not hold up other users. If transit has no room, the transfer happens while the gate is held.
 func (a *API) admit(route route, w http.ResponseWriter, r *http.Request, c caller) error {
 	own, release := a.sessions.gatesOf(c.user)
 	defer release()

@@ -87,7 +87,8 @@ func (c caller) serve(conn net.Conn, addr string) error {
 	}
 }
 
-// relayedConn reports why a call failed, in place of the end of the connection. The client does not retry after that.
+// relayedConn makes Read return the error of a failed call instead of the end of the connection. The Kafka client then
+// reports that error and does not retry.
 type relayedConn struct {
 	net.Conn
 	failure atomic.Pointer[error]

@@ -24,7 +24,8 @@ func isLocal(r *http.Request) bool {
 			return false
 		}
 	}
-	// By default nginx adds none of those and rewrites Host, but it speaks HTTP/1.0 or passes the page's address on.
+	// By default nginx adds none of those headers and rewrites Host. It still gives itself away, by speaking HTTP/1.0 or
+	// by passing on the page's address in Origin or Referer.
 	for _, page := range []string{r.Header.Get("Origin"), r.Header.Get("Referer")} {
 		if u, err := url.Parse(page); err != nil || u.Host != "" && !namesLoopback(u.Host) {
 			return false
@@ -58,7 +59,7 @@ func checkOrigin(r *http.Request) error {
 	case site != "", origin != "" && originHost != r.Host:
 		return refuse(http.StatusForbidden, "the request comes from another site; open the console itself")
 	}
-	// No browser sends this type to another origin without asking it first.
+	// Require JSON, because a browser sends that type to another origin only after a CORS preflight request.
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if r.Method == http.MethodPost && mediaType != "application/json" {
 		return refuse(http.StatusUnsupportedMediaType, "send the body with Content-Type: application/json")

@@ -19,7 +19,7 @@ const (
 	accessOff       = "off"
 )
 
-// standing is the response of the route "session".
+// standing says who a browser is and what access it has. It is the response of the routes session, login and logout.
 type standing struct {
 	Access   string `json:"access"`
 	Reason   string `json:"reason,omitempty"` // for accessOff
@@ -84,7 +84,8 @@ func (a *API) identifyUser(r *http.Request, c caller) (standing, error) {
 	return standing{Access: accessUser, User: account.User, Tenant: account.Tenant, Operator: account.Operator}, nil
 }
 
-// cookieName has the port, because browsers send a host's cookies to all of its ports, and so to several nodes.
+// cookieName returns the name of the session cookie. The name includes the port, because browsers send a host's cookies
+// to all of its ports, and so to several nodes.
 func cookieName(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
 	return "weir_session" + port

@@ -38,8 +38,8 @@ type sessions struct {
 
 	mu        sync.Mutex
 	byKey     map[sessionKey]*session
-	logins    int               // in progress
-	byAddress map[string]int    // the same
+	logins    int               // logins in progress
+	byAddress map[string]int    // logins in progress, by IP address
 	active    map[string]*gates // of the users that have requests in progress
 }
 
@@ -124,15 +124,16 @@ func (t *sessions) beginLogin(address string) (end func(), _ error) {
 	}, nil
 }
 
-// The reads of records that a node serves at a time, and its other requests. They bound the console's memory. One
-// user gets a part, so that a throttled one does not hold up the others.
+// How many reads of records, and how many other requests, a node serves at a time. They bound the console's memory. One
+// user gets only a part of each, so that a throttled user does not hold up the others.
 const (
 	requestsMax, userRequestsMax = 16, 4
 	readsMax, userReadsMax       = 2, 1
 	gateWait                     = 8 * time.Second
 )
 
-// gates bound the requests of a user, or of all users.
+// gates are the two semaphores that bound the concurrent requests of one user, or of all users: one for reads of
+// records, and one for all other requests.
 type gates struct {
 	requests, reads chan struct{}
 	holders         int // guarded by sessions.mu
@@ -149,7 +150,8 @@ func (g *gates) of(r route) chan struct{} {
 	return g.requests
 }
 
-// gatesOf returns a user's gates until release is called. They outlive its sessions, so a new login gains nothing.
+// gatesOf returns a user's gates, which exist until every caller has called release. They belong to the user and not to
+// a session, so logging in again does not raise the user's limit.
 func (t *sessions) gatesOf(user string) (_ *gates, release func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 	"github.com/weirmq/weir/internal/observe/console"
 )
 
-// table serves one page of a list, with the parameters of console.Select. The list takes topic or group for itself.
+// table returns a handler that serves one page of a list, with the parameters of console.Select. The parameters topic
+// and group are for list, and are not used as column filters.
 func table[Row any](list func(*request) ([]Row, error)) func(*request) error {
 	return func(q *request) error {
 		rows, err := list(q)
