@@ -73,8 +73,8 @@ func (t Task) For(subject string) Task {
 	return t
 }
 
-// Every returns the task with the longest pause between its attempts. A task that can pause for a minute or more needs
-// it, or the tracker would assume that it has ended.
+// Every returns a copy of the task that declares period as the longest pause between its attempts. A task that can
+// pause for a minute or more needs it, or the tracker would assume that the task has ended.
 func (t Task) Every(period time.Duration) Task {
 	t.period = period
 	return t
