@@ -56,7 +56,7 @@ func (r *Report) addLosses(f Facts) {
 	}
 }
 
-// Damaged finds the damaged partitions of one metadata state, which it is valid for.
+// Damaged finds the partitions that have lost data. It is valid only for the metadata state that FindDamage was given.
 type Damaged struct {
 	state   *metadata.State
 	objects int
@@ -75,8 +75,8 @@ func FindDamage(s *metadata.State) Damaged {
 	return d
 }
 
-// Has reports whether a partition has lost an object, or a part of an earlier owner's WAL. A hole in its last range
-// makes it offline instead.
+// Has reports whether a partition has lost an object, or a part of an earlier owner's WAL. A loss in its newest leader
+// epoch (Holed) makes it offline instead of damaged.
 func (d Damaged) Has(p metadata.Partition) bool {
 	return len(d.extents[p.Stream]) > 0 || !p.Holed && len(d.holes(p.Stream)) > 0
 }

@@ -29,7 +29,8 @@ func (w *Waits) SetQuorum(unreachable bool) {
 	}
 }
 
-// NotStarted is the package's NotStarted with the causes of the wait.
+// NotStarted returns the report of the function NotStarted, with a problem added for each thing that the node waits
+// for.
 func (w *Waits) NotStarted() Report { return w.explain(NotStarted()) }
 
 // Rejoining is the report of a running node whose broker is between two epochs. f has no facts of the broker.
