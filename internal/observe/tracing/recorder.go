@@ -12,7 +12,7 @@ import (
 const (
 	// pendingMax bounds the sampled appends that wait for their upload. Further ones get no upload span.
 	pendingMax = 1024
-	// pendingAge is for how long an append waits while other uploads pass it.
+	// pendingAge is how long a sampled append is remembered while uploads that do not contain it complete.
 	pendingAge = 10 * time.Minute
 	// readsKept is how many recent store reads a fetch can be attributed to.
 	readsKept = 1024
@@ -63,6 +63,7 @@ func (r *Recorder) Sample(s *Sampler) bool {
 		s.random.Seed(now, ^now)
 		s.seeded = true
 	}
+	// Compare 53 random bits, the most that a float64 holds exactly, with the ratio.
 	return float64(s.random.Uint64()>>11) < r.ratio*(1<<53)
 }
 
@@ -96,6 +97,8 @@ func (r *Recorder) Uploaded(key string, op Operation, holds func(stream uint64, 
 	}
 }
 
+// takeUploaded removes the pending appends that the uploaded object holds, and returns their requests. It also drops
+// the appends that have waited for more than pendingAge.
 func (r *Recorder) takeUploaded(op Operation, holds func(stream uint64, offset int64) bool) (requests []SpanID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
