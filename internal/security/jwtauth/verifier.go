@@ -76,7 +76,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (user string, expir
 		}
 		var claims struct {
 			jwt.Claims
-			Hidden json.RawMessage `json:"aud"` // leaves Audience to AudienceClaim
+			Hidden json.RawMessage `json:"aud"` // shadows Claims.Audience, which is read from AudienceClaim below
 		}
 		var all map[string]json.RawMessage
 		if parsed.Claims(key, &claims, &all) == nil {
