@@ -25,6 +25,7 @@ func Client(sc *host.Scope, clock host.Clock, raw host.Conn, cfg *tls.Config) (h
 	raw.SetDeadlines(until, until)
 	t := &transport{Conn: raw}
 	c := tls.Client(t, cfg)
+	// If sc ends, interrupt the handshake by setting deadlines in the past.
 	w := host.Waiter{Wake: func() { raw.SetDeadlines(1, 1) }}
 	err := sc.Enlist(&w)
 	if err == nil {
@@ -53,7 +54,8 @@ type Network struct {
 	Host   host.Host
 	Client *tls.Config // nil dials in plaintext; an empty ServerName stands for the dialled host
 	Server ListenerConfig
-	// DialPlaintext keeps Client for the connections that Onward passes on.
+	// DialPlaintext makes Dial use plaintext although Client is set. Client then serves only the connections that Onward
+	// passes on.
 	DialPlaintext bool
 }
 

@@ -30,7 +30,8 @@ func (c *Credentials) ServerConfig(auth tls.ClientAuthType, protocols ...string)
 func (c *Credentials) ClientConfig() *tls.Config {
 	cfg := baseConfig()
 	cfg.RootCAs = c.fresh().roots
-	// Unlike Certificates, this sends a certificate from a CA that the server did not list, so its error names the CA.
+	// Unlike Certificates, this callback sends the certificate even if the server did not list its CA. The server's error
+	// then names the CA instead of saying that there was no certificate.
 	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		if m := c.fresh(); m.cert != nil {
 			return m.cert, nil

@@ -39,8 +39,8 @@ type Credentials struct {
 
 	mu        sync.Mutex // held while reloading
 	checked   time.Time
-	lastError string    // logged already
-	warned    time.Time // of the certificate's expiry
+	lastError string    // the last reload error that was logged
+	warned    time.Time // when the certificate's expiry was last warned of
 }
 
 // material is one version of the files.
@@ -81,7 +81,8 @@ func (c *Credentials) Reload() {
 	c.reloadLocked()
 }
 
-// reloadLocked compares contents, because a Kubernetes secret update swaps a symlink and a copy may keep the mtime.
+// reloadLocked reads the files, and uses them if they have changed and are valid. It compares contents and not
+// modification times, because a Kubernetes secret update swaps a symlink and a copy may keep the mtime.
 func (c *Credentials) reloadLocked() {
 	c.checked = time.Now()
 	defer c.warnExpiryLocked()

@@ -18,8 +18,9 @@ const (
 	// maxPending bounds the connections that Accept has not returned yet. The oldest is closed to admit another, so
 	// stalled handshakes cannot lock out other clients.
 	maxPending = 4096
-	// handshakeGrace is how long a connection is safe from a lower limit. Meanwhile new ones wait in the kernel's queue,
-	// where they take no descriptor, so the clients of a burst do not evict each other.
+	// handshakeGrace is how long a pending connection is safe from eviction under ListenerConfig.PendingFiles. Meanwhile
+	// new connections wait in the kernel's queue, where they take no descriptor, so the clients of a burst do not evict
+	// each other. The listener checks for room every roomPoll.
 	handshakeGrace, roomPoll = time.Second, 2 * time.Millisecond
 	// alertLinger is how long a rejected client has to read the alert. An immediate close could reset it first.
 	alertLinger = time.Second
@@ -111,6 +112,8 @@ func (l *listener) lacksFilesLocked() bool {
 	return l.cfg.PendingFiles > 0 && l.pending.Len() >= l.cfg.PendingFiles
 }
 
+// admit adds raw to the pending connections. At a limit it first closes the oldest of them. It returns nil, and closes
+// raw, if the listener has ended.
 func (l *listener) admit(raw host.Conn) *pendingConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,7 +195,7 @@ func (l *listener) handshake(raw host.Conn) (host.Conn, error) {
 // Accept implements host.Listener.
 func (l *listener) Accept(sc *host.Scope) (host.Conn, error) {
 	parker := l.h.Parker()
-	defer parker.Release() // next has taken it off the list; tasks of a real host do not unwind
+	defer parker.Release() // next has removed it from l.waiters; tasks of a real host do not unwind
 	for err := sc.Err(); ; err = parker.Park(sc, 0) {
 		if c, err := l.next(&parker, err); c != nil || err != nil {
 			return c, err

@@ -21,7 +21,8 @@ var (
 	batches = sync.Pool{New: func() any { return new([batchSize]byte) }}
 )
 
-// transport is the net.Conn below a tls.Conn. It batches records, which crypto/tls writes one system call each.
+// transport is the net.Conn below a tls.Conn. It batches TLS records, because crypto/tls would write each with a system
+// call of its own.
 type transport struct {
 	host.Conn
 
@@ -54,6 +55,7 @@ func (t *transport) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// cork makes Write collect records in a batch, until uncork sends what is left of it.
 func (t *transport) cork() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
