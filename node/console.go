@@ -69,6 +69,7 @@ func (n *Node) ConsoleSample() *console.Sample {
 	return s
 }
 
+// pollConsolePeers adds the reports of the other controllers and live brokers to s, ordered by node id.
 func (n *Node) pollConsolePeers(s *console.Sample) {
 	addrs := n.controllers()
 	for _, b := range s.Brokers {
@@ -95,7 +96,7 @@ func (n *Node) pollConsolePeers(s *console.Sample) {
 			s.Failures[addrs[i]] = "its release does not report to the console"
 		}
 	}
-	// A seed may be another address of a node that is already listed.
+	// A seed address, such as a --join entry, may lead to a node that has also responded at its own address.
 	slices.SortStableFunc(s.Reports, func(a, b *console.Report) int { return cmp.Compare(a.Usage.Node, b.Usage.Node) })
 	s.Reports = slices.CompactFunc(s.Reports, func(a, b *console.Report) bool { return a.Usage.Node == b.Usage.Node })
 }

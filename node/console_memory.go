@@ -7,14 +7,16 @@ import (
 )
 
 const (
-	// consoleCopies is how often the console holds a Kafka response: as a frame, decoded, and as JSON.
+	// consoleCopies is how many copies of a Kafka response the console holds: the frame, its decoded form and JSON.
 	consoleCopies = 3
-	// consoleSmallBytes of a response are never refused, so that the outcome of a change is not lost.
+	// consoleSmallBytes is the size up to which a response is never refused, so that a user always learns the outcome of a
+	// change.
 	consoleSmallBytes = 256 << 10
 )
 
-// consoleMemory counts the largest response of each HTTP request of the console, until the request ends. It refuses
-// and never waits, because a request that waited would hold what the others wait for.
+// consoleMemory limits the memory that the web console holds in Kafka responses. It charges each HTTP request for its
+// largest response, until the request ends. At the limit it refuses a response instead of waiting, because a waiting
+// request would keep the memory that the others wait for.
 type consoleMemory struct {
 	limit int64 // 0 = none
 	used  atomic.Int64
@@ -34,14 +36,16 @@ func (m *consoleMemory) begin(request *host.Scope) {
 	m.byRequest[request] = 0
 }
 
-// admit reports whether a request may keep a response. One may pass the limit, so that the largest batch can be read.
+// admit reports whether a request may keep a response of the given size, and if so charges the request for it. It
+// refuses only when the other requests have already reached the limit. So one response may exceed the limit, which lets
+// the console read even the largest batch.
 func (m *consoleMemory) admit(request *host.Scope, bytes int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	held, open := m.byRequest[request]
 	more := int64(bytes)*consoleCopies - held
 	switch {
-	case !open || more <= 0:
+	case !open || more <= 0: // the request has ended, or is already charged for a response at least as large
 	case m.limit > 0 && bytes > consoleSmallBytes && m.used.Load()-held >= m.limit:
 		return false
 	default:

@@ -42,7 +42,7 @@ func (r ConsoleRelay) serve(sc *host.Scope, call *console.Call) *console.Result 
 	return r.n.Broker().ConsoleCall(sc, call)
 }
 
-// Begin returns the scope for the calls of one HTTP request.
+// Begin returns the scope for the calls of one HTTP request, and a function that ends the scope and frees its memory.
 func (r ConsoleRelay) Begin() (*host.Scope, func()) {
 	sc, cancel := r.n.guard.tasks.Child(r.n.h.Now().Add(console.CallTimeout))
 	r.n.consoleMemory.begin(sc)
@@ -76,6 +76,8 @@ func (r ConsoleRelay) route(sc *host.Scope, addr string, call *console.Call) *co
 	for _, b := range brokers {
 		result = r.callBroker(sc, b, call)
 		repeatable := call.Op != console.OpKafka // a Kafka request may have taken effect
+		// Try the next broker only if this one certainly did not serve the call, or if it was unavailable and the call is
+		// safe to repeat.
 		if e := result.Err; e == nil ||
 			e.Failure != console.FailedUnserved && (e.Failure != console.FailedUnavailable || !repeatable) {
 			break
@@ -88,7 +90,7 @@ func advertises(b metadata.Broker, addr string) bool {
 	if len(b.Endpoints) == 0 {
 		return false
 	}
-	bare := strings.NewReplacer("[", "", "]", "") // of IPv6 addresses
+	bare := strings.NewReplacer("[", "", "]", "") // removes the brackets of IPv6 addresses
 	return bare.Replace(addr) == bare.Replace(fmt.Sprintf("%s:%d", b.Endpoints[0].Host, b.Endpoints[0].Port))
 }
 
@@ -111,7 +113,7 @@ func (r ConsoleRelay) callBroker(sc *host.Scope, b metadata.Broker, call *consol
 			"broker %d runs a release that cannot serve the console's users; upgrade it", b.ID)
 	case errors.Is(err, rpc.ErrUnreachable):
 		return console.Failed(console.FailedUnserved, "broker %d is unreachable; try again", b.ID)
-	case err != nil: // it names addresses that the user need not know
+	case err != nil: // err is not passed on, because it names addresses that the user need not know
 		return console.Failed(console.FailedUnavailable, "broker %d did not respond; try again", b.ID)
 	}
 	return result

@@ -22,6 +22,7 @@ const (
 
 var errCorruptControllers = errors.New("the file is corrupt or has a newer format")
 
+// encodeControllers returns the file's content: the header line, one line for each address, and a checksum line.
 func encodeControllers(addresses []string) []byte {
 	body := controllersHeader + strings.Join(addresses, "\n") + "\n"
 	return fmt.Appendf(nil, "%scrc32c %08x\n", body, checksum(body))
@@ -29,7 +30,7 @@ func encodeControllers(addresses []string) []byte {
 
 func decodeControllers(raw []byte) ([]string, error) {
 	lines := strings.Split(string(raw), "\n")
-	if len(lines) < 4 {
+	if len(lines) < 4 { // the header, an address, the checksum, and the empty string after the last newline
 		return nil, errCorruptControllers
 	}
 	addresses := lines[1 : len(lines)-2]

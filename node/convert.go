@@ -12,8 +12,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// convertUploadTimeout bounds the upload of a standalone server's backlog, unless the store is down. The next
-// start continues it.
+// convertUploadTimeout bounds the upload of a standalone server's backlog, but is renewed while the store is down.
+// After a timeout, the next start continues the upload.
 const convertUploadTimeout = 10 * time.Minute
 
 // converter prepares the data of a standalone server for a cluster. Only a volume WAL is in the way, because other
@@ -55,7 +55,8 @@ func (n *Node) convertStandalone(sc *host.Scope) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrWasAlone, err)
 	}
-	if n.epochs.spare, err = server.epochs.served.Load().life.End(sc, 0); err != nil { // for the next broker to reuse
+	// End the temporary broker, and keep the memory that it leaves for the cluster's broker to reuse.
+	if n.epochs.spare, err = server.epochs.served.Load().life.End(sc, 0); err != nil {
 		return err
 	}
 	n.h.Log().Info("uploaded and deleted the standalone WAL", "recovery", server.RecoveredLine())
@@ -78,12 +79,14 @@ func (n *Node) standaloneWALFiles(sc *host.Scope) (vol host.Volume, files []stri
 	return vol, files, nil
 }
 
-// ready uploads the backlog, which may take longer than a stop allows. It starts no leader jobs.
+// ready uploads the backlog before the broker is stopped, because the upload may take longer than a stop allows. Unlike
+// standaloneMode.ready, it starts no leader jobs.
 func (c converter) ready(sc *host.Scope) error {
 	for {
 		upload, cancel := sc.Child(c.h.Now().Add(convertUploadTimeout))
 		err := c.Broker().Engine().Flush(upload)
 		cancel()
+		// Try again only if the upload failed during an outage of the store.
 		if err == nil || sc.Err() != nil || c.outages.Outage() == 0 {
 			return nil // the broker's Stop flushes again and reports what remains
 		}
@@ -138,7 +141,9 @@ func (n *Node) lastRanStandalone() (standalone bool) {
 	return standalone
 }
 
-// finishConversion precedes the first registration in a cluster, which ends the way back to standalone.
+// finishConversion runs before a former standalone server first registers in a cluster, after which it cannot run
+// standalone again. It refuses to go on if the metadata still shows an opened volume WAL as held. The converter would
+// have released that WAL if it had found the files, so the volume must be missing.
 func (n *Node) finishConversion(sc *host.Scope) error {
 	if !n.lastRanStandalone() {
 		return nil

@@ -29,10 +29,11 @@ type search struct {
 	h       host.Host
 	cfg     *Config
 	pool    *rpc.Pool
-	cluster metadata.UUID   // zero accepts any
-	among   []metadata.UUID // empty accepts any
+	cluster metadata.UUID   // the cluster that the controller must belong to; zero accepts any
+	among   []metadata.UUID // it must also belong to one of these, see formerClusters; empty accepts any
 
-	mu       host.Mutex // guards the fields below
+	mu host.Mutex // guards the fields below
+	// round holds the tasks of the current round, which is one attempt at every address.
 	round    *host.Group
 	tried    []string // in this round
 	failures []failure
@@ -47,8 +48,9 @@ type failure struct {
 	err  error
 }
 
-// findController retries until it reaches a controller, and sets n.seeds. If mayForm is set, it returns nil once no
-// member of any cluster has responded for Config.FormWait.
+// findController retries until it reaches a controller, returns that controller's status and sets n.seeds. If mayForm
+// is set and no member of any cluster has responded, it returns nil, nil to let the caller form a new cluster: after
+// Config.FormWait, or at once if there is no address to try.
 func (n *Node) findController(sc *host.Scope, pool *rpc.Pool, mayForm bool) (*api.StatusAnswer, error) {
 	s := &search{h: n.h, cfg: &n.cfg, pool: pool, cluster: n.cluster, among: n.former.ids}
 	s.mu.Init(n.h)
@@ -106,7 +108,8 @@ func (s *search) lookup(sc *host.Scope, lookup Lookup, addr string) ([]string, e
 	return lookup(sc, addr)
 }
 
-// visit queries the addresses that origin led to, unless this round already has.
+// visit queries, in the background, each of the addresses that this round has not tried yet, and follows their
+// referrals. origin is the starting address that led to them, and referrals counts the steps taken from there.
 func (s *search) visit(addresses []string, origin string, referrals int) {
 	for _, addr := range addresses {
 		s.mu.Lock()
@@ -134,7 +137,8 @@ func (s *search) visit(addresses []string, origin string, referrals int) {
 	}
 }
 
-// query records the status of a controller at addr. Any other member returns the addresses to try next.
+// query asks the node at addr for its status. If the node is a controller, query passes the status to accept. If it is
+// another kind of member, query returns the addresses that it refers to.
 func (s *search) query(sc *host.Scope, addr string) (next []string, err error) {
 	answer, err := status(sc, s.pool, addr)
 	var rejected *rpc.Status
@@ -143,6 +147,8 @@ func (s *search) query(sc *host.Scope, addr string) (next []string, err error) {
 		return nil, s.accept(&answer)
 	case errors.As(err, &rejected) && (rejected.Code == rpc.CodeNoMethod || rejected.Code == rpc.CodeStrangers):
 		return s.queryBroker(sc, addr)
+	// Otherwise addr may be a gossip address. Do not try that if gossip is off, if the search has ended, if an RPC server
+	// did respond (with a rejection or another version), or if the call was refused or timed out.
 	case s.cfg.GossipMembers == nil || rejected != nil || sc.Err() != nil || errors.Is(err, rpc.ErrVersion) ||
 		errors.Is(err, host.ErrRefused) || errors.Is(err, host.ErrTimeout):
 		return nil, err
@@ -204,8 +210,9 @@ func (s *search) fail(addr string, err error) {
 	}
 }
 
-// seeds returns where the controllers are. It keeps the configured addresses that may be controllers too, because a
-// name may follow a controller that moves.
+// seeds returns the addresses at which to look for controllers from now on. Besides the controllers' own addresses it
+// keeps those of Config.Join, because a DNS name may follow a controller that moves. It drops this node's address and
+// those that led to other kinds of member, but never that of the controller that responded.
 func (s *search) seeds() []string {
 	list := union(s.cfg.others(), addressesOf(append([]api.Member{s.found.Self}, s.found.Members...))...)
 	return slices.DeleteFunc(list, func(addr string) bool {

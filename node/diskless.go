@@ -50,7 +50,8 @@ func (n disklessMode) open(sc *host.Scope) (broker.Cluster, error) {
 	return nil, err
 }
 
-// openStopped is open for an operator's command, which must not create a cluster.
+// openStopped is the variant of open for an operator's command on a stopped server. It fails if the bucket has no
+// journal, where open would create a cluster.
 func (n disklessMode) openStopped(sc *host.Scope) error {
 	if n.cfg.Store == nil {
 		return fmt.Errorf("%w: the metadata is in the object store; specify it with --objstore-config", ErrDiskless)
@@ -65,7 +66,7 @@ func (n disklessMode) openStopped(sc *host.Scope) error {
 	return err
 }
 
-// staleJournal replaces the store guard's advice, which is about data directories.
+// staleJournal wraps ErrStaleData and replaces its message, whose advice is meant for servers with data directories.
 type staleJournal struct{ error }
 
 func (e staleJournal) Unwrap() error { return e.error }
@@ -85,7 +86,8 @@ func (n disklessMode) openJournal(sc *host.Scope) error {
 	if err := n.openStore(sc); err != nil {
 		return err
 	}
-	// Without a total timeout, so that a start waits for the store. The short pauses let writes resume soon after it.
+	// The retries have no total timeout, so that a start waits for the store. The pauses between them are short, so that
+	// writes resume soon after an outage.
 	policy := objectstore.Policy{Attempt: 15 * time.Second, Max: time.Second}
 	store := bucket.Bucket{Host: n.h, Store: bucket.WithRetry(n.h, hedge.New(n.h, n.store), policy)}
 	head, err := n.findHead(sc, store)
@@ -115,10 +117,12 @@ func (n disklessMode) openJournal(sc *host.Scope) error {
 	return err
 }
 
-// findHead returns the journal to take over: the bucket's, a new one with the metadata of the data directory, or that
-// of a new cluster.
+// findHead returns the head, which is the object that names the cluster and its journal, of the journal to take over.
+// That is the bucket's existing journal, a new one that starts with the data directory's metadata, or the journal of a
+// new cluster.
 func (n disklessMode) findHead(sc *host.Scope, store bucket.Bucket) (journal.Head, error) {
-	// The listing goes first: a server that starts at the same time writes its head before any key of its cluster.
+	// List the clusters before reading the head. A diskless server that starts at the same time writes its head before any
+	// other key, so in this order its cluster is never mistaken for one that has no head.
 	clusters, err := bucket.Clusters(sc, store.Store)
 	if err != nil {
 		return journal.Head{}, err
@@ -136,13 +140,13 @@ func (n disklessMode) findHead(sc *host.Scope, store bucket.Bucket) (journal.Hea
 	switch {
 	case err != nil:
 		return head, err
-	case exists && cached.Disk == head.Journal:
+	case exists && cached.Disk == head.Journal: // the directory already caches this journal; see cacheFile
 		return head, nil
 	case exists && n.known && n.identity.Cluster != head.Cluster:
 		return head, fmt.Errorf("%w: the data directory belongs to cluster %s, but %s holds diskless cluster %s; "+
 			"correct --objstore-config, or give another --data to resume that cluster", ErrDiskless,
 			n.identity.Cluster.Base64(), store.Store.Name(), head.Cluster.Base64())
-	case n.known || hasLog:
+	case n.known || hasLog: // the directory has metadata that is not a cache of the bucket's journal
 		return n.moveToJournal(sc, store, cached.Disk)
 	case exists:
 		return head, n.refuseMixed(sc)
@@ -173,8 +177,8 @@ func (n disklessMode) createCluster(sc *host.Scope, store bucket.Bucket) (journa
 	return journal.Create(sc, store, journal.NewHead(n.h, cluster, disk, n.cfg.NodeID, n.cfg.MetaBytes), state)
 }
 
-// moveToJournal starts a journal with the metadata of the data directory, once the store guard has found that current.
-// id is the journal of an earlier attempt, or zero.
+// moveToJournal starts a journal with the metadata of the data directory, after the store guard has confirmed that this
+// metadata is current. id is the journal id that an interrupted attempt chose, or zero.
 func (n disklessMode) moveToJournal(sc *host.Scope, store bucket.Bucket, id metadata.UUID) (journal.Head, error) {
 	if err := n.openLocal(sc); err != nil {
 		return journal.Head{}, err
@@ -188,7 +192,7 @@ func (n disklessMode) moveToJournal(sc *host.Scope, store bucket.Bucket, id meta
 	}
 	head := journal.NewHead(n.h, n.cluster, n.identity.Disk, n.identity.Node, n.cfg.MetaBytes)
 	head.Journal = cmp.Or(id, head.Journal)
-	// The mark goes first, so that the directory cannot serve on its own once the journal may exist.
+	// Mark the directory as a cache first, so that it cannot serve on its own once the journal may exist.
 	if err := n.markAsCache(head); err != nil {
 		return head, err
 	}
@@ -196,14 +200,15 @@ func (n disklessMode) moveToJournal(sc *host.Scope, store bucket.Bucket, id meta
 	return head, journal.Replace(sc, store, head, state)
 }
 
-// markAsCache makes the data directory, and the node, that of the journal's server.
+// markAsCache gives the node the identity that head records, and writes cacheFile to the data directory.
 func (n disklessMode) markAsCache(head journal.Head) error {
 	n.identity = Identity{Node: head.Node, Disk: head.Disk, Cluster: head.Cluster}
 	n.cluster, n.known = head.Cluster, true
 	return storeIdentityAs(n.node, cacheFile, Identity{Node: head.Node, Disk: head.Journal, Cluster: head.Cluster})
 }
 
-// refuseCache refuses the data directory of a diskless server to a node that is not diskless.
+// refuseCache returns an error if vol belongs to the data directory of a diskless server. It is for nodes that were
+// started without --diskless.
 func refuseCache(vol host.Volume) error {
 	id, cached, err := loadIdentityOf(vol, cacheFile)
 	if err != nil || !cached {
@@ -215,7 +220,8 @@ func refuseCache(vol host.Volume) error {
 		ErrDiskless, id.Cluster.Base64())
 }
 
-// refuseDisklessBucket keeps a server that only lacks the flag from creating an empty cluster beside the diskless one.
+// refuseDisklessBucket returns an error if the bucket holds a diskless cluster. It keeps a server that was started
+// without --diskless by mistake from creating an empty cluster beside that one.
 func (n standaloneMode) refuseDisklessBucket(sc *host.Scope) error {
 	if n.cfg.Store == nil {
 		return nil

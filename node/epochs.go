@@ -37,8 +37,8 @@ type brokerRun struct {
 	*broker.Broker
 	life     *lifetime.Lifetime
 	store    *patientStore
-	nonce    metadata.UUID              // of its registration
-	handlers map[rpc.Method]rpc.Handler // for other brokers
+	nonce    metadata.UUID              // identifies its registration in the metadata
+	handlers map[rpc.Method]rpc.Handler // serve the requests of other brokers
 }
 
 // brokerEpochs runs the node's broker. In a cluster it replaces a broker that was fenced with a new one (rule 55), as
@@ -62,16 +62,17 @@ type brokerEpochs struct {
 	cluster broker.Cluster // nil on a standalone server
 	scope   *host.Scope    // of every run
 	cancel  func()
-	spare   lifetime.Spare // left by the last run
+	spare   lifetime.Spare // memory that the last run left for the next to reuse
+	// watched completes when watch has returned.
 	watched host.Future[struct{}]
 	nonces  []metadata.UUID // of every run so far
 
 	latest atomic.Pointer[brokerRun] // may still be starting
-	served atomic.Pointer[brokerRun] // the last that started; nil before the first
+	served atomic.Pointer[brokerRun] // the last run whose start succeeded; nil before the first
 
 	mu        host.Mutex // guards the fields below
-	rejoining bool
-	stopping  bool
+	rejoining bool       // a run has failed, and its replacement does not serve yet
+	stopping  bool       // stop was called
 }
 
 // start returns when the first run serves.
@@ -96,7 +97,8 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 	return nil
 }
 
-// prepare constructs the next run. bound is broker.Config.Bound.
+// prepare constructs the next run and makes it the latest. bound has the addresses that the previous run listened on,
+// so that a listener configured with port 0 keeps its port. It is nil for the first run.
 func (e *brokerEpochs) prepare(nonce metadata.UUID, bound []string) (*brokerRun, error) {
 	run := &brokerRun{life: lifetime.New(e.scope, e.n.h, e.spare), store: e.n.patient(), nonce: nonce}
 	if err := e.n.newBroker(run, bound, e.cluster); err != nil {
@@ -111,6 +113,7 @@ func (e *brokerEpochs) prepare(nonce metadata.UUID, bound []string) (*brokerRun,
 	return run, nil
 }
 
+// endpoints returns the RPC endpoints of a run. It collects them with a temporary server that never listens.
 func (e *brokerEpochs) endpoints(run *brokerRun) []rpc.Endpoint {
 	table := rpc.NewServer(e.n.h, rpc.ServerConfig{})
 	run.Register(table)
@@ -203,10 +206,12 @@ func (e *brokerEpochs) rejoin(sc *host.Scope, run *brokerRun, cause error) error
 	return nil
 }
 
-// mayBeFenced reports whether the loss of its epoch can explain why a run ended. Without a lease it can explain almost
-// anything: a recoverer detaches the WAL's volume, for example.
+// mayBeFenced reports whether the run may have ended because it was fenced. If the broker has no lease, fencing can
+// explain almost any cause: the broker that recovers its WAL detaches the WAL's volume, for example.
 func (e *brokerEpochs) mayBeFenced(run *brokerRun, cause error) bool {
 	_, cloned := errors.AsType[*objectstore.ConflictError](cause)
+	// A new epoch cannot help a standalone server, a run that never registered, or a node that has failed as a whole. Nor
+	// can it help if another copy of the data directory is using the store (cloned or stale).
 	if e.cluster == nil || run.Epoch() == 0 || e.n.failed.Done() || cloned || errors.Is(cause, ErrStaleData) {
 		return false
 	}
@@ -223,8 +228,8 @@ func (e *brokerEpochs) beginRejoin() bool {
 	return !e.stopping
 }
 
-// confirmFenced waits for current metadata. It returns nil if the run merely lost its lease, and otherwise the error
-// that the node ends with.
+// confirmFenced waits for current metadata and decides whether the broker may register again. It returns nil if so, as
+// when the run merely lost its lease, and otherwise the error that the node ends with.
 func (e *brokerEpochs) confirmFenced(sc *host.Scope, run *brokerRun, cause error) error {
 	n := e.n
 	if err := n.follow(sc, n.client); err != nil {
@@ -250,8 +255,10 @@ func (e *brokerEpochs) confirmFenced(sc *host.Scope, run *brokerRun, cause error
 	switch {
 	case isSuperseded && !isOwnRegistration:
 		return fmt.Errorf("%w, at %s; give each node its own --node-id (%w)", ErrReplaced, self.Address, cause)
+	// The run's epoch is still live, so the run failed for another reason than fencing. Only a timeout is retried, because
+	// a start may have timed out waiting for its volume.
 	case self.Live && !isSuperseded && !errors.Is(cause, host.ErrTimeout):
-		return cause // a start that timed out waiting for its volume tries again
+		return cause
 	case self.FencedDraining || n.client.Drained(n.id(), run.Epoch()):
 		return fmt.Errorf("%w: it was drained or fenced on request (%w)", ErrRetired, cause)
 	case own.Lost:
@@ -273,8 +280,8 @@ func (e *brokerEpochs) release(sc *host.Scope, run *brokerRun) (err error) {
 	}
 }
 
-// readmit repeats the checks of a start. A broker that cannot reach the store waits here, so that it takes no WAL back
-// from a broker that can.
+// readmit repeats the checks of a start before a new run registers. A broker that cannot reach the store waits here, so
+// that it does not take its WAL back from a recovering broker that can reach the store.
 func (e *brokerEpochs) readmit(sc *host.Scope, run *brokerRun, cause error) error {
 	n := e.n
 	if err := n.inbound.await(sc); err != nil {
@@ -299,7 +306,8 @@ func (e *brokerEpochs) readmit(sc *host.Scope, run *brokerRun, cause error) erro
 	return err
 }
 
-// renewID renews an id that the cluster assigned, which it may have released or forgotten since the fence.
+// renewID asks the cluster again for the node id that it assigned, because the cluster may have released or forgotten
+// the id since the broker was fenced. It does nothing for a controller, or for an id that was not assigned.
 func (e *brokerEpochs) renewID(sc *host.Scope) error {
 	n := e.n
 	if n.controller != nil || n.nonce != n.identity.Disk || n.id() < metadata.FirstAssignedNodeID {
@@ -318,7 +326,8 @@ func (e *brokerEpochs) renewID(sc *host.Scope) error {
 	return err
 }
 
-// stop prevents further runs, and reports whether the current one is left for the caller to stop.
+// stop prevents further runs. It returns true if the current run still serves, and the caller must then stop that run.
+// If a replacement is in progress, stop cancels it and returns false.
 func (e *brokerEpochs) stop(sc *host.Scope) bool {
 	e.mu.Lock()
 	e.stopping = true

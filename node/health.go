@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// partitionCount is the count at one metadata index.
+// partitionCount caches the result of Node.PartitionCount for one metadata index.
 type partitionCount struct {
 	health.Partitions
 	index uint64
@@ -20,7 +20,7 @@ type partitionCount struct {
 
 // healthState is what Node keeps for Health.
 type healthState struct {
-	stopping   atomic.Bool
+	stopping   atomic.Bool // the node has begun to stop
 	isolated   atomic.Bool // see isolationWatch
 	closed     atomic.Bool // the drain is over, and the broker gives up its lease on purpose
 	partitions atomic.Pointer[partitionCount]

@@ -20,13 +20,16 @@ const methodDialBack = rpc.BulkMethod | 25
 
 const (
 	inboundCheckEvery = time.Second
-	// inboundSilence is how long a broker may get nothing before it asks for a call. Connected peers ping every second.
+	// inboundSilence is how long a broker may receive nothing before it asks another broker to call it back. Connected
+	// peers ping every second.
 	inboundSilence = 3 * time.Second
-	// dialBackWait bounds that call.
+	// dialBackWait bounds one such call, a dial-back.
 	dialBackWait = time.Second
-	// dialBacksFailFor is how long all such calls must be lost. It outlasts the search for a relay.
+	// dialBacksFailFor is how long every dial-back must fail to arrive before the broker counts as unreachable. It is
+	// longer than the caller's rpc.Router needs to find a relay.
 	dialBacksFailFor = 10 * time.Second
-	// dialBacksReportAfter is when health reports the lost calls. Clients of other brokers are waiting by then.
+	// dialBacksReportAfter is how long dial-backs must fail to arrive before the node's health reports it. Clients of
+	// other brokers are waiting by then.
 	dialBacksReportAfter = 3 * time.Second
 )
 
@@ -41,7 +44,7 @@ var errNoWitness = errors.New("the broker has no lease, so it cannot take over")
 // message resets the watch. Other tasks read only the two atomic flags.
 type inboundWatch struct {
 	n           *Node
-	suspected   atomic.Bool // health reports it
+	suspected   atomic.Bool // dial-backs have not arrived for dialBacksReportAfter; health reports that
 	unreachable atomic.Bool // the broker renews no lease, and does not register again
 
 	// Used by run only.
@@ -83,7 +86,9 @@ func (w *inboundWatch) check(sc *host.Scope) {
 	err := w.requestDialBack(sc, w.nextWitnesses(successors))
 	status, refused := errors.AsType[*rpc.Status](err)
 	switch {
-	case !w.silent(), refused && status.Code == rpc.CodeNoMethod: // an older release could never show the opposite
+	// Either a message has arrived, or the successor runs an older release without dial-backs, which could never show that
+	// this broker is reachable.
+	case !w.silent(), refused && status.Code == rpc.CodeNoMethod:
 		w.reset()
 	case err == nil:
 		w.failingSince = cmp.Or(w.failingSince, n.h.Now())
@@ -102,9 +107,10 @@ func (w *inboundWatch) check(sc *host.Scope) {
 	w.suspected.Store(w.failingSince != 0 && n.h.Now().Sub(w.failingSince) >= dialBacksReportAfter)
 }
 
-// nextWitnesses returns the successors to ask. It normally takes one at a time, in turn, because a single broker that
-// cannot dial out would make every other look unreachable. After an error it takes all of them: most may be behind the
-// same firewall, and asking each in turn would cost a timeout.
+// nextWitnesses returns the successors to ask for a dial-back. It normally takes one at a time, in turn, so that a
+// single broker that cannot dial out does not make this one look unreachable. After an error it takes all of them,
+// provided that this broker has its lease: most may be behind the same firewall, and asking them in turn would cost a
+// timeout each.
 func (w *inboundWatch) nextWitnesses(successors []string) []string {
 	w.witness++
 	if _, held := w.n.Lease(); held && w.errorsInARow > 0 {
@@ -136,7 +142,8 @@ func (w *inboundWatch) reset() {
 
 func (w *inboundWatch) silent() bool { return w.n.h.Now().Sub(w.n.server.HeardAt()) >= inboundSilence }
 
-// successors returns the addresses of the brokers that could recover this one's WAL and lead its partitions.
+// successors returns the addresses of the brokers that could recover this one's WAL and lead its partitions. Any broker
+// can recover an object WAL, only those in the same rack a volume, and none a local WAL.
 func (w *inboundWatch) successors() (addresses []string) {
 	n := w.n
 	if n.cfg.LocalWAL {

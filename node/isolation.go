@@ -17,16 +17,17 @@ import (
 
 const (
 	isolationCheckEvery = 500 * time.Millisecond
-	// lapseTolerated is how long a broker waits for its lease before it asks why it has none. After an election the lease
-	// is back by then.
+	// lapseTolerated is how long a broker may be without its lease before it asks other nodes for the reason. It is long
+	// enough for the lease to return after an election.
 	lapseTolerated = 2 * time.Second
 	// peerHealthWait bounds the wait for another node's health.
 	peerHealthWait = time.Second
-	// isolatedChecks is how many checks in a row must find no shared fault. One can fall between the end of an election
-	// and the new leader's first lease.
+	// isolatedChecks is how many checks in a row must find no shared fault. One is not enough, because a check can fall
+	// between the end of an election and the first lease that the new leader grants.
 	isolatedChecks = 2
-	// quorumLossTolerated is how long a broker keeps its clients because no broker that it knows has a lease. They may all
-	// be cut off together, while one that has joined since serves; and a firewall can make nodes look down.
+	// quorumLossTolerated limits how long a broker keeps its clients on the grounds that no other broker has a lease
+	// either. That evidence can be wrong: the brokers that it knows may all be cut off together while a newer one serves,
+	// and a firewall can make nodes look down.
 	quorumLossTolerated = time.Minute
 	// peerHealthCalls bounds the nodes that are asked at a time.
 	peerHealthCalls = 64
@@ -42,7 +43,7 @@ const (
 // lease.
 type isolationWatch struct {
 	n         *Node
-	lapsedAt  host.Time // 0 while the lease is held
+	lapsedAt  host.Time // when a check first found the lease expired; 0 while it is held
 	notShared int       // checks in a row that found no shared fault
 }
 
@@ -83,7 +84,8 @@ func (w *isolationWatch) hasLease() bool {
 	return held
 }
 
-// faultIsShared reports whether a majority of the controllers has no leader, or no other broker seems to have a lease.
+// faultIsShared reports whether clients would fare no better at another broker. That is the case if a majority of the
+// controllers has no leader or, for up to quorumLossTolerated, if no other broker seems to have a lease.
 func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
 	controllers := w.n.client.Controllers()
 	live, others := w.otherBrokers()
@@ -99,18 +101,21 @@ func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
 	if count(controllers, peerState.isLeaderless) > len(controllers)/2 {
 		return true
 	}
-	// A firewall, a proxy or a rejected certificate makes every node look down, so another one must respond.
+	// A firewall, a proxy or a rejected certificate makes every other node look down. So believe that the other brokers
+	// are down only if at least one node besides this one responds.
 	delete(peers, w.n.cfg.clusterAddr())
 	if len(live) > 0 && count(slices.Concat(controllers, live), peerState.responds) == 0 {
 		return false
 	}
+	// Every live broker must have responded or be known to be down, because a silent one may be serving.
 	accountedFor := count(live, func(p peerState) bool { return p.responds() || p.down }) == len(live)
 	return accountedFor && count(slices.Concat(live, others), peerState.serves) == 0 &&
 		w.n.h.Now().Sub(w.lapsedAt) < quorumLossTolerated
 }
 
-// otherBrokers returns the addresses of the brokers that were live when the node last heard from the controllers, and
-// of those that may have registered since.
+// otherBrokers returns the addresses of the other brokers. live has those that were live when the node last heard from
+// the controllers. others has those that may have registered since: the rest of the metadata's brokers, and those that
+// gossip knows.
 func (w *isolationWatch) otherBrokers() (live, others []string) {
 	n := w.n
 	n.client.Read(func(s *metadata.State) {
@@ -149,6 +154,7 @@ func (p peerState) serves() bool {
 	return p.report != nil && (p.report.Ready || p.report.Has(health.Draining))
 }
 
+// ask requests the health of the nodes at addresses, and returns the outcomes by address.
 func (w *isolationWatch) ask(sc *host.Scope, addresses []string) map[string]peerState {
 	h := w.n.h
 	sc, cancel := sc.Child(h.Now().Add(peerHealthWait))

@@ -7,36 +7,38 @@ import (
 
 // memoryBudget divides Config.Memory. docs/internals/memory.md explains the shares.
 type memoryBudget struct {
-	slabs                           int
-	requests, blocks, indexes, cold int64 // bytes
-	entries                         int   // in the index of the WAL; 0 = the engine's default
-	uploadBytes                     int64
-	producers                       int64 // the most that producer state takes of the clients' pool
-	transit                         int64 // see transitShare
-	clients                         broker.ClientMemory
+	slabs                           int                 // slabs are the fixed-size buffers that hold the WAL's frames
+	requests, blocks, indexes, cold int64               // bytes: requests, block cache, index cache, cold reads
+	entries                         int                 // in the index of the WAL; 0 = the engine's default
+	uploadBytes                     int64               // the backlog at which an upload begins
+	producers                       int64               // the most that producer state may take of the clients' pool
+	transit                         int64               // see transitShare
+	clients                         broker.ClientMemory // the pool for the state of clients
 }
 
 const (
 	// serverSlabBytes is the size of a server's slabs. The other sizes here are meant for it; see Config.scaled.
 	serverSlabBytes = 16 << 20
-	// transitMax is more than the links between nodes keep in flight.
+	// transitMax caps transitShare. It is more than the links between nodes keep in flight.
 	transitMax = 128 << 20
 	// processMemoryMin is the least memory that a whole process fits in.
 	processMemoryMin = 256 << 20
 	// programMemory is taken from the slabs' share for the program's code and fixed buffers.
 	programMemory = 32 << 20
-	// producerShare is the part of the memory that producer state may take of the clients' pool.
+	// producerShare limits producer state, which is in the clients' pool, to Config.Memory / producerShare.
 	producerShare = 16
 	// slabsMin lets a WAL fill one frame while another is written and a third is read.
 	slabsMin = 4
 	// slabsKept are never lent to the clients' pool. With fewer, a WAL cannot fill one frame while another is written.
 	slabsKept = 3
-	// memoryPerEntry bounds the index of the WAL. An entry takes up to entryBytes, and about 400 during recovery.
+	// The index of the WAL may have one entry for every memoryPerEntry bytes of Config.Memory. An entry takes up to
+	// entryBytes, and about 400 bytes during recovery.
 	memoryPerEntry = 2048
 	entryBytes     = 128
 )
 
-// scaled returns what a fixed size of a server amounts to on this node.
+// scaled returns size, one of the fixed sizes above. With Config.ScaleMemory, which simulations use, it shrinks the
+// size by the ratio of this node's slabs to a server's.
 func (c *Config) scaled(size int64) int64 {
 	if !c.ScaleMemory {
 		return size
@@ -69,12 +71,13 @@ func (c *Config) memoryBudget() memoryBudget {
 		entries:     int(min(m/memoryPerEntry, 1<<20)),
 		uploadBytes: min(c.UploadBytes, slabs*slab/4), // upload records before they are evicted
 	}
+	// The clients' pool may borrow this many slabs.
 	lent := slabs / 2
-	if c.ObjectWAL { // it keeps up to three quarters of the slabs pending, and is slow to read them back
+	if c.ObjectWAL { // an object WAL keeps up to three quarters of the slabs pending, and reads them back slowly
 		lent = slabs / 4
 	}
 	b.clients = broker.ClientMemory{
-		// Slabs above the default size can take more than their share.
+		// The pool gets what is left, but at least 1/32: slabs above the default size can take more than their share.
 		Bytes: max(m-program-slabs*slab-b.dataPathHeap(), m/32),
 		Slabs: int(min(lent, slabs-slabsKept)),
 	}
@@ -93,7 +96,8 @@ func (b memoryBudget) dataPathHeap() int64 {
 		int64(b.entries)*entryBytes
 }
 
-// transitShare bounds each of: the requests of other nodes, the responses to them, and the console. 0 is no share.
+// transitShare returns the limit in bytes that applies separately to the requests of other nodes, to the responses to
+// them, and to the console. It returns 0 for an embedded budget, which sets no such limit.
 func (c *Config) transitShare() int64 { return c.memoryBudget().transit }
 
 // transitMemory returns the bytes that the console and the requests of other nodes hold.
@@ -105,7 +109,8 @@ func transitMemory(n *Node) int64 {
 	return bytes
 }
 
-// discardOf returns the function that gives memory of a disk back to the system, or nil if it has none.
+// discardOf returns the Discard method of d, or nil if d has none. That method gives the pages of a buffer back to the
+// operating system, until the function that it returns is called.
 func discardOf(d host.Disk) func([]byte) func() {
 	if d, ok := d.(interface{ Discard(p []byte) (reuse func()) }); ok {
 		return d.Discard

@@ -12,7 +12,7 @@ type mode interface {
 	// open sets the node's identity and opens its controller and its store guard. It returns the broker's connection
 	// to the other nodes, if there is one.
 	open(sc *host.Scope) (broker.Cluster, error)
-	// admit returns once the broker, which is constructed but not started, may register. It needs the broker role.
+	// admit returns once the broker, which is constructed but not started, may register. Only brokers call it.
 	admit(sc *host.Scope) error
 	// ready runs once the broker, if any, serves.
 	ready(sc *host.Scope) error
@@ -39,7 +39,7 @@ func (n standaloneMode) openLocal(sc *host.Scope) error {
 	return n.verifyStore(sc)
 }
 
-// verifyStore closes the controller if it fails.
+// verifyStore opens the store guard and checks the store against the metadata. If that fails, it closes the controller.
 func (n standaloneMode) verifyStore(sc *host.Scope) error {
 	err := n.openGuard(sc, false)
 	if err == nil {

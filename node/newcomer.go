@@ -19,7 +19,8 @@ import (
 var ErrFormerMember = errors.New("node: the data directory is empty, but the object store holds a cluster that lists " +
 	"this node's address")
 
-// formerClusters are the clusters in the object store that list a node with an empty data directory (rule 57).
+// formerClusters are the clusters in the object store that a node with an empty data directory may have belonged to,
+// because they list one of its addresses. The node must not form a new cluster in their place (rule 57).
 type formerClusters struct {
 	ids   []metadata.UUID
 	peers []string // the cluster addresses of their other nodes
@@ -103,7 +104,7 @@ func (f formerClusters) String() string {
 	return strings.Join(names, ",")
 }
 
-// advice lists the ways out, the safest first.
+// advice tells the operator how to proceed, with the safest option first.
 func (f formerClusters) advice() string {
 	return fmt.Sprintf("Check that --data is the right directory and that its volume is mounted. If this node lost its "+
 		"disk, start the other nodes with their data and join them with --cluster-listen and --join. Only if most "+
@@ -123,8 +124,8 @@ func (f formerClusters) refusal() error {
 	return fmt.Errorf("%w (cluster %s). %s", ErrFormerMember, f, f.advice())
 }
 
-// refuseFormerMember keeps a new standalone server from answering the clients of a cluster, such as the one that it had
-// grown into before it lost its disk.
+// refuseFormerMember keeps a standalone server with an empty data directory from answering the clients of an existing
+// cluster. That could happen if the server had been converted to a cluster node and then lost its disk.
 func (n standaloneMode) refuseFormerMember(sc *host.Scope) error {
 	if n.known {
 		return nil

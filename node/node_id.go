@@ -43,8 +43,10 @@ func (n *Node) chooseID(sc *host.Scope) error {
 	return errors.Join(err, pool.Close(sc))
 }
 
-// needsID reports whether the cluster decides the node's id. It loads the nonce of an earlier request.
+// needsID reports whether the node must ask the cluster for its id. As a side effect it loads the nonce of an earlier
+// request into n.nonce.
 func (n *Node) needsID(sc *host.Scope) (bool, error) {
+	// A founder has no cluster to ask, a restarting controller keeps its id, and a new node may have been given one.
 	if n.founds || n.known && n.has(rpc.RoleController) || !n.known && !n.cfg.choosesID() {
 		return false, nil
 	}
@@ -64,10 +66,15 @@ func (n *Node) needsID(sc *host.Scope) (bool, error) {
 	if found || !n.has(rpc.RoleController) {
 		return true, nil
 	}
-	member, err := n.hasMetadataLog(sc) // a member that lost its identity may be needed for the quorum
+	// A controller that has its log but lost its identity file does not ask, because the quorum may need it first.
+	member, err := n.hasMetadataLog(sc)
 	return !member, err
 }
 
+// chooseIDWith settles the node's id, using client to reach the controllers. A new node that may use the default id,
+// Config.NodeID, keeps it in three cases: the cluster cannot assign ids and no live node has that id; the node replaces
+// the controller that had the id at the same address; or the id was never used and the node received the first
+// assignment. Otherwise the node adopts the id that the cluster assigns.
 func (n *Node) chooseIDWith(sc *host.Scope, pool *rpc.Pool, client *remote.Client) error {
 	if err := n.follow(sc, client); err != nil {
 		return err
@@ -112,8 +119,9 @@ func (n *Node) chooseIDWith(sc *host.Scope, pool *rpc.Pool, client *remote.Clien
 	return n.adoptID(id)
 }
 
-// defaultIDState reports whether any node has had Config.NodeID, and whether that is a controller at this node's
-// address. A controller that is down at another address may only be restarting.
+// defaultIDState looks up the default id, Config.NodeID. used says that some node has had it. replaces says that a
+// controller at this node's address has it, so that this node takes that controller's place. A controller that is down
+// at another address is not replaced, because it may only be restarting.
 func (n *Node) defaultIDState(client *remote.Client) (used, replaces bool) {
 	client.Read(func(s *metadata.State) {
 		_, used = s.Broker(n.cfg.NodeID)
@@ -149,7 +157,9 @@ func (n *Node) requestID(sc *host.Scope, client *remote.Client) (int32, error) {
 		}) {
 			return id, err
 		}
-		// The metadata does not know controller-only nodes, and an operator gave this id to one. Reserve it for good.
+		// The assigned id belongs to a controller at another address. That can happen because the metadata does not know the
+		// ids that operators give to controller-only nodes. Release the id, reserve it for good under a random nonce, and ask
+		// again.
 		var reservation metadata.UUID
 		n.h.Secret(reservation[:])
 		if _, err := n.proposeWithRetry(sc, client, &metadatapb.ReleaseNodeId{Id: id, Nonce: n.nonce[:]}); err != nil {

@@ -23,17 +23,19 @@ type Lost struct {
 	Key       string `json:"key"`
 	Manifest  bool   `json:"manifest"`
 	Missing   bool   `json:"missing"` // otherwise the object is corrupt
-	// State says that the partition's state needs it: that of its producers or, in an internal topic, its coordinator.
+	// State says that the partition's state depends on the lost data: the state of its producers or, in an internal topic,
+	// that of its coordinator.
 	State bool `json:"state"`
-	// Accepting is the operator who has asked to accept the loss, until a broker has checked the object again.
+	// Accepting names the operator who has asked to accept the loss. It is set until a broker has checked the object
+	// again.
 	Accepting string `json:"accepting,omitempty"`
 
 	object metadata.ObjectID
 	stream uint64
-	losses uint32 // of the stream's state, so far
+	losses uint32 // how many losses of the stream's state had been accepted when this entry was made
 }
 
-// Lost returns by key what the recorded losses of objects hold.
+// Lost lists the offsets and checkpoints in the objects that the metadata records as lost, grouped by object key.
 func (o Operator) Lost() (list []Lost) {
 	o.Meta.Read(func(s *metadata.State) { list = describeLosses(s, s.Losses()) })
 	return list
@@ -61,8 +63,9 @@ func describeLosses(s *metadata.State, losses []metadata.Loss) (list []Lost) {
 	return list
 }
 
-// RequestAcceptance asks, in the name of operator, to give up entries of Lost. A broker first checks their objects once
-// more, and gives up only what is still unreadable (rule 60). Outcome tells what came of it.
+// RequestAcceptance asks, in the name of operator, to accept the loss of entries that Lost returned, which gives their
+// data up. A broker first checks their objects once more, and gives up only what is still unreadable (rule 60). Outcome
+// reports the result.
 func (o Operator) RequestAcceptance(sc *host.Scope, list []Lost, operator string) error {
 	var objects []metadata.ObjectID
 	cmd := &metadatapb.RequestAcceptance{Operator: operator}
@@ -117,7 +120,8 @@ func (o Operator) Outcome(requested []Lost) (out Outcome) {
 	return out
 }
 
-// givenUp returns the parts of x whose loss is accepted.
+// givenUp returns the parts of x whose loss has been accepted. An accepted loss of offsets shows as a hole, a run of
+// unreadable offsets, in the stream. A checkpoint has no offsets, so its loss shows only in the count of state losses.
 func givenUp(s *metadata.State, x Lost) (parts []Lost) {
 	if x.From == x.To && s.StateLosses(x.stream) > x.losses {
 		return []Lost{x}
@@ -143,8 +147,9 @@ const (
 // Inspection does the work of a broker's scrub for a server that is stopped.
 type Inspection struct{ scrubber *scrub.Scrubber }
 
-// Inspect looks for lost objects in the store of a Stopped server, and updates the records. nil means the embedded
-// store. It refuses any store but the one of the server's last run, because an older copy lacks intact objects.
+// Inspect looks for lost objects in the store of a Stopped server, and updates the losses that the metadata records. A
+// nil store means the embedded one. Inspect refuses a store that the server's last run did not use, because an older
+// copy of the store would make intact objects look lost.
 func (o Operator) Inspect(sc *host.Scope, store objectstore.Store) (*Inspection, error) {
 	n := o.node
 	if n == nil {
@@ -171,7 +176,7 @@ func (o Operator) Inspect(sc *host.Scope, store objectstore.Store) (*Inspection,
 	return &Inspection{s}, nil
 }
 
-// Unrecorded returns the losses that metadata did not take.
+// Unrecorded returns the losses that the inspection found but could not record in the metadata.
 func (i *Inspection) Unrecorded() []metadata.Loss { return i.scrubber.Unrecorded() }
 
 // Confirm checks the objects of a RequestAcceptance again, and gives up what is still unreadable.

@@ -23,7 +23,7 @@ type peerLinks struct {
 	n       *Node
 	names   *dnscache.Cache
 	epoch   int64 // the highest broker epoch whose address was looked up
-	failing bool
+	failing bool  // name resolution was failing at the last check
 }
 
 // run works until sc ends.
@@ -63,7 +63,7 @@ func (p *peerLinks) watchBrokers() {
 		switch {
 		case !b.Live:
 		case b.Epoch > seen:
-			p.names.Watch(b.Address, 0)
+			p.names.Watch(b.Address, 0) // a new registration, so resolve the name again now
 			p.epoch = max(p.epoch, b.Epoch)
 		default:
 			p.names.Watch(b.Address, brokerNameMaxAge)

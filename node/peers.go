@@ -13,7 +13,8 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// askAll returns the status of each controller that responds at once and has a cluster. A restart waits for nobody.
+// askAll returns the status of each controller that responds within compareWait and belongs to a cluster. It does not
+// retry, so that a restart never waits for a peer.
 func askAll(sc *host.Scope, h host.Host, pool *rpc.Pool, addresses []string) []api.StatusAnswer {
 	sc, cancel := sc.Child(h.Now().Add(compareWait))
 	defer cancel()
@@ -31,8 +32,11 @@ func askAll(sc *host.Scope, h host.Host, pool *rpc.Pool, addresses []string) []a
 	return slices.DeleteFunc(answers, func(s api.StatusAnswer) bool { return metadata.UUID(s.Cluster).IsZero() })
 }
 
-// checkPeer compares a restarting node with a controller at one of its peers' addresses. One of another cluster is
-// ignored, because it may be a peer that lost its disk, and this node may hold the last copy of the metadata.
+// checkPeer compares a restarting node with the controller that responded at one of its peers' addresses. It returns an
+// error if a running controller uses a copy of this node's data directory, or if refuseLease does.
+//
+// A controller of another cluster is only noted in n.foreign, because it may be a peer that lost its disk, and this
+// node may hold the last copy of the metadata.
 func checkPeer(sc *host.Scope, n *Node, pool *rpc.Pool, peer api.StatusAnswer) error {
 	cluster := metadata.UUID(peer.Cluster)
 	if cluster != n.cluster {
@@ -66,8 +70,8 @@ func hasNoPeers(n *Node) bool {
 	return !slices.ContainsFunc(brokers, func(b metadata.Broker) bool { return b.ID != n.id() && b.Address != "" })
 }
 
-// runsElsewhere reports whether a node responds at the address of a live broker with this node's data directory. The
-// lock on a copy of the directory is then no proof that the last run is dead (rule 8).
+// runsElsewhere reports whether the metadata has a live broker with this node's id and disk at another address, and a
+// node responds there. This data directory is then a copy, and its lock is no proof that the last run is dead (rule 8).
 func runsElsewhere(sc *host.Scope, n *Node, meta metadata.Service) bool {
 	var b metadata.Broker
 	meta.Read(func(s *metadata.State) { b, _ = s.Broker(n.id()) })
@@ -75,7 +79,7 @@ func runsElsewhere(sc *host.Scope, n *Node, meta metadata.Service) bool {
 		return false
 	}
 	_, err := status(sc, n.pool, b.Address)
-	var rejected *rpc.Status // by a broker-only node
+	var rejected *rpc.Status // a broker-only node rejects the request, which shows that it runs
 	return err == nil || errors.As(err, &rejected)
 }
 

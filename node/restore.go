@@ -28,7 +28,7 @@ var (
 type Restored struct {
 	Cluster    metadata.UUID
 	Snapshot   string // the key of the snapshot that it started from
-	Clean      bool   // the cluster had stopped when that was taken
+	Clean      bool   // the cluster had stopped when the snapshot was taken
 	Topics     int
 	Partitions int
 	Objects    int   // data objects recovered that were written after the snapshot
@@ -79,7 +79,8 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster metadata.UUID) (_ 
 	if err != nil {
 		return Restored{}, err
 	}
-	// The identity goes first: a server refuses it without a log, whereas it would found a new cluster without both.
+	// Write the identity before the log. After a crash in between, a server refuses an identity that has no log, whereas
+	// with neither of them it would found a new cluster.
 	if err := storeIdentity(n.node, id); err != nil {
 		return Restored{}, err
 	}

@@ -16,8 +16,8 @@ import (
 // unreachable for longer and still live has a failed link instead.
 const fenceSlack = 5 * time.Second
 
-// routes takes the node's connections round failed links, through the controllers (rule 90). The router's tasks start
-// with the first connection, so they see the node only through atomic fields.
+// routes relays the node's connections through the controllers when a direct link has failed (rule 90). The router's
+// tasks start with the first connection, while the node is still being set up, so they read only these atomic fields.
 type routes struct {
 	*rpc.Router // nil on a standalone server
 	controller  atomic.Pointer[controller.Controller]
@@ -25,14 +25,16 @@ type routes struct {
 	live        atomic.Pointer[map[string]liveBroker] // by address; empty while the node has no quorum
 }
 
-// liveBroker is a broker epoch that the controllers could have fenced at any time since the node first saw it.
+// liveBroker is a broker epoch that the node has seen live, with a quorum in place, ever since the time since. The
+// controllers could have fenced it at any point in that period.
 type liveBroker struct {
 	id    int32
 	epoch int64
 	since host.Time
 }
 
-// stillLive asks the metadata, because the controllers may have fenced the epoch since the last refresh.
+// stillLive reports whether the epoch is live in the current metadata. The controllers may have fenced it since the
+// last refresh.
 func (b liveBroker) stillLive(n *Node) (live bool) {
 	n.Metadata().Read(func(s *metadata.State) {
 		current, _ := s.Broker(b.id)
@@ -49,7 +51,7 @@ func (r *routes) start(sc *host.Scope, n *Node, self rpc.Identity) {
 	})
 }
 
-// refresh follows the metadata. Only one task calls it.
+// refresh updates the relays and the live brokers from the metadata. Only one task calls it.
 func (r *routes) refresh(n *Node) {
 	r.relays.Store(new(n.controllers()))
 	_, hasQuorum := n.Lease()
@@ -101,6 +103,8 @@ func (r *routes) facts(n *Node) (links []health.Link) {
 		case f.ProbedAt == f.Since: // one probe proves little: a relay may resolve a restarted node's name sooner
 		case f.Relay != "":
 			links = append(links, health.Link{From: n.id(), To: f.Node, Relayed: true, Relay: f.RelayNode})
+		// No path reaches the broker, yet the controllers have had time to fence it and have not. So the broker is alive, and
+		// the link is at fault.
 		case live && f.ProbedAt.Sub(max(f.Since, b.since)) >= leases.Length+fenceSlack:
 			if b.stillLive(n) {
 				links = append(links, health.Link{From: n.id(), To: b.id})

@@ -31,7 +31,7 @@ type runningFile struct{ n *Node }
 
 // running is the content of the file.
 type running struct {
-	born  int64  // Unix nanoseconds
+	born  int64  // the file's creation time, in Unix nanoseconds
 	store uint32 // checksum of the object store's name
 }
 
@@ -55,7 +55,8 @@ func (f runningFile) expected(name string) (running, error) {
 	return running{born: born.UnixNano(), store: checksum(f.n.cfg.Store.Name())}, err
 }
 
-// read returns what the file holds and what it should. ok is false if either is unknown.
+// read returns the file's content, and the content that it would have if this node had written it here. ok is false if
+// either is unknown.
 func (f runningFile) read() (found, want running, ok bool) {
 	want, err := f.expected(runningName)
 	if err != nil {
@@ -72,7 +73,8 @@ func (f runningFile) read() (found, want running, ok bool) {
 	return found, want, ok && (err == nil || errors.Is(err, io.EOF))
 }
 
-// refuseCopy refuses a copy that would use the original's store. With a copy of the store too, it harms nobody.
+// refuseCopy returns ErrCopiedData if the data directory is a copy that would use the original's object store. A copy
+// that is given another store harms nobody, and is allowed.
 func (f runningFile) refuseCopy(*host.Scope) error {
 	if !f.n.known || f.n.cfg.AdoptCopy {
 		return nil
@@ -90,7 +92,8 @@ func (f runningFile) refuseCopy(*host.Scope) error {
 		"with --adopt-copy. If the original ran on and is lost, keep this copy, %s", ErrCopiedData, ifLost)
 }
 
-// create writes the file unless it is current.
+// create writes the file unless it is already correct. It does nothing on a volume without creation times, with the
+// embedded store, or below metadata.LevelRecovery.
 func (f runningFile) create(meta metadata.Service) {
 	var level metadata.Level
 	meta.Read(func(s *metadata.State) { level = s.Level() })
@@ -120,7 +123,8 @@ func (f runningFile) write() error {
 	return replaceFile(f.n.node, runningTemp, runningName, r.encode())
 }
 
-// remove lets the directory be moved. The next start of any copy claims a broker epoch, which makes the others stale.
+// remove deletes the file at a clean stop, so that the directory may be moved or copied. The first copy to start then
+// claims a broker epoch in the bucket, which makes the other copies stale.
 func (f runningFile) remove() {
 	err := f.n.node.Remove(runningName)
 	if err == nil {

@@ -36,14 +36,15 @@ func (n *Node) RecentLag() (lags []broker.GroupLag, age time.Duration, ok bool) 
 		func(sc *host.Scope) []broker.GroupLag { return n.Broker().ConsumerLag(sc) })
 }
 
-// RecentInventory is to Inventory as RecentLag is to Broker.ConsumerLag.
+// RecentInventory returns the latest result of Inventory, without waiting. The first call starts the measurements, so
+// ok is false until one has finished.
 func (n *Node) RecentInventory() (inv cost.Inventory, ok bool) {
 	taken, _, ok := n.samplers.inventory.latest(n, inventoryInterval, func(*host.Scope) (taken indexedInventory) {
 		if last := n.samplers.inventory.last.Load(); last != nil {
 			taken = last.value
 		}
 		n.Metadata().Read(func(s *metadata.State) {
-			if index, _ := s.Index(); index != taken.index { // taking it visits every partition
+			if index, _ := s.Index(); index != taken.index { // only after a change: it visits every partition
 				taken = indexedInventory{cost.TakeInventory(s), index}
 			}
 		})
@@ -61,7 +62,7 @@ type indexedInventory struct {
 // sampler repeats a measurement in the background for as long as its value is requested.
 type sampler[T any] struct {
 	running   atomic.Bool
-	requested atomic.Int64 // host.Time
+	requested atomic.Int64 // the host.Time of the last call of latest
 	last      atomic.Pointer[sample[T]]
 }
 
@@ -70,6 +71,8 @@ type sample[T any] struct {
 	at    host.Time
 }
 
+// latest returns the last value that was measured, its age, and whether there is one. It starts the background task if
+// that is not running.
 func (s *sampler[T]) latest(n *Node, interval time.Duration, measure func(*host.Scope) T) (T, time.Duration, bool) {
 	s.requested.Store(int64(n.h.Now()))
 	if n.guard.tasks.Err() == nil && s.running.CompareAndSwap(false, true) {

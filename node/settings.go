@@ -35,6 +35,7 @@ func (p settingsPeers) register() {
 	})
 }
 
+// Ask returns the flags of the node at address. It returns nil, nil for an older release that cannot report them.
 func (p settingsPeers) Ask(sc *host.Scope, address string) (flags clustersettings.Flags, err error) {
 	response, err := p.n.pool.Call(sc, address, api.Flags, nil, settingsCall)
 	if status, ok := errors.AsType[*rpc.Status](err); ok && status.Code == rpc.CodeNoMethod {
@@ -46,7 +47,8 @@ func (p settingsPeers) Ask(sc *host.Scope, address string) (flags clustersetting
 	return flags, err
 }
 
-// Read shows the leader its own state, because a decision must not rest on a replica that lags.
+// Read reads the controller's own state if this node is the leader, because the leader's decisions must not rest on a
+// replica that lags. Other nodes read their usual view of the metadata.
 func (p settingsPeers) Read(fn func(*metadata.State)) {
 	if p.leads() {
 		p.n.controller.Read(fn)

@@ -26,7 +26,7 @@ var (
 const (
 	verifyWait  = 2 * time.Second // how long the start of a controller-only node waits for the store check
 	verifyPause = time.Second     // between attempts to check the store
-	saveTimeout = 5 * time.Second // of each request for the snapshot at a stop
+	saveTimeout = 5 * time.Second // for each store request that saves the final snapshot at a stop
 )
 
 // storeGuard keeps a node from using an object store that is not its cluster's, or that is newer than its metadata, and
@@ -65,7 +65,8 @@ func (n *Node) openGuard(sc *host.Scope, peers bool) error {
 	return nil
 }
 
-// controllerAddresses includes the --join entries, which may be names that outlive the controllers' addresses.
+// controllerAddresses returns the sorted addresses of the controllers, or nil on a broker-only node. It includes the
+// --join entries, which may be DNS names that stay valid when a controller's address changes.
 func (g *storeGuard) controllerAddresses() []string {
 	n := g.n
 	if n.controller == nil {
@@ -75,8 +76,8 @@ func (g *storeGuard) controllerAddresses() []string {
 	return slices.Sorted(slices.Values(union(list, n.cfg.others()...)))
 }
 
-// verifyAsOnlyController checks the store if the node is the only controller, whose metadata is always current. That
-// puts the marker in place before another node can join.
+// verifyAsOnlyController checks the store if the node is the only controller, whose metadata is always current. The
+// check writes the marker, the object that ties the store to this cluster, before another node can join.
 func (g *storeGuard) verifyAsOnlyController(sc *host.Scope) error {
 	if !g.n.onlyController() {
 		return nil
@@ -85,8 +86,8 @@ func (g *storeGuard) verifyAsOnlyController(sc *host.Scope) error {
 	return g.verify(sc, g.controllerView())
 }
 
-// verifyBeforeJoining checks the store of a new controller. If it were refused after joining it would count towards
-// the quorum, which a cluster of one controller would thereby lose.
+// verifyBeforeJoining checks the store of a new controller before it joins. A controller that was refused after joining
+// would still count towards the quorum, and a cluster that had one controller would thereby lose its quorum.
 func (g *storeGuard) verifyBeforeJoining(sc *host.Scope) error {
 	if g.n.known || g.n.founds {
 		return nil
@@ -97,7 +98,7 @@ func (g *storeGuard) verifyBeforeJoining(sc *host.Scope) error {
 	return g.verifyRemotely(sc)
 }
 
-// verifyRemotely checks the store against a temporary replica of the metadata, unless that is done.
+// verifyRemotely checks the store against a temporary replica of the metadata, unless it is already verified.
 func (g *storeGuard) verifyRemotely(sc *host.Scope) error {
 	if g.verified.Load() {
 		return nil
@@ -132,7 +133,7 @@ func clientView(c *remote.Client) bucket.View {
 	return bucket.View{Read: c.Read, Sync: func(sc *host.Scope) error { _, err := c.Sync(sc); return err }}
 }
 
-// verify checks the store unless that is done.
+// verify checks the store and sets verified. It does nothing if the store is already verified.
 func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 	if g.verified.Load() {
 		return nil
@@ -140,12 +141,14 @@ func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 	if err := g.check(sc, v); err != nil {
 		return g.explainStale(sc, v, err)
 	}
-	if g.n.controller != nil && !g.guard.Founder { // the quorum that it waited for may be a restored cluster's
+	// The quorum that check waited for may be that of a restored cluster, which this controller does not belong to.
+	if g.n.controller != nil && !g.guard.Founder {
 		if err := g.n.refuseRemoved(sc); err != nil {
 			return err
 		}
 	}
-	g.guard.Adopt, g.guard.AdoptEmpty = false, false // they do not cover the check before a later registration
+	// The options to adopt a store apply to this first check only, not to the one before a later registration.
+	g.guard.Adopt, g.guard.AdoptEmpty = false, false
 	g.verified.Store(true)
 	if g.guard.Founder && !g.n.known {
 		g.reportOtherClusters(sc)
@@ -166,8 +169,9 @@ func (g *storeGuard) check(sc *host.Scope, v bucket.View) error {
 	})
 }
 
-// retry repeats do while the store or the quorum of a cluster is unreachable. A standalone server fails if the store
-// rejects it.
+// retry repeats do until it succeeds, so that a node waits for an unreachable store or quorum. It gives up if a store
+// is the wrong one, if the metadata is stale or has a newer format, or if sc ends. A standalone server also gives up if
+// the store definitely rejects a request.
 func (g *storeGuard) retry(sc *host.Scope, do func() error) error {
 	for {
 		err := do()
@@ -202,7 +206,8 @@ func (g *storeGuard) verifyInBackground(sc *host.Scope) {
 	_, _ = done.Wait(sc, n.h.Now().Add(verifyWait)) // n.failed has the outcome
 }
 
-// claimEpoch runs between the broker's registration and its recovery.
+// claimEpoch records the new broker epochs in the bucket, and creates the running file. Two copies of a cluster compete
+// for the same key there, and the loser gets ErrStaleData. It runs between the broker's registration and its recovery.
 func (g *storeGuard) claimEpoch(sc *host.Scope) error {
 	v := bucket.View{Read: g.n.Metadata().Read}
 	if err := g.retry(sc, func() error { return g.guard.ClaimEpochs(sc, v) }); err != nil {
@@ -285,8 +290,8 @@ func (g *storeGuard) stop(sc *host.Scope) {
 	}
 }
 
-// recordStop writes the stop record of a broker that has not deregistered: it is standalone, found no quorum
-// or was fenced while it stopped.
+// recordStop writes a stop record to the bucket, which tells a restore where the broker's acknowledged records end.
+// Only a broker that has not deregistered needs one: it is standalone, found no quorum, or was fenced while it stopped.
 func (g *storeGuard) recordStop(sc *host.Scope) error {
 	run := g.n.epochs.served.Load()
 	if run == nil {

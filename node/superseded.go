@@ -13,10 +13,14 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
+// A node is superseded when a restore, or another copy of its data directory, has taken over the object store. The
+// cluster that took over is the successor. Records that only the superseded node's WAL holds are stranded, and this
+// file lists their offsets for the operator. It also keeps a restore from superseding a cluster that still runs.
+
 const (
 	// successorWait bounds the read of the successor's snapshot, during which a running broker still acknowledges.
 	successorWait  = 2 * time.Second
-	strandedListed = 20 // partitions that an error names; the log has the others
+	strandedListed = 20 // the most partitions that an error names; the log lists all
 )
 
 // explainStale adds to ErrStaleData the offsets that only this node's WAL volumes hold. It returns other errors as they
@@ -28,7 +32,7 @@ func (g *storeGuard) explainStale(sc *host.Scope, v bucket.View, err error) erro
 	var own *metadata.State
 	v.Read(func(s *metadata.State) { own = s.Clone() })
 	limit, cancel := sc.Child(g.n.h.Now().Add(successorWait))
-	successor, _ := g.guard.Newest(limit, bucket.SnapshotID{}) // it only refines the list
+	successor, _ := g.guard.Newest(limit, bucket.SnapshotID{}) // may be nil, since it only refines the list
 	cancel()
 	var lines []string
 	for _, w := range own.WALs() {
@@ -105,7 +109,8 @@ func stranded(own, successor *metadata.State, id metadata.UUID, ends map[uint64]
 	return lines
 }
 
-// closedAt returns where the successor ended a range.
+// closedAt returns the offset at which the successor closed the range of r's leader epoch. closed is false if the
+// successor is unknown, still has the range open, or has merged later epochs into it.
 func closedAt(successor *metadata.State, r lostRange) (end int64, closed bool) {
 	if successor == nil {
 		return 0, false

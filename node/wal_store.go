@@ -54,7 +54,7 @@ func (ws *walStores) wrap(sc *host.Scope, n *Node, store objectstore.Store) *buc
 	meter := objectstore.WithMeter(n.h, watch)
 	ws.outages, ws.meters = append(ws.outages, watch), append(ws.meters, meter)
 	patient := newPatientStore(n.h, &n.cfg, meter)
-	patient.serving.Store(true) // a start repeats a read that is denied
+	patient.serving.Store(true) // selects the retry policies of a serving broker; a start repeats a denied read itself
 	return &bucket.WALStore{Store: patient, Outage: watch.Outage}
 }
 
@@ -68,7 +68,9 @@ func (ws *walStores) verify(sc *host.Scope, n *Node, v bucket.View) error {
 	if err := ws.Verify(sc, needed); err != nil {
 		return err
 	}
-	if !n.guard.peers || n.guard.guard.Founder { // the only controller hears no heartbeat yet, and checks in admit
+	// Skip the check for other writers on a standalone server, and for now on the only controller. That controller
+	// receives no heartbeats yet, so it makes the check later, in admit.
+	if !n.guard.peers || n.guard.guard.Founder {
 		return nil
 	}
 	return ws.refuseWritten(sc, n, v)
@@ -78,8 +80,8 @@ func (ws *walStores) verify(sc *host.Scope, n *Node, v bucket.View) error {
 // is fenced a lease after the controllers have a leader; the rest allows for further elections.
 const writerWaitLeases = 4
 
-// refuseWritten refuses to abandon a store in which another broker has an open WAL and keeps renewing its lease. That
-// broker may be able to recover the WALs that this one would turn into holes.
+// refuseWritten refuses to abandon a WAL store while another broker has an open WAL there and keeps renewing its lease.
+// That broker may still be able to recover the store's WALs, whose records this broker would declare lost.
 func (ws *walStores) refuseWritten(sc *host.Scope, n *Node, v bucket.View) error {
 	if ws.Abandoned.IsZero() {
 		return nil
@@ -114,7 +116,8 @@ func (ws *walStores) refuseWritten(sc *host.Scope, n *Node, v bucket.View) error
 	}
 }
 
-// openWALIn returns an open WAL in a store whose holder is not self. A fence ends the hold, so the holder is live.
+// openWALIn returns an open WAL in store that a broker other than self holds. Fencing a broker ends its hold on a WAL,
+// so the holder is live.
 func openWALIn(s *metadata.State, store metadata.UUID, self int32) (metadata.WAL, bool) {
 	for _, w := range s.WALs() {
 		if w.Store.ID == store && w.State == metadatapb.WalState_WAL_STATE_OPEN && w.Held && w.Holder != self {
@@ -124,14 +127,16 @@ func openWALIn(s *metadata.State, store metadata.UUID, self int32) (metadata.WAL
 	return metadata.WAL{}, false
 }
 
-// mark runs before the broker registers, once the feature level is final.
+// mark writes a marker with a random id to each WAL store that has none. It runs before the broker registers, once the
+// feature level is final.
 func (ws *walStores) mark(sc *host.Scope, n *Node) error {
 	var level metadata.Level
 	n.Metadata().Read(func(s *metadata.State) { level = s.Level() })
 	return n.guard.retry(sc, func() error { return ws.Mark(sc, level) })
 }
 
-// addFacts reports the store that has failed for longest, and a cluster's store that the node lacks.
+// addFacts records in f the WAL store that has been failing for longest, and whether the node lacks the WAL store that
+// the cluster uses.
 func (ws *walStores) addFacts(f *health.Facts, meta metadata.Service) {
 	for i, meter := range ws.meters {
 		failing, denied := meter.Failing()
