@@ -74,6 +74,7 @@ func deleteEach(sc *host.Scope, h host.Host, store Store, keys []string, pending
 		width, failedWaves = 1, min(failedWaves+1, 10)
 		var random [4]byte
 		h.Secret(random[:])
+		// Skip fewer than 8^failedWaves keys. The cap of 10 failed waves keeps that bound within 32 bits.
 		skip := min(len(pending), int(binary.LittleEndian.Uint32(random[:])%(1<<(3*failedWaves))))
 		skipped := fmt.Errorf("delete skipped after an earlier failure: %w", errs[wave[0]])
 		for _, i := range pending[:skip] {

@@ -78,7 +78,8 @@ func compare(sc *host.Scope, store Store, key string, body Body) error {
 	return nil
 }
 
-// getStable reads a range into dst until it equals want or has been the same compareReads times.
+// getStable reads a range into dst until it equals want, or until the same other bytes have come back compareReads
+// times. It returns nil in both cases, so the caller must compare dst with want.
 func getStable(sc *host.Scope, store Store, key string, off int64, dst, want []byte) error {
 	seen := map[uint32]int{}
 	for range 4 * compareReads {
