@@ -29,7 +29,7 @@ type credentialCache struct {
 
 	mu        sync.Mutex
 	current   credentials.Value
-	changed   bool // since minio-go last retrieved current
+	changed   bool // current was replaced since minio-go last retrieved it
 	refreshAt time.Time
 	running   chan struct{} // closed when the running fetch ends; nil without one
 	failure   error         // of the last fetch
@@ -84,6 +84,7 @@ func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.refreshIfDue()
+	// Without valid keys, wait for the running fetch, unless the last fetch failed: every request would then be delayed.
 	if running := c.running; running != nil && !c.valid() && c.failure == nil {
 		c.mu.Unlock()
 		select {
@@ -98,7 +99,7 @@ func (c *credentialCache) Retrieve() (credentials.Value, error) {
 	if c.current.AccessKeyID == "" {
 		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
 	}
-	return c.current, nil // the server's clock decides whether they have expired
+	return c.current, nil // even keys that look expired, because the server's clock decides that
 }
 
 // RetrieveWithCredContext implements credentials.Provider.
@@ -106,7 +107,8 @@ func (c *credentialCache) RetrieveWithCredContext(*credentials.CredContext) (cre
 	return c.Retrieve()
 }
 
-// await returns valid keys, or else why the source has none. Unlike Retrieve it waits for a fetch until ctx ends.
+// await returns valid keys, or an error that says why there are none. Unlike Retrieve it waits for a fetch until ctx
+// ends.
 func (c *credentialCache) await(ctx context.Context) (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

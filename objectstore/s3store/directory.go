@@ -81,7 +81,7 @@ func (t *sessionTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	}
 	if err != nil {
 		if req.Body != nil {
-			_ = req.Body.Close() // a RoundTripper must
+			_ = req.Body.Close() // a RoundTripper must close the body, even on an error
 		}
 		return nil, err
 	}
@@ -109,8 +109,9 @@ func (t *sessionTransport) sign(req *http.Request, keys aws.Credentials) error {
 	return t.signer.SignHTTP(req.Context(), keys, req, req.Header.Get(payloadHeader), "s3express", t.region, time.Now())
 }
 
-// rejected discards a session that may be why the server refused a request. A 400 for a session becomes a transient
-// error, because the next attempt has a new one; a 403 is retried anyway.
+// rejected handles a response with status 400 or 403, and discards the session if that may be the cause. It turns a 400
+// that may be about the session into a transient error, because the next attempt has a new session. It returns a 403 as
+// it is, because the caller retries those anyway.
 func (t *sessionTransport) rejected(resp *http.Response, session credentials.Value) (*http.Response, error) {
 	body, err := readResponse(resp)
 	if err != nil {
@@ -227,6 +228,7 @@ func (s *Store) listDirectory(sc *host.Scope, prefix, after string, limit int) (
 		if obj.Key > after && strings.HasPrefix(obj.Key, prefix) && objectstore.CheckKey(obj.Key) == nil {
 			page = append(page, objectstore.Info{Key: obj.Key, Size: obj.Size})
 		}
+		// Bound the memory: from time to time, keep only the keys that can still be in the result.
 		if len(page)/2 > max(limit, pageSize) {
 			page = firstKeys(page, limit)
 		}

@@ -103,7 +103,8 @@ func (s *Store) upload(
 	return r.Stop(err)
 }
 
-// sendCRCInHeader replaces the trailer, whose chunked encoding copies the body twice more.
+// sendCRCInHeader makes an upload send a known CRC32C in a header instead of a trailer. A trailer needs chunked
+// encoding, which copies the body twice more.
 func sendCRCInHeader(opts *minio.PutObjectOptions, crc uint32) {
 	if opts.UserMetadata == nil {
 		opts.UserMetadata = map[string]string{}
