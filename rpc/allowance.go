@@ -6,12 +6,13 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// allowance bounds the bytes of frames. A frame takes at most three quarters of it, however large it is: it could never
-// get all while long polls hold a little, and its handler may wait for small calls that come back to this node.
+// allowance is a semaphore that bounds the bytes of the frames in memory. A frame is charged at most three quarters of
+// the allowance, however large it is. It could never acquire the whole while long polls hold a little, and its handler
+// may wait for small calls that come back to this node and need room too.
 type allowance struct {
 	room      host.Semaphore
 	chargeMax int64
-	held      atomic.Int64 // the frames' true bytes
+	held      atomic.Int64 // the frames' actual bytes, which may exceed what they are charged
 }
 
 func (a *allowance) init(h host.Host, bytes int64) {
@@ -35,7 +36,7 @@ func (a *allowance) Acquire(sc *host.Scope, bytes int64) error {
 	return err
 }
 
-// Release takes the bytes of one frame.
+// Release gives back the bytes of exactly one frame. Frames cannot be released together, because each charge is capped.
 func (a *allowance) Release(bytes int64) {
 	a.held.Add(-bytes)
 	a.room.Release(min(bytes, a.chargeMax))

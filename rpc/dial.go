@@ -8,6 +8,7 @@ import (
 )
 
 // use makes one connection on the current path and serves it. It returns why the connection ended or was not made.
+// steady says that the connection lasted for at least youngConn.
 func (l *link) use(sc *host.Scope) (steady bool, _ error) {
 	router := l.p.cfg.Router
 	p := router.pathTo(l.key.addr, hopsMax)
@@ -41,7 +42,8 @@ func (l *link) use(sc *host.Scope) (steady bool, _ error) {
 
 var errAbandoned = errors.New("rpc: the peer has left the cluster")
 
-// abandon empties the queue first, so that nothing is left to dial again for.
+// abandon fails the link's queued calls, and cuts the connection if any call awaits a response. It empties the queue
+// first, so that the link has no reason to dial again.
 func (l *link) abandon() {
 	l.mu.Lock()
 	l.drop(errAbandoned)
@@ -73,7 +75,8 @@ func (l *link) watchPath(sc *host.Scope, p path) (rerouted bool) {
 	return true
 }
 
-// lastHeard is 0 without a connection. Until the peer's hello has arrived, it is when the connection was made.
+// lastHeard returns when the link last received something, or 0 without a connection. Until the peer's hello has
+// arrived, established is false and the time is when the connection was made.
 func (l *link) lastHeard() (_ host.Time, established bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +101,8 @@ func (l *link) connect(sc *host.Scope, p path) (*wire, error) {
 	l.mu.Lock()
 	l.wire, l.readErr = w, nil
 	l.mu.Unlock()
-	if err = sc.Err(); err == nil { // who ends the scope from now on finds the wire to cut
+	// Check the scope only after l.wire is set. A task that ends the scope later then finds the wire, and cuts it.
+	if err = sc.Err(); err == nil {
 		_, err = w.exchangeHellos(newHello(l.p.cfg.Identity, l.key.class), until)
 	}
 	if err != nil {

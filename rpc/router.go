@@ -23,13 +23,13 @@ const (
 	recheckEvery = 2 * time.Second
 	// A peer that no path reaches is usually dead, and every node probes it, so those probes slow down.
 	retryMin, retryMax = 500 * time.Millisecond, 4 * time.Second
-	// relayTrusted is how long after a connection has heard from the peer its relay needs no probe. A probe takes a
-	// tunnel of its own, which a busy relay may refuse.
+	// relayTrusted is how long a relay needs no probe after a connection through it has heard from the peer. A probe takes
+	// a tunnel of its own, which a busy relay may refuse.
 	relayTrusted = 2 * suspectAfter
 	// routeIdleMax is how long a route outlives its last use.
 	routeIdleMax = 10 * time.Second
-	// hopsMax bounds the relays on a path, and ends loops. Three join any two nodes that reach the controller leader
-	// through another controller.
+	// hopsMax bounds the relays on a path, and so ends loops. Three are enough to connect any two nodes that each reach
+	// the controller leader through another controller.
 	hopsMax = 3
 )
 
@@ -38,7 +38,7 @@ type RouterConfig struct {
 	Identity
 	// Relays returns the addresses of the other nodes whose Server has a Router.
 	Relays func() []string
-	// Member reports whether an address belongs to a node of the cluster. A Server relays to no other.
+	// Member reports whether an address belongs to a node of the cluster. A Server relays only to such addresses.
 	Member func(addr string) bool
 }
 
@@ -62,11 +62,11 @@ type Router struct {
 // route is what a Router knows of the path to one peer. A task probes it for as long as it exists.
 type route struct {
 	LinkFailure
-	// usedAt is when the route was last used, by the number of relays that its user may pass. A relay probes with fewer
-	// than the node that asked it, so that relays cannot keep each other probing for a dead peer.
+	// usedAt is when the route was last used, indexed by the number of relays that its user may pass. A relay probes with
+	// one hop fewer than the node that asked it, so that relays cannot keep each other probing for a dead peer.
 	usedAt  [hopsMax + 1]host.Time
 	heardAt host.Time // when a connection through Relay last received something
-	end     func()
+	end     func()    // stops the probing task
 }
 
 // LinkFailure describes a peer that this node cannot reach directly.
@@ -124,7 +124,8 @@ func (r *Router) useLocked(addr string, hops uint8) (relay string) {
 	return rt.Relay
 }
 
-// awaitReroute reports whether p ceases to be the path to its peer before until, or the end of sc.
+// awaitReroute waits until the Router chooses another path than p to p's peer, and then returns true. It returns false
+// if the time until comes first, or if sc ends.
 func (r *Router) awaitReroute(sc *host.Scope, p path, until host.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -168,7 +169,8 @@ func (r *Router) trusted(rt *route, current path) (probed, bool) {
 	return probed{current, rt.Node, rt.RelayNode}, rt.Relay != "" && r.h.Now().Sub(rt.heardAt) < relayTrusted
 }
 
-// connected notes that a handshake has succeeded on a path.
+// connected notes that a handshake has succeeded on a path. If the path is direct, it removes the peer's route, which
+// ends the probing and any relaying.
 func (r *Router) connected(p path) {
 	if r == nil || p.relay != "" {
 		return
@@ -273,7 +275,8 @@ func (r *Router) findPath(sc *host.Scope, rt *route, current path) (probed, bool
 	return r.race(sc, current, r.cfg.Relays())
 }
 
-// race probes p's peer directly and through some relays at once.
+// race probes p's peer directly and through some relays at once. It returns the direct path if that responds within
+// directGrace of the first relay, and otherwise the path through that relay.
 func (r *Router) race(sc *host.Scope, p path, relays []string) (probed, bool) {
 	until := r.h.Now().Add(probeWithin)
 	sc, cancel := sc.Child(until.Add(directGrace))

@@ -42,6 +42,7 @@ func (p path) dial(sc *host.Scope, h host.Host, self Identity) (_ host.Conn, rel
 		err = errNoRelay
 	}
 	if err == nil {
+		// Name the peer: the length of its address in two bytes, and then the address.
 		_, err = nc.Write(append(binary.LittleEndian.AppendUint16(nil, uint16(len(p.addr))), p.addr...))
 	}
 	if err != nil {
@@ -63,7 +64,7 @@ func (c *conn) relay() error {
 	router := c.s.cfg.Router
 	addr, theirs, err := readTunnelRequest(c.w)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil // a probe that another path has overtaken
+		return nil // the dialler gave up a probe, because another path responded first
 	}
 	if err != nil {
 		return fmt.Errorf("read the request for a tunnel: %w", err)
@@ -90,7 +91,7 @@ func (c *conn) relay() error {
 	var never host.Future[struct{}]
 	never.Init(c.s.h)
 	_, _ = never.Wait(g.Scope(), 0) // until a copy fails or the Server stops
-	_ = peer.nc.Close()             // the copies do not see their scope
+	_ = peer.nc.Close()             // only closing ends the copies, which do not watch their scope
 	_ = c.nc.Close()
 	_ = g.Wait() // the two ends report why a connection ended
 	return nil
@@ -99,7 +100,8 @@ func (c *conn) relay() error {
 // MixedNetwork is a host.Network that may accept both authenticated connections and others. A network that wraps
 // one must implement it too.
 type MixedNetwork interface {
-	// Onward returns the network whose connections are protected as the one from that peer is.
+	// Onward returns the network with which to relay a connection that came from the given peer. Its connections have the
+	// same protection as the incoming one.
 	Onward(from host.Peer) host.Network
 }
 
@@ -150,7 +152,7 @@ type wireReader struct{ w *wire }
 
 func (r wireReader) Read(p []byte) (int, error) { return r.w.take(p) }
 
-// copyBytes returns the error that ended it.
+// copyBytes copies from one wire to the other until a read or write fails, and returns that error.
 func copyBytes(to, from *wire) error {
 	buf := make([]byte, readBytes)
 	for {
