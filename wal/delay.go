@@ -6,7 +6,7 @@ import (
 )
 
 // commitDelay records that the commit task is holding back the filling frame, because the commit policy says that the
-// frame is not due yet.
+// frame is not due yet. A frame is the unit of one write and sync, and the filling frame is the one that takes appends.
 //
 // Appending tasks read it to decide whether to wake the commit task. Without that wake-up, an urgent entry, or an
 // append that waits for space, would sit out the whole delay. Log.mu guards it, and only the commit task writes it.
@@ -20,6 +20,7 @@ func (f *frame) backlog() backlog { return backlog{len(f.entries), f.end - heade
 // delayFill reports whether the policy delays the filling frame, which has entries. Called with l.mu held.
 func (l *Log) delayFill() bool {
 	due := l.pacer.due(l.fill.backlog())
+	// Never delay while the log closes, while the frame has an urgent entry, or while appends wait in line for space.
 	if due == 0 || l.closing || l.fill.urgent || l.line.len() > 0 {
 		return false
 	}

@@ -57,7 +57,8 @@ func (p *pacer) rateDue() host.Time {
 // begin records the start of a commit.
 func (p *pacer) begin() { p.began = p.now() }
 
-// committed records the end of a commit, just before it acknowledges acked. fill arrived in the meantime.
+// committed records the end of a commit, just before the log acknowledges the commit's entries, acked. fill is what has
+// arrived in the filling frame during the commit.
 func (p *pacer) committed(acked, fill backlog) {
 	if p.policy.Adaptive {
 		now := p.now()
@@ -94,7 +95,8 @@ type returnPredictor struct {
 	missing    int           // entries that the round still expects
 }
 
-// startRound scores an unfinished round as a miss and starts the next, after a commit that lasted took.
+// startRound starts a round after a commit that lasted took. If the previous round still expects entries, it first
+// scores that round as a miss.
 func (r *returnPredictor) startRound(now host.Time, took time.Duration, acked, fill backlog) {
 	if r.missing > 0 {
 		r.miss()
@@ -105,6 +107,7 @@ func (r *returnPredictor) startRound(now host.Time, took time.Duration, acked, f
 	// A sample counts as at most twice the average, because one stalled sync says little about the next.
 	r.commitTime += (min(took, 2*r.commitTime) - r.commitTime) / 8
 	r.started, r.missing = now, acked.entries
+	// Waiting gains nothing with a single producer, or with a backlog so large that its transfer outweighs the sync.
 	if acked.entries+fill.entries < 2 || acked.bytes+fill.bytes >= adaptiveMaxBytes {
 		r.credit, r.missing = 0, 0
 	}
