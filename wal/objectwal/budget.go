@@ -31,7 +31,7 @@ type budget struct {
 
 	// See Log.ExpectRound.
 	roundEnd     host.Time // from then on the next object may spend the reserve; 0 = no round is waiting for its PUT
-	reserveUntil host.Time
+	reserveUntil host.Time // until then the log saves up roundReserve tokens, and keeps them for the end of a round
 }
 
 // intervalOf converts PUTs per second to the time that earns one token.
@@ -74,8 +74,8 @@ func (b *budget) spend(now host.Time) {
 
 // expectRound keeps the reserve until a time, and releases it at the end of the current round.
 //
-// A round that ends in debt releases nothing, and its entries wait for the next round. That happens once, and the
-// token that it saves keeps the later rounds out of debt. Otherwise every round would wait for the same late token.
+// A round that ends in debt releases nothing, and its entries wait for the next round. That happens once, and the token
+// that it saves keeps the later rounds out of debt. Otherwise every round would wait for the same late token.
 func (b *budget) expectRound(end, reserveUntil host.Time) {
 	b.reserveUntil = reserveUntil
 	b.roundEnd = 0
@@ -84,6 +84,8 @@ func (b *budget) expectRound(end, reserveUntil host.Time) {
 	}
 }
 
+// savedSince returns the time since which the budget has been saving tokens, which is at most savingsMax ago. In debt,
+// that time is in the future.
 func (b *budget) savedSince(now host.Time) host.Time { return max(b.zeroAt, now.Add(-savingsMax)) }
 
 // putsPerSecond returns the budget, or 0 if there is none.

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// partialPuts is how many PUTs may be outstanding when an object that is not full starts. Such objects start at
-	// least that fraction of a PUT's duration apart, so that a burst of requests does not take every slot at once.
+	// partialPuts is how many PUTs may be outstanding when an object that is not full starts. Such objects start at least
+	// 1/partialPuts of a PUT's duration apart, so that a burst of requests does not take every slot at once.
 	partialPuts = 8
 	// minSpacing bounds the PUT rate on a fast store, where uploads could not otherwise trim objects as fast as they are
 	// written.
 	minSpacing = 2 * time.Millisecond
-	// fullLogSpacing is the time between two objects of a log that is nearly out of them. With it, the second half of a
-	// log of the default size lasts a minute and a half.
+	// fullLogSpacing is the time between two PUTs when the log has nearly reached its limit of untrimmed objects. With it,
+	// the second half of a log of the default size lasts a minute and a half.
 	fullLogSpacing = 600 * time.Millisecond
 )
 
@@ -108,7 +108,8 @@ func (p *pacer) after(d time.Duration) host.Time {
 // nextSlot returns when an object that is not full may start beside outstanding PUTs.
 func (p *pacer) nextSlot() host.Time { return p.after(max(p.putTime/partialPuts, minSpacing)) }
 
-// nextWhenUsed returns when an object that is not full may start in a log that has used so many of its objects.
+// nextWhenUsed returns when an object that is not full may start, in a log that holds used untrimmed objects and may
+// hold at most objects. 0 means at once.
 //
 // Without a budget, or on saved tokens, a log can use all its objects in seconds, and a short stall of the uploads
 // would then stop every write. So it slows down from the half at which uploads begin. The spacing grows with the
