@@ -14,6 +14,8 @@ const (
 	scramIterations = 4096 // the least that a broker accepts
 	// accessKeyTag is the field of AlterUserScramCredentials that creates an access key.
 	accessKeyTag = 0x7766
+
+	codeUnacceptableCredential = 93
 )
 
 // Admin sends a Kafka request to any broker as a super user, and returns the response or nil. Each of its methods
@@ -41,9 +43,13 @@ func (ask Admin) AddToTenant(l *Login, name string) bool {
 func (ask Admin) SetPassword(l *Login) bool {
 	salt := []byte("shared-salt")
 	salted, err := pbkdf2.Key(sha256.New, l.Password, salt, scramIterations, sha256.Size)
-	return err == nil && ask.upsert(kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+	if err != nil {
+		return false
+	}
+	result := ask.upsert(kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 		Name: l.User, Mechanism: 1, Iterations: scramIterations, Salt: salt, SaltedPassword: salted,
-	}) != nil
+	})
+	return result != nil && result.ErrorCode == 0
 }
 
 // CreateKey gives a login an access key.
@@ -51,21 +57,44 @@ func (ask Admin) CreateKey(l *Login) bool {
 	key := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: l.User}
 	key.UnknownTags.Set(accessKeyTag, nil)
 	result := ask.upsert(key)
-	if result == nil {
+	if result != nil && result.ErrorCode == codeUnacceptableCredential {
+		ask.deleteKeys(l.User) // attempts with an unknown outcome have used up the user's keys
+	}
+	if result == nil || result.ErrorCode != 0 {
 		return false
 	}
 	result.UnknownTags.Each(func(_ uint32, value []byte) { l.KeyID, l.Secret, _ = strings.Cut(string(value), " ") })
 	return true
 }
 
-// upsert changes a user's credentials, and returns the result if it has succeeded.
+// deleteKeys makes one attempt to delete the access keys that a user has now.
+func (ask Admin) deleteKeys(user string) {
+	list := &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: user}}}
+	list.UnknownTags.Set(accessKeyTag, nil)
+	resp, ok := ask(list).(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	if !ok || len(resp.Results) == 0 {
+		return
+	}
+	req := &kmsg.AlterUserSCRAMCredentialsRequest{}
+	resp.Results[0].UnknownTags.Each(func(_ uint32, lines []byte) {
+		for line := range strings.Lines(string(lines)) {
+			id, _, _ := strings.Cut(line, " ")
+			deletion := kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: user}
+			deletion.UnknownTags.Set(accessKeyTag, []byte(id))
+			req.Deletions = append(req.Deletions, deletion)
+		}
+	})
+	ask(req)
+}
+
+// upsert changes a user's credentials. It returns nil if there is no response.
 func (ask Admin) upsert(
 	u kmsg.AlterUserSCRAMCredentialsRequestUpsertion,
 ) *kmsg.AlterUserSCRAMCredentialsResponseResult {
 	resp, ok := ask(&kmsg.AlterUserSCRAMCredentialsRequest{
 		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{u},
 	}).(*kmsg.AlterUserSCRAMCredentialsResponse)
-	if !ok || resp.Results[0].ErrorCode != 0 {
+	if !ok {
 		return nil
 	}
 	return &resp.Results[0]
