@@ -19,12 +19,23 @@ import (
 type listing struct {
 	uploads map[int64][]uint64         // by broker epoch, the sequences of this cluster's data objects and manifests
 	wals    map[metadata.UUID][]uint64 // by object WAL, its sequences in ascending order; includes other clusters' WALs
+
+	unreferenced []metadata.ObjectID // the listed objects that the snapshot does not refer to
+}
+
+// hasNewObject reports whether a live broker has stored an object that it can have committed after the snapshot. Its
+// sequence may be below b.Used, because a merge can commit a later sequence while earlier uploads are still under way.
+func (l *listing) hasNewObject(b metadata.Broker) bool {
+	count, _ := l.uploadsAfter(b)
+	return count > 0 || slices.ContainsFunc(l.unreferenced, func(id metadata.ObjectID) bool {
+		return id.Epoch == b.Epoch && id.Seq >= b.Low
+	})
 }
 
 // uploadsAfter returns how many objects a live broker has stored since the snapshot, and whether their sequences are
 // consecutive. A sequence may be missing because its upload failed, but also because the store lost the object.
 func (l *listing) uploadsAfter(b metadata.Broker) (count uint64, consecutive bool) {
-	// The snapshot knows each lower sequence as committed or given up.
+	// A lower sequence that is missing may have been merged, deleted or given up, so its absence proves nothing.
 	first := max(b.Low, b.Used)
 	end := first
 	for _, seq := range l.uploads[b.Epoch] {
@@ -80,10 +91,9 @@ func (r *run) walsAreWhole() bool {
 	}
 	for _, b := range r.base.Brokers() {
 		w, hasWAL := writing[b.ID]
-		uploads, _ := r.listing.uploadsAfter(b)
 		// A live broker without an open WAL in the snapshot may have begun one that was not read. A WAL that was trimmed
 		// although no upload is listed shows that an upload is missing.
-		if b.Live && (!hasWAL || uploads == 0 && r.listing.trimmedSince(w)) {
+		if b.Live && (!hasWAL || !r.listing.hasNewObject(b) && r.listing.trimmedSince(w)) {
 			return false
 		}
 	}

@@ -31,7 +31,7 @@ func (r *run) salvage(sc *host.Scope) error {
 	inv := newInventory(r.Bucket)
 	brokers := map[int32]bool{}
 	walKeys, uploads := map[metadata.UUID][]uint64{}, map[int64][]uint64{}
-	r.listing = listing{uploads, walKeys}
+	r.listing = listing{uploads: uploads, wals: walKeys}
 	for info, err := range r.List(sc, "", "") {
 		if err != nil {
 			return err
@@ -68,6 +68,7 @@ func (r *run) salvage(sc *host.Scope) error {
 	}
 	// What remains includes abandoned uploads, which may now be the only copy of their records.
 	newer := slices.SortedFunc(maps.Keys(inv.unreferenced), metadata.ObjectID.Compare)
+	r.listing.unreferenced = newer
 	if err := r.readObjects(sc, newer); err != nil {
 		return err
 	}
