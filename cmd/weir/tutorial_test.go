@@ -119,7 +119,9 @@ func (s tutorialShell) run(t *testing.T, command string) string {
 	_, err := fmt.Fprintf(s.in, "%s\necho %s$?\n", command, statusPrefix)
 	require.NoError(t, err)
 	var output strings.Builder
-	starting := func() bool { return strings.HasSuffix(command, "&") && !strings.Contains(output.String(), "weir ready") }
+	starting := func() bool {
+		return strings.HasSuffix(command, "&") && !strings.Contains(output.String(), "weir ready")
+	}
 	for ended := false; !ended || starting(); {
 		require.True(t, s.out.Scan(), "the shell ended during %s", command)
 		if status, ok := strings.CutPrefix(s.out.Text(), statusPrefix); ok {
