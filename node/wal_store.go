@@ -68,7 +68,7 @@ func (ws *walStores) verify(sc *host.Scope, n *Node, v bucket.View) error {
 	if err := ws.Verify(sc, needed); err != nil {
 		return err
 	}
-	// Skip the check for other writers on a standalone server, and for now on the only controller. That controller
+	// Skip the check for other writers on a standalone server, and at first on the only controller. That controller
 	// receives no heartbeats yet, so it makes the check later, in admit.
 	if !n.guard.peers || n.guard.guard.Founder {
 		return nil
