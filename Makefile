@@ -135,9 +135,9 @@ fresh-seeds: build ## run seeds that nobody has run, for FRESH_TIME in each topo
 	bin/weir sim sweep --for $(FRESH_TIME) --double-every 10 --cluster
 
 coverage: SEEDS = 1..80
-coverage: CLUSTERS = 1..50
+coverage: CLUSTERS = 1..85
 coverage: COVER = $(addsuffix /...,./broker ./collector ./controller ./metadata ./node ./rpc ./stream ./wal ./internal/store)
-coverage: ## report the server code that seeds never reach: make coverage [SEEDS=1..80 CLUSTERS=1..50 COVER=./broker/...]
+coverage: ## report the server code that seeds never reach: make coverage [SEEDS=1..80 CLUSTERS=1..85 COVER=./broker/...]
 	@GO="$(GO)" .ci/coverage bin/coverage $(SEEDS) $(CLUSTERS) $(COVER)
 
 # The overlay inserts the mutants; the tag adds the tests that need them.
