@@ -132,7 +132,8 @@ func (s *Service) planSend(t *replica.Topic, q *topicconfig.Queue, messages []qu
 		sent := &results[i]
 		sent.Offset = -1 // not stored
 		sent.Partition = unkeyed
-		if sent.Err = queuedef.CheckMessage(q, m); sent.Err != nil {
+		sent.Err = queuedef.CheckMessage(q, m)
+		if sent.Err != nil {
 			continue
 		}
 		record := s.cluster.RecordOf(q, m)
@@ -207,7 +208,8 @@ func (s *Service) sendDelayed(
 			queuedef.NewNumberHeader(queuedef.HeaderSent, now),
 			queuedef.NewNumberHeader(queuedef.HeaderDue, now+delay),
 			batch.Header{Key: queuedef.HeaderTarget, Value: hex.AppendEncode(nil, queuedef.PartitionBytes(home))})}
-		if sent.Err = queuedef.CheckForLater(t, &r); sent.Err != nil {
+		sent.Err = queuedef.CheckForLater(t, &r)
+		if sent.Err != nil {
 			return nil
 		}
 		// Until the cluster has the feature, some brokers apply a lower size limit to the delay topic.
