@@ -99,8 +99,13 @@ func (f *Filter) Retain(keep func(KeyedRecord) bool) (Batch, error) {
 	if count == f.batch.Count() {
 		return f.batch, nil
 	}
-	be := binary.BigEndian
 	f.out = append(f.out[:0], f.batch[:HeaderSize]...)
+	return f.packKept(count, newest)
+}
+
+// packKept completes the header in f.out with the count records in f.kept, whose largest timestamp is newest.
+func (f *Filter) packKept(count int32, newest int64) (Batch, error) {
+	be := binary.BigEndian
 	if count == 0 {
 		be.PutUint16(f.out[attributesAt:], f.batch.Attributes()&^codecMask)
 		be.PutUint64(f.out[baseTimestampAt:], uint64(newest))

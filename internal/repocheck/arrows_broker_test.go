@@ -281,6 +281,8 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/replica", "host", "internal/tenant",
 	}},
 
+	"internal/importwire": {level: 3, may: []string{"internal/manage"}},
+
 	"internal/manage": {level: 2},
 	"broker/internal/manager": {level: 55, may: []string{
 		"broker/internal/access", "broker/internal/access/acl", "broker/internal/frontend", "broker/internal/groupcoord",

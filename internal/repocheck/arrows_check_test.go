@@ -43,6 +43,7 @@ var libraries = map[string][]string{
 	},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
+		"internal/importwire",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
 		"sim/internal/queueclient", "sim/internal/modelclient", "internal/harness/kafkawire",
