@@ -19,9 +19,11 @@ var topologyFormats = []struct {
 			`-  .+\nsource\nsubscription)$`)},
 	{metadatapb.EntityKind_ENTITY_KIND_VHOST, "virtual host", regexp.MustCompile(
 		`^(ns\.[a-z0-9-]+\.)?(/|vhost(-\w+)+--)\nvhost$`)},
+	{metadatapb.EntityKind_ENTITY_KIND_POLICY, "policy", regexp.MustCompile(`(?s)^.+\npolicy$`)},
 }
 
-// checkTopology reports the bindings and virtual hosts that no broker can have stored. A binding may outlast its ends.
+// checkTopology reports the bindings, virtual hosts and policies that no broker can have stored. A binding may outlast
+// its ends.
 func checkTopology(c *checker) {
 	entities := c.state.Entities()
 	for _, f := range topologyFormats {

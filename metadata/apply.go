@@ -153,6 +153,8 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.forgetBroker(b.ForgetBroker)
 	case *metadatapb.Command_SetZonalStores:
 		return s.setZonalStores(b.SetZonalStores)
+	case *metadatapb.Command_AlterImports:
+		return alterImports(s, b.AlterImports)
 	case *metadatapb.Command_SetReplicas:
 		return setReplicas(s.topics, b.SetReplicas)
 	case *metadatapb.Command_SetPins:

@@ -61,8 +61,13 @@ func (s *State) createTopic(c *metadatapb.CreateTopic) *metadatapb.Result {
 	if refused := checkPartitionLimit(s, c.GetLimit(), len(c.GetOwners())); refused != nil {
 		return refused
 	}
+	imported, refused := newImport(c)
+	if refused != nil {
+		return refused
+	}
 	t := &topic{id: id, name: c.GetName(), nonce: nonce, configs: s.configs.intern(configs), replicas: replicas}
-	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {
+	t.imported = imported
+	if refused := s.grow(t, c.GetOwners(), c.GetPlace(), imported.GetStarts()); refused != nil {
 		return refused
 	}
 	s.topics[id], s.names[t.nameKey()] = t, id
@@ -104,8 +109,9 @@ func (c *configCache) intern(configs []Config) []Config {
 }
 
 // grow gives t a partition for each owner, with its first range on that broker's open WAL; all or none. With
-// place, another broker stands in for an owner that cannot take its partition (any more).
-func (s *State) grow(t *topic, owners []int32, place bool) *metadatapb.Result {
+// place, another broker stands in for an owner that cannot take its partition (any more). starts has the first
+// offsets of the new partitions, unless those are 0.
+func (s *State) grow(t *topic, owners []int32, place bool, starts []int64) *metadatapb.Result {
 	if n := len(t.streams) + len(owners); len(owners) == 0 || n > MaxPartitions {
 		return refuse(metadatapb.Refusal_REFUSAL_PARTITIONS, "a topic must have 1 to %d partitions, not %d", MaxPartitions, n)
 	}
@@ -113,12 +119,15 @@ func (s *State) grow(t *topic, owners []int32, place bool) *metadatapb.Result {
 	if targets == nil {
 		return noTarget(without)
 	}
-	for _, w := range targets {
+	for i, w := range targets {
 		st := &stream{id: s.nextStream, topic: t.id, partition: int32(len(t.streams))}
 		s.nextStream++
 		s.streams[st.id] = st
 		t.streams = append(t.streams, st.id)
-		s.openOn(st, 0, w)
+		if i < len(starts) {
+			st.logStart = starts[i]
+		}
+		s.openOn(st, st.logStart, w)
 	}
 	return nil
 }
@@ -165,10 +174,15 @@ func (s *State) createPartitions(c *metadatapb.CreatePartitions) *metadatapb.Res
 	if refused := checkPartitionLimit(s, c.GetLimit(), len(c.GetOwners())); refused != nil {
 		return refused
 	}
-	if refused := s.grow(t, c.GetOwners(), c.GetPlace()); refused != nil {
+	imported, refused := grownImport(t, c)
+	if refused != nil {
+		return refused
+	}
+	if refused := s.grow(t, c.GetOwners(), c.GetPlace(), c.GetStarts()); refused != nil {
 		return refused
 	}
 	t.growNonce, t.replicas = nonce, replicas
+	t.imported = imported
 	return t.answer()
 }
 

@@ -36,6 +36,8 @@ func NewCommand(body any) *metadatapb.Command {
 		return &metadatapb.Command{Body: &metadatapb.Command_ForgetBroker{ForgetBroker: b}}
 	case *metadatapb.SetZonalStores:
 		return &metadatapb.Command{Body: &metadatapb.Command_SetZonalStores{SetZonalStores: b}}
+	case *metadatapb.AlterImports:
+		return &metadatapb.Command{Body: &metadatapb.Command_AlterImports{AlterImports: b}}
 	case *metadatapb.SetReplicas:
 		return &metadatapb.Command{Body: &metadatapb.Command_SetReplicas{SetReplicas: b}}
 	case *metadatapb.AcceptLoss:

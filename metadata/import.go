@@ -133,6 +133,10 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 			return false
 		}
 		t.replicas = replicas
+		t.imported = x.GetImported()
+		if t.imported != nil && (Level(p.GetLevel()) < LevelSafeguards || !validImport(t.imported, len(t.streams))) {
+			return false
+		}
 		if !ok1 || !ok2 || ValidTopicName(t.name) != "" || s.names[t.nameKey()] != (UUID{}) {
 			return false
 		}

@@ -32,7 +32,7 @@ func (s *State) Level() Level { return s.level }
 
 // levelOf returns the lowest level that can express cmd.
 func levelOf(cmd *metadatapb.Command) Level {
-	if cmd.GetRegister().GetNextEpoch() != 0 {
+	if cmd.GetRegister().GetNextEpoch() != 0 || concernsImport(cmd) {
 		return LevelSafeguards
 	}
 	if asksForExactName(cmd.GetCreateTopic()) {
@@ -99,10 +99,12 @@ func levelOfEntities(entities []*metadatapb.Entity) Level {
 	level := LevelTransactions
 	for _, e := range entities {
 		switch kind := e.GetKind(); {
+		case kind >= metadatapb.EntityKind_ENTITY_KIND_POLICY:
+			return LevelSafeguards
 		case kind >= metadatapb.EntityKind_ENTITY_KIND_ROUTE:
-			return LevelDelivery
+			level = LevelDelivery
 		case kind >= metadatapb.EntityKind_ENTITY_KIND_CLUSTER:
-			level = LevelRecovery
+			level = max(level, LevelRecovery)
 		}
 	}
 	return level

@@ -178,7 +178,7 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 	if last := st.last(); last.end == Open {
 		last.end = max(b.reach(st, last), st.logStart)
 	}
-	if lostCheckpoint {
+	if lostCheckpoint && st.logStart > b.FirstOffset(st.id) {
 		st.startWithHole()
 	}
 	for _, r := range st.ranges {
@@ -239,7 +239,7 @@ func (b *rebuild) dropMissing(st *stream) (lostCheckpoint bool) {
 // startWithHole lowers the log start offset by one if no checkpoint reaches it, and fillHoles then makes that offset a
 // hole. The replay of the partition's state, which has no checkpoint to start from, jumps over it to the first record.
 func (st *stream) startWithHole() {
-	if st.logStart == 0 || slices.ContainsFunc(st.ranges, func(r *rng) bool { return r.checkpointAt >= st.logStart }) {
+	if slices.ContainsFunc(st.ranges, func(r *rng) bool { return r.checkpointAt >= st.logStart }) {
 		return
 	}
 	// An earlier restore may have lowered it. A second step down would uncover deleted records of the first batch.

@@ -131,6 +131,8 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 		return reach{topic: b.CreateTopic.GetId()}
 	case *metadatapb.Command_CreatePartitions:
 		return reach{topic: b.CreatePartitions.GetId()}
+	case *metadatapb.Command_AlterImports:
+		return reachOfImports(b.AlterImports)
 	case *metadatapb.Command_SetReplicas:
 		var r reach
 		for _, t := range b.SetReplicas.GetTopics() {

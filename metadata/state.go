@@ -144,6 +144,7 @@ type topic struct {
 
 	configVersion uint64 // how often configs were altered
 	replicas      Replicas
+	imported      *metadatapb.Import // nil for most; replaced, never changed in place
 }
 
 // stream is the log of one partition.

@@ -83,6 +83,8 @@ type Topic struct {
 	// ConfigVersion counts the changes to Configs.
 	ConfigVersion uint64
 	Replicas      Replicas
+	// Import is nil unless the topic is, or was, copied from Kafka. It is shared and must not be changed.
+	Import *metadatapb.Import
 }
 
 // Partition says who leads a partition.
@@ -296,7 +298,7 @@ func (s *State) Topics() []Topic {
 func (t *topic) view() Topic {
 	return Topic{
 		ID: t.id, Name: t.name, Deleting: t.deleting, ConfigVersion: t.configVersion,
-		Configs: slices.Clone(t.configs), Streams: slices.Clone(t.streams), Replicas: t.replicas,
+		Configs: slices.Clone(t.configs), Streams: slices.Clone(t.streams), Replicas: t.replicas, Import: t.imported,
 	}
 }
 

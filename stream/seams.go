@@ -93,7 +93,7 @@ type Catalog interface {
 	// when there is none either, ErrGone when the stream was deleted. It must not block.
 	Lookup(id ID, from int64) (Location, error)
 	// Checkpoint returns the object with the newest committed checkpoint at or below offset upTo;
-	// ErrNoObject when there is none. It must not block.
+	// ErrNoObject when there is none, and Start is then the offset at which the stream began. It must not block.
 	Checkpoint(id ID, upTo int64) (Location, error)
 	// NextKey returns a sequence and object key that were never returned before.
 	NextKey() (seq uint64, key string)

@@ -55,7 +55,7 @@ func (e *Engine) shadowAt(sc *host.Scope, c *cursor, epoch Epoch, at int64) (Sha
 	}
 	state, from, err := e.stateAt(sc, c.id, epoch, at, priority)
 	if err != nil && !errors.Is(err, ErrNoObject) {
-		return nil, 0, err // with ErrNoObject the state is an empty stream's, at offset 0
+		return nil, 0, err // with ErrNoObject the state is an empty stream's, at its first offset
 	}
 	if e.cfg.NewShadow == nil {
 		return nil, 0, fmt.Errorf("%w: stream %d epoch %d: Config.NewShadow is nil", errState, c.id, epoch)
@@ -100,7 +100,7 @@ func (e *Engine) stateAt(sc *host.Scope, id ID, epoch Epoch, upTo int64, p range
 		// say the same.
 	}
 	if lerr != nil {
-		return nil, 0, lerr
+		return nil, loc.Start, lerr
 	}
 	state, err := e.readCheckpoint(sc, id, loc, p)
 	if lost(err) && e.checkpointMoved(id, upTo, loc) {

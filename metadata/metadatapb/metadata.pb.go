@@ -39,6 +39,7 @@ const (
 	EntityKind_ENTITY_KIND_ROUTE    EntityKind = 11 // format 7: a broker's offer to route between zones, or the routes to it
 	EntityKind_ENTITY_KIND_BINDING  EntityKind = 12 // format 7: one binding of an AMQP exchange
 	EntityKind_ENTITY_KIND_VHOST    EntityKind = 13 // format 7: an AMQP virtual host
+	EntityKind_ENTITY_KIND_POLICY   EntityKind = 14 // format 8: an AMQP policy
 )
 
 // Enum value maps for EntityKind.
@@ -55,6 +56,7 @@ var (
 		11: "ENTITY_KIND_ROUTE",
 		12: "ENTITY_KIND_BINDING",
 		13: "ENTITY_KIND_VHOST",
+		14: "ENTITY_KIND_POLICY",
 	}
 	EntityKind_value = map[string]int32{
 		"ENTITY_KIND_NONE":     0,
@@ -68,6 +70,7 @@ var (
 		"ENTITY_KIND_ROUTE":    11,
 		"ENTITY_KIND_BINDING":  12,
 		"ENTITY_KIND_VHOST":    13,
+		"ENTITY_KIND_POLICY":   14,
 	}
 )
 
@@ -526,6 +529,62 @@ func (WalState) EnumDescriptor() ([]byte, []int) {
 	return file_metadata_proto_rawDescGZIP(), []int{6}
 }
 
+// ImportPhase is how far the import of a topic has come.
+type ImportPhase int32
+
+const (
+	ImportPhase_IMPORT_PHASE_NONE     ImportPhase = 0
+	ImportPhase_IMPORT_PHASE_COPYING  ImportPhase = 1 // only the copier appends
+	ImportPhase_IMPORT_PHASE_STOPPED  ImportPhase = 2 // nobody appends, because the copy has diverged
+	ImportPhase_IMPORT_PHASE_SEALED   ImportPhase = 3 // nobody appends, because the leaders are confirming their ends
+	ImportPhase_IMPORT_PHASE_PROMOTED ImportPhase = 4 // only ordinary clients append; final
+)
+
+// Enum value maps for ImportPhase.
+var (
+	ImportPhase_name = map[int32]string{
+		0: "IMPORT_PHASE_NONE",
+		1: "IMPORT_PHASE_COPYING",
+		2: "IMPORT_PHASE_STOPPED",
+		3: "IMPORT_PHASE_SEALED",
+		4: "IMPORT_PHASE_PROMOTED",
+	}
+	ImportPhase_value = map[string]int32{
+		"IMPORT_PHASE_NONE":     0,
+		"IMPORT_PHASE_COPYING":  1,
+		"IMPORT_PHASE_STOPPED":  2,
+		"IMPORT_PHASE_SEALED":   3,
+		"IMPORT_PHASE_PROMOTED": 4,
+	}
+)
+
+func (x ImportPhase) Enum() *ImportPhase {
+	p := new(ImportPhase)
+	*p = x
+	return p
+}
+
+func (x ImportPhase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ImportPhase) Descriptor() protoreflect.EnumDescriptor {
+	return file_metadata_proto_enumTypes[7].Descriptor()
+}
+
+func (ImportPhase) Type() protoreflect.EnumType {
+	return &file_metadata_proto_enumTypes[7]
+}
+
+func (x ImportPhase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ImportPhase.Descriptor instead.
+func (ImportPhase) EnumDescriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{7}
+}
+
 type Command struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Format uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`               // format version the body was written in
@@ -578,6 +637,7 @@ type Command struct {
 	//	*Command_ForgetBroker
 	//	*Command_SetReplicas
 	//	*Command_SetZonalStores
+	//	*Command_AlterImports
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1046,6 +1106,15 @@ func (x *Command) GetSetZonalStores() *SetZonalStores {
 	return nil
 }
 
+func (x *Command) GetAlterImports() *AlterImports {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AlterImports); ok {
+			return x.AlterImports
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1236,6 +1305,10 @@ type Command_SetZonalStores struct {
 	SetZonalStores *SetZonalStores `protobuf:"bytes,120,opt,name=set_zonal_stores,json=setZonalStores,proto3,oneof"`
 }
 
+type Command_AlterImports struct {
+	AlterImports *AlterImports `protobuf:"bytes,121,opt,name=alter_imports,json=alterImports,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1325,6 +1398,8 @@ func (*Command_ForgetBroker) isCommand_Body() {}
 func (*Command_SetReplicas) isCommand_Body() {}
 
 func (*Command_SetZonalStores) isCommand_Body() {}
+
+func (*Command_AlterImports) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3492,6 +3567,7 @@ type CreateTopic struct {
 	Place         bool                   `protobuf:"varint,6,opt,name=place,proto3" json:"place,omitempty"`          // format 2: an owner that cannot take its partition (-1: none wanted) is replaced
 	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`   // format 6
 	Limit         *PartitionLimit        `protobuf:"bytes,145,opt,name=limit,proto3" json:"limit,omitempty"`         // format 6
+	Imported      *Import                `protobuf:"bytes,146,opt,name=imported,proto3" json:"imported,omitempty"`   // format 8: the topic is a copy of a Kafka topic
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3582,15 +3658,23 @@ func (x *CreateTopic) GetLimit() *PartitionLimit {
 	return nil
 }
 
+func (x *CreateTopic) GetImported() *Import {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
+}
+
 type CreatePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Nonce         []byte                 `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	Total         int32                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`          // partitions afterwards
-	Owners        []int32                `protobuf:"varint,4,rep,packed,name=owners,proto3" json:"owners,omitempty"` // one broker a new partition
-	Place         bool                   `protobuf:"varint,5,opt,name=place,proto3" json:"place,omitempty"`          // format 2, as in CreateTopic
-	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`   // format 6
-	Limit         *PartitionLimit        `protobuf:"bytes,145,opt,name=limit,proto3" json:"limit,omitempty"`         // format 6
+	Total         int32                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`            // partitions afterwards
+	Owners        []int32                `protobuf:"varint,4,rep,packed,name=owners,proto3" json:"owners,omitempty"`   // one broker a new partition
+	Place         bool                   `protobuf:"varint,5,opt,name=place,proto3" json:"place,omitempty"`            // format 2, as in CreateTopic
+	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`     // format 6
+	Limit         *PartitionLimit        `protobuf:"bytes,145,opt,name=limit,proto3" json:"limit,omitempty"`           // format 6
+	Starts        []int64                `protobuf:"varint,146,rep,packed,name=starts,proto3" json:"starts,omitempty"` // format 8: the first offset of each new partition of a topic that is being copied
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3670,6 +3754,13 @@ func (x *CreatePartitions) GetReplicas() *Replicas {
 func (x *CreatePartitions) GetLimit() *PartitionLimit {
 	if x != nil {
 		return x.Limit
+	}
+	return nil
+}
+
+func (x *CreatePartitions) GetStarts() []int64 {
+	if x != nil {
+		return x.Starts
 	}
 	return nil
 }
@@ -7508,6 +7599,7 @@ type TopicState struct {
 	GrowNonce     []byte                 `protobuf:"bytes,7,opt,name=grow_nonce,json=growNonce,proto3" json:"grow_nonce,omitempty"`
 	ConfigVersion uint64                 `protobuf:"varint,8,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"` // format 3: how often the settings were altered
 	Replicas      *Replicas              `protobuf:"bytes,105,opt,name=replicas,proto3" json:"replicas,omitempty"`                               // format 6
+	Imported      *Import                `protobuf:"bytes,146,opt,name=imported,proto3" json:"imported,omitempty"`                               // format 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7601,6 +7693,13 @@ func (x *TopicState) GetConfigVersion() uint64 {
 func (x *TopicState) GetReplicas() *Replicas {
 	if x != nil {
 		return x.Replicas
+	}
+	return nil
+}
+
+func (x *TopicState) GetImported() *Import {
+	if x != nil {
+		return x.Imported
 	}
 	return nil
 }
@@ -8437,11 +8536,233 @@ func (x *ObjectState) GetPurgeIndex() uint64 {
 	return 0
 }
 
+// Import is the state of a topic that is, or was, copied from Kafka (format 8). Lists are by partition.
+type Import struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // from 1; every change adds 1
+	SourceCluster string                 `protobuf:"bytes,2,opt,name=source_cluster,json=sourceCluster,proto3" json:"source_cluster,omitempty"`
+	SourceTopic   string                 `protobuf:"bytes,3,opt,name=source_topic,json=sourceTopic,proto3" json:"source_topic,omitempty"`
+	Starts        []int64                `protobuf:"varint,4,rep,packed,name=starts,proto3" json:"starts,omitempty"` // the first offsets
+	Phase         ImportPhase            `protobuf:"varint,5,opt,name=phase,proto3,enum=weir.metadata.v1.ImportPhase" json:"phase,omitempty"`
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`                              // why it was stopped
+	Ends          []int64                `protobuf:"varint,7,rep,packed,name=ends,proto3" json:"ends,omitempty"`                          // once promoted: the offsets after the copied ones
+	Forced        bool                   `protobuf:"varint,8,opt,name=forced,proto3" json:"forced,omitempty"`                             // promoted without a comparison with the source
+	CaughtUpMs    int64                  `protobuf:"varint,9,opt,name=caught_up_ms,json=caughtUpMs,proto3" json:"caught_up_ms,omitempty"` // by the copier's clock
+	Holds         []int64                `protobuf:"varint,10,rep,packed,name=holds,proto3" json:"holds,omitempty"`                       // once promoted: the offsets that retention and compaction must not pass
+	Note          string                 `protobuf:"bytes,11,opt,name=note,proto3" json:"note,omitempty"`                                 // of the copier
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Import) Reset() {
+	*x = Import{}
+	mi := &file_metadata_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Import) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Import) ProtoMessage() {}
+
+func (x *Import) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Import.ProtoReflect.Descriptor instead.
+func (*Import) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *Import) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Import) GetSourceCluster() string {
+	if x != nil {
+		return x.SourceCluster
+	}
+	return ""
+}
+
+func (x *Import) GetSourceTopic() string {
+	if x != nil {
+		return x.SourceTopic
+	}
+	return ""
+}
+
+func (x *Import) GetStarts() []int64 {
+	if x != nil {
+		return x.Starts
+	}
+	return nil
+}
+
+func (x *Import) GetPhase() ImportPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return ImportPhase_IMPORT_PHASE_NONE
+}
+
+func (x *Import) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Import) GetEnds() []int64 {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+func (x *Import) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
+func (x *Import) GetCaughtUpMs() int64 {
+	if x != nil {
+		return x.CaughtUpMs
+	}
+	return 0
+}
+
+func (x *Import) GetHolds() []int64 {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+func (x *Import) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+// AlterImports replaces the import state of the listed topics, all or none (format 8).
+type AlterImports struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []*TopicImport         `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterImports) Reset() {
+	*x = AlterImports{}
+	mi := &file_metadata_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterImports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterImports) ProtoMessage() {}
+
+func (x *AlterImports) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterImports.ProtoReflect.Descriptor instead.
+func (*AlterImports) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *AlterImports) GetTopics() []*TopicImport {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type TopicImport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Next          *Import                `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // its version must follow the stored one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicImport) Reset() {
+	*x = TopicImport{}
+	mi := &file_metadata_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicImport) ProtoMessage() {}
+
+func (x *TopicImport) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicImport.ProtoReflect.Descriptor instead.
+func (*TopicImport) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *TopicImport) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *TopicImport) GetNext() *Import {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
 var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xc7\x18\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\x8e\x19\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -8506,7 +8827,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x12request_acceptance\x18= \x01(\v2#.weir.metadata.v1.RequestAcceptanceH\x00R\x11requestAcceptance\x12E\n" +
 	"\rforget_broker\x18F \x01(\v2\x1e.weir.metadata.v1.ForgetBrokerH\x00R\fforgetBroker\x12B\n" +
 	"\fset_replicas\x18i \x01(\v2\x1d.weir.metadata.v1.SetReplicasH\x00R\vsetReplicas\x12L\n" +
-	"\x10set_zonal_stores\x18x \x01(\v2 .weir.metadata.v1.SetZonalStoresH\x00R\x0esetZonalStoresB\x06\n" +
+	"\x10set_zonal_stores\x18x \x01(\v2 .weir.metadata.v1.SetZonalStoresH\x00R\x0esetZonalStores\x12E\n" +
+	"\ralter_imports\x18y \x01(\v2\x1e.weir.metadata.v1.AlterImportsH\x00R\falterImportsB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -8692,7 +9014,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x10AlterTopicConfig\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x122\n" +
-	"\aconfigs\x18\x03 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\"\x9a\x02\n" +
+	"\aconfigs\x18\x03 \x03(\v2\x18.weir.metadata.v1.ConfigR\aconfigs\"\xd1\x02\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x14\n" +
@@ -8701,7 +9023,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06owners\x18\x05 \x03(\x05R\x06owners\x12\x14\n" +
 	"\x05place\x18\x06 \x01(\bR\x05place\x126\n" +
 	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\x127\n" +
-	"\x05limit\x18\x91\x01 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\"\xed\x01\n" +
+	"\x05limit\x18\x91\x01 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\x125\n" +
+	"\bimported\x18\x92\x01 \x01(\v2\x18.weir.metadata.v1.ImportR\bimported\"\x86\x02\n" +
 	"\x10CreatePartitions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05nonce\x18\x02 \x01(\fR\x05nonce\x12\x14\n" +
@@ -8709,7 +9032,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06owners\x18\x04 \x03(\x05R\x06owners\x12\x14\n" +
 	"\x05place\x18\x05 \x01(\bR\x05place\x126\n" +
 	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\x127\n" +
-	"\x05limit\x18\x91\x01 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\"T\n" +
+	"\x05limit\x18\x91\x01 \x01(\v2 .weir.metadata.v1.PartitionLimitR\x05limit\x12\x17\n" +
+	"\x06starts\x18\x92\x01 \x03(\x03R\x06starts\"T\n" +
 	"\x0ePartitionLimit\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03max\x18\x02 \x01(\x03R\x03max\x12\x18\n" +
@@ -9016,7 +9340,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\adeleted\x18\x12 \x01(\bR\adeleted\x12\x12\n" +
 	"\x04rack\x18F \x01(\tR\x04rack\x120\n" +
 	"\x05store\x18n \x01(\v2\x1a.weir.metadata.v1.WalStoreR\x05store\x121\n" +
-	"\x05zonal\x18x \x01(\v2\x1b.weir.metadata.v1.ZonalListR\x05zonal\"\xae\x02\n" +
+	"\x05zonal\x18x \x01(\v2\x1b.weir.metadata.v1.ZonalListR\x05zonal\"\xe5\x02\n" +
 	"\n" +
 	"TopicState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
@@ -9028,7 +9352,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"grow_nonce\x18\a \x01(\fR\tgrowNonce\x12%\n" +
 	"\x0econfig_version\x18\b \x01(\x04R\rconfigVersion\x126\n" +
-	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\"\x8c\x01\n" +
+	"\breplicas\x18i \x01(\v2\x1a.weir.metadata.v1.ReplicasR\breplicas\x125\n" +
+	"\bimported\x18\x92\x01 \x01(\v2\x18.weir.metadata.v1.ImportR\bimported\"\x8c\x01\n" +
 	"\tObjectRef\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12#\n" +
@@ -9117,7 +9442,26 @@ const file_metadata_proto_rawDesc = "" +
 	"\bmanifest\x18\f \x01(\bR\bmanifest\x12\x1a\n" +
 	"\breplaced\x18\r \x01(\bR\breplaced\x12\x1f\n" +
 	"\vpurge_index\x18\x0e \x01(\x04R\n" +
-	"purgeIndex*\x8d\x02\n" +
+	"purgeIndex\"\xc9\x02\n" +
+	"\x06Import\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12%\n" +
+	"\x0esource_cluster\x18\x02 \x01(\tR\rsourceCluster\x12!\n" +
+	"\fsource_topic\x18\x03 \x01(\tR\vsourceTopic\x12\x16\n" +
+	"\x06starts\x18\x04 \x03(\x03R\x06starts\x123\n" +
+	"\x05phase\x18\x05 \x01(\x0e2\x1d.weir.metadata.v1.ImportPhaseR\x05phase\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04ends\x18\a \x03(\x03R\x04ends\x12\x16\n" +
+	"\x06forced\x18\b \x01(\bR\x06forced\x12 \n" +
+	"\fcaught_up_ms\x18\t \x01(\x03R\n" +
+	"caughtUpMs\x12\x14\n" +
+	"\x05holds\x18\n" +
+	" \x03(\x03R\x05holds\x12\x12\n" +
+	"\x04note\x18\v \x01(\tR\x04note\"E\n" +
+	"\fAlterImports\x125\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1d.weir.metadata.v1.TopicImportR\x06topics\"K\n" +
+	"\vTopicImport\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12,\n" +
+	"\x04next\x18\x02 \x01(\v2\x18.weir.metadata.v1.ImportR\x04next*\xa5\x02\n" +
 	"\n" +
 	"EntityKind\x12\x14\n" +
 	"\x10ENTITY_KIND_NONE\x10\x00\x12\x15\n" +
@@ -9131,7 +9475,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\x12\x15\n" +
 	"\x11ENTITY_KIND_ROUTE\x10\v\x12\x17\n" +
 	"\x13ENTITY_KIND_BINDING\x10\f\x12\x15\n" +
-	"\x11ENTITY_KIND_VHOST\x10\r*V\n" +
+	"\x11ENTITY_KIND_VHOST\x10\r\x12\x16\n" +
+	"\x12ENTITY_KIND_POLICY\x10\x0e*V\n" +
 	"\n" +
 	"MoveOrigin\x12\x14\n" +
 	"\x10MOVE_ORIGIN_NONE\x10\x00\x12\x18\n" +
@@ -9201,7 +9546,13 @@ const file_metadata_proto_rawDesc = "" +
 	"\x0fWAL_STATE_FRESH\x10\x01\x12\x12\n" +
 	"\x0eWAL_STATE_OPEN\x10\x02\x12\x18\n" +
 	"\x14WAL_STATE_RECOVERING\x10\x03\x12\x16\n" +
-	"\x12WAL_STATE_RELEASED\x10\x04B,Z*github.com/weirmq/weir/metadata/metadatapbb\x06proto3"
+	"\x12WAL_STATE_RELEASED\x10\x04*\x8c\x01\n" +
+	"\vImportPhase\x12\x15\n" +
+	"\x11IMPORT_PHASE_NONE\x10\x00\x12\x18\n" +
+	"\x14IMPORT_PHASE_COPYING\x10\x01\x12\x18\n" +
+	"\x14IMPORT_PHASE_STOPPED\x10\x02\x12\x17\n" +
+	"\x13IMPORT_PHASE_SEALED\x10\x03\x12\x19\n" +
+	"\x15IMPORT_PHASE_PROMOTED\x10\x04B,Z*github.com/weirmq/weir/metadata/metadatapbb\x06proto3"
 
 var (
 	file_metadata_proto_rawDescOnce sync.Once
@@ -9215,8 +9566,8 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
 var file_metadata_proto_goTypes = []any{
 	(EntityKind)(0),             // 0: weir.metadata.v1.EntityKind
 	(MoveOrigin)(0),             // 1: weir.metadata.v1.MoveOrigin
@@ -9225,245 +9576,255 @@ var file_metadata_proto_goTypes = []any{
 	(Verdict)(0),                // 4: weir.metadata.v1.Verdict
 	(WalKind)(0),                // 5: weir.metadata.v1.WalKind
 	(WalState)(0),               // 6: weir.metadata.v1.WalState
-	(*Command)(nil),             // 7: weir.metadata.v1.Command
-	(*ObjectID)(nil),            // 8: weir.metadata.v1.ObjectID
-	(*InitCluster)(nil),         // 9: weir.metadata.v1.InitCluster
-	(*Register)(nil),            // 10: weir.metadata.v1.Register
-	(*Endpoint)(nil),            // 11: weir.metadata.v1.Endpoint
-	(*SetEndpoint)(nil),         // 12: weir.metadata.v1.SetEndpoint
-	(*CreateWal)(nil),           // 13: weir.metadata.v1.CreateWal
-	(*WalStore)(nil),            // 14: weir.metadata.v1.WalStore
-	(*ZonalStore)(nil),          // 15: weir.metadata.v1.ZonalStore
-	(*SetZonalStores)(nil),      // 16: weir.metadata.v1.SetZonalStores
-	(*ZonalList)(nil),           // 17: weir.metadata.v1.ZonalList
-	(*OpenWal)(nil),             // 18: weir.metadata.v1.OpenWal
-	(*ReportWal)(nil),           // 19: weir.metadata.v1.ReportWal
-	(*Fence)(nil),               // 20: weir.metadata.v1.Fence
-	(*AssignRecoverer)(nil),     // 21: weir.metadata.v1.AssignRecoverer
-	(*SealEntry)(nil),           // 22: weir.metadata.v1.SealEntry
-	(*SealRecovered)(nil),       // 23: weir.metadata.v1.SealRecovered
-	(*MarkHole)(nil),            // 24: weir.metadata.v1.MarkHole
-	(*Quarantine)(nil),          // 25: weir.metadata.v1.Quarantine
-	(*AcceptLoss)(nil),          // 26: weir.metadata.v1.AcceptLoss
-	(*SealAndOpen)(nil),         // 27: weir.metadata.v1.SealAndOpen
-	(*OpenRange)(nil),           // 28: weir.metadata.v1.OpenRange
-	(*CommitEntry)(nil),         // 29: weir.metadata.v1.CommitEntry
-	(*CommitObject)(nil),        // 30: weir.metadata.v1.CommitObject
-	(*RaiseLow)(nil),            // 31: weir.metadata.v1.RaiseLow
-	(*TrimStream)(nil),          // 32: weir.metadata.v1.TrimStream
-	(*Config)(nil),              // 33: weir.metadata.v1.Config
-	(*AlterEntities)(nil),       // 34: weir.metadata.v1.AlterEntities
-	(*Entity)(nil),              // 35: weir.metadata.v1.Entity
-	(*TrimStreams)(nil),         // 36: weir.metadata.v1.TrimStreams
-	(*TrimEntry)(nil),           // 37: weir.metadata.v1.TrimEntry
-	(*AlterTopicConfig)(nil),    // 38: weir.metadata.v1.AlterTopicConfig
-	(*CreateTopic)(nil),         // 39: weir.metadata.v1.CreateTopic
-	(*CreatePartitions)(nil),    // 40: weir.metadata.v1.CreatePartitions
-	(*PartitionLimit)(nil),      // 41: weir.metadata.v1.PartitionLimit
-	(*Replicas)(nil),            // 42: weir.metadata.v1.Replicas
-	(*PartitionReplicas)(nil),   // 43: weir.metadata.v1.PartitionReplicas
-	(*SetReplicas)(nil),         // 44: weir.metadata.v1.SetReplicas
-	(*TopicReplicas)(nil),       // 45: weir.metadata.v1.TopicReplicas
-	(*MarkDeleting)(nil),        // 46: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 47: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 48: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 49: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 50: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 51: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 52: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 53: weir.metadata.v1.BeginMove
-	(*SetPins)(nil),             // 54: weir.metadata.v1.SetPins
-	(*AssignNodeId)(nil),        // 55: weir.metadata.v1.AssignNodeId
-	(*ReleaseNodeId)(nil),       // 56: weir.metadata.v1.ReleaseNodeId
-	(*Drain)(nil),               // 57: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 58: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 59: weir.metadata.v1.ForgetWal
-	(*ForgetBroker)(nil),        // 60: weir.metadata.v1.ForgetBroker
-	(*RaiseLevel)(nil),          // 61: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 62: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 63: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 64: weir.metadata.v1.ReplaceObjects
-	(*CompactStreams)(nil),      // 65: weir.metadata.v1.CompactStreams
-	(*CompactedStream)(nil),     // 66: weir.metadata.v1.CompactedStream
-	(*CompactedRun)(nil),        // 67: weir.metadata.v1.CompactedRun
-	(*MeasuredObject)(nil),      // 68: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 69: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 70: weir.metadata.v1.RecordBackup
-	(*RecordLoss)(nil),          // 71: weir.metadata.v1.RecordLoss
-	(*RequestAcceptance)(nil),   // 72: weir.metadata.v1.RequestAcceptance
-	(*LostObject)(nil),          // 73: weir.metadata.v1.LostObject
-	(*LostExtent)(nil),          // 74: weir.metadata.v1.LostExtent
-	(*Result)(nil),              // 75: weir.metadata.v1.Result
-	(*NodeIdResult)(nil),        // 76: weir.metadata.v1.NodeIdResult
-	(*PinsResult)(nil),          // 77: weir.metadata.v1.PinsResult
-	(*WalResult)(nil),           // 78: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 79: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 80: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 81: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 82: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 83: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 84: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 85: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 86: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 87: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 88: weir.metadata.v1.Snapshot
-	(*EntityTable)(nil),         // 89: weir.metadata.v1.EntityTable
-	(*ForgottenBrokers)(nil),    // 90: weir.metadata.v1.ForgottenBrokers
-	(*NodeIdState)(nil),         // 91: weir.metadata.v1.NodeIdState
-	(*Span)(nil),                // 92: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 93: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 94: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 95: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 96: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 97: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 98: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 99: weir.metadata.v1.StreamState
-	(*CompactionState)(nil),     // 100: weir.metadata.v1.CompactionState
-	(*TombstoneMark)(nil),       // 101: weir.metadata.v1.TombstoneMark
-	(*MoveState)(nil),           // 102: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 103: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 104: weir.metadata.v1.ObjectState
+	(ImportPhase)(0),            // 7: weir.metadata.v1.ImportPhase
+	(*Command)(nil),             // 8: weir.metadata.v1.Command
+	(*ObjectID)(nil),            // 9: weir.metadata.v1.ObjectID
+	(*InitCluster)(nil),         // 10: weir.metadata.v1.InitCluster
+	(*Register)(nil),            // 11: weir.metadata.v1.Register
+	(*Endpoint)(nil),            // 12: weir.metadata.v1.Endpoint
+	(*SetEndpoint)(nil),         // 13: weir.metadata.v1.SetEndpoint
+	(*CreateWal)(nil),           // 14: weir.metadata.v1.CreateWal
+	(*WalStore)(nil),            // 15: weir.metadata.v1.WalStore
+	(*ZonalStore)(nil),          // 16: weir.metadata.v1.ZonalStore
+	(*SetZonalStores)(nil),      // 17: weir.metadata.v1.SetZonalStores
+	(*ZonalList)(nil),           // 18: weir.metadata.v1.ZonalList
+	(*OpenWal)(nil),             // 19: weir.metadata.v1.OpenWal
+	(*ReportWal)(nil),           // 20: weir.metadata.v1.ReportWal
+	(*Fence)(nil),               // 21: weir.metadata.v1.Fence
+	(*AssignRecoverer)(nil),     // 22: weir.metadata.v1.AssignRecoverer
+	(*SealEntry)(nil),           // 23: weir.metadata.v1.SealEntry
+	(*SealRecovered)(nil),       // 24: weir.metadata.v1.SealRecovered
+	(*MarkHole)(nil),            // 25: weir.metadata.v1.MarkHole
+	(*Quarantine)(nil),          // 26: weir.metadata.v1.Quarantine
+	(*AcceptLoss)(nil),          // 27: weir.metadata.v1.AcceptLoss
+	(*SealAndOpen)(nil),         // 28: weir.metadata.v1.SealAndOpen
+	(*OpenRange)(nil),           // 29: weir.metadata.v1.OpenRange
+	(*CommitEntry)(nil),         // 30: weir.metadata.v1.CommitEntry
+	(*CommitObject)(nil),        // 31: weir.metadata.v1.CommitObject
+	(*RaiseLow)(nil),            // 32: weir.metadata.v1.RaiseLow
+	(*TrimStream)(nil),          // 33: weir.metadata.v1.TrimStream
+	(*Config)(nil),              // 34: weir.metadata.v1.Config
+	(*AlterEntities)(nil),       // 35: weir.metadata.v1.AlterEntities
+	(*Entity)(nil),              // 36: weir.metadata.v1.Entity
+	(*TrimStreams)(nil),         // 37: weir.metadata.v1.TrimStreams
+	(*TrimEntry)(nil),           // 38: weir.metadata.v1.TrimEntry
+	(*AlterTopicConfig)(nil),    // 39: weir.metadata.v1.AlterTopicConfig
+	(*CreateTopic)(nil),         // 40: weir.metadata.v1.CreateTopic
+	(*CreatePartitions)(nil),    // 41: weir.metadata.v1.CreatePartitions
+	(*PartitionLimit)(nil),      // 42: weir.metadata.v1.PartitionLimit
+	(*Replicas)(nil),            // 43: weir.metadata.v1.Replicas
+	(*PartitionReplicas)(nil),   // 44: weir.metadata.v1.PartitionReplicas
+	(*SetReplicas)(nil),         // 45: weir.metadata.v1.SetReplicas
+	(*TopicReplicas)(nil),       // 46: weir.metadata.v1.TopicReplicas
+	(*MarkDeleting)(nil),        // 47: weir.metadata.v1.MarkDeleting
+	(*Confirmation)(nil),        // 48: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 49: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 50: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 51: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 52: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 53: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 54: weir.metadata.v1.BeginMove
+	(*SetPins)(nil),             // 55: weir.metadata.v1.SetPins
+	(*AssignNodeId)(nil),        // 56: weir.metadata.v1.AssignNodeId
+	(*ReleaseNodeId)(nil),       // 57: weir.metadata.v1.ReleaseNodeId
+	(*Drain)(nil),               // 58: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 59: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 60: weir.metadata.v1.ForgetWal
+	(*ForgetBroker)(nil),        // 61: weir.metadata.v1.ForgetBroker
+	(*RaiseLevel)(nil),          // 62: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 63: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 64: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 65: weir.metadata.v1.ReplaceObjects
+	(*CompactStreams)(nil),      // 66: weir.metadata.v1.CompactStreams
+	(*CompactedStream)(nil),     // 67: weir.metadata.v1.CompactedStream
+	(*CompactedRun)(nil),        // 68: weir.metadata.v1.CompactedRun
+	(*MeasuredObject)(nil),      // 69: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 70: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 71: weir.metadata.v1.RecordBackup
+	(*RecordLoss)(nil),          // 72: weir.metadata.v1.RecordLoss
+	(*RequestAcceptance)(nil),   // 73: weir.metadata.v1.RequestAcceptance
+	(*LostObject)(nil),          // 74: weir.metadata.v1.LostObject
+	(*LostExtent)(nil),          // 75: weir.metadata.v1.LostExtent
+	(*Result)(nil),              // 76: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 77: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 78: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 79: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 80: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 81: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 82: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 83: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 84: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 85: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 86: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 87: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 88: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 89: weir.metadata.v1.Snapshot
+	(*EntityTable)(nil),         // 90: weir.metadata.v1.EntityTable
+	(*ForgottenBrokers)(nil),    // 91: weir.metadata.v1.ForgottenBrokers
+	(*NodeIdState)(nil),         // 92: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 93: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 94: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 95: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 96: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 97: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 98: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 99: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 100: weir.metadata.v1.StreamState
+	(*CompactionState)(nil),     // 101: weir.metadata.v1.CompactionState
+	(*TombstoneMark)(nil),       // 102: weir.metadata.v1.TombstoneMark
+	(*MoveState)(nil),           // 103: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 104: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 105: weir.metadata.v1.ObjectState
+	(*Import)(nil),              // 106: weir.metadata.v1.Import
+	(*AlterImports)(nil),        // 107: weir.metadata.v1.AlterImports
+	(*TopicImport)(nil),         // 108: weir.metadata.v1.TopicImport
 }
 var file_metadata_proto_depIdxs = []int32{
-	9,   // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
-	10,  // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
-	12,  // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
-	13,  // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
-	18,  // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
-	19,  // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
-	20,  // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
-	21,  // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
-	23,  // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
-	24,  // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
-	25,  // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
-	26,  // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
-	27,  // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
-	28,  // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
-	30,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
-	31,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
-	32,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
-	39,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
-	40,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	46,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	48,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	49,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	50,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	52,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	51,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	53,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	57,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	58,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	59,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	61,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	64,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	69,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
-	38,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
-	36,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	70,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	55,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
-	56,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
-	54,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
-	65,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
-	34,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
-	71,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
-	72,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
-	60,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
-	44,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
-	16,  // 44: weir.metadata.v1.Command.set_zonal_stores:type_name -> weir.metadata.v1.SetZonalStores
-	11,  // 45: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	5,   // 46: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	14,  // 47: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
-	15,  // 48: weir.metadata.v1.SetZonalStores.stores:type_name -> weir.metadata.v1.ZonalStore
-	15,  // 49: weir.metadata.v1.ZonalList.stores:type_name -> weir.metadata.v1.ZonalStore
-	22,  // 50: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	29,  // 51: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	35,  // 52: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
-	0,   // 53: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
-	33,  // 54: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
-	37,  // 55: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	33,  // 56: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	33,  // 57: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	42,  // 58: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
-	41,  // 59: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
-	42,  // 60: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
-	41,  // 61: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
-	43,  // 62: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
-	45,  // 63: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
-	42,  // 64: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
-	47,  // 65: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	8,   // 66: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	1,   // 67: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
-	8,   // 68: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	2,   // 69: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	8,   // 70: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	62,  // 71: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	63,  // 72: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	62,  // 73: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
-	66,  // 74: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
-	67,  // 75: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
-	8,   // 76: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	29,  // 77: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	68,  // 78: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	73,  // 79: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
-	8,   // 80: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
-	8,   // 81: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
-	8,   // 82: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
-	74,  // 83: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
-	3,   // 84: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	79,  // 85: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	78,  // 86: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	82,  // 87: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	80,  // 88: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	83,  // 89: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	84,  // 90: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	85,  // 91: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	87,  // 92: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	86,  // 93: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	76,  // 94: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
-	77,  // 95: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
-	6,   // 96: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	78,  // 97: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	3,   // 98: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	80,  // 99: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	3,   // 100: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	81,  // 101: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	6,   // 102: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	4,   // 103: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	93,  // 104: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	94,  // 105: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	95,  // 106: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	99,  // 107: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	104, // 108: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	91,  // 109: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
-	89,  // 110: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
-	73,  // 111: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
-	90,  // 112: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
-	14,  // 113: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
-	35,  // 114: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
-	11,  // 115: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	92,  // 116: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	6,   // 117: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	5,   // 118: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	14,  // 119: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
-	17,  // 120: weir.metadata.v1.WalRecord.zonal:type_name -> weir.metadata.v1.ZonalList
-	33,  // 121: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	42,  // 122: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
-	8,   // 123: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	8,   // 124: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	96,  // 125: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	8,   // 126: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	97,  // 127: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	98,  // 128: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	102, // 129: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	100, // 130: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
-	101, // 131: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
-	8,   // 132: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	103, // 133: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	10,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
+	11,  // 1: weir.metadata.v1.Command.register:type_name -> weir.metadata.v1.Register
+	13,  // 2: weir.metadata.v1.Command.set_endpoint:type_name -> weir.metadata.v1.SetEndpoint
+	14,  // 3: weir.metadata.v1.Command.create_wal:type_name -> weir.metadata.v1.CreateWal
+	19,  // 4: weir.metadata.v1.Command.open_wal:type_name -> weir.metadata.v1.OpenWal
+	20,  // 5: weir.metadata.v1.Command.report_wal:type_name -> weir.metadata.v1.ReportWal
+	21,  // 6: weir.metadata.v1.Command.fence:type_name -> weir.metadata.v1.Fence
+	22,  // 7: weir.metadata.v1.Command.assign_recoverer:type_name -> weir.metadata.v1.AssignRecoverer
+	24,  // 8: weir.metadata.v1.Command.seal_recovered:type_name -> weir.metadata.v1.SealRecovered
+	25,  // 9: weir.metadata.v1.Command.mark_hole:type_name -> weir.metadata.v1.MarkHole
+	26,  // 10: weir.metadata.v1.Command.quarantine:type_name -> weir.metadata.v1.Quarantine
+	27,  // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
+	28,  // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
+	29,  // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
+	31,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
+	32,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
+	33,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
+	40,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
+	41,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
+	47,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	49,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	50,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	51,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	53,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	52,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	54,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	58,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	59,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	60,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	62,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	65,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	70,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	39,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
+	37,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
+	71,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	56,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	57,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	55,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	66,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
+	35,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
+	72,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
+	73,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
+	61,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
+	45,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
+	17,  // 44: weir.metadata.v1.Command.set_zonal_stores:type_name -> weir.metadata.v1.SetZonalStores
+	107, // 45: weir.metadata.v1.Command.alter_imports:type_name -> weir.metadata.v1.AlterImports
+	12,  // 46: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	5,   // 47: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	15,  // 48: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
+	16,  // 49: weir.metadata.v1.SetZonalStores.stores:type_name -> weir.metadata.v1.ZonalStore
+	16,  // 50: weir.metadata.v1.ZonalList.stores:type_name -> weir.metadata.v1.ZonalStore
+	23,  // 51: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	30,  // 52: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	36,  // 53: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
+	0,   // 54: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
+	34,  // 55: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
+	38,  // 56: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	34,  // 57: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	34,  // 58: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	43,  // 59: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
+	42,  // 60: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
+	106, // 61: weir.metadata.v1.CreateTopic.imported:type_name -> weir.metadata.v1.Import
+	43,  // 62: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
+	42,  // 63: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
+	44,  // 64: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
+	46,  // 65: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
+	43,  // 66: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
+	48,  // 67: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	9,   // 68: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	1,   // 69: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	9,   // 70: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	2,   // 71: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	9,   // 72: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	63,  // 73: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	64,  // 74: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	63,  // 75: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
+	67,  // 76: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
+	68,  // 77: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
+	9,   // 78: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	30,  // 79: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	69,  // 80: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	74,  // 81: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
+	9,   // 82: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
+	9,   // 83: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
+	9,   // 84: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
+	75,  // 85: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
+	3,   // 86: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	80,  // 87: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	79,  // 88: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	83,  // 89: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	81,  // 90: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	84,  // 91: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	85,  // 92: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	86,  // 93: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	88,  // 94: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	87,  // 95: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	77,  // 96: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	78,  // 97: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	6,   // 98: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	79,  // 99: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	3,   // 100: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	81,  // 101: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	3,   // 102: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	82,  // 103: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	6,   // 104: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	4,   // 105: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	94,  // 106: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	95,  // 107: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	96,  // 108: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	100, // 109: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	105, // 110: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	92,  // 111: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	90,  // 112: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
+	74,  // 113: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
+	91,  // 114: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
+	15,  // 115: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
+	36,  // 116: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
+	12,  // 117: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	93,  // 118: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	6,   // 119: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	5,   // 120: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	15,  // 121: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
+	18,  // 122: weir.metadata.v1.WalRecord.zonal:type_name -> weir.metadata.v1.ZonalList
+	34,  // 123: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	43,  // 124: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
+	106, // 125: weir.metadata.v1.TopicState.imported:type_name -> weir.metadata.v1.Import
+	9,   // 126: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	9,   // 127: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	97,  // 128: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	9,   // 129: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	98,  // 130: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	99,  // 131: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	103, // 132: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	101, // 133: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
+	102, // 134: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
+	9,   // 135: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	104, // 136: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	7,   // 137: weir.metadata.v1.Import.phase:type_name -> weir.metadata.v1.ImportPhase
+	108, // 138: weir.metadata.v1.AlterImports.topics:type_name -> weir.metadata.v1.TopicImport
+	106, // 139: weir.metadata.v1.TopicImport.next:type_name -> weir.metadata.v1.Import
+	140, // [140:140] is the sub-list for method output_type
+	140, // [140:140] is the sub-list for method input_type
+	140, // [140:140] is the sub-list for extension type_name
+	140, // [140:140] is the sub-list for extension extendee
+	0,   // [0:140] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -9517,6 +9878,7 @@ func file_metadata_proto_init() {
 		(*Command_ForgetBroker)(nil),
 		(*Command_SetReplicas)(nil),
 		(*Command_SetZonalStores)(nil),
+		(*Command_AlterImports)(nil),
 	}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[19].OneofWrappers = []any{}
@@ -9545,8 +9907,8 @@ func file_metadata_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   98,
+			NumEnums:      8,
+			NumMessages:   101,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

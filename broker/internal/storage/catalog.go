@@ -96,6 +96,7 @@ func (c *catalog) Checkpoint(id stream.ID, upTo int64) (stream.Location, error) 
 			err = stream.ErrGone
 			return
 		}
+		loc.Start = s.FirstOffset(uint64(id))
 		for i := len(st.Ranges) - 1; i >= 0; i-- {
 			r := &st.Ranges[i]
 			if r.Checkpoint.IsZero() || r.CheckpointAt > upTo {
