@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
+	"github.com/weirmq/weir/broker/internal/importer"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/manager"
 	"github.com/weirmq/weir/broker/internal/mqtt"
@@ -144,6 +145,7 @@ type Broker struct {
 	mqtt       *mqtt.Server
 	remoting   *remoting.Server
 	manager    *manager.Manager
+	importer   *importer.Service
 	router     *zoneroute.Router // nil without zone routing
 	frontends  []frontend.Frontend
 	server     *kafka.Server // the first of frontends
@@ -325,6 +327,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.remoting.Register(s)
 	b.queues.Register(s)
 	b.manager.Register(s)
+	b.importer.Register(s)
 	if b.router != nil {
 		b.router.Register(s)
 	}

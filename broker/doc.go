@@ -6,6 +6,7 @@
 // Each part imports only parts that are listed below it, and none refers to the Broker. The packages nested in a part
 // are its state machines, codecs and rules, which other parts may use too.
 //
+//	importer     creates, seals and promotes the topics that weir import copies
 //	manager      lists and changes queues, exchanges, connections and sessions with a client's permissions
 //	kafka        Kafka's request decoding, one handler for each API
 //	zoneroute    the routes and tunnels that keep the records of Kafka clients in their zone

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
+	"github.com/weirmq/weir/broker/internal/importer"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/manager"
 	"github.com/weirmq/weir/broker/internal/mqtt"
@@ -53,12 +54,14 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	control.Tenants.OnChange(b.gateway.AbortRevoked)
 	b.router = b.newRouter()
 	b.remoting = b.newRemoting(topics, admins)
+	b.importer = importer.New(b.h, b.member, b.storage, topics)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups, Router: b.router,
 		Admin: admins, Transactions: b.txns, Shares: b.shares, ResetQueueGroup: b.queues.Groups.Reset,
 		PrepareReset: b.remoting.Roster.PrepareReset,
+		Import:       b.importer.Serve,
 		Manage:       func(sc *host.Scope, c *access.Client, r []byte) []byte { return b.manager.Serve(sc, c, r) },
 	}, &b.counters)
 	b.mqtt = mqtt.NewServer(mqtt.Deps{

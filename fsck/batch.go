@@ -36,6 +36,11 @@ type batchInfo struct {
 
 func (b *batchInfo) end() int64 { return b.base + int64(b.count) }
 
+// imported reports whether weir import has copied b, or written it for a gap. See docs/format/import.md.
+func (b *batchInfo) imported() bool {
+	return b.producer == noProducer && b.sequence < -1 && !b.txn && !b.control
+}
+
 // next is the sequence that follows b's.
 func (b *batchInfo) next() int32 {
 	return int32((int64(b.sequence) + int64(b.count)) % (math.MaxInt32 + 1))
@@ -87,7 +92,7 @@ func decodeEntry(e *entry) ([]batchInfo, error) {
 		if err != nil {
 			return nil, fmt.Errorf("batch at offset %d: %w", next, err)
 		}
-		if b.records != b.count && !e.compacted {
+		if b.records != b.count && !e.compacted && !b.imported() {
 			return nil, fmt.Errorf("batch at offset %d: last offset delta %d with %d records", next, b.count-1, b.records)
 		}
 		if b.base != next || epoch < e.epoch || epoch > e.epoch && !e.compacted {

@@ -139,6 +139,8 @@ type streamCheck struct {
 	tracker  *tracker
 	expired  int64 // the highest partState.expired
 	repeats  []repeat
+
+	importedBelow int64 // every batch below this offset was written by an import
 }
 
 // repeat is a batch that may not follow its producer's earlier ones, unless the producer has expired in between.

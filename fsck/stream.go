@@ -18,6 +18,7 @@ func (c *checker) checkStream(s *streamCheck) {
 	first := &s.ranges[0]
 	s.tracker = newTracker(s.meta.LogStart == 0 && first.Start == 0)
 	s.expired = -1
+	s.importedBelow = importedBelow(c.state, s)
 	if first.Start > s.meta.LogStart {
 		c.lost(s, s.meta.LogStart, first.Start, "its first range begins above its log start offset")
 	}
@@ -389,6 +390,9 @@ func (c *checker) emit(s *streamCheck, e *entry, p Place) {
 	records := int64(e.count)
 	for i := range e.say.batches {
 		b := &e.say.batches[i]
+		if b.base < s.importedBelow && !b.imported() {
+			c.badEntry(s, e, p, "the topic's import covers these offsets, but did not write the batch")
+		}
 		x := s.tracker.repeatOf(b.producer)
 		if records -= int64(b.count - b.records); e.compacted {
 			s.tracker.skip() // the state knows batches that are gone

@@ -39,6 +39,35 @@ func HeldFrom(imported *metadatapb.Import, partition int32) int64 {
 	return math.MaxInt64
 }
 
+// UnheldEnd returns how far compaction may go in a stream because of HeldFrom. A hold may lie inside a batch, and
+// compaction rewrites whole batches, so it stops where the object with the first held record begins.
+func (s *State) UnheldEnd(streamID uint64) int64 {
+	st := s.streams[streamID]
+	if st == nil {
+		return 0
+	}
+	held := HeldFrom(s.topics[st.topic].imported, st.partition)
+	if c, found := s.Covering(streamID, held); found {
+		return min(held, c.Start)
+	}
+	return held
+}
+
+// ImportOf returns Topic.Import without copying the topic.
+func (s *State) ImportOf(topic UUID) *metadatapb.Import {
+	if t := s.topics[topic]; t != nil {
+		return t.imported
+	}
+	return nil
+}
+
+// NextImport returns a copy of a Topic.Import at its next version, for the caller to change and propose.
+func NextImport(imported *metadatapb.Import) *metadatapb.Import {
+	next := proto.CloneOf(imported)
+	next.Version++
+	return next
+}
+
 // FirstOffset returns the offset at which a stream began. Only an import makes that more than 0.
 func (s *State) FirstOffset(streamID uint64) int64 {
 	if st := s.streams[streamID]; st != nil {
@@ -89,8 +118,7 @@ func grownImport(t *topic, c *metadatapb.CreatePartitions) (*metadatapb.Import, 
 		return nil, refuse(metadatapb.Refusal_REFUSAL_PARTITIONS,
 			"topic %s gets partitions from its source while it is copied, and from clients once it is promoted", t.name)
 	}
-	next := proto.CloneOf(t.imported)
-	next.Version++
+	next := NextImport(t.imported)
 	next.Starts = append(next.Starts, c.GetStarts()...)
 	if !validImport(next, int(c.GetTotal())) {
 		return nil, invalid("each imported partition needs a first offset from 0 to 2^62")

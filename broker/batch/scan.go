@@ -54,7 +54,7 @@ func NewScanner(window int) *Scanner {
 	return &Scanner{codecs: streamDecoder{window: window}, buf: make([]byte, scanBufferBytes)}
 }
 
-// Scan checks that b, which passed Verify, holds exactly Count well-formed records with consecutive offsets. A
+// Scan checks that b, from Verify or ParseSource, holds exactly Count well-formed records with rising offsets. A
 // compressed batch fails with ErrUnpacked if it expands to more than limit bytes, and with ErrWindow if it needs a
 // larger scanner. Unless it is nil, visit sees each record and may end the scan by returning false.
 func (s *Scanner) Scan(b Batch, limit int64, visit func(RecordInfo) bool) (Summary, error) {
@@ -87,6 +87,8 @@ type recordReader struct {
 	before int64 // bytes that preceded p
 	bad    bool
 
+	skipped, skippable int32 // offsets without a record: so far, and in the whole batch
+
 	src   io.Reader // nil if p is everything
 	buf   []byte
 	limit int64
@@ -96,8 +98,10 @@ type recordReader struct {
 func (r *recordReader) scan(b Batch, visit func(RecordInfo) bool) (Summary, error) {
 	summary := Summary{MinTimestamp: NoTimestamp, MaxTimestamp: NoTimestamp}
 	count, base := b.Count(), b.BaseTimestamp()
+	r.skippable = max(b.LastOffsetDelta()-count+1, 0)
 	for i := range count {
-		info, n := shortRecord(r.p[r.at:], i, base)
+		info, n := shortRecord(r.p[r.at:], i+r.skipped, base)
+		info.Index = i
 		if r.at += n; n == 0 {
 			var err error
 			if info, err = r.record(i, base); err != nil {
@@ -187,9 +191,10 @@ func (r *recordReader) record(index int32, baseTimestamp int64) (RecordInfo, err
 		return RecordInfo{}, errField
 	case r.position() != end || size > math.MaxInt32:
 		return RecordInfo{}, errLength
-	case delta != int64(index):
+	case delta < int64(index+r.skipped) || delta > int64(index+r.skippable):
 		return RecordInfo{}, errOffsetDelta
 	}
+	r.skipped = int32(delta) - index
 	return RecordInfo{Index: index, Timestamp: timestamp, Size: int(size), NullKey: key < 0}, nil
 }
 

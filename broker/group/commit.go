@@ -68,6 +68,8 @@ func (g *machine) validateCommit(e Commit) Kind {
 	switch {
 	case g.state == Dead:
 		return NotAvailable
+	case len(e.Offsets) > 0 && isCopy(e.Offsets[0]):
+		return admitCopy(g)
 	case g.consumer != nil:
 		return g.consumer.validateCommit(e)
 	case g.streams != nil:

@@ -87,6 +87,7 @@ var (
 var (
 	ForwardRead    = define("forward.read")
 	ForwardOffsets = define("forward.offsets")
+	ImportConfirm  = define("import.confirm-ends")
 	ManageGather   = define("manage.gather")
 	MQTTEvict      = define("mqtt.evict")
 	MQTTMembers    = define("mqtt.share-members")

@@ -291,7 +291,14 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/forward", "broker/internal/queueing",
 	}},
 
+	"broker/internal/importer": {level: 55, may: []string{
+		"broker/internal/access", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/replica",
+		"broker/internal/session", "broker/internal/storage", "host", "internal/backoff", "internal/fanout",
+		"internal/importwire", "internal/manage", "metadata", "metadata/metadatapb", "rpc",
+	}},
+
 	"broker/internal/kafka": {level: 55, may: []string{
+		"internal/importwire",
 		"broker/batch", "broker/group", "broker/internal/access", "broker/internal/access/acl",
 		"broker/internal/access/quota", "broker/internal/access/sasl", "broker/internal/admin",
 		"broker/internal/clientmem", "broker/internal/config/brokerconfig", "broker/internal/config/groupconfig",
@@ -306,6 +313,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
+		"broker/internal/importer",
 		"broker/internal/reconcile",
 		"broker/group", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/sasl",
 		"broker/internal/admin", "broker/internal/amqp", "broker/internal/clientmem", "broker/internal/coordinator",

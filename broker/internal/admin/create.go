@@ -63,6 +63,9 @@ type TopicSpec struct {
 	// Queue is the settings that make the topic a queue. They come from the broker, and are not checked.
 	Queue []metadata.Config
 
+	// Import makes the topic a copy of a Kafka topic. It is nil for any other.
+	Import *metadatapb.Import
+
 	internal bool // the broker itself creates the topic, not a client
 }
 
@@ -167,7 +170,7 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 	if err != nil {
 		return nil, err
 	}
-	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID()}
+	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID(), Imported: want.Import}
 	cmd.Replicas = a.requestedReplicas(want.factor(a.topics.Settings()), 0, want.Assignment)
 	settings := a.withMQTTPlacement(name, slices.Concat(want.Configs, want.Queue))
 	for _, s := range a.settingsToStore(name, metadata.UUID(id), settings) {
@@ -317,6 +320,8 @@ type Growth struct {
 	Topic      string
 	Count      int32
 	Assignment Assignment // of the new partitions; nil: the controllers place them
+	// Starts has the first offset of each of the Count partitions, if the topic is being imported.
+	Starts []int64
 }
 
 // AddPartitions adds partitions to a topic and waits until requests see them.
@@ -332,6 +337,9 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 		return replica.Explain(replica.ErrInternalTopic, "the partition count of an internal topic cannot be changed")
 	case t.Config().Queue != nil && t.Config().Queue.FIFO:
 		return replica.Explain(ErrPartitions, "topic "+t.Name+" is a FIFO queue, whose order needs a single partition")
+	case t.Importing() && want.Starts == nil:
+		return replica.Explain(replica.ErrPolicy,
+			"topic "+t.Name+" is being imported; add the partitions on its source, or after weir import promote")
 	case want.Count <= int32(len(t.Partitions)) || want.Count > metadata.MaxPartitions:
 		return replica.Explain(ErrPartitions,
 			fmt.Sprintf("topic %s has %d partitions; the new count must be higher and at most %d",
@@ -349,6 +357,9 @@ func (a *Admin) AddPartitions(sc *host.Scope, want Growth, validateOnly bool) er
 	cmd := &metadatapb.CreatePartitions{
 		Id: t.ID[:], Nonce: a.member.NewID(), Total: want.Count, Owners: owners, Place: place,
 		Replicas: a.requestedReplicas(0, first, want.Assignment), Limit: limit,
+	}
+	if want.Starts != nil {
+		cmd.Starts = want.Starts[first:]
 	}
 	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(cmd))
 	if err != nil {

@@ -169,6 +169,7 @@ func (gs *Groups) counting(offsets []group.Offset) (kept []group.Offset) {
 		if n := len(kept); n > 0 && kept[n-1].Topic == o.Topic && kept[n-1].Partition == o.Partition {
 			kept = kept[:n-1] // the offset without a topic id sorts first
 		}
+		o.LeaderEpoch = group.ClientEpoch(o.LeaderEpoch)
 		kept = append(kept, *o)
 	}
 	return kept

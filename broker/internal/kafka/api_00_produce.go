@@ -226,7 +226,7 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				code = denied
 			case p.acks < -1 || p.acks > 1:
 				code = codeInvalidRequiredAcks
-			case req.TransactionID == nil && isTransactional(rt.Partitions[j].Records):
+			case req.TransactionID == nil && isTransactional(rt.Partitions[j].Records) && !isImport(&rt.Partitions[j]):
 				code = codeTransactionalIDAuthFailed
 			case full != nil && code == codeNone:
 				it.settleWith(describeError(full))
@@ -245,6 +245,9 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 			}
 			if unserved(code) {
 				s.noteUnserved(c, topic, rt, j, rules)
+			}
+			if code == codeNone && it.serveImport(sc, sender, topic, to, &rt.Partitions[j]) {
+				continue
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 			if req.TransactionID == nil && !opening { // a transaction enrolls them in one call
@@ -277,6 +280,9 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 			}
 			if unserved(code) {
 				s.noteUnserved(c, topic, rt, j, rules)
+			}
+			if code == codeNone && it.serveImport(sc, permissionsOf(s, c), topic, to, &rt.Partitions[j]) {
+				continue
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 			if req.TransactionID == nil { // a transaction enrolls them in one call
@@ -426,6 +432,9 @@ func unserved(code Code) bool {
 // now, so that its producer's later batches cannot overtake it once the partition opens. t is the topic, or nil if it
 // is unknown.
 func (s *Server) noteUnserved(c *call, t *replica.Topic, rt *kmsg.ProduceRequestTopic, j int, rules batch.Rules) {
+	if isImport(&rt.Partitions[j]) {
+		return // its producer ids are those of another cluster
+	}
 	if c.hidesTopic(s, rt.TopicID) {
 		return // the note would hold up another tenant's producer of the same id
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/importwire"
 )
 
 // ListOffsets (key 2), v1–11.
@@ -99,6 +100,8 @@ func listTarget(ts int64, version int16) (int64, Code) {
 	switch {
 	case ts >= 0:
 		return ts, codeNone
+	case ts == importwire.PositionTimestamp:
+		return replica.ImportPosition, codeNone
 	case ts == listLatest:
 		return replica.Latest, codeNone
 	case ts == listEarliest, ts == listEarliestLocal && version >= 8:

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 )
@@ -33,6 +34,10 @@ func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	topics, offsets, asked := s.resolveOffsets(sc, c, req)
+	if _, copied := importwire.Field(&req.UnknownTags); copied {
+		resp.Topics = topics
+		return s.commitCopies(sc, c, resp, offsets, asked), nil
+	}
 	resets := takeResets(offsets)
 	refused := len(resets) > 0 && s.refuseReset(sc, req.Group, offsets, asked)
 	if resp.Topics = topics; len(asked) > 0 && !refused {
@@ -137,7 +142,7 @@ func (s *Server) resolveOffsets(sc *host.Scope, c *call, req *kmsg.OffsetCommitR
 				asked = append(asked, &out.Partitions[j])
 				epoch := int32(-1)
 				if req.Version >= 6 {
-					epoch = rp.LeaderEpoch
+					epoch = group.ClientEpoch(rp.LeaderEpoch)
 				}
 				offsets = append(offsets, group.Offset{Topic: t.Name, TopicID: t.ID, Partition: rp.Partition,
 					Offset: rp.Offset, LeaderEpoch: epoch, Metadata: deref(rp.Metadata), Expires: expires})

@@ -5,14 +5,15 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/internal/manage"
 )
 
 // DescribeCluster (key 60), v0–2.
 //
 // Behavior: the cluster id and its live brokers. EndpointType (v1+) 1 asks for brokers; 2 asks for controllers, which
-// is MISMATCHED_ENDPOINT_TYPE on a broker's listener. The tagged field manage.Tag carries a request of weir's
-// own, which is authorized by itself.
+// is MISMATCHED_ENDPOINT_TYPE on a broker's listener. The tagged fields manage.Tag and importwire.Tag carry requests
+// of weir's own, which are authorized by themselves.
 //
 // Version notes: v2 fenced brokers on request; those that deregistered are not among them.
 func handleDescribeCluster(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -31,6 +32,9 @@ func handleDescribeCluster(s *Server, sc *host.Scope, c *call) (reply, error) {
 			resp.UnknownTags.Set(tag, s.Manage(sc, c.identity, request))
 		}
 	})
+	if request, found := importwire.Field(&req.UnknownTags); found {
+		resp.UnknownTags.Set(importwire.Tag, s.Import(sc, c.identity, request))
+	}
 	resp.ClusterID = s.Member.ClusterID.Base64()
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/internal/importwire"
 )
 
 const (
@@ -23,6 +24,9 @@ type skimmer struct {
 	bad      bool
 	things   int // elements of lists, and tags: each takes memory of its own once it is decoded
 	most     int // more of them are bad
+
+	records  []byte // the latest field of bytes
+	imported int    // batches that the imports of a Produce request append
 }
 
 func (s *skimmer) fail() { s.bad, s.p = true, nil }
@@ -76,7 +80,9 @@ func (s *skimmer) walk(fields []field) {
 		case 's':
 			s.skip(s.length(2))
 		case 'b':
-			s.skip(s.length(4))
+			n := s.length(4)
+			s.records = s.p[:min(max(n, 0), len(s.p))]
+			s.skip(n)
 		case '?':
 			present := len(s.p) > 0 && int8(s.p[0]) != -1
 			if s.skip(1); present {
@@ -110,6 +116,9 @@ func (s *skimmer) tags(inside int) {
 			within.tags(0)
 			s.bad = s.bad || within.bad
 		}
+		if tag == importwire.Tag && size <= len(s.p) {
+			s.countImport(s.p[:size])
+		}
 		s.skip(size)
 	}
 }
@@ -139,5 +148,5 @@ func (c *call) check(body []byte) (elements int, _ error) {
 	case s.bad:
 		return 0, hangUp("%s v%d request is truncated", kmsg.NameForKey(c.key), c.version)
 	}
-	return s.things, nil
+	return s.things + s.imported, nil
 }

@@ -44,6 +44,8 @@ type Backend struct {
 	ResetQueueGroup func(sc *host.Scope, group, topic string, partition int32, offset int64) error
 	// Manage is manager.Manager.Serve.
 	Manage func(sc *host.Scope, client *access.Client, request []byte) []byte
+	// Import is importer.Service.Serve.
+	Import func(sc *host.Scope, client *access.Client, request []byte) []byte
 }
 
 // Server responds to the requests of Kafka connections.

@@ -42,6 +42,8 @@ type Append struct {
 	// MaxRecordErrors is how many records a *RecordErrors may list.
 	MaxRecordErrors int
 
+	imported bool // the batch is part of an Import, and has its offsets already
+
 	size    int32 // of the batch, once placed
 	part    *Partition
 	data    batch.Batch // aliases the caller's bytes until Submit returns
@@ -78,7 +80,14 @@ var errNotAppended = errors.New("broker: completed without an append")
 // compressed batch may wait for memory; until is the request's timeout. If Prepare reports false, the append has
 // completed with an error.
 func (a *Append) Prepare(sc *host.Scope, until host.Time, p *Partition, records []byte, rules batch.Rules) bool {
-	limits := p.limits()
+	limits, err := p.limitsFor(sc, false)
+	if errors.Is(err, ErrNotLeader) { // the producer retries, and its later batches must not overtake this one
+		p.ps.NoteUnserved(p.topic, "", p.Index, records, rules)
+	}
+	if err != nil {
+		a.fail(err)
+		return false
+	}
 	if !a.Accepted {
 		rules.MaxBytes = limits.MaxBatchBytes
 	}
@@ -156,9 +165,9 @@ func (a *Append) Submit(sc *host.Scope, until host.Time) {
 		ps.storage.Bandwidth().Pacer.Produced(ps.h.Now())
 		ps.counters.ProduceBatch.Add(1)
 		ps.counters.ProduceBytes.Add(size)
-		traffic.stamps.Add(uint64(size * a.data.BaseTimestamp())) // log append time leaves the first timestamp alone
+		traffic.stamps.Add(uint64(size * a.sentAt()))
 		traffic.count(&traffic.in, size)
-		a.part.topicCounters().in.add(size, a.end-a.base)
+		a.part.topicCounters().in.add(size, int64(a.data.Count()))
 		ps.topics.activity.note(a.part)
 	case errors.Is(err, errNotAppended): // Place settled it, or a duplicate waits
 		if a.refused != nil {
@@ -178,6 +187,14 @@ func (a *Append) Submit(sc *host.Scope, until host.Time) {
 	}
 }
 
+// sentAt estimates when the client had the batch ready, in Unix milliseconds.
+func (a *Append) sentAt() int64 {
+	if a.imported { // the age of its records says nothing about this cluster's load
+		return a.part.ps.h.Wall().UnixMilli()
+	}
+	return a.data.BaseTimestamp() // log append time leaves the first timestamp alone
+}
+
 // skip fails a batch that gave up waiting, and keeps later batches of its producer from overtaking its retry. That
 // applies to a lost connection too: its reader still appends the requests that it has buffered.
 func (a *Append) skip(b batch.Batch, err error) {
@@ -193,6 +210,11 @@ func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 	if !ps.storage.HoldsFence(sc) {
 		probe.Hit(probe.BrokerRefusalUnsure)
 		a.fail(ErrNotLeader)
+		return
+	}
+	// No transaction can have written to an importing topic, and the marker would take an offset of the source (rule 112).
+	if errors.Is(a.refused, errImporting) && a.data.Control() {
+		a.succeed(a.part.logStartOffset())
 		return
 	}
 	full := errors.Is(a.refused, ErrProducerLimit)
@@ -233,6 +255,9 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		p.parkLocked(a, err == nil && d.Unknown)
 		return stream.Meta{}, errNotAppended
 	}
+	if !p.admitsLocked(a) {
+		return stream.Meta{}, errNotAppended
+	}
 	if err == nil && d.Unknown {
 		err = p.ps.producers.admitLocked(p, a.data.ProducerID())
 	}
@@ -257,7 +282,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	if placed.Transactional() {
 		p.wakeTask(transactionAgenda)
 	}
-	return stream.Meta{Base: a.base, Count: uint32(placed.Count()), MaxTimestamp: placed.MaxTimestamp()}, nil
+	return stream.Meta{Base: a.base, Count: uint32(a.end - a.base), MaxTimestamp: placed.MaxTimestamp()}, nil
 }
 
 // duplicateLocked completes a retry of a batch that the log already has. If the original is not durable yet, the retry

@@ -97,6 +97,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	var spans []metadata.Span
 	p.ps.meta.Read(func(s *metadata.State) {
 		v.Compaction, v.Limit = s.Compaction(id), min(s.CompactionLimit(id), lastStable)
+		v.Limit = min(v.Limit, s.UnheldEnd(id))
 		// There is work if some records are not compacted yet, or if all are and tombstones are waiting to expire.
 		if v.Cleaned < v.Limit || v.Cleaned == v.Limit && len(v.Marks) > 0 {
 			t.extents, v.LogStart = s.AppendExtents(t.extents[:0], id)
@@ -242,7 +243,7 @@ type partCleaning struct {
 func (p *Partition) compactionSettings() (c topicConfig, lastStable int64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.IsOpen() || p.closed != nil || p.leaving || !p.config.Compact {
+	if !p.IsOpen() || p.closed != nil || p.leaving || !p.config.Compact || metadata.Importing(p.config.imported) {
 		return c, 0, false
 	}
 	return *p.config, p.log.LastStable(), true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 )
 
 // deleteRetry is the pause between attempts while a deletion waits for an upload.
@@ -68,7 +69,7 @@ func (d *RecordDeletion) settle() bool {
 	}
 	switch {
 	case err != nil:
-	case config.Compact && !config.Delete:
+	case config.Compact && !config.Delete && !metadata.Importing(config.imported): // an import follows its source
 		err = ErrPolicy
 	case d.Offset < 0 || d.Offset > m.end:
 		err = partition.ErrOffsetOutOfRange

@@ -11,11 +11,12 @@ import (
 
 // Targets of an OffsetQuery. A target of 0 or more asks for the first record with at least that timestamp.
 const (
-	Latest       = -1 - iota // the end of the log
-	Earliest                 // the log start offset
-	MaxTimestamp             // the record with the largest timestamp
-	EpochEnd                 // the end of the leader epoch OffsetQuery.Epoch
-	NoOffset                 // only check that this broker leads the partition
+	Latest         = -1 - iota // the end of the log
+	Earliest                   // the log start offset
+	MaxTimestamp               // the record with the largest timestamp
+	EpochEnd                   // the end of the leader epoch OffsetQuery.Epoch
+	NoOffset                   // only check that this broker leads the partition
+	ImportPosition             // the end of the log, with the source's leader epoch there as Position.Timestamp
 )
 
 // OffsetQuery asks for one offset of a partition.
@@ -185,6 +186,9 @@ func (l timestampLookups) run(h host.Host, sc *host.Scope) error {
 // find finds the first record at or after the timestamp, or, for MaxTimestamp, the record with the largest timestamp.
 func (l *timestampLookup) find(sc *host.Scope, decoding *host.Mutex) error {
 	p, ts, m, out := l.part, l.query.Target, l.marks, &l.query.Found
+	if ts == ImportPosition {
+		return p.importPosition(sc, m, out)
+	}
 	search := timestampSearch{stream: p.Stream, start: m.logStart, end: m.end, decoding: decoding}
 	var err error
 	offset := int64(-1)

@@ -8,9 +8,9 @@ import (
 	"github.com/weirmq/weir/stream"
 )
 
-// readVisible reads what is in memory, without the empty batches that compaction stores where a range ends (rule 67).
-// kafka-python fails on an empty control batch, and KafkaJS never gets past a response without records. If such batches
-// are all that it finds, it moves want.Offset past them and reads on.
+// readVisible reads what is in memory, without the empty batches that compaction stores where a range ends, and an
+// import for each gap (rule 67). kafka-python fails on an empty control batch, and KafkaJS never gets past a response
+// without records. If such batches are all that it finds, it moves want.Offset past them and reads on.
 func (f *Fetch) readVisible(id stream.ID, want *ReadRequest, limit int64) (*stream.Read, error) {
 	c, asked := f.consumer, want.Offset
 	if passed := c.emptied[id]; passed.From <= asked && asked < passed.To && passed.To < limit {
@@ -20,7 +20,7 @@ func (f *Fetch) readVisible(id stream.ID, want *ReadRequest, limit int64) (*stre
 	}
 	for {
 		read, err := f.read(id, want.Offset, limit, want.MaxBytes, want.Strict)
-		if err != nil || read != f.last || len(read.Chunks) == 0 { // the tail cache holds nothing compacted
+		if err != nil || !slices.ContainsFunc(read.Chunks, func(ch stream.Chunk) bool { return isEmpty(&ch) }) {
 			return read, err
 		}
 		end := endOf(&read.Chunks[len(read.Chunks)-1])
@@ -28,23 +28,28 @@ func (f *Fetch) readVisible(id stream.ID, want *ReadRequest, limit int64) (*stre
 		if len(read.Chunks) > 0 {
 			return read, nil
 		}
+		cold := read == f.last
 		read.Release()
 		if c.emptied == nil {
 			c.emptied = map[stream.ID]Gap{}
 		}
 		c.emptied[id], want.Offset = Gap{asked, end}, end
-		c.cold.Advance(id, end)
+		if cold {
+			c.cold.Advance(id, end)
+		}
 	}
 }
 
 func endOf(ch *stream.Chunk) int64 { return ch.Base + int64(ch.Count) }
 
 // hideEmpty removes the batches without records from read. One that ends at limit stays, because a consumer needs it to
-// reach the end; if it is a control batch, it gets its marker back.
+// reach the end; if it is a control batch, it gets its marker back, and an imported gap becomes a marker.
 func hideEmpty(read *stream.Read, limit int64, aborts *partition.AbortIndex) {
 	if last := &read.Chunks[len(read.Chunks)-1]; endOf(last) == limit && isEmpty(last) {
 		if b := batch.Batch(last.Data); b.Control() {
 			last.Data = restoreMarker(b, aborts)
+		} else if b.Imported() {
+			*last = stream.Chunk{Base: limit - 1, Count: 1, Data: gapMarker(b)}
 		}
 	}
 	read.Chunks = slices.DeleteFunc(read.Chunks, func(ch stream.Chunk) bool { return isEmpty(&ch) && endOf(&ch) < limit })
@@ -55,7 +60,7 @@ func hideEmpty(read *stream.Read, limit int64, aborts *partition.AbortIndex) {
 }
 
 func isEmpty(ch *stream.Chunk) bool {
-	return len(ch.Data) >= batch.HeaderSize && batch.Batch(ch.Data).Count() == 0
+	return len(ch.Data) == batch.HeaderSize && batch.Batch(ch.Data).Count() == 0
 }
 
 // restoreMarker returns a marker in place of an emptied control batch at the end of a log. Its transaction has no
@@ -65,6 +70,16 @@ func restoreMarker(empty batch.Batch, aborts *partition.AbortIndex) batch.Batch 
 	newest := aborts.Find(offset, offset+1, func(partition.AbortSpan) []partition.AbortSpan { return nil })
 	_, aborted := newest.Lookup(empty.ProducerID(), offset)
 	marker := partition.Marker{ProducerID: empty.ProducerID(), ProducerEpoch: empty.ProducerEpoch(), Commit: !aborted}
+	return markerFor(empty, marker)
+}
+
+// gapMarker returns a commit marker for the last offset of an imported gap, as the source has after a transaction. All
+// clients step over one. It ends nothing, because the partition's own transactions begin after the imported offsets.
+func gapMarker(gap batch.Batch) batch.Batch { return markerFor(gap, partition.Marker{Commit: true}) }
+
+// markerFor returns the control batch of marker at the last offset of empty.
+func markerFor(empty batch.Batch, marker partition.Marker) batch.Batch {
+	offset := empty.NextOffset() - 1
 	b, err := partition.NewState().MarkerBatch(marker, empty.MaxTimestamp())
 	if err != nil {
 		return batch.Empty(offset, empty.LeaderEpoch())

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -43,6 +44,7 @@ type partRetention struct {
 	tracker *retention.Tracker
 	limits  retentionLimits
 	view    retention.View // as of the current pass
+	held    int64          // the offset that no trim of this pass may exceed (rule 115)
 	warned  bool           // about a future timestamp
 }
 
@@ -171,7 +173,8 @@ func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
 	}
 	agenda := &p.ps.agendas[retentionAgenda]
 	view := retention.View{Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended, Now: now}
-	if view.Start == view.End || limits.ms < 0 && limits.bytes < 0 {
+	held := metadata.HeldFrom(p.config.imported, p.Index) // setConfig wakes the task when that moves
+	if view.Start >= min(view.End, held) || limits.ms < 0 && limits.bytes < 0 {
 		p.retention = nil
 		agenda.deferLocked(p, never)
 		return false
@@ -180,6 +183,7 @@ func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
 		p.retention = &partRetention{tracker: retention.NewTracker(limits.ms, limits.bytes), limits: limits}
 	}
 	p.retention.view = view
+	p.retention.held = held
 	tracker := p.retention.tracker
 	if tracker.Advance(view) || tracker.Target() > view.Start {
 		agenda.wake(p)
@@ -218,7 +222,7 @@ func (r *retentionTask) trim(sc *host.Scope, parts []*Partition, settingsVersion
 	var trims []trim
 	for _, p := range parts {
 		state := p.retention
-		if target := state.tracker.Target(); target > state.view.Start {
+		if target := min(state.tracker.Target(), state.held); target > state.view.Start {
 			trims = append(trims, trim{part: p, offset: target, configVersion: state.limits.configVersion})
 		}
 		if ts := state.tracker.Blocker(); ts-state.view.Now > futureWarningMs && !state.warned {

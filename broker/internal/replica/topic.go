@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // Topic is one topic as this broker serves it, copied from metadata. It is replaced whole when metadata
@@ -247,6 +248,7 @@ type topicConfig struct {
 	cluster *clustersettings.Effective // supplied the defaults
 
 	overrides topicconfig.Overrides // of the topic
+	imported  *metadatapb.Import    // see metadata.Topic.Import
 }
 
 // configCache remembers recent settings, so that the many topics that were created alike share one topicConfig.
@@ -263,15 +265,17 @@ func newConfigCache(cluster *clustersettings.Effective) configCache {
 
 // of returns the settings of a topic. They are the same object as before unless they have changed.
 func (c *configCache) of(t *metadata.Topic, before *Topic) *topicConfig {
-	if before != nil && before.config.version == t.ConfigVersion && before.config.cluster == c.cluster {
+	if before != nil && before.config.version == t.ConfigVersion && before.config.cluster == c.cluster &&
+		before.config.imported == t.Import {
 		return before.config
 	}
 	for _, known := range &c.recent {
-		if known != nil && known.version == t.ConfigVersion && slices.Equal(known.overrides, t.Configs) {
+		if known != nil && known.version == t.ConfigVersion && slices.Equal(known.overrides, t.Configs) &&
+			known.imported == t.Import {
 			return known
 		}
 	}
-	config := &topicConfig{topicconfig.Resolve(t.Configs, c.defaults), t.ConfigVersion, c.cluster, t.Configs}
+	config := &topicConfig{topicconfig.Resolve(t.Configs, c.defaults), t.ConfigVersion, c.cluster, t.Configs, t.Import}
 	c.recent[c.next] = config
 	c.next = (c.next + 1) % len(c.recent)
 	return config

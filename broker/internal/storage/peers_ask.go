@@ -135,7 +135,7 @@ func (ps *peers) stateNow(
 	sc *host.Scope, id stream.ID, epoch int32, start int64, turns *StateLimiter,
 ) ([]byte, error) {
 	last, address, ok := ps.rangeBefore(id, epoch)
-	if !ok && start == 0 { // a new partition
+	if !ok && (start == 0 || epoch == 0) { // a new partition
 		return ps.storage.Engine.StateAt(sc, id, stream.Epoch(epoch), start)
 	}
 	if ok && last.End == start {

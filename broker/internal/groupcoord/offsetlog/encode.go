@@ -102,7 +102,8 @@ func (r *Record) value() []byte {
 
 func offsetValue(o *group.Offset) []byte {
 	v := kmsg.OffsetCommitValue{
-		Version: offsetValueVersion, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: clip(o.Metadata),
+		Version: offsetValueVersion, Offset: o.Offset, LeaderEpoch: group.ClientEpoch(o.LeaderEpoch),
+		Metadata:        clip(o.Metadata),
 		CommitTimestamp: o.Committed, ExpireTimestamp: o.Expires,
 	}
 	if o.Expires != 0 {

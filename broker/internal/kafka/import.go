@@ -1,0 +1,96 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/importwire"
+)
+
+// This file serves the parts of Produce and OffsetCommit that weir import marks. See docs/format/import.md.
+
+func isImport(rp *kmsg.ProduceRequestTopicPartition) bool {
+	_, found := importwire.Field(&rp.UnknownTags)
+	return found
+}
+
+// serveImport submits or refuses the item if it is an importwire.Append, and reports whether it is.
+func (it *produceItem) serveImport(
+	sc *host.Scope, sender permissions, t *replica.Topic, to *replica.Partition, rp *kmsg.ProduceRequestTopicPartition,
+) bool {
+	field, found := importwire.Field(&rp.UnknownTags)
+	if !found {
+		return false
+	}
+	want, err := importwire.DecodeAppend(field)
+	switch denied := sender.check(acl.Alter, acl.Topic, t.Name); {
+	case denied != codeNone:
+		it.settle(denied)
+	case err != nil:
+		it.settleWith(codeInvalidRequest, err.Error())
+	case want.TopicID != t.ID:
+		it.settleWith(codePolicyViolation, "the topic was deleted and created again")
+	default:
+		it.submitted = true
+		it.call.references.Add(1)
+		copied := replica.Import{From: want.From, To: want.To, Batches: rp.Records, SourceEpoch: want.SourceEpoch, Done: it}
+		copied.Submit(sc, it.call.until, to)
+	}
+	return true
+}
+
+// countImport notes the batches and the long gaps of an importwire.Append. Each holds memory until it is durable.
+func (s *skimmer) countImport(field []byte) {
+	want, err := importwire.DecodeAppend(field)
+	if err != nil {
+		return
+	}
+	if s.most < producedMax {
+		s.most += 2 // for the tag and the partition, which need not have a batch
+	}
+	s.imported += int((want.To - want.From) / batch.GapMax)
+	for b, err := batch.Parse(s.records); err == nil; b, err = batch.Parse(s.records) {
+		s.records = s.records[len(b):]
+		s.imported++
+	}
+}
+
+// commitCopies stores the offsets that an import has copied. asked has their places in resp.
+func (s *Server) commitCopies(
+	sc *host.Scope, c *call, resp *kmsg.OffsetCommitResponse, offsets []group.Offset,
+	asked []*kmsg.OffsetCommitResponseTopicPartition,
+) reply {
+	commit := group.Commit{Generation: -1}
+	var results []*kmsg.OffsetCommitResponseTopicPartition
+	for i, o := range offsets {
+		if !isSourceOffset(s.Topics.ByID(o.TopicID), o) {
+			asked[i].ErrorCode = int16(codePolicyViolation)
+			continue
+		}
+		o.LeaderEpoch = group.CopiedEpoch
+		commit.Offsets = append(commit.Offsets, o)
+		results = append(results, asked[i])
+	}
+	if len(results) == 0 {
+		return encode(c, resp)
+	}
+	await := s.startCommit(sc, c.req.(*kmsg.OffsetCommitRequest).Group, commit, results)
+	return reply{pending: func() reply {
+		await()
+		return encode(c, resp)
+	}}
+}
+
+// isSourceOffset reports whether o means the same in t as on its source. Beyond the end at which t was promoted, it
+// would make the group skip t's own records.
+func isSourceOffset(t *replica.Topic, o group.Offset) bool {
+	if t == nil {
+		return false
+	}
+	ends := t.Import().GetEnds()
+	return t.Importing() || int(o.Partition) < len(ends) && o.Offset <= ends[o.Partition]
+}
