@@ -36,6 +36,13 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "internal/config/clustersettings", "metadata",
 	}},
 
+	"broker/internal/config/policy/pattern": {level: 39},
+
+	"broker/internal/config/policy": {level: 40, may: []string{
+		"broker/internal/config/policy/pattern", "broker/internal/config/topicconfig", "internal/tenant", "metadata",
+		"metadata/metadatapb",
+	}},
+
 	"broker/internal/replica/compaction": {level: 40, may: []string{
 		"broker/batch", "broker/internal/config/topicconfig", "metadata",
 	}},
@@ -71,6 +78,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/replica": {level: 44, may: []string{
+		"broker/internal/config/policy",
 		"broker/batch", "broker/internal/clientmem", "broker/internal/config/topicconfig",
 		"broker/internal/replica/compaction", "broker/internal/replica/retention", "broker/internal/session",
 		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "broker/partition",
@@ -181,6 +189,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/amqp": {level: 54, may: []string{
+		"broker/internal/config/policy",
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
 		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend", "broker/internal/queueing/bus",
 		"broker/internal/queueing/queuedef", "broker/internal/session", "broker/internal/stats", "host",
@@ -223,6 +232,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/queueing/queuedef": {level: 47, may: []string{
+		"broker/internal/config/policy",
 		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/config/topicconfig",
 		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica", "host", "internal/amqpwire",
 		"internal/tenant", "metadata",
@@ -249,6 +259,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/queueing/exchange": {level: 50, may: []string{
+		"broker/internal/config/policy",
 		"broker/internal/reconcile",
 		"broker/batch", "broker/internal/admin", "broker/internal/config/topicconfig", "broker/internal/delivery/queue",
 		"broker/internal/forward", "broker/internal/queueing/cluster", "broker/internal/queueing/queuedef",
@@ -264,6 +275,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/queueing": {level: 52, may: []string{
+		"broker/internal/config/policy", "metadata/metadatapb",
 		"broker/internal/reconcile",
 		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/clientmem",
 		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
@@ -275,6 +287,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/queueing/bus": {level: 53, may: []string{
+		"broker/internal/config/policy",
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
 		"broker/internal/admin", "broker/internal/forward", "broker/internal/queueing", "broker/internal/queueing/consumer",
 		"broker/internal/queueing/exchange", "broker/internal/queueing/leader", "broker/internal/queueing/queuedef",

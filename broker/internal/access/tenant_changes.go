@@ -21,7 +21,7 @@ const removalsMax = 24
 // namedKinds are the entities whose names carry a tenant's prefix.
 var namedKinds = []metadatapb.EntityKind{
 	metadatapb.EntityKind_ENTITY_KIND_GROUP, metadatapb.EntityKind_ENTITY_KIND_EXCHANGE,
-	metadatapb.EntityKind_ENTITY_KIND_VHOST,
+	metadatapb.EntityKind_ENTITY_KIND_VHOST, metadatapb.EntityKind_ENTITY_KIND_POLICY,
 }
 
 func invalidChange(format string, args ...any) error {

@@ -331,7 +331,7 @@ func (ch *channel) deleteQueue(m *wire.Method) error {
 // dead-letter exchange, it also waits for the client's rejections to be durable.
 func (ch *channel) awaitBeforeDeletion(info *bus.Info) error {
 	c := ch.c
-	if info.DeadRoute.Enabled {
+	if info.Effective().DeadRoute.Enabled {
 		if err := cmp.Or(ch.held.Flush(c.Scope), c.bus.FlushClosed(c.Scope, &c.closedChannels)); err != nil {
 			return ackFailure(err)
 		}
@@ -356,7 +356,7 @@ func (t *topology) countForDeletion(m *wire.Method, info *bus.Info) (uint32, err
 		err = precondition("queue '%s' in use", info.Name)
 	case m.IfEmpty && messages > 0:
 		err = precondition("queue '%s' not empty", info.Name)
-	case m.IfEmpty && info.Parks():
+	case m.IfEmpty && info.Effective().Parks():
 		var stats bus.Stats
 		stats, err = t.bus.Stats(t.sc, queueOf(info))
 		if stats.Delayed > 0 {

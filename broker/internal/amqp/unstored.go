@@ -77,11 +77,12 @@ func (c *conn) countWithUnstored(info *bus.Info) (messages, consumers uint32, er
 	// Add nothing if the unstored messages may never wait in the queue: consumers take them at once, the queue's TTL is 0,
 	// or a limit in bytes may drop them.
 	consumersKeepUp := consumers > 0 && messages == 0
-	if unstored == 0 || consumersKeepUp || info.Discipline.Immediate || info.Discipline.MaxBytes.Set {
+	discipline := info.Effective().Discipline
+	if unstored == 0 || consumersKeepUp || discipline.Immediate || discipline.MaxBytes.Set {
 		return messages, consumers, err
 	}
 	total := min(int64(messages)+int64(unstored), math.MaxInt32)
-	if limit := info.Discipline.MaxLength; limit.Set {
+	if limit := discipline.MaxLength; limit.Set {
 		total = min(total, limit.Max)
 	}
 	return uint32(total), consumers, err

@@ -38,6 +38,7 @@ func (m *Manager) Queues(sc *host.Scope, client *access.Client) (rows []manage.Q
 }
 
 func queueRow(q bus.Info) manage.Queue {
+	q.Settings = *q.Effective()
 	row := manage.Queue{
 		Queue: q.Name, Type: "standard", DeadLetter: q.DeadLetter.Queue,
 		Lease: q.Lease.Seconds(), Delay: q.Delay.Seconds(), TTL: q.TTL.Seconds(),

@@ -32,6 +32,12 @@ func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) que
 	return info
 }
 
+func describeWithPolicies(t *replica.Topic) queuedef.Info {
+	info := describe(t.Name, t.ID, t.Configs)
+	info.Policies = t.Policies()
+	return info
+}
+
 // sameSettings reports whether two declarations are of the same queue. It ignores tags, and compares durations in whole
 // milliseconds.
 func sameSettings(a, b queuedef.Settings) bool {
@@ -88,7 +94,7 @@ func (s *Service) Declare(sc *host.Scope, name string, set queuedef.Settings) (q
 		t, err := s.create(sc, name, set)
 		if err == nil {
 			warnOfIdleStrategy(s.cluster.Host, name, &set)
-			return describe(t.Name, t.ID, t.Configs), Created, nil
+			return describeWithPolicies(t), Created, nil
 		}
 		if !errors.Is(err, admin.ErrTopicExists) {
 			return queuedef.Info{}, NoEffect, cluster.Translate(err)
@@ -187,7 +193,7 @@ func (s *Service) Describe(sc *host.Scope, name string) (queuedef.Info, error) {
 	if s.Lifetimes().isOrphan(t) {
 		return queuedef.Info{}, cmp.Or(s.Lifetimes().drop(sc, t), queuedef.NotFound("queue", name))
 	}
-	return describe(t.Name, t.ID, t.Configs), nil
+	return describeWithPolicies(t), nil
 }
 
 // Cached is Describe from this broker's copy of the metadata, which may be behind. It leaves out Tags. The caller must
@@ -197,7 +203,7 @@ func (s *Service) Cached(sc *host.Scope, name string) (queuedef.Info, error) {
 	if err != nil {
 		return queuedef.Info{}, err
 	}
-	return queuedef.InfoOf(t.Name, t.ID, queuedef.QueueOf(t)), nil
+	return queuedef.DescribeTopic(t), nil
 }
 
 // List returns the declared queues whose names begin with prefix, sorted by name. Each Info is as Cached returns it.
@@ -206,7 +212,7 @@ func (s *Service) List(sc *host.Scope, prefix string) (list []queuedef.Info) {
 	for _, t := range s.cluster.Topics.All() {
 		q := t.Config().Queue
 		if q.Declared() && !t.Internal && !t.Deleting && strings.HasPrefix(cmp.Or(q.Name, t.Name), prefix) {
-			list = append(list, queuedef.InfoOf(t.Name, t.ID, q))
+			list = append(list, queuedef.DescribeTopic(t))
 		}
 	}
 	slices.SortFunc(list, func(a, b queuedef.Info) int { return strings.Compare(a.Name, b.Name) })

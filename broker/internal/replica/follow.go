@@ -42,6 +42,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	var moved []seenPartition
 	var absent []metadata.UUID
 	var all, reconfigured bool
+	var policies *seenPolicies
 	leaving := mgr.topics.leavingTopics()
 	shape := mgr.shape
 	mgr.meta.Read(func(s *metadata.State) {
@@ -49,7 +50,8 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 		mgr.topics.entities.Store(s.Entities().Version())
 		mgr.topics.noteRacks(s)
 		shape = s.Shape()
-		reconfigured = mgr.adoptSettings(s)
+		policies = mgr.topics.seePolicies(s)
+		reconfigured = mgr.adoptSettings(s) || policies != nil
 		if reconfigured {
 			changed, all = seeTopics(s), true
 		} else if shape > mgr.shape {
@@ -62,6 +64,7 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 		return nil
 	}
 	mgr.sup.InjectDelay(sc, "broker.follow.late")
+	mgr.topics.adoptPolicies(policies)
 	c := &change{index: index}
 	for i := range changed {
 		mgr.buildTopic(&changed[i], c)
@@ -175,7 +178,7 @@ func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 		Partitions: make([]Assignment, len(seen.parts)), requested: seen.Replicas,
 	}
 	before := mgr.topics.ByID(seen.ID)
-	t.config = mgr.configs.of(&seen.Topic, before)
+	t.config = mgr.topics.withPolicies(seen.Name, mgr.configs.of(&seen.Topic, before), before)
 	t.Configs = t.config.overrides
 	for i := range seen.parts {
 		mgr.assign(t, before, &seen.parts[i], c)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
@@ -249,6 +250,9 @@ type topicConfig struct {
 
 	overrides topicconfig.Overrides // of the topic
 	imported  *metadatapb.Import    // see metadata.Topic.Import
+
+	policies policy.Selection
+	declared *topicConfig // the settings without policies; nil if it has none
 }
 
 // configCache remembers recent settings, so that the many topics that were created alike share one topicConfig.
@@ -263,11 +267,11 @@ func newConfigCache(cluster *clustersettings.Effective) configCache {
 	return configCache{cluster: cluster, defaults: topicconfig.ServerDefaults(cluster)}
 }
 
-// of returns the settings of a topic. They are the same object as before unless they have changed.
+// of returns the declared settings of a topic. They are the same object as before unless they have changed.
 func (c *configCache) of(t *metadata.Topic, before *Topic) *topicConfig {
 	if before != nil && before.config.version == t.ConfigVersion && before.config.cluster == c.cluster &&
 		before.config.imported == t.Import {
-		return before.config
+		return before.config.withoutPolicies()
 	}
 	for _, known := range &c.recent {
 		if known != nil && known.version == t.ConfigVersion && slices.Equal(known.overrides, t.Configs) &&
@@ -275,7 +279,10 @@ func (c *configCache) of(t *metadata.Topic, before *Topic) *topicConfig {
 			return known
 		}
 	}
-	config := &topicConfig{topicconfig.Resolve(t.Configs, c.defaults), t.ConfigVersion, c.cluster, t.Configs, t.Import}
+	config := &topicConfig{
+		Config: topicconfig.Resolve(t.Configs, c.defaults), version: t.ConfigVersion, cluster: c.cluster,
+		overrides: t.Configs, imported: t.Import,
+	}
 	c.recent[c.next] = config
 	c.next = (c.next + 1) % len(c.recent)
 	return config

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -28,6 +29,7 @@ type Topics struct {
 	counters  *stats.Counters
 	entities  atomic.Uint64 // version of the entity table
 	cluster   atomic.Pointer[clustersettings.Effective]
+	policies  atomic.Pointer[policy.Table]
 	racks     atomic.Pointer[[]string] // see Racks
 	activity  activity
 	reserved  []InternalTopic // constant once the broker starts
@@ -53,6 +55,7 @@ func NewTopics(
 		coming: map[stream.ID]arrival{},
 	}
 	ts.cluster.Store(clustersettings.Derive(clustersettings.Defaults(), nil))
+	ts.policies.Store(&policy.Table{})
 	ts.mu.Init(h)
 	ts.comingMu.Init(h)
 	ts.activity.mu.Init(h)

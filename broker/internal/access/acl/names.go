@@ -75,6 +75,10 @@ func (a *Authorizer) Decide(c Client, t ResourceType, names Names) (allowed, den
 
 func (a *Authorizer) applyToStored(d *decision, c Client, t ResourceType, name StoredName) {
 	a.apply(d, c, Pattern{t, Literal, name.Text})
+	a.applyPrefixesToStored(d, c, t, name)
+}
+
+func (a *Authorizer) applyPrefixesToStored(d *decision, c Client, t ResourceType, name StoredName) {
 	for _, n := range a.prefixLengths[t] {
 		if n >= name.HashEnd && n <= len(name.Text) {
 			a.apply(d, c, Pattern{t, Prefixed, name.Text[:n]})

@@ -49,10 +49,13 @@ type Queue struct {
 	// Prioritized is set by the first message with a priority in an MNS queue or a quorum queue. Those declare no
 	// priorities, and most never have to pay for them.
 	Prioritized bool `json:"prioritized,omitempty"`
+
+	// PolicyTTL is the TTL that a policy gives to the messages that arrive now. It is derived, and never stored.
+	PolicyTTL Bound `json:"-"`
 }
 
-// Discipline is which messages a queue keeps, and who gets which first. It is fixed when AMQP declares the queue, and
-// stored from feature level 7.
+// Discipline is which messages a queue keeps, and who gets which first. It is stored when AMQP declares the queue,
+// from feature level 7. A policy can change the length limit.
 type Discipline struct {
 	MaxPriority  Bound  `json:"maxPriority,omitzero"`
 	MaxLength    Bound  `json:"maxLength,omitzero"`

@@ -78,6 +78,7 @@ type Dispatcher struct {
 	arrived        int64 // the end of the log at the latest Reserve
 	reservedUntil  int64 // when the reservations beyond the holders' room end; 0 if there are none
 	admissions     admissions
+	measure        measure // of the latest Scan
 }
 
 // NewDispatcher continues from a Ledger, which it takes over.

@@ -250,6 +250,9 @@ func (d *Dispatcher) advanceParked(s *Scan, log Log, now int64) (missing int64, 
 	if s.Mode != Tidy || len(s.Admit) > 0 {
 		return 0, false
 	}
+	if s.DropDead && d.Parked() > 0 {
+		d.dropParked()
+	}
 	d.parked.schedule(now)
 	s.wakeBy(d.parked.retryAt)
 	for d.canMove(s) {
@@ -285,6 +288,10 @@ func (d *Dispatcher) weighParked(s *Scan, log Log) (missing int64, more bool) {
 			return offset, s.takeParkedRead()
 		}
 		d.parked.weigh(offset, r)
+		if moving, found := d.moving[offset]; found { // Moved subtracts the weight that it finds there
+			moving.Weight = r.Weight
+			d.moving[offset] = moving
+		}
 	}
 	return 0, false
 }

@@ -48,6 +48,7 @@ type Policy struct {
 	OnePerKey     bool  // with FIFO, a Scan delivers at most one record of each key
 	MaxCount      int32 // a record becomes a dead letter when this many of its deliveries have ended; 0 is never
 	DropExhausted bool  // a record that has reached MaxCount is dropped, and not moved
+	DropDead      bool  // records that were rejected or parked under earlier settings have nowhere to go, and are dropped
 	MoveExpired   bool  // expired records are moved, and not dropped
 	MoveDelayed   bool  // there is a place for delayed records to wait
 	MoveEagerly   bool  // delayed records go there however few they are; for simulations
@@ -65,7 +66,15 @@ type Policy struct {
 // KeepsRejected reports whether there is a place for rejected records.
 func (p *Policy) KeepsRejected() bool { return p.MaxCount > 0 && !p.DropExhausted }
 
-func (p *Policy) exhausts(l Lease) bool { return p.MaxCount > 0 && l.Count >= p.MaxCount }
+func (p *Policy) exhausts(l Lease) bool { return p.spentAt() > 0 && l.Count >= p.spentAt() }
+
+// spentAt returns the delivery count from which a record is not delivered again, or 0 for none.
+func (p *Policy) spentAt() int32 {
+	if p.MaxCount == 0 && p.DropDead {
+		return Rejected
+	}
+	return p.MaxCount
+}
 
 // Limit is what has kept a Scan from records that may be deliverable.
 type Limit uint8

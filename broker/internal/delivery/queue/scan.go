@@ -143,6 +143,7 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 	}
 	s.Found, s.Moves = s.Found[:0], s.Moves[:0]
 	if !s.begun {
+		d.adoptLength(s.Length)
 		if missing, more = d.learnKeys(s, log, max(d.leases.end(), d.Holds.all.end())); more {
 			return missing, true
 		}
@@ -158,6 +159,9 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 		missing, more = d.advanceListed(s, log, now)
 	default:
 		missing, more = d.advanceInOrder(s, log, now)
+	}
+	if len(s.Admit) > 0 && (s.Length == nil || s.DropHead) { // the publisher's broker has asked under earlier settings
+		s.Admitted = slices.Repeat([]bool{true}, len(s.Admit))
 	}
 	if !more {
 		s.searched = true
@@ -203,7 +207,7 @@ func (d *Dispatcher) begin(s *Scan, now int64) {
 	s.wakeBy(d.reservedUntil)
 	switch s.Mode {
 	case Tidy:
-		d.trackSpent(s.MaxCount)
+		d.trackSpent(s.spentAt())
 	case Survey:
 		s.at, s.yieldAt = d.Next, len(d.yields)
 	case Take:
@@ -370,7 +374,7 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 		d.park(s, e, r)
 	case expired && !s.MoveExpired:
 		d.Removed.Expired += d.finish(e.Range)
-	case s.exhausts(e.Lease) && s.DropExhausted:
+	case s.exhausts(e.Lease) && (s.DropExhausted || s.DropDead):
 		d.Removed.Exhausted += d.finish(e.Range)
 	case s.exhausts(e.Lease) && e.Count == Rejected:
 		d.move(s, Move{e.Start, Refused}, r)

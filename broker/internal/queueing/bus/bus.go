@@ -124,7 +124,8 @@ type Client struct {
 	service    *queueing.Service
 	client     *access.Client   // nil if the broker itself is the caller
 	authorized bool             // the front end has checked the rights, so ACLs are skipped
-	hostPrefix string           // of its virtual host
+	hostName   string           // of its virtual host, once it has entered one
+	hostPrefix string           // of that virtual host
 	dryRun     *exchange.DryRun // see Hosts.DryRun
 }
 

@@ -49,12 +49,13 @@ func (h Hosts) Visible(v VirtualHost) bool {
 
 // Enter returns a Client whose names are those of a virtual host.
 func (h Hosts) Enter(v VirtualHost) Client {
+	h.hostName = v.Name
 	h.hostPrefix = queuedef.HostPrefix(v.Name)
 	return Client(h)
 }
 
-// DryRun returns a view for one task, in which Put, Client.Declare, Routes.Declare and Routes.Bind only return why they
-// would fail. Every other call takes effect.
+// DryRun returns a view for one task, in which Put, Client.Declare, Routes.Declare, Routes.Bind and Policies.Put only
+// return why they would fail. Every other call takes effect.
 func (h Hosts) DryRun() (_ Hosts, err error) {
 	h.dryRun, err = h.service.Routes().NewDryRun()
 	return h, err
@@ -74,8 +75,8 @@ func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
 	return created, Client(h).hide(err)
 }
 
-// Delete removes a virtual host with its exchanges and queues. It needs Delete on all of them. After a failure some
-// may be gone, and the call can be repeated.
+// Delete removes a virtual host with its policies, exchanges and queues. It needs Delete on itself and on each exchange
+// and queue. After a failure some may be gone, and the call can be repeated.
 func (h Hosts) Delete(sc *host.Scope, name string) error {
 	c := Client(h)
 	if h.Canonical(name) == queuedef.DefaultHost {
@@ -111,5 +112,6 @@ func (h Hosts) empty(sc *host.Scope, name string) error {
 			return err
 		}
 	}
-	return nil
+	policies := h.Enter(VirtualHost{Name: name}).Policies()
+	return policies.stored.DeleteAll(sc, policies.scope())
 }

@@ -41,7 +41,7 @@ func (c Client) Declare(sc *host.Scope, name string, s Settings) (_ Info, create
 	if s.DeadRoute.Enabled {
 		s.DeadRoute.HostPrefix = c.hostPrefix
 	}
-	if err := c.authorizeDeadRoute(name, s.DeadRoute); err != nil {
+	if err := c.authorizeDeadRoute("DeclareQueue", name, s.DeadRoute); err != nil {
 		return Info{}, false, err
 	}
 	s.Grantor = c.grantor()

@@ -40,7 +40,7 @@ type Routes struct {
 func (c Client) Routes() Routes { return Routes{c, c.service.Routes()} }
 
 // authorizeDeadRoute keeps a client from publishing with the broker's authority.
-func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
+func (c Client) authorizeDeadRoute(call, stored string, route DeadRoute) error {
 	if !route.Enabled {
 		return nil
 	}
@@ -49,18 +49,18 @@ func (c Client) authorizeDeadRoute(stored string, route DeadRoute) error {
 	if route.Exchange == "" && route.ReplaceKey && route.Key != "" {
 		resource = queuedef.Resource(names.Add(route.Key))
 	}
-	if err := c.authorize("DeclareQueue", acl.Write, resource); err != nil {
+	if err := c.authorize(call, acl.Write, resource); err != nil {
 		return err
 	}
 	if route.Exchange == "" && !route.ReplaceKey {
-		return c.authorizeAnyQueue(names)
+		return c.authorizeAnyQueue(call, names)
 	}
 	return nil
 }
 
 // authorizeAnyQueue refuses a client that is denied Write on some queue of a namespace. Dead letters that keep their
 // routing keys can name any of them, and are not checked one by one.
-func (c Client) authorizeAnyQueue(names tenant.Namespace) error {
+func (c Client) authorizeAnyQueue(call string, names tenant.Namespace) error {
 	if c.authorized {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c Client) authorizeAnyQueue(names tenant.Namespace) error {
 	rights := c.client.Permissions()
 	for _, prefix := range []string{string(names), typed} { // ACLs may use either name of a virtual host
 		if denial := rights.DenialUnder(acl.Write, prefix, queuedef.ExchangePrefix, acl.MQTTPrefix); denial != nil {
-			rights.LogDenial("DeclareQueue", acl.Write, acl.Topic, denial.Name)
+			rights.LogDenial(call, acl.Write, acl.Topic, denial.Name)
 			return replica.Explain(ErrDenied, "the user is denied Write on some queues, which dead letters could reach "+
 				"through the default exchange; set x-dead-letter-routing-key, or use another exchange")
 		}

@@ -43,6 +43,7 @@ func (c *Client) RecordOf(q *topicconfig.Queue, m *queuedef.Message) batch.Recor
 		ttl := min(m.TTL, queuedef.TTLMax)
 		r.Headers = append(r.Headers, queuedef.NewNumberHeader(queuedef.HeaderTTL, ttl.Milliseconds()))
 	}
+	r.Headers = queuedef.WithPolicyTTL(r.Headers, q)
 	if q.FIFO {
 		id := []byte(m.DedupID)
 		if len(id) == 0 { // without an id, a retry between brokers could store the message twice

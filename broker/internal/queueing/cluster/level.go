@@ -34,6 +34,7 @@ const (
 	LargeDelayedMessages
 	GroupReset
 	ConsumerPriorities
+	Policies
 	featureCount
 )
 
@@ -65,6 +66,8 @@ var refusals = [featureCount]struct {
 	GroupReset: {metadata.LevelDelivery, errors.ErrUnsupported},
 	ConsumerPriorities: {metadata.LevelDelivery, replica.Explain(queuedef.ErrInvalid,
 		fmt.Sprintf("consumer priorities need feature level %d", metadata.LevelDelivery))},
+	Policies: {metadata.LevelSafeguards,
+		replica.Explain(queuedef.ErrInvalid, session.NeedsLevel("a policy", metadata.LevelSafeguards))},
 }
 
 func invalidBelowDelivery(what string) error {

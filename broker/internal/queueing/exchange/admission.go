@@ -1,8 +1,10 @@
 package exchange
 
 import (
+	"cmp"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -26,6 +28,7 @@ type admission struct {
 
 	mu      host.Mutex
 	waiting map[forward.Partition][]pendingMessage // a task runs for each key
+	tasks   atomic.Int64                           // the length of waiting, so that other messages pass without the mutex
 }
 
 // pendingMessage is the publication of one record that waits for admission.
@@ -52,7 +55,7 @@ func (a *admission) publish(p *forward.Publication) { a.enter(pendingMessage{Pub
 
 func (a *admission) enter(p pendingMessage) {
 	t := a.cluster.Topics.ByID(p.To.Topic)
-	if t == nil || !queuedef.QueueOf(t).Discipline.Rejects() {
+	if t == nil || !queuedef.QueueOf(t).Discipline.Rejects() && !a.hasWaiting(p.To) {
 		a.cluster.Forwarder.Publish(p.Publication)
 		return
 	}
@@ -62,8 +65,20 @@ func (a *admission) enter(p pendingMessage) {
 	p.until = a.cluster.Now().Add(forward.Timeout)
 	a.waiting[p.To] = append(pending, p)
 	if !running {
+		a.tasks.Add(1)
 		a.cluster.Go("broker.queue.gate", func(sc *host.Scope) { a.run(sc, t, p.To) })
 	}
+}
+
+// hasWaiting reports whether messages wait for a partition. Later ones must follow them, even if the policy that
+// limited the queue is gone.
+func (a *admission) hasWaiting(to forward.Partition) bool {
+	if a.tasks.Load() == 0 {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.waiting[to]) > 0
 }
 
 // next removes the first decided entries from the messages that wait for a partition, and returns the next batch. If
@@ -77,6 +92,7 @@ func (a *admission) next(to forward.Partition, decided int) []pendingMessage {
 	a.waiting[to] = pending
 	if len(pending) == 0 {
 		delete(a.waiting, to)
+		a.tasks.Add(-1)
 	}
 	return pending[:min(len(pending), queuedef.BatchMax)]
 }
@@ -84,6 +100,7 @@ func (a *admission) next(to forward.Partition, decided int) []pendingMessage {
 func (a *admission) run(sc *host.Scope, t *replica.Topic, to forward.Partition) {
 	delays := backoff.Exponential{Min: time.Millisecond, Max: 20 * time.Millisecond}
 	for pending := a.next(to, 0); len(pending) > 0; {
+		t = cmp.Or(a.cluster.Topics.ByID(t.ID), t) // its policies may have changed
 		decided := a.decide(sc, t, pending)
 		if decided > 0 {
 			delays.Reset()

@@ -51,7 +51,11 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 		return
 	}
 	r.cluster.ExpectPriority(record.Headers, w.now...)
-	recordFor := func(*topicconfig.Queue) batch.Record { return *record }
+	recordFor := func(q *topicconfig.Queue) batch.Record {
+		copied := *record
+		copied.Headers = queuedef.WithPolicyTTL(record.Headers, q)
+		return copied
+	}
 	f := &fanOut{
 		cluster: r.cluster, admission: &r.admission, site: callsite.AppendDeadRouted, waiting: targets,
 		atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done, reachedTargets: route.ReachedTargets,

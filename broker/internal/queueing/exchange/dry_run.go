@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -17,6 +18,8 @@ import (
 // Routes.Sync first. The caller names each new queue and exchange once, and checks that bindings have their ends.
 type DryRun struct {
 	r *Routes
+	// PolicyRoom counts the new policies.
+	PolicyRoom *policy.Room
 
 	hosts         map[string]string          // the names of the new virtual hosts, by entity
 	partitions    map[tenant.Namespace]int32 // of each tenant's new queues
@@ -27,6 +30,7 @@ type DryRun struct {
 // NewDryRun returns a DryRun without creations. It needs feature level 7, because bindings have other limits below it.
 func (r *Routes) NewDryRun() (*DryRun, error) {
 	d := &DryRun{r: r, hosts: map[string]string{}, partitions: map[tenant.Namespace]int32{}}
+	d.PolicyRoom = r.cluster.Topics.Policies().Room()
 	names, rows := r.exchanges.stored("")
 	for i, name := range names {
 		d.exchangeBytes += exchangeSize(name, len(rows[i][0].Value))

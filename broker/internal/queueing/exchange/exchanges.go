@@ -57,6 +57,9 @@ type storedExchange struct {
 	ID      string                `json:"id,omitempty"`
 	Routing Routing               `json:"routing,omitzero"`
 	Links   []topicconfig.Binding `json:"links,omitempty"`
+
+	// alternate is Routing.Alternate, or else that of the exchange's policy. Only Routes.cached sets it.
+	alternate string
 }
 
 // decodeExchange returns nil for one that does not exist.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
@@ -54,11 +55,12 @@ type Routes struct {
 	syncErr error          // its outcome
 	begun   atomic.Uint64  // the rounds of catching up that have begun
 
-	mu      host.Mutex // guards the fields below
-	index   bindingIndex
-	table   bindingTable
-	cache   map[string]*storedExchange
-	version uint64 // of the entities in cache
+	mu       host.Mutex // guards the fields below
+	index    bindingIndex
+	table    bindingTable
+	cache    map[string]*storedExchange
+	version  uint64        // of the entities in cache
+	policies *policy.Table // that cache reflects
 }
 
 // Queues is what exchanges need of the queues that they route to. Package queueing implements it.
@@ -211,8 +213,10 @@ func (r *Routes) current(b topicconfig.Binding) *storedExchange {
 func (r *Routes) cached(name string) (*storedExchange, error) {
 	version := r.cluster.Topics.EntitiesVersion()
 	r.mu.Lock()
-	if version > r.version {
-		r.version = version
+	policies := r.cluster.Topics.Policies() // they change a moment after the version
+	if version > r.version || policies != r.policies {
+		r.version = max(r.version, version)
+		r.policies = policies
 		clear(r.cache)
 	}
 	x := r.cache[name]
@@ -221,12 +225,16 @@ func (r *Routes) cached(name string) (*storedExchange, error) {
 		return x, nil
 	}
 	x, err := r.exchanges.known(name)
+	if err != nil {
+		return nil, err
+	}
+	x.alternate = cmp.Or(x.Routing.Alternate, policies.ForExchange(name).AlternateExchange())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err == nil && version == r.version {
+	if version == r.version && policies == r.policies {
 		r.cache[name] = x
 	}
-	return x, err
+	return x, nil
 }
 
 func (r *Routes) match(exchangeID, kind, key string) []*replica.Topic {

@@ -160,9 +160,9 @@ func (w *traversal) follow(h hop) error {
 			matched = true
 		}
 	}
-	if !matched && h.x.Routing.Alternate != "" {
-		if next, missing := w.r.cached(h.x.Routing.Alternate); missing == nil {
-			w.pending = append(w.pending, hop{h.x.Routing.Alternate, next, h.delayed})
+	if !matched && h.x.alternate != "" {
+		if next, missing := w.r.cached(h.x.alternate); missing == nil {
+			w.pending = append(w.pending, hop{h.x.alternate, next, h.delayed})
 		}
 	}
 	return err

@@ -25,6 +25,11 @@ type usage struct {
 	completeAt host.Time // until then, consumers that an earlier leader knew may be missing
 	consumed   bool      // the queue has had a consumer
 	deleting   bool
+
+	policies queuedef.PolicySelection // under which usedAt counts
+	// inheritedUntil is completeAt for a queue that a policy lets expire. Its consumers may have come before the policy,
+	// and then are not recorded in the metadata. It is 0 if the queue has had no earlier leader.
+	inheritedUntil host.Time
 }
 
 type registration struct {
@@ -38,6 +43,19 @@ func newUsage(q *topicconfig.Queue, now host.Time) *usage {
 		u.completeAt = now.Add(queuedef.RenewedLease)
 	}
 	return u
+}
+
+// adopt restarts the time to the queue's expiry if its policies have changed, as RabbitMQ does. Not every use was
+// reported while the queue had no expiry.
+func (u *usage) adopt(policies queuedef.PolicySelection, now host.Time) {
+	if policies == u.policies {
+		return
+	}
+	u.policies = policies
+	u.usedAt = now
+	if policies.Settings().Expires != nil {
+		u.completeAt = max(u.completeAt, u.inheritedUntil)
+	}
 }
 
 // expire forgets the consumers whose brokers have fallen silent, and counts the exclusive ones that are left.
@@ -109,8 +127,12 @@ func (l *Leader) withUsage(t *replica.Topic, p *replica.Partition, do func(u *us
 	now := l.cluster.Now()
 	if l.usages[p] == nil {
 		l.usages[p] = newUsage(queuedef.QueueOf(t), now)
+		if p.Epoch > 0 {
+			l.usages[p].inheritedUntil = now.Add(queuedef.RenewedLease)
+		}
 		l.startSweeping()
 	}
+	l.usages[p].adopt(t.Policies(), now)
 	do(l.usages[p], now)
 }
 
@@ -119,6 +141,9 @@ func dependsOnUse(life queuedef.Lifetime) bool { return life.AutoDelete || life.
 func (c *leaderCall) use(sc *host.Scope, use queuedef.Use) (consumers int, err error) {
 	if !c.cluster.Storage.CanServeReads() {
 		return 0, replica.ErrNotLeader
+	}
+	if use.Action == queuedef.CatchUp {
+		return 0, c.cluster.CatchUp(sc)
 	}
 	c.leader.withUsage(c.t, c.first, func(u *usage, now host.Time) {
 		err = u.apply(use, now)

@@ -61,6 +61,9 @@ func (pq *partitionQueue) planMove(p *policy, r *batch.Record, reason queue.Reas
 		m.copy.Headers = append(m.copy.Headers, queuedef.NewNumberHeader(queuedef.HeaderDue, due),
 			queuedef.NewNumberHeader(queuedef.HeaderSpilled, r.Offset),
 			queuedef.NewTargetHeader(pq.address()))
+		if ttl := queuedef.HeaderValue(r, queuedef.HeaderPolicyTTL); ttl != nil {
+			m.copy.Headers = append(m.copy.Headers, batch.Header{Key: queuedef.HeaderPolicyTTL, Value: ttl})
+		}
 		return m
 	}
 	m.dead = true
@@ -177,6 +180,7 @@ func (pq *partitionQueue) beginMove(m move, synced error) {
 	}
 	if target != nil && m.dead {
 		pq.cluster.ExpectPriority(m.copy.Headers, target)
+		m.copy.Headers = queuedef.WithPolicyTTL(m.copy.Headers, queuedef.QueueOf(target))
 	}
 	p := &forward.Publication{Site: m.site(), To: m.to, Records: []batch.Record{m.copy}, Done: done}
 	pq.leader.exchanges.PublishAdmitted(p)

@@ -17,7 +17,8 @@ import (
 type policy struct {
 	queue.Policy
 	settings   *topicconfig.Queue
-	attributes queuedef.Policy // decoded from settings
+	attributes queuedef.Policy          // decoded from settings
+	policies   queuedef.PolicySelection // RabbitMQ's, which settings reflects
 	name       string
 	names      tenant.Namespace // the tenant that the queue belongs to
 	relay      bool             // it is the delay topic
@@ -41,6 +42,7 @@ func (l *Leader) searchPolicyFor(t *replica.Topic, group string) *policy {
 	}
 	p := &policy{settings: q, attributes: queuedef.PolicyOf(q), name: cmp.Or(q.Name, t.Name), relay: t.Internal}
 	p.names = l.cluster.Namespace(p.name)
+	p.policies = t.Policies()
 	p.FIFO = q.FIFO
 	p.MoveExpired = p.relay // in the delay topic, a record expires when it must move on
 	p.applyDiscipline()
@@ -65,6 +67,7 @@ func (l *Leader) searchPolicyFor(t *replica.Topic, group string) *policy {
 		p.MaxCount = limit
 		p.DropExhausted = true
 	}
+	p.DropDead = q.Attributes[queuedef.AMQPType] != "" && !q.DeadRoute.Enabled && q.DeadLetter == ""
 	p.stampsCounts = q.DeadLetter != "" && l.cluster.Behavior().CountsReceives()
 	if delays := l.cluster.Topics.Live(l.cluster.DelayTopicOf(p.names)); delays != nil && delays.Internal {
 		p.MoveDelayed = true

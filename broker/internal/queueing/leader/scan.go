@@ -39,6 +39,10 @@ func (pq *partitionQueue) scan(sc *host.Scope, s *search) error {
 	scan.SizeMax = s.sizeMax
 	defer pq.endScan(s, scan)
 	for {
+		// A search can wait long for a load or a read, and must drop nothing under a policy that has changed meanwhile.
+		if s.policies != pq.partition.Policies() {
+			return errSlow
+		}
 		missing, err := pq.advance(s, scan, start)
 		if missing == nil {
 			return err
@@ -177,6 +181,9 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 	}
 	ttl := p.settings.TTL
 	own := queuedef.NumberHeader(r, queuedef.HeaderTTL, -1) // the message's own TTL; -1 if it has none
+	if given := queuedef.NumberHeader(r, queuedef.HeaderPolicyTTL, -1); given >= 0 && (own < 0 || given < own) {
+		own = given
+	}
 	out.Immediate = own == 0 || p.settings.Discipline.Immediate
 	if own > 0 {
 		ttl = min(own, cmp.Or(ttl, own))

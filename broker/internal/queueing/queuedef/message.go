@@ -25,6 +25,8 @@ const (
 	HeaderDelay = HeaderPrefix + "delay" // milliseconds from the timestamp, so that only the leader's clock counts
 	HeaderDedup = HeaderPrefix + "dedup" // the deduplication id
 	HeaderTTL   = HeaderPrefix + "ttl"   // milliseconds
+	// HeaderPolicyTTL has the milliseconds that the queue's policies gave the message when it arrived.
+	HeaderPolicyTTL = HeaderPrefix + "policy-ttl"
 
 	// Of a record that has moved.
 	HeaderID        = HeaderPrefix + "id"       // in hexadecimal
@@ -63,6 +65,15 @@ func NumberHeader(r *batch.Record, key string, missing int64) int64 {
 		return missing
 	}
 	return n
+}
+
+// WithPolicyTTL returns the headers with which a message enters a queue. As in RabbitMQ, a message keeps the TTL of its
+// arrival, so a new policy does not expire a backlog.
+func WithPolicyTTL(headers []batch.Header, q *topicconfig.Queue) []batch.Header {
+	if !q.PolicyTTL.Set {
+		return headers
+	}
+	return append(slices.Clip(headers), NewNumberHeader(HeaderPolicyTTL, q.PolicyTTL.Max))
 }
 
 // EarlierCount returns how often other queues had delivered a record before they gave it up.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/internal/tenant"
 )
 
@@ -61,8 +62,8 @@ func WithoutNamespace(stored string) string { return tenant.Of(stored).Strip(sto
 
 // A prefix of a virtual host begins with HostStart and ends with HostEnd.
 const (
-	HostStart = "vhost-"
-	HostEnd   = "--"
+	HostStart = topicconfig.HostStart
+	HostEnd   = topicconfig.HostEnd
 )
 
 const (
@@ -88,13 +89,7 @@ func HostPrefix(name string) string {
 }
 
 // HostPrefixOf returns the prefix that a name begins with, or "". Its virtual host need not exist.
-func HostPrefixOf(name string) string {
-	end := strings.Index(name, HostEnd)
-	if end < 0 || !strings.HasPrefix(name, HostStart) {
-		return ""
-	}
-	return name[:end+len(HostEnd)]
-}
+func HostPrefixOf(name string) string { return topicconfig.HostPrefixOf(name) }
 
 // HostResource returns the topic resource on which ACLs grant a virtual host, and which begins the typed names of its
 // queues. It keeps the hash if the name would make it begin like another virtual host's.

@@ -18,11 +18,11 @@ const AMQPTimed = "amqp.timed"
 // preserve, so applications can declare it during an upgrade.
 const (
 	// AMQPStrategy is the attribute with x-dead-letter-strategy as it was declared. Version 0.4.0 did not store it.
-	AMQPStrategy = "amqp.strategy"
+	AMQPStrategy = topicconfig.AMQPStrategy
 	// AMQPParks is the attribute of a queue in which AtLeastOnce is in effect.
-	AMQPParks = "amqp.parks"
+	AMQPParks = topicconfig.AMQPParks
 	// AtLeastOnce is a value of AMQPStrategy.
-	AtLeastOnce = "at-least-once"
+	AtLeastOnce = topicconfig.AtLeastOnce
 )
 
 // The values of Discipline.Overflow.

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/metadata"
@@ -54,7 +55,10 @@ type DeadLetter struct {
 // DefaultSettings are those of a plain topic that nobody has altered.
 func DefaultSettings() Settings { return Settings{Lease: 30 * time.Second, MaxBytes: BodyMax} }
 
-// Info describes a queue.
+// PolicySelection is policy.Selection.
+type PolicySelection = policy.Selection
+
+// Info describes a queue. Its Settings are the declared ones.
 type Info struct {
 	Settings
 	Name string
@@ -62,6 +66,30 @@ type Info struct {
 	// Plain is a Kafka topic, which was not declared as a queue. It is never trimmed or deleted as a queue.
 	Plain             bool
 	Created, Modified int64 // Unix milliseconds; 0 if unknown
+	Policies          policy.Selection
+}
+
+// Effective returns the settings with which the queue serves a message that arrives now. The caller must not
+// change them.
+func (info *Info) Effective() *Settings {
+	if info.Policies == (policy.Selection{}) {
+		return &info.Settings
+	}
+	declared := ConfigOf(info.Settings)
+	declared.Created = info.Created
+	q := info.Policies.Apply(declared)
+	if ttl := q.PolicyTTL; ttl.Set {
+		q.TTL = min(max(ttl.Max, 1), cmp.Or(q.TTL, TTLMax.Milliseconds()))
+		q.Discipline.Immediate = q.Discipline.Immediate || ttl.Max == 0
+	}
+	return new(InfoOf(info.Name, info.ID, q).Settings)
+}
+
+// DescribeTopic is InfoOf for a topic as this broker knows it.
+func DescribeTopic(t *replica.Topic) Info {
+	info := InfoOf(t.Name, t.ID, cmp.Or(t.DeclaredQueue(), PlainQueue))
+	info.Policies = t.Policies()
+	return info
 }
 
 // TTLMax keeps every expiry far from an overflow.
@@ -70,7 +98,7 @@ const TTLMax = 100 * 365 * 24 * time.Hour
 // PlainQueue is the settings of a topic that has none.
 var PlainQueue = ConfigOf(DefaultSettings())
 
-// QueueOf returns the queue settings of a topic.
+// QueueOf returns the queue settings of a topic, with its policies applied.
 func QueueOf(t *replica.Topic) *topicconfig.Queue { return cmp.Or(t.Config().Queue, PlainQueue) }
 
 // ConfigOf returns settings in the form in which their topic stores them.

@@ -184,6 +184,7 @@ const (
 	Renew            // due every RenewEvery; a new leader takes it as a Subscribe
 	Unsubscribe
 	Observe // does not count as a use, so that monitoring keeps no queue from expiring
+	CatchUp // only makes the leader learn every confirmed change of the metadata; from feature level 8
 )
 
 // UnknownConsumers is what Observe finds in an expiring queue below feature level 7.
