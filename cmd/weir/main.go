@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/cmd/weir/internal/tools"
 )
@@ -28,6 +29,7 @@ func rootCommand() *cobra.Command {
 	root.AddCommand(versionCommand())
 	root.AddCommand(server.Commands(version, clouds)...)
 	root.AddCommand(admin.Commands()...)
+	root.AddCommand(migrate.Command())
 	root.AddCommand(tools.Commands(clouds)...)
 	groupCommands(root)
 	root.Version = versionLine()
