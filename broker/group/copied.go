@@ -21,9 +21,15 @@ func ClientEpoch(epoch int32) int32 {
 
 func isCopy(o Offset) bool { return o.LeaderEpoch == CopiedEpoch }
 
+// InUse reports whether a group has had members, or stores an offset that no import has copied.
+func (c *Coordinator) InUse(id string) bool {
+	g := c.groups[id]
+	return g != nil && (len(g.members) > 0 || g.consumer != nil || g.streams != nil) || hasOwnState(c.store.groups[id])
+}
+
 // admitCopy says whether an import may replace the offsets of a group.
 func admitCopy(g *machine) Kind {
-	if g.state != Empty || g.consumer != nil || g.streams != nil || hasOwnState(g.room.store.groups[g.id]) {
+	if g.coord.InUse(g.id) {
 		return NonEmpty
 	}
 	// The copy would follow the records in flight, so it must know that they are all copies too.

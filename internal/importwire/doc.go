@@ -12,6 +12,7 @@
 //	follow the source's log start  DeleteRecords, the leader     nothing; an importing topic allows it even if compacted
 //	follow the source's settings   IncrementalAlterConfigs       nothing
 //	copy a group's offsets         OffsetCommit, the coordinator MarkCommit
+//	ask whether a group is in use  OffsetFetch, the coordinator  Tag on a group, which has it in the response if so
 package importwire
 
 // Tag is the tagged field that marks a Kafka request as part of an import.

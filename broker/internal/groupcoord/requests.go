@@ -76,6 +76,12 @@ func (gs *Groups) ValidateFetch(id, memberID string, epoch int32) (kind group.Ki
 	return kind, err
 }
 
+// InUse is group.Coordinator.InUse.
+func (gs *Groups) InUse(id string) (used bool, err error) {
+	err = gs.read(id, func(c *group.Coordinator) { used = c.InUse(id) })
+	return used, err
+}
+
 // read calls fn with the group's coordinator locked.
 func (gs *Groups) read(id string, fn func(*group.Coordinator)) error {
 	g, err := gs.coordinatorOf(id)

@@ -87,6 +87,9 @@ func (s *Server) fetchGroupOffsets(
 	if code == codeNone && (want.MemberID != nil || want.MemberEpoch >= 0) {
 		code = resultCode(s.Groups.ValidateFetch(want.Group, deref(want.MemberID), want.MemberEpoch))
 	}
+	if code == codeNone {
+		code = s.reportUse(want, &out)
+	}
 	out.ErrorCode = int16(code)
 	if code != codeNone {
 		return out

@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/internal/importwire"
 )
 
-// This file serves the parts of Produce and OffsetCommit that weir import marks. See docs/format/import.md.
+// This file serves the parts of Produce, OffsetCommit and OffsetFetch that weir import marks.
 
 func isImport(rp *kmsg.ProduceRequestTopicPartition) bool {
 	_, found := importwire.Field(&rp.UnknownTags)
@@ -93,4 +93,16 @@ func isSourceOffset(t *replica.Topic, o group.Offset) bool {
 	}
 	ends := t.Import().GetEnds()
 	return t.Importing() || int(o.Partition) < len(ends) && o.Offset <= ends[o.Partition]
+}
+
+// reportUse marks a group that takes no copied offsets, if the request asks for that.
+func (s *Server) reportUse(want *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) Code {
+	if _, asked := importwire.Field(&want.UnknownTags); !asked {
+		return codeNone
+	}
+	used, err := s.Groups.InUse(want.Group)
+	if used {
+		out.UnknownTags.Set(importwire.Tag, []byte{1})
+	}
+	return codeOf(err)
 }
