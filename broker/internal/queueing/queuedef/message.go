@@ -176,6 +176,8 @@ func CheckMessage(q *topicconfig.Queue, m *Message) error {
 // CheckForLater refuses now what a topic would refuse when the record is due and its sender is gone.
 func CheckForLater(t *replica.Topic, r *batch.Record) error {
 	switch config := t.Config(); {
+	case t.Importing():
+		return replica.Explain(ErrLimit, t.CheckWritable().Error())
 	case SizeOf(r) > config.MaxBatchBytes:
 		return replica.Explain(batch.ErrTooLarge,
 			fmt.Sprintf("the message takes %d bytes; the topic's max.message.bytes is %d", SizeOf(r), config.MaxBatchBytes))
