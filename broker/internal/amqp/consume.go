@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -47,12 +46,13 @@ type consumer struct {
 	tag   string
 	use   bus.Use
 	noAck bool
-	// endsDeadLetters means that its queue has a dead-letter exchange, and may be deleted when it leaves.
-	endsDeadLetters bool
-	subscription    *bus.Subscription
-	bytes           int // reserved on the connection
-	scope           *host.Scope
-	cancel          func()
+	// endsQueue means that its queue may be deleted when it leaves.
+	endsQueue    bool
+	hasDeadRoute bool // its queue was declared with a dead-letter exchange
+	subscription *bus.Subscription
+	bytes        int // reserved on the connection
+	scope        *host.Scope
+	cancel       func()
 	enrollment
 
 	// Guarded by c.mu.
@@ -82,7 +82,7 @@ func (ch *channel) consume(m *wire.Method) error {
 	priority, isNumber := m.Args.Get("x-priority").Int()
 	timeout := m.Args.Get(timeoutArgument)
 	timeoutMs, _ := timeout.Int()
-	k.timeout = time.Duration(timeoutMs) * time.Millisecond
+	k.timeouts.consumer = time.Duration(timeoutMs) * time.Millisecond
 	var priorityErr error
 	if priority != 0 {
 		priorityErr = c.s.deps.Bus.RequireConsumerPriorities()
@@ -166,10 +166,11 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	if err := c.awaitCopies(&info); err != nil {
 		return err
 	}
-	k.endsDeadLetters = info.Lifetime.AutoDelete && info.DeadRoute.Enabled
+	k.endsQueue = info.Lifetime.AutoDelete
+	k.hasDeadRoute = info.DeadRoute.Enabled
 	k.queue = queueOf(&info)
 	k.counted = isQuorum(&info)
-	k.timeout = cmp.Or(k.timeout, c.s.timeoutFor(&info))
+	c.s.setTimeout(&k.source, &info)
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
 	err = k.tell(c.Scope, queuedef.Subscribe)
 	if errors.Is(err, bus.ErrConflict) {
@@ -328,12 +329,14 @@ func (ch *channel) get(m *wire.Method) error {
 	if err := c.awaitCopies(&info); err != nil {
 		return err
 	}
-	from, open := &source{queue: queueOf(&info), counted: isQuorum(&info), timeout: c.s.timeoutFor(&info)}, 0
+	from := &source{queue: queueOf(&info), counted: isQuorum(&info)}
+	c.s.setTimeout(from, &info)
+	open := 0
 	c.locked(func() { open = ch.window.open })
 	if open >= crowdedUnackedMax && !m.NoAck && c.crowded() {
 		return errTooManyUnacked(open)
 	}
-	if info.Lifetime.Expires > 0 {
+	if info.Effective().Lifetime.Expires > 0 {
 		if _, err := c.bus.Use(c.Scope, from.queue, bus.Use{}); err != nil {
 			return err
 		}

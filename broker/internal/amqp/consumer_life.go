@@ -94,7 +94,7 @@ func (k *consumer) leave(sc *host.Scope, until host.Time) {
 // delete a queue that has a dead-letter exchange, it waits until they are durable: a failover could otherwise lose a
 // rejection, and the message would be deleted with the queue instead of being dead-lettered.
 func (k *consumer) awaitSettlements(sc *host.Scope) error {
-	if k.endsDeadLetters {
+	if k.endsQueue && (k.hasDeadRoute || k.ch.c.s.deps.Bus.PoliciesOf(k.queue).Settings().DeadLetterExchange != nil) {
 		return k.ch.held.Flush(sc)
 	}
 	return k.ch.held.AwaitApplied(sc)

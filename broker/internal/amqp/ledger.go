@@ -57,6 +57,7 @@ type source struct {
 	prefetch int  // 0 is no limit
 	unacked  int
 	timeout  time.Duration // for an acknowledgement; 0 is none
+	timeouts timeoutChoices
 }
 
 // verdict is what a client wants done with a delivery. accepted is basic.ack; the others come from basic.nack and
@@ -98,6 +99,7 @@ type window struct {
 	limited int       // open entries that count towards shared
 
 	shortestTimeout time.Duration // no entry has a shorter acknowledgement timeout
+	policyVersion   uint64        // that the timeouts of all entries reflect
 }
 
 // credit returns how many messages a source may receive now, up to most.

@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -35,14 +36,49 @@ func timeoutOf(info *bus.Info) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// timeoutFor returns the acknowledgement timeout for a queue's deliveries, or 0 for no timeout. The queue's own setting
-// comes first. Otherwise the broker's applies, but only to a queue with the attribute queuedef.AMQPTimed. The broker's
-// setting is 0 for defaultTimeout, and negative for no timeout.
-func (s *Server) timeoutFor(info *bus.Info) time.Duration {
-	if info.Attributes[queuedef.AMQPTimed] == "" {
-		return timeoutOf(info)
+// timeoutChoices are what the timeout of a source is chosen from, besides the policies of its queue. The first that is
+// not 0 counts.
+type timeoutChoices struct {
+	consumer, queue, broker time.Duration
+	policyVersion           uint64 // that source.timeout reflects; 0 stands for no policies
+}
+
+// setTimeout gives a source the timeout that it has without policies. The broker's applies only to a queue with the
+// attribute queuedef.AMQPTimed. Its setting is 0 for defaultTimeout, and negative for no timeout.
+func (s *Server) setTimeout(from *source, info *bus.Info) {
+	t := &from.timeouts
+	t.queue = timeoutOf(info)
+	if info.Attributes[queuedef.AMQPTimed] != "" {
+		t.broker = max(0, cmp.Or(s.listeners.AMQPConsumerTimeout, defaultTimeout))
 	}
-	return cmp.Or(timeoutOf(info), max(0, cmp.Or(s.listeners.AMQPConsumerTimeout, defaultTimeout)))
+	from.timeout = cmp.Or(t.consumer, t.queue, t.broker)
+}
+
+// reviewTimeout applies the current policies to a source that has deliveries in the window. c.mu is held.
+func (ch *channel) reviewTimeout(from *source) {
+	queues := ch.c.s.deps.Bus
+	t := &from.timeouts
+	if version := queues.PolicyVersion(); version != t.policyVersion {
+		t.policyVersion = version
+		from.timeout = cmp.Or(t.consumer, queues.PoliciesOf(from.queue).ConsumerTimeout(t.queue), t.broker)
+	}
+	if from.timeout > 0 {
+		ch.window.shortestTimeout = min(ch.window.shortestTimeout, from.timeout)
+	}
+}
+
+// reviewTimeouts lets a change of the policies apply to the deliveries that are unacknowledged. c.mu is held.
+func (ch *channel) reviewTimeouts() {
+	version := ch.c.s.deps.Bus.PolicyVersion()
+	if version == ch.window.policyVersion {
+		return
+	}
+	ch.window.policyVersion = version
+	for _, u := range ch.window.list {
+		if u.from != nil {
+			ch.reviewTimeout(u.from)
+		}
+	}
 }
 
 // age makes the window's deliveries one timeoutTick older. If one of them is overdue, age returns the timeout that it
@@ -72,16 +108,15 @@ type timeouts struct {
 }
 
 // watchTimeouts makes sure that the timeout task watches the channel. Call it for every delivery that needs an
-// acknowledgement. c.mu is held.
+// acknowledgement, because a policy can give it a timeout later. c.mu is held.
 func (ch *channel) watchTimeouts(from *source) {
-	if from.timeout == 0 {
-		return
-	}
 	if ch.watched {
-		ch.window.shortestTimeout = min(ch.window.shortestTimeout, from.timeout)
+		ch.reviewTimeout(from)
 		return
 	}
-	ch.watched, ch.window.shortestTimeout = true, from.timeout
+	ch.watched = true
+	ch.window.shortestTimeout = math.MaxInt64
+	ch.reviewTimeout(from)
 	s := ch.c.s
 	s.timeouts.mu.Lock()
 	defer s.timeouts.mu.Unlock()
@@ -116,6 +151,7 @@ func (t *timeouts) tick() bool {
 func (ch *channel) age() (idle bool) {
 	ch.c.mu.Lock()
 	defer ch.c.mu.Unlock()
+	ch.reviewTimeouts()
 	if passed := ch.window.age(); passed > 0 {
 		ch.timeOut(passed)
 	}
