@@ -17,10 +17,14 @@ type Listeners struct {
 
 	RocketMQ string `json:"rocketmq,omitempty"`
 	Remoting string `json:"remoting,omitempty"`
+
+	AMQPManagement string `json:"amqpManagement,omitempty"` // RabbitMQ's management API
 }
 
 // Protocols returns the names of the protocols in Listeners.
-func Protocols() []string { return []string{"SQS", "MNS", "MQTT", "AMQP", "RocketMQ", "Remoting"} }
+func Protocols() []string {
+	return []string{"SQS", "MNS", "MQTT", "AMQP", "RocketMQ", "Remoting", "AMQP-management"}
+}
 
 // ListenSetting returns the server setting that enables one of Protocols. In Spec.Set it is the address of the first
 // broker; the others take the following ports, or any free ones if its port is 0. Fleet brokers listen only if there
@@ -33,6 +37,7 @@ func (l Listeners) Addr(protocol string) string { return *l.field(protocol) }
 func (l *Listeners) field(protocol string) *string {
 	return map[string]*string{
 		"SQS": &l.SQS, "MNS": &l.MNS, "MQTT": &l.MQTT, "AMQP": &l.AMQP, "RocketMQ": &l.RocketMQ, "Remoting": &l.Remoting,
+		"AMQP-management": &l.AMQPManagement,
 	}[protocol]
 }
 

@@ -33,6 +33,10 @@ func TestEachBrokerAdvertisesItsOwnExternalAddress(t *testing.T) {
 			"--remoting-listen=:9876?advertise=weir.": 1, "--remoting-listen=:9095?advertise=example.com:9876\n": 1,
 			"port: 9876\n      targetPort: remoting-ext": 1, "{name: remoting-ext, containerPort: 9095}": 1,
 		},
+		"external.protocols={amqp-management},protocols.amqp-management=15672": {
+			"--amqp-management-listen=:15672\n": 1, "targetPort: amqp-management": 2,
+			"{name: amqp-management, containerPort: 15672}": 1,
+		},
 		"external.protocols={mqtt},protocols.mqtt=1883,protocols.amqp=5672": {
 			"9094": 0, "targetPort: mqtt": 2, "targetPort: amqp": 1,
 		},

@@ -175,6 +175,7 @@ protocols:
   mns: 0
   mqtt: 0
   amqp: 0
+  amqp-management: 0 # RabbitMQ's management API, usually 15672, or 15671 with TLS
   rocketmq: 0 # usually 8081
   remoting: 0 # RocketMQ's remoting protocol, usually 9876, which zones.routing.ports must then leave out
 
