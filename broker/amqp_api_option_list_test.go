@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/weirmq/weir/internal/amqpwire"
 )
 
 var apiBodyOptions = []amqpOption{
@@ -51,11 +53,34 @@ var apiBodyOptions = []amqpOption{
 			"bindings":[{"vhost":"v","source":"x","destination":"q","destination_type":"queue"}]`, "204")
 		k.api("GET", "queues/v/q/bindings", "", `200 .*"source":"x"`)
 	}},
-	{"users, permissions, topic_permissions, policies, parameters, global_parameters", "Refused", func(k rabbit) {
+	{"policies, permissions", "Honoured", func(k rabbit) {
+		k.api("POST", "definitions", `"policies":[{"vhost":"/","name":"p","pattern":"q","definition":{"max-length":1}}],
+			"users":[{"name":"ann","password_hash":""}],"global_parameters":[{"name":"internal_cluster_id","value":"a"}],
+			"permissions":[`+annsPermission("/", ".*")+"]", "200 .*enforces no ACLs")
+		k.api("POST", "definitions", `"permissions":[`+annsPermission("/", "^q$")+"]", "400 .*--acls")
+		k.fill("q", "a", "b")
+		k.yields("q", "b")
+	}},
+	{"users, topic_permissions, parameters, global_parameters", "Refused", func(k rabbit) {
 		const sections = "users permissions topic_permissions policies parameters global_parameters"
 		for section := range strings.FieldsSeq(sections) {
 			k.api("POST", "definitions", `"`+section+`":[{"name":"a"}]`, "400 .*"+section)
+			k.api("POST", "definitions?skip="+section, `"`+section+`":[{"name":"a"}]`, "204")
 		}
+	}},
+	{"payload, payload_encoding, properties", "Honoured", func(k rabbit) {
+		k.api("POST", apiPublish, `"routing_key":"q","payload":"/w==","payload_encoding":"base64",
+			"properties":{"priority":3,"type":"t"}`, `200 {"routed":true}`)
+		k.hold("q")
+		properties, body := k.content()
+		assert.Equal(k.t, amqpwire.Properties{amqpwire.Priority: {3}, amqpwire.Type: []byte("t")}, properties)
+		assert.Equal(k.t, "\xff", body)
+	}},
+	{"count, ackmode, encoding, truncate", "Honoured", func(k rabbit) {
+		k.fill("q", "abcdef", "left")
+		k.api("POST", apiGet, `"count":"1","ackmode":"ack_requeue_false","encoding":"base64","truncate":3`,
+			`200 .*"payload_bytes":6,.*"payload":"YWJj"`)
+		k.yields("q", "left")
 	}},
 	{
 		"rabbit_version, rabbitmq_version, product_name, product_version, rabbitmq_definition_format", "Harmless",
@@ -99,7 +124,7 @@ var apiQueryOptions = []amqpOption{
 	}},
 	{"lengths_*, msg_rates_*, data_rates_*, node_stats_*", "Harmless", func(k rabbit) {
 		for _, kind := range []string{"lengths", "msg_rates", "data_rates", "node_stats"} {
-			k.api("GET", fmt.Sprintf("overview?%s_age=60&%[1]s_incr=5", kind), "", `200 .*"rates_mode":"none"`)
+			k.api("GET", fmt.Sprintf("overview?%s_age=60&%[1]s_incr=5", kind), "", `200 .*"rates_mode":"basic"`)
 		}
 	}},
 }

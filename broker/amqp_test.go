@@ -468,3 +468,10 @@ func TestANewLeaderKeepsOneOfTwoRivalConsumers(t *testing.T) {
 		})
 	}
 }
+
+func TestAMQPGrantsTheAccessRequestOfOlderClients(t *testing.T) {
+	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
+		k.write([]byte("\x01\x00\x01\x00\x00\x00\x0b\x00\x1e\x00\x0a\x05/data\x1c\xce"))
+		assert.Equal(t, "\x00\x1e\x00\x0b\x00\x01", string(k.payload()))
+	})
+}

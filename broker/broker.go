@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/amqp"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
@@ -144,6 +145,7 @@ type Broker struct {
 	gateway    *frontend.Gateway
 	mqtt       *mqtt.Server
 	remoting   *remoting.Server
+	amqp       *amqp.Server
 	manager    *manager.Manager
 	importer   *importer.Service
 	router     *zoneroute.Router // nil without zone routing
@@ -328,6 +330,7 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.queues.Register(s)
 	b.manager.Register(s)
 	b.importer.Register(s)
+	b.amqp.Register(s)
 	if b.router != nil {
 		b.router.Register(s)
 	}

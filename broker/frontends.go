@@ -73,10 +73,11 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		Forwarder: b.forwarder, QueueGroups: b.queues.Groups, RemotingMembers: b.remoting.Roster.LocalMembers,
 	})
 	b.frontends = append(b.frontends, b.server, b.mqtt)
-	b.frontends = append(b.frontends, amqp.NewServer(amqp.Deps{
+	b.amqp = amqp.NewServer(amqp.Deps{
 		Gateway: b.gateway, Member: b.member, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients,
-		Serving: b.storage.CanServeReads,
-	}, cfg.Listeners))
+		Serving: b.storage.CanServeReads, HasTopic: func(id [16]byte) bool { return topics.ByID(id) != nil },
+	}, cfg.Listeners)
+	b.frontends = append(b.frontends, b.amqp)
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
 	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
 	b.frontends = append(b.frontends, b.remoting)

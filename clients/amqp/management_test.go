@@ -50,7 +50,7 @@ func TestManagementAPI(t *testing.T) {
 	s := startTenants(t)
 	s.expect(t, "red",
 		"GET health/checks/alarms", `200 {"status":"ok"}`, "GET health/checks/port-listener/1", "503",
-		"GET queues/shop", "404", "GET policies", "404", "POST overview", "405",
+		"GET queues/shop", "404", "GET users", "404", "POST overview", "405",
 		`PUT vhosts/shop {"default_queue_type":"quorum"}`, "201", "PUT vhosts/shop", "204",
 		"PUT queues/shop/a%2Fb", "201", "PUT queues/shop/a%2Fb {}", "204", `PUT queues/shop/a%2Fb {"durable":"false"}`, "400",
 		`PUT exchanges/shop/x {"type":"topic"}`, "201", "PUT exchanges/shop/y {", "400",
@@ -59,6 +59,8 @@ func TestManagementAPI(t *testing.T) {
 	c.publish("x", "k.1", "one", "two", "three")
 	check(t, c.Qos(1, 0, false))
 	next(t, c.consume("a/b", "worker"))
+	s.expect(t, "blue", "GET connections", "200 []", "GET consumers", "200 []", "DELETE connections/username/red", "204")
+	s.expect(t, "red", "GET consumers/shop?columns=consumer_tag", `200 [{"consumer_tag":"worker"}]`)
 	s.expect(t, "stranger", "GET overview", "401")
 	s.expect(t, "blue", "GET queues", "200 []", "GET vhosts?columns=name", `200 [{"name":"/"}]`,
 		"DELETE vhosts/shop", "404")

@@ -24,6 +24,9 @@ const (
 	ChannelClose   MethodID = 20<<16 | 40
 	ChannelCloseOK MethodID = 20<<16 | 41
 
+	AccessRequest   MethodID = 30<<16 | 10
+	AccessRequestOK MethodID = 30<<16 | 11
+
 	ExchangeDeclare   MethodID = 40<<16 | 10
 	ExchangeDeclareOK MethodID = 40<<16 | 11
 	ExchangeDelete    MethodID = 40<<16 | 20
@@ -161,6 +164,11 @@ func (c *codec) connectionMethod(m *Method) (known bool) {
 		sized[uint32](c, new([]byte))
 	case ChannelFlow, ChannelFlowOK:
 		c.bits(&m.Active)
+	case AccessRequest:
+		c.shorts(new(""))
+		c.bits(new(false))
+	case AccessRequestOK:
+		number(c, new(uint16(1))) // the ticket
 	case ConfirmSelect:
 		c.bits(&m.NoWait)
 	case ConnectionUpdateSecret:

@@ -188,8 +188,12 @@ var brokerArrows = map[string]arrow{
 		"internal/httpwire", "internal/usage",
 	}},
 
+	"broker/internal/amqp/permission": {level: 48, may: []string{
+		"broker/internal/access/acl", "broker/internal/queueing/queuedef", "internal/shell", "internal/tenant",
+	}},
 	"broker/internal/amqp": {level: 54, may: []string{
 		"broker/internal/config/policy",
+		"broker/internal/access/acl", "broker/internal/amqp/permission", "internal/tenant", "rpc",
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
 		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend", "broker/internal/queueing/bus",
 		"broker/internal/queueing/queuedef", "broker/internal/session", "broker/internal/stats", "host",

@@ -143,6 +143,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/security/jwtauth":        {level: 69},
 	"internal/security/tlsnet":         {level: 69, may: []string{"host"}},
 	"internal/security/tlsnet/tlstest": {level: 70, may: []string{"internal/security/tlsnet"}},
+	"internal/shell":                   {level: 0},
 	"internal/units":                   {level: 0},
 	"internal/observe/tracing":         {level: 3, may: []string{"host"}},
 	"internal/observe/tracing/otlp":    {level: 69, may: []string{"internal/observe/tracing"}},

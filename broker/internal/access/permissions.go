@@ -53,6 +53,9 @@ func (c *Client) Authorize(request string, op acl.Operation, t acl.ResourceType,
 // Unrestricted reports whether the client may do everything.
 func (p Permissions) Unrestricted() bool { return p.acls == nil }
 
+// HasFullAccess reports whether the client is a user with full access to a tenant.
+func (p Permissions) HasFullAccess() bool { return p.full && !p.revoked }
+
 // Operations returns what the client may do with a resource.
 func (p Permissions) Operations(t acl.ResourceType, name string) acl.Operations {
 	switch {

@@ -35,6 +35,9 @@ type apiCall struct {
 	slots     []*host.Semaphore // taken from listingSlots, and held until the response is ready to be written
 	listed    *transfer.Hold    // the memory of a listing, held until the response is written
 	bodyBytes int
+
+	listedBytes int     // the memory that the response needs so far
+	silent      []int32 // the brokers that have not responded; see eachBroker
 }
 
 // apiRoute is a path below /api/, in which a segment that begins with a colon is a variable. If serve returns nil, the
@@ -46,7 +49,7 @@ type apiRoute struct {
 
 const bindingsPath = "bindings/:vhost/e/:source/:kind/:destination"
 
-var apiRoutes = []apiRoute{
+var apiRoutes = append([]apiRoute{
 	{"GET", "overview", getOverview}, {"GET", "whoami", getUser}, {"GET", "cluster-name", getClusterName},
 	{"GET", "aliveness-test/:vhost", checkHealth}, {"GET", "healthchecks/node", checkHealth},
 	{"GET", "health/checks/:check", checkHealth},
@@ -69,12 +72,26 @@ var apiRoutes = []apiRoute{
 	{"GET", bindingsPath, listBindingsBetween}, {"POST", bindingsPath, postBinding},
 	{"GET", bindingsPath + "/:properties", getBinding}, {"DELETE", bindingsPath + "/:properties", deleteBinding},
 
+	{"POST", "exchanges/:vhost/:exchange/publish", publishMessage}, {"POST", "queues/:vhost/:queue/get", getMessages},
+
+	{"GET", "nodes", listNodes}, {"GET", "nodes/:node", getNode},
+	{"GET", "connections", listClients(showConnections)},
+	{"GET", "vhosts/:vhost/connections", listClients(showConnections)},
+	{"GET", "connections/username/:user", listClients(showConnections)},
+	{"DELETE", "connections/username/:user", deleteConnections},
+	{"GET", "connections/:connection", getConnection}, {"DELETE", "connections/:connection", deleteConnections},
+	{"GET", "connections/:connection/channels", listClients(showChannels)},
+	{"GET", "channels", listClients(showChannels)}, {"GET", "vhosts/:vhost/channels", listClients(showChannels)},
+	{"GET", "channels/:channel", getChannel},
+	{"GET", "consumers", listClients(showConsumers)}, {"GET", "consumers/:vhost", listClients(showConsumers)},
+
 	{"GET", "definitions", exportDefinitions}, {"GET", "definitions/:vhost", exportDefinitions},
 	{"POST", "definitions", importDefinitions}, {"POST", "definitions/:vhost", importDefinitions},
-}
+}, policyRoutes...)
 
 var errNoSuchPath = wire.Errorf(wire.NotFound,
-	"weir serves only overview, health checks, vhosts, queues, exchanges, bindings and definitions below /api/")
+	"weir serves only overview, health checks, nodes, vhosts, queues, exchanges, bindings, policies, connections, "+
+		"channels, consumers and definitions below /api/; for users and permissions, run weir user and weir acl")
 
 // match returns the values of the route's variables in a path, or nil if the path does not match.
 func (r apiRoute) match(path string) map[string]string {

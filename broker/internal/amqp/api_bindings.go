@@ -145,7 +145,7 @@ func listQueueBindings(k *apiCall) (any, error) {
 }
 
 func listExchangeBindings(k *apiCall) (any, error) {
-	if _, err := getExchange(k); err != nil {
+	if _, err := k.exchangeRow(); err != nil {
 		return nil, err
 	}
 	switch name := k.exchangeIn("exchange"); k.path["end"] {

@@ -14,17 +14,15 @@ import (
 	"github.com/weirmq/weir/internal/fanout"
 )
 
-// knownSections are imported, or only describe the export.
+// knownSections cannot be skipped: they are the topology, or only describe the export.
 var knownSections = []string{
 	"vhosts", "queues", "exchanges", "bindings", "rabbit_version", "rabbitmq_version", "product_name", "product_version",
 	"rabbitmq_definition_format", "original_cluster_name", "original_vhost_name", "explanation", "description", "metadata",
 }
 
-// foreignSections have no counterpart that an import could set. Each says what to use instead.
-var foreignSections = map[string]string{
-	"users": "weir user set", "permissions": "weir acl", "topic_permissions": "weir acl",
-	"policies": "the arguments of queues and exchanges", "parameters": "weir's settings",
-	"global_parameters": "weir's settings", "limits": "the limits of a tenant",
+// optionalSections are imported as far as weir has a counterpart, unless the parameter skip names them.
+var optionalSections = []string{
+	"users", "permissions", "topic_permissions", "policies", "parameters", "global_parameters",
 }
 
 // objectName identifies a queue or an exchange.
@@ -54,8 +52,13 @@ func exportDefinitions(k *apiCall) (any, error) {
 	}
 	if k.vhost.Name == "" {
 		export["vhosts"] = inv.hostRows()
+		export["users"] = lazyList{} // some clients require these sections
+		export["permissions"] = lazyList{}
 	}
-	return export, err
+	if err != nil {
+		return nil, err
+	}
+	return export, k.exportPolicies(export)
 }
 
 // members yields the elements of a valid JSON array, or the names and values of an object in turn. It copies nothing:
@@ -110,8 +113,8 @@ func sectionsOf(body []byte) (map[string][]byte, error) {
 	return sections, nil
 }
 
-// importDefinitions checks all definitions, and applies them only if all pass. It decodes each one twice, once for each
-// pass, instead of keeping them in memory.
+// importDefinitions checks all definitions, and applies them only if all pass. A partial import applies those that
+// pass. It decodes each one twice, once for each pass, instead of keeping them in memory.
 func importDefinitions(k *apiCall) (any, error) {
 	sections, err := sectionsOf(k.text())
 	if err != nil {
@@ -125,15 +128,27 @@ func importDefinitions(k *apiCall) (any, error) {
 	if err := p.check(); err != nil {
 		return nil, err
 	}
+	if err := k.admitListed(p.report.bytes); err != nil {
+		return nil, err
+	}
 	p.view = k.hosts // the dry run is over
 	applyEach(p, "vhosts", p.applyHost)
 	applyEach(p, "exchanges", p.applyExchange)
 	applyEach(p, "queues", p.applyQueue)
 	applyEach(p, "bindings", p.applyBinding)
+	if p.failure == nil { // after the bindings, so that the dead letters which a policy causes have somewhere to go
+		p.failure = p.policies.apply()
+	}
+	if p.failure == nil {
+		p.failure = p.access.apply()
+	}
 	if p.failure != nil {
 		refused := *apiErrorOf(p.failure)
 		refused.Reason = "the import is incomplete, and can be repeated: " + refused.Reason
 		return nil, &refused
+	}
+	if p.partial || len(p.report.Notes) > 0 {
+		return p.report.response(), nil
 	}
 	return nil, nil
 }
@@ -151,7 +166,10 @@ func applyEach[T any](p *importPlan, section string, apply func(*T) error) {
 		}
 		round = round[:0]
 	}
-	for _, text := range members(p.sections[section]) {
+	for i, text := range members(p.section(section)) {
+		if p.leftOut[position{section, i}] {
+			continue
+		}
 		round = append(round, text)
 		if len(round) == cap(round) {
 			flush()

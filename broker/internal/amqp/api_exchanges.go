@@ -68,10 +68,19 @@ func listExchanges(k *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k.list(inv.exchangeRows(), nil)
+	return k.list(inv.exchangeRows(), k.completeExchanges)
 }
 
 func getExchange(k *apiCall) (any, error) {
+	row, err := k.exchangeRow()
+	if err != nil {
+		return nil, err
+	}
+	return row, k.completeExchanges([]object{row})
+}
+
+// exchangeRow returns the row of the exchange in the path.
+func (k *apiCall) exchangeRow() (object, error) {
 	name := k.exchangeIn("exchange")
 	if name == "" {
 		return predefinedRow(k.vhost.Name, name), nil

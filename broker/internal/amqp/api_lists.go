@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -19,7 +20,7 @@ const pageSizeDefault, pageSizeMax = 100, 500
 
 // The memory of a queue or an exchange in a listing, and of a binding. A binding takes less, because it shares its text
 // with the routing table, and its row is built only while it is written.
-const listedRowBytes, listedBindingBytes = 2 << 10, 160
+const listedRowBytes, listedBindingBytes = 2560, 160
 
 // inventory is the objects that a client may describe in the virtual hosts of its request, except predefined ones.
 type inventory struct {
@@ -27,7 +28,6 @@ type inventory struct {
 	queues    []hostedQueue
 	exchanges []exchangeDefinition
 	bindings  []*bindingDefinition
-	bytes     int // the memory of these objects and their rows
 }
 
 type hostedQueue struct {
@@ -79,13 +79,13 @@ func (k *apiCall) endListing() {
 	k.slots = nil
 }
 
-// admitListed waits for the memory of more objects of an inventory.
-func (k *apiCall) admitListed(inv *inventory, bytes int) error {
-	inv.bytes += bytes
-	if inv.bytes <= max(k.listed.Bytes(), apiSmallBytes) {
+// admitListed waits for the memory of more objects of the response.
+func (k *apiCall) admitListed(bytes int) error {
+	k.listedBytes += bytes
+	if k.listedBytes <= max(k.listed.Bytes(), apiSmallBytes) {
 		return nil
 	}
-	size := inv.bytes + inv.bytes/8
+	size := k.listedBytes + k.listedBytes/8
 	if k.listed.Resize(k.sc, k.s.h.Now().Add(apiStall), size, size) != nil {
 		return errBusy
 	}
@@ -117,7 +117,7 @@ func (k *apiCall) inventory(withRoutes bool, keep func(bindingDefinition) bool) 
 	queues, err := bus.Client(k.hosts).List(k.sc, "")
 	for _, q := range queues {
 		if v, strip := locate(q.Name); wanted(v) {
-			if err := k.admitListed(&inv, listedRowBytes); err != nil {
+			if err := k.admitListed(listedRowBytes); err != nil {
 				return inv, err
 			}
 			q.Name = strip(q.Name)
@@ -130,7 +130,7 @@ func (k *apiCall) inventory(withRoutes bool, keep func(bindingDefinition) bool) 
 	var refused error
 	admit := func(bytes int) bool {
 		if refused == nil {
-			refused = k.admitListed(&inv, bytes)
+			refused = k.admitListed(bytes)
 		}
 		return refused == nil
 	}
@@ -208,8 +208,12 @@ func (k *apiCall) list(all []object, complete func([]object) error) (any, error)
 	return result, err
 }
 
-// cellOf returns what a row is sorted by: a column, an argument, or a field of a virtual host's metadata.
+// cellOf returns what a row is sorted by: a column, a rate, an argument, or a field of a virtual host's metadata.
 func cellOf(row object, path string) any {
+	if name, isStatistic := strings.CutPrefix(path, statsColumn+"."); isStatistic {
+		stats, _ := row[statsColumn].(*messageStats)
+		return stats.cell(name)
+	}
 	name, isArgument := strings.CutPrefix(path, "arguments.")
 	if !isArgument {
 		return row[strings.TrimPrefix(path, "metadata.")] // the row repeats those fields
@@ -236,6 +240,12 @@ func compareCells(a, b any) int {
 		}
 		other, _ := b.(string)
 		return cmp.Compare(a, other)
+	case float64:
+		other, _ := b.(float64)
+		return cmp.Compare(a, other)
+	case json.RawMessage:
+		other, _ := b.(json.RawMessage)
+		return slices.Compare(a, other)
 	case bool:
 		return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b))
 	}
@@ -265,13 +275,17 @@ func pageOf[Row any](k *apiCall, rows []Row, total int) (any, []Row, error) {
 
 // keepColumns applies the parameter columns. A path with dots keeps the whole of its first part.
 func (k *apiCall) keepColumns(row object) {
-	columns := "," + k.query.Get("columns") + ","
-	if columns == ",," {
+	if !k.query.Has("columns") {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(row)) {
-		if !strings.Contains(columns, ","+name+",") && !strings.Contains(columns, ","+name+".") {
+		if !k.keepsColumn(name) {
 			delete(row, name)
 		}
 	}
+}
+
+func (k *apiCall) keepsColumn(name string) bool {
+	columns := "," + k.query.Get("columns") + ","
+	return columns == ",," || strings.Contains(columns, ","+name+",") || strings.Contains(columns, ","+name+".")
 }

@@ -1,16 +1,44 @@
 package amqp
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
 
-func (s *Server) nodeName() string { return fmt.Sprintf("weir@%d", s.deps.Member.NodeID) }
+func nodeName(broker int32) string { return fmt.Sprintf("weir@%d", broker) }
+
+func (s *Server) nodeName() string { return nodeName(s.deps.Member.NodeID) }
+
+func (s *Server) ratesMode() string {
+	if s.peersReport() {
+		return "basic"
+	}
+	return "none"
+}
+
+// nodeRows shows the live brokers, which every client may know.
+func (s *Server) nodeRows() (rows []object) {
+	for _, broker := range s.deps.Member.Brokers() {
+		rows = append(rows, object{"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": s.ratesMode()})
+	}
+	return rows
+}
+
+func listNodes(k *apiCall) (any, error) { return k.list(k.s.nodeRows(), nil) }
+
+func getNode(k *apiCall) (any, error) {
+	for _, row := range k.s.nodeRows() {
+		if row["name"] == k.path["node"] {
+			return row, nil
+		}
+	}
+	return nil, wire.Errorf(wire.NotFound, "no live broker has the name %.60q", k.path["node"])
+}
 
 func (s *Server) clusterName() string { return fmt.Sprint(s.deps.Member.ClusterID) }
 
@@ -30,7 +58,8 @@ func getOverview(k *apiCall) (any, error) {
 		return nil, err
 	}
 	queues := queueRows(inv.queues...)
-	if err := k.addCounts(queues); err != nil {
+	exchanges := inv.exchangeRows()
+	if err := cmp.Or(k.completeQueues(inv.queues...)(queues), k.completeExchanges(exchanges)); err != nil {
 		return nil, err
 	}
 	messages, objects := map[string]int64{}, map[string]int64{}
@@ -49,25 +78,36 @@ func getOverview(k *apiCall) (any, error) {
 	sum(messages, "messages_ready")
 	sum(messages, "messages_unacknowledged")
 	sum(objects, "consumers")
-	objects["queues"], objects["exchanges"] = int64(len(queues)), int64(len(inv.exchangeRows()))
+	objects["queues"], objects["exchanges"] = int64(len(queues)), int64(len(exchanges))
+	if k.wantsFromPeers("object_totals") {
+		clients, err := k.askForClients(k.queryOfPath(countConnections))
+		if err != nil {
+			return nil, err
+		}
+		objects["connections"] = clients.connections
+		objects["channels"] = clients.channels
+	}
 	var types []object
 	for _, name := range []string{bus.Direct, bus.Fanout, bus.Headers, bus.Topic, delayedType} {
 		types = append(types, object{"name": name, "enabled": true})
 	}
-	return object{
+	overview := object{
 		"product_name": "weir", "rabbitmq_version": rabbitVersion, "management_version": rabbitVersion,
-		"cluster_name": k.s.clusterName(), "node": k.s.nodeName(), "rates_mode": "none", "exchange_types": types,
+		"cluster_name": k.s.clusterName(), "node": k.s.nodeName(), "rates_mode": k.s.ratesMode(), "exchange_types": types,
 		"queue_totals": messages, "object_totals": objects, "listeners": k.s.listenerRows(),
-	}, nil
+	}
+	if k.wantsFromPeers(statsColumn) {
+		overview[statsColumn] = sumStats(slices.Concat(queues, exchanges))
+	}
+	return overview, nil
 }
 
 func (s *Server) listenerRows() (rows []object) {
 	for _, e := range s.deps.Gateway.Endpoints() {
-		colon := strings.LastIndexByte(e.Addr, ':')
-		port, _ := strconv.Atoi(e.Addr[colon+1:]) // it is bound
+		address, port := splitAddress(e.Addr)
 		protocol := strings.Replace(strings.ToLower(e.Protocol), "amqp-management", "http", 1)
 		rows = append(rows, object{
-			"node": s.nodeName(), "protocol": protocol, "ip_address": strings.Trim(e.Addr[:colon], "[]"), "port": port,
+			"node": s.nodeName(), "protocol": protocol, "ip_address": address, "port": port,
 		})
 	}
 	return rows

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -15,8 +14,6 @@ import (
 )
 
 const (
-	// problemsMax bounds the problems that a refused import lists.
-	problemsMax = 1000
 	// definitionBytesMax bounds what is decoded at a time. It has room for the largest arguments.
 	definitionBytesMax = 160 << 10
 	// The memory of an object in a plan and of a tag, besides their text, which the charge of the body covers.
@@ -33,6 +30,8 @@ type importPlan struct {
 	k        *apiCall
 	view     bus.Hosts // a dry run until all definitions are checked, and then the real thing
 	sections map[string][]byte
+	skipped  []string // sections
+	partial  bool     // a problem leaves out its definition, instead of refusing all
 
 	hosts map[string]bus.VirtualHost
 	// The queues and exchanges that are planned or have been looked up, by name with the virtual host's prefix.
@@ -42,16 +41,32 @@ type importPlan struct {
 	memory  *frontend.RequestMemory
 	charged int64
 
-	problems []string
+	access   accessPlan
+	report   importReport
+	policies policyPlan
+	at       position // of the definition that is being checked
+	leftOut  map[position]bool
 	failure  error // an error that stops the import, as opposed to a problem with one definition
 }
 
 func newImportPlan(k *apiCall, sections map[string][]byte) (*importPlan, error) {
 	view, err := k.hosts.DryRun()
-	return &importPlan{
+	p := &importPlan{
 		k: k, view: view, sections: sections, memory: k.s.deps.Gateway.Memory.For(k.client),
 		hosts: map[string]bus.VirtualHost{}, queues: map[string]bus.Info{}, exchanges: map[string]bus.Routing{},
-	}, err
+		skipped: strings.Split(k.query.Get("skip"), ","), partial: k.asks("partial"), leftOut: map[position]bool{},
+	}
+	p.access.plan = p
+	p.policies.plan = p
+	return p, err
+}
+
+// section returns the text of a section, or nil if it is missing or skipped.
+func (p *importPlan) section(name string) []byte {
+	if slices.Contains(p.skipped, name) {
+		return nil
+	}
+	return p.sections[name]
 }
 
 // charge takes request memory for the plan, or sets p.failure. A plan may take half of what one request may. charge
@@ -75,36 +90,50 @@ func (p *importPlan) release() {
 
 // check tries all definitions in the dry run, and returns their problems as one error. It changes nothing.
 func (p *importPlan) check() error {
+	for i, section := range p.skipped {
+		if slices.Contains(knownSections, section) {
+			p.note(position{"skip", i}, section, precondition("this section cannot be skipped"))
+			return &apiError{
+				status: statusBadRequest, Kind: "bad_request", Problems: p.report.Problems,
+				Reason: "nothing was imported; skip takes " + strings.Join(optionalSections, ", ") + " and unknown sections",
+			}
+		}
+	}
 	p.checkSections()
 	checkEach(p, "vhosts", p.addHost)
 	checkEach(p, "exchanges", p.addExchange)
 	checkEach(p, "queues", p.addQueue)
 	checkEach(p, "bindings", p.addBinding)
-	if p.failure != nil || len(p.problems) == 0 {
+	checkEach(p, "policies", p.policies.add)
+	checkEach(p, "parameters", p.addParameter)
+	p.policies.rank()
+	checkEach(p, "global_parameters", checkGlobalParameter)
+	p.access.check()
+	if p.failure != nil || p.partial || len(p.report.Problems) == 0 {
 		return p.failure
 	}
-	count := fmt.Sprint(len(p.problems))
-	if len(p.problems) == problemsMax {
-		count += " or more"
-	}
-	return &apiError{status: statusBadRequest, Kind: "bad_request", Problems: p.problems, Reason: fmt.Sprintf(
-		"nothing was imported; %s of the definitions cannot be honoured, first %s", count, p.problems[0])}
+	return p.report.refusal()
 }
+
+// errBuiltIn marks a definition of something that RabbitMQ creates by itself. Its own import passes over those too.
+var errBuiltIn = errors.New("built in")
 
 func isList(text []byte) bool { return bytes.HasPrefix(text, []byte("[")) }
 
 func checkEach[T any](p *importPlan, section string, add func(*T) error) {
-	list := p.sections[section]
+	list := p.section(section)
 	if !isList(list) && !isEmptyJSON(list) {
-		p.note(section, 0, "", precondition("the section must be a JSON array"))
+		p.note(position{section, 0}, "", precondition("the section must be a JSON array"))
+		p.skipped = append(p.skipped, section)
 		return
 	}
 	for i, text := range members(list) {
-		if p.failure != nil || len(p.problems) == problemsMax {
+		if p.stopped() {
 			return
 		}
+		p.at = position{section, i}
 		if len(text) > definitionBytesMax {
-			p.note(section, i, "", precondition("a definition has at most %d bytes", definitionBytesMax))
+			p.note(p.at, "", precondition("a definition has at most %d bytes", definitionBytesMax))
 			continue
 		}
 		var d T
@@ -112,47 +141,39 @@ func checkEach[T any](p *importPlan, section string, add func(*T) error) {
 		if err == nil {
 			err = add(&d)
 		}
-		if err != nil {
+		if errors.Is(err, errBuiltIn) {
+			p.charge(lineBytes)
+			p.leftOut[p.at] = true
+		} else if err != nil {
 			var label struct{ Name, User, Source string }
 			_ = decodeJSON(text, &label) // the index identifies it too
-			p.note(section, i, cmp.Or(label.Name, label.User, label.Source), err)
+			p.note(p.at, cmp.Or(label.Name, label.User, label.Source), err)
 		}
 	}
 }
 
-// note records why a definition cannot be honoured.
-func (p *importPlan) note(section string, index int, name string, err error) {
-	switch {
-	case apiErrorOf(err).status == statusUnavailable:
-		p.failure = err
-	case len(p.problems) < problemsMax:
-		p.problems = append(p.problems, fmt.Sprintf("%.40s[%d] %.260q: %.600s", section, index, name, refusal(err).Reason))
-	}
-}
-
+// checkSections reports the sections that weir does not import at all.
 func (p *importPlan) checkSections() {
-	skipped := strings.Split(p.k.query.Get("skip"), ",")
-	for i, section := range skipped {
-		if slices.Contains(knownSections, section) {
-			p.note("skip", i, section, precondition("only unsupported sections can be skipped"))
-		}
-	}
 	for _, section := range slices.Sorted(maps.Keys(p.sections)) {
-		if slices.Contains(knownSections, section) || slices.Contains(skipped, section) || isEmptyJSON(p.sections[section]) {
+		text := p.section(section)
+		if slices.Contains(knownSections, section) || slices.Contains(optionalSections, section) || isEmptyJSON(text) {
 			continue
 		}
-		why := "unknown section; check its spelling"
-		if instead := foreignSections[section]; instead != "" {
-			why = "not supported; use " + instead
+		refused := precondition("unknown section; check its spelling")
+		if section == "limits" {
+			refused = errHostLimits
 		}
-		refused := precondition("%s, and leave it out with ?skip=%.40s", why, section)
-		if isList(p.sections[section]) {
+		if isList(text) {
 			checkEach(p, section, func(*json.RawMessage) error { return refused })
 		} else {
-			p.note(section, 0, "", refused)
+			p.note(position{section, 0}, "", refused)
 		}
 	}
 }
+
+// plans reports whether later definitions may depend on one whose check had this outcome. If a problem refuses the
+// whole import they may, so that only causes are listed. A partial import has to leave them out too.
+func (p *importPlan) plans(outcome error) bool { return outcome == nil || !p.partial }
 
 func (p *importPlan) addHost(d *hostDefinition) error {
 	if p.k.vhost.Name != "" {
@@ -164,9 +185,14 @@ func (p *importPlan) addHost(d *hostDefinition) error {
 		v.QueueType = cmp.Or(v.QueueType, old.QueueType)
 	}
 	p.charge(plannedBytes + tagBytes*int64(len(v.Tags)))
-	p.hosts[v.Name] = v // even if it is refused, so that what depends on it is not listed too
 	_, err := p.view.Put(p.k.sc, v)
-	return cmp.Or(d.check(), err)
+	if p.plans(err) {
+		p.hosts[v.Name] = v
+	}
+	if unsupported := d.check(); err == nil && unsupported != nil {
+		return partlyError{unsupported}
+	}
+	return err
 }
 
 // enter returns the topology of a definition's virtual host. If the request's path names a virtual host, that one
@@ -203,6 +229,9 @@ func lookUpOnce[T any](
 }
 
 func (p *importPlan) addExchange(d *exchangeDefinition) error {
+	if d.Name == "amq.rabbitmq.log" || d.Name == "amq.rabbitmq.trace" {
+		return errBuiltIn
+	}
 	t, err := p.enter(d.VHost)
 	if err := cmp.Or(err, d.checkName()); err != nil {
 		return err
@@ -212,8 +241,11 @@ func (p *importPlan) addExchange(d *exchangeDefinition) error {
 	if !errors.Is(err, bus.ErrNotFound) {
 		return cmp.Or(invalid, err, checkSameExchange(d.Name, want, found))
 	}
-	remember(p, p.exchanges, t, d.Name, want)
-	return t.declareExchange(d.method())
+	err = t.declareExchange(d.method())
+	if p.plans(err) {
+		remember(p, p.exchanges, t, d.Name, want)
+	}
+	return err
 }
 
 func (p *importPlan) addQueue(d *queueDefinition) error {
@@ -226,15 +258,26 @@ func (p *importPlan) addQueue(d *queueDefinition) error {
 	if !errors.Is(err, bus.ErrNotFound) {
 		return cmp.Or(invalid, err, checkSameQueue(want, found))
 	}
-	remember(p, p.queues, t, d.Name, bus.Info{Name: d.Name, Settings: want})
-	if strings.HasPrefix(d.Name, reservedPrefix) {
-		return errReserved("queue", d.Name)
+	switch {
+	case strings.HasPrefix(d.Name, reservedPrefix):
+		err = errReserved("queue", d.Name)
+	case string(d.method().Args.Get("x-queue-type").Data) == "stream":
+		err = precondition("weir has no streams; use a Kafka topic")
+	case invalid != nil:
+		err = invalid
+	default:
+		_, _, err = t.create(d.Name, want)
 	}
-	_, _, err = t.create(d.Name, want)
-	return cmp.Or(invalid, err)
+	if p.plans(err) {
+		remember(p, p.queues, t, d.Name, bus.Info{Name: d.Name, Settings: want})
+	}
+	return err
 }
 
 func (p *importPlan) addBinding(d *bindingDefinition) error {
+	if d.Source == "" && d.DestinationType == toQueue && d.Key == d.Destination {
+		return errBuiltIn
+	}
 	t, err := p.enter(d.VHost)
 	if err != nil {
 		return err

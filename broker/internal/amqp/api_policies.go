@@ -95,10 +95,9 @@ func (k *apiCall) policies(operator bool) ([]policyDefinition, error) {
 		hosts = k.hosts.All()
 	}
 	list := []policyDefinition{}
-	charged := inventory{bytes: k.listed.Bytes()} // an export has listed other objects before
 	for _, v := range hosts {
 		for _, p := range k.hosts.Enter(v).Policies().List(operator) {
-			if err := k.admitListed(&charged, listedRowBytes); err != nil {
+			if err := k.admitListed(listedRowBytes); err != nil {
 				return nil, err
 			}
 			list = append(list, definePolicy(v.Name, p))

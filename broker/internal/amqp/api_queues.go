@@ -115,6 +115,7 @@ func queueRows(queues ...hostedQueue) (rows []object) {
 		d := queues[i].define()
 		row := d.row()
 		row["exclusive"], row["state"] = bool(d.Exclusive), "running"
+		addPolicies(row, queues[i].Policies)
 		rows = append(rows, row)
 	}
 	return rows
@@ -122,7 +123,7 @@ func queueRows(queues ...hostedQueue) (rows []object) {
 
 // addCounts adds the numbers of messages and consumers to the rows of queues, from their leaders. It fails if a leader
 // does not respond, because autoscalers would read a missing count as 0.
-func (k *apiCall) addCounts(rows []object) error {
+func (k *apiCall) addCounts(rows []object, queueIn func(row object) *hostedQueue) error {
 	if k.asks("disable_stats") && !k.asks("enable_queue_totals") {
 		return nil
 	}
@@ -130,12 +131,15 @@ func (k *apiCall) addCounts(rows []object) error {
 		sc, cancel := sc.Child(k.s.h.Now().Add(apiStall))
 		defer cancel()
 		row := rows[i]
-		client, q := k.hosts.Enter(bus.VirtualHost{Name: row["vhost"].(string)}), bus.Queue{Name: row["name"].(string)}
+		hosted := queueIn(row)
+		client := k.hosts.Enter(hosted.vhost)
+		q := bus.Queue{Name: hosted.Name}
+		settings := hosted.Effective()
 		stats, statsErr := client.Stats(sc, q)
 		consumers, err := client.Use(sc, q, bus.Use{Action: queuedef.Observe})
 		row["messages_ready"], row["messages_unacknowledged"] = stats.Visible, stats.InFlight
 		row["messages"] = stats.Visible + stats.InFlight
-		if string(row["arguments"].(wire.Table).Get(strategyArgument).Data) == queuedef.AtLeastOnce {
+		if settings.Parks() || strategyOf(&hosted.Settings) == queuedef.AtLeastOnce {
 			row["messages_dlx"] = stats.Delayed
 			row["messages"] = stats.Visible + stats.InFlight + stats.Delayed
 		}
@@ -154,7 +158,7 @@ func listQueues(k *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k.list(queueRows(inv.queues...), k.addCounts)
+	return k.list(queueRows(inv.queues...), k.completeQueues(inv.queues...))
 }
 
 func getQueue(k *apiCall) (any, error) {
@@ -162,8 +166,12 @@ func getQueue(k *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := queueRows(hostedQueue{info, k.vhost})
-	return rows[0], k.addCounts(rows)
+	q := hostedQueue{info, k.vhost}
+	rows := queueRows(q)
+	if err := k.completeQueues(q)(rows); err != nil {
+		return nil, err
+	}
+	return rows[0], k.addConsumers(rows[0], clientQuery{By: k.client.Identity, Queue: q.ID})
 }
 
 func putQueue(k *apiCall) (any, error) {

@@ -29,11 +29,11 @@ type channel struct {
 	held bus.Channel
 
 	// Used by the reading task only.
-	closing       bool      // the broker has closed it, and waits for the client to agree
-	arriving      *arriving // between basic.publish and the end of its body
-	lastQueue     string    // the queue declared last, which an empty queue name stands for
-	hasPublished  bool      // admit has charged the channel's memory to its first message
-	transactional bool
+	closing       bool        // the broker has closed it, and waits for the client to agree
+	arriving      *arriving   // between basic.publish and the end of its body
+	lastQueue     string      // the queue declared last, which an empty queue name stands for
+	hasPublished  bool        // admit has charged the channel's memory to its first message
+	transactional bool        // set under c.mu, because the management API reads it too
 	postponed     []*arriving // the messages of the open transaction
 
 	// Guarded by c.mu.
@@ -105,8 +105,10 @@ func (ch *channel) close(m *wire.Method) error {
 	if err := ch.stop(); err != nil {
 		return err
 	}
-	delete(ch.c.channels, ch.id)
-	ch.c.locked(func() { delete(ch.c.out.muted, ch.id) })
+	ch.c.locked(func() {
+		delete(ch.c.channels, ch.id)
+		delete(ch.c.out.muted, ch.id)
+	})
 	ch.c.release(channelBytes)
 	if m.ID == wire.ChannelClose {
 		ch.c.send(ch.id, &wire.Method{ID: wire.ChannelCloseOK})
@@ -199,6 +201,8 @@ func (ch *channel) serveMethod(m *wire.Method) error {
 		return ch.acknowledge(m.Tag, m.Multiple, rejected)
 	case wire.BasicQos: // Celery sends one for each scheduled task, so it does not wait
 		return ch.setPrefetch(m)
+	case wire.AccessRequest: // AMQP 0-9-1 has dropped it, but older programs still ask, and RabbitMQ agrees
+		return ch.reply(m, wire.Method{ID: wire.AccessRequestOK}, nil)
 	case wire.BasicCancelOK: // some clients answer the broker's basic.cancel
 		return nil
 	}
@@ -317,6 +321,9 @@ func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	send := func() {
 		if len(acks) > 0 {
 			ch.held.Settle(queue, acks...)
+		}
+		if v == accepted {
+			ch.c.s.traffic.count(queue.ID, eventAck, len(acks))
 		}
 		acks = acks[:0]
 	}

@@ -55,6 +55,7 @@ type conn struct {
 	client         *access.Client
 	topology              // only the reading task uses its vhost and owns
 	user           string // the name that a message's user-id must match
+	profile        profile
 	frameMax       int
 	channelMax     uint16
 	heartbeat      time.Duration
@@ -68,10 +69,11 @@ type conn struct {
 	stateBytes atomic.Int64 // taken from state
 	leaving    crew         // unregisters the consumers that have ended
 
+	channels map[uint16]*channel // only the reading task changes it, and holds mu for that
+
 	// Used by the reading task only.
-	in       input
-	channels map[uint16]*channel
-	method   wire.Method // the method that was read last
+	in     input
+	method wire.Method // the method that was read last
 	// closedChannels has the acknowledgements that the connection's close has to wait for.
 	closedChannels bus.ClosedChannels
 
@@ -87,9 +89,10 @@ type conn struct {
 	starved                     starved // the consumers that wait for room in the output
 }
 
-// serve implements frontend.Protocol.Serve.
-func (s *Server) serve(socket *frontend.Conn) {
+// serve implements frontend.Protocol.Serve for the listener on a port.
+func (s *Server) serve(socket *frontend.Conn, port int) {
 	c := &conn{Conn: socket, s: s, frameMax: access.LoginBytesMax, channels: map[uint16]*channel{}}
+	c.profile.port = port
 	c.in.c = c
 	c.out.c = c
 	c.storingBytesMax = forward.Window(s.deps.Gateway.Memory.Size())
@@ -113,6 +116,7 @@ func (s *Server) serve(socket *frontend.Conn) {
 	for err == nil {
 		err = c.serveFrame()
 	}
+	s.directory.remove(c)
 	c.close(err)
 }
 
@@ -268,7 +272,8 @@ func (c *conn) openChannel(id uint16) error {
 	if err := c.reserve(channelBytes); err != nil {
 		return err
 	}
-	c.channels[id] = newChannel(c, id)
+	ch := newChannel(c, id)
+	c.locked(func() { c.channels[id] = ch })
 	c.send(id, &wire.Method{ID: wire.ChannelOpenOK})
 	return nil
 }

@@ -42,10 +42,11 @@ const (
 // queues. The registration expires unless it is renewed. A consumer is active until ended is set, and leaves only when
 // the tasks that start or renew it have finished, because a late renewal would register it again.
 type consumer struct {
-	ch    *channel
-	tag   string
-	use   bus.Use
-	noAck bool
+	ch        *channel
+	tag       string
+	use       bus.Use
+	noAck     bool
+	arguments wire.Table // only to show them
 	// endsQueue means that its queue may be deleted when it leaves.
 	endsQueue    bool
 	hasDeadRoute bool // its queue was declared with a dead-letter exchange
@@ -57,6 +58,7 @@ type consumer struct {
 
 	// Guarded by c.mu.
 	source
+	activity     activity
 	owesReply    bool // basic.consume-ok has yet to be sent
 	closing      bool // its channel is closing
 	stopped      bool // the client has cancelled it, or its channel has ended
@@ -105,7 +107,8 @@ func (ch *channel) consume(m *wire.Method) error {
 	case m.Queue == replyTo && repliesTaken:
 		return precondition("reply consumer already set")
 	}
-	k.bytes = consumerBytes + len(k.tag) + 2*len(m.Queue)
+	k.arguments = keepToShow(m.Args)
+	k.bytes = consumerBytes + len(k.tag) + 2*len(m.Queue) + len(k.arguments)
 	if !c.s.deps.Bus.HoldsMessages() {
 		k.bytes += leasingBytes
 	}
@@ -170,6 +173,10 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	k.hasDeadRoute = info.DeadRoute.Enabled
 	k.queue = queueOf(&info)
 	k.counted = isQuorum(&info)
+	k.activity = activityUp
+	if info.Discipline.SingleActive {
+		k.activity = activityWaiting
+	}
 	c.s.setTimeout(&k.source, &info)
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
 	err = k.tell(c.Scope, queuedef.Subscribe)
@@ -280,6 +287,9 @@ func (k *consumer) Offer(deliveries []bus.Delivery) int {
 		return 0
 	}
 	k.reply()
+	if k.activity == activityWaiting {
+		k.activity = activitySingle
+	}
 	n := ch.window.credit(&k.source, len(deliveries)).Messages
 	ch.deliver(&wire.Method{ID: wire.BasicDeliver, Consumer: k.tag}, &k.source, k.noAck, deliveries[:n])
 	return n
@@ -317,6 +327,7 @@ func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries 
 		properties := describe(m, from, d)
 		c.out.sendContent(ch.id, m, &properties, d.Body)
 	}
+	c.s.traffic.countDeliveries(from.queue.ID, deliveryEvent(m.ID == wire.BasicGetOK, noAck), deliveries)
 	c.Counters.MessagesOut.Add(int64(len(deliveries)))
 }
 
@@ -343,6 +354,9 @@ func (ch *channel) get(m *wire.Method) error {
 	}
 	deliveries, err := ch.held.Get(c.Scope, from.queue)
 	if len(deliveries) == 0 {
+		if err == nil {
+			c.s.traffic.count(from.queue.ID, eventGetEmpty, 1)
+		}
 		return ch.reply(m, wire.Method{ID: wire.BasicGetEmpty}, err)
 	}
 	left, _ := c.countReady(from.queue) // the count is only a hint, so an error must not lose the delivery

@@ -9,5 +9,6 @@
 //
 // One mutex guards a connection with its channels and consumers. It comes before that of bus.Channel.
 //
-// The files api*.go serve RabbitMQ's management API. They declare through the same topology as a connection.
+// The files api*.go serve RabbitMQ's management API. They declare through the same topology as a connection. For
+// rates and connections they ask every broker, which responds from its traffic and its directory.
 package amqp

@@ -127,6 +127,8 @@ func (c *conn) login(m *wire.Method) error {
 	if c.client.Principal == access.Anonymous {
 		c.user = string(user[:min(len(user), wire.ShortMax)])
 	}
+	c.profile.mechanism = m.Text
+	c.profile.properties = keepToShow(m.Args)
 	c.limitLogin(session.Lifetime)
 	return nil
 }
@@ -181,6 +183,9 @@ func (c *conn) open(m *wire.Method) error {
 		return err
 	}
 	if err := c.attribute(); err != nil {
+		return err
+	}
+	if err := c.enlist(); err != nil {
 		return err
 	}
 	c.owner, c.in.limit = c.bus.NewSession(), 0

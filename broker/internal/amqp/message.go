@@ -21,6 +21,9 @@ const (
 	// ones stay among the properties.
 	headerBytes = 48
 	headersMax  = 256
+	// The properties must fit one header frame, or the message would end the connection of every consumer in turn. That
+	// frame has 12 bytes before them.
+	propertiesMax = frameMax - wire.FrameOverhead - 12
 
 	// ttlMax is RabbitMQ's limit for TTLs and x-expires, in milliseconds.
 	ttlMax = 10 * 365 * 24 * 60 * 60 * 1000
@@ -36,13 +39,13 @@ func ttlOf(ms int64) (_ time.Duration, ok bool) {
 }
 
 // messageOf checks a published message, and returns it as it is stored.
-func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
+func messageOf(a *arriving, publisher string, replyQueue func() string) (m bus.Message, err error) {
 	var p wire.Properties
 	if err := p.Decode(a.content[:a.bodyAt]); err != nil {
 		return m, err
 	}
-	if user := p[wire.UserID]; user != nil && string(user) != ch.c.user {
-		return m, precondition("user_id property set to '%s' but authenticated user was '%s'", user, ch.c.user)
+	if user := p[wire.UserID]; user != nil && string(user) != publisher {
+		return m, precondition("user_id property set to '%s' but authenticated user was '%s'", user, publisher)
 	}
 	if expiration := p[wire.Expiration]; expiration != nil {
 		ms, err := strconv.ParseInt(string(expiration), 10, 64)
@@ -53,7 +56,7 @@ func (ch *channel) messageOf(a *arriving) (m bus.Message, err error) {
 		m.TTL, m.Immediate = ttl, ms == 0
 	}
 	if string(p[wire.ReplyTo]) == replyTo {
-		ch.c.locked(func() { p[wire.ReplyTo] = []byte(ch.replyQueue) })
+		p[wire.ReplyTo] = []byte(replyQueue())
 		if len(p[wire.ReplyTo]) == 0 {
 			return m, precondition("fast reply consumer does not exist")
 		}
@@ -92,19 +95,19 @@ func splitHeaders(table wire.Table, m *bus.Message) (wire.Table, error) {
 	return rest, nil
 }
 
+func isRedelivery(d *bus.Delivery) bool { return d.Count > 1 || d.Uncertain }
+
 // describe sets the fields of basic.deliver and basic.get-ok that depend on the message, and returns its properties.
 // Any protocol may have written the record.
 func describe(m *wire.Method, from *source, d *bus.Delivery) (p wire.Properties) {
-	m.Redelivered, m.Key = d.Count > 1 || d.Uncertain, from.queue.Name
+	m.Redelivered, m.Key = isRedelivery(d), from.queue.Name
 	exchange, routed := queuedef.RoutedBy(d.Key, d.Headers)
 	m.Exchange = exchange
 	if routed {
 		m.Key = string(d.Key)
 	}
-	// The properties must fit one header frame, or the message would end the connection of every consumer in turn. That
-	// frame has 12 bytes before them. A table takes 4 bytes for its length, and a string field 6 for two lengths and a
-	// type.
-	const propertiesMax, tableBytes, fieldBytes = frameMax - wire.FrameOverhead - 12, 4, 6
+	// A table takes 4 bytes for its length, and a string field 6 for two lengths and a type.
+	const tableBytes, fieldBytes = 4, 6
 	encoded := headerOf(d, queuedef.HeaderProperties)
 	if len(encoded) > propertiesMax || p.Decode(encoded) != nil {
 		p = wire.Properties{wire.DeliveryMode: {2}} // persistent

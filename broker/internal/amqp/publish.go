@@ -119,10 +119,16 @@ func unlessPredefined(exchange string, err error) error {
 	return err
 }
 
+func (ch *channel) currentReplyQueue() string {
+	ch.c.mu.Lock()
+	defer ch.c.mu.Unlock()
+	return ch.replyQueue
+}
+
 // route checks a message that has arrived, and finds its queues.
 func (ch *channel) route(a *arriving) (err error) {
 	c := ch.c
-	if a.message, err = ch.messageOf(a); err != nil {
+	if a.message, err = messageOf(a, c.user, ch.currentReplyQueue); err != nil {
 		return err
 	}
 	if err := c.sync(); err != nil {
@@ -176,6 +182,7 @@ func (ch *channel) store(a *arriving) error {
 	if err != nil {
 		return err
 	}
+	c.s.traffic.countPublish(c.client.Namespace, c.vhost.Name, a)
 	protocol.Enter(c.s.h, protocol.AMQPRouted)
 	if a.mandatory && !a.route.ReachesQueue() { // as in RabbitMQ's plugin, that includes a delayed message
 		ch.sendReturn(a)

@@ -30,6 +30,7 @@ type Deps struct {
 	Bus          *bus.Bus
 	ClientMemory *clientmem.Pool
 	Serving      func() bool // the broker may serve reads
+	HasTopic     func(id [16]byte) bool
 }
 
 // Server is one broker's AMQP front end.
@@ -42,6 +43,8 @@ type Server struct {
 	deliveries clientmem.Share // write buffers and unacknowledged deliveries
 	roster     roster
 	timeouts   timeouts
+	traffic    traffic
+	directory  directory
 	listings   listingSlots   // of the management API
 	decoding   host.Semaphore // see apiCall.admitBody
 	warnings   stats.LogLimiter
@@ -56,6 +59,8 @@ func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 		warnings:   stats.LogLimiter{Lines: 10, Interval: 10 * time.Second},
 	}
 	s.roster.init(s)
+	s.traffic.init(s)
+	s.directory.init(s)
 	s.timeouts.mu.Init(s.h)
 	s.decoding.Init(s.h, deps.Gateway.Memory.Size()/2)
 	s.listings.init(s.h)
@@ -64,11 +69,15 @@ func NewServer(deps Deps, listeners frontend.Listeners) *Server {
 
 // Listen implements frontend.Frontend.
 func (s *Server) Listen() error {
-	protocol := frontend.Protocol{Name: "AMQP", ConnBytes: connBytes, Serve: s.serve, ReadsContinuously: true}
 	for _, l := range s.listeners.AMQP {
-		if _, err := s.deps.Gateway.Bind(protocol, l, "--amqp-listen"); err != nil {
+		var port int // known before the first connection is accepted
+		serve := func(socket *frontend.Conn) { s.serve(socket, port) }
+		protocol := frontend.Protocol{Name: "AMQP", ConnBytes: connBytes, Serve: serve, ReadsContinuously: true}
+		address, err := s.deps.Gateway.Bind(protocol, l, "--amqp-listen")
+		if err != nil {
 			return err
 		}
+		_, port = splitAddress(address)
 	}
 	return s.listenForManagement()
 }

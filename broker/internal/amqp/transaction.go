@@ -16,7 +16,7 @@ func (ch *channel) selectTransactions(m *wire.Method) error {
 	if confirming {
 		return precondition("cannot switch from confirm to tx mode")
 	}
-	ch.transactional = true
+	ch.c.locked(func() { ch.transactional = true })
 	return ch.reply(m, wire.Method{ID: wire.TxSelectOK}, nil)
 }
 

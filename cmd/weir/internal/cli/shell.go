@@ -1,16 +1,6 @@
 package cli
 
-import (
-	"regexp"
-	"strings"
-)
-
-var shellSafe = regexp.MustCompile(`^[\w./:-]+$`)
+import "github.com/weirmq/weir/internal/shell"
 
 // ShellQuote quotes one argument of a command that the user will paste.
-func ShellQuote(arg string) string {
-	if shellSafe.MatchString(arg) {
-		return arg
-	}
-	return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-}
+func ShellQuote(arg string) string { return shell.Quote(arg) }

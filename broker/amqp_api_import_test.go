@@ -1,0 +1,79 @@
+package broker_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/weirmq/weir/metadata"
+)
+
+func TestAPartialImportLeavesOutProblemsAndWhatDependsOnThem(t *testing.T) {
+	const export = `"users":[{"name":"a b","password":"secret","tags":""}],
+		"vhosts":[{"name":"v","limits":{"max-queues":9}}],
+		"queues":[{"vhost":"v","name":"log","arguments":{"x-queue-type":"stream"}},{"vhost":"v","name":"q"}],
+		"bindings":[{"vhost":"v","source":"amq.topic","destination":"log","destination_type":"queue"},
+			{"vhost":"v","source":"amq.topic","destination":"q","destination_type":"queue"}]`
+	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
+		k.api("POST", "definitions", export, `400 .*3 of the definitions.*\?partial=true`)
+		k.api("POST", "definitions?partial=true&skip=queues", export, "400")
+		k.api("GET", "vhosts/v", "", "404")
+		for range 2 {
+			k.api("POST", "definitions?partial=true", export,
+				`200 {"commands":\["weir user set 'a b' .*"vhosts\[0].*"queues\[0].*streams.*"bindings\[0].*"users\[0]`)
+		}
+		k.api("GET", "bindings/v?columns=source,destination", "",
+			`200 \[{"destination":"q","source":""},{"destination":"q","source":"amq.topic"}\]`)
+		manyUsers := `"users":[` + strings.Repeat(`{"name":"u"},`, 1200) + `{"name":"last"}]`
+		k.api("POST", "definitions?partial=true", manyUsers, `200 .*weir user set last.*users\[1200]`)
+	})
+}
+
+func annsPermission(vhost, pattern string) string {
+	return fmt.Sprintf(`{"user":"ann","vhost":%q,"configure":%q,"write":%[2]q,"read":%[2]q}`, vhost, pattern)
+}
+
+func TestImportedPermissionsGrantNoMore(t *testing.T) {
+	permissions := func(list ...string) string { return `"permissions":[` + strings.Join(list, ",") + "]" }
+	newGuarded(t, metadata.LevelNewest).play(func(s scene) {
+		s.rule("allow ann CLUSTER kafka-cluster")
+		export := `"vhosts":[{"name":"eu.shop"},{"name":"some"},{"name":"keys"},{"name":"other"}],
+			"topic_permissions":[{"user":"ann","vhost":"keys","exchange":"amq.topic","write":"^a","read":".*"}],` +
+			permissions(annsPermission("/", ".*"), annsPermission("keys", ".*"), annsPermission("eu.shop", ".*"),
+				annsPermission("some", ".*"), annsPermission("some", "^app"))
+		s.annsAPI("POST", "definitions?partial=true&skip=topic_permissions", export,
+			`200 .*--topic '\*'.*permissions\[0].*Kafka topics.*permissions\[1].*topic permissions"\],"notes":\[\]`)
+		s.annsAPI("POST", "definitions/other", permissions(annsPermission("some", ".*")), "400 .*another virtual host")
+		s.g.changes = nil
+		s.annsAPI("POST", "definitions", permissions(`{"user":"ann","vhost":"some","read":"^x$"}`), "200 .*keeps other ACLs")
+		s.assertLogged("API", "CreateACL vhost-some--x", "CreateACL exchange:vhost-some--x")
+
+		s.rule("deny ann CLUSTER kafka-cluster")
+		s.annsAPI("POST", "definitions?partial=true", permissions(annsPermission("other", ".*")), "200 .*lacks Alter")
+		for path, status := range map[string]string{
+			"eu.shop/q": "201", "some/app1": "201", "some/q": "401", "keys/q": "401", "other/q": "401", "%2F/q": "401",
+		} {
+			s.annsAPI("PUT", "queues/"+path, "", status)
+			s.annsAPI("PUT", "exchanges/"+path, "", status)
+		}
+		s.annsAPI("PUT", "vhosts/eu.shop", "", "401")
+		s.annsAPI("DELETE", "vhosts/eu.shop", "", "401")
+	})
+}
+
+func TestImportedPoliciesKeepTheirPrecedence(t *testing.T) {
+	const export = `"queues":[{"name":"q"},{"name":"r"}],"policies":[
+		{"name":"drop","pattern":"^q","definition":{"max-length":0}},
+		{"name":"federate","pattern":"^q","priority":9,"definition":{"federation-upstream-set":"all"}},
+		{"name":"mirror","pattern":"^r","definition":{"ha-mode":"all","max-length":5}}],
+		"parameters":[{"component":"operator_policy","name":"cap","value":{"pattern":"^r","definition":{"max-length":2}}}]`
+	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
+		k.api("POST", "definitions/%2F?partial=true", export, `200 .*policies\[1].*policies\[0].*in place of.*ha-mode`)
+		k.fill("q", "kept")
+		k.yields("q", "kept")
+		exported := k.startAPI("GET", "definitions/%2F", "").response()
+		k.api("PUT", "vhosts/v", "", "201")
+		k.api("POST", "definitions/v", exported[len("200 {"):len(exported)-1], "200")
+		k.api("GET", "queues/v/r", "", `200 .*"max-length":2.*"operator_policy":"cap","policy":"mirror"`)
+	})
+}

@@ -1,0 +1,147 @@
+package amqp
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weirmq/weir/broker/internal/config/policy"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+)
+
+const (
+	// operatorComponent is that of the parameters which hold operator policies.
+	operatorComponent = "operator_policy"
+	// policyKeyBytes is the memory of a key of a planned policy, besides its text.
+	policyKeyBytes = 96
+)
+
+type plannedPolicy struct {
+	policyDefinition
+	at      position
+	in      *topology
+	refused bool
+}
+
+// policyPlan is the part of an import that concerns policies. Only the policy with the highest priority applies to a
+// queue. If that one were missing even for a moment, the next would apply, and its TTL or length limit could drop
+// messages.
+type policyPlan struct {
+	plan *importPlan
+	list []plannedPolicy
+}
+
+func (pp *policyPlan) add(d *policyDefinition) error {
+	p := pp.plan
+	t, err := p.enter(d.VHost)
+	if err != nil {
+		return err
+	}
+	_, err = t.putPolicy(d)
+	p.charge(plannedBytes + policyKeyBytes*int64(len(d.Definition)))
+	pp.list = append(pp.list, plannedPolicy{policyDefinition: *d, at: p.at, in: t, refused: err != nil})
+	if harmless := d.harmless(); err == nil && len(harmless) > 0 {
+		p.remark(fmt.Sprintf("in the policy %q, %s is harmless and has no effect", d.Name, strings.Join(harmless, ", ")))
+	}
+	return err
+}
+
+func (pp *policyPlan) addOperatorPolicy(parameter *parameterDefinition) error {
+	d := policyDefinition{Operator: true}
+	if err := decodeJSON(parameter.Value, &d); err != nil {
+		return err
+	}
+	d.VHost = parameter.VHost
+	d.Name = parameter.Name
+	return pp.add(&d)
+}
+
+// matcher returns the test whether the policy is meant for a queue. A refused policy whose pattern is unreadable may be
+// meant for any.
+func (d *plannedPolicy) matcher() func(*bus.Info) bool {
+	spec, incomplete := d.spec()
+	if d.refused {
+		spec.Definition = policy.Definition{"expires": json.RawMessage("1")} // a key that suits all queues
+	}
+	compiled, invalid := policy.New(policy.ID{Name: d.Name, Operator: d.Operator}, spec)
+	return func(q *bus.Info) bool {
+		switch {
+		case incomplete != nil || invalid != nil:
+			return true
+		case isQuorum(q):
+			return compiled.Matches(policy.QuorumQueues, q.Name)
+		}
+		return compiled.Matches(policy.ClassicQueues, q.Name)
+	}
+}
+
+// rank puts the policies that win first. It also leaves out each one that would take the place of a left-out policy at
+// a queue of the import.
+func (pp *policyPlan) rank() {
+	p := pp.plan
+	slices.SortStableFunc(pp.list, func(a, b plannedPolicy) int {
+		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name))
+	})
+	if !p.partial || !slices.ContainsFunc(pp.list, func(d plannedPolicy) bool { return d.refused }) {
+		return
+	}
+	names := slices.Sorted(maps.Keys(p.queues))
+	winners := map[bool]map[string]*plannedPolicy{false: {}, true: {}} // by Operator, and then by queue
+	for i := range pp.list {
+		pp.claimQueues(&pp.list[i], names, winners[pp.list[i].Operator])
+	}
+}
+
+func (pp *policyPlan) claimQueues(d *plannedPolicy, names []string, winners map[string]*plannedPolicy) {
+	p := pp.plan
+	matches := d.matcher()
+	prefix := d.in.vhost.Prefix()
+	hasEffect := len(d.harmless()) < len(d.Definition)
+	first, _ := slices.BinarySearch(names, prefix)
+	for _, name := range names[first:] {
+		q := p.queues[name]
+		switch winner := winners[name]; {
+		case !strings.HasPrefix(name, prefix):
+			return
+		case name[len(prefix):] != q.Name || !matches(&q):
+		case winner == nil:
+			winners[name] = d
+		case winner.refused && !d.refused && hasEffect:
+			d.refused = true
+			p.note(d.at, d.Name, precondition("it would apply to the queue %q in place of the policy %q, which is left out",
+				q.Name, winner.Name))
+		}
+	}
+}
+
+func (pp *policyPlan) apply() error {
+	for i := range pp.list {
+		d := &pp.list[i]
+		if d.refused {
+			continue
+		}
+		if _, err := pp.plan.k.in(d.in.vhost).putPolicy(&d.policyDefinition); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// exportPolicies adds the ordinary policies to an export, and the operator policies as its parameters.
+func (k *apiCall) exportPolicies(export object) error {
+	ordinary, err := k.policies(false)
+	if err != nil {
+		return err
+	}
+	operators, err := k.policies(true)
+	export["policies"] = listOf(ordinary)
+	export["parameters"] = lazyList{len(operators), func(i int) any {
+		d := &operators[i]
+		spec, _ := d.spec() // a stored policy has a pattern
+		return object{"component": operatorComponent, "vhost": d.VHost, "name": d.Name, "value": spec}
+	}}
+	return err
+}
