@@ -192,7 +192,7 @@ func (p *pump) transfer(ctx context.Context, feeds []*feed, limits kafkaio.Fetch
 			continue
 		}
 		if chunk.To-f.sent > importwire.SpanMax {
-			chunk = leadingGap(chunk, f.sent)
+			chunk = firstPart(chunk, f.sent)
 		}
 		span := importwire.Append{TopicID: f.importID, From: f.sent, To: chunk.To, SourceEpoch: chunk.Epoch}
 		payloads = append(payloads, kafkaio.Payload{Route: f.weir, Content: span.Partition(f.weir.Index, chunk.Data)})
@@ -211,9 +211,9 @@ func (p *pump) transfer(ctx context.Context, feeds []*feed, limits kafkaio.Fetch
 	})
 }
 
-// leadingGap shortens a chunk that covers more offsets than one append may: to its first batch if that is next, and
+// firstPart shortens a chunk that covers more offsets than one append may: to its first batch if that is next, and
 // otherwise to a part of the gap before it.
-func leadingGap(c rules.Chunk, from int64) rules.Chunk {
+func firstPart(c rules.Chunk, from int64) rules.Chunk {
 	gap := rules.Chunk{To: from + importwire.SpanMax, Epoch: -1}
 	for b := range c.Batches() {
 		if b.BaseOffset() == from {

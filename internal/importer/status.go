@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -157,7 +158,8 @@ func (m *meter) status(s *survey, samples map[kafkaio.Partition]rules.Sample, by
 	return status
 }
 
-// estimate fills in the times of a topic, and returns the lag that it had in the earlier survey.
+// estimate fills in the times of a topic, and any transaction that has been open since the earlier survey. It returns
+// the lag that the topic had then.
 func (m *meter) estimate(row *TopicStatus, s *survey, samples map[kafkaio.Partition]rules.Sample) (earlierLag int64) {
 	t := s.topic(row.Topic)
 	elapsed := s.began.Sub(m.older.survey.began)
@@ -167,6 +169,9 @@ func (m *meter) estimate(row *TopicStatus, s *survey, samples map[kafkaio.Partit
 			earlier = p
 		}
 		earlierLag += earlier.lag()
+		if stable := p.source.Stable; stable == earlier.source.Stable && stable < earlier.source.End && row.Reason == "" {
+			row.Reason = fmt.Sprintf("the copy of partition %d cannot pass offset %d until a transaction ends", p.Index, stable)
+		}
 		if p.lag() > 0 {
 			growth := float64(p.source.End-earlier.source.End) / max(elapsed, time.Millisecond).Seconds()
 			seconds := optional(t.settings.Retention().SecondsUntilOvertaken(samples[p.Partition], p.lag(), growth, s.began))

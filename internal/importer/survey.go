@@ -82,7 +82,8 @@ func (p *partition) anchor() rules.Anchor {
 
 // topic returns a selected topic, or one without partitions that was never imported.
 func (s *survey) topic(name string) *topic {
-	i, found := slices.BinarySearchFunc(s.topics, name, func(t *topic, name string) int { return cmp.Compare(t.name, name) })
+	byName := func(t *topic, name string) int { return cmp.Compare(t.name, name) }
+	i, found := slices.BinarySearchFunc(s.topics, name, byName)
 	if !found {
 		return &topic{name: name}
 	}

@@ -91,7 +91,9 @@ func summarize(t *topic, results map[*partition]kafkaio.Result[rules.Comparison]
 	return row
 }
 
-func (im *Importer) compare(ctx context.Context, s *survey, p *partition, progress func(int64)) (rules.Comparison, error) {
+func (im *Importer) compare(
+	ctx context.Context, s *survey, p *partition, progress func(int64),
+) (rules.Comparison, error) {
 	route := s.source.Route(p.Partition)
 	source := im.Source.Scan(ctx, kafkaio.At{Route: route, Offset: p.source.Start}, p.sharedEnd())
 	source.Progress = progress

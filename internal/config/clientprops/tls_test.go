@@ -33,7 +33,8 @@ func issue(t *testing.T, name string, issuer tls.Certificate, addresses ...net.I
 	if issuer.Leaf == nil {
 		issuer.PrivateKey = key
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, cmp.Or(issuer.Leaf, template), key.Public(), issuer.PrivateKey)
+	parent := cmp.Or(issuer.Leaf, template)
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), issuer.PrivateKey)
 	require.NoError(t, err)
 	leaf, err := x509.ParseCertificate(der)
 	require.NoError(t, err)

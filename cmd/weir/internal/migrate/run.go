@@ -82,7 +82,8 @@ func progressLines(s importer.Status) []string {
 	case slices.Contains(states, importer.Importing):
 		line += "; caught up"
 	}
-	return slices.Concat([]string{line + groupSummary(s.Groups)}, alarms(s), remarks(s), prefixed("retrying: ", s.Problems))
+	line += groupSummary(s.Groups)
+	return slices.Concat([]string{line}, alarms(s), remarks(s), prefixed("retrying: ", s.Problems))
 }
 
 // percent rounds down, so that 100% means that nothing is left.
