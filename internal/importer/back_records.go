@@ -59,15 +59,11 @@ func (r *returner) replay(ctx context.Context, s *survey, c *cursor) error {
 	if p.source.Stable < p.source.End { // Back writes no transactions
 		return rules.Foreign(p.Index, p.source.Stable)
 	}
-	switch start := p.weir.Start; {
-	case start <= c.at.Weir:
-	case !r.options.Translate && !c.at.Translated() && start <= p.source.End: // deleted after they had gone back
-		c.at = c.at.Forward(start, start-c.at.Weir)
-	case !r.options.Translate:
-		return rules.Gap(p.Index, c.at.Weir)
-	default:
-		c.at = c.at.Forward(start, 0)
+	from, err := c.at.SkipDeleted(p.Index, p.weir.Start, p.source.End, r.options.Translate)
+	if err != nil {
+		return err
 	}
+	c.at = from
 	if c.at.Kafka == p.source.End {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/internal/importer/kafkaio"
@@ -148,9 +149,12 @@ func planTopic(t *topic, found probe, sizes map[kafkaio.Partition]int64) TopicPl
 			"group offsets are translated")
 	}
 	if t.settings.Compacted() {
+		kept := strings.Replace(t.settings.TombstonesKept().String(), "h0m0s", " h", 1)
+		row.Notes = append(row.Notes, "the first pass, and any pause, must end within its delete.retention.ms of "+kept)
+	}
+	if t.settings.Compacted() && !found.transactional {
 		row.Back = Translated
 		row.Notes = append(row.Notes,
-			"the first pass, and any pause, must end within its delete.retention.ms of "+t.settings.TombstonesKept().String(),
 			"compaction leaves gaps, so on the way back group offsets are translated, unless you promote with --hold")
 	}
 	if t.settings.AppendTime() {

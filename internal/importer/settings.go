@@ -2,7 +2,6 @@ package importer
 
 import (
 	"context"
-	"maps"
 
 	"github.com/weirmq/weir/internal/importer/kafkaio"
 )
@@ -22,24 +21,20 @@ func newSettingFilter(weir kafkaio.Writer) *settingFilter {
 func (f *settingFilter) split(
 	ctx context.Context, topic string, settings map[string]string,
 ) (accepted map[string]string, leftOut []string, _ error) {
-	var unknown []kafkaio.Assignment
-	for name, value := range settings {
-		a := kafkaio.Assignment{Name: name, Value: value}
-		if _, known := f.accepted[a]; !known {
-			unknown = append(unknown, a)
-		}
-	}
-	answers, err := f.weir.Accepts(ctx, topic, unknown)
-	if err != nil {
-		return nil, nil, err
-	}
-	maps.Copy(f.accepted, answers)
 	accepted = map[string]string{}
 	for _, name := range sortedKeys(settings) {
-		if value := settings[name]; f.accepted[kafkaio.Assignment{Name: name, Value: value}] {
-			accepted[name] = value
+		a := kafkaio.Assignment{Name: name, Value: settings[name]}
+		if _, known := f.accepted[a]; !known {
+			answer, err := f.weir.Accepts(ctx, topic, a)
+			if err != nil {
+				return nil, nil, err
+			}
+			f.accepted[a] = answer
+		}
+		if f.accepted[a] {
+			accepted[name] = a.Value
 		} else {
-			leftOut = append(leftOut, name+"="+value)
+			leftOut = append(leftOut, name+"="+a.Value)
 		}
 	}
 	return accepted, leftOut, nil

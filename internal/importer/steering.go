@@ -113,7 +113,8 @@ func (st *steering) prepare(ctx context.Context, s *survey) bool {
 		switch err := failures[name]; {
 		case err == nil:
 			st.options.Notice(name + ": " + notices[name])
-		case kafkaio.HasCode(err, manage.Invalid), kafkaio.HasCode(err, manage.Denied):
+		case kafkaio.HasCode(err, manage.Invalid), kafkaio.HasCode(err, manage.Denied),
+			kafkaio.HasCode(err, manage.NeedsUpgrade):
 			s.topic(name).stop = err // for this survey only
 		default:
 			s.problems.add(name, err)

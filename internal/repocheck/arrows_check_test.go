@@ -11,6 +11,7 @@ import (
 
 func withBrokerArrows(table map[string]arrow) map[string]arrow {
 	maps.Copy(table, brokerArrows)
+	maps.Copy(table, importArrows)
 	return table
 }
 
@@ -43,6 +44,7 @@ var libraries = map[string][]string{
 	},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
+		"internal/importer", "internal/importer/kafkaio",
 		"internal/importwire",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
@@ -51,24 +53,28 @@ var libraries = map[string][]string{
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
+		"internal/config/clientprops", "internal/importer/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server", "cmd/weir/internal/tools",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
+		"internal/importer/kafkaio",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {
+		"internal/importer", "internal/importer/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
 	"github.com/prometheus/client_golang": {"cmd/weir/internal/server"},
 	"github.com/spf13/cobra": {
+		"cmd/weir/internal/migrate",
 		"cmd/weir", "cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server", "cmd/weir/internal/tools",
 	},
@@ -95,11 +101,18 @@ var libraries = map[string][]string{
 	"github.com/aliyun/aliyun-oss-go-sdk":   {"internal/store/thanosstore"},
 	"cloud.google.com/go/storage":           {"internal/store/thanosstore"},
 	"google.golang.org/api":                 {"internal/store/thanosstore"},
-	"golang.org/x/oauth2":                   {"internal/store/thanosstore"},
+	"golang.org/x/oauth2":                   {"internal/store/thanosstore", "internal/config/clientprops"},
 
 	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/loadgen"},
 
+	"github.com/pavlo-v-chernykh/keystore-go/v4": {"internal/config/clientprops"},
+	"github.com/youmark/pkcs8":                   {"internal/config/clientprops"},
+	"software.sslmate.com/src/go-pkcs12":         {"internal/config/clientprops"},
+	"golang.org/x/text":                          {"internal/config/clientprops"},
+	"golang.org/x/sync":                          {"internal/importer"},
+
 	"github.com/twmb/franz-go/pkg/sasl": {
+		"internal/config/clientprops",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin",
 	},
 	"github.com/xdg-go/scram":       {"broker/internal/access/sasl"},
@@ -122,6 +135,7 @@ var testLibraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
 		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm", "cmd/weir",
+		"cmd/weir/internal/migrate",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node", "cmd/weir"},
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir"},

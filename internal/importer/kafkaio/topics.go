@@ -82,32 +82,20 @@ func settingsOf(resource kadm.ResourceConfig) rules.Settings {
 // Assignment is a value for a topic setting.
 type Assignment struct{ Name, Value string }
 
-// Accepts tells for each assignment whether a topic may have it. It asks the cluster to validate a new topic for each,
-// whose name begins like topic so that the same prefixed ACLs apply, and creates nothing.
-func (w Writer) Accepts(ctx context.Context, topic string, assignments []Assignment) (map[Assignment]bool, error) {
-	accepted := map[Assignment]bool{}
-	if len(assignments) == 0 {
-		return accepted, nil
+// Accepts tells whether a topic may have a setting, and changes nothing. It validates the creation of the topic or, if
+// the topic exists, the change, so it needs no other permissions than those do. After a refusal for another reason it
+// returns true, and leaves it to the real request to report what is wrong.
+func (w Writer) Accepts(ctx context.Context, topic string, a Assignment) (bool, error) {
+	created, err := w.admin.ValidateCreateTopics(ctx, 1, -1, map[string]*string{a.Name: &a.Value}, topic)
+	refusal := created[topic].Err
+	if errors.Is(refusal, kerr.TopicAlreadyExists) {
+		var altered kadm.AlterConfigsResponses
+		altered, err = w.admin.ValidateAlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: a.Name, Value: &a.Value}}, topic)
+		for _, result := range altered {
+			refusal = result.Err
+		}
 	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.ValidateOnly = true
-	asked := map[string]Assignment{}
-	for i, a := range assignments {
-		name := fmt.Sprintf("%.200s-import-check-%d", topic, i)
-		asked[name] = a
-		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{
-			Topic: name, NumPartitions: 1, ReplicationFactor: -1,
-			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: a.Name, Value: &a.Value}},
-		})
-	}
-	resp, err := req.RequestWith(ctx, w.client)
-	if err != nil {
-		return nil, w.failed("validate settings", err)
-	}
-	for _, t := range resp.Topics { // after any other refusal, the real request reports what is wrong
-		accepted[asked[t.Topic]] = t.ErrorCode != kerr.InvalidConfig.Code
-	}
-	return accepted, nil
+	return !errors.Is(refusal, kerr.InvalidConfig), w.failed("validate settings", err)
 }
 
 // Configure changes some settings of a topic.

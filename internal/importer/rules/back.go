@@ -29,6 +29,23 @@ func (a Anchor) Backward(offset, dropped, promotedEnd int64) Anchor {
 	return Anchor{offset, max(promotedEnd, a.Kafka-(a.Weir-offset-dropped))}
 }
 
+// SkipDeleted moves the anchor up to weir's log start. A hold keeps retention away from it, but not DeleteRecords.
+func (a Anchor) SkipDeleted(partition int32, weirStart, kafkaEnd int64, translate bool) (Anchor, error) {
+	translate = translate || a.Translated()
+	switch {
+	case weirStart <= a.Weir:
+		return a, nil
+	case !translate && weirStart <= kafkaEnd: // the records had gone back
+		return Anchor{weirStart, weirStart}, nil
+	case !translate:
+		return a, Gap(partition, max(a.Weir, kafkaEnd))
+	case kafkaEnd > a.Kafka:
+		return a, Divergence(fmt.Sprintf("a client has deleted weir's records below offset %d in partition %d, so it is "+
+			"unknown which records Kafka already has. Copy the topic with MirrorMaker", weirStart, partition))
+	}
+	return a.Forward(weirStart, 0), nil
+}
+
 // Foreign is the divergence of a partition to which something else has written on Kafka.
 func Foreign(partition int32, offset int64) Divergence {
 	return Divergence(fmt.Sprintf("Kafka's partition %d has a stray write at offset %d, which did not come from weir. "+

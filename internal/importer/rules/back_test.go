@@ -105,3 +105,22 @@ func TestReplayFindsWhatIsNotFromWeir(t *testing.T) {
 		require.Equal(t, c.err, err, name)
 	}
 }
+
+func TestSkipDeleted(t *testing.T) {
+	for _, c := range []struct {
+		weirStart, kafkaEnd int64
+		translate           bool
+		want                Anchor
+		verdict             string
+	}{
+		{5, 9, false, Anchor{5, 5}, "go on"},
+		{8, 9, false, Anchor{8, 8}, "go on"},
+		{8, 7, false, Anchor{5, 5}, "stop"},
+		{8, 5, true, Anchor{8, 5}, "go on"},
+		{8, 7, true, Anchor{5, 5}, "stop"},
+	} {
+		got, err := Anchor{5, 5}.SkipDeleted(0, c.weirStart, c.kafkaEnd, c.translate)
+		require.Equal(t, c.verdict, verdict(err), "%+v", c)
+		require.Equal(t, c.want, got, "%+v", c)
+	}
+}

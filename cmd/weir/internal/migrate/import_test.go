@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/internal/importer/kafkaio"
 )
 
 func TestCutover(t *testing.T) {
@@ -212,4 +213,21 @@ func TestMistakes(t *testing.T) {
 	topics, err := r.kafka.ListTopics(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{"t"}, topics.Names())
+}
+
+// Other brokers than Apache Kafka 4 have settings and values that weir lacks.
+func TestSettingsAreValidatedWithoutAChange(t *testing.T) {
+	t.Parallel()
+	s := startSide(t)
+	s.create("old", 1, nil)
+	weir := kafkaio.Writer{Reader: kafkaio.NewReader("weir", s.client)}
+	for _, topic := range []string{"old", "new"} {
+		for name, want := range map[string]bool{"retention.ms": true, "segment.bytes": false, "vendor.tier": false} {
+			accepted, err := weir.Accepts(t.Context(), topic, kafkaio.Assignment{Name: name, Value: "1024"})
+			require.NoError(t, err)
+			require.Equal(t, want, accepted, "%s of %s", name, topic)
+		}
+	}
+	require.Equal(t, "-1", s.setting("old", "retention.ms"))
+	s.create("new", 1, nil)
 }
