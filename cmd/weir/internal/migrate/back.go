@@ -38,7 +38,13 @@ func backCommand(o *options) *cobra.Command {
 			if err != nil {
 				return errors.Join(err, failure("the last problems were", status.Problems))
 			}
-			return failure("some topics have not gone back", backAlarms(status))
+			findings := backAlarms(status)
+			for _, g := range status.Groups {
+				if back.Once && g.State == importer.GroupBehind && !g.Active {
+					findings = append(findings, fmt.Sprintf("group %q has offsets that were not copied", g.Group))
+				}
+			}
+			return failure("not everything has gone back", findings)
 		})
 	}
 	return cmd

@@ -192,6 +192,8 @@ func TestBackTranslatesPastGaps(t *testing.T) {
 		}
 	}
 	r.kafka.requireLog("t", "0:a 1:b 2:c 3:d")
+	r.weir.commit("past the end", "t", 99)
+	r.Fails(backOnce, `group "past the end" has offsets that were not copied`)
 }
 
 func TestMistakes(t *testing.T) {
