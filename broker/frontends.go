@@ -79,7 +79,8 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	}, cfg.Listeners)
 	b.frontends = append(b.frontends, b.amqp)
 	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
-	b.frontends = append(b.frontends, rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients))
+	b.frontends = append(b.frontends,
+		rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients, b.remoting.RefusePausedGroup))
 	b.frontends = append(b.frontends, b.remoting)
 	if b.router != nil {
 		b.frontends = append(b.frontends, b.router)

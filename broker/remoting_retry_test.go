@@ -121,7 +121,7 @@ func TestNoCommitPassesAFailedSendBack(t *testing.T) {
 		r.do(r.broker(1), func(c *wire) {
 			k := c.remoter(r.broker(1), "a")
 			m := k.sendAndPull(wireTopic, body)
-			k.call(105, 0, "", "topic="+retryTopic)
+			k.call(30, 0, "", "topic="+retryTopic)
 			c.setRetryTopic(cause.setting, cause.broken)
 			k.sendBack(m, noResponse)
 			k.close() // as C++ clients do after a timeout
@@ -144,7 +144,7 @@ func TestAFailedSendBackOutlastsItsBroker(t *testing.T) {
 	r.do(r.broker(1), func(c *wire) {
 		k := c.remoter(r.broker(1), "a")
 		m := k.sendAndPull(wireTopic, "job")
-		k.call(105, 0, "", "topic="+retryTopic)
+		k.call(30, 0, "", "topic="+retryTopic)
 		k.call(105, 0, "", "topic="+deadTopic)
 		c.setRetryTopic("cleanup.policy", "compact")
 		k.sendBack(m, noResponse, "maxReconsumeTimes=3")
@@ -171,7 +171,7 @@ func TestAFailedSendBackDoesNotMoveALaterOffsetBack(t *testing.T) {
 	r.do(r.broker(1), func(c *wire) {
 		k := c.remoter(r.broker(1), "a")
 		m := k.sendAndPull(wireTopic, "job")
-		k.call(105, 0, "", "topic="+retryTopic)
+		k.call(30, 0, "", "topic="+retryTopic)
 		c.setRetryTopic("cleanup.policy", "compact")
 		k.sendBack(m, noResponse)
 		c.remoter(r.broker(2), "b").call(15, 0, "", "commitOffset=1")

@@ -115,7 +115,7 @@ func TestRemotingPullsSayWhereToGoOn(t *testing.T) {
 		k.subscribe("x", 2)
 		assert.Contains(t, string(k.call(11, 0, "", "queueOffset=0", "subVersion=2").Body), "first")
 
-		k.call(17, 3, "a body to skip")
+		k.call(25, 3, "a body to skip")
 		k.call(10, 13, strings.Repeat("x", 4<<20+1))
 		k.call(10, 13, "not compressed", "sysFlag=1")
 		k.call(10, 13, "x", "properties=TIMER_DELAY_SEC\x01700000")

@@ -103,6 +103,7 @@ func decodeHalfHeader(value []byte) error {
 // metadata, so an offset counts as a remoting client's only if it also never expires.
 func isBadRemotingOffset(note string, expires int64) bool {
 	head, lockOwner, complete := strings.Cut(note, ":")
+	head = strings.TrimSuffix(head, "!") // the mark of a reset
 	retries, listed := strings.CutPrefix(head, remotingMark+"+")
 	if expires != math.MaxInt64 || !complete || head != remotingMark && !listed {
 		return false

@@ -46,6 +46,7 @@ func TestRemotingOffsetsAreDecoded(t *testing.T) {
 	require.False(t, isBadRemotingOffset(overlong, math.MaxInt64-1), "of a Kafka client")
 	for retries, bad := range map[string]bool{"5/0/16": false, "5/-1/3,7+": false, "7+": false, "": true, "5/0": true} {
 		require.Equal(t, bad, isBadRemotingOffset(remotingMark+"+"+retries+":owner", math.MaxInt64), retries)
+		require.Equal(t, bad, isBadRemotingOffset(remotingMark+"+"+retries+"!:", math.MaxInt64), "after a reset")
 	}
 }
 

@@ -11,6 +11,7 @@ const (
 	RemotingRetryNeedsTopic  ID = "remoting-retry-needs-topic"
 	RemotingRetryForgotten   ID = "remoting-retry-forgotten"
 	RemotingRetryOverwritten ID = "remoting-retry-overwritten"
+	RemotingResetOverwritten ID = "remoting-reset-overwritten"
 )
 
 func remoting() []Bug {
@@ -23,6 +24,7 @@ func remoting() []Bug {
 		{RemotingAlwaysCommits, inRemoting, "rule 84", "a remoting producer's rollback commits its message"},
 		{RemotingLockShared, inRoster, "rule 83", "a queue that one consumer has locked is granted to another"},
 		{RemotingRetryOverwritten, inRoster, "rule 83", "a commit drops the failed retries that another broker has stored"},
+		{RemotingResetOverwritten, inRoster, "rule 83", "a running consumer's commit undoes a reset"},
 		{RemotingCommitLost, inRoster, "rule 83", "a commit that changes only the offset is taken for a repetition"},
 	}
 }

@@ -204,10 +204,11 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/remoting/roster": {level: 48, may: []string{
 		"broker/group", "broker/internal/access", "broker/internal/admin", "broker/internal/clientmem",
 		"broker/internal/forward", "broker/internal/groupcoord", "broker/internal/replica", "broker/internal/session",
-		"broker/internal/supervisor", "host", "internal/fieldcodec", "internal/tenant", "rpc",
+		"broker/internal/supervisor", "host", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
 	}},
 
 	"broker/internal/remoting": {level: 54, may: []string{
+		"broker/internal/config/groupconfig", "internal/fanout", "metadata/metadatapb",
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
 		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/queueing/queuedef",

@@ -21,8 +21,11 @@ import (
 )
 
 const (
-	// waitMax is how long a call waits for memory or for its quota. Clients time out after 3 s by default.
+	// waitMax is how long a call waits for memory. Clients time out after 3 s by default.
 	waitMax = 2 * time.Second
+	// throttleMax is how long a call waits for its quota, as in the other protocols. A send that waited longer would be
+	// stored long after its client has given up and sent it again.
+	throttleMax = 5 * time.Second
 	// callMax is the deadline of a call. It is long enough to outlast a failover.
 	callMax = 35 * time.Second
 )
@@ -34,7 +37,8 @@ const (
 	requestBatch   = 320
 )
 
-// The codes of responses. Producers retry codeError, codeBusy, codeDenied and codeNoTopic.
+// The codes of responses. All producers retry codeError, codeDenied and codeNoTopic. Those of RocketMQ 4 and of the Go
+// client do not retry codeBusy, so a send never gets it.
 const (
 	codeOK              = 0
 	codeError           = 1
@@ -50,13 +54,16 @@ const (
 	codeBadFilter       = 23
 	codeNoSubscription  = 24
 	codeOldSubscription = 25
+	codeNoGroup         = 26
 	codeInvalid         = 29
+	codeNotOnline       = 206
 )
 
 // bodyKind limits the body of a request. Serving one takes up to growth times its size.
 type bodyKind struct{ bytesMax, growth int }
 
 var (
+	noBody      = bodyKind{}
 	messageBody = bodyKind{bus.TopicBodyMax, 2}
 	jsonBody    = bodyKind{1 << 20, 64}
 )
@@ -74,6 +81,8 @@ type operation struct {
 	// clients misread, whereas they retry after a timeout. RocketMQ 4's clients take a failed query for "no offset", and
 	// skip their backlog. Older Go clients take a refused send-back for done.
 	failsSilently bool
+	// administers means that errors are logged, because the Go client's admin package reports none to its caller.
+	administers bool
 }
 
 var sendBackOperation = operation{
@@ -101,6 +110,32 @@ var operations = map[int16]operation{
 	310:          {run: (*call).send, body: messageBody},
 	requestBatch: {run: (*call).send, body: messageBody},
 	361:          {inOrder: (*call).preparePull, run: (*call).pull, polls: true}, // of a lite pull consumer
+
+	17:  administration((*call).updateTopic, noBody),
+	18:  administration((*call).updateTopics, jsonBody),
+	21:  administration((*call).describeTopics, noBody),
+	28:  administration((*call).brokerStatus, noBody),
+	100: administration((*call).orderedQueues, noBody),
+	101: administration((*call).orderedQueues, noBody),
+	102: administration((*call).checkKeyNamespace, noBody),
+	106: administration((*call).describeCluster, noBody),
+	200: administration((*call).updateGroup, jsonBody),
+	201: administration((*call).listGroups, noBody),
+	202: administration((*call).topicStatus, noBody),
+	203: administration((*call).listConsumers, noBody),
+	206: administration((*call).listTopics, noBody),
+	207: administration((*call).deleteGroup, noBody),
+	208: administration((*call).consumerProgress, noBody),
+	215: administration((*call).deleteTopic, noBody),
+	216: administration((*call).deleteRoute, noBody),
+	222: administration((*call).resetOffsets, noBody),
+	224: administration((*call).listTopics, noBody),
+	225: administration((*call).updateGroups, jsonBody),
+	300: administration((*call).listReaders, noBody),
+	305: administration((*call).listSystemTopics, noBody),
+	315: administration((*call).statistics, noBody),
+	351: administration((*call).describeTopic, noBody),
+	352: administration((*call).describeGroup, noBody),
 }
 
 // call is one request.
@@ -183,14 +218,19 @@ func (k *call) release() {
 func (k *call) failure(err error) *wire.Frame {
 	k.c.nc.Counters.Errors.Add(1)
 	f := &wire.Frame{Code: codeOf(err), Remark: err.Error()}
+	isBusy := f.Code == codeBusy
+	if isBusy && k.op.body == messageBody {
+		f.Code = codeError
+	}
 	if k.client == nil {
 		return f
 	}
 	f.Remark = k.client.Namespace.Hide(f.Remark)
-	if k.op.body == messageBody && f.Code != codeBusy {
+	if k.op.body == messageBody && !isBusy {
 		k.client.ChargeRequest(0) // the bus charges sends to the quota, but most that fail do not get that far
 	}
-	if k.request.Flags&wire.IsOneWay != 0 || k.op.failsSilently || f.Code == codeInvalid || f.Code == codeBadFilter {
+	isUnseen := k.request.Flags&wire.IsOneWay != 0 || k.op.failsSilently || k.op.administers && f.Code != codeNotOnline
+	if isUnseen || f.Code == codeInvalid || f.Code == codeBadFilter {
 		k.c.warn("a remoting request has failed", fmt.Errorf("request code %d: %w", k.request.Code, err))
 	}
 	return f
@@ -231,9 +271,21 @@ func (k *call) decodeBody(into any) error {
 // object is a JSON object of a response.
 type object map[string]any
 
-func (k *call) respondWith(body object) (err error) {
-	k.response.Body, err = json.Marshal(body)
-	return err
+// respondWith responds with the JSON of body.
+func (k *call) respondWith(body any) error {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return k.respondWithBody(text)
+}
+
+func (k *call) respondWithBody(body []byte) error {
+	if len(body) > deliverableMax {
+		return refuse(codeInvalid, "the response exceeds the 16 MiB that clients take; use weir topic or weir group")
+	}
+	k.response.Body = body
+	return nil
 }
 
 // hold takes more request memory until the call ends, and waits at most wait for it. Up to smallBytes are free. The
@@ -252,9 +304,20 @@ func (k *call) hold(bytes int, wait time.Duration) error {
 	return nil
 }
 
+// awaitQuota delays a call until its client's usage is paid for. If that takes more than throttleMax it fails, but only
+// after waitMax, because clients retry at once.
 func (k *call) awaitQuota(kind quota.Kind) error {
 	wait := k.client.Overdrawn(kind)
-	if wait > waitMax || wait > 0 && k.client.AwaitQuota(k.sc, kind) != nil {
+	if wait == 0 {
+		return nil
+	}
+	var until host.Time
+	if wait > throttleMax {
+		until = k.c.h.Now().Add(waitMax)
+	}
+	sc, cancel := k.sc.Child(until)
+	defer cancel()
+	if k.client.AwaitQuota(sc, kind) != nil {
 		return bus.ErrThrottled
 	}
 	return nil
@@ -298,6 +361,7 @@ var codes = []struct {
 	{admin.ErrTopicName, codeInvalid}, {admin.ErrReservedName, codeInvalid}, {roster.ErrRefused, codeInvalid},
 	{bus.ErrDenied, codeDenied}, {bus.ErrLimit, codeDenied}, {access.ErrTenantLimit, codeDenied},
 	{replica.ErrPolicy, codeDenied}, {bus.ErrReceipt, codeInvalid},
+	{admin.ErrPartitions, codeInvalid}, {admin.ErrDeletionDisabled, codeDenied}, {replica.ErrInternalTopic, codeInvalid},
 }
 
 func codeOf(err error) int16 {

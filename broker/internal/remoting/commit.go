@@ -119,13 +119,17 @@ func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error
 				c.s.retries.listWritten(names[change.Queue], change.To, c.h.Now())
 			}
 		}
-		if len(conflicts) == 0 {
-			return nil
-		}
 		queues = nil
 		for _, stored := range conflicts {
 			c.takeOver(names[stored.Queue], stored)
-			queues = append(queues, stored.Queue)
+			if stored.Reset { // as in RocketMQ, the commit succeeds without effect
+				c.hintReset(g, stored.Queue)
+			} else {
+				queues = append(queues, stored.Queue)
+			}
+		}
+		if len(queues) == 0 {
+			return nil
 		}
 	}
 	return errListContended

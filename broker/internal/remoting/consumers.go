@@ -6,12 +6,14 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/remoting/roster"
 	"github.com/weirmq/weir/host"
@@ -28,7 +30,8 @@ const (
 // commits that are not stored yet. conn.mu guards it. A task that stores commits holds committing during the write
 // instead, so that an older offset cannot overwrite a newer one.
 type consumer struct {
-	name              string                  // the group's stored name
+	name              string // the group's stored name
+	profile           profile
 	member            *roster.Member          // nil before a heartbeat, and for a broadcast consumer
 	unwatch           func()                  // set with member; see watchMember
 	subscriptions     map[string]subscription // by the client's name of the topic
@@ -40,6 +43,7 @@ type consumer struct {
 }
 
 type subscription struct {
+	source  topicFilter
 	version int64
 	matches filter
 	err     error // why the filter is invalid; matches is then not used
@@ -63,6 +67,8 @@ type (
 	consumerData struct {
 		GroupName           string
 		MessageModel        json.RawMessage // a name, or its number
+		ConsumeType         json.RawMessage // likewise
+		ConsumeFromWhere    json.RawMessage // likewise
 		SubscriptionDataSet []subscriptionData
 	}
 	subscriptionData struct {
@@ -128,8 +134,10 @@ func (k *call) register(client string, data *consumerData) error {
 	}
 	c, subscriptions, bytes := k.c, map[string]subscription{}, 0
 	for _, d := range data.SubscriptionDataSet {
-		subscriptions[d.Topic] = d.compile()
-		bytes += entryBytes + len(d.Topic) + filterGrowth*len(d.SubString)
+		sub := d.compile()
+		sub.source = topicFilter{queuedef.TopicName(k.stored(d.Topic)), d.ExpressionType, d.SubString}
+		subscriptions[d.Topic] = sub
+		bytes += entryBytes + 2*len(d.Topic) + len(d.ExpressionType) + filterGrowth*len(d.SubString)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,8 +147,9 @@ func (k *call) register(client string, data *consumerData) error {
 	}
 	g.subscriptions, g.subscriptionBytes = subscriptions, bytes
 	c.subscribed.Broadcast()
-	switch model := string(data.MessageModel); {
-	case strings.EqualFold(model, `"BROADCASTING"`), model == "0":
+	g.profile = k.profileOf(client, data)
+	switch {
+	case g.profile.Broadcasts:
 	case g.member == nil:
 		changed := &wire.Frame{
 			Encoding: k.request.Encoding, Code: requestChanged, Flags: wire.IsOneWay,
@@ -153,6 +162,34 @@ func (k *call) register(client string, data *consumerData) error {
 		return refuse(codeInvalid, "the connection is in the group %s under another client id", data.GroupName)
 	}
 	return nil
+}
+
+// The values of a heartbeat's enumerations, in the order of their numbers.
+var (
+	messageModels  = []string{"BROADCASTING", "CLUSTERING"}
+	consumeTypes   = []string{"CONSUME_ACTIVELY", "CONSUME_PASSIVELY", "CONSUME_POP"}
+	startingPoints = []string{
+		"CONSUME_FROM_LAST_OFFSET", "CONSUME_FROM_LAST_OFFSET_AND_FROM_MIN_WHEN_BOOT_FIRST", "CONSUME_FROM_MIN_OFFSET",
+		"CONSUME_FROM_MAX_OFFSET", "CONSUME_FROM_FIRST_OFFSET", "CONSUME_FROM_TIMESTAMP",
+	}
+)
+
+// enumName returns the name that a value spells or numbers, or "" if there is none.
+func enumName(value json.RawMessage, names []string) string {
+	for number, name := range names {
+		if strings.EqualFold(string(value), strconv.Quote(name)) || string(value) == strconv.Itoa(number) {
+			return name
+		}
+	}
+	return ""
+}
+
+func (k *call) profileOf(client string, data *consumerData) profile {
+	return profile{
+		Client: client, Address: k.c.nc.Peer().Addr, Language: k.request.Language.String(), Version: k.request.Version,
+		Type: enumName(data.ConsumeType, consumeTypes), From: enumName(data.ConsumeFromWhere, startingPoints),
+		Broadcasts: enumName(data.MessageModel, messageModels) == "BROADCASTING",
+	}
 }
 
 func (k *call) members() error {

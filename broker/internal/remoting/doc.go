@@ -20,6 +20,14 @@
 //	consumers.go      heartbeats, members and locks
 //	offsets.go        queries for the offsets of groups and of queues
 //	commit.go         storing the offsets of groups
+//	reset.go          resetting them, also while consumers run
+//	admin.go          what the requests of administrators share, and those about the cluster
+//	admin_topics.go   creating, listing and deleting topics
+//	admin_groups.go   the same for groups, with their settings and consumers
+//	admin_progress.go the ranges of queues, the lag of groups, and rates
+//	survey.go         asking all brokers about consumers and progress
+//	conns.go          the connections that a survey visits
+//	meter.go          counting the messages of the last minute
 //
 // A connection has a task that reads, one that writes, and one for each request in progress. Responses go out in any
 // order. The package keeps no durable state, so any broker serves any request.

@@ -157,16 +157,20 @@ func compileFilter(kind, expression string) (filter, error) {
 	case expression == "" || expression == "*":
 		return func(wire.Properties) bool { return true }, nil
 	}
-	var tags []string
+	tags := tagsOf(expression)
+	if len(tags) == 0 {
+		return nil, refuse(codeBadFilter, "invalid filter %.100q: it names no tag", expression)
+	}
+	return func(p wire.Properties) bool { return slices.Contains(tags, p.Get(propertyTag)) }, nil
+}
+
+func tagsOf(expression string) (tags []string) {
 	for tag := range strings.SplitSeq(expression, "||") {
 		if strings.TrimSpace(tag) != "" {
 			tags = append(tags, strings.TrimSpace(tag))
 		}
 	}
-	if len(tags) == 0 {
-		return nil, refuse(codeBadFilter, "invalid filter %.100q: it names no tag", expression)
-	}
-	return func(p wire.Properties) bool { return slices.Contains(tags, p.Get(propertyTag)) }, nil
+	return tags
 }
 
 func compileSQL(expression string) (filter, error) {

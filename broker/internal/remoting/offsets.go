@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
@@ -28,7 +29,10 @@ type groupQueue struct {
 	topic       string // the topic's stored name
 	clientTopic string
 	partition   forward.Partition
-	pulledTo    int64       // the highest offset at which a pull has ended
+	pulledTo    int64 // the highest offset at which a pull has ended
+	position    int64 // where the latest pull has ended
+	pulled      meter
+	reset       resetState
 	unmixed     atomic.Bool // refuseMix has found no gRPC clients, and need not ask again
 	cursor      *cursor     // nil while a pull uses it
 }
@@ -49,8 +53,8 @@ func (k *call) openQueue() error {
 	if err != nil {
 		return err
 	}
-	if t.Config().Queue.Declared() {
-		return refuse(codeInvalid, "%s is a queue, which deletes what its own consumers accept; groups need a topic", t.Name)
+	if err := refuseQueue(t); err != nil {
+		return err
 	}
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
@@ -65,6 +69,13 @@ func (k *call) openQueue() error {
 		g.queues[p] = &groupQueue{group: g, topic: t.Name, clientTopic: k.request.Fields["topic"], partition: p}
 	}
 	k.queue = g.queues[p]
+	return nil
+}
+
+func refuseQueue(t *replica.Topic) error {
+	if t.Config().Queue.Declared() {
+		return refuse(codeInvalid, "%s is a queue, which deletes what its own consumers accept; groups need a topic", t.Name)
+	}
 	return nil
 }
 
@@ -112,13 +123,9 @@ func (k *call) committedOffset() error {
 	if err := k.openQueue(); err != nil {
 		return err
 	}
-	group := k.queue.group.name
-	if err := k.c.flush(k.sc, group); err != nil {
-		return err
-	}
-	stored, err := k.s.Roster.Progress(k.sc, group, k.queue.partition)
-	if err == nil {
-		k.c.takeOver(k.queue.name(), stored)
+	stored, err := k.storedProgress()
+	if stored.Reset {
+		k.c.tellReset(k.queue, stored.Offset)
 	}
 	offset := stored.Offset
 	if err == nil && offset < 0 && isTrue(cmp.Or(k.request.Fields["setZeroIfNotFound"], "true")) {
@@ -128,6 +135,19 @@ func (k *call) committedOffset() error {
 		k.response.Code = codeNoOffset
 	}
 	return k.respondWithOffset(offset, err)
+}
+
+// storedProgress returns what the group has stored about the call's queue, after the connection's unwritten commits.
+func (k *call) storedProgress() (roster.Progress, error) {
+	group := k.queue.group.name
+	if err := k.c.flush(k.sc, group); err != nil {
+		return roster.Progress{}, err
+	}
+	stored, err := k.s.Roster.Progress(k.sc, group, k.queue.partition)
+	if err == nil {
+		k.c.takeOver(k.queue.name(), stored)
+	}
+	return stored, err
 }
 
 // youngMessagesMax stands in for RocketMQ's test of a young queue: that its first message is still in the page cache.
@@ -177,10 +197,15 @@ func (k *call) findOffset(target int64) error {
 	if err := cmp.Or(err, k.badField); err != nil {
 		return err
 	}
+	return k.respondWithOffset(k.s.search(k.sc, p, target))
+}
+
+// search returns the offset for a time, for replica.Earliest or for replica.Latest.
+func (s *Server) search(sc *host.Scope, p forward.Partition, target int64) (int64, error) {
 	q := search{p, target}
-	body, err := k.s.Forwarder.Call(k.sc, forward.Request{
+	body, err := s.Forwarder.Call(sc, forward.Request{
 		Site: callsite.RemotingSearch,
-		To:   p, Endpoint: k.s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
+		To:   p, Endpoint: s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
 	})
 	if err == nil && !q.code(fieldcodec.NewDecoder(body)).Complete() {
 		err = errMalformedSearch
@@ -188,7 +213,7 @@ func (k *call) findOffset(target int64) error {
 	if err != nil {
 		probe.Hit(probe.RemotingSearchFailed)
 	}
-	return k.respondWithOffset(q.target, err)
+	return q.target, err
 }
 
 // serveSearch answers a search at the partition's leader. For a time after the last record it returns the end offset.

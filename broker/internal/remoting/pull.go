@@ -48,7 +48,11 @@ func (k *call) preparePull() error {
 }
 
 func (k *call) pull() error {
-	flags, offset := k.optional("sysFlag", 0), k.number("queueOffset")
+	if k.request.Fields["queueOffset"] == "" {
+		return refuse(codeInvalid, "the field queueOffset is absent")
+	}
+	flags := k.optional("sysFlag", 0)
+	offset := k.optional("queueOffset", 0)
 	most := min(max(k.number("maxMsgNums"), 1), pullMax)
 	bytesMax := min(k.optional("maxMsgBytes", pullBytesMax), pullBytesMax)
 	until := k.c.h.Now()
@@ -62,7 +66,7 @@ func (k *call) pull() error {
 		return err
 	}
 	at := k.takeCursor(offset)
-	code, err := k.fill(at, until)
+	code, err := k.advance(at, until)
 	if err != nil {
 		return err
 	}
@@ -82,7 +86,9 @@ func (k *call) pull() error {
 		"nextBeginOffset": decimal(at.offset), "minOffset": decimal(at.rest.Start), "maxOffset": decimal(at.rest.End),
 		"suggestWhichBrokerId": "0",
 	}
-	k.keepCursor(at)
+	if code != codeOffsetMoved { // the pull after a move must count as reading anew
+		k.keepCursor(at)
+	}
 	return nil
 }
 
@@ -93,7 +99,54 @@ func (k *call) admitPull() error {
 	if err := k.refuseMix(); err != nil {
 		return err
 	}
-	return k.awaitQuota(quota.Fetch)
+	return k.checkGroupSettings()
+}
+
+// advance is fill, unless the client must go elsewhere or has exceeded its quota.
+func (k *call) advance(at *cursor, until host.Time) (int16, error) {
+	from := at.offset
+	if from < 0 {
+		return codeOffsetMoved, k.moveToCommitted(at)
+	}
+	to, err := k.followReset(from)
+	if err != nil {
+		return 0, err
+	}
+	if to >= 0 {
+		return codeOffsetMoved, k.move(at, to)
+	}
+	if k.awaitQuota(quota.Fetch) != nil { // an error would reach the application of a pull consumer
+		return codePullAgain, k.move(at, from)
+	}
+	code, err := k.fill(at, until)
+	if err != nil || code != codeOK {
+		return code, err
+	}
+	to, err = k.followReset(from) // one may have come during the wait
+	if err == nil && to >= 0 {
+		return codeOffsetMoved, k.move(at, to)
+	}
+	return codeOK, err
+}
+
+// move empties the cursor, and puts it at an offset.
+func (k *call) move(at *cursor, to int64) error {
+	start, end, err := k.s.Forwarder.Offsets(k.sc, k.queue.partition)
+	at.offset = to
+	at.rest = forward.Fetched{Start: start, End: end}
+	return err
+}
+
+// moveToCommitted serves a pull from a negative offset, which an orderly consumer of RocketMQ 4 sends after its query
+// of the group's offset has failed. It commits the offset that it gets, so the log's start would repeat every message.
+func (k *call) moveToCommitted(at *cursor) error {
+	stored, err := k.storedProgress()
+	if err != nil {
+		return err
+	}
+	err = k.move(at, stored.Offset)
+	at.offset = min(max(at.offset, at.rest.Start), at.rest.End)
+	return err
 }
 
 // pullFilter returns the filter in the request, or else the one from the client's heartbeat. It never returns an older
@@ -127,11 +180,13 @@ func (k *call) takeCursor(offset int64) *cursor {
 	at := k.c.dropCursor(k.queue)
 	k.queue.pulledTo = max(k.queue.pulledTo, offset) // a client that has reconnected may send earlier messages back
 	k.c.mu.Unlock()
-	if at == nil || at.offset != offset {
-		k.s.retries.reread(k.queue.name(), offset)
-		return &cursor{reader: k.s.Forwarder.NewReader(), offset: offset}
+	if at != nil && at.offset == offset {
+		return at
 	}
-	return at
+	if offset >= 0 {
+		k.s.retries.reread(k.queue.name(), offset)
+	}
+	return &cursor{reader: k.s.Forwarder.NewReader(), offset: offset}
 }
 
 // dropCursor removes and returns the queue's cursor, which may be nil, and gives back its memory. c.mu is held.
@@ -151,6 +206,7 @@ func (k *call) keepCursor(at *cursor) {
 	defer c.mu.Unlock()
 	c.dropCursor(k.queue)
 	k.queue.pulledTo = max(k.queue.pulledTo, at.offset)
+	k.queue.position = at.offset
 	if len(at.rest.Records) == 0 || !c.state.share.FitsLeaving(2, int64(at.bytes)) {
 		at.rest.Records, at.bytes = nil, 0
 	}
@@ -250,5 +306,8 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 	k.client.Charge(quota.Fetch, float64(len(body)))
 	k.client.Charge(quota.Request, access.ByteCost*float64(scanned))
 	k.c.nc.Counters.MessagesOut.Add(count)
+	now := k.c.h.Now()
+	k.queue.pulled.add(now, count)
+	k.s.pulled.add(now, count)
 	return nil
 }

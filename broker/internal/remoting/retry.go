@@ -13,9 +13,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 )
 
-// RocketMQ's defaults: a message is retried 16 times, first at delay level 3. Each further retry waits one level
-// longer.
-const defaultRetries, firstRetryLevel = 16, 3
+// firstRetryLevel is the delay level of a message's first retry. Each further retry waits one level longer.
+const firstRetryLevel = 3
 
 // errNotInLog means that no later attempt could store a retry.
 var errNotInLog = refuse(codeInvalid, "the log does not have the message")
@@ -156,7 +155,7 @@ func (k *call) sendRetry(group string, messages []bus.Message) (err error) {
 	g := k.c.groups[k.stored(group)]
 	orderly := g != nil && g.orderly
 	k.c.mu.Unlock()
-	exhausted := k.optional("reconsumeTimes", 0) > k.optional("maxReconsumeTimes", defaultRetries)
+	exhausted := k.optional("reconsumeTimes", 0) > k.retryLimit(group)
 	switch {
 	case k.badField != nil:
 		return k.badField

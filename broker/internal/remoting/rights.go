@@ -14,6 +14,9 @@ func (k *call) recheckPull() error {
 	if err := k.client.Recheck(requestName, access.ReadGroup(k.queue.group.name)); err != nil {
 		return err
 	}
+	if err := k.checkGroupSettings(); err != nil {
+		return err
+	}
 	return k.authorize(k.request.Fields["topic"], acl.Read)
 }
 

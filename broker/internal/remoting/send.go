@@ -246,6 +246,7 @@ func (k *call) respondToSend(topic string, t *replica.Topic, results []bus.Sent,
 		ids = append(ids, wire.MessageID(k.c.storeHost, positions.of(at.offset)))
 		k.c.nc.Counters.MessagesIn.Add(1)
 	}
+	k.s.sent.add(k.c.h.Now(), int64(len(ids)))
 	if err != nil && len(ids) > 0 {
 		return refuse(codeOf(err), "only %d of the batch's %d messages were stored: %s", len(ids), len(results), err)
 	}

@@ -34,7 +34,7 @@ func (k *call) prepareSendBack() error {
 		return answered(err)
 	}
 	b.asked = retry{
-		level: k.optional("delayLevel", 0), limit: k.optional("maxReconsumeTimes", defaultRetries), memory: k.c.state.share,
+		level: k.optional("delayLevel", 0), limit: k.retryLimit(b.group), memory: k.c.state.share,
 	}
 	if id := k.request.Fields["originMsgId"]; len(id) <= idBytesMax {
 		b.asked.id = id

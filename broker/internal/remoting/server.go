@@ -52,6 +52,9 @@ type Server struct {
 	h              host.Host
 	listeners      []frontend.Listener
 	searches       *forward.Endpoint
+	surveys        rpc.Endpoint
+	conns          *connSet
+	sent, pulled   meter
 	retries        *pendingRetries
 	decompressions host.Semaphore
 	warnings       stats.LogLimiter
@@ -64,6 +67,11 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 		warnings: stats.LogLimiter{Lines: 5, Interval: 10 * time.Second},
 	}
 	s.retries = newPendingRetries(s.h)
+	s.conns = newConnSet(s.h)
+	s.surveys = rpc.Endpoint{
+		Method: methodSurvey, Name: "broker.remoting.survey", Handler: s.serveSurvey, Concurrency: surveysMax,
+		RequestMax: rpc.Bulk.PayloadMax(),
+	}
 	s.decompressions.Init(s.h, decompressionsMax)
 	s.searches = deps.Forwarder.NewEndpoint(methodSearch, "broker.remoting.search", s.serveSearch)
 	return s
@@ -72,6 +80,7 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 // Register makes a server respond to other brokers.
 func (s *Server) Register(server *rpc.Server) {
 	s.searches.Register(server)
+	server.Handle(s.surveys)
 	s.Roster.Register(server)
 }
 
@@ -180,6 +189,8 @@ func (s *Server) serve(nc *frontend.Conn, address string) {
 	if nc.Draining() || nc.Suspended() {
 		return
 	}
+	remove := s.conns.add(c)
+	defer remove()
 	s.h.Go(nc.Scope, "remoting.write", c.writeAll)
 	c.readAll()
 	c.stopReading(s.h.Now().Add(stallMax))

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	wire "github.com/weirmq/weir/broker/internal/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
@@ -48,15 +49,27 @@ func checkName(kind, name string, bytesMax int) error {
 	return nil
 }
 
+func checkTopicName(name string) error {
+	for _, prefix := range []string{retryPrefix, deadPrefix} {
+		if strings.HasPrefix(name, prefix) {
+			return checkName("topic", name, len(prefix)+groupBytesMax)
+		}
+	}
+	return checkName("topic", name, topicBytesMax)
+}
+
 // stored returns the stored form of a client's name for a topic or a group: weirName with the tenant's prefix.
 func (k *call) stored(name string) string { return k.client.Namespace.Add(weirName(name)) }
 
 // group returns the stored name of a group that the client may use.
-func (k *call) group(name string) (string, error) {
+func (k *call) group(name string) (string, error) { return k.groupFor(acl.Read, name) }
+
+// groupFor returns the stored name of a group on which the client may perform op.
+func (k *call) groupFor(op acl.Operation, name string) (string, error) {
 	if err := checkName("consumer group", name, groupBytesMax); err != nil {
 		return "", err
 	}
-	return k.stored(name), k.client.Authorize(requestName, acl.Read, acl.Group, k.stored(name))
+	return k.stored(name), k.client.Authorize(requestName, op, acl.Group, k.stored(name))
 }
 
 // topic returns a topic on which the client may perform op.
@@ -76,14 +89,15 @@ func (k *call) authorize(name string, op acl.Operation) error {
 		_, err := k.group(group)
 		return err
 	}
-	bytesMax := topicBytesMax
-	if strings.HasPrefix(name, deadPrefix) {
-		bytesMax = len(deadPrefix) + groupBytesMax
-	}
-	if err := checkName("topic", name, bytesMax); err != nil {
+	if err := checkTopicName(name); err != nil {
 		return err
 	}
 	return k.client.Authorize(requestName, op, acl.Topic, k.stored(name))
+}
+
+// live returns a topic as this broker knows it now, or nil.
+func (k *call) live(name string) *replica.Topic {
+	return k.s.Topics.Live(queuedef.TopicName(k.stored(name)))
 }
 
 func (k *call) find(name string) (*replica.Topic, error) {
@@ -101,7 +115,7 @@ func (k *call) find(name string) (*replica.Topic, error) {
 func (k *call) groupTopic(name string) (*replica.Topic, error) {
 	t, err := k.find(name)
 	if errors.Is(err, bus.ErrNotFound) {
-		return k.create(name, 1, failedBytesMax)
+		return k.create(name, 1)
 	}
 	if err == nil && t.Config().Compact {
 		return nil, refuse(codeInvalid, "the topic %s is compacted, so it cannot keep a group's failed messages", t.Name)
@@ -109,7 +123,11 @@ func (k *call) groupTopic(name string) (*replica.Topic, error) {
 	return t, err
 }
 
-func (k *call) create(name string, partitions, maxBytes int32) (*replica.Topic, error) {
+func (k *call) create(name string, partitions int32) (*replica.Topic, error) {
+	maxBytes := int32(bus.TopicBodyMax + headroom)
+	if strings.HasPrefix(name, retryPrefix) || strings.HasPrefix(name, deadPrefix) {
+		maxBytes = failedBytesMax
+	}
 	t, err := k.client.Admin().CreateTopic(k.sc, &admin.TopicSpec{
 		Name: queuedef.TopicName(k.stored(name)), Partitions: partitions, AwaitDeletion: true,
 		Configs: []metadata.Config{{Key: "max.message.bytes", Value: decimal(maxBytes)}},
@@ -161,9 +179,15 @@ func (k *call) mayCreate(name string) bool {
 // Metadata request does, so producers need no templateTopic.
 func (k *call) route() error {
 	name := k.request.Fields["topic"]
-	if name == templateTopic { // every producer asks for it every 30 s, so it counts as no error
+	switch {
+	case name == templateTopic && k.request.Language != wire.Java:
+		// Other clients would keep the empty route below for their own topic. They ask often, so it counts as no error.
 		k.response.Code = codeNoTopic
 		return nil
+	case name == templateTopic, name == clusterName && k.live(name) == nil:
+		return k.respondWithRoute(0) // the Java client's createTopic and mqadmin find the brokers by these names
+	case strings.HasPrefix(name, retryPrefix):
+		return k.routeRetries(name)
 	}
 	t, err := k.topic(name, acl.Describe)
 	switch {
@@ -172,17 +196,29 @@ func (k *call) route() error {
 		t, err = k.groupTopic(name)
 	default:
 		partitions := max(queuesMin, k.s.Topics.Settings().Values[clustersettings.Partitions])
-		t, err = k.create(name, int32(partitions), bus.TopicBodyMax+headroom)
+		t, err = k.create(name, int32(partitions))
 	}
 	if err != nil {
 		return err
 	}
-	const master, readAndWrite = "0", 6
-	queues := len(t.Partitions)
+	return k.respondWithRoute(len(t.Partitions))
+}
+
+// routeRetries leaves the creation of a retry topic to its first use. mqadmin asks for this route before it looks at a
+// group, and looking must not create the group.
+func (k *call) routeRetries(name string) error {
+	if err := k.authorizeAdmin(name, acl.Describe); err != nil {
+		return err
+	}
+	if t := k.live(name); t != nil {
+		return k.respondWithRoute(len(t.Partitions))
+	}
+	return k.respondWithRoute(1)
+}
+
+func (k *call) respondWithRoute(queues int) error {
 	return k.respondWith(object{
-		"brokerDatas": []object{{
-			"brokerName": brokerName, "cluster": brokerName, "brokerAddrs": object{master: k.c.address},
-		}},
+		"brokerDatas": []object{k.c.brokerData()},
 		"queueDatas": []object{{
 			"brokerName": brokerName, "readQueueNums": queues, "writeQueueNums": queues, "perm": readAndWrite,
 		}},

@@ -146,8 +146,16 @@ func (k *call) receiveMessage() error {
 	if k.memory.Unsent() > k.gateway.Memory.Size() {
 		return errBusy
 	}
+	group := k.client.Namespace.Add(p.queue.Group)
+	if err := k.refusePaused(group); err != nil {
+		return err
+	}
 	deliveries, err := k.await(p)
 	if err != nil {
+		return err
+	}
+	if err := k.refusePaused(group); err != nil { // it may have been paused during the wait
+		k.giveBack(p, deliveries)
 		return err
 	}
 	if len(deliveries) == 0 && k.nc.Suspended() {

@@ -32,17 +32,20 @@ type Server struct {
 	cfg       frontend.Listeners
 	calls     clientmem.Share
 	strangers stats.LogLimiter
+	// refusePaused fails if an administrator has stopped deliveries to a group. It takes the stored name.
+	refusePaused func(group string) error
 }
 
 // NewServer returns a Server for the RocketMQ listeners of cfg. Every broker needs one, because it registers the
 // filters.
 func NewServer(
 	gateway *frontend.Gateway, cfg frontend.Listeners, topics *replica.Topics, queues *bus.Bus, memory *clientmem.Pool,
+	refusePaused func(group string) error,
 ) *Server {
 	queues.RegisterFilter(tagFilter, compileTags)
 	queues.RegisterFilter(sqlFilter, compileSQL)
 	return &Server{
-		h: gateway.Supervisor.Host, gateway: gateway, topics: topics, bus: queues, cfg: cfg,
+		h: gateway.Supervisor.Host, gateway: gateway, topics: topics, bus: queues, cfg: cfg, refusePaused: refusePaused,
 		calls: memory.Share(clientmem.Calls, 0), strangers: stats.LogLimiter{Lines: 1, Interval: 10 * time.Second},
 	}
 }

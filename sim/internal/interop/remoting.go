@@ -32,7 +32,7 @@ const remotingNoTopic, remotingInvalid = "17", "29"
 // puller is a Client that speaks RocketMQ's remoting protocol.
 type puller struct{ *Client }
 
-// UseRemoting sends, or consumes from one queue.
+// UseRemoting sends, consumes from one queue, or resets a group.
 func UseRemoting(c *Client) {
 	if !c.prepare() || c.w.MayLackFeatureLevel() {
 		return
@@ -42,6 +42,8 @@ func UseRemoting(c *Client) {
 	c.as.remoting.Roam()
 	switch {
 	case !p.createTopic():
+	case c.pulls.resetGroups < resetGroupsMax && c.oneIn(8):
+		p.resetWhileConsuming()
 	case c.oneIn(2):
 		p.send()
 	case c.oneIn(2):

@@ -30,6 +30,8 @@ type pullLedger struct {
 	commits   [pullQueues][]*pullCommit
 	sendBacks [pullQueues][]*pullSendBack
 	locks     [pullQueues]pullLock
+
+	resetGroups int // the other groups that clients have taken; see resetGroup
 }
 
 type pullMessage struct {

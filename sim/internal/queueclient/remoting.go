@@ -31,7 +31,7 @@ type RemotingFrame struct {
 
 // Remoting sends a request whose fields are names and values in turn. The codes from 19 to 22 count as success.
 func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...any) (RemotingFrame, Reply) {
-	if !c.keepsRemoting() {
+	if !c.KeepsRemoting() {
 		c.Close()
 	}
 	if !c.connect(RemotingPort) {
@@ -52,7 +52,7 @@ func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...a
 	f.checks = checks
 	switch {
 	case err != nil:
-	case f.Code == 2 && strings.Contains(f.Remark, "quota"):
+	case (f.Code == 1 || f.Code == 2) && strings.Contains(f.Remark, "quota"):
 		return f, c.reply(result{check.Failed, "TOO_MANY_REQUESTS", f.Remark})
 	case f.Code == 1 || f.Code == 2: // the broker is unavailable
 	case f.Code == 0 || f.Code >= 19 && f.Code <= 22:
@@ -65,8 +65,8 @@ func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...a
 	return f, c.reply(unknown)
 }
 
-// keepsRemoting reports whether a request would now use the connection of the last.
-func (c *Client) keepsRemoting() bool {
+// KeepsRemoting reports whether a request would now use the connection of the last.
+func (c *Client) KeepsRemoting() bool {
 	brokers := c.w.Brokers()
 	idle := time.Duration(c.w.Now()-c.sentAt) > 30*time.Second // a real client would have sent a heartbeat
 	return c.conn != nil && !idle && c.addr == brokers[c.broker%len(brokers)]+":"+c.Login.port(RemotingPort)

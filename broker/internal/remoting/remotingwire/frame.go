@@ -47,6 +47,33 @@ const (
 	IsOneWay
 )
 
+// Language is the programming language of a client.
+type Language uint8
+
+// Java is the language of RocketMQ's own client.
+const Java Language = 0
+
+const otherLanguage Language = 7
+
+// languages has the names that all of RocketMQ's tools know, by their number in a binary header.
+var languages = []string{
+	"JAVA", "CPP", "DOTNET", "PYTHON", "DELPHI", "ERLANG", "RUBY", "OTHER", "HTTP", "GO", "PHP", "OMS", "RUST",
+}
+
+func (l Language) String() string {
+	if int(l) >= len(languages) {
+		l = otherLanguage
+	}
+	return languages[l]
+}
+
+func languageNamed(name string) Language {
+	if i := slices.Index(languages, name); i >= 0 {
+		return Language(i)
+	}
+	return otherLanguage
+}
+
 // Fields are the arguments of a request, or the results of a response.
 type Fields map[string]string
 
@@ -60,6 +87,10 @@ type Frame struct {
 	Remark   string
 	Fields   Fields
 	Body     []byte
+
+	// Language and Version describe the sender of a decoded frame. Head writes those of the broker instead.
+	Language Language
+	Version  int32
 }
 
 // Prefix describes the rest of a frame.
@@ -80,7 +111,7 @@ func DecodePrefix(b [PrefixBytes]byte) (Prefix, error) {
 }
 
 // jsonHeader is a header in the JSON encoding. V is string, or scalar for a header with values of other types.
-type jsonHeader[V any] struct {
+type jsonHeader[V ~string] struct {
 	Code     int16        `json:"code"`
 	Language V            `json:"language"`
 	Version  int32        `json:"version"`
@@ -88,6 +119,13 @@ type jsonHeader[V any] struct {
 	Flags    int32        `json:"flag"`
 	Remark   string       `json:"remark,omitempty"`
 	Fields   map[string]V `json:"extFields"`
+}
+
+func (h *jsonHeader[V]) frame(fields Fields) *Frame {
+	return &Frame{
+		Code: h.Code, ID: h.ID, Flags: h.Flags, Remark: h.Remark, Fields: fields,
+		Language: languageNamed(string(h.Language)), Version: h.Version,
+	}
 }
 
 // scalar is a string that also decodes from the bare numbers and booleans that some clients write.
@@ -115,7 +153,7 @@ func DecodeHeader(encoding Encoding, b []byte) (*Frame, error) {
 	if json.Unmarshal(b, &h) != nil || h.Fields == nil || len(h.Fields) > fieldsMax {
 		return decodeScalars(b)
 	}
-	return &Frame{Code: h.Code, ID: h.ID, Flags: h.Flags, Remark: h.Remark, Fields: h.Fields}, nil
+	return h.frame(h.Fields), nil
 }
 
 func decodeScalars(b []byte) (*Frame, error) {
@@ -126,7 +164,7 @@ func decodeScalars(b []byte) (*Frame, error) {
 	if len(h.Fields) > fieldsMax {
 		return nil, errFields
 	}
-	f := &Frame{Code: h.Code, ID: h.ID, Flags: h.Flags, Remark: h.Remark, Fields: make(Fields, len(h.Fields))}
+	f := h.frame(make(Fields, len(h.Fields)))
 	for _, name := range slices.Sorted(maps.Keys(h.Fields)) {
 		f.Fields[name] = string(h.Fields[name])
 	}
@@ -136,7 +174,8 @@ func decodeScalars(b []byte) (*Frame, error) {
 func decodeBinary(b []byte) (*Frame, error) {
 	in := cursor{rest: b}
 	f := &Frame{Encoding: Binary, Code: int16(in.number(2)), Fields: Fields{}}
-	in.take(3) // the language and the version
+	f.Language = Language(in.number(1))
+	f.Version = int32(in.number(2))
 	f.ID = int32(in.number(4))
 	f.Flags = int32(in.number(4))
 	f.Remark = string(in.sized(4))

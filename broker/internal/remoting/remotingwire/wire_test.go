@@ -10,14 +10,16 @@ import (
 )
 
 const (
-	jsonRoute   = `{"code":105,"language":"CPP","opaque":7,"flag":2,"extFields":{"topic":12}}`
-	binaryRoute = "\x00\x69\x00\x01\x99\x00\x00\x00\x07\x00\x00\x00\x02\x00\x00\x00\x00" +
+	jsonRoute   = `{"code":105,"language":"CPP","version":409,"opaque":7,"flag":2,"extFields":{"topic":12}}`
+	binaryRoute = "\x00\x69\x01\x01\x99\x00\x00\x00\x07\x00\x00\x00\x02\x00\x00\x00\x00" +
 		"\x00\x00\x00\x0d\x00\x05topic\x00\x00\x00\x0212"
 )
 
 func TestBothEncodingsOfAHeader(t *testing.T) {
 	for encoding, header := range []string{JSON: jsonRoute, Binary: binaryRoute} {
 		want := &Frame{Encoding: Encoding(encoding), Code: 105, ID: 7, Flags: IsOneWay, Fields: Fields{"topic": "12"}}
+		want.Language = languageNamed("CPP")
+		want.Version = 409
 		got, err := DecodeHeader(want.Encoding, []byte(header))
 		require.NoError(t, err)
 		require.Equal(t, want, got)
@@ -69,6 +71,8 @@ func FuzzDecode(f *testing.F) {
 		}
 		again, err := DecodeHeader(frame.Encoding, frame.Head()[PrefixBytes:])
 		require.NoError(t, err)
+		frame.Language = Java
+		frame.Version = version
 		require.Equal(t, frame, again)
 	})
 }

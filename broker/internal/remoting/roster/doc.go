@@ -5,5 +5,7 @@
 //	links.go     a broker's own members, which it reports for as long as it has any
 //	members.go   the coordinator's list of members, which is only in memory
 //	offsets.go   offsets and locks, which are the Kafka group's committed offsets and their metadata
+//	commit.go    keeping a late or repeated commit from undoing a newer one
 //	note.go      the text of that metadata
+//	admin.go     listing, resetting and deleting offsets
 package roster

@@ -58,6 +58,7 @@ type groupState struct {
 	// all, because each rewrites the metadata that the other has stored.
 	writers host.Semaphore
 	locks   map[forward.Partition]lock // the locks changed in this tenure; lockOf reads the others from stored offsets
+	overlap overlap
 	// doubtful is set once a write has failed. It may yet take effect, so no later one is skipped as needless.
 	doubtful bool
 }

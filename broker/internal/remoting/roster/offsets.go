@@ -54,8 +54,8 @@ func (s *Service) serveFetch(sc *host.Scope, r *request) (out response, _ error)
 		}
 		if r.op == opFetch && at.Queue == wanted {
 			out.positions = []Position{at}
-			if n.retries != "" {
-				out.unknown = []Progress{{at, n.retries}}
+			if n.retries != "" || n.reset {
+				out.unknown = []Progress{{at, n.retries, n.reset}}
 			}
 			return out, nil
 		}
@@ -63,20 +63,22 @@ func (s *Service) serveFetch(sc *host.Scope, r *request) (out response, _ error)
 	return out, err
 }
 
-// serveChange commits, changes failed retries, locks or unlocks. It returns the positions to which that applied.
+// serveChange changes offsets, failed retries or locks. It returns the positions to which that applied.
 func (s *Service) serveChange(sc *host.Scope, r *request) (response, error) {
 	g, err := s.stateOf(r.group)
 	if err != nil {
 		return response{}, err
 	}
 	permits := int64(writersMax)
-	if r.op == opCommit && len(r.changes) == 0 {
+	if r.op.commits() && len(r.changes) == 0 {
 		permits = 1
 	}
 	if err := g.writers.Acquire(sc, permits); err != nil {
 		return response{}, notCoordinator(err)
 	}
 	defer g.writers.Release(permits)
+	end := s.beginChange(g)
+	defer end()
 	offsets, err := s.stored(sc, r)
 	if err != nil {
 		return response{}, err
@@ -85,7 +87,7 @@ func (s *Service) serveChange(sc *host.Scope, r *request) (response, error) {
 		return response{}, replica.ErrNotLeader
 	}
 	out, writes := s.decide(g, r, s.complete(offsets, r.positions))
-	err = s.withinLimit(r.group, func() error { return s.write(sc, r.group, writes) })
+	err = s.withinLimit(r.group, func() error { return s.write(sc, r, writes) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g.doubtful = g.doubtful || err != nil
@@ -125,8 +127,11 @@ func (s *Service) decide(
 			continue
 		}
 		n, _ := parseNote(old.Metadata)
-		if !locking && !n.changeRetries(changes[p.Queue]) {
-			out.unknown = append(out.unknown, Progress{Position{p.Queue, old.Offset}, n.retries})
+		if !n.apply(r.op, changes[p.Queue], p.Offset == old.Offset) {
+			out.unknown = append(out.unknown, Progress{Position{p.Queue, old.Offset}, n.retries, n.reset})
+			continue
+		}
+		if r.op == opAdvance && p.Offset < max(old.Offset, g.overlap.offsets[p.Queue]) {
 			continue
 		}
 		n.lockOwner = g.lockOf(&old).client
@@ -134,8 +139,9 @@ func (s *Service) decide(
 		o.Metadata = n.String()
 		o.Expires = neverExpires
 		o.LeaderEpoch = -1
-		if r.op == opCommit {
+		if r.op.commits() || r.op == opReset {
 			o.Offset = p.Offset
+			g.overlap.offsets[p.Queue] = p.Offset
 		}
 		out.positions = append(out.positions, p)
 		if o != old || g.doubtful {
@@ -174,11 +180,11 @@ func (g *groupState) changeLock(o *group.Offset, r *request, now host.Time) bool
 	return true
 }
 
-func (s *Service) write(sc *host.Scope, id string, offsets []group.Offset) error {
+func (s *Service) write(sc *host.Scope, r *request, offsets []group.Offset) error {
 	if len(offsets) == 0 {
 		return nil
 	}
-	wait, err := groupcoord.TrySubmit[group.CommitResult](s.deps.Groups, id, func(t group.Token) group.Event {
+	wait, err := groupcoord.TrySubmit[group.CommitResult](s.deps.Groups, r.group, func(t group.Token) group.Event {
 		return group.Commit{Token: t, Generation: -1, Offsets: offsets}
 	})
 	if err != nil { // the coordinator has stopped since the offsets were read
@@ -186,8 +192,11 @@ func (s *Service) write(sc *host.Scope, id string, offsets []group.Offset) error
 	}
 	result, err := wait(sc)
 	// If the coordinator has stopped during the write, the caller may repeat the request. The successor loads the log
-	// first, so this write cannot land after the repetition, and applying a change twice is harmless.
+	// first, so this write cannot land after the repetition. Another commit can land between the two, though.
 	if slices.Contains(result.Kinds, group.NotCoordinator) {
+		if r.op == opAdvance {
+			return errInterrupted
+		}
 		return notCoordinator(groupcoord.RefusalError{Kind: group.NotCoordinator})
 	}
 	for _, kind := range result.Kinds {

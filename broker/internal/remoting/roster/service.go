@@ -2,6 +2,7 @@ package roster
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,7 +59,7 @@ type Service struct {
 func New(deps Deps) *Service {
 	s := &Service{deps: deps, h: deps.Supervisor.Host, links: map[string]*link{}, coordinated: map[string]*groupState{}}
 	s.mu.Init(s.h)
-	s.endpoint = deps.Forwarder.NewEndpoint(methodOperate, "broker.remoting.group", s.serve, ErrRefused)
+	s.endpoint = deps.Forwarder.NewEndpoint(methodOperate, "broker.remoting.group", s.serve, ErrRefused, errInterrupted)
 	return s
 }
 
@@ -75,6 +76,7 @@ type Position struct {
 type Progress struct {
 	Position
 	Retries string // the list of failed retries: a text without colons that only the caller interprets
+	Reset   bool   // an administrator has set the offset, and no consumer has read from it yet
 }
 
 // RetryChange replaces the failed retries of a queue. It needs feature level 8.
@@ -93,7 +95,14 @@ const (
 	opLock
 	opUnlock
 	opChangeRetries
+	opFetchAll
+	opReset
+	opResume
+	opDelete
+	opAdvance
 )
+
+func (op operation) commits() bool { return op == opCommit || op == opAdvance }
 
 type request struct {
 	op        operation
@@ -112,7 +121,7 @@ type request struct {
 type response struct {
 	members   []string
 	positions []Position
-	unknown   []Progress // the conflicts: queues whose stored failed retries are not those that the request expects
+	unknown   []Progress // the conflicts: queues that were reset, or whose failed retries the request does not expect
 }
 
 func codeQueue(c *fieldcodec.Coder, q *forward.Partition) {
@@ -135,11 +144,12 @@ func codeRetryChange(c *fieldcodec.Coder, change *RetryChange) {
 func codeProgress(c *fieldcodec.Coder, p *Progress) {
 	codePosition(c, &p.Position)
 	c.String(&p.Retries)
+	c.Flag(&p.Reset)
 }
 
 func (r *request) code(c *fieldcodec.Coder) *fieldcodec.Coder {
 	fieldcodec.Number(c, &r.op)
-	c.Require(r.op <= opChangeRetries)
+	c.Require(r.op <= opAdvance)
 	c.String(&r.group)
 	c.String(&r.client)
 	fieldcodec.List(c, &r.positions, codePosition)
@@ -169,7 +179,7 @@ func (op operation) site() callsite.Site {
 	switch op {
 	case opReport:
 		return callsite.RemotingReport
-	case opCommit:
+	case opCommit, opAdvance, opReset, opResume, opDelete:
 		return callsite.RemotingCommit
 	case opLock:
 		return callsite.RemotingLock
@@ -192,7 +202,7 @@ func (s *Service) call(sc *host.Scope, r *request) (got response, _ error) {
 		To: forward.Partition{Topic: t.ID, Index: s.deps.Groups.PartitionOf(r.group)}, Endpoint: s.endpoint,
 		Site: r.op.site(), Body: r.code(fieldcodec.NewEncoder(nil)).Encoded(), Wait: r.wait,
 		// An attempt that arrived after its confirmed retry could undo a later commit or lock.
-		Idempotent: r.op != opCommit && r.op != opUnlock && r.op != opChangeRetries,
+		Idempotent: slices.Contains([]operation{opReport, opFetch, opFetchTopic, opFetchAll, opLock}, r.op),
 	})
 	if err == nil && !got.code(fieldcodec.NewDecoder(body)).Complete() {
 		err = errMalformed
@@ -214,6 +224,10 @@ func (s *Service) serve(sc *host.Scope, body []byte) (_ []byte, err error) {
 		out.members, err = s.serveReport(sc, &r)
 	case opFetch, opFetchTopic:
 		out, err = s.serveFetch(sc, &r)
+	case opFetchAll:
+		out, err = s.serveFetchAll(sc, &r)
+	case opDelete:
+		err = s.serveDelete(sc, &r)
 	default:
 		out, err = s.serveChange(sc, &r)
 	}
@@ -254,15 +268,6 @@ func (s *Service) Reads(sc *host.Scope, group string, t *replica.Topic) (bool, e
 	topic := Position{Queue: forward.Partition{Topic: t.ID}}
 	got, err := s.call(sc, &request{op: opFetchTopic, group: group, positions: []Position{topic}})
 	return len(got.positions) > 0, err
-}
-
-// Commit returns once the offsets are durable. They never expire. It leaves out, and returns as conflicts, the queues
-// whose failed retries are not those that the changes expect.
-func (s *Service) Commit(
-	sc *host.Scope, group string, offsets []Position, changes []RetryChange,
-) (conflicts []Progress, _ error) {
-	got, err := s.call(sc, &request{op: opCommit, group: group, positions: offsets, changes: changes})
-	return got.unknown, err
 }
 
 // ChangeRetries is Commit for the failed retries alone.

@@ -26,11 +26,11 @@ func TestMessagesAreGolden(t *testing.T) {
 func TestMessagesWithRetriesAreGolden(t *testing.T) {
 	at := sample.positions[0]
 	change := request{op: opChangeRetries, positions: sample.positions, changes: []RetryChange{{at.Queue, "3+", "4+"}}}
-	conflict := response{unknown: []Progress{{at, "3/0/16"}}}
+	conflict := response{unknown: []Progress{{at, "3/0/16", true}}}
 	const queue = "01000000000000000000000000000000" + "04"
 	require.Equal(t, "0c0000"+"02"+queue+"06"+"000000000000"+"02"+queue+"04332b"+"04342b",
 		hex.EncodeToString(change.code(fieldcodec.NewEncoder(nil)).Encoded()))
-	require.Equal(t, "0000"+"02"+queue+"06"+"0c332f302f3136",
+	require.Equal(t, "0000"+"02"+queue+"06"+"0c332f302f3136"+"02",
 		hex.EncodeToString(conflict.code(fieldcodec.NewEncoder(nil)).Encoded()))
 }
 
@@ -38,6 +38,8 @@ func TestNotesAreGolden(t *testing.T) {
 	for text, want := range map[string]note{
 		"weir.remoting:":              {},
 		"weir.remoting:10.0.0.1:80":   {lockOwner: "10.0.0.1:80"},
+		"weir.remoting!:a":            {reset: true, lockOwner: "a"},
+		"weir.remoting+4+!:":          {retries: "4+", reset: true},
 		"weir.remoting+3/0/16,4+:a+b": {retries: "3/0/16,4+", lockOwner: "a+b"},
 	} {
 		got, marked := parseNote(text)
