@@ -264,8 +264,9 @@ bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/p
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
 	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
 
-verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml ## verify: RocketMQ's Java clients
-	cd clients && $(GO) test -tags integration,kafka -count=1 -run TestJava ./rocketmq $(TESTFLAGS)
+verify-rocketmq: bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml
+verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml ## verify: RocketMQ's Java and Go clients, and mqadmin
+	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 20m -run 'TestJava|TestGoClient' ./rocketmq $(TESTFLAGS)
 	$(MESSAGING) -run '^TestJavaRemoting' $(TESTFLAGS)
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.

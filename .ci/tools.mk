@@ -132,6 +132,9 @@ bin/perftest/pom.xml: clients/messaging/testdata/perftest.pom.xml
 bin/rocketmq-remoting4/pom.xml: clients/rocketmq/testdata/remoting4.pom.xml
 bin/rocketmq-remoting5/pom.xml: clients/rocketmq/testdata/remoting5.pom.xml
 bin/rocketmq-spring/pom.xml: clients/rocketmq/testdata/spring.pom.xml
+bin/rocketmq-tools4/pom.xml: clients/rocketmq/testdata/tools4.pom.xml
+bin/rocketmq-tools5/pom.xml: clients/rocketmq/testdata/tools5.pom.xml
+bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml \
 bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml \
 bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml \
 bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:

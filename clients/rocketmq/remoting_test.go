@@ -20,6 +20,10 @@ import (
 func (s *server) runRemoting(client, source, secret string, properties ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
+	return s.remotingCommand(ctx, client, source, secret, properties...).CombinedOutput()
+}
+
+func (s *server) remotingCommand(ctx context.Context, client, source, secret string, properties ...string) *exec.Cmd {
 	home := s.t.TempDir()
 	name, err := os.Hostname()
 	check(s.t, err)
@@ -28,7 +32,7 @@ func (s *server) runRemoting(client, source, secret string, properties ...string
 	args := append(launch.SmallJVM(), properties...)
 	args = append(args, "-Duser.home="+home, "-Djdk.net.hosts.file="+hosts, "-Drocketmq.namesrv.addr="+s.Addr("remoting"),
 		"-cp", "../../bin/rocketmq-"+client+"/*", "testdata/"+source, s.Addr("remoting"), s.key.ID, secret)
-	return exec.CommandContext(ctx, "java", args...).CombinedOutput()
+	return exec.CommandContext(ctx, "java", args...)
 }
 
 func TestJavaRemoting(t *testing.T) {
