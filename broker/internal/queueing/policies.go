@@ -67,12 +67,16 @@ var ErrPoliciesChanged = errors.New("the policies have changed")
 
 // Store makes a change that the caller has checked against a table. It fails with ErrPoliciesChanged if that table is
 // outdated, so that nobody replaces a policy for which their rights were not checked.
-func (ps Policies) Store(sc *host.Scope, checked *policy.Table, change *metadatapb.Entity) error {
+func (ps Policies) Store(sc *host.Scope, scope policy.Scope, checked *policy.Table, change *metadatapb.Entity) error {
 	sc, cancel := sc.Child(ps.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
 	err := ps.cluster.Admin.AlterEntities(sc, func(stored *metadata.Entities) ([]*metadatapb.Entity, error) {
 		if stored.VersionOf(policy.EntityKind) != checked.Version() {
 			return nil, ErrPoliciesChanged
+		}
+		// A policy that outlasted its virtual host would govern the next one of that name.
+		if scope.HostPrefix != "" && stored.Get(metadatapb.EntityKind_ENTITY_KIND_VHOST, scope.Prefix()) == nil {
+			return nil, replica.Explain(queuedef.ErrNotFound, "the virtual host has been deleted")
 		}
 		return []*metadatapb.Entity{change}, nil
 	})

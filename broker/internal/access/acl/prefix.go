@@ -3,7 +3,8 @@ package acl
 import "slices"
 
 // DecideUnder is Decide for one operation on all topic resources whose names begin with a prefix. allowed says that it
-// is granted on every one of them, and denied that it may be forbidden on some. It reads every ACL.
+// is granted on every one of them, and denied that it may be forbidden on some. It reads every ACL. It is not for the
+// resources of MQTT, whose ACLs can be templates.
 func (a *Authorizer) DecideUnder(c Client, op Operation, prefix Names) (allowed, denied bool) {
 	d := a.decide(c, Pattern{Topic, Prefixed, prefix.Typed})
 	texts := []string{prefix.Typed}
@@ -15,7 +16,7 @@ func (a *Authorizer) DecideUnder(c Client, op Operation, prefix Names) (allowed,
 	}
 	for i := range a.bindings {
 		b := &a.bindings[i]
-		if b.Type != Topic || !slices.ContainsFunc(texts, b.widened().overlaps) {
+		if b.Type != Topic || !slices.ContainsFunc(texts, b.overlaps) {
 			continue
 		}
 		d.covered = true
@@ -25,12 +26,4 @@ func (a *Authorizer) DecideUnder(c Client, op Operation, prefix Names) (allowed,
 		}
 	}
 	return d.allow.Has(op) || !d.covered && a.allowIfNoACL, d.deny.Has(op)
-}
-
-// widened returns a pattern without variables or wildcards that matches at least what p does.
-func (p Pattern) widened() Pattern {
-	if t, isTemplate := parseTemplate(p); isTemplate {
-		return Pattern{p.Type, Prefixed, t.head()}
-	}
-	return p
 }

@@ -1,9 +1,3 @@
-// Package policy implements RabbitMQ's policies, which give settings to the AMQP queues and exchanges whose names
-// match a pattern. It does no I/O.
-//
-// A policy is an entity of the metadata, and changes nothing that is stored of a queue. Each broker keeps a [Table] of
-// all policies, picks a [Selection] for each queue, and derives the settings that it serves the queue with. So brokers
-// with the same metadata agree, and a declaration is still compared with the declared arguments.
 package policy
 
 import (

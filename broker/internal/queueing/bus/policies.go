@@ -81,7 +81,7 @@ func (ps Policies) Put(sc *host.Scope, operator bool, name string, spec policy.S
 		if err := ps.storePredefinedExchanges(sc, p); err != nil {
 			return false, err
 		}
-		if err := ps.stored.Store(sc, table, p.Entity()); !errors.Is(err, queueing.ErrPoliciesChanged) {
+		if err := ps.stored.Store(sc, p.Scope, table, p.Entity()); !errors.Is(err, queueing.ErrPoliciesChanged) {
 			return table.Get(p.ID) == nil, ps.finish(sc, "Put", p, err)
 		}
 	}
@@ -130,7 +130,7 @@ func (ps Policies) Delete(sc *host.Scope, operator bool, name string) error {
 		if err := ps.authorizeReach(policyCall("Delete", p), p); err != nil {
 			return err
 		}
-		if err := ps.stored.Store(sc, table, p.Removal()); !errors.Is(err, queueing.ErrPoliciesChanged) {
+		if err := ps.stored.Store(sc, p.Scope, table, p.Removal()); !errors.Is(err, queueing.ErrPoliciesChanged) {
 			return ps.finish(sc, "Delete", p, err)
 		}
 	}

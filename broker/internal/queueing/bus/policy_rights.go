@@ -2,6 +2,7 @@ package bus
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/config/policy"
@@ -33,6 +34,10 @@ func (ps Policies) reachOf(kind policy.Target, prefix string, exact bool) reach 
 	switch {
 	case exact && kind != policy.Exchanges:
 		return reach{acl.Names{Typed: queuedef.Resource(stored)}, true}
+	case kind != policy.Exchanges && queuedef.Resource(stored) != stored:
+		// Such names look like the resources of exchanges or of MQTT. Their own resources differ from the colon on.
+		common, _, _ := strings.Cut(stored, ":")
+		return reach{Names: acl.Names{Typed: common}}
 	case exact || scope.HostPrefix == "":
 		return reach{acl.Names{Typed: stored}, exact}
 	}
