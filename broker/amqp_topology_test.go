@@ -302,6 +302,23 @@ func TestAGetDoesNotOvertakeAWaitingConsumer(t *testing.T) {
 	})
 }
 
+// The leader delivers nothing until it has stored the consumer's broker as a holder, and the get arrives before that.
+func TestAGetDoesNotOvertakeAConsumerThatHasJustBegun(t *testing.T) {
+	q := newAMQP(t, 2)
+	q.do(q.via, func(c *wire) {
+		k := c.amqp()
+		for i := range 20 {
+			queue := fmt.Sprint("q", i)
+			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue})
+			k.publish("", queue)
+			k.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: queue, NoAck: true})
+			k.post(amqpwire.Method{ID: amqpwire.BasicGet, Queue: queue, NoAck: true})
+			k.await(amqpwire.BasicDeliver)
+			k.await(amqpwire.BasicGetEmpty)
+		}
+	})
+}
+
 func TestAnExclusiveQueueThatIsCreatedAfterItsConnectionIsDeleted(t *testing.T) {
 	r := (&cluster{t: t, limit: host.Time(3 * time.Hour)}).boot(0, 1, nil, nil)
 	queuesOn(withAMQPBrokers(r, 1))

@@ -215,7 +215,16 @@ type pendingGet struct {
 	err  error
 	done bool
 
-	yielded bool // it has sat out one sync, so that waiting consumers are served first
+	// As in RabbitMQ, a consumer that was waiting is served first. So while consumers have credit, a get sits out syncs
+	// until the leader has searched for them once. A leader that has just loaded the queue needs several syncs for that.
+	yielding bool // it sits out the sync in flight
+	yielded  bool
+}
+
+func (f *feed) hasGets() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.gets) > 0
 }
 
 func (g *pendingGet) enter(f *feed) {

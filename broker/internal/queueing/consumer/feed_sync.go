@@ -89,7 +89,7 @@ func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 		for _, g := range grants {
 			g.member.sub.consumer.OverLimit()
 		}
-	case len(gets) > 0 && !reply.Hold.Searched:
+	case !reply.Hold.Searched && f.hasGets():
 		f.retryAt = min(f.retryAt, f.syncedAt.Add(queuerpc.AwaitRetry))
 	}
 	return hold.Leave && verdict == queue.Synced, nil
@@ -106,10 +106,8 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 	called = called || f.memberChanges.Load() > f.announced
 	f.gets = slices.DeleteFunc(f.gets, func(g *pendingGet) bool { return g.done })
 	for _, g := range f.gets {
-		if hold.Demand.Credit > 0 && !g.yielded { // as in RabbitMQ, a new message goes to a consumer that was waiting
-			g.yielded = true
-			f.parker.Unpark()
-		} else {
+		g.yielding = hold.Demand.Credit > 0 && !g.yielded
+		if !g.yielding {
 			gets = append(gets, g)
 		}
 	}
@@ -129,7 +127,7 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 	return gets, true
 }
 
-// endSync applies the leader's reply to the holdings. It gives the first deliveries to the request's gets, and returns
+// endSync applies the leader's reply to the holdings. It gives the last deliveries to the request's gets, and returns
 // the others.
 func (f *feed) endSync(
 	reply *queuerpc.SyncReply, gets []*pendingGet, memberChanges uint64,
@@ -145,11 +143,10 @@ func (f *feed) endSync(
 	f.lastErr = nil
 	f.announced = memberChanges
 	f.changed.Broadcast()
-	// The gets have left this sync to the consumers, but its message was withheld as too large. So they sit out the next
-	// sync too.
-	if got.Withheld > 0 && len(gets) == 0 {
-		for _, g := range f.gets {
-			g.yielded = false
+	for _, g := range f.gets {
+		if g.yielding && reply.Hold.Searched {
+			g.yielded = true
+			f.parker.Unpark()
 		}
 	}
 	deliveries := got.Deliveries
@@ -158,19 +155,21 @@ func (f *feed) endSync(
 		deliveries[i].Held = true
 		f.holdings.Take(deliveries[i].Offset)
 	}
+	forConsumers := max(len(deliveries)-len(gets), 0)
+	forGets := deliveries[forConsumers:]
 	for i, g := range gets {
 		switch {
-		case i < len(deliveries) && g.done: // the get has timed out meanwhile
-			f.settleLocked(returning(deliveries[i : i+1]))
-		case i < len(deliveries):
-			g.got = deliveries[i : i+1]
+		case i < len(forGets) && g.done: // the get has timed out meanwhile
+			f.settleLocked(returning(forGets[i : i+1]))
+		case i < len(forGets):
+			g.got = forGets[i : i+1]
 			g.done = true
 		case len(deliveries) == 0 && reply.Hold.Searched && !g.done:
 			g.err = queuedef.LimitError(got.Limit)
 			g.done = true
 		}
 	}
-	return verdict, deliveries[min(len(gets), len(deliveries)):]
+	return verdict, deliveries[:forConsumers:forConsumers]
 }
 
 // offer passes deliveries to the consumers, gives back those that they refuse, and puts the members back on the ready
