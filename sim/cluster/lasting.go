@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -63,6 +64,9 @@ func (r *run) cutForGood() error {
 		p.drawCuts(p.rng)
 	}
 	p.brokers = brokersOf(slices.Concat(p.core, p.outside))
+	// The core may be a bare majority, where each sync that outlasts an election timeout costs the controllers their
+	// leader. A tail can have any number of those in a row, so no bound on service would hold.
+	sim.EndSlowSyncs(r.w)
 	if err := p.connect(); err != nil {
 		return err
 	}
@@ -199,8 +203,8 @@ func (p *lastingPhase) brokerFor(nth int, end func(cut) string) *node {
 // bound is how long the cuts may stall an application. Health must name the cause of a stall that outlasts healthBound.
 func (p *lastingPhase) bound() (bound, healthBound time.Duration) {
 	s := p.r.set
-	// An application notices service only with its next message. A takeover waits for some syncs and store requests.
-	healthBound = s.Cluster.Lease + serviceSlack + resident.Pace + s.Disk.Sync.Worst + s.Store.Latency.Worst
+	// An application notices service only with its next message. A takeover waits for some store requests.
+	healthBound = s.Cluster.Lease + serviceSlack + resident.Pace + s.Store.Latency.Worst
 	bound = healthBound
 	if cloud := s.Cluster.Cloud; cloud != nil {
 		bound += cloud.Detach + cloud.Attach
