@@ -17,6 +17,7 @@ var inCluster = []ID{
 	RemotingRetryOverwritten,
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
+	ZonalNotFoundVotes, ZonalMarkerUnchecked, ZonalNotEvacuated,
 }
 
 // InCluster tells whether it takes a world of several nodes to find the bug.

@@ -272,7 +272,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/run/report": {level: 64, below: true},
 
 	"sim/internal/zonalstores": {level: 60, may: []string{
-		"check", "fsck", "host", "internal/store/zonal", "node", "objectstore", "sim", "wal", "wal/objectwal",
+		"check", "fsck", "host", "internal/store/zonal", "metadata", "node", "objectstore", "sim", "wal", "wal/objectwal",
 	}},
 
 	"sim/internal/resident": {level: 60, may: []string{

@@ -103,6 +103,7 @@ type servingNode struct {
 // NoteServing tells the clients that a node has started on a machine.
 func NoteServing(c *Crowd, m *sim.Machine, n *node.Node) {
 	c.faultLog.End(faultlog.Down, m.Name(), c.w.Now())
+	c.zonal.Serving(m, n)
 	if n.Broker() != nil && c.usage != nil {
 		c.usage.nodes = append(c.usage.nodes, servingNode{n, m, m.Incarnation()})
 	}

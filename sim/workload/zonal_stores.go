@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	oracleBudget = "online:Budget"
-	oracleWALEnd = "online:WALEnd"
+	oracleBudget    = "online:Budget"
+	oracleWALEnd    = "online:WALEnd"
+	oracleZonalList = "online:ZonalList"
 
 	// zonalAcknowledgement is about how long after its second copy a client has heard that a record is stored.
 	zonalAcknowledgement = 15 * time.Millisecond
@@ -43,6 +44,7 @@ func (c *Crowd) startZonalStores() {
 	c.zonal.Checks = zonalstores.Checks{
 		PutsPerSecond: c.settings.Node.putsPerSecond(), SlabBytes: c.settings.Node.SlabBytes,
 		OverBudget: func(err error) { c.fail(oracleBudget, "%w", err) },
+		BrokenList: func(err error) { c.fail(oracleZonalList, "%w", err) },
 		WrongEnd: func(err error) {
 			if !c.damaged {
 				c.fail(oracleWALEnd, "%w", err)

@@ -23,6 +23,7 @@ type Checks struct {
 
 	OverBudget func(error)
 	WrongEnd   func(error) // a WAL has two ends, or has lost a tombstone
+	BrokenList func(error) // the stores in a WAL's list lack the copies or the votes that a node relies on
 }
 
 // walState is what the stores have seen of one WAL.
@@ -31,15 +32,22 @@ type walState struct {
 	sent   map[uint64]bool // the sequence numbers that any request has carried
 	spent  float64         // tokens, apart from those that full objects may have cost
 
-	firstCopy map[uint64]*store // by sequence number; nil once another store has had the object too
-	voted     bool              // a zonal store has had a tombstone
-	ended     bool              // the bucket has had one …
-	end       uint64            // … first at this sequence number
+	copies   map[uint64][]*store // the zonal stores that have had each object
+	inBucket map[uint64]bool
+	votes    map[uint64]string // the markers that stores had when they took a tombstone, concatenated
+
+	acknowledged   uint64 // the objects' headers say that all lower sequence numbers are
+	checkedVersion uint64 // of its list; see checkCopies
+
+	ended bool   // the bucket has had a tombstone …
+	end   uint64 // … first at this sequence number
 }
 
 func (z *Stores) wal(id wal.UUID) *walState {
 	if z.wals[id] == nil {
-		z.wals[id] = &walState{sent: map[uint64]bool{}, firstCopy: map[uint64]*store{}}
+		z.wals[id] = &walState{
+			sent: map[uint64]bool{}, copies: map[uint64][]*store{}, inBucket: map[uint64]bool{}, votes: map[uint64]string{},
+		}
 	}
 	return z.wals[id]
 }
@@ -77,30 +85,31 @@ func (z *Stores) Stored(key string, bytes []byte) (durable bool) {
 		return true
 	}
 	s, key := z.split(key)
+	if s != nil && strings.HasSuffix(key, markerSuffix) {
+		s.noteMarker(bytes)
+	}
 	id, sequence, ok := objectwal.ParseKey(key)
 	if !ok {
 		return s == nil
 	}
 	w := z.wal(id)
-	switch first, seen := w.firstCopy[sequence]; {
-	case s == nil:
-		if len(bytes) == tombstoneBytes {
-			z.noteEnd(id, sequence)
+	switch {
+	case len(bytes) != tombstoneBytes:
+		before := len(w.copies[sequence])
+		w.noteObject(s, sequence, bytes)
+		if before == 1 && len(w.copies[sequence]) == 2 {
+			z.Work.Add(WorkCommits, 1)
+			return true
 		}
-		return true
-	case len(bytes) == tombstoneBytes:
-		if !w.voted {
+	case s == nil:
+		z.noteEnd(id, sequence)
+	default:
+		if len(w.votes) == 0 {
 			z.Work.Add(WorkRecoveries, 1)
 		}
-		w.voted = true
-	case !seen:
-		w.firstCopy[sequence] = s
-	case first != nil && first != s:
-		w.firstCopy[sequence] = nil
-		z.Work.Add(WorkCommits, 1)
-		return true
+		w.votes[sequence] += s.marker
 	}
-	return false
+	return s == nil
 }
 
 // noteEnd requires that all recoveries of a WAL agree on its end (rule 108). A tombstone below the first one proves
@@ -133,7 +142,7 @@ func (z *Stores) Backlog(garbage func(keys []string) []string) (items []string) 
 	}
 	byBytes := func(a, b wal.UUID) int { return slices.Compare(a[:], b[:]) }
 	for _, id := range slices.SortedFunc(maps.Keys(z.wals), byBytes) {
-		if w := z.wals[id]; w.voted && !w.ended {
+		if w := z.wals[id]; len(w.votes) > 0 && !w.ended {
 			items = append(items, fmt.Sprintf("wal/%s (with a tombstone in a zonal store, and none in the bucket)", id))
 		}
 	}
@@ -154,7 +163,7 @@ func (z *Stores) Backlog(garbage func(keys []string) []string) (items []string) 
 // Uses reports whether the process that runs on a machine has written a WAL object to a zonal store.
 func (z *Stores) Uses(m *sim.Machine) bool {
 	for _, w := range z.wals {
-		if w.writer.runs() && w.writer.machine == m && len(w.firstCopy) > 0 {
+		if w.writer.runs() && w.writer.machine == m && len(w.copies) > 0 {
 			return true
 		}
 	}

@@ -93,6 +93,7 @@ func (z *Stores) destroy(s *store) {
 }
 
 func (z *Stores) erase(s *store) {
+	s.marker = ""
 	for _, key := range z.keys(s) {
 		sim.EraseObject(z.w, key)
 	}
@@ -153,6 +154,10 @@ func (z *Stores) meetRecovery() (blind blindness) {
 			blind.until = z.w.Now().Add(pick(z.rng, time.Second/2, time.Second, time.Second, 3*time.Second, 13*time.Second))
 		case z.rng.IntN(2) == 0:
 			z.inject(Fault{Kind: kind})
+			if kind == Empty { // with another store hidden, the emptied one's vote would decide
+				blind.zones = []int{(z.set.Victim + 1) % z.set.Stores}
+				blind.until = max(blind.until, z.w.Now().Add(2*time.Second))
+			}
 		}
 	}
 	return blind

@@ -73,6 +73,7 @@ type bucketView struct {
 
 func (v bucketView) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	v.p.sends(key, body.Size(), 1)
+	v.p.checkList(key, body.Size() == tombstoneBytes)
 	return v.Store.PutIfAbsent(sc, key, body)
 }
 
@@ -122,6 +123,7 @@ func (v *view) Put(sc *host.Scope, key string, body objectstore.Body) error {
 
 func (v *view) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	v.p.sends(key, body.Size(), v.p.z.set.commitTokens()+tokensPerMiB*float64(body.Size())/(1<<20))
+	v.p.checkList(key, false)
 	if err := v.reach(sc, key); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
@@ -41,8 +42,9 @@ type Stores struct {
 	allRemovedAt   host.Time
 	allRemovedTill host.Time
 
-	healed bool
-	wals   map[wal.UUID]*walState
+	healed  bool
+	serving map[incarnation]*node.Node
+	wals    map[wal.UUID]*walState
 	// corrupted has the world's keys of the copies in which a bit was flipped.
 	corrupted map[string]bool
 
@@ -56,6 +58,9 @@ type Stores struct {
 type store struct {
 	index int // in Stores.all
 	zone  int
+
+	marker  string // the one that it has now
+	markers string // all that it has had, concatenated
 
 	dead      bool
 	awayUntil host.Time
@@ -71,6 +76,7 @@ func New(w *sim.World, set Settings) *Stores {
 	}
 	z := &Stores{
 		w: w, set: set, rng: w.Rand("zonal stores"), wals: map[wal.UUID]*walState{}, corrupted: map[string]bool{},
+		serving: map[incarnation]*node.Node{},
 	}
 	z.added = !slices.ContainsFunc(set.Faults, func(f Fault) bool { return f.Kind == Add })
 	for zone := range set.Stores {

@@ -76,7 +76,7 @@ var featureClaims = []claim{{
 	ID: "zonal-stores", Title: "The loss of a zonal store loses no record", Checker: "Disk audit, store monitor",
 	Method: "Zonal stores die, are emptied or corrupted, and are hidden from recoverers. An acknowledged record must " +
 		"be in two of them or in the bucket, and all recoveries of a WAL must end it at the same object.",
-	Checkers: []string{"online:AckedDurable", "online:WALEnd"},
+	Checkers: []string{"online:AckedDurable", "online:WALEnd", "online:ZonalList"},
 	Unit:     "zonal commits", checked: work(zonalstores.WorkCommits),
 	faults:  []faultClass{crashes, store},
 	mutants: []mutant.ID{mutant.ZonalOneCopy, mutant.ZonalRecoverySkipped},
