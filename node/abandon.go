@@ -80,7 +80,7 @@ func (n *Node) abandon(sc *host.Scope, id metadata.UUID, a *Abandoned) error {
 	if !ok { // before anything is changed
 		return fmt.Errorf("%w: %s", ErrNoSuchWAL, id)
 	}
-	if err := refuseIntactWAL(sc, n.h, n.controller, w); err != nil {
+	if err := n.refuseIntactWAL(sc, w); err != nil {
 		return err
 	}
 	var nonce [16]byte
@@ -104,10 +104,10 @@ func (n *Node) abandon(sc *host.Scope, id metadata.UUID, a *Abandoned) error {
 }
 
 // refuseIntactWAL refuses to give up a standalone server's WAL that its next start would recover.
-func refuseIntactWAL(sc *host.Scope, h host.Host, meta metadata.Service, w metadata.WAL) error {
-	// Only a start can tell whether enough zonal stores are left, so one must have tried.
-	if hasZonalStores(meta, w) && w.State == metadatapb.WalState_WAL_STATE_RECOVERING {
-		return nil
+func (n *Node) refuseIntactWAL(sc *host.Scope, w metadata.WAL) error {
+	// A start must have tried first, because it may need nothing from the zonal stores.
+	if hasZonalStores(n.controller, w) && w.State == metadatapb.WalState_WAL_STATE_RECOVERING {
+		return n.refuseIntactZonalStores(sc, w)
 	}
 	if w.Store.Separate() {
 		return inWALStore(w)
@@ -116,7 +116,7 @@ func refuseIntactWAL(sc *host.Scope, h host.Host, meta metadata.Service, w metad
 		return fmt.Errorf("%w: WAL %s is in the object store; start the server with its --objstore-config",
 			ErrWALNotLost, w.ID)
 	}
-	if _, err := scanStandaloneWAL(sc, h, expectedWAL(meta, w)); err == nil {
+	if _, err := scanStandaloneWAL(sc, n.h, expectedWAL(n.controller, w)); err == nil {
 		return fmt.Errorf("%w: WAL %s is on its volume and readable; start the server, which recovers it. To give it up "+
 			"anyway, first move %s/%s%s* out of the data directory", ErrWALNotLost, w.ID, volumeWAL, walPrefix, w.ID)
 	}

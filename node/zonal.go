@@ -159,6 +159,33 @@ func hasZonalStores(meta metadata.Service, w metadata.WAL) (has bool) {
 	return has
 }
 
+// refuseIntactZonalStores refuses to give up the WAL of a stopped server while all its zonal stores but one are there.
+// The start that failed to recover it may only have lacked the flag, or have met an outage.
+func (n *Node) refuseIntactZonalStores(sc *host.Scope, w metadata.WAL) error {
+	if n.cfg.Zonal == nil {
+		return fmt.Errorf("%w: WAL %s has objects in zonal stores; add the server's --zonal-stores, so that this command "+
+			"can check that they are lost", ErrZonalStores, w.ID)
+	}
+	if err := n.wals.openZonal(n); err != nil {
+		return err
+	}
+	n.wals.SetData(bucket.Bucket{Host: n.h, Cluster: n.cluster}) // the markers' keys contain the cluster's id
+	var list metadata.ZonalList
+	n.controller.Read(func(s *metadata.State) { list = s.ZonalList(w.ID) })
+	intact := 0
+	for _, store := range n.wals.Zonal.Open(list.Stores) {
+		if store.Intact(sc, n.h) {
+			intact++
+		}
+	}
+	if intact < len(list.Stores)-1 {
+		return nil
+	}
+	return fmt.Errorf("%w: %d of the %d zonal stores of WAL %s respond, which is enough; start the server with this "+
+		"--zonal-stores. Only if it then reports a corrupt copy, run this command with a file that has \"stores: []\"",
+		ErrWALNotLost, intact, len(list.Stores), w.ID)
+}
+
 // refuseUsedZonalStores keeps the restore of a copied bucket from fencing the WALs of the running original.
 func refuseUsedZonalStores(sc *host.Scope, n *Node) error {
 	if len(n.wals.Zonal.Current()) == 0 {

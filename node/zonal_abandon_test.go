@@ -33,13 +33,20 @@ func TestAServerThatLostTwoZonalStoresGivesUpItsWALAndReusesNoOffset(t *testing.
 	require.ErrorIs(t, onStopped(abandon), node.ErrWALNotLost, "no start has tried to recover it")
 
 	emptyStore(r.w, "x/")
-	emptyStore(r.w, "y/")
+	r.zonal.dead["y"] = true
 	var started *node.Node
 	r.m.Boot(func(h host.Host, sc *host.Scope) { started, _ = node.Start(sc, h, r.config(h)) })
 	r.elapse(30 * time.Second)
 	require.Nil(t, started)
 	r.m.Kill()
 
+	r.zonal.dead["y"] = false
+	require.ErrorIs(t, onStopped(abandon), node.ErrWALNotLost, "the second store is back")
+	r.configure(func(c *node.Config) { c.Zonal = nil })
+	require.ErrorIs(t, onStopped(abandon), node.ErrZonalStores, "the command was not given the stores")
+	r.configure()
+
+	emptyStore(r.w, "y/")
 	require.NoError(t, onStopped(abandon))
 	require.NoError(t, r.boot())
 	require.True(t, r.node.Health().Has(health.OfflinePartitions))

@@ -24,11 +24,13 @@ type zonalStores struct {
 	delay  map[string]time.Duration // added to each PUT
 
 	unlistable map[string]bool // listings fail
+	latency    sim.Latency
 }
 
 func newZonalStores(w *sim.World, listed ...string) *zonalStores {
 	return &zonalStores{
 		w: w, listed: listed, dead: map[string]bool{}, delay: map[string]time.Duration{}, unlistable: map[string]bool{},
+		latency: sim.Latency{Min: time.Millisecond, Max: 2 * time.Millisecond},
 	}
 }
 
@@ -43,7 +45,7 @@ func (z *zonalStores) source(m *sim.Machine) func() node.ZonalConfig {
 }
 
 func (z *zonalStores) open(h host.Host, zone string) objectstore.Store {
-	profile := sim.StoreProfile{Latency: sim.Latency{Min: time.Millisecond, Max: 2 * time.Millisecond}, Spared: true}
+	profile := sim.StoreProfile{Latency: z.latency, Spared: true}
 	store, _ := objectstore.WithPrefix(z.w.StoreWith(h, profile), zone)
 	return &zonalStore{Store: store, all: z, h: h, zone: zone}
 }

@@ -367,6 +367,11 @@ func TestHealthNamesARemovedZonalStoreWhileAWALNeedsIt(t *testing.T) {
 func zonalCrowd(t *testing.T) (*crowd, *zonalStores) {
 	c := newCrowd(t, 1, 3)
 	zonal := newZonalStores(c.w, zonesXYZ...)
+	c.formWithZonalStores(zonal)
+	return c, zonal
+}
+
+func (c *crowd) formWithZonalStores(zonal *zonalStores) {
 	for i, p := range c.list {
 		p.stores = stores{data: "data"}
 		p.cfg.ObjectWAL = true
@@ -377,7 +382,6 @@ func zonalCrowd(t *testing.T) (*crowd, *zonalStores) {
 	c.form()
 	c.fill(3)
 	c.pass(5 * time.Second)
-	return c, zonal
 }
 
 func TestAClusterSurvivesTheLossOfAZoneWithItsStore(t *testing.T) {

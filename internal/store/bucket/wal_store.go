@@ -163,7 +163,8 @@ func (ws *WALStores) Verify(sc *host.Scope, needed WALNeeds) error {
 //
 // Even an idle WAL normally has an object: opening a range writes one, and a commit trims only what came before it. But
 // a WAL whose broker crashed before the first PUT has none. Neither the store nor the metadata, whose durable position
-// lags, can tell that from an emptied store, so adopting it requires AdoptEmpty.
+// lags, can tell that from an emptied store, so adopting it requires AdoptEmpty. The same goes for a WAL whose objects
+// are all in zonal stores: they do not show that no larger object followed them into this store.
 func (ws *WALStores) adopt(sc *host.Scope, store metadata.WALStore, wals []metadata.WAL) error {
 	w := ws.unmarked(store)
 	if w == nil || !ws.Adopt || ws.verified.Load() {
@@ -180,9 +181,9 @@ func (ws *WALStores) adopt(sc *host.Scope, store metadata.WALStore, wals []metad
 		if len(page) == 0 {
 			return fmt.Errorf("%w: %q has neither its marker nor any object of WAL %s, which may hold acknowledged "+
 				"records. If anything under wal/ may have been deleted, stop every broker and replace --adopt-store with "+
-				"--abandon-wal-store=%s, which gives up the records that were not uploaded. An unused WAL may also "+
-				"have none: only if nothing under wal/ was deleted, use --adopt-empty-store instead, which on an emptied "+
-				"store would reuse offsets", ErrWrongWALStore, store.Name, x.ID, store.ID)
+				"--abandon-wal-store=%s, which gives up the records that were not uploaded. A WAL that is unused, or commits "+
+				"to zonal stores, may also have none: only if nothing under wal/ was deleted, use --adopt-empty-store "+
+				"instead, which on an emptied store would reuse offsets", ErrWrongWALStore, store.Name, x.ID, store.ID)
 		}
 	}
 	if err := w.Store.Put(sc, ws.key(markerName), markerOf(store.ID)); err != nil {

@@ -3,7 +3,6 @@ package restore
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/bucket"
@@ -13,15 +12,9 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-const (
-	// A zonal store gets zonalTries attempts of zonalTimeout each to show its marker.
-	zonalTries   = 5
-	zonalTimeout = 2 * time.Second
-	zonalPause   = 200 * time.Millisecond
-	// widestOpenGap is twice the objects that a broker has in flight. A wider gap cannot be the end of a WAL with late
-	// PUTs behind it.
-	widestOpenGap = 64
-)
+// widestOpenGap is twice the objects that a broker has in flight. A wider gap cannot be the end of a WAL with late PUTs
+// behind it.
+const widestOpenGap = 64
 
 // findZonalStores finds the zonal stores of each WAL that may have records there. It runs before fence, so a restore
 // that lacks stores fails without having changed anything.
@@ -66,7 +59,7 @@ func (r *run) lackingZonal(sc *host.Scope, stores []*zonal.Store, works map[stri
 	for _, store := range stores {
 		key := fmt.Sprint(store.ID, store.Name)
 		if _, asked := works[key]; !asked {
-			works[key] = r.hasMarker(sc, store)
+			works[key] = store.Intact(sc, r.Host)
 		}
 		if !works[key] {
 			names = append(names, store.Name)
@@ -79,22 +72,6 @@ func (r *run) lackingZonal(sc *host.Scope, stores []*zonal.Store, works map[stri
 func (r *run) abandonsZonal(id metadata.UUID) bool { return !slices.Contains(r.found.ZonalFenced, id) }
 
 func isMarked(store *zonal.Store) bool { return store.ID != zonal.ID{} }
-
-// hasMarker reports whether a store responds, and is still the one that the list names.
-func (r *run) hasMarker(sc *host.Scope, store *zonal.Store) bool {
-	for try := 0; store.Objects != nil && try < zonalTries; try++ {
-		attempt, cancel := sc.Child(r.Host.Now().Add(zonalTimeout))
-		id, err := store.Identify(attempt)
-		cancel()
-		if err == nil {
-			return id == store.ID && isMarked(store)
-		}
-		if r.Host.Sleep(sc, zonalPause) != nil {
-			break
-		}
-	}
-	return false
-}
 
 // listZonalStores adds the sequences that the zonal stores have to keys. The snapshot's trim may be old, so the walk of
 // a WAL begins at the lowest key that any store still has.

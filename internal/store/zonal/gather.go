@@ -111,11 +111,7 @@ func (r *Recovery) list(sc *host.Scope, from uint64) (sources map[uint64]copyOf,
 }
 
 func (r *Recovery) hasMarker(sc *host.Scope, store *Store) bool {
-	var id ID
-	err := within(sc, r.Host, requestTimeout, func(sc *host.Scope) (err error) {
-		id, err = store.Identify(sc)
-		return err
-	})
+	id, err := store.readID(sc, r.Host)
 	return err == nil && id == store.ID
 }
 

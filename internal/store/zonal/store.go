@@ -38,6 +38,31 @@ type Store struct {
 	Health   *Health
 }
 
+// Intact reports whether the store responds, and is still the one that the list names. It makes several attempts,
+// because an operator may give up records on its word.
+func (s *Store) Intact(sc *host.Scope, h host.Host) bool {
+	const attempts, pause = 5, 200 * time.Millisecond
+	for attempt := 0; s.Objects != nil && attempt < attempts; attempt++ {
+		id, err := s.readID(sc, h)
+		if err == nil {
+			return id == s.ID && id != ID{}
+		}
+		if h.Sleep(sc, pause) != nil {
+			break
+		}
+	}
+	return false
+}
+
+// readID is Identify with a timeout.
+func (s *Store) readID(sc *host.Scope, h host.Host) (id ID, err error) {
+	err = within(sc, h, requestTimeout, func(sc *host.Scope) error {
+		id, err = s.Identify(sc)
+		return err
+	})
+	return id, err
+}
+
 // List is the stores with which a WAL is recovered. Recovery explains the fields.
 type List struct {
 	Stores  []*Store

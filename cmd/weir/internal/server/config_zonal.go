@@ -76,7 +76,7 @@ func (s *zonalSettings) refuseUnused(c *serverConfig) error {
 }
 
 // open gives the node its zonal stores, under the fault plan unless that is nil. It waits for none of them. A server
-// follows the file from then on, whereas weir restore reads it once.
+// follows the file from then on, whereas weir restore and weir recover read it once.
 func (s *zonalSettings) open(h host.Host, c *serverConfig, faults *fault.Injector, cfg *node.Config) error {
 	if s.file == "" {
 		return nil

@@ -26,7 +26,7 @@ import (
 // recoverFlags holds the flags of `weir recover`.
 type recoverFlags struct {
 	data, abandon, accept, operator string
-	objStore                        string
+	objStore, zonalStores           string
 	target                          cli.AdminTarget
 	json, withoutCopy, diskless     bool
 	clouds                          Clouds
@@ -63,6 +63,8 @@ a volume that other brokers cannot reach is not lost.`,
 	flags.BoolVar(&f.diskless, "diskless", false,
 		"use the metadata in --objstore-config, for a diskless server without its --data; a running one is fenced")
 	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to abandon")
+	flags.StringVar(&f.zonalStores, zonalFlag, "",
+		"FILE of a standalone server's zonal stores, in which --abandon-wal checks that the WAL is really lost")
 	f.target.Flags(flags, "")
 	flags.StringVar(&f.accept, "accept-loss", "", "TOPIC, TOPIC/PARTITION or '*' whose data loss to accept")
 	flags.BoolVar(&f.withoutCopy, "without-copy", false, "accept the loss even if no quarantine copy exists yet")
@@ -74,6 +76,9 @@ a volume that other brokers cannot reach is not lost.`,
 func (f *recoverFlags) run(cmd *cobra.Command) error {
 	if f.accept != "" && f.abandon != "" {
 		return errors.New("--accept-loss and --abandon-wal are mutually exclusive")
+	}
+	if f.zonalStores != "" && (f.abandon == "" || f.target.Addr != "") {
+		return errors.New("--zonal-stores is only for --abandon-wal on a standalone server; leave it out")
 	}
 	var id metadata.UUID
 	if f.abandon != "" {
@@ -109,6 +114,9 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 		a, err := o.Abandon(sc, id)
 		if err != nil {
 			return err
+		}
+		if f.json {
+			return printAbandonedJSON(out, id, a)
 		}
 		printAbandoned(out, id, a)
 		return nil
@@ -263,9 +271,16 @@ func (f *recoverFlags) abandonData(sc *host.Scope, h host.Host, out io.Writer, i
 	if err != nil {
 		return err
 	}
+	zonal := zonalSettings{file: cli.FlagOrEnv(f.zonalStores, zonalFlag)}
+	if err := zonal.open(h, &serverConfig{clouds: f.clouds}, nil, &cfg); err != nil {
+		return err
+	}
 	a, err := node.AbandonWAL(sc, h, cfg, id)
 	if err != nil {
 		return err
+	}
+	if f.json {
+		return printAbandonedJSON(out, id, a)
 	}
 	printAbandoned(out, id, a)
 	fmt.Fprintln(out, "start the server to create a new WAL")

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -69,9 +68,7 @@ func (r *recovery) show(sc *host.Scope) error {
 	var zonal []listedZonalStore
 	r.operator.Meta.Read(func(s *metadata.State) { zonal = zonalStoresOf(s, waiting) })
 	if r.JSON {
-		enc := json.NewEncoder(r.out)
-		enc.SetIndent("", "  ")
-		return enc.Encode(struct {
+		return printRecoverJSON(r.out, struct {
 			Offline []node.Offline `json:"offline"`
 			Waiting []node.Waiting `json:"waiting"`
 			Lost    []node.Lost    `json:"lost"`
@@ -80,8 +77,7 @@ func (r *recovery) show(sc *host.Scope) error {
 			Unreadable []node.UnreadableWAL `json:"unreadableWals,omitempty"`
 			Zonal      []listedZonalStore   `json:"zonalStores,omitempty"`
 		}{
-			append([]node.Offline{}, holes...), append([]node.Waiting{}, waiting...), append([]node.Lost{}, lost...),
-			r.caveat(), unreadable, zonal,
+			emptyIfNil(holes), emptyIfNil(waiting), emptyIfNil(lost), r.caveat(), unreadable, zonal,
 		})
 	}
 	printUnreadableWALs(r.out, unreadable)
@@ -248,7 +244,9 @@ func (r *recovery) accept(sc *host.Scope, chosen lossTarget) error {
 	}
 	lost := slices.DeleteFunc(r.operator.Lost(), func(x node.Lost) bool { return !chosen.includes(x.Topic, x.Partition) })
 	if len(holed)+len(lost) > 0 {
-		return errors.Join(r.acceptHoles(sc, slices.Compact(holed)), r.acceptObjects(sc, lost))
+		partitions, holesErr := r.acceptHoles(sc, slices.Compact(holed))
+		objects, objectsErr := r.acceptObjects(sc, lost)
+		return errors.Join(holesErr, objectsErr, acceptedLosses{partitions, objects}.print(r.out, r.JSON))
 	}
 	err := errors.New("no partition of that topic is offline because of data loss, or has a lost object")
 	if chosen.partition >= 0 {
@@ -260,9 +258,9 @@ func (r *recovery) accept(sc *host.Scope, chosen lossTarget) error {
 	return err
 }
 
-func (r *recovery) acceptHoles(sc *host.Scope, partitions []lossTarget) error {
+func (r *recovery) acceptHoles(sc *host.Scope, partitions []lossTarget) (accepted []acceptedPartition, _ error) {
 	if len(partitions) > 0 && r.where == runningServer {
-		return errors.New("records were lost with a WAL: stop the server, then run this command again")
+		return nil, errors.New("records were lost with a WAL: stop the server, then run this command again")
 	}
 	r.operator.WithoutCopy = r.WithoutCopy
 	var failed []error
@@ -272,30 +270,20 @@ func (r *recovery) acceptHoles(sc *host.Scope, partitions []lossTarget) error {
 			failed = append(failed, err)
 			continue
 		}
-		_, _ = fmt.Fprintf(r.out, "accepted the data loss in %s/%d", p.topic, p.partition)
-		if next > 0 {
-			_, _ = fmt.Fprintf(r.out, "; its next offset is %d", next)
-		}
-		_, _ = fmt.Fprintln(r.out)
+		accepted = append(accepted, acceptedPartition{p.topic, p.partition, next})
 	}
-	return errors.Join(failed...)
+	return accepted, errors.Join(failed...)
 }
 
-func (r *recovery) acceptObjects(sc *host.Scope, lost []node.Lost) error {
+func (r *recovery) acceptObjects(sc *host.Scope, lost []node.Lost) (accepted []node.Lost, _ error) {
 	if len(lost) == 0 {
-		return nil
+		return nil, nil
 	}
 	if err := r.operator.RequestAcceptance(sc, lost, r.Operator); err != nil {
-		return err
+		return nil, err
 	}
 	outcome, err := r.awaitOutcome(sc, lost)
-	for _, group := range groupLost(outcome.Accepted, partitionName) {
-		_, _ = fmt.Fprintf(r.out, "accepted the data loss in %s: %s\n", partitionName(group[0]), describeLost(group))
-		if slices.ContainsFunc(group, func(x node.Lost) bool { return x.State }) {
-			_, _ = fmt.Fprintf(r.out, "  %s\n", cmp.Or(lostState[group[0].Topic], lostState[""]))
-		}
-	}
-	return errors.Join(err,
+	return outcome.Accepted, errors.Join(err,
 		notAccepted(outcome.Repaired, "nothing was given up, because the object is readable again or no longer needed"),
 		notAccepted(outcome.Changed, "more is lost than was listed; run weir recover to see what, and accept it again"),
 		notAccepted(outcome.Pending, "the request is recorded; a running broker carries it out, unless it finds the "+

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"encoding/json"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -64,6 +65,12 @@ func TestRecoverShowsAndAcceptsLostObjectsOfAStandaloneServer(t *testing.T) {
 		require.Equal(t, "first-value\nfourth-value\n", c.Run("consume orders -e"))
 		require.Contains(t, operator.Run("recover"), "no data loss")
 	})
+
+	hideObject(t, dir, "first-value")
+	var accepted acceptedLosses
+	require.NoError(t, json.Unmarshal([]byte(operator.Run("recover --json --accept-loss orders")), &accepted))
+	require.NotEmpty(t, accepted.Objects)
+	require.Equal(t, "orders", accepted.Objects[0].Topic)
 }
 
 func TestRecoverNamesTheLostWALOfAStoppedServer(t *testing.T) {
@@ -91,7 +98,8 @@ func TestRecoverNamesTheLostWALOfAStoppedServer(t *testing.T) {
 			require.NoError(t, lose(files[0]))
 			require.Contains(t, operator.Run("recover"), "--abandon-wal "+id)
 			require.Contains(t, operator.Run("recover --json"), id)
-			operator.Run("recover --abandon-wal " + id)
+			require.JSONEq(t, `{"wal": "`+id+`", "intact": 0, "offline": [], "damaged": []}`,
+				operator.Run("recover --json --abandon-wal "+id))
 			require.NotContains(t, operator.Run("recover"), "--abandon-wal")
 		})
 	}
