@@ -11,8 +11,10 @@ import (
 func TestAPartialImportLeavesOutProblemsAndWhatDependsOnThem(t *testing.T) {
 	const export = `"users":[{"name":"a b","password":"secret","tags":""}],
 		"vhosts":[{"name":"v","limits":{"max-queues":9}}],
-		"queues":[{"vhost":"v","name":"log","arguments":{"x-queue-type":"stream"}},{"vhost":"v","name":"q"}],
+		"queues":[{"vhost":"v","name":"log","arguments":{"x-queue-type":"stream"}},{"vhost":"v","name":"q"},
+			{"vhost":"v","name":"amq.gen-a"}],
 		"bindings":[{"vhost":"v","source":"amq.topic","destination":"log","destination_type":"queue"},
+			{"vhost":"v","source":"amq.topic","destination":"amq.gen-a","destination_type":"queue"},
 			{"vhost":"v","source":"amq.topic","destination":"q","destination_type":"queue"}]`
 	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
 		k.api("POST", "definitions", export, `400 .*3 of the definitions.*\?partial=true`)
@@ -20,7 +22,7 @@ func TestAPartialImportLeavesOutProblemsAndWhatDependsOnThem(t *testing.T) {
 		k.api("GET", "vhosts/v", "", "404")
 		for range 2 {
 			k.api("POST", "definitions?partial=true", export,
-				`200 {"commands":\["weir user set 'a b' .*"vhosts\[0].*"queues\[0].*streams.*"bindings\[0].*"users\[0]`)
+				`200 {"commands":.*weir user set 'a b'".*"vhosts\[0].*"queues\[0].*streams.*"bindings\[0].*"users\[0]`)
 		}
 		k.api("GET", "bindings/v?columns=source,destination", "",
 			`200 \[{"destination":"q","source":""},{"destination":"q","source":"amq.topic"}\]`)
@@ -69,6 +71,9 @@ func TestImportedPoliciesKeepTheirPrecedence(t *testing.T) {
 		"parameters":[{"component":"operator_policy","name":"cap","value":{"pattern":"^r","definition":{"max-length":2}}}]`
 	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
 		k.api("POST", "definitions/%2F?partial=true", export, `200 .*policies\[1].*policies\[0].*in place of.*ha-mode`)
+		k.api("POST", "definitions/%2F?partial=true", strings.Replace(export, "9", `"high"`, 1), "200 .*in place of")
+		k.api("POST", "definitions/%2F", `"policies":[{"name":"twice","pattern":"^q","definition":{"max-length":0}},
+			{"name":"twice","pattern":"^q","priority":1,"definition":{"max-length":7}}]`, "204")
 		k.fill("q", "kept")
 		k.yields("q", "kept")
 		exported := k.startAPI("GET", "definitions/%2F", "").response()

@@ -81,6 +81,8 @@ var apiBodyOptions = []amqpOption{
 		k.api("POST", apiGet, `"count":"1","ackmode":"ack_requeue_false","encoding":"base64","truncate":3`,
 			`200 .*"payload_bytes":6,.*"payload":"YWJj"`)
 		k.yields("q", "left")
+		k.fill("q", strings.Repeat("\x00", 300_000))
+		k.api("POST", apiGet, getting(1, "ack_requeue_false"), `200 .*"payload":"AAAA`)
 	}},
 	{
 		"rabbit_version, rabbitmq_version, product_name, product_version, rabbitmq_definition_format", "Harmless",

@@ -82,7 +82,7 @@ func (r *getRequest) show(from *source, d *bus.Delivery) gottenMessage {
 		Properties: showProperties(&properties),
 	}
 	payload := d.Body[:min(len(d.Body), int(r.Truncate))]
-	if r.Encoding == "auto" && utf8.Valid(payload) {
+	if r.Encoding == "auto" && utf8.Valid(payload) && !swellsInJSON(payload) {
 		shown.Payload = string(payload)
 		shown.Encoding = "string"
 	} else {
@@ -90,6 +90,19 @@ func (r *getRequest) show(from *source, d *bus.Delivery) gottenMessage {
 		shown.Encoding = "base64"
 	}
 	return shown
+}
+
+// swellsInJSON reports whether escaping would more than double a large text, as it does one of zeros. Writing that
+// would take far more memory than the response has reserved.
+func swellsInJSON(text []byte) bool {
+	const escapeGrowth = len(`\u0000`) - 1
+	growth := 0
+	for _, c := range text {
+		if c < ' ' || c == '<' || c == '>' || c == '&' {
+			growth += escapeGrowth
+		}
+	}
+	return growth > len(text)+apiStepBytes
 }
 
 // getter serves one request for messages. It holds all of them until the end, or it would get a requeued one again.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -34,29 +35,38 @@ type policyPlan struct {
 	list []plannedPolicy
 }
 
-func (pp *policyPlan) add(d *policyDefinition) error {
+func (pp *policyPlan) addOrdinaryPolicy(text *json.RawMessage) error {
+	var d policyDefinition
+	malformed := decodeJSON(*text, &d)
+	return pp.add(&d, malformed)
+}
+
+func (pp *policyPlan) add(d *policyDefinition, malformed error) error {
 	p := pp.plan
 	t, err := p.enter(d.VHost)
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+		return cmp.Or(malformed, err)
+	case malformed != nil:
+		d.Priority = math.MaxInt64 // the priority may be what is unreadable
+		err = malformed
+	default:
+		_, err = t.putPolicy(d)
 	}
-	_, err = t.putPolicy(d)
 	p.charge(plannedBytes + policyKeyBytes*int64(len(d.Definition)))
 	pp.list = append(pp.list, plannedPolicy{policyDefinition: *d, at: p.at, in: t, refused: err != nil})
 	if harmless := d.harmless(); err == nil && len(harmless) > 0 {
-		p.remark(fmt.Sprintf("in the policy %q, %s is harmless and has no effect", d.Name, strings.Join(harmless, ", ")))
+		p.remark(fmt.Sprintf("the policy %q has harmless keys without effect: %s", d.Name, strings.Join(harmless, ", ")))
 	}
 	return err
 }
 
 func (pp *policyPlan) addOperatorPolicy(parameter *parameterDefinition) error {
 	d := policyDefinition{Operator: true}
-	if err := decodeJSON(parameter.Value, &d); err != nil {
-		return err
-	}
+	malformed := decodeJSON(parameter.Value, &d)
 	d.VHost = parameter.VHost
 	d.Name = parameter.Name
-	return pp.add(&d)
+	return pp.add(&d, malformed)
 }
 
 // matcher returns the test whether the policy is meant for a queue. A refused policy whose pattern is unreadable may be
@@ -78,10 +88,25 @@ func (d *plannedPolicy) matcher() func(*bus.Info) bool {
 	}
 }
 
+// dropReplaced keeps only the last policy of each name, as RabbitMQ does.
+func (pp *policyPlan) dropReplaced() {
+	seen := map[objectName]bool{}
+	var kept []plannedPolicy
+	for _, d := range slices.Backward(pp.list) {
+		name := objectName{d.at.section, d.in.vhost.Name, d.Name}
+		if !seen[name] {
+			kept = append(kept, d)
+		}
+		seen[name] = true
+	}
+	pp.list = kept
+}
+
 // rank puts the policies that win first. It also leaves out each one that would take the place of a left-out policy at
 // a queue of the import.
 func (pp *policyPlan) rank() {
 	p := pp.plan
+	pp.dropReplaced()
 	slices.SortStableFunc(pp.list, func(a, b plannedPolicy) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name))
 	})

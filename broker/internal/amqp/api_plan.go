@@ -18,6 +18,8 @@ const (
 	definitionBytesMax = 160 << 10
 	// The memory of an object in a plan and of a tag, besides their text, which the charge of the body covers.
 	plannedBytes, tagBytes = 1 << 10, 32
+
+	serverNamedPrefix = reservedPrefix + "gen-"
 )
 
 var errPlanTooLarge = &apiError{
@@ -104,7 +106,7 @@ func (p *importPlan) check() error {
 	checkEach(p, "exchanges", p.addExchange)
 	checkEach(p, "queues", p.addQueue)
 	checkEach(p, "bindings", p.addBinding)
-	checkEach(p, "policies", p.policies.add)
+	checkEach(p, "policies", p.policies.addOrdinaryPolicy)
 	checkEach(p, "parameters", p.addParameter)
 	p.policies.rank()
 	checkEach(p, "global_parameters", checkGlobalParameter)
@@ -115,7 +117,7 @@ func (p *importPlan) check() error {
 	return p.report.refusal()
 }
 
-// errBuiltIn marks a definition of something that RabbitMQ creates by itself. Its own import passes over those too.
+// errBuiltIn marks a definition of something that RabbitMQ creates or names by itself. The import passes over it.
 var errBuiltIn = errors.New("built in")
 
 func isList(text []byte) bool { return bytes.HasPrefix(text, []byte("[")) }
@@ -259,6 +261,9 @@ func (p *importPlan) addQueue(d *queueDefinition) error {
 		return cmp.Or(invalid, err, checkSameQueue(want, found))
 	}
 	switch {
+	case strings.HasPrefix(d.Name, serverNamedPrefix):
+		p.remark("server-named queues and their bindings are not imported; their clients declare new ones")
+		return errBuiltIn
 	case strings.HasPrefix(d.Name, reservedPrefix):
 		err = errReserved("queue", d.Name)
 	case string(d.method().Args.Get("x-queue-type").Data) == "stream":
@@ -287,6 +292,9 @@ func (p *importPlan) addBinding(d *bindingDefinition) error {
 	case err != nil:
 	case d.DestinationType == toQueue:
 		_, err = lookUpOnce(p, p.queues, t, d.Destination, t.lookUp)
+		if errors.Is(err, bus.ErrNotFound) && strings.HasPrefix(d.Destination, serverNamedPrefix) {
+			return errBuiltIn
+		}
 	case d.DestinationType == toExchange:
 		_, err = lookUpOnce(p, p.exchanges, t, d.Destination, t.findExchange)
 	default:

@@ -17,7 +17,9 @@ func UserCommands(user string, namespace tenant.Namespace) []string {
 	if strings.HasPrefix(user, "-") {
 		argument = "-- " + argument
 	}
-	commands := []string{fmt.Sprintf("weir user set %s < %s", argument, shell.Quote(url.PathEscape(user)+".password"))}
+	// JSON would escape the < of a redirection, and users paste these from a raw response.
+	file := shell.Quote("./" + url.PathEscape(user) + ".password")
+	commands := []string{fmt.Sprintf("cat %s | weir user set %s", file, argument)}
 	if namespace != "" {
 		commands = append(commands, fmt.Sprintf("weir tenant add-user --acls-only %s %s", namespace.Name(), argument))
 	}

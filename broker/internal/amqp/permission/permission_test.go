@@ -110,10 +110,10 @@ func FuzzPattern(f *testing.F) {
 
 func TestUserCommandsKeepANameText(t *testing.T) {
 	for user, want := range map[string]string{
-		"app":         "weir user set app < app.password",
-		"o'neil $(x)": `weir user set 'o'\''neil $(x)' < 'o%27neil%20$%28x%29.password'`,
-		"--help":      "weir user set -- --help < --help.password",
-		"../a":        "weir user set ../a < '..%2Fa.password'",
+		"app":         "cat ./app.password | weir user set app",
+		"o'neil $(x)": `cat './o%27neil%20$%28x%29.password' | weir user set 'o'\''neil $(x)'`,
+		"--help":      "cat ./--help.password | weir user set -- --help",
+		"../a":        "cat './..%2Fa.password' | weir user set ../a",
 	} {
 		assert.Equal(t, []string{want}, UserCommands(user, ""))
 	}
