@@ -1,4 +1,3 @@
-// Package shell writes commands that a user will paste into a POSIX shell.
 package shell
 
 import (
