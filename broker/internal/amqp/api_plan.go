@@ -103,10 +103,10 @@ func (p *importPlan) check() error {
 	}
 	p.checkSections()
 	checkEach(p, "vhosts", p.addHost)
+	checkEach(p, "policies", p.policies.addOrdinaryPolicy)
 	checkEach(p, "exchanges", p.addExchange)
 	checkEach(p, "queues", p.addQueue)
 	checkEach(p, "bindings", p.addBinding)
-	checkEach(p, "policies", p.policies.addOrdinaryPolicy)
 	checkEach(p, "parameters", p.addParameter)
 	p.policies.rank()
 	checkEach(p, "global_parameters", checkGlobalParameter)
