@@ -19,7 +19,7 @@ const (
 	// BaseOffset is the durable end.
 	CodeOtherEnd = 1
 	// CodeRefused (POLICY_VIOLATION) says that the topic is not in the phase Copying, or that its tenant's storage is
-	// full. For a copied offset, it says that the topic was never imported or was promoted below that offset.
+	// full. For a copied offset, it says that the topic was never imported or has been promoted.
 	CodeRefused = 44
 	// CodeGroupInUse (NON_EMPTY_GROUP) says that the group has had members or commits of its own on weir.
 	CodeGroupInUse = 68

@@ -3,6 +3,7 @@ package importwire
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -75,7 +76,7 @@ const (
 	// Describe returns the named topics, or all without names. It omits those that were never imported.
 	Describe Op = "describe"
 	// Create makes topics in the phase Copying: Source, Starts, Configs, CaughtUp, Note. If a topic is already being
-	// copied from that source, it only adds the partitions that the topic lacks. Any other topic of the name is a Conflict.
+	// copied from that source, it only adds the missing partitions. Another topic of the name is a Conflict.
 	Create Op = "create"
 	// Record stores progress: CaughtUp if it is later, Note and Holds if they are set, and Release.
 	Record Op = "record"
@@ -149,13 +150,15 @@ func DecodeRequest(data []byte) (r Request, _ error) {
 	if len(data) > RequestBytesMax {
 		return r, manage.Errorf(manage.Invalid, "the request exceeds %d bytes; name fewer topics", RequestBytesMax)
 	}
+	// Topics are counted first, because a Change takes many times the bytes of an empty one in JSON.
+	var counted struct{ Topics topicLimit }
+	if limit, ok := errors.AsType[*manage.Error](json.NewDecoder(bytes.NewReader(data)).Decode(&counted)); ok {
+		return r, limit
+	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&r); err != nil {
 		return r, manage.Errorf(manage.Invalid, "invalid request: %.200v; use the broker's release of weir", err)
-	}
-	if len(r.Topics) > TopicsMax {
-		return r, manage.Errorf(manage.Invalid, "the request names %d topics; the limit is %d", len(r.Topics), TopicsMax)
 	}
 	named := make(map[string]bool, len(r.Topics))
 	for _, c := range r.Topics {
@@ -165,4 +168,16 @@ func DecodeRequest(data []byte) (r Request, _ error) {
 		named[c.Name] = true
 	}
 	return r, nil
+}
+
+// topicLimit refuses a list of more than TopicsMax topics, and keeps nothing of it.
+type topicLimit struct{}
+
+func (*topicLimit) UnmarshalJSON(list []byte) error {
+	var topics []struct{}
+	_ = json.Unmarshal(list, &topics) // DecodeRequest reports what is malformed
+	if len(topics) > TopicsMax {
+		return manage.Errorf(manage.Invalid, "the request names %d topics; the limit is %d", len(topics), TopicsMax)
+	}
+	return nil
 }

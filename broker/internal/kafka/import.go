@@ -67,7 +67,8 @@ func (s *Server) commitCopies(
 	commit := group.Commit{Generation: -1}
 	var results []*kmsg.OffsetCommitResponseTopicPartition
 	for i, o := range offsets {
-		if !isSourceOffset(s.Topics.ByID(o.TopicID), o) {
+		// After the promotion, a late copy could undo the group's final offset, or lie among the topic's own records.
+		if t := s.Topics.ByID(o.TopicID); t == nil || !t.Importing() {
 			asked[i].ErrorCode = int16(codePolicyViolation)
 			continue
 		}
@@ -83,16 +84,6 @@ func (s *Server) commitCopies(
 		await()
 		return encode(c, resp)
 	}}
-}
-
-// isSourceOffset reports whether o means the same in t as on its source. Beyond the end at which t was promoted, it
-// would make the group skip t's own records.
-func isSourceOffset(t *replica.Topic, o group.Offset) bool {
-	if t == nil {
-		return false
-	}
-	ends := t.Import().GetEnds()
-	return t.Importing() || int(o.Partition) < len(ends) && o.Offset <= ends[o.Partition]
 }
 
 // reportUse marks a group that takes no copied offsets, if the request asks for that.
