@@ -142,7 +142,7 @@ func All() []Bug {
 	}, slices.Concat(protocol(), autoscaler(), transactions(), promises(), fileStore(), compaction(), shareGroups(),
 		objectCommits(),
 		fetchResponses(), identity(), walTail(), outages(), consumerGroups(), clients(), access(), recovery(), failover(),
-		tenants(), metering(),
+		tenants(), metering(), imports(),
 		walStore(), zonalStores(), relayObjects(),
 		queues(), queueGroups(), mqtt(), amqp(), delivery(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),

@@ -271,6 +271,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
 
+	"sim/internal/importmodel": {level: 60, may: []string{"broker/batch"}},
+
 	"sim/internal/zonalstores": {level: 60, may: []string{
 		"check", "fsck", "host", "internal/store/zonal", "metadata", "node", "objectstore", "sim", "wal", "wal/objectwal",
 	}},

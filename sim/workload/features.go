@@ -17,7 +17,7 @@ type feature struct {
 	work   []string // names in Result.Work that a sweep must have counted
 	// transcribed is set if it has no history of timed operations, so that a story shows its Kafka requests instead.
 	transcribed bool
-	// alone is set if it runs only in a standalone focused seed of its own.
+	// alone is set if it has a draw of its own, so that DrawFeatures and the choice of a focused seed leave it out.
 	alone bool
 
 	// drawClients returns the feature's clients, or none if the run is to go without it.
@@ -63,6 +63,7 @@ func init() {
 		modelFeature(),   // after access control
 		greedFeature(),
 		repeatedCommitsFeature(),
+		importFeature(),
 	}
 }
 

@@ -131,7 +131,7 @@ func (log *auditLog) at(offset int64, audit int32) check.Value {
 
 // batch takes one batch that an audit found. What is in objects never changes and is read once.
 func (l *Ledger) batch(b fsck.Batch) {
-	if b.Topic == "" || isStateLog(b.Topic) {
+	if b.Topic == "" || isStateLog(b.Topic) || isImported(b.Topic) { // imported offsets are too high for an auditLog
 		return
 	}
 	p := check.Partition{Topic: b.Topic, Index: b.Partition}

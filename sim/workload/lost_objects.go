@@ -365,6 +365,9 @@ func (d *lossDrill) excuse(before, after []storedBatch) {
 		if b.control {
 			markerGone[producer] = lost
 		}
+		if isImported(b.partition.Topic) { // the ledger has none of its records, and a gap may have billions of offsets
+			continue
+		}
 		for at := b.base; at < b.end && (lost || b.transactional && markerGone[producer]); at++ {
 			gone[place{b.partition, at}] = true
 		}

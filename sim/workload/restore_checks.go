@@ -60,6 +60,11 @@ func (d *restoreDrill) checkService() error {
 	} else if err := d.checkPartialTransactions(logs); err != nil {
 		return err
 	}
+	if withFeature(importFeature())(d.c.settings) {
+		if err := d.c.eventually("promote the restored imports", d.promoteImports); err != nil {
+			return err
+		}
+	}
 	return d.onEachLog("write to", logs, d.checkNextOffset)
 }
 

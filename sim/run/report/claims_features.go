@@ -34,6 +34,14 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store, pauses, clocks},
 	mutants: []mutant.ID{mutant.TombstoneUnmapped, mutant.TombstoneEarly},
 }, {
+	ID: "import", Title: "An import has the source's records at their offsets", Checker: "Source log",
+	Method: "Two copiers race each other and a promotion. Below the promoted end, every read must equal the generated " +
+		"source, and above it hold only weir's own records. A group's own offset is never replaced.",
+	Checkers: []string{"online:Import"},
+	Unit:     "appends", checked: work(workload.WorkImportAppends),
+	faults:  []faultClass{crashes, store, pauses},
+	mutants: []mutant.ID{mutant.ImportEndUnchecked, mutant.ImportSealIgnored},
+}, {
 	ID: "retention", Title: "Retention deletes exactly what has expired", Checker: "Trim monitor",
 	Method: "Each batch below a log start offset must be outside a limit that was in force, or named by DeleteRecords. " +
 		"A clock fault excuses only its own size. After the faults, expired batches must leave.",

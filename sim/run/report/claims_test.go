@@ -150,7 +150,7 @@ var verdictCases = []struct {
 	verdict    string
 	claim, row string // a claim, and a pattern for its row
 }{
-	{"complete", func(*Evidence) {}, "PASS: All 46 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
+	{"complete", func(*Evidence) {}, "PASS: All 47 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
 		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
 	{"failed standalone seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Lost"}} },
@@ -171,7 +171,7 @@ var verdictCases = []struct {
 	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
 		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
 	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Claims that lack evidence: 1 of 46.", "moves", "^incomplete .* nothing checked no evidence"},
+		"INCOMPLETE: Claims that lack evidence: 1 of 47.", "moves", "^incomplete .* nothing checked no evidence"},
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
 		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs no evidence"},
 	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},

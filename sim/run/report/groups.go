@@ -18,7 +18,7 @@ var claimGroups = []claimGroup{
 	{"transactions", "Transactions", []string{"atomic", "isolation", "stable"}},
 	{"storage", "Object storage, corruption, retention and restore",
 		[]string{"store", "corruption", "compaction", "retention", "merging", "restore", "lost-objects", "diskless",
-			"zonal-stores"}},
+			"zonal-stores", "import"}},
 	{"clients", "Kafka's groups, sessions and producers",
 		[]string{"assignments", "tasks", "offsets-topic", "shares", "sessions", "churn", "growth"}},
 	{"protocols", "Delivery over SQS, MQTT, AMQP and RocketMQ",

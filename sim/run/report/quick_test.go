@@ -52,12 +52,12 @@ var quickCases = []struct {
 	claim, row string // a claim, and how its row begins
 	says       string // in both forms
 }{
-	{"complete", func(*Evidence) {}, "PASS: 46 of 46 claims held", "moves", "pass",
+	{"complete", func(*Evidence) {}, "PASS: 47 of 47 claims held", "moves", "pass",
 		"214 appends, reads and offset commits in 2 passing seeds (crashes: 2, spot releases: 4, reassignments: 2)"},
 	{"a feature is missed", func(e *Evidence) {
 		delete(e.Seeds[0].Work, check.WorkMQTTDelivered) // the seeds share the map
 		e.Sweep.Idle = []string{"MQTT deliveries"}
-	}, "PASS: 45 of 46 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
+	}, "PASS: 46 of 47 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
 	{"no reassignment", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
 		"INCOMPLETE: The seeds did not exercise 1 of the 9", "moves", "not exercised", "reassignments: 0"},
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
