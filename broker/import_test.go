@@ -1,0 +1,232 @@
+package broker_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
+
+func TestAnImportNeedsFeatureLevel8(t *testing.T) {
+	q := queuesAt(newCluster(t, 1), metadata.LevelDelivery)
+	q.do(q.via, func(c *wire) {
+		_, code := c.imports(importOf(importwire.Create, importwire.Change{Starts: []int64{0}}))
+		assert.Equal(t, manage.NeedsUpgrade, code)
+		assert.EqualValues(t, importwire.CodeRefused, c.produced(copyOf(c.topic(wireTopic, 1))).ErrorCode)
+	})
+}
+
+func TestAnImportingTopicRefusesEveryOtherWrite(t *testing.T) {
+	q := newQueues(t, 2)
+	q.do(q.via, func(c *wire) {
+		c.beginImport(1)
+		c.idle(time.Second)
+	})
+	q.via = q.other(q.owner())
+	for _, delay := range []*time.Duration{nil, new(time.Minute)} {
+		sent := get(q, func(c bus.Client, sc *host.Scope) ([]bus.Sent, error) {
+			return c.Send(sc, wireTopic, []bus.Message{{Body: []byte("early"), Delay: delay}})
+		})
+		require.ErrorIs(t, sent[0].Err, bus.ErrLimit)
+		require.ErrorContains(t, sent[0].Err, "weir import promote")
+	}
+	q.do(q.owner(), func(c *wire) {
+		write := produceOf(batchOf(batch.Plain(), "own"))
+		refused := c.produced(write)
+		assert.Equal(t, kerr.PolicyViolation.Code, refused.ErrorCode)
+		assert.Contains(t, *refused.ErrorMessage, "weir import promote")
+		grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: wireTopic, Count: 2}}}
+		assert.Equal(t, []int{importwire.CodeRefused}, errorCodesOf(ask[kmsg.Response](c, grow)))
+
+		c.to(q.via).changeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
+		assert.EqualValues(t, importStart, c.produced(write).BaseOffset)
+		assert.Empty(t, errorCodesOf(ask[kmsg.Response](c, grow)))
+	})
+}
+
+func TestInvalidImportsAppendNothing(t *testing.T) {
+	q := newQueues(t, 1)
+	q.do(q.via, func(c *wire) {
+		settings := map[string]string{"max.message.bytes": "100"}
+		id := c.changeImport(importwire.Create, importwire.Change{Starts: []int64{importStart}, Configs: settings}).ID
+		first, flipped := sourceBatch(0, "a", "b"), sourceBatch(2, "c")
+		flipped[len(flipped)-2] ^= 1
+		marker := batchOf(batch.Options{Control: true, Transactional: true}, "m")
+		marker.SetBaseOffset(importStart + 2)
+		for _, tc := range []struct {
+			name string
+			req  *kmsg.ProduceRequest
+			want *kerr.Error
+		}{
+			{"a flipped bit", copyOf(id, first, flipped), kerr.CorruptMessage},
+			{"a cut batch", copyOf(id, first, flipped[:30]), kerr.CorruptMessage},
+			{"a marker", copyOf(id, first, marker), kerr.InvalidRecord},
+			{"an overlap", copyOf(id, first, sourceBatch(1, "c")), kerr.InvalidRecord},
+			{"beyond the range", copyOf(id, first, sourceBatch(9, "c", "d")), kerr.InvalidRecord},
+			{"another topic", copyOf([16]byte{1}, first), kerr.PolicyViolation},
+		} {
+			assert.Equal(t, tc.want.Code, c.produced(tc.req).ErrorCode, tc.name)
+		}
+		large := sourceBatch(4, strings.Repeat("x", 70<<10))
+		for _, want := range []int16{0, importwire.CodeOtherEnd} {
+			got := c.produced(copyOf(id, first, large))
+			assert.Equal(t, want, got.ErrorCode)
+			assert.EqualValues(t, importStart+10, got.BaseOffset)
+		}
+	})
+}
+
+func TestThePhasesOfAnImport(t *testing.T) {
+	type change = importwire.Change
+	one, two := []int64{importStart}, []int64{importStart, 7}
+	steps := []struct {
+		op     importwire.Op
+		change change
+		force  bool
+		code   manage.Code
+		phase  importwire.Phase
+	}{
+		{importwire.Create, change{Starts: one}, false, "", importwire.Copying},
+		{importwire.Create, change{Starts: two}, false, "", importwire.Copying},
+		{importwire.Create, change{Source: importwire.Source{TopicID: "x"}}, false, importwire.Conflict, importwire.Copying},
+		{importwire.Create, change{Name: "plain", Starts: one}, false, importwire.Conflict, importwire.Copying},
+		{importwire.Create, change{Name: "__consumer_offsets", Starts: one}, false, manage.Invalid, importwire.Copying},
+		{importwire.Create, change{Name: "negative", Starts: []int64{-1}}, false, manage.Invalid, importwire.Copying},
+		{importwire.Record, change{CaughtUp: 9, Note: new("kept"), IfVersion: 2}, false, "", importwire.Copying},
+		{importwire.Record, change{Note: new("stale"), IfVersion: 2}, false, importwire.Conflict, importwire.Copying},
+		{importwire.Promote, change{Ends: one}, false, importwire.Conflict, importwire.Sealed},
+		{importwire.Resume, change{}, false, "", importwire.Copying},
+		{importwire.Stop, change{Reason: "truncated"}, false, "", importwire.Stopped},
+		{importwire.Resume, change{}, false, importwire.Conflict, importwire.Stopped},
+		{importwire.Promote, change{Ends: two}, false, importwire.Conflict, importwire.Stopped},
+		{importwire.Promote, change{Holds: two}, true, "", importwire.Promoted},
+		{importwire.Promote, change{Ends: two}, false, "", importwire.Promoted},
+		{importwire.Resume, change{}, true, importwire.Conflict, importwire.Promoted},
+		{importwire.Record, change{CaughtUp: 3, Release: true}, false, "", importwire.Promoted},
+	}
+	q := newQueues(t, 2)
+	q.do(q.via, func(c *wire) {
+		c.topic("plain", 1)
+		var now importwire.Topic
+		for i, step := range steps {
+			req := importOf(step.op, step.change)
+			req.Force = step.force
+			_, code := c.imports(req)
+			now = c.to(q.other(q.via)).changeImport(importwire.Describe, change{})
+			assert.Equal(t, step.code, code, "step %d", i)
+			assert.Equal(t, step.phase, now.Phase, "step %d", i)
+		}
+		assert.Equal(t, importwire.Topic{
+			Name: wireTopic, ID: now.ID, Version: 9, Phase: importwire.Promoted, Reason: "truncated", Forced: true,
+			Starts: two, Ends: two, CaughtUp: 9, Note: "kept",
+		}, now)
+	})
+}
+
+func TestAThousandImportedPartitionsShareTheirWrites(t *testing.T) {
+	const partitions = 1000
+	r, _ := newCommittingCluster(t, metadata.LevelSafeguards)
+	r.do(r.broker(1), func(c *wire) {
+		topic := c.changeImport(importwire.Create, importwire.Change{Name: "wide", Starts: make([]int64, partitions)})
+		c.idle(5 * time.Second)
+		req := produceOf(nil)
+		req.Topics[0] = kmsg.ProduceRequestTopic{Topic: topic.Name}
+		for p := range int32(partitions) {
+			gap := importwire.Append{TopicID: topic.ID, To: 5}
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, gap.Partition(p, nil))
+		}
+		began := c.h.Now()
+		assert.Empty(t, errorCodesOf(ask[kmsg.Response](c, req)))
+		c.changeImport(importwire.Promote, importwire.Change{Name: topic.Name, Ends: slices.Repeat([]int64{5}, partitions)})
+		assert.Less(t, c.h.Now().Sub(began), time.Second, "of simulated time")
+	})
+}
+
+func TestCopiedOffsetsLeaveAGroupInUseAlone(t *testing.T) {
+	q := newQueues(t, 1)
+	q.do(q.coordinator("g"), func(c *wire) {
+		c.beginImport(1)
+		copyOffset := func(group string, offset int64) int {
+			req := commitOf(importwire.OffsetCommitVersionMin, group, "", -1, offset, "")
+			importwire.MarkCommit(req)
+			return int(c.committed(req))
+		}
+		for _, group := range []string{"idle", "idle", "left", "committed"} {
+			assert.Zero(t, copyOffset(group, 5))
+			assert.False(t, c.groupInUse(group))
+		}
+		member, _ := c.joined(5, "left")
+		ask[kmsg.Response](c, &kmsg.LeaveGroupRequest{Group: "left", MemberID: member})
+		assert.Zero(t, c.committed(commitOf(8, "committed", "", -1, 5, "")))
+		for _, group := range []string{"left", "committed"} {
+			assert.Equal(t, importwire.CodeGroupInUse, copyOffset(group, 6), group)
+			assert.True(t, c.groupInUse(group))
+		}
+		c.changeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
+		assert.Equal(t, importwire.CodeRefused, copyOffset("idle", 4))
+	})
+}
+
+func TestImportsAreAuthorizedAndLogged(t *testing.T) {
+	g := newGuarded(t, metadata.LevelNewest)
+	var id [16]byte
+	g.play(func(s scene) {
+		id = s.beginImport(1)
+		s.changeImport(importwire.Create, importwire.Change{Name: "secret", Starts: []int64{0}})
+		s.allow("ann WRITE TOPIC "+wireTopic, "ann ALTER TOPIC new")
+		s.wait(time.Second)
+	})
+	g.via = g.owner()
+	g.play(func(s scene) {
+		ann := s.annOnKafka()
+		listed, _ := ann.imports(importwire.Request{Op: importwire.Describe})
+		assert.Len(t, listed, 1)
+		assert.Equal(t, kerr.TopicAuthorizationFailed.Code, ann.produced(copyOf(id)).ErrorCode)
+		_, code := ann.imports(importOf(importwire.Seal, importwire.Change{}))
+		assert.Equal(t, manage.Denied, code)
+		change := importwire.Change{Name: "new", Starts: []int64{0}, Ends: []int64{0}}
+		_, code = ann.imports(importOf(importwire.Create, change))
+		assert.Equal(t, manage.Denied, code)
+
+		s.allow("ann CREATE TOPIC new")
+		g.changes = nil
+		for _, op := range []importwire.Op{importwire.Create, importwire.Record, importwire.Promote} {
+			ann.changeImport(op, change)
+		}
+		s.assertLogged("USERS", "CreateTopic new", "BeginImport new", "SealImport new", "PromoteImport new")
+	})
+}
+
+func TestATenantImportsIntoItsOwnNamespace(t *testing.T) {
+	g := newGuarded(t, metadata.LevelNewest)
+	g.play(func(s scene) {
+		foreign := s.beginImport(1)
+		s.changePayer("a", tenant.Create,
+			setting(tenant.UserKeyPrefix+"ann", string(tenant.FullAccess)), setting("max_partitions", "1"))
+		s.wait(time.Second)
+		ann := s.annOnKafka()
+		own := ann.beginImport(1)
+		assert.NotEqual(t, foreign, own)
+		listed, _ := ann.imports(importwire.Request{Op: importwire.Describe})
+		assert.Len(t, listed, 1)
+		assert.Equal(t, wireTopic, listed[0].Name)
+		_, code := ann.imports(importOf(importwire.Create, importwire.Change{Starts: []int64{0, 0}}))
+		assert.Equal(t, manage.Invalid, code)
+		s.wait(time.Second)
+		codes := []int16{ann.produced(copyOf(own)).ErrorCode, s.elsewhere().annOnKafka().produced(copyOf(own)).ErrorCode}
+		assert.ElementsMatch(t, []int16{0, kerr.NotLeaderForPartition.Code}, codes)
+	})
+}
