@@ -61,7 +61,7 @@ var quickCases = []struct {
 	{"no reassignment", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
 		"INCOMPLETE: The seeds did not exercise 1 of the 9", "moves", "not exercised", "reassignments: 0"},
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
-		"PASS: 45 of 46", "corruption", "not exercised", "did not exercise the other 1"},
+		"PASS: 46 of 47", "corruption", "not exercised", "did not exercise the other 1"},
 	{"failed seed", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "history:NotLinear"}} },
 		"FAIL: Failed seeds: 1.", "reads", "fail", "In this run, 1 of 3 fresh seeds failed."},
 	{"canary accepted", func(e *Evidence) { e.Clusters.Canary.Failed = false },
