@@ -116,6 +116,8 @@ func (d effectiveDefinition) MarshalJSON() ([]byte, error) {
 // addPolicies completes the row of a queue or an exchange.
 func addPolicies(row object, s bus.PolicySelection) {
 	row["effective_policy_definition"] = effectiveDefinition{s}
+	row["policy"] = nil
+	row["operator_policy"] = nil
 	if s.Policy != nil {
 		row["policy"] = s.Policy.Name
 	}
