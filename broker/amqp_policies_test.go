@@ -194,7 +194,8 @@ func TestAPolicyChangeWaitsForALeaderThatHasMissedIt(t *testing.T) {
 	leader := q.owner().m.Name()
 	q.asRabbit(func(k rabbit) {
 		k.api("PUT", policyPath, policyOf("", `"max-length":1`), "201")
-		k.sleep(time.Second)
+		k.fill(wireTopic, "dropped", "kept")
+		k.yields(wireTopic, "kept")
 		q.w.Block(q.control.Name(), leader)
 		k.h.Go(k.sc, "heal", func(sc *host.Scope) {
 			_ = k.h.Sleep(sc, clusterLease/3) // the test may end first

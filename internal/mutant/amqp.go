@@ -30,9 +30,17 @@ const (
 	AMQPChannelOvertaken    ID = "amqp-channel-overtaken"
 	AMQPCloseEarly          ID = "amqp-close-early"
 	AMQPLateFailureIgnored  ID = "amqp-late-failure-ignored"
+
+	AMQPPolicyLingers        ID = "amqp-policy-lingers"
+	AMQPPolicySkipsExisting  ID = "amqp-policy-skips-existing"
+	AMQPPolicyCrossesHosts   ID = "amqp-policy-crosses-hosts"
+	AMQPPolicyConfirmedEarly ID = "amqp-policy-confirmed-early"
 )
 
-const inAMQP = "broker/internal/amqp"
+const (
+	inAMQP   = "broker/internal/amqp"
+	inPolicy = "broker/internal/config/policy"
+)
 
 func amqp() []Bug {
 	return []Bug{
@@ -52,6 +60,9 @@ func amqp() []Bug {
 		{AMQPHostIgnored, inExchange, "rule 82", "a delayed message is routed in the default virtual host"},
 		{AMQPParkedFullDropped, inLeader, "rule 79", "a full queue drops a dead letter that must arrive at least once"},
 		{AMQPParkedUnrouted, inLeader, "rule 79", "a dead letter that must arrive at least once is dropped unrouted"},
+		{AMQPPolicyLingers, inPolicy, "rule 104", "a queue keeps the settings of a policy that was deleted"},
+		{AMQPPolicySkipsExisting, inPolicy, "rule 79", "a new policy passes the existing queues by"},
+		{AMQPPolicyCrossesHosts, inPolicy, "rule 104", "a queue gets the policies of another virtual host"},
 		{AMQPTimeoutAccepts, inAMQP, "rule 87", "a consumer that times out has its messages accepted"},
 		{AMQPTimeoutEarly, inAMQP, "rule 87", "a consumer times out at the first check"},
 		{AMQPRefusesHalf, inAMQP, "rule 87", "half of all publishes are refused although nothing has failed"},
@@ -66,6 +77,8 @@ func coveredAMQP() []Guarded {
 			"broker", "TestAnAMQPMessageFindsABindingThatItsBrokerHasMissed"},
 		{Bug{AMQPParkedCopiedAgain, inLeader, "rule 79", "each retry of a dead letter gives every queue another copy"},
 			"broker", "TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce"},
+		{Bug{AMQPPolicyConfirmedEarly, inQueueing, "rule 104", "a policy's change is confirmed before the leaders know it"},
+			"broker", "TestAPolicyChangeWaitsForALeaderThatHasMissedIt"},
 		{Bug{AMQPReplyEarly, inAMQP, "rule 87", "a reply does not wait for earlier acknowledgements"},
 			"broker", "TestAnAMQPReplyWaitsForEarlierAcknowledgements"},
 		{Bug{AMQPLateFailureIgnored, inAMQP, "rule 87", "a write fails after its channel has closed, and nobody is told"},

@@ -49,7 +49,9 @@ var modelTenants = []string{"red", "red-b"}
 func modelFeature() *feature {
 	f := &feature{
 		name: "model", roles: modelRoles, ops: []OpKind{opModelSteps},
-		work:        []string{modelclient.WorkDeadLetters, modelclient.WorkTenants, modelclient.WorkExact},
+		work: []string{
+			modelclient.WorkDeadLetters, modelclient.WorkPolicies, modelclient.WorkTenants, modelclient.WorkExact,
+		},
 		drawClients: drawModelClients, start: startModel,
 		drawOp: func(d *drawer) Op { return Op{Kind: opModelSteps, Patience: d.patience(), Pick: d.rng.Uint64()} },
 	}
@@ -97,6 +99,7 @@ func (s *Settings) serveModel(cfg *node.Config) {
 	l.HTTP = simhttp.Framing{}
 	for _, login := range []bool{false, s.modelHasTenants()} {
 		addListener(&l.AMQP, queueclient.AMQPPort, login)
+		addListener(&l.AMQPManagement, modelclient.ManagementPort, login)
 		addListener(&l.SQS, queueclient.SQSPort, login)
 		addListener(&l.MQTT, modelclient.MQTTPort, login)
 	}
@@ -257,6 +260,7 @@ func (r *modelRun) settle() error {
 		}
 		r.c.exercised.Add(p.Protocol.Work(), p.Deliveries)
 		r.c.exercised.Add(modelclient.WorkDeadLetters, p.Moved)
+		r.c.exercised.Add(modelclient.WorkPolicies, p.PolicyChanges)
 		if p.Login != nil {
 			r.c.exercised.Add(modelclient.WorkTenants, p.Deliveries)
 		}

@@ -43,6 +43,7 @@ type AMQPOp struct {
 	Queue    Queue    // only DeclareQueue needs more than its name
 	Exchange Exchange // likewise
 	Binding  Binding
+	Policy   Policy
 	Messages []Message // are published without waiting for each other
 
 	Prefetch, Priority int // of a consumer
@@ -142,6 +143,7 @@ type topology struct {
 	queues    []*Queue
 	exchanges []*Exchange
 	bindings  []Binding
+	policies  []*Policy
 }
 
 func (t *topology) queue(name string) *Queue {
@@ -173,6 +175,11 @@ func (t *topology) after(op *AMQPOp) (next topology, changed bool) {
 		next.bindings = filter(t.bindings, func(b Binding) bool { return b.Source != name && b.Exchange != name })
 	case Unbind:
 		next.bindings = filter(t.bindings, func(b Binding) bool { return b != op.Binding })
+	case PutPolicy, DeletePolicy:
+		next.policies = filter(t.policies, func(p *Policy) bool { return p.Name != op.Policy.Name })
+		if op.Kind == PutPolicy {
+			next.policies = append(next.policies, new(op.Policy))
+		}
 	default:
 		return next, false
 	}
@@ -198,7 +205,7 @@ func (t *topology) route(e envelope) []*Queue {
 			todo = append(todo, b.Exchange)
 		}
 		if len(matched) == 0 {
-			todo = append(todo, x.Alternate)
+			todo = append(todo, t.alternateOf(x))
 		}
 	}
 	return filter(t.queues, func(q *Queue) bool { return slices.Contains(names, q.Name) })

@@ -30,6 +30,7 @@ var amqpKinds = slices.Concat(
 	slices.Repeat([]Kind{Get, Consume, Reject, Requeue}, 5),
 	slices.Repeat([]Kind{Ack, Bind, DeclareQueue, DeclareExchange}, 3),
 	[]Kind{Cancel, Disconnect, Disconnect, Unbind, Purge, DeleteQueue, DeleteExchange, Stall},
+	[]Kind{PutPolicy, PutPolicy, PutPolicy, DeletePolicy, DeletePolicy},
 )
 
 // setUpKinds returns the operations with which a program begins.
@@ -61,6 +62,14 @@ func (s *amqpState[T]) draw(rng *rand.Rand, kind Kind) (op AMQPOp, valid bool) {
 			op.Binding = pick(rng, s.bindings...)
 		}
 		return op, len(s.bindings) > 0
+	case PutPolicy:
+		op.Policy = s.drawPolicy(rng)
+		return op, op.Policy.Queue != Queue{} || op.Policy.Alternate != ""
+	case DeletePolicy:
+		if len(s.policies) > 0 {
+			op.Policy = *pick(rng, s.policies...)
+		}
+		return op, len(s.policies) > 0
 	case Publish:
 		op.Messages = s.drawMessages(rng)
 		return op, true
@@ -233,7 +242,7 @@ func (s *amqpState[T]) nextGateOp() (AMQPOp, bool) {
 	name := s.Prefix + gateName
 	b := Binding{Source: name, Queue: name}
 	switch {
-	case find(s.queues, func(q *Queue) bool { return q.DeadExchange == name }) == nil:
+	case find(s.queues, func(q *Queue) bool { return s.effective(q).DeadExchange == name }) == nil:
 		return AMQPOp{}, false
 	case s.queue(name) == nil:
 		return AMQPOp{Kind: DeclareQueue, Queue: Queue{Name: name, MaxLength: 3, Overflow: rejectPublish}}, true

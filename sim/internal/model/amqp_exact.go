@@ -134,15 +134,17 @@ type server struct {
 	racy      bool // some result depends on the order of concurrent events
 
 	// Of the current operation.
-	step     Step
-	arrivals []arrival
-	touched  []*Queue
+	step              Step
+	arrivals          []arrival
+	touched           []*Queue
+	routedDeadLetters bool
 }
 
 func (s *server) apply(op AMQPOp) Step {
 	s.step = Step{Op: op}
 	s.arrivals = nil
 	s.touched = nil
+	s.routedDeadLetters = false
 	q := s.queue(op.Queue.Name)
 	switch op.Kind {
 	case Publish:
@@ -167,6 +169,8 @@ func (s *server) apply(op AMQPOp) Step {
 		s.step.Want.Count = len(s.backlogs[q])
 		s.touched = append(s.touched, q)
 		delete(s.backlogs, q)
+	case PutPolicy, DeletePolicy:
+		s.changePolicies(&op)
 	case Wait:
 		s.wait()
 	}
@@ -213,10 +217,11 @@ func (s *server) distribute(from *Queue, targets []*Queue, e entry) (accepted bo
 	accepted = true
 	for _, q := range targets {
 		s.noteArrival(arrival{from, q, q.priorityOf(e.envelope)})
-		if q.refusesWhenFull() && len(s.backlogs[q]) >= q.MaxLength {
+		set := s.effective(q)
+		if set.refusesWhenFull() && len(s.backlogs[q]) >= set.MaxLength {
 			s.racy = s.racy || q.Quorum // RabbitMQ tells a quorum queue's publishers to stop, which takes a while
 			accepted = false
-			if q.Overflow == rejectPublishDLX {
+			if set.Overflow == rejectPublishDLX {
 				s.deadLetter(q, &e, reasonLength)
 			}
 			continue
@@ -224,13 +229,16 @@ func (s *server) distribute(from *Queue, targets []*Queue, e entry) (accepted bo
 		s.positions++
 		added := e
 		added.position = s.positions
-		added.expires = e.expires || q.TTL != ""
+		added.expires = e.expires || set.TTL != ""
 		s.insert(q, &added)
+		hasOwnTTL := e.expires || set.TTL != q.TTL
 		// RabbitMQ starts no timer for a message that overtakes the head, so it expires with the queue's next event.
-		s.racy = s.racy || e.expires && len(s.backlogs[q]) > 1 && s.backlogs[q][0] == &added
-		if q.TTL == TTLZero {
+		s.racy = s.racy || hasOwnTTL && len(s.backlogs[q]) > 1 && s.backlogs[q][0] == &added
+		if set.TTL == TTLZero {
 			s.dispatch(q) // it reaches only a consumer that has room now
 			added.expired = true
+			// Behind messages from before its policy, it may leave at once, or when it reaches the head.
+			s.racy = s.racy || len(s.backlogs[q]) > 1
 		}
 		s.run(q)
 	}
@@ -240,10 +248,11 @@ func (s *server) distribute(from *Queue, targets []*Queue, e entry) (accepted bo
 // noteArrival finds the races among the messages that reach a queue during one operation.
 func (s *server) noteArrival(a arrival) {
 	q := a.to
+	set := s.effective(q)
 	// Such a queue acts on what it has, so it matters whether a more urgent message has arrived yet.
-	eager := q.MaxLength > 0 || q.TTL != "" || len(s.consumersOf(q)) > 0
+	eager := set.MaxLength > 0 || set.TTL != "" || len(s.consumersOf(q)) > 0
 	// A burst may exceed the length limit before its first message has expired.
-	crowds := q.TTL == TTLZero && q.MaxLength > 0
+	crowds := set.TTL == TTLZero && set.MaxLength > 0
 	for _, earlier := range s.arrivals {
 		if earlier.to == q && (earlier.from != a.from || eager && earlier.priority != a.priority || crowds) {
 			s.racy = true
@@ -277,7 +286,8 @@ func (s *server) run(q *Queue) {
 }
 
 func (s *server) shed(q *Queue) {
-	for q.Overflow == dropHead && len(s.backlogs[q]) > q.MaxLength {
+	set := s.effective(q)
+	for set.Overflow == dropHead && len(s.backlogs[q]) > set.MaxLength {
 		s.racy = s.racy || s.backlogs[q][0].expired // it has two reasons to die
 		s.deadLetter(q, s.pop(q), reasonLength)
 	}
@@ -328,10 +338,12 @@ func (s *server) deliver(q *Queue, client int, c *consumer) {
 // deadLetter routes a message that has left a queue. It skips each queue that the message would revisit without any
 // client's doing.
 func (s *server) deadLetter(q *Queue, e *entry, reason string) {
-	if !q.DeadLetters {
+	set := s.effective(q)
+	if !set.DeadLetters {
 		return
 	}
-	letter := entry{envelope: q.deadLetter(e.envelope), deaths: slices.Concat([]death{{q.Name, reason}}, e.deaths)}
+	s.routedDeadLetters = true
+	letter := entry{envelope: set.deadLetter(e.envelope), deaths: slices.Concat([]death{{q.Name, reason}}, e.deaths)}
 	targets := filter(s.route(letter.envelope), func(target *Queue) bool {
 		i := slices.IndexFunc(letter.deaths, func(d death) bool {
 			return d.queue == target.Name || d.reason == reasonRejected
@@ -348,11 +360,11 @@ func (s *server) release(kind Kind, list []holding[entry]) {
 	}
 	for _, h := range list {
 		q, e := h.queue, h.message
-		switch {
+		switch limit := s.effective(q).DeliveryLimit; {
 		case kind == Ack:
 		case kind == Reject:
 			s.deadLetter(q, e, reasonRejected)
-		case q.DeliveryLimit > 0 && e.returns >= q.DeliveryLimit:
+		case limit > 0 && e.returns >= limit:
 			s.deadLetter(q, e, reasonLimit)
 		default:
 			e.returns++

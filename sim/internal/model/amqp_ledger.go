@@ -34,6 +34,8 @@ type AMQPLedger struct {
 	strays map[*Queue]int
 	// purging has the names of the queues that a Purge without a response may still empty.
 	purging map[string]bool
+	// refusing has the queues that may have refused a message for their length.
+	refusing map[*Queue]bool
 }
 
 // trace stands for the copies of a message that may be in one queue under one routing key.
@@ -50,7 +52,9 @@ type trace struct {
 	doomed    bool          // a client has rejected it, or it may have exceeded the length limit
 	released  bool          // a client has asked for its removal
 	gone      bool          // and had a response
-	death     *passage      // of its dead letter, once there may be one
+	timed     bool          // its queue may have given it a TTL on its arrival
+	settings  versions      // of its queue, since it may have arrived
+	deaths    []*passage    // of its dead letter, once there may be one: one for each address in settings
 }
 
 // passage is the routing of a message at a time that the clients do not know.
@@ -72,7 +76,7 @@ type passage struct {
 func NewAMQPLedger(rng *rand.Rand, rules Rules) *AMQPLedger {
 	return &AMQPLedger{
 		amqpState: amqpState[trace]{Rules: rules}, Tick: LedgerTick, setUp: setUpKinds(rng),
-		strays: map[*Queue]int{}, purging: map[string]bool{},
+		strays: map[*Queue]int{}, purging: map[string]bool{}, refusing: map[*Queue]bool{},
 	}
 }
 
@@ -103,6 +107,11 @@ func (l *AMQPLedger) isSafe(op AMQPOp) bool {
 	return !slices.ContainsFunc(l.abandoned, op.conflictsWith)
 }
 
+// WasAbandoned reports whether a change of a policy has had no response.
+func (l *AMQPLedger) WasAbandoned(policy string) bool {
+	return !l.isSafe(AMQPOp{Kind: DeletePolicy, Policy: Policy{Name: policy}})
+}
+
 // conflictsWith reports whether the topology would change if an earlier operation took effect again after this one.
 func (op *AMQPOp) conflictsWith(late AMQPOp) bool {
 	b := late.Binding
@@ -113,6 +122,8 @@ func (op *AMQPOp) conflictsWith(late AMQPOp) bool {
 		return slices.Contains([]string{b.Source, b.Exchange, late.Exchange.Name}, op.Exchange.Name)
 	case Bind, Unbind:
 		return op.Binding == b
+	case PutPolicy, DeletePolicy:
+		return op.Policy.Name == late.Policy.Name
 	default:
 		return false
 	}
@@ -238,13 +249,7 @@ func (l *AMQPLedger) tracesIn(q *Queue) []*trace {
 func (l *AMQPLedger) spread() {
 	for done := 0; ; {
 		for _, t := range l.traces {
-			t.doomed = t.doomed || l.mayOverflow(t)
-			q := t.queue
-			mortal := t.doomed || t.Expires || q.TTL != "" || q.DeliveryLimit > 0 || q.Overflow == rejectPublishDLX
-			if mortal && q.DeadLetters && t.death == nil {
-				t.death = &passage{envelope: q.deadLetter(t.envelope), from: t, notBefore: t.notBefore}
-				l.passages = append(l.passages, t.death)
-			}
+			l.noteDeaths(t)
 		}
 		if done == len(l.passages) {
 			return
@@ -280,12 +285,16 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 				p.reached = append(p.reached, t)
 			}
 		}
+		set := under.effective(q)
+		t.settings = t.settings.with(set)
+		t.timed = t.timed || set.TTL != ""
+		l.refusing[q] = l.refusing[q] || set.refusesWhenFull()
 		if !slices.Contains(p.reached, t) {
 			t.merges = true
 			p.merges = true
 			continue
 		}
-		if !moved || !q.refusesWhenFull() || p.parks() {
+		if !moved || !set.refusesWhenFull() || p.parks() {
 			p.latest = append(p.latest, t)
 		}
 	}
@@ -296,37 +305,10 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 	p.certain = filter(p.certain, func(t *trace) bool { return slices.Contains(p.latest, t) })
 }
 
-// parks reports whether it is a dead letter that stays in its source until every target has taken it.
-func (p *passage) parks() bool { return p.from != nil && p.from.queue.AtLeastOnce }
-
-// mayOverflow reports whether enough messages may be behind one that its queue drops it.
-func (l *AMQPLedger) mayOverflow(t *trace) bool {
-	q := t.queue
-	if q.Overflow != dropHead || t.gone && !t.moved && !t.merges {
-		return false
-	}
-	behind := 0
-	for _, other := range l.tracesIn(q) {
-		switch {
-		case other.moved, other.merges:
-			return true
-		case other != t && !other.gone && !other.precedes(t):
-			behind++
-		}
-	}
-	return behind >= q.MaxLength
-}
-
 // precedes reports whether a message entered the queue before another, and is at least as urgent.
 func (t *trace) precedes(other *trace) bool {
 	return t.ordered && other.ordered && t.ID < other.ID &&
 		t.queue.priorityOf(t.envelope) >= t.queue.priorityOf(other.envelope)
-}
-
-// mayHaveDied reports whether a message may have been dropped or dead-lettered.
-func (l *AMQPLedger) mayHaveDied(t *trace) bool {
-	q := t.queue
-	return t.doomed || t.Expires || q.TTL != "" || q.DeliveryLimit > 0 && (t.seen || l.strays[q] > 0)
 }
 
 // mayBeRemoved reports whether a client may have removed a message.
@@ -386,7 +368,7 @@ func (l *AMQPLedger) mayRepeat(t *trace) bool {
 		}
 		for _, target := range p.targets { // a move that fails for one of them is repeated for all
 			h.Targets = append(h.Targets, target.Name)
-			mayWait := p.parks() && target != at.queue && target.refusesWhenFull()
+			mayWait := p.mayPark() && target != at.queue && l.refusing[target]
 			ended = ended && !mayWait
 		}
 	}
@@ -447,8 +429,10 @@ func (l *AMQPLedger) missing(t *trace) *trace {
 		return nil
 	case !l.mayHaveDied(t):
 		return t
-	case t.death == nil:
+	case len(t.deaths) == 0 || t.settings.some(func(q *Queue) bool { return !q.DeadLetters }):
+		return nil
+	case slices.ContainsFunc(t.deaths[1:], func(p *passage) bool { return l.missingAfter(p) == nil }):
 		return nil
 	}
-	return l.missingAfter(t.death)
+	return l.missingAfter(t.deaths[0])
 }

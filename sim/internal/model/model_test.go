@@ -175,12 +175,12 @@ func TestTheMQTTModelRejectsFalseDeliveries(t *testing.T) {
 // The generator drops the operations that race, which must not leave a whole feature out.
 func TestExactProgramsReachEveryOutcome(t *testing.T) {
 	var all strings.Builder
-	for seed := range uint64(40) {
+	for seed := range uint64(120) {
 		all.WriteString(Describe(DrawAMQP(rand.New(rand.NewPCG(seed, 0)), Rules{Dialect: Weir()}, 60)))
 	}
 	for _, outcome := range []string{
 		reasonRejected, reasonExpired, reasonLength, reasonLimit, "Nacked", "Returned", "Redelivered", "Ticks",
-		"Exchange:" + delayedName, string(Stall),
+		"Exchange:" + delayedName, string(Stall), string(PutPolicy), string(DeletePolicy),
 	} {
 		assert.True(t, strings.Contains(all.String(), outcome), outcome)
 	}

@@ -146,6 +146,7 @@ func TestADeadLetterRepeatsOnlyIfItsOwnMoveWasInterrupted(t *testing.T) {
 				c.do(AMQPOp{Kind: Bind, Binding: Binding{Source: "x", Queue: q.Name}})
 			}
 			work := Queue{Name: "work", DeadLetters: true, DeadExchange: "x", DeadKey: "dead", AtLeastOnce: row.parks}
+			work.Overflow = rejectPublish
 			c.do(AMQPOp{Kind: DeclareQueue, Queue: work})
 			c.do(AMQPOp{Kind: DeclareQueue, Queue: Queue{Name: "sibling"}})
 			c.do(AMQPOp{Kind: Publish, Messages: []Message{{ID: 1, Key: "work", CC: "sibling"}}})

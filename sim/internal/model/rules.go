@@ -60,6 +60,9 @@ type Dialect struct {
 	// QuorumAsClassic means that a message returns to a quorum queue as it does to a classic one. In RabbitMQ it goes
 	// behind those that have returned earlier, and consumers get their turn before the length limit applies.
 	QuorumAsClassic bool
+	// AtomicPolicies means that a queue gets all keys of a policy at once. RabbitMQ gives a classic queue its new length
+	// limit before its new overflow, so the old overflow decides about the excess.
+	AtomicPolicies bool
 	// OperatorRedrive is the command weir queue redrive.
 	OperatorRedrive bool
 	// ReceiveAttempts is SQS's ReceiveRequestAttemptId. ElasticMQ counts a repetition as a receive, and fails with an
@@ -72,7 +75,7 @@ type Dialect struct {
 // Weir returns weir's dialect.
 func Weir() Dialect {
 	return Dialect{
-		DelayedExchange: true, ConsumerTimeout: true, QuorumAsClassic: true,
+		DelayedExchange: true, ConsumerTimeout: true, QuorumAsClassic: true, AtomicPolicies: true,
 		OperatorRedrive: true, ReceiveAttempts: true, OneCopy: true,
 	}
 }

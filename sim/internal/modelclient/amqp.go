@@ -65,6 +65,8 @@ func (d *amqpDriver) perform(op *model.AMQPOp) (result model.AMQPResult, err err
 		}
 	case model.Consume:
 		err = d.consume(op, 0)
+	case model.PutPolicy, model.DeletePolicy:
+		err = d.changePolicy(op)
 	case model.Stall:
 		err = d.stall(op)
 	case model.Cancel:

@@ -21,6 +21,8 @@ import (
 const (
 	KafkaPort = "9092"
 	MQTTPort  = "1883"
+	// ManagementPort is not RabbitMQ's, which is the LoginPort of AMQP.
+	ManagementPort = "5680"
 )
 
 // Port returns that of the protocol's listener without a login.
@@ -77,9 +79,10 @@ func (n *Namespace) Prepare(t Task) bool {
 func (n *Namespace) Target(protocol Protocol, vhost string) Target {
 	return Target{
 		Protocol: protocol, Login: n.login, VHost: vhost,
-		Addrs:   func() []string { return n.addrs(n.login, protocol.Port()) },
-		Label:   cmp.Or(n.tenant, "everyone") + "/" + vhost,
-		NewHTTP: func(conn io.ReadWriter) HTTPClient { return simhttp.NewClient(conn) },
+		Addrs:           func() []string { return n.addrs(n.login, protocol.Port()) },
+		ManagementAddrs: func() []string { return n.addrs(n.login, ManagementPort) },
+		Label:           cmp.Or(n.tenant, "everyone") + "/" + vhost,
+		NewHTTP:         func(conn io.ReadWriter) HTTPClient { return simhttp.NewClient(conn) },
 		StoredName: func(queue string) string {
 			if protocol == AMQP && vhost != "" {
 				queue = "vhost-" + vhost + "--" + queue

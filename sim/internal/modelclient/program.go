@@ -31,6 +31,7 @@ func Protocols() []Protocol { return []Protocol{AMQP, SQS, MQTT} }
 // The work of the programs, besides Protocol.Work.
 const (
 	WorkDeadLetters = "AMQP dead letters judged by the reference model"
+	WorkPolicies    = "changes of AMQP policies judged by the reference model"
 	WorkTenants     = "deliveries to tenants judged by the reference model"
 	WorkExact       = "programs with the reference model's exact results"
 )
@@ -66,9 +67,11 @@ type Target struct {
 	Addrs    func() []string    // may change, as when a backup is restored into another cluster
 	Login    *queueclient.Login // may be nil
 	VHost    string
+	// ManagementAddrs are those of RabbitMQ's management API.
+	ManagementAddrs func() []string
 	// Label is in each body, and tells this target's messages from those of another that uses the same names.
 	Label string
-	// NewHTTP returns the client of an SQS connection.
+	// NewHTTP returns the client of a connection to SQS or the management API.
 	NewHTTP func(io.ReadWriter) HTTPClient
 	// Redrive moves the messages of one queue to another, as far as it can. Dialect.OperatorRedrive needs it.
 	Redrive func(t Task, from, to string) model.RedriveOutcome
@@ -112,6 +115,7 @@ type Program struct {
 	log    []string
 	// Deliveries counts those that the model has judged, and Moved those of AMQP dead letters.
 	Deliveries, Moved int
+	PolicyChanges     int // that were confirmed
 }
 
 // NewProgram returns a program that has not begun. rng draws its topology.

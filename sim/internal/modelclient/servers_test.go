@@ -30,37 +30,57 @@ import (
 var (
 	firstSeed = flag.Uint64("model.seed", 1, "the seed of the first program")
 	seeds     = flag.Uint64("model.seeds", 200, "how many programs run against each server")
-	firstPort = flag.Int("model.port", 0, "the first of five consecutive ports for the servers; 0 takes free ones")
+	firstPort = flag.Int("model.port", 0, "the first of six consecutive ports for the servers; 0 takes free ones")
+	// The default is high because a program mostly waits.
+	programsAtOnce = flag.Int("model.parallel", 50, "how many programs run at a time")
 )
 
 const (
-	binDir   = "../../../bin"
-	loopback = "127.0.0.1"
-	// programsAtOnce is high because a program mostly waits.
-	programsAtOnce = 50
-	programOps     = 60
+	binDir     = "../../../bin"
+	loopback   = "127.0.0.1"
+	programOps = 60
 )
 
-func TestTheModelAgreesWithRabbitMQ(t *testing.T)  { compare(t, AMQP, startRabbitMQ(t)) }
-func TestTheModelAgreesWithElasticMQ(t *testing.T) { compare(t, SQS, startElasticMQ(t)) }
-func TestTheModelAgreesWithMosquitto(t *testing.T) { compare(t, MQTT, startMosquitto(t)) }
+func TestTheModelAgreesWithRabbitMQ(t *testing.T) {
+	port, management := startRabbitMQ(t)
+	compare(t, Target{Protocol: AMQP, Addrs: at(port), ManagementAddrs: at(management)})
+}
+
+func TestTheModelAgreesWithElasticMQ(t *testing.T) {
+	compare(t, Target{Protocol: SQS, Addrs: at(startElasticMQ(t))})
+}
+
+func TestTheModelAgreesWithMosquitto(t *testing.T) {
+	compare(t, Target{Protocol: MQTT, Addrs: at(startMosquitto(t))})
+}
+
+func at(port string) func() []string {
+	return func() []string { return []string{loopback + ":" + port} }
+}
 
 // compare runs programs against a server. Every fourth is judged as under faults, which checks those rules too.
-func compare(t *testing.T, protocol Protocol, port string) {
+func compare(t *testing.T, target Target) {
 	h, err := oshost.New(oshost.Config{Data: t.TempDir()})
 	must(t, err)
 	defer h.Close(nil)
-	addrs := func() []string { return []string{loopback + ":" + port} }
-	target := Target{Protocol: protocol, Addrs: addrs, Label: "peer", NewHTTP: newRealHTTP}
+	target.Label = "peer"
+	target.NewHTTP = newRealHTTP
 	sc, end := host.NewRoot(h)
 	defer end(nil)
 	began := h.Now()
 	var running sync.WaitGroup
-	slots := make(chan struct{}, programsAtOnce)
+	slots := make(chan Target, *programsAtOnce)
+	for slot := range *programsAtOnce {
+		if target.Protocol == AMQP { // for each change of a policy, RabbitMQ visits all queues of its virtual host
+			target.VHost = fmt.Sprint("slot", slot)
+			createVHost(t, target)
+		}
+		slots <- target
+	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
-		slots <- struct{}{}
+		target := <-slots
 		running.Go(func() {
-			defer func() { <-slots }()
+			defer func() { slots <- target }()
 			var p *Program
 			var err error
 			// A busy machine can make a server miss a pause, so only a difference that repeats at a slower pace counts.
@@ -82,6 +102,18 @@ func compare(t *testing.T, protocol Protocol, port string) {
 		})
 	}
 	running.Wait()
+}
+
+func createVHost(t *testing.T, target Target) {
+	url := "http://guest:guest@" + target.ManagementAddrs()[0] + "/api/vhosts/" + target.VHost
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, nil)
+	must(t, err)
+	resp, err := http.DefaultClient.Do(req)
+	must(t, err)
+	must(t, resp.Body.Close())
+	if resp.StatusCode != http.StatusCreated {
+		t.Fatalf("creating a virtual host: %s", resp.Status)
+	}
 }
 
 // realHTTP speaks HTTP/1.1, which the simulator's framing is not.
@@ -151,10 +183,11 @@ func writeConfig(t *testing.T, name, text string) string {
 }
 
 // startRabbitMQ shortens the interval at which it retries dead letters.
-func startRabbitMQ(t *testing.T) string {
+func startRabbitMQ(t *testing.T) (amqp, management string) {
 	prefix, err := filepath.Abs(binDir + "/rabbitmq")
 	must(t, err)
 	mapper, distribution, port, dir := nextPort(t), nextPort(t), nextPort(t), t.TempDir()
+	management = nextPort(t)
 	start(t, mapper, exec.Command(prefix+"/bin/epmd", "-address", loopback, "-port", mapper))
 	cmd := exec.Command(prefix + "/bin/rabbitmq-server")
 	cmd.Env = append(os.Environ(), "PATH="+prefix+"/bin:"+os.Getenv("PATH"), "HOME="+dir,
@@ -163,10 +196,12 @@ func startRabbitMQ(t *testing.T) string {
 		"RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir,
 		"RUNNING_UNDER_SYSTEMD=true", // the script then becomes the server, instead of starting a child
 		"RABBITMQ_CONFIG_FILE="+writeConfig(t, "rabbitmq.conf", fmt.Sprintf(
-			"listeners.tcp.default = %[1]s:%[2]s\ndistribution.listener.interface = %[1]s\n", loopback, port)),
+			"listeners.tcp.default = %[1]s:%[2]s\ndistribution.listener.interface = %[1]s\n"+
+				"management.tcp.ip = %[1]s\nmanagement.tcp.port = %[3]s\n", loopback, port, management)),
+		"RABBITMQ_ENABLED_PLUGINS_FILE="+writeConfig(t, "enabled_plugins", "[rabbitmq_management].\n"),
 		"RABBITMQ_ADVANCED_CONFIG_FILE="+writeConfig(t, "advanced.config",
 			"[{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 1000}]}].\n"))
-	return start(t, port, cmd)
+	return start(t, port, cmd), management // plugins listen first
 }
 
 func startElasticMQ(t *testing.T) string {
