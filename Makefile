@@ -80,14 +80,14 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration verify-kafka verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
+VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
 	verify-delivery verify-model verify-stock-clients verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: test-cloud fresh-seeds image vulncheck actionlint
 .PHONY: stock targets stock-tools
-.PHONY: compare bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -234,10 +234,14 @@ verify-integration: $(INTEGRATION_TOOLS) ## verify: object store servers, moto, 
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
 verify-kafka: bin/kafka/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: compare responses and logs with Apache Kafka's, and run its tools against weir (needs Java 17)
-	$(CONFORMANCE) -skip UnderFaults
+	$(CONFORMANCE) -skip 'UnderFaults|Recipe$$|^TestImport'
 
-verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml ## verify: Kafka Connect, MirrorMaker 2, Streams and a share consumer on a cluster under faults
-	$(CONFORMANCE) -run UnderFaults
+verify-import: bin/kafka/pom.xml bin/flink/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: weir import from Apache Kafka and back, with kills, stock clients, Flink and Streams (needs Java 17)
+	$(CONFORMANCE) -run '^TestImport' -parallel 3 $(TESTFLAGS)
+
+verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml bin/iceberg/pom.xml ## verify: Kafka Connect, Iceberg's sink, MirrorMaker 2, Streams and a share consumer under faults; also Karapace: KARAPACE="python3 -m karapace"
+	@test -n "$(KARAPACE)" || echo 'Skipping the Karapace recipe. To test it, install Karapace and set KARAPACE="python3 -m karapace".'
+	$(CONFORMANCE) -run 'UnderFaults|Recipe$$' -karapace "$(KARAPACE)" $(TESTFLAGS)
 
 verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
 	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
@@ -292,6 +296,9 @@ stock-tools: bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modu
 
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)
+
+bench-import: bin/kafka/pom.xml ## measure weir import: copy rate, the copier's memory, and the promotion of 1,000 partitions
+	$(CONFORMANCE) -run '^$$' -bench Import -benchtime 1x $(BENCH)
 
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
 	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./crashtest

@@ -124,6 +124,8 @@ bin/node/node_modules/kafkajs:
 
 bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
 bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
+bin/iceberg/pom.xml: clients/conformance/testdata/iceberg.pom.xml
+bin/flink/pom.xml: clients/conformance/testdata/flink.pom.xml
 bin/mns/pom.xml: clients/testdata/mns/pom.xml
 bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
 bin/rocketmq/pom.xml: clients/rocketmq/testdata/pom.xml
@@ -136,7 +138,7 @@ bin/rocketmq-tools4/pom.xml: clients/rocketmq/testdata/tools4.pom.xml
 bin/rocketmq-tools5/pom.xml: clients/rocketmq/testdata/tools5.pom.xml
 bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml \
 bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml \
-bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml \
+bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml bin/iceberg/pom.xml bin/flink/pom.xml \
 bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
 	rm -rf $(@D)
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"

@@ -11,5 +11,9 @@
 // offset. Java, librdkafka, kafka-python and KafkaJS must then read from weir what Kafka's responses hold.
 //
 // The tests named UnderFaults run Kafka Connect, MirrorMaker 2, Kafka Streams and a share consumer against a three-node
-// cluster whose nodes are killed and whose partitions move. `make verify-ecosystem` runs them.
+// cluster whose nodes are killed and whose partitions move. `make verify-ecosystem` runs them, and the tests named
+// Recipe, which follow docs/use/recipes.md.
+//
+// The tests named TestImport move topics, groups and applications from one shared Kafka broker with `weir import`, and
+// compare the two logs by fetching from both. `make verify-import` runs them.
 package conformance

@@ -17,6 +17,7 @@ import (
 
 	"github.com/weirmq/weir/clients/internal/testcluster"
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/mems3"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -35,13 +36,31 @@ type faultyCluster struct {
 	app    launch.Server
 }
 
-func startFaultyCluster(t *testing.T) *faultyCluster {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*timeout)
-	t.Cleanup(cancel)
-	nodes := testcluster.Start(ctx, t, localcluster.Spec{
+func clusterSpec(t *testing.T) localcluster.Spec {
+	return localcluster.Spec{
 		Binary: weirBinary, Dir: t.TempDir(), Controllers: clusterNodes, Brokers: clusterNodes, NoGossip: true,
 		Set: map[string]string{"memory": "256MiB", "wal-size": "64MiB", "lease": "3s", "balance": "false"},
-	}, t.Logf)
+	}
+}
+
+// startFaultyCluster starts nodes that have WAL volumes and share a directory as their store.
+func startFaultyCluster(t *testing.T) *faultyCluster { return startNodes(t, clusterSpec(t)) }
+
+// startObjectWALCluster starts nodes that have their WALs in a store that takes 30 ms for each request.
+func startObjectWALCluster(t *testing.T) *faultyCluster {
+	store := mems3.Start(mems3.Constant())
+	t.Cleanup(store.Close)
+	spec := clusterSpec(t)
+	spec.StoreAddr = store.Addr()
+	spec.StoreConfig = mems3.Config
+	spec.Set["wal"] = "object"
+	return startNodes(t, spec)
+}
+
+func startNodes(t *testing.T, spec localcluster.Spec) *faultyCluster {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*timeout)
+	t.Cleanup(cancel)
+	nodes := testcluster.Start(ctx, t, spec, t.Logf)
 	c := &faultyCluster{Cluster: nodes, t: t, ctx: ctx}
 	t.Cleanup(c.stopApp)
 	c.client = newClient(t, c.servers())

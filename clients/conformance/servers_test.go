@@ -18,7 +18,11 @@ const timeout = time.Minute
 
 var weirBinary string
 
-func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &weirBinary, m.Run)) }
+func TestMain(m *testing.M) {
+	status := launch.WithWeir("../..", &weirBinary, m.Run)
+	sharedSource.discard()
+	os.Exit(status)
+}
 
 func check(t testing.TB, err error) {
 	t.Helper()
@@ -44,7 +48,7 @@ func jvm(t testing.TB, flags []string, jars, logLevel string, args ...string) *e
 	t.Helper()
 	jars = "../../bin/" + jars
 	if _, err := os.Stat(jars); err != nil {
-		t.Fatalf("%v: run make verify-kafka or make verify-ecosystem", err)
+		t.Fatalf("%v: run make verify-kafka, make verify-import or make verify-ecosystem", err)
 	}
 	return launch.Java(flags, jars, logLevel, args...)
 }

@@ -45,6 +45,7 @@ public class WordCount {
                 Runtime.getRuntime().halt(1);
             }
         });
+        Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
         streams.start();
     }
 }
