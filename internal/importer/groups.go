@@ -64,8 +64,7 @@ func (im *Importer) pairGroups(ctx context.Context, query kafkaio.GroupQuery, fo
 
 // readGroups returns the groups that have offsets on the source in topics that are not promoted.
 func (im *Importer) readGroups(ctx context.Context, s *survey, stable bool, found problems) []group {
-	unpromoted := func(name string) bool { return len(s.topic(name).partitions) > 0 && !s.topic(name).promoted() }
-	query := kafkaio.GroupQuery{Group: im.Groups.has, Topic: unpromoted, Stable: stable}
+	query := kafkaio.GroupQuery{Group: im.Groups.has, Topic: s.unpromoted, Stable: stable}
 	var groups []group
 	for _, g := range im.pairGroups(ctx, query, found) {
 		if len(g.source.Commits) > 0 {

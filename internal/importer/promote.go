@@ -12,7 +12,12 @@ import (
 	"github.com/weirmq/weir/internal/importwire"
 )
 
-const notImported = "it has not been imported; run weir import run, or leave it out with --exclude"
+const (
+	notImported = "it has not been imported; run weir import run, or leave it out with --exclude"
+	leaveOut    = ", or leave it out with --exclude-groups"
+)
+
+var errHasMembers = errors.New("it has members on the source; stop them" + leaveOut)
 
 // PromoteOptions are the options of Promote.
 type PromoteOptions struct {
@@ -100,23 +105,33 @@ func partitionObstacle(earlier *survey, t *topic) error {
 	return nil
 }
 
-// finishCopy copies the final settings, log starts and group offsets.
+// finishCopy copies the final settings, log starts and group offsets, and finds the groups that are not ready.
 func (im *Importer) finishCopy(ctx context.Context, s *survey, notice func(string), obstacles problems) {
 	c := newChores(im, notice)
 	c.followSettings(ctx, s, obstacles)
 	c.followStarts(ctx, s, obstacles)
 	groups := im.readGroups(ctx, s, true, obstacles)
 	c.groups.copy(ctx, s, groups, obstacles)
+	// A group that commits no offsets would otherwise stay behind unnoticed, on a topic that gets no more records.
+	subscriptions, err := im.Source.Subscriptions(ctx, im.Groups.has)
+	obstacles.add("", err)
 	for _, g := range groups {
 		obstacles.add(groupName(g.name), g.obstacle(s))
+		if g.source.Active {
+			delete(subscriptions, g.name)
+		}
+	}
+	for name, topics := range subscriptions {
+		if slices.ContainsFunc(topics, s.unpromoted) {
+			obstacles.add(groupName(name), errHasMembers)
+		}
 	}
 }
 
 // obstacle returns why the offsets that g has on weir may not be its final ones.
 func (g group) obstacle(s *survey) error {
-	const leaveOut = ", or leave it out with --exclude-groups"
 	if g.source.Active {
-		return errors.New("it has members on the source, so its offsets are not final; stop them" + leaveOut)
+		return errHasMembers
 	}
 	for id, commit := range g.source.Commits {
 		p := s.partition(id)

@@ -90,6 +90,12 @@ func (s *survey) topic(name string) *topic {
 	return s.topics[i]
 }
 
+// unpromoted reports whether a topic is selected, and not promoted yet.
+func (s *survey) unpromoted(name string) bool {
+	t := s.topic(name)
+	return len(t.partitions) > 0 && !t.promoted()
+}
+
 // partition returns a partition of a selected topic, or nil.
 func (s *survey) partition(p kafkaio.Partition) *partition {
 	if all := s.topic(p.Topic).partitions; p.Index >= 0 && int(p.Index) < len(all) {

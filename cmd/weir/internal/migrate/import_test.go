@@ -60,12 +60,30 @@ func TestCutover(t *testing.T) {
 func TestPromotionWaitsForAGroupWithMembers(t *testing.T) {
 	r := newRig(t)
 	r.kafka.produce("t", "a b")
-	r.kafka.commit("g", "t", 1)
-	member := clitest.NewClient(t, []string{r.kafka.addr}, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
-	require.NoError(t, member.PollFetches(t.Context()).Err())
+	r.kafka.create("other", 1, nil)
+	r.kafka.produce("other", "a")
+	r.kafka.commit("committed", "t", 1)
+	for group, opts := range map[string][]kgo.Opt{
+		"committed": {kgo.ConsumeTopics("other")},
+		"classic":   {kgo.ConsumeTopics("t")},
+		"consumer":  {kgo.ConsumeTopics("t"), kgo.ServerSideBalancer()},
+		"unrelated": {kgo.ConsumeTopics("other")},
+	} {
+		opts = append(opts, kgo.ConsumerGroup(group), kgo.DisableAutoCommit())
+		require.NoError(t, clitest.NewClient(t, []string{r.kafka.addr}, opts...).PollFetches(t.Context()).Err())
+	}
+	clitest.NewClient(t, []string{r.kafka.addr}, kgo.ShareGroup("share"), kgo.ConsumeTopics("t"))
+	r.kafka.await(func() bool {
+		groups, _ := r.kafka.DescribeShareGroups(t.Context(), "share")
+		return len(groups["share"].Members) > 0
+	})
 	r.Run(runOnce)
-	r.Fails(promote, `group "g": it has members on the source`)
-	r.Run(promote + " --exclude-groups g")
+	const command = "import promote t --quiet-period 0"
+	groups := []string{"committed", "classic", "consumer", "share"}
+	for _, group := range groups {
+		r.Fails(command+" --groups "+group, fmt.Sprintf("group %q: it has members on the source", group))
+	}
+	r.Run(command + " --exclude-groups " + strings.Join(groups, "|"))
 }
 
 // produceMany writes records one at a time from the given offset on, and returns the log that they form.
