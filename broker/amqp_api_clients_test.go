@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/metadata"
 )
@@ -136,6 +139,29 @@ func TestEachAckModeOfAGet(t *testing.T) {
 	}
 }
 
+func TestAGetThatTheBrokerInterruptsRemovesNothing(t *testing.T) {
+	const messages = 500
+	hasTakenSome := regexp.MustCompile(`"get_no_ack":[1-9]`)
+	q := newRabbits(t, 2, metadata.LevelNewest)
+	q.asRabbit(func(k rabbit) {
+		k.declare(wireTopic, "")
+		k.fill(wireTopic, numbered(messages)...)
+	})
+	q.via = q.owner()
+	remote := q.other(q.via) // each message takes it a round trip
+	q.asRabbit(func(k rabbit) {
+		path := "queues/%2F/" + wireTopic
+		get := rabbit{k.to(remote).amqp()}.startAPI("POST", path+"/get", getting(messages, "ack_requeue_false"))
+		for !hasTakenSome.MatchString(k.startAPI("GET", path, "").response()) {
+			k.sleep(time.Millisecond)
+		}
+		remote.on(0, func(*host.Scope) { remote.b.SuspendClients("a test") })
+		assert.Regexp(t, "^503 .*removed no message", get.response())
+		k.sleep(5 * time.Second)
+		k.api("GET", path, "", fmt.Sprintf(`200 .*"messages_ready":%d,`, messages))
+	})
+}
+
 func TestBadPublishesAndGetsChangeNothing(t *testing.T) {
 	onTwoBrokers(t, metadata.LevelNewest, func(k, _ rabbit) {
 		k.fill("q", "kept")
@@ -171,6 +197,10 @@ func TestAdministrationNeedsRightsAndIsLogged(t *testing.T) {
 		s.annsAPI("DELETE", "connections/username/ann", "", "401")
 
 		s.rule("allow ann CLUSTER kafka-cluster")
+		blinding := allowing("ann DESCRIBE CLUSTER kafka-cluster") // closing needs only Alter
+		blinding.Creations[0].PermissionType = kmsg.ACLPermissionTypeDeny
+		assert.Empty(t, errorCodesOf(ask[kmsg.Response](s.wire, blinding)))
+		s.annsAPI("GET", "connections", "", `200 \[\]`)
 		s.g.changes = nil
 		s.annsAPI("POST", apiGet, getting(1, "ack_requeue_true"), "200")
 		s.annsAPI("POST", apiGet, getting(1, "ack_requeue_false"), "200")

@@ -26,6 +26,7 @@ func TestAPartialImportLeavesOutProblemsAndWhatDependsOnThem(t *testing.T) {
 		}
 		k.api("GET", "bindings/v?columns=source,destination", "",
 			`200 \[{"destination":"q","source":""},{"destination":"q","source":"amq.topic"}\]`)
+		k.api("POST", "definitions?partial=true", `"users":[{"name":"guest"}]`, "200 .*from any machine")
 		manyUsers := `"users":[` + strings.Repeat(`{"name":"u"},`, 1200) + `{"name":"last"}]`
 		k.api("POST", "definitions?partial=true", manyUsers, `200 .*weir user set last.*users\[1200]`)
 	})
@@ -67,7 +68,7 @@ func TestImportedPoliciesKeepTheirPrecedence(t *testing.T) {
 	const export = `"queues":[{"name":"q"},{"name":"r"}],"policies":[
 		{"name":"drop","pattern":"^q","definition":{"max-length":0}},
 		{"name":"federate","pattern":"^q","priority":9,"definition":{"federation-upstream-set":"all"}},
-		{"name":"mirror","pattern":"^r","definition":{"ha-mode":"all","max-length":5}}],
+		{"name":"mirror","pattern":"^r","priority":0.0,"definition":{"ha-mode":"all","max-length":5}}],
 		"parameters":[{"component":"operator_policy","name":"cap","value":{"pattern":"^r","definition":{"max-length":2}}}]`
 	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
 		k.api("POST", "definitions/%2F?partial=true", export, `200 .*policies\[1].*policies\[0].*in place of.*ha-mode`)

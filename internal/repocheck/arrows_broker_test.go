@@ -192,7 +192,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/access/acl", "broker/internal/queueing/queuedef", "internal/shell", "internal/tenant",
 	}},
 	"broker/internal/amqp": {level: 54, may: []string{
-		"broker/internal/config/policy",
+		"broker/internal/config/policy", "broker/internal/config/policy/pattern",
 		"broker/internal/access/acl", "broker/internal/amqp/permission", "internal/tenant", "rpc",
 		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
 		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend", "broker/internal/queueing/bus",

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -59,6 +60,7 @@ var apiRoutes = append([]apiRoute{
 	{"GET", "vhosts", listHosts}, {"GET", "vhosts/:vhost", getHost},
 	{"PUT", "vhosts/:name", putHost}, {"DELETE", "vhosts/:name", deleteHost},
 
+	{"GET", "queues/detailed", listDetailedQueues},
 	{"GET", "queues", listQueues}, {"GET", "queues/:vhost", listQueues}, {"GET", "queues/:vhost/:queue", getQueue},
 	{"PUT", "queues/:vhost/:queue", putQueue}, {"DELETE", "queues/:vhost/:queue", deleteQueue},
 	{"DELETE", "queues/:vhost/:queue/contents", purgeQueue}, {"GET", "queues/:vhost/:queue/bindings", listQueueBindings},
@@ -126,7 +128,7 @@ func (k *apiCall) serve() (_ any, err error) {
 		case k.path == nil:
 		case r.method == k.request.Method || r.method == "GET" && k.request.Method == "HEAD":
 			return k.follow(r)
-		default:
+		case !slices.Contains(allowed, r.method):
 			allowed = append(allowed, r.method)
 		}
 	}

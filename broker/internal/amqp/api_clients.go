@@ -39,11 +39,15 @@ func (k *apiCall) queryOfPath(action clientAction) clientQuery {
 	}
 }
 
-// askForClients runs a query on all brokers. It finds nothing for a user who may not see connections.
+// askForClients runs a query on all brokers. It finds nothing for a user who lacks the right to it.
 func (k *apiCall) askForClients(query clientQuery) (list clientList, _ error) {
 	list.rows = []object{}
+	needed := acl.Describe
+	if query.Action == closeConnections {
+		needed = acl.Alter
+	}
 	// An empty name in the path must not select everybody.
-	if !k.mayOnClients(acl.Describe) || slices.Contains(slices.Sorted(maps.Values(k.path)), "") {
+	if !k.mayOnClients(needed) || slices.Contains(slices.Sorted(maps.Values(k.path)), "") {
 		return list, nil
 	}
 	var turn host.Semaphore // not a mutex, because its holder may wait for memory
@@ -150,6 +154,10 @@ func getChannel(k *apiCall) (any, error) {
 func (k *apiCall) addConsumers(row object, query clientQuery) error {
 	const column = "consumer_details"
 	if !k.wantsFromPeers(column) {
+		return nil
+	}
+	if row["consumers"] == int64(0) { // autoscalers poll idle queues, and each query visits every connection
+		row[column] = []object{}
 		return nil
 	}
 	query.Action = showConsumers

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -22,6 +23,8 @@ const (
 	// encodingCopies is how many times its size a payload takes in addition while it is written as JSON.
 	encodingCopies = 3
 )
+
+var errGetInterrupted = errors.New("the broker is closing the connection, and has removed no message; try again")
 
 var ackModes = map[string]verdict{
 	"ack_requeue_true": requeued, "reject_requeue_true": requeued,
@@ -144,6 +147,10 @@ func getMessages(k *apiCall) (any, error) {
 	for i := range g.messages {
 		g.messages[i].Left = int(left) + len(g.messages) - 1 - i
 	}
+	if k.sc.Err() != nil { // the broker is closing the connection, so the client might never get the messages
+		g.giveBack()
+		return nil, errGetInterrupted
+	}
 	if g.settle() != nil { // they may be gone nevertheless, so the client must get them
 		k.warn("the messages may be delivered again")
 	}
@@ -187,6 +194,14 @@ func (g *getter) add(d *bus.Delivery) error {
 	g.messages = append(g.messages, shown)
 	g.acks = append(g.acks, bus.Ack{Receipt: d.Receipt, Accept: g.verdict == accepted, Reject: g.verdict == rejected})
 	return nil
+}
+
+// giveBack returns all messages to the queue, without counting their delivery.
+func (g *getter) giveBack() {
+	for i, ack := range g.acks {
+		g.acks[i] = bus.Ack{Receipt: ack.Receipt, Return: true}
+	}
+	g.held.Settle(g.from.queue, g.acks...)
 }
 
 func (g *getter) settle() error {

@@ -71,6 +71,9 @@ func (a *accessPlan) addUser(d *userDefinition) error {
 		missing = append(missing, "passwords cannot be imported, so set it with weir user set")
 		a.plan.suggest(&a.plan.report.Commands, permission.UserCommands(d.Name, a.plan.k.client.Namespace))
 	}
+	if d.Name == "guest" && len(missing) > 0 {
+		missing = append(missing, "weir lets guest log in from any machine, so give it a secret password")
+	}
 	if len(d.Tags) > 0 {
 		missing = append(missing, fmt.Sprintf("the tags %.40q grant nothing, so use weir acl", []string(d.Tags)))
 	}

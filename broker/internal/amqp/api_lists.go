@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/weirmq/weir/broker/internal/config/policy/pattern"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
@@ -158,18 +159,23 @@ func (k *apiCall) inventory(withRoutes bool, keep func(bindingDefinition) bool) 
 // nameFilter returns the test that the parameters name and use_regex ask for.
 func (k *apiCall) nameFilter() (func(string) bool, error) {
 	const patternMax = 1024
-	pattern := k.query.Get("name")
-	if len(pattern) > patternMax {
+	expression := k.query.Get("name")
+	if len(expression) > patternMax {
 		return nil, precondition("the parameter name has at most %d bytes", patternMax)
 	}
 	if !k.asks("use_regex") {
-		pattern = regexp.QuoteMeta(pattern)
+		expression = regexp.QuoteMeta(expression)
 	}
-	compiled, err := regexp.Compile("(?i)" + pattern)
+	expression = "(?i)" + expression
+	if compiled, err := regexp.Compile(expression); err == nil {
+		return compiled.MatchString, nil
+	}
+	// Autoscalers leave out queues with a lookahead. The patterns of policies have that, but match only bytes.
+	compiled, err := pattern.Compile(expression)
 	if err != nil {
 		return nil, precondition("invalid parameter name: %v", err)
 	}
-	return compiled.MatchString, nil
+	return compiled.Matches, nil
 }
 
 // list filters, sorts and pages rows. complete, unless nil, adds the columns that are costly.

@@ -21,10 +21,24 @@ func (s *Server) ratesMode() string {
 	return "none"
 }
 
+// unreportedNodeFigures describe the Erlang runtime of a RabbitMQ node. They show as 0, because rabbitmqadmin 2 refuses
+// a node without them.
+var unreportedNodeFigures = []string{
+	"uptime", "run_queue", "processors", "fd_total", "proc_total", "mem_limit", "disk_free_limit",
+}
+
 // nodeRows shows the live brokers, which every client may know.
 func (s *Server) nodeRows() (rows []object) {
 	for _, broker := range s.deps.Member.Brokers() {
-		rows = append(rows, object{"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": s.ratesMode()})
+		row := object{
+			"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": s.ratesMode(),
+			"mem_alarm": false, "disk_free_alarm": false, "being_drained": false, "enabled_plugins": []string{},
+			"os_pid": "0",
+		}
+		for _, figure := range unreportedNodeFigures {
+			row[figure] = 0
+		}
+		rows = append(rows, row)
 	}
 	return rows
 }

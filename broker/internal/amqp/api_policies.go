@@ -1,8 +1,10 @@
 package amqp
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/config/policy"
@@ -18,8 +20,18 @@ type policyDefinition struct {
 	Operator   bool       `json:"-"`
 	Pattern    *string    `json:"pattern"` // an empty one matches every name, so it must not be the default
 	ApplyTo    string     `json:"apply-to"`
-	Priority   int64      `json:"priority"`
+	Priority   priority   `json:"priority"`
 	Definition policyKeys `json:"definition"`
+}
+
+// priority is a whole number that may be written with a fraction. RabbitMQ takes 0.0 from a tool, and exports it so.
+type priority int64
+
+func (p *priority) UnmarshalJSON(text []byte) error {
+	if json.Unmarshal(bytes.TrimSuffix(text, []byte(".0")), (*int64)(p)) != nil {
+		return fmt.Errorf("the priority of a policy must be a whole number, not %.40s", text)
+	}
+	return nil
 }
 
 // policyKeys is a policy.Definition that is decoded only if it is small, because a map takes many times its text.
@@ -36,7 +48,7 @@ func (keys *policyKeys) UnmarshalJSON(text []byte) error {
 func definePolicy(vhost string, p *policy.Policy) policyDefinition {
 	return policyDefinition{
 		VHost: vhost, Name: p.Name, Operator: p.Operator, Pattern: new(p.Pattern), ApplyTo: p.ApplyTo,
-		Priority: p.Priority, Definition: policyKeys(p.Definition),
+		Priority: priority(p.Priority), Definition: policyKeys(p.Definition),
 	}
 }
 
@@ -45,7 +57,7 @@ func (d *policyDefinition) spec() (policy.Spec, error) {
 		return policy.Spec{}, precondition(`a policy needs a pattern; ".*" matches every name`)
 	}
 	return policy.Spec{
-		Pattern: *d.Pattern, ApplyTo: cmp.Or(d.ApplyTo, "all"), Priority: d.Priority,
+		Pattern: *d.Pattern, ApplyTo: cmp.Or(d.ApplyTo, "all"), Priority: int64(d.Priority),
 		Definition: policy.Definition(d.Definition),
 	}, nil
 }

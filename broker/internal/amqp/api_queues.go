@@ -161,6 +161,14 @@ func listQueues(k *apiCall) (any, error) {
 	return k.list(queueRows(inv.queues...), k.completeQueues(inv.queues...))
 }
 
+// listDetailedQueues lists all queues, unless its path also names a virtual host.
+func listDetailedQueues(k *apiCall) (any, error) {
+	if vhost, missing := k.hosts.Get("detailed"); missing == nil {
+		k.topology = *k.in(vhost)
+	}
+	return listQueues(k)
+}
+
 func getQueue(k *apiCall) (any, error) {
 	info, err := k.bus.Describe(k.sc, k.path["queue"])
 	if err != nil {

@@ -17,7 +17,7 @@ func UserCommands(user string, namespace tenant.Namespace) []string {
 	if strings.HasPrefix(user, "-") {
 		argument = "-- " + argument
 	}
-	// JSON would escape the < of a redirection, and users paste these from a raw response.
+	// A redirection would be hard to read in a raw response, because JSON escapes its <.
 	file := shell.Quote("./" + url.PathEscape(user) + ".password")
 	commands := []string{fmt.Sprintf("cat %s | weir user set %s", file, argument)}
 	if namespace != "" {

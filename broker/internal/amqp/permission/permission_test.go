@@ -67,6 +67,8 @@ func TestInexactTranslations(t *testing.T) {
 		{"u", "v", "", "", "^a%b$"}:                          "RocketMQ",
 		{"u", "v", "", "^b", "^b"}:                           "not publish",
 		{"u", "v", "", `^amq\.default$`, "^a"}:               "bind only some",
+		{"u", "v", ".*", ".*", "^$"}:                         "dead-letter",
+		{"u", "v", ".*", "", ""}:                             "purge",
 		{"u", "v", ".*", ".*", "^a"}:                         "dead-letter",
 	} {
 		assert.Contains(t, Translate(p, target()).Inexact, why, p)

@@ -62,8 +62,8 @@ func Translate(p Permission, target Target) Translation {
 	t.allow(acl.Delete, configure, configure)
 	t.allow(acl.Read, read, read)
 	t.allow(acl.Write, t.writableQueues(configure, write, read), write)
-	if len(write) > 0 && len(read) > 0 && !read.coversAll(configure) {
-		t.differs("ACLs would let the user give a dead-letter exchange to queues that it may not read")
+	if !read.coversAll(configure) {
+		t.differs("ACLs would let the user purge queues that it may not read, or give them a dead-letter exchange")
 	}
 	if configure.covers(everything()) {
 		// The prefix of a virtual host is also the resource of the virtual host itself.
