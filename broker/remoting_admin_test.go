@@ -113,10 +113,10 @@ func TestRemotingGroupSettingsApplyOrAreRefused(t *testing.T) {
 
 		app.text(35)
 		admin.text(mqDeleteGroup, "groupName=g")
-		assert.JSONEq(t, `{"subscriptionGroupTable":{}}`, app.text(mqGroups))
 		assert.Contains(t, app.text(mqGroupConfig, "group=g"), `"retryMaxTimes":16`)
 		assert.Equal(t, "2", app.storedOffset())
 		admin.text(mqDeleteGroup, "groupName=g", "cleanOffset=true")
+		assert.JSONEq(t, `{"subscriptionGroupTable":{}}`, app.text(mqGroups))
 		assert.Equal(t, "0", app.storedOffset())
 	})
 }
@@ -282,5 +282,45 @@ func TestALateRemotingCommitLeavesANewerOneAlone(t *testing.T) {
 		assert.Equal(t, "9", b.storedOffset())
 		b.call(15, 0, "", "commitOffset=2") // on purpose
 		assert.Equal(t, "2", a.storedOffset())
+	})
+}
+
+func TestAnAbandonedRemotingConnectionLeavesANewerCommitAlone(t *testing.T) {
+	administer(t, func(c *wire, abandoned, app *remoter) {
+		abandoned.call(11, 0, "", "queueOffset=1", "sysFlag=5", "commitOffset=1")
+		c.idle(6 * time.Second)
+		app.call(15, 0, "", "commitOffset=3")
+		abandoned.close()
+		c.idle(2 * time.Second)
+		assert.Equal(t, "3", app.storedOffset())
+	})
+}
+
+func TestARemotingGroupThatKeepsItsOffsetsKeepsItsWaitingRetries(t *testing.T) {
+	administer(t, func(c *wire, admin, app *remoter) {
+		app.call(10, 0, "again", "topic=%RETRY%g", "properties=DELAY\x013")
+		app.call(15, 0, "", "commitOffset=3")
+		admin.text(mqDeleteGroup, "groupName=g")
+		c.idle(15 * time.Second)
+		assert.Contains(t, app.text(11, "topic=%RETRY%g", "sysFlag=4", "queueOffset=0"), "again")
+	})
+}
+
+func TestAnUnforcedRemotingResetSkipsNothingForANewGroup(t *testing.T) {
+	administer(t, func(_ *wire, admin, app *remoter) {
+		admin.call(mqUpdateGroup, 0, `{"groupName":"g"}`)
+		assert.Contains(t, admin.text(mqReset, "group=g", "timestamp=-1", "isForce=false"), `"queueId":0}:0}`)
+		assert.Equal(t, "0", app.storedOffset())
+	})
+}
+
+func TestRemotingResetsAGroupOfGRPCClientsInATopicThatItHasNotRead(t *testing.T) {
+	administer(t, func(c *wire, _, admin *remoter) {
+		c.rocket(rocketPort).expect(2, "a1#1", "a2#1", "a3#1")
+		admin.updateTopic(0, 1, "topic=other")
+		admin.call(10, 0, "b1", "topic=other")
+		admin.text(mqReset, "group=g", "topic=other", "offset=1")
+		assert.Contains(t, admin.call(15, 29, "", "topic=other", "commitOffset=0").Remark, "gRPC clients read")
+		assert.Contains(t, admin.text(mqProgress, "topic=other"), `"consumerOffset":1`)
 	})
 }

@@ -207,20 +207,25 @@ func (k *call) deleteGroup() error {
 		return refuse(codeInvalid, "the group %s has consumers; stop them before you delete it", name)
 	}
 	if isTrue(k.request.Fields["cleanOffset"]) {
-		if err := k.deleteProgress(group, found.Finished); err != nil {
+		err := k.deleteProgress(group, found.Finished)
+		k.client.LogChange(access.Change{Action: "DeleteGroup", Name: group}, err)
+		if err != nil {
 			return err
 		}
 	}
 	if err := k.storeSettings([]groupConfig{newGroupConfig(name, groupconfig.RocketMQDefaults())}); err != nil {
 		return err
 	}
+	// The offsets may have passed a message whose retry is not due yet, and so not in the retry topic.
+	offsets, err := k.s.Roster.Offsets(k.sc, group)
+	if err != nil || len(offsets) > 0 {
+		return err
+	}
 	return k.removeIfUnused(k.live(retryPrefix + name))
 }
 
 func (k *call) deleteProgress(group string, ofGRPC []queueProgress) error {
-	err := k.s.Roster.Delete(k.sc, group)
-	k.client.LogChange(access.Change{Action: "DeleteGroup", Name: group}, err)
-	if err != nil {
+	if err := k.s.Roster.Delete(k.sc, group); err != nil {
 		return err
 	}
 	for _, p := range ofGRPC {

@@ -88,6 +88,11 @@ type groupProgress struct {
 	committed map[forward.Partition]int64
 }
 
+// isOnlyGRPC reports whether gRPC clients have all the group's progress, and no remoting consumer is running.
+func (g *groupProgress) isOnlyGRPC() bool {
+	return len(g.Finished) > 0 && len(g.committed) <= len(g.Finished) && len(g.Consumers) == 0
+}
+
 func (k *call) progressOf(group string) (*groupProgress, error) {
 	found, err := k.survey(question{Kind: askGroup, Group: group})
 	if err != nil {
@@ -151,6 +156,9 @@ func (k *call) consumerProgress() error {
 	if err != nil {
 		return err
 	}
+	if err := k.holdQueues(topics); err != nil {
+		return err
+	}
 	pulled := map[forward.Partition]int64{}
 	for _, p := range g.Pulls {
 		pulled[p.queue()] = max(pulled[p.queue()], p.Offset)
@@ -159,9 +167,6 @@ func (k *call) consumerProgress() error {
 	var rows []queueRow[queueLag]
 	var recent int64
 	for _, t := range topics {
-		if err := k.holdRows(len(t.Partitions)); err != nil {
-			return err
-		}
 		recent += g.pulledFrom(t)
 		for i := range int32(len(t.Partitions)) {
 			p := forward.Partition{Topic: t.ID, Index: i}
@@ -174,6 +179,15 @@ func (k *call) consumerProgress() error {
 		return err
 	}
 	return respondWithQueues(k, rows, map[string]float64{"consumeTps": perSecond(recent, time.Minute)})
+}
+
+// holdQueues takes the memory for all queues at once, because that of a small topic alone would be free.
+func (k *call) holdQueues(topics []*replica.Topic) error {
+	queues := 0
+	for _, t := range topics {
+		queues += len(t.Partitions)
+	}
+	return k.holdRows(queues)
 }
 
 // completeLag adds what the log knows.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/remoting/roster"
@@ -15,18 +16,28 @@ import (
 // stored list of failed retries (see retry_list.go).
 const listAttemptsMax = 4
 
-var errListContended = refuse(codeBusy, "other consumers keep changing the group's failed retries; try again")
+// commitAgeMax is how long after its arrival a commit may lower an offset. Clients commit this often, so an older one
+// may have been replaced through another connection. A commit gets that old during a failover, or if it came with a
+// pull on a connection that the client has abandoned.
+const commitAgeMax = 5 * time.Second
+
+var (
+	errListContended = refuse(codeBusy, "other consumers keep changing the group's failed retries; try again")
+	errOvertaken     = refuse(codeError, "the commit is late and the group has a higher offset; repeat it to move back")
+)
 
 // commits are the offsets that one connection has received for one group and that are stored in one write. The reading
 // task adds to them under conn.mu, so a later offset for a queue replaces an earlier one. The first call that then gets
 // consumer.committing takes and writes them all, and the other calls share its outcome. Calls run concurrently, so
 // separate writes could otherwise store an older offset last.
 type commits struct {
-	offsets map[forward.Partition]int64
+	offsets  map[forward.Partition]int64
+	arrivals map[forward.Partition]host.Time
 
 	// consumer.committing guards these:
-	held map[forward.Partition]int64 // the lower offsets that were stored instead, because of pending retries
-	err  error
+	held      map[forward.Partition]int64 // the lower offsets that were stored instead, because of pending retries
+	overtaken map[forward.Partition]bool  // see roster.Unstored
+	err       error
 }
 
 // prepareCommit adds the request's offset to the consumer's unwritten commits. It runs in the reading task, so that a
@@ -43,9 +54,13 @@ func (k *call) prepareCommit() error {
 	defer k.c.mu.Unlock()
 	g := k.queue.group
 	if g.commits == nil {
-		g.commits = &commits{offsets: map[forward.Partition]int64{}, held: map[forward.Partition]int64{}}
+		g.commits = &commits{
+			offsets: map[forward.Partition]int64{}, arrivals: map[forward.Partition]host.Time{},
+			held: map[forward.Partition]int64{}, overtaken: map[forward.Partition]bool{},
+		}
 	}
 	g.commits.offsets[k.queue.partition] = offset
+	g.commits.arrivals[k.queue.partition] = k.c.h.Now()
 	k.commits = g.commits
 	return nil
 }
@@ -58,6 +73,9 @@ func (k *call) commit() error {
 	// Create the retry topic, from which RefuseGRPCGroup learns that the group has committed. A pull consumer has no other
 	// use for the topic, so an error is left to the next commit.
 	_, _ = k.groupTopic(retryPrefix + k.request.Fields["consumerGroup"])
+	if k.commits.overtaken[k.queue.partition] {
+		return errOvertaken
+	}
 	if offset, held := k.commits.held[k.queue.partition]; held && k.commits.err == nil {
 		return refuse(codeInvalid, "the group %s stays at offset %d of queue %d of %s, because the retry of that message "+
 			"is not stored yet; a later commit moves on", k.queue.group.name, offset, k.queue.partition.Index, k.queue.topic)
@@ -99,6 +117,7 @@ func (c *conn) store(sc *host.Scope, g *consumer) error {
 func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error {
 	names := c.queueNames(g, pending)
 	queues := slices.SortedFunc(maps.Keys(names), comparePartitions)
+	isRecent := func(p forward.Partition) bool { return c.h.Now().Sub(pending.arrivals[p]) < commitAgeMax }
 	for range listAttemptsMax {
 		var offsets []roster.Position
 		var changes []roster.RetryChange
@@ -110,17 +129,20 @@ func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error
 			}
 			offsets = append(offsets, roster.Position{Queue: p, Offset: c.limitCommit(names[p], p, pending)})
 		}
-		conflicts, err := c.s.Roster.Commit(sc, g.name, offsets, changes)
+		unstored, err := c.s.Roster.Commit(sc, g.name, offsets, changes, isRecent)
 		if err != nil {
 			return err
 		}
 		for _, change := range changes {
-			if !slices.ContainsFunc(conflicts, func(stored roster.Progress) bool { return stored.Queue == change.Queue }) {
+			if !unstored.Has(change.Queue) {
 				c.s.retries.listWritten(names[change.Queue], change.To, c.h.Now())
 			}
 		}
+		for _, p := range unstored.Overtaken {
+			pending.overtaken[p.Queue] = true
+		}
 		queues = nil
-		for _, stored := range conflicts {
+		for _, stored := range unstored.Conflicts {
 			c.takeOver(names[stored.Queue], stored)
 			if stored.Reset { // as in RocketMQ, the commit succeeds without effect
 				c.hintReset(g, stored.Queue)

@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
@@ -133,22 +134,43 @@ func (k *call) resetOffsets() error {
 	if err != nil {
 		return err
 	}
+	moves, rows, err := k.planReset(g, t, targets)
+	if err != nil {
+		return err
+	}
+	if g.isOnlyGRPC() { // it may have yet to read this topic, and its clients would not look at remoting offsets
+		if err := k.s.QueueGroups.Create(k.sc, queuedef.Queue{Name: t.Name, Group: group, Consumer: true}, 0); err != nil {
+			return err
+		}
+	}
+	if err := k.storeReset(group, t, moves); err != nil {
+		return err
+	}
+	return respondWithQueues(k, rows, nil)
+}
+
+// planReset returns the targets to store, and the offsets that the group then has. Only a forced reset skips messages.
+func (k *call) planReset(
+	g *groupProgress, t *replica.Topic, targets []roster.Position,
+) (moves []roster.Position, rows []queueRow[int64], err error) {
 	// A request with an offset of its own has isForce false, although it means that offset.
 	onlyBack := !isTrue(k.request.Fields["isForce"]) && k.optional("offset", -1) < 0
-	var rows []queueRow[int64]
-	var moves []roster.Position
 	for _, to := range targets {
-		if current, exists := g.committed[to.Queue]; onlyBack && exists && to.Offset > current {
+		current, exists := g.committed[to.Queue]
+		if onlyBack && !exists {
+			current, err = k.s.initialOffset(k.sc, to.Queue)
+			if err != nil {
+				return nil, nil, err
+			}
+		}
+		if onlyBack && current >= 0 && to.Offset > current {
 			to.Offset = current
 		} else {
 			moves = append(moves, to)
 		}
 		rows = append(rows, queueRow[int64]{k.queueOf(t, to.Queue.Index), to.Offset})
 	}
-	if err := k.storeReset(group, t, moves); err != nil {
-		return err
-	}
-	return respondWithQueues(k, rows, nil)
+	return moves, rows, nil
 }
 
 // resetTargets returns the offsets that a reset asks for, in one queue or in all.

@@ -9,52 +9,69 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// A commit can reach the coordinator after a newer one: late, when its broker has given up on it, or a second time,
+// A commit can reach the coordinator after a newer one: late, when it was held up on its way, or a second time,
 // after the previous coordinator stopped during the write. From feature level 8, a commit is therefore sent as
 // opAdvance, which lowers no offset. Clients may also move back on purpose. That takes a second request, which a broker
-// sends only while it still waits for the commit, and knows that no earlier attempt has taken effect.
+// sends only for a recent commit, and only if it knows that no earlier attempt has taken effect.
 
 // advanceAttemptsMax bounds the coordinators that may stop during one commit.
 const advanceAttemptsMax = 4
 
-var (
-	errInterrupted = errors.New("the group's coordinator has stopped during the commit, which may have taken effect")
-	errOvertaken   = errors.New("the group has committed a higher offset while this commit was repeated")
-)
+var errInterrupted = errors.New("the group's coordinator has stopped during the commit, which may have taken effect")
 
-// Commit returns once the offsets are durable. They never expire. It leaves out, and returns as conflicts, the queues
-// that were reset, or whose failed retries are not those that the changes expect.
+// Unstored has the queues that a commit has left unchanged.
+type Unstored struct {
+	Conflicts []Progress // they were reset, or their failed retries are not those that the changes expect
+	Overtaken []Position // they have a higher offset, which may be from a newer commit
+}
+
+// Has reports whether a queue is among them.
+func (u Unstored) Has(queue forward.Partition) bool {
+	return slices.ContainsFunc(u.Conflicts, func(p Progress) bool { return p.Queue == queue }) ||
+		slices.ContainsFunc(u.Overtaken, func(p Position) bool { return p.Queue == queue })
+}
+
+// Commit returns once the offsets are durable. They never expire. Before it lowers the offset of a queue, it asks
+// isRecent whether the client has only just committed it.
 func (s *Service) Commit(
-	sc *host.Scope, id string, offsets []Position, changes []RetryChange,
-) (conflicts []Progress, _ error) {
+	sc *host.Scope, id string, offsets []Position, changes []RetryChange, isRecent func(forward.Partition) bool,
+) (Unstored, error) {
 	send := func(op operation, positions []Position) (response, error) {
 		return s.call(sc, &request{op: op, group: id, positions: positions, changes: changes})
 	}
 	if s.deps.Member.HasLevel(metadata.LevelSafeguards) {
-		return commitInOrder(send, offsets)
+		return commitInOrder(send, offsets, isRecent)
 	}
 	got, err := send(opCommit, offsets)
-	return got.unknown, err
+	return Unstored{Conflicts: got.unknown}, err
 }
 
-func commitInOrder(send func(operation, []Position) (response, error), offsets []Position) ([]Progress, error) {
+func commitInOrder(
+	send func(operation, []Position) (response, error), offsets []Position, isRecent func(forward.Partition) bool,
+) (Unstored, error) {
 	got, err := send(opAdvance, offsets)
 	attempts := 1
 	for ; errors.Is(err, errInterrupted) && attempts < advanceAttemptsMax; attempts++ {
 		got, err = send(opAdvance, offsets)
 	}
 	if err != nil {
-		return nil, err
+		return Unstored{}, err
 	}
-	lower := got.leftOut(offsets)
+	unstored := Unstored{Conflicts: got.unknown}
+	var lower []Position
+	for _, p := range got.leftOut(offsets) {
+		if attempts == 1 && isRecent(p.Queue) {
+			lower = append(lower, p)
+		} else {
+			unstored.Overtaken = append(unstored.Overtaken, p)
+		}
+	}
 	if len(lower) == 0 {
-		return got.unknown, nil
-	}
-	if attempts > 1 {
-		return nil, errOvertaken
+		return unstored, nil
 	}
 	rest, err := send(opCommit, lower)
-	return append(got.unknown, rest.unknown...), err
+	unstored.Conflicts = append(unstored.Conflicts, rest.unknown...)
+	return unstored, err
 }
 
 // leftOut returns those positions of a request that the response neither confirms nor reports as conflicts.

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker/internal/forward"
 )
 
 func TestOnlyAFirstAttemptMovesAnOffsetBack(t *testing.T) {
@@ -16,11 +18,11 @@ func TestOnlyAFirstAttemptMovesAnOffsetBack(t *testing.T) {
 		"forward":            {0, false, []operation{opAdvance}, nil},
 		"back":               {0, true, []operation{opAdvance, opCommit}, nil},
 		"repeated":           {1, false, []operation{opAdvance, opAdvance}, nil},
-		"overtaken":          {1, true, []operation{opAdvance, opAdvance}, errOvertaken},
+		"overtaken":          {1, true, []operation{opAdvance, opAdvance}, nil},
 		"always interrupted": {9, false, []operation{opAdvance, opAdvance, opAdvance, opAdvance}, errInterrupted},
 	} {
 		var sent []operation
-		_, err := commitInOrder(func(op operation, positions []Position) (response, error) {
+		unstored, err := commitInOrder(func(op operation, positions []Position) (response, error) {
 			sent = append(sent, op)
 			switch {
 			case len(sent) <= test.interruptions:
@@ -29,7 +31,8 @@ func TestOnlyAFirstAttemptMovesAnOffsetBack(t *testing.T) {
 				return response{}, nil
 			}
 			return response{positions: positions}, nil
-		}, sample.positions)
+		}, sample.positions, func(forward.Partition) bool { return true })
+		require.Equal(t, name == "overtaken", unstored.Has(sample.positions[0].Queue), name)
 		require.ErrorIs(t, err, test.err, name)
 		require.Equal(t, test.want, sent, name)
 	}
