@@ -83,3 +83,18 @@ func TestImportedPoliciesKeepTheirPrecedence(t *testing.T) {
 		k.api("GET", "queues/v/r", "", `200 .*"max-length":2.*"operator_policy":"cap","policy":"mirror"`)
 	})
 }
+
+func operatorPolicy(pattern, definition string) string {
+	return fmt.Sprintf(`"parameters":[{"component":"operator_policy","vhost":"/","name":"cap",`+
+		`"value":{"pattern":%q,"definition":%s}}]`, pattern, definition)
+}
+
+func TestOperatorPoliciesImportAsRabbitmqctlExportsThem(t *testing.T) {
+	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
+		k.api("POST", "definitions", operatorPolicy("", `[["max-length",2],["overflow","reject-publish"]]`), "204")
+		for _, malformed := range []string{`[["max-length"]]`, `[["max-length",1,2]]`, `[[1,2]]`, `["max-length",1]`} {
+			k.api("POST", "definitions", operatorPolicy("", malformed), "400 .*must be a JSON object")
+		}
+		k.api("GET", "operator-policies/%2F/cap", "", `200 .*"definition":{"max-length":2,"overflow":"reject-publish"}`)
+	})
+}

@@ -39,10 +39,30 @@ type policyKeys policy.Definition
 
 func (keys *policyKeys) UnmarshalJSON(text []byte) error {
 	const bytesMax = 16 << 10
-	if len(text) > bytesMax || json.Unmarshal(text, (*policy.Definition)(keys)) != nil {
+	if len(text) > bytesMax || !keys.decode(text) {
 		return precondition("the definition of a policy must be a JSON object of at most %d bytes", bytesMax)
 	}
 	return nil
+}
+
+// decode also takes a list of [key, value] pairs, which is how rabbitmqctl 4.0 exports the keys of an operator policy.
+func (keys *policyKeys) decode(text []byte) (valid bool) {
+	if !isList(text) {
+		return json.Unmarshal(text, (*policy.Definition)(keys)) == nil
+	}
+	var pairs [][]json.RawMessage
+	if json.Unmarshal(text, &pairs) != nil {
+		return false
+	}
+	*keys = policyKeys{}
+	for _, pair := range pairs {
+		var name string
+		if len(pair) != 2 || json.Unmarshal(pair[0], &name) != nil {
+			return false
+		}
+		(*keys)[name] = pair[1]
+	}
+	return true
 }
 
 func definePolicy(vhost string, p *policy.Policy) policyDefinition {
@@ -60,18 +80,6 @@ func (d *policyDefinition) spec() (policy.Spec, error) {
 		Pattern: *d.Pattern, ApplyTo: cmp.Or(d.ApplyTo, "all"), Priority: int64(d.Priority),
 		Definition: policy.Definition(d.Definition),
 	}, nil
-}
-
-// check returns why no cluster would take the policy.
-func (d *policyDefinition) check() error {
-	spec, err := d.spec()
-	if err != nil {
-		return err
-	}
-	if _, err := policy.New(policy.ID{Operator: d.Operator, Name: d.Name}, spec); err != nil {
-		return precondition("%v", err)
-	}
-	return nil
 }
 
 // harmless returns the policy's keys that have no effect in weir.
