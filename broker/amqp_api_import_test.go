@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -97,4 +99,30 @@ func TestOperatorPoliciesImportAsRabbitmqctlExportsThem(t *testing.T) {
 		}
 		k.api("GET", "operator-policies/%2F/cap", "", `200 .*"definition":{"max-length":2,"overflow":"reject-publish"}`)
 	})
+}
+
+func TestAnImportedLimitDropsNothingThatAnotherImportedPolicySaves(t *testing.T) {
+	for _, c := range []struct {
+		others             int // policies whose names lie between those of the two
+		ordinary, operator string
+		left, dead         []string
+	}{
+		{250, toDeadQueue, `{"max-length":1}`, []string{"c"}, []string{"a", "b"}},
+		{90, `"max-length":1`, `{"overflow":"reject-publish"}`, []string{"a", "b", "c"}, nil},
+	} {
+		policies := []string{`{"name":"work",` + policyOf("^work", c.ordinary) + "}"}
+		for i := range c.others {
+			policies = append(policies, fmt.Sprintf(`{"name":"other%d",%s}`, i, policyOf("^other", toDeadQueue)))
+		}
+		export := `"policies":[` + strings.Join(policies, ",") + "]," + operatorPolicy("^work", c.operator)
+		newRabbits(t, 2, metadata.LevelNewest).asRabbit(func(k rabbit) {
+			k.declare("dead", "")
+			k.declare("work", "")
+			k.fill("work", "a", "b", "c")
+			k.api("POST", "definitions/%2F", export, "204")
+			assert.Len(t, k.column("policies", "name"), len(policies))
+			k.yields("dead", c.dead...)
+			k.yields("work", c.left...)
+		})
+	}
 }

@@ -292,7 +292,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/queueing/bus": {level: 53, may: []string{
-		"broker/internal/config/policy",
+		"broker/internal/config/policy", "metadata/metadatapb",
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
 		"broker/internal/admin", "broker/internal/forward", "broker/internal/queueing", "broker/internal/queueing/consumer",
 		"broker/internal/queueing/exchange", "broker/internal/queueing/leader", "broker/internal/queueing/queuedef",

@@ -142,13 +142,23 @@ func (pp *policyPlan) claimQueues(d *plannedPolicy, names []string, winners map[
 	}
 }
 
+// apply stores the policies of each virtual host together. In case they need several steps, the ordinary ones go first,
+// so that the messages over an operator's limit have their dead-letter exchange.
 func (pp *policyPlan) apply() error {
-	for i := range pp.list {
-		d := &pp.list[i]
-		if d.refused {
-			continue
+	k := pp.plan.k
+	byHost := map[string][]bus.NamedPolicy{}
+	for _, operator := range []bool{false, true} {
+		for _, d := range pp.list {
+			if d.refused || d.Operator != operator {
+				continue
+			}
+			spec, _ := d.spec() // the plan has checked it
+			vhost := d.in.vhost.Name
+			byHost[vhost] = append(byHost[vhost], bus.NamedPolicy{Operator: operator, Name: d.Name, Spec: spec})
 		}
-		if _, err := pp.plan.k.in(d.in.vhost).putPolicy(&d.policyDefinition); err != nil {
+	}
+	for _, vhost := range slices.Sorted(maps.Keys(byHost)) {
+		if err := k.hosts.Enter(bus.VirtualHost{Name: vhost}).Policies().PutAll(k.sc, byHost[vhost]); err != nil {
 			return err
 		}
 	}

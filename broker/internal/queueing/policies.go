@@ -65,9 +65,11 @@ func (ps Policies) Admit(p *policy.Policy, room *policy.Room) error {
 // ErrPoliciesChanged means that the caller of Store must decide again, with the current Table.
 var ErrPoliciesChanged = errors.New("the policies have changed")
 
-// Store makes a change that the caller has checked against a table. It fails with ErrPoliciesChanged if that table is
-// outdated, so that nobody replaces a policy for which their rights were not checked.
-func (ps Policies) Store(sc *host.Scope, scope policy.Scope, checked *policy.Table, change *metadatapb.Entity) error {
+// Store atomically makes changes that the caller has checked against a table. It fails with ErrPoliciesChanged if that
+// table is outdated, so that nobody replaces a policy for which their rights were not checked.
+func (ps Policies) Store(
+	sc *host.Scope, scope policy.Scope, checked *policy.Table, changes ...*metadatapb.Entity,
+) error {
 	sc, cancel := sc.Child(ps.cluster.Now().Add(cluster.AdminTimeout))
 	defer cancel()
 	err := ps.cluster.Admin.AlterEntities(sc, func(stored *metadata.Entities) ([]*metadatapb.Entity, error) {
@@ -78,7 +80,7 @@ func (ps Policies) Store(sc *host.Scope, scope policy.Scope, checked *policy.Tab
 		if scope.HostPrefix != "" && stored.Get(metadatapb.EntityKind_ENTITY_KIND_VHOST, scope.Prefix()) == nil {
 			return nil, replica.Explain(queuedef.ErrNotFound, "the virtual host has been deleted")
 		}
-		return []*metadatapb.Entity{change}, nil
+		return changes, nil
 	})
 	if errors.Is(err, ErrPoliciesChanged) {
 		return cmp.Or(ps.cluster.CatchUp(sc), err)

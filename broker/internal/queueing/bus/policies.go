@@ -9,7 +9,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
+
+// policiesAtOnce keeps a command that stores the largest policies below 1 MiB.
+const policiesAtOnce = 100
 
 // PolicySelection is policy.Selection.
 type PolicySelection = policy.Selection
@@ -63,26 +67,71 @@ func (ps Policies) Get(operator bool, name string) (*policy.Policy, error) {
 // Put creates or replaces a policy, and returns once it applies to every queue. In a dry run it only returns why it
 // would fail.
 func (ps Policies) Put(sc *host.Scope, operator bool, name string, spec policy.Spec) (created bool, _ error) {
-	if err := ps.c.admit(sc); err != nil {
-		return false, err
-	}
-	p, err := policy.New(ps.id(operator, name), spec)
+	p, err := ps.compile(sc, NamedPolicy{Operator: operator, Name: name, Spec: spec})
 	if err != nil {
-		return false, queuedef.Invalid("%v", err)
+		return false, err
 	}
 	if ps.c.dryRun != nil {
 		return false, ps.checkPut(p, ps.stored.Table(), ps.c.dryRun.PolicyRoom)
 	}
+	before, err := ps.putTogether(sc, []*policy.Policy{p})
+	return err == nil && before.Get(p.ID) == nil, err
+}
+
+// NamedPolicy is an element of PutAll.
+type NamedPolicy struct {
+	Operator bool
+	Name     string
+	Spec     policy.Spec
+}
+
+// PutAll is Put for a list of distinct policies, and has no dry run. They take effect policiesAtOnce at a time, because
+// one alone may drop the messages that another would save, and because each change makes brokers visit every topic.
+func (ps Policies) PutAll(sc *host.Scope, list []NamedPolicy) error {
+	for part := range slices.Chunk(list, policiesAtOnce) {
+		var compiled []*policy.Policy
+		for _, named := range part {
+			p, err := ps.compile(sc, named)
+			if err != nil {
+				return err
+			}
+			compiled = append(compiled, p)
+		}
+		if _, err := ps.putTogether(sc, compiled); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ps Policies) compile(sc *host.Scope, named NamedPolicy) (*policy.Policy, error) {
+	if err := ps.c.admit(sc); err != nil {
+		return nil, err
+	}
+	p, err := policy.New(ps.id(named.Operator, named.Name), named.Spec)
+	if err != nil {
+		return nil, queuedef.Invalid("%v", err)
+	}
+	return p, nil
+}
+
+// putTogether stores policies in one change, and returns the table that they have changed.
+func (ps Policies) putTogether(sc *host.Scope, list []*policy.Policy) (*policy.Table, error) {
 	for {
 		table := ps.stored.Table()
-		if err := ps.checkPut(p, table, table.Room()); err != nil {
-			return false, err
+		room := table.Room()
+		var entities []*metadatapb.Entity
+		for _, p := range list {
+			if err := ps.checkPut(p, table, room); err != nil {
+				return nil, err
+			}
+			if err := ps.storePredefinedExchanges(sc, p); err != nil {
+				return nil, err
+			}
+			entities = append(entities, p.Entity())
 		}
-		if err := ps.storePredefinedExchanges(sc, p); err != nil {
-			return false, err
-		}
-		if err := ps.stored.Store(sc, p.Scope, table, p.Entity()); !errors.Is(err, queueing.ErrPoliciesChanged) {
-			return table.Get(p.ID) == nil, ps.finish(sc, "Put", p, err)
+		if err := ps.stored.Store(sc, ps.scope(), table, entities...); !errors.Is(err, queueing.ErrPoliciesChanged) {
+			return table, ps.finish(sc, "Put", err, list...)
 		}
 	}
 }
@@ -131,18 +180,20 @@ func (ps Policies) Delete(sc *host.Scope, operator bool, name string) error {
 			return err
 		}
 		if err := ps.stored.Store(sc, p.Scope, table, p.Removal()); !errors.Is(err, queueing.ErrPoliciesChanged) {
-			return ps.finish(sc, "Delete", p, err)
+			return ps.finish(sc, "Delete", err, p)
 		}
 	}
 }
 
 // finish logs the outcome of storing a change, and waits for it to take effect.
-func (ps Policies) finish(sc *host.Scope, verb string, p *policy.Policy, outcome error) error {
-	ps.c.logChange(policyCall(verb, p), p.Prefix()+p.Name, p.String(), outcome)
+func (ps Policies) finish(sc *host.Scope, verb string, outcome error, changed ...*policy.Policy) error {
+	for _, p := range changed {
+		ps.c.logChange(policyCall(verb, p), p.Prefix()+p.Name, p.String(), outcome)
+	}
 	if outcome != nil {
 		return ps.c.hide(outcome)
 	}
-	return ps.c.hide(ps.stored.AwaitLeaders(sc, p.Scope))
+	return ps.c.hide(ps.stored.AwaitLeaders(sc, ps.scope()))
 }
 
 // policyCall returns the name of a call in the logs.
