@@ -186,7 +186,10 @@ func TestAdministrationNeedsRightsAndIsLogged(t *testing.T) {
 	newGuarded(t, metadata.LevelNewest).play(func(s scene) {
 		s.rule("allow ann TOPIC q")
 		client := rabbit{s.elsewhere().annOnAMQP()}
+		s.g.changes = nil
+		s.annsAPI("POST", apiPublish, messageToQ, `200 {"routed":false}`)
 		s.annsAPI("PUT", "queues/%2F/q", "", "201")
+		s.annsAPI("POST", apiGet, getting(1, "ack_requeue_true"), `200 \[\]`)
 		s.annsAPI("POST", apiPublish, messageToQ, "200")
 		s.annsAPI("POST", apiPublish, messageToQ+`,"properties":{"user_id":"bob"}`, "400")
 		s.annsAPI("POST", apiPublish, messageToQ+`,"routing_key":"other"`, "401")
@@ -195,6 +198,7 @@ func TestAdministrationNeedsRightsAndIsLogged(t *testing.T) {
 		s.annsAPI("GET", "exchanges/%2F/amq.default?columns=message_stats", "", "200 {}")
 		s.annsAPI("GET", "connections", "", `200 \[\]`)
 		s.annsAPI("DELETE", "connections/username/ann", "", "401")
+		s.assertLogged("API", "CreateQueue q", "PublishMessage amq.default")
 
 		s.rule("allow ann CLUSTER kafka-cluster")
 		blinding := allowing("ann DESCRIBE CLUSTER kafka-cluster") // closing needs only Alter
@@ -204,7 +208,7 @@ func TestAdministrationNeedsRightsAndIsLogged(t *testing.T) {
 		s.g.changes = nil
 		s.annsAPI("POST", apiGet, getting(1, "ack_requeue_true"), "200")
 		s.annsAPI("POST", apiGet, getting(1, "ack_requeue_false"), "200")
-		s.assertLogged("API", "RemoveMessages q")
+		s.assertLogged("API", "RequeueMessages q", "RemoveMessages q")
 		s.annsAPI("DELETE", "connections/username/ann", "", "204")
 		client.closes(amqpwire.ConnectionForced)
 		if assert.Len(t, s.g.changes, 1) {

@@ -207,15 +207,21 @@ func (g *getter) giveBack() {
 func (g *getter) settle() error {
 	k := g.k
 	g.held.Settle(g.from.queue, g.acks...)
-	if g.verdict == requeued || len(g.acks) == 0 {
+	if len(g.acks) == 0 {
 		return g.held.AwaitApplied(k.sc)
 	}
-	err := g.held.Flush(k.sc)
+	action := "RemoveMessages"
+	await := g.held.Flush
+	if g.verdict == requeued {
+		action = "RequeueMessages"
+		await = g.held.AwaitApplied
+	}
+	err := await(k.sc)
 	if err != nil {
 		err = bus.ErrUnknownOutcome
 	}
 	k.client.LogChange(access.Change{
-		Action: "RemoveMessages", Name: k.client.Namespace.Add(k.vhost.Prefix() + g.from.queue.Name),
+		Action: action, Name: k.client.Namespace.Add(k.vhost.Prefix() + g.from.queue.Name),
 		Detail: fmt.Sprintf("%d with %s", len(g.acks), g.request.AckMode),
 	}, err)
 	return err

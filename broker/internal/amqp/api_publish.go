@@ -1,8 +1,10 @@
 package amqp
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
+	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
@@ -81,10 +83,25 @@ func publishMessage(k *apiCall) (any, error) {
 		return nil, err
 	}
 	err = k.store(a)
+	k.logPublish(a, err)
 	if errors.Is(err, queuedef.ErrFull) {
 		return nil, precondition("Unable to publish message. Check queue limits.")
 	}
 	return object{"routed": a.route.ReachesQueue()}, err
+}
+
+// logPublish leaves out a message without a route, which changes nothing.
+func (k *apiCall) logPublish(a *arriving, outcome error) {
+	if a.route.Queues() == 0 {
+		return
+	}
+	if outcome != nil && a.route.Queues() > 1 { // the other queues may have their copies
+		outcome = bus.ErrUnknownOutcome
+	}
+	k.client.LogChange(access.Change{
+		Action: "PublishMessage", Name: k.client.Namespace.Add(k.vhost.Prefix() + cmp.Or(a.exchange, "amq.default")),
+		Detail: fmt.Sprintf("%d bytes, key %s", len(a.content)-a.bodyAt, a.key),
+	}, outcome)
 }
 
 func (k *apiCall) store(a *arriving) error {
