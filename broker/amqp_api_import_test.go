@@ -126,3 +126,16 @@ func TestAnImportedLimitDropsNothingThatAnotherImportedPolicySaves(t *testing.T)
 		})
 	}
 }
+
+func TestAnImportPointsOutPoliciesThatMayHaveNoEffect(t *testing.T) {
+	const strategy = toDeadQueue + `,"dead-letter-strategy":"at-least-once"`
+	newRabbits(t, 1, metadata.LevelNewest).asRabbit(func(k rabbit) {
+		for _, c := range []struct{ keys, want string }{
+			{strategy, "200 .*only in queues with"},
+			{strategy + `,"overflow":"reject-publish"`, "204"},
+			{`"ha-mode":"all","delivery-limit":5`, "200 .*applies to no queue"},
+		} {
+			k.api("POST", "definitions/%2F", `"policies":[{"name":"p",`+policyOf("", c.keys)+"}]", c.want)
+		}
+	})
+}

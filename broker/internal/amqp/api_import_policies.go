@@ -58,6 +58,9 @@ func (pp *policyPlan) add(d *policyDefinition, malformed error) error {
 	if harmless := d.harmless(); err == nil && len(harmless) > 0 {
 		p.remark(fmt.Sprintf("the policy %q has harmless keys without effect: %s", d.Name, strings.Join(harmless, ", ")))
 	}
+	if caveat := d.caveat(); err == nil && caveat != "" {
+		p.remark(fmt.Sprintf("the policy %q: %s", d.Name, caveat))
+	}
 	return err
 }
 

@@ -85,6 +85,8 @@ func (d *policyDefinition) spec() (policy.Spec, error) {
 // harmless returns the policy's keys that have no effect in weir.
 func (d *policyDefinition) harmless() []string { return policy.Definition(d.Definition).Harmless() }
 
+func (d *policyDefinition) caveat() string { return policy.Definition(d.Definition).Caveat() }
+
 func (d *policyDefinition) row() object {
 	row := object{
 		"vhost": d.VHost, "name": d.Name, "pattern": *d.Pattern, "apply-to": d.ApplyTo, "priority": d.Priority,
@@ -184,7 +186,11 @@ func (api policyAPI) put(k *apiCall) (any, error) {
 		return nil, err
 	}
 	d.Name = k.path["name"]
-	return k.stored(k.putPolicy(&d))
+	created, err := k.putPolicy(&d)
+	if caveat := d.caveat(); err == nil && caveat != "" {
+		k.warn(caveat)
+	}
+	return k.stored(created, err)
 }
 
 func (api policyAPI) delete(k *apiCall) (any, error) {

@@ -93,8 +93,9 @@ func (s *Service) Declare(sc *host.Scope, name string, set queuedef.Settings) (q
 		}
 		t, err := s.create(sc, name, set)
 		if err == nil {
-			warnOfIdleStrategy(s.cluster.Host, name, &set)
-			return describeWithPolicies(t), Created, nil
+			created := describeWithPolicies(t)
+			warnOfIdleStrategy(s.cluster.Host, name, created.Effective())
+			return created, Created, nil
 		}
 		if !errors.Is(err, admin.ErrTopicExists) {
 			return queuedef.Info{}, NoEffect, cluster.Translate(err)

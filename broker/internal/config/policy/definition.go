@@ -118,6 +118,19 @@ func (d Definition) Harmless() []string {
 	})
 }
 
+// Caveat returns why the keys of a valid definition may not do what they say, or "". RabbitMQ accepts them too.
+func (d Definition) Caveat() string {
+	set, _ := d.decode(false) // an ordinary policy may have every key
+	parks := set.DeadLetterExchange != nil && set.Overflow == topicconfig.RejectPublish
+	switch {
+	case d.excluded() == Queues:
+		return "it applies to no queue, because neither classic nor quorum queues have all its keys"
+	case set.DeadLetterStrategy == topicconfig.AtLeastOnce && !parks:
+		return "at-least-once has an effect only in queues with a dead-letter exchange and the overflow reject-publish"
+	}
+	return ""
+}
+
 func (d Definition) excluded() (kinds Target) {
 	for _, name := range d.names() {
 		kinds |= keys[name].excludes
