@@ -23,6 +23,7 @@ import (
 type contents struct {
 	certificates []*x509.Certificate // a key's own certificate comes first
 	key          []byte              // unencrypted DER
+	unreadable   error               // why a certificate was left out
 }
 
 // opener opens stores. It tells their format from their bytes, as Java does for JKS and PKCS12.
@@ -45,8 +46,9 @@ func readTrust(f file) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, store.fail(err)
 	}
+	// Bundles of public CAs have certificates that Java accepts and Go does not. Trusting fewer CAs is safe.
 	if len(found.certificates) == 0 {
-		return nil, store.refuse("holds no certificate")
+		return nil, store.fail(cmp.Or(found.unreadable, errors.New("holds no certificate")))
 	}
 	return poolOf(found.certificates), nil
 }
@@ -70,7 +72,7 @@ func readIdentity(f file) (tls.Certificate, error) {
 		}
 		last = store
 		found, err := o.open(store)
-		if err != nil {
+		if err := cmp.Or(err, found.unreadable); err != nil {
 			return tls.Certificate{}, store.fail(err)
 		}
 		if chain == nil { // one file may be named for both the certificate and the key
@@ -149,7 +151,7 @@ func (o opener) openPEM(data []byte) (contents, error) {
 		switch {
 		case err != nil:
 		case kind == "CERTIFICATE":
-			err = found.add(der)
+			found.add(der)
 		case kind == "ENCRYPTED PRIVATE KEY" && o.wantKey:
 			found.key, err = o.decrypt(der)
 		case strings.HasSuffix(kind, "PRIVATE KEY"):
@@ -162,12 +164,13 @@ func (o opener) openPEM(data []byte) (contents, error) {
 	return found, nil
 }
 
-func (c *contents) add(der []byte) error {
+func (c *contents) add(der []byte) {
 	certificate, err := x509.ParseCertificate(der)
-	if err == nil {
-		c.certificates = append(c.certificates, certificate)
+	if err != nil {
+		c.unreadable = err
+		return
 	}
-	return err
+	c.certificates = append(c.certificates, certificate)
 }
 
 func (o opener) decrypt(der []byte) ([]byte, error) {
@@ -211,9 +214,7 @@ func (o opener) openJKS(data []byte) (contents, error) {
 			certificates = []keystore.Certificate{entry.Certificate}
 		}
 		for _, certificate := range certificates {
-			if err := found.add(certificate.Content); err != nil {
-				return found, err
-			}
+			found.add(certificate.Content)
 		}
 	}
 	return found, nil

@@ -137,3 +137,13 @@ func TestChecksOfTheBroker(t *testing.T) {
 	require.NoError(t, c.tls.verify([]*x509.Certificate{broker.Leaf}, "broker.test"), "by its common name")
 	require.Error(t, c.tls.verify([]*x509.Certificate{broker.Leaf}, "other.test"))
 }
+
+func TestOnlyATrustStoreMayHaveUnreadableCertificates(t *testing.T) {
+	ca := issue(t, "ca", tls.Certificate{})
+	server := &tls.Config{Certificates: []tls.Certificate{issue(t, "broker", ca, net.IPv4(127, 0, 0, 1))}}
+	unreadable := pemOf("CERTIFICATE", ca.Leaf.Raw[1:])
+	bundle := tempFile(t, append(pemOf("CERTIFICATE", ca.Leaf.Raw), unreadable...))
+	require.NoError(t, connect(t, server, "ssl.ca.location="+bundle))
+	require.ErrorContains(t, connect(t, server, "ssl.ca.pem="+inline(unreadable)), "ssl.ca.pem: x509: malformed")
+	require.ErrorContains(t, connect(t, server, "ssl.certificate.location="+bundle), "x509: malformed")
+}
