@@ -16,6 +16,9 @@ import (
 // anchorTime is how often Back stores its anchors. After a kill, it reads the records since then from both clusters.
 const anchorTime = 30 * time.Second
 
+// exitTime bounds how long Back tries to store its anchors after an interrupt.
+const exitTime = 5 * time.Second
+
 // BackOptions are the options of Back.
 type BackOptions struct {
 	Pace
@@ -61,6 +64,7 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 		im: im, kafka: kafkaio.Writer{Reader: im.Source}, options: options, goal: newGoal(),
 		cursors: map[kafkaio.Partition]*cursor{}, stops: map[string]error{}, anchored: time.Now(),
 	}
+	defer r.storeLastAnchors(ctx)
 	var status BackStatus
 	for first := true; ctx.Err() == nil; first = false {
 		deadline := time.Now().Add(options.Interval)
@@ -93,10 +97,16 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 // round surveys the clusters, copies records for an interval, and then copies group offsets.
 func (r *returner) round(ctx context.Context) (BackStatus, error) {
 	s, err := r.im.survey(ctx)
+	if err == nil && len(s.partitions(writtenBeforeBack)) > 0 { // another run may have begun during the survey
+		s, err = r.im.survey(ctx)
+	}
 	if err != nil {
 		return BackStatus{}, err
 	}
 	s.topics = slices.DeleteFunc(s.topics, func(t *topic) bool { return !t.imported() })
+	// These have records that cannot go back, which must not pass for a success.
+	s.topics = append(s.topics, s.retired...)
+	slices.SortFunc(s.topics, func(a, b *topic) int { return cmp.Compare(a.name, b.name) })
 	if len(s.topics) == 0 {
 		return BackStatus{}, errors.New("no selected topic was imported from this source")
 	}
@@ -143,6 +153,7 @@ func (r *returner) begin(ctx context.Context, s *survey) {
 	for _, change := range req.Topics {
 		t := s.topic(change.Name)
 		t.stored.Version++
+		t.stored.Holds = change.Holds
 		if err := failures[t.name]; err != nil { // another run may have stored its producer first
 			t.note.Producer = nil
 			s.problems.add(t.name, err)
@@ -159,11 +170,16 @@ func (r *returner) obstacle(s *survey, t *topic) error {
 		return errors.New("it had diverged from Kafka when it was promoted; copy it with MirrorMaker")
 	}
 	for _, p := range t.partitions { // once a producer is stored, a survey cannot tell these writes from its own
-		if t.note.Producer == nil && p.known && p.stray() > 0 {
+		if writtenBeforeBack(p) {
 			return rules.Foreign(p.Index, p.promotedEnd())
 		}
 	}
 	return r.stops[t.name]
+}
+
+// writtenBeforeBack reports whether Kafka has records past the promotion, although no run had stored a producer.
+func writtenBeforeBack(p *partition) bool {
+	return p.topic.note.Producer == nil && p.known && p.stray() > 0
 }
 
 // anchorChange stores t's latest anchors, and moves its holds up to them.
@@ -192,7 +208,7 @@ func (r *returner) storeAnchors(ctx context.Context, s *survey) {
 	req := importwire.Request{Op: importwire.Record}
 	for _, t := range s.topics {
 		moved := slices.ContainsFunc(t.partitions, func(p *partition) bool { return r.position(p) != p.anchor() })
-		if t.note.Producer != nil && moved {
+		if t.note.Producer != nil && len(t.stored.Holds) > 0 && moved {
 			req.Topics = append(req.Topics, r.anchorChange(t))
 		}
 	}
@@ -200,6 +216,19 @@ func (r *returner) storeAnchors(ctx context.Context, s *survey) {
 		if !kafkaio.HasCode(err, importwire.Conflict) { // another run has stored its anchors, which are as good
 			s.problems.add(name, err)
 		}
+	}
+}
+
+// storeLastAnchors spares the next run a replay, which is impossible once a client has deleted the records on weir, as
+// Kafka Streams does in its repartition topics. If it fails, the next run resumes as after a kill.
+func (r *returner) storeLastAnchors(ctx context.Context) {
+	if ctx.Err() == nil || len(r.cursors) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTime)
+	defer cancel()
+	if s, err := r.im.survey(ctx); err == nil {
+		r.storeAnchors(ctx, s)
 	}
 }
 

@@ -56,8 +56,8 @@ func (r *returner) judge(s *survey, p *partition, err error) {
 // replay moves c over whatever Kafka has beyond it: the writes of a killed run, or one whose response was lost.
 func (r *returner) replay(ctx context.Context, s *survey, c *cursor) error {
 	p := c.partition
-	if p.source.Stable < p.source.End { // Back writes no transactions
-		return rules.Foreign(p.Index, p.source.Stable)
+	if err := r.findTransaction(ctx, s, p); err != nil {
+		return err
 	}
 	from, err := c.at.SkipDeleted(p.Index, p.weir.Start, p.source.End, r.options.Translate)
 	if err != nil {
@@ -78,6 +78,19 @@ func (r *returner) replay(ctx context.Context, s *survey, c *cursor) error {
 	}
 	c.at = at
 	return nil
+}
+
+// findTransaction fails if a transaction is open on Kafka, since Back writes none. A survey reads the stable offset
+// before the end, so the two also differ if another run wrote in between. Only a second look tells which it was.
+func (r *returner) findTransaction(ctx context.Context, s *survey, p *partition) error {
+	if p.source.Stable >= p.source.End {
+		return nil
+	}
+	now := r.kafka.Bounds(ctx, []kafkaio.Route{s.source.Route(p.Partition)})[p.Partition]
+	if now.Err == nil && now.Value.Stable < p.source.End {
+		return rules.Foreign(p.Index, now.Value.Stable)
+	}
+	return now.Err
 }
 
 // copyRecords copies for an interval or, with Once, until it has reached the survey's stable offsets. Each of weir's

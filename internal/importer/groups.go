@@ -42,17 +42,39 @@ func groupName(name string) string { return fmt.Sprintf("group %q", name) }
 
 // pairGroups returns the groups of either cluster by name, except those whose offsets could not be read.
 func (im *Importer) pairGroups(ctx context.Context, query kafkaio.GroupQuery, found problems) []group {
-	source, err := im.Source.Groups(ctx, query)
-	found.add("", err)
+	var source, weir listing
+	source.groups, source.err = im.Source.Groups(ctx, query)
 	query.Stable = false
-	weir, err := im.Weir.Groups(ctx, query)
-	found.add("", err)
-	all := maps.Clone(source)
-	maps.Copy(all, weir)
+	weir.groups, weir.err = im.Weir.Groups(ctx, query)
+	return pair(source, weir, found)
+}
+
+// listing has the groups of one cluster. With an error, it may lack some.
+type listing struct {
+	groups map[string]*kafkaio.Group
+	err    error
+}
+
+// group returns an empty group if the cluster lacks it, and nil if that is unknown. Taking an unlisted group for an
+// empty one would let Back lower its offsets.
+func (l listing) group(name string) *kafkaio.Group {
+	if l.groups[name] == nil && l.err == nil {
+		return &kafkaio.Group{Commits: kafkaio.Commits{}}
+	}
+	return l.groups[name]
+}
+
+func pair(source, weir listing, found problems) []group {
+	found.add("", source.err)
+	found.add("", weir.err)
+	all := maps.Clone(source.groups)
+	maps.Copy(all, weir.groups)
 	var groups []group
 	for _, name := range sortedKeys(all) {
-		absent := &kafkaio.Group{Commits: kafkaio.Commits{}}
-		g := group{name: name, source: cmp.Or(source[name], absent), weir: cmp.Or(weir[name], absent)}
+		g := group{name: name, source: source.group(name), weir: weir.group(name)}
+		if g.source == nil || g.weir == nil {
+			continue
+		}
 		if err := cmp.Or(g.source.Err, g.weir.Err); err != nil {
 			found.add(groupName(name), err)
 			continue

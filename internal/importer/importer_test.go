@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/internal/importer/kafkaio"
 	"github.com/weirmq/weir/internal/importer/rules"
 	"github.com/weirmq/weir/internal/importwire"
 )
@@ -83,4 +84,17 @@ func TestAnOutageTakesOneLine(t *testing.T) {
 	}
 	found.add("c/0", nil)
 	require.Equal(t, []string{"a/0 and 2 more: no leader"}, found.lines())
+}
+
+func TestAFailedListingDoesNotMakeAGroupLookEmpty(t *testing.T) {
+	source := listing{groups: map[string]*kafkaio.Group{"listed": {}}}
+	weir := listing{groups: map[string]*kafkaio.Group{"listed": {}, "unlisted": {}}}
+	found := problems{}
+	require.Len(t, pair(source, weir, found), 2)
+
+	source.err = errors.New("a coordinator is loading")
+	groups := pair(source, weir, found)
+	require.Len(t, groups, 1)
+	require.Equal(t, "listed", groups[0].name)
+	require.EqualError(t, found.err(), "a coordinator is loading")
 }

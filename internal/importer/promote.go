@@ -12,12 +12,7 @@ import (
 	"github.com/weirmq/weir/internal/importwire"
 )
 
-const (
-	notImported = "it has not been imported; run weir import run, or leave it out with --exclude"
-	leaveOut    = ", or leave it out with --exclude-groups"
-)
-
-var errHasMembers = errors.New("it has members on the source; stop them" + leaveOut)
+const notImported = "it has not been imported; run weir import run, or leave it out with --exclude"
 
 // PromoteOptions are the options of Promote.
 type PromoteOptions struct {
@@ -44,8 +39,12 @@ func (im *Importer) Promote(ctx context.Context, options PromoteOptions) (Promot
 		return Promotion{}, err
 	}
 	obstacles := findObstacles(first, s)
+	var groups []group
 	if len(obstacles) == 0 {
-		im.finishCopy(ctx, s, options.Notice, obstacles)
+		final := newChores(im, options.Notice)
+		final.followSettings(ctx, s, obstacles)
+		final.followStarts(ctx, s, obstacles)
+		groups = im.finishGroups(ctx, s, obstacles)
 	}
 	if len(obstacles) == 0 { // that took time, in which a producer may have written
 		checked := s
@@ -56,6 +55,9 @@ func (im *Importer) Promote(ctx context.Context, options PromoteOptions) (Promot
 	}
 	if len(obstacles) == 0 {
 		err = im.commitPromotion(ctx, s, options.Hold)
+		if err == nil {
+			err = im.restoreGroups(ctx, s, groups)
+		}
 		if !kafkaio.HasCode(err, importwire.Conflict) {
 			return promotionOf(s), err
 		}
@@ -100,51 +102,6 @@ func partitionObstacle(earlier *survey, t *topic) error {
 		cutover := rules.Cutover{EarlierEnd: before.source.End, Source: p.source, CopyEnd: p.weir.End}
 		if obstacle := cutover.Obstacle(); obstacle != "" {
 			return fmt.Errorf("partition %d: %s", p.Index, obstacle)
-		}
-	}
-	return nil
-}
-
-// finishCopy copies the final settings, log starts and group offsets, and finds the groups that are not ready.
-func (im *Importer) finishCopy(ctx context.Context, s *survey, notice func(string), obstacles problems) {
-	c := newChores(im, notice)
-	c.followSettings(ctx, s, obstacles)
-	c.followStarts(ctx, s, obstacles)
-	groups := im.readGroups(ctx, s, true, obstacles)
-	c.groups.copy(ctx, s, groups, obstacles)
-	// A group that commits no offsets would otherwise stay behind unnoticed, on a topic that gets no more records.
-	subscriptions, err := im.Source.Subscriptions(ctx, im.Groups.has)
-	obstacles.add("", err)
-	for _, g := range groups {
-		obstacles.add(groupName(g.name), g.obstacle(s))
-		if g.source.Active {
-			delete(subscriptions, g.name)
-		}
-	}
-	for name, topics := range subscriptions {
-		if slices.ContainsFunc(topics, s.unpromoted) {
-			obstacles.add(groupName(name), errHasMembers)
-		}
-	}
-}
-
-// obstacle returns why the offsets that g has on weir may not be its final ones.
-func (g group) obstacle(s *survey) error {
-	if g.source.Active {
-		return errHasMembers
-	}
-	for id, commit := range g.source.Commits {
-		p := s.partition(id)
-		switch copied, present := g.weir.Commits[id]; {
-		case p == nil, present && (g.weir.InUse || copied == commit):
-		case g.weir.InUse:
-			return fmt.Errorf("it came into use on weir before its offset %d in %s was copied; set that with weir group "+
-				"reset%s", commit.Offset, partitionName(id), leaveOut)
-		case commit.Offset > p.source.End:
-			return fmt.Errorf("its offset %d in %s is past the end; reset it on the source%s",
-				commit.Offset, partitionName(id), leaveOut)
-		default:
-			return errors.New("its final offsets are missing on weir")
 		}
 	}
 	return nil

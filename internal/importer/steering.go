@@ -23,6 +23,7 @@ type steering struct {
 
 	watches      map[[16]byte]*tombstoneWatch // by the topic's id on weir
 	resumed      map[kafkaio.Partition]int64  // where each partition's latest feed began
+	promoted     map[string]bool              // the topics that this run has seen promoted
 	previous     *survey
 	settingsRead time.Time
 }
@@ -30,7 +31,7 @@ type steering struct {
 func newSteering(im *Importer, options RunOptions) *steering {
 	return &steering{
 		im: im, options: options, pump: newPump(im), filter: newSettingFilter(im.Weir),
-		resumed: map[kafkaio.Partition]int64{}, previous: &survey{},
+		resumed: map[kafkaio.Partition]int64{}, promoted: map[string]bool{}, previous: &survey{},
 	}
 }
 
@@ -41,9 +42,10 @@ func (st *steering) steer(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
+	st.respectDeletions(ctx, s)
 	st.readSettings(ctx, s)
 	if st.prepare(ctx, s) {
-		if s, err = st.im.settledSurvey(ctx, st.readSettings); err != nil {
+		if s, err = st.im.settledSurvey(ctx, st.respectDeletions, st.readSettings); err != nil {
 			return nil, err
 		}
 	}
@@ -63,6 +65,19 @@ func (st *steering) steer(ctx context.Context) (*survey, error) {
 	st.storeCaughtUp(ctx, s)
 	st.pump.align(s, tombstones)
 	return s, nil
+}
+
+// respectDeletions keeps a copier that only watches for stray writes from importing a promoted topic again when its
+// owner deletes it on weir. That would revive old records, and refuse the producers of a new topic with that name.
+func (st *steering) respectDeletions(_ context.Context, s *survey) {
+	for _, t := range s.topics {
+		switch {
+		case t.imported():
+			st.promoted[t.name] = t.promoted()
+		case st.promoted[t.name]:
+			t.stop = errors.New("it was deleted on weir after its promotion; only a new weir import run imports it again")
+		}
+	}
 }
 
 // readSettings reads the source's settings once per interval, however often steering runs.

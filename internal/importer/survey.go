@@ -20,6 +20,7 @@ type survey struct {
 	began        time.Time
 	source, weir kafkaio.Layout
 	topics       []*topic // by name
+	retired      []*topic // selected and promoted, but left out of topics because the source no longer shows them
 	problems     problems
 }
 
@@ -172,8 +173,11 @@ func (s *survey) choose(selection Selection, imports []importwire.Topic) {
 	for _, stored := range imports {
 		_, listed := candidates[stored.Name]
 		_, onSource := s.source.Topics[stored.Name]
-		if listed || stored.Source.ClusterID == s.source.ClusterID && (onSource || stored.Phase != importwire.Promoted) {
+		switch fromSource := stored.Source.ClusterID == s.source.ClusterID; {
+		case listed, fromSource && (onSource || stored.Phase != importwire.Promoted):
 			candidates[stored.Name] = stored
+		case fromSource && selection.has(stored.Name):
+			s.retired = append(s.retired, s.newTopic(stored.Name, stored))
 		}
 	}
 	for _, name := range sortedKeys(candidates) {
@@ -223,7 +227,7 @@ func (t *topic) checkImported(onSource bool) error {
 	}
 	err = rules.SameSource(t.stored.Source, t.origin.ClusterID, found)
 	if err != nil && t.promoted() { // the advice for a copy would destroy the only one
-		return errors.New("the source does not have the topic from which this one was imported")
+		return errors.New("the source does not have the topic from which this one was imported, or hides it from this user")
 	}
 	return err
 }

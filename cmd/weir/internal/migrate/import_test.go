@@ -173,8 +173,9 @@ func TestBackKeepsOffsets(t *testing.T) {
 	first, second := r.background(back), r.background(back)
 	log := "0:a 1:b " + produceMany(r.weir, 2)
 	r.kafka.requireLog("t", log)
-	require.NoError(t, first()) // like a kill, this stores no anchor
+	require.NoError(t, first())
 	require.NoError(t, second())
+	r.forgetAnchors("t")
 	r.weir.produce("t", "z")
 	r.weir.commit("moved", "t", 33)
 	r.Run(backOnce)
@@ -240,7 +241,7 @@ func TestSettingsAreValidatedWithoutAChange(t *testing.T) {
 	t.Parallel()
 	s := startSide(t)
 	s.create("old", 1, nil)
-	weir := kafkaio.Writer{Reader: kafkaio.NewReader("weir", s.client)}
+	weir := s.writer()
 	for _, topic := range []string{"old", "new"} {
 		for name, want := range map[string]bool{"retention.ms": true, "segment.bytes": false, "vendor.tier": false} {
 			accepted, err := weir.Accepts(t.Context(), topic, kafkaio.Assignment{Name: name, Value: "1024"})

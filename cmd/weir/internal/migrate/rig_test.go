@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/internal/importer/kafkaio"
+	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/node"
 )
 
@@ -34,6 +37,10 @@ func startSide(t *testing.T) side {
 	addr := clitest.StartNode(t, func(cfg *node.Config) { cfg.GroupInitialDelay = 0 }).Advertised()
 	client := clitest.NewClient(t, []string{addr})
 	return side{t, addr, client, kadm.NewClient(client)}
+}
+
+func (s side) writer() kafkaio.Writer {
+	return kafkaio.Writer{Reader: kafkaio.NewReader(s.addr, s.client)}
 }
 
 func (s side) create(topic string, partitions int32, configs map[string]*string) {
@@ -180,4 +187,15 @@ func (r rig) status() importer.Status {
 	var status importer.Status
 	require.NoError(r.t, json.Unmarshal([]byte(r.Run("import status --json --sample 0")), &status))
 	return status
+}
+
+// forgetAnchors leaves a topic as if weir import back had been killed before it stored any progress.
+func (r rig) forgetAnchors(topic string) {
+	req := importwire.Request{Op: importwire.Describe, Topics: []importwire.Change{{Name: topic}}}
+	stored, err := r.weir.writer().Import(r.t.Context(), req)
+	require.NoError(r.t, err)
+	req.Op = importwire.Record
+	req.Topics[0].Note = new(regexp.MustCompile(`,"anchors":.*\]`).ReplaceAllString(stored[0].Note, ""))
+	_, err = r.weir.writer().Import(r.t.Context(), req)
+	require.NoError(r.t, err)
 }
