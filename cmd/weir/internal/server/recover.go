@@ -64,7 +64,7 @@ a volume that other brokers cannot reach is not lost.`,
 		"use the metadata in --objstore-config, for a diskless server without its --data; a running one is fenced")
 	flags.StringVar(&f.abandon, "abandon-wal", "", "UUID of the WAL to abandon")
 	flags.StringVar(&f.zonalStores, zonalFlag, "",
-		"FILE of a standalone server's zonal stores, in which --abandon-wal checks that the WAL is really lost")
+		"FILE of a standalone server's zonal stores; --abandon-wal refuses while enough of them respond")
 	f.target.Flags(flags, "")
 	flags.StringVar(&f.accept, "accept-loss", "", "TOPIC, TOPIC/PARTITION or '*' whose data loss to accept")
 	flags.BoolVar(&f.withoutCopy, "without-copy", false, "accept the loss even if no quarantine copy exists yet")
