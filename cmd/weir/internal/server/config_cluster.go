@@ -74,7 +74,7 @@ func (c *clusterSettings) flags(f *pflag.FlagSet) {
 		"cluster or gossip addresses of any members, or DNS names that resolve to some: host[:port],…")
 	f.BoolVar(&c.Form, "form", false,
 		"bootstrap a new cluster at first start unless a --join node has one; set on one node only")
-	f.StringVar(&c.Rack, "rack", "", "rack or availability zone, used for partition placement")
+	f.StringVar(&c.Rack, "rack", "", "rack or availability zone, used to place partitions and to choose zonal stores")
 	f.DurationVar(&c.Lease, "lease", leaseDefault,
 		"how long an unresponsive broker keeps its partitions; must match on all nodes")
 	f.StringVar(&c.GossipListen, "gossip-listen", gossipAuto,
@@ -107,7 +107,7 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 			level, metadata.LevelBase, metadata.LevelNewest)
 	}
 	if c.ClusterListen == "" {
-		return c.alone()
+		return c.alone(s.zonal.file != "")
 	}
 	if c.ClusterAdvertise == "" {
 		c.ClusterAdvertise = c.ClusterListen
@@ -177,7 +177,8 @@ func (c *clusterSettings) loadGossipKey() (err error) {
 }
 
 // alone validates a standalone server. It refuses the cluster settings, which would silently have no effect there.
-func (c *clusterSettings) alone() error {
+// With zonal stores --rack has an effect: it says which store is nearest.
+func (c *clusterSettings) alone(hasZonalStores bool) error {
 	for _, s := range []struct {
 		name string
 		set  bool
@@ -185,7 +186,7 @@ func (c *clusterSettings) alone() error {
 		{"cluster-advertise", c.ClusterAdvertise != ""}, {"join", len(c.Join) > 0}, {"form", c.Form},
 		{"gossip-listen", c.GossipListen != "" && c.GossipListen != gossipAuto},
 		{"gossip-advertise", c.GossipAdvertise != ""}, {"volumes", c.Volumes != ""},
-		{"volumes-exec", c.VolumesExec != ""}, {"rack", c.Rack != ""}, {"gossip-key", c.GossipKey != ""},
+		{"volumes-exec", c.VolumesExec != ""}, {"rack", c.Rack != "" && !hasZonalStores}, {"gossip-key", c.GossipKey != ""},
 		{"gossip-key-file", c.gossipKeyFile != ""}, {"drain-delay", c.drainDelay.value != 0},
 		{"lease", c.Lease != leaseDefault}, {"roles", !slices.Equal(c.Roles, bothRoles)},
 	} {

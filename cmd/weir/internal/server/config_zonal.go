@@ -60,8 +60,11 @@ func (s *zonalSettings) refuseInheritedAbandon(f *pflag.FlagSet) error {
 	return nil
 }
 
-func (s *zonalSettings) configure(_ *serverConfig, cfg *node.Config) error {
+func (s *zonalSettings) configure(c *serverConfig, cfg *node.Config) error {
 	cfg.AbandonZonalStores = s.abandon
+	if s.file != "" { // a standalone server has no other use for its zone
+		cfg.Rack = c.Rack
+	}
 	return nil
 }
 

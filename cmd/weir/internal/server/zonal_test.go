@@ -38,6 +38,17 @@ func TestZonalSettingsAreChecked(t *testing.T) {
 	}
 }
 
+func TestAStandaloneServerKnowsItsZoneOnlyForZonalStores(t *testing.T) {
+	_, err := settings(t, "", "--wal", "object", "--rack", "b")
+	require.ErrorContains(t, err, "--rack applies only in cluster mode")
+
+	c, err := settings(t, "", "--wal", "object", "--rack", "b", "--zonal-stores", "z.yaml")
+	require.NoError(t, err)
+	var cfg node.Config
+	require.NoError(t, c.zonal.configure(&c, &cfg))
+	require.Equal(t, "b", cfg.Rack)
+}
+
 func TestRestoreAbandonsZonalStoresOnlyByItsFlag(t *testing.T) {
 	t.Setenv("WEIR_ABANDON_ZONAL_STORES", "true")
 	_, err := runWeir("restore", "--data", t.TempDir())
