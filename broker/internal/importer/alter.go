@@ -52,6 +52,10 @@ func (c *call) promote(sc *host.Scope) ([]topic, error) {
 	retry := backoff.Exponential{Min: 10 * time.Millisecond, Max: 500 * time.Millisecond}
 	for err == nil {
 		err = c.s.leaders.confirmEnds(sc, topics)
+		// This comes second, because a failover during the confirmation may find a loss. It also explains a missing leader.
+		if damage := c.refuseDamage(topics); damage != nil {
+			return nil, damage
+		}
 		if err == nil && c.Op == importwire.Promote {
 			err = c.propose(sc, topics, promote)
 		}

@@ -2,9 +2,7 @@ package importer
 
 import (
 	"cmp"
-	"fmt"
 
-	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/metadata"
@@ -38,16 +36,6 @@ func readTopic(s *metadata.State, name string) (topic, error) {
 		t.loss = describeLoss(s, stored.Streams)
 	}
 	return t, nil
-}
-
-func describeLoss(s *metadata.State, streams []uint64) string {
-	for partition, id := range streams {
-		if gaps := replica.GapsOf(s, id); len(gaps) > 0 {
-			return fmt.Sprintf("a restore or an accepted loss has skipped the offsets from %d to %d of partition %d; "+
-				"delete the topic and import it again", gaps[0].From, gaps[0].To, partition)
-		}
-	}
-	return ""
 }
 
 func (t topic) promoted() bool { return t.state.GetPhase() == metadata.ImportPromoted }
