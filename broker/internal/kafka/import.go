@@ -43,7 +43,7 @@ func (it *produceItem) serveImport(
 	return true
 }
 
-// countImport notes the batches and the long gaps of an importwire.Append. Each holds memory until it is durable.
+// countImport notes the batches and the gaps of an importwire.Append. Each holds memory until it is durable.
 func (s *skimmer) countImport(field []byte) {
 	want, err := importwire.DecodeAppend(field)
 	if err != nil {
@@ -52,10 +52,18 @@ func (s *skimmer) countImport(field []byte) {
 	if s.most < producedMax {
 		s.most += 2 // for the tag and the partition, which need not have a batch
 	}
-	s.imported += int((want.To - want.From) / batch.GapMax)
+	s.gaps += int((want.To - want.From) / batch.GapMax) // a long gap takes several batches
+	next := want.From
 	for b, err := batch.Parse(s.records); err == nil; b, err = batch.Parse(s.records) {
 		s.records = s.records[len(b):]
 		s.imported++
+		if b.BaseOffset() != next {
+			s.gaps++
+		}
+		next = b.NextOffset()
+	}
+	if next != want.To {
+		s.gaps++
 	}
 }
 

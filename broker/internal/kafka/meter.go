@@ -20,6 +20,8 @@ type connMeter struct {
 // callMeter is what is measured of one request.
 type callMeter struct {
 	fetch *fetchCall // set once a Fetch reads
+	// gapBytes is what the gaps of an import add to the log. That can be a thousand times the size of the request.
+	gapBytes int64
 
 	throttle       *throttle // nil if the cluster has no quotas
 	limits         quota.Limits

@@ -26,7 +26,8 @@ type skimmer struct {
 	most     int // more of them are bad
 
 	records  []byte // the latest field of bytes
-	imported int    // batches that the imports of a Produce request append
+	imported int    // batches that the imports of a Produce request carry
+	gaps     int    // empty batches that the broker adds to those, at most
 }
 
 func (s *skimmer) fail() { s.bad, s.p = true, nil }
@@ -148,5 +149,6 @@ func (c *call) check(body []byte) (elements int, _ error) {
 	case s.bad:
 		return 0, hangUp("%s v%d request is truncated", kmsg.NameForKey(c.key), c.version)
 	}
-	return s.things + s.imported, nil
+	c.meter.gapBytes = int64(s.gaps) * batch.HeaderSize
+	return s.things + s.imported + s.gaps, nil
 }

@@ -94,7 +94,7 @@ func (t *throttle) admit(call *call) error {
 	}
 	t.charge(call, quota.Request, now, access.RequestCost+access.ByteCost*float64(call.bytes))
 	if produce {
-		t.charge(call, quota.Produce, now, float64(call.bytes))
+		t.charge(call, quota.Produce, now, float64(call.bytes+call.meter.gapBytes))
 	}
 	switch {
 	case !call.meter.refused && turn > now:

@@ -21,6 +21,8 @@ import (
 
 const (
 	compactionReadBytes = 4 << 20
+	// pastGapReadBytes takes in a thousand empty batches, so that a run of them needs few reads.
+	pastGapReadBytes = 64 << 10
 	// compactionJobTime is for how long a job starts on further partitions. A job cleans several partitions into shared
 	// objects and commits them together, so the finished ones wait meanwhile.
 	compactionJobTime = 5 * time.Second
@@ -144,7 +146,7 @@ func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found [
 		found = append(found, p)
 		from := firstStored(c.plan.Spans, v.FirstDirty())
 		if read, err := t.ps.storage.Engine.ReadAtHand(p.ID, from, v.Limit, 1, false); err == nil {
-			p.tracker().SetTimestamp(v, firstTimestamp(read))
+			p.dateFirstDirty(sc, v, read)
 		} else {
 			cold = append(cold, undated{p, v})
 			ranges = append(ranges, stream.ScanRange{ID: p.ID, From: from, To: from + 1})
@@ -154,7 +156,7 @@ func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found [
 	defer scanner.Close()
 	for i, u := range cold {
 		if read, err := scanner.Read(sc, u.p.ID, ranges[i].From, u.view.Limit, 1); err == nil {
-			u.p.tracker().SetTimestamp(u.view, firstTimestamp(read))
+			u.p.dateFirstDirty(sc, u.view, read)
 		} else {
 			u.p.compactionFailed(sc, err)
 		}
@@ -168,13 +170,34 @@ func firstStored(spans []metadata.Span, from int64) int64 {
 	return max(from, spans[i].Start)
 }
 
-// firstTimestamp releases read and returns the largest timestamp of its first batch, or -1.
-func firstTimestamp(read *stream.Read) int64 {
-	defer read.Release()
-	if len(read.Chunks) == 0 {
-		return -1
+// dateFirstDirty gives the tracker the timestamp of the first uncompacted batch, and releases read, which begins there.
+// It reads past the gaps of an import. They have no timestamps, so max.compaction.lag.ms and segment.ms would count
+// from the partition's latest move or restart.
+func (p *Partition) dateFirstDirty(sc *host.Scope, v *compaction.View, read *stream.Read) {
+	timestamp, gapEnd := firstTimestamp(read)
+	for gapEnd > 0 && gapEnd < v.Limit {
+		more, err := p.Stream.Read(sc, gapEnd, v.Limit, pastGapReadBytes, false)
+		if err != nil {
+			p.compactionFailed(sc, err)
+			return
+		}
+		timestamp, gapEnd = firstTimestamp(more)
 	}
-	return entryOf(&read.Chunks[0]).MaxTimestamp
+	p.tracker().SetTimestamp(v, timestamp)
+}
+
+// firstTimestamp releases read and returns the largest timestamp of its first batch with records, or -1. If read has
+// only empty batches, gapEnd is the offset after them, and otherwise 0.
+func firstTimestamp(read *stream.Read) (timestamp, gapEnd int64) {
+	defer read.Release()
+	for i := range read.Chunks {
+		ch := &read.Chunks[i]
+		if !isEmpty(ch) {
+			return entryOf(ch).MaxTimestamp, 0
+		}
+		gapEnd = endOf(ch)
+	}
+	return -1, gapEnd
 }
 
 // plan returns the cleaning of a partition, or nil if none is due.
