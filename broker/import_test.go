@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -46,7 +45,7 @@ func TestAnImportingTopicRefusesEveryOtherWrite(t *testing.T) {
 	q.do(q.owner(), func(c *wire) {
 		write := produceOf(batchOf(batch.Plain(), "own"))
 		refused := c.produced(write)
-		assert.Equal(t, kerr.PolicyViolation.Code, refused.ErrorCode)
+		assert.EqualValues(t, importwire.CodeRefused, refused.ErrorCode)
 		assert.Contains(t, *refused.ErrorMessage, "weir import promote")
 		grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: wireTopic, Count: 2}}}
 		assert.Equal(t, []int{importwire.CodeRefused}, errorCodesOf(ask[kmsg.Response](c, grow)))
@@ -58,6 +57,7 @@ func TestAnImportingTopicRefusesEveryOtherWrite(t *testing.T) {
 }
 
 func TestInvalidImportsAppendNothing(t *testing.T) {
+	const corruptMessage, invalidRecord = 2, 87
 	q := newQueues(t, 1)
 	q.do(q.via, func(c *wire) {
 		settings := map[string]string{"max.message.bytes": "100"}
@@ -69,16 +69,16 @@ func TestInvalidImportsAppendNothing(t *testing.T) {
 		for _, tc := range []struct {
 			name string
 			req  *kmsg.ProduceRequest
-			want *kerr.Error
+			want int16
 		}{
-			{"a flipped bit", copyOf(id, first, flipped), kerr.CorruptMessage},
-			{"a cut batch", copyOf(id, first, flipped[:30]), kerr.CorruptMessage},
-			{"a marker", copyOf(id, first, marker), kerr.InvalidRecord},
-			{"an overlap", copyOf(id, first, sourceBatch(1, "c")), kerr.InvalidRecord},
-			{"beyond the range", copyOf(id, first, sourceBatch(9, "c", "d")), kerr.InvalidRecord},
-			{"another topic", copyOf([16]byte{1}, first), kerr.PolicyViolation},
+			{"a flipped bit", copyOf(id, first, flipped), corruptMessage},
+			{"a cut batch", copyOf(id, first, flipped[:30]), corruptMessage},
+			{"a marker", copyOf(id, first, marker), invalidRecord},
+			{"an overlap", copyOf(id, first, sourceBatch(1, "c")), invalidRecord},
+			{"beyond the range", copyOf(id, first, sourceBatch(9, "c", "d")), invalidRecord},
+			{"another topic", copyOf([16]byte{1}, first), importwire.CodeRefused},
 		} {
-			assert.Equal(t, tc.want.Code, c.produced(tc.req).ErrorCode, tc.name)
+			assert.Equal(t, tc.want, c.produced(tc.req).ErrorCode, tc.name)
 		}
 		large := sourceBatch(4, strings.Repeat("x", 70<<10))
 		for _, want := range []int16{0, importwire.CodeOtherEnd} {
@@ -181,6 +181,7 @@ func TestCopiedOffsetsLeaveAGroupInUseAlone(t *testing.T) {
 }
 
 func TestImportsAreAuthorizedAndLogged(t *testing.T) {
+	const topicAuthorizationFailed int16 = 29
 	g := newGuarded(t, metadata.LevelNewest)
 	var id [16]byte
 	g.play(func(s scene) {
@@ -194,7 +195,7 @@ func TestImportsAreAuthorizedAndLogged(t *testing.T) {
 		ann := s.annOnKafka()
 		listed, _ := ann.imports(importwire.Request{Op: importwire.Describe})
 		assert.Len(t, listed, 1)
-		assert.Equal(t, kerr.TopicAuthorizationFailed.Code, ann.produced(copyOf(id)).ErrorCode)
+		assert.Equal(t, topicAuthorizationFailed, ann.produced(copyOf(id)).ErrorCode)
 		_, code := ann.imports(importOf(importwire.Seal, importwire.Change{}))
 		assert.Equal(t, manage.Denied, code)
 		change := importwire.Change{Name: "new", Starts: []int64{0}, Ends: []int64{0}}
@@ -211,6 +212,7 @@ func TestImportsAreAuthorizedAndLogged(t *testing.T) {
 }
 
 func TestATenantImportsIntoItsOwnNamespace(t *testing.T) {
+	const notLeaderOrFollower = 6
 	g := newGuarded(t, metadata.LevelNewest)
 	g.play(func(s scene) {
 		foreign := s.beginImport(1)
@@ -227,6 +229,6 @@ func TestATenantImportsIntoItsOwnNamespace(t *testing.T) {
 		assert.Equal(t, manage.Invalid, code)
 		s.wait(time.Second)
 		codes := []int16{ann.produced(copyOf(own)).ErrorCode, s.elsewhere().annOnKafka().produced(copyOf(own)).ErrorCode}
-		assert.ElementsMatch(t, []int16{0, kerr.NotLeaderForPartition.Code}, codes)
+		assert.ElementsMatch(t, []int16{0, notLeaderOrFollower}, codes)
 	})
 }
