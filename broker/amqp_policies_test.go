@@ -11,6 +11,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/httpwire"
+	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -222,4 +225,27 @@ func TestAPolicyExpiresNoQueueWhoseConsumerAnEarlierLeaderKnew(t *testing.T) {
 	assert.NoError(t, use(queuedef.Renew))
 	q.pass(2 * bus.RenewedLease)
 	assert.ErrorIs(t, use(queuedef.Touch), bus.ErrNotFound)
+}
+
+// While a standalone server opens a new queue, its table of policies lags behind its metadata.
+func TestConcurrentPolicyChangesOnAStandaloneServer(t *testing.T) {
+	const authors, policies = 8, 32
+	onSmallestServer(t, func(dial func(string) *wire) {
+		first := dial(rabbitAPIPort)
+		create := func(sc *host.Scope, path, members string) {
+			k := &wire{t: t, h: first.h, sc: sc, addr: first.addr}
+			k.connect()
+			defer k.close()
+			body := []byte("{" + members + "}")
+			request := httpwire.Request{Method: "PUT", Target: "/api/" + path, Host: "localhost", Length: int64(len(body))}
+			response, err := simhttp.NewClient(k.conn).Do(request, body)
+			k.must(err)
+			assert.Equal(t, 201, response.Status, "%s: %s", path, response.Body)
+		}
+		first.must(fanout.Each(first.sc, first.h, policies, authors, func(sc *host.Scope, i int) error {
+			create(sc, fmt.Sprintf("queues/%%2F/q%d", i), "")
+			create(sc, fmt.Sprintf("policies/%%2F/p%d", i), policyOf("^q", `"max-length":1`))
+			return nil
+		}))
+	})
 }

@@ -55,6 +55,9 @@ func (s *Service) Serve(sc *host.Scope, client *access.Client, request []byte) [
 	if err != nil {
 		response.Err = &manage.Error{Code: codeOf(err), Text: client.Namespace.Hide(err.Error())}
 	} else {
+		// The topics come from the metadata, where another request may just have promoted them. Producers must not be
+		// refused once that has been reported.
+		s.topics.Refresh(sc)
 		for _, t := range topics {
 			response.Result = append(response.Result, t.describe(client.Namespace.Strip(t.name)))
 		}

@@ -83,7 +83,12 @@ func (ps Policies) Store(
 		return changes, nil
 	})
 	if errors.Is(err, ErrPoliciesChanged) {
-		return cmp.Or(ps.cluster.CatchUp(sc), err)
+		// The table lags behind this broker's own metadata. Until it has followed, the caller would only spin.
+		ps.cluster.Topics.Refresh(sc)
+		if sc.Err() != nil {
+			return replica.Explain(forward.ErrUnavailable, "the broker is still applying an earlier change; try again")
+		}
+		return err
 	}
 	return cluster.Translate(err)
 }

@@ -238,7 +238,8 @@ func (ts *Topics) Refresh(sc *host.Scope) {
 }
 
 // CatchUp waits until the view shows every command that the controllers have acknowledged to any node, as a
-// linearizable read needs. A standalone broker's metadata is always current, so it waits only for the follow task.
+// linearizable read needs. On a standalone broker it returns at once, because a request there is confirmed only after
+// the view shows its change. To see the changes of requests that are still under way, use Refresh.
 func (ts *Topics) CatchUp(sc *host.Scope) error {
 	until := ts.h.Now().Add(session.CatchUpMax)
 	index, err := ts.member.SyncUntil(sc, until)
