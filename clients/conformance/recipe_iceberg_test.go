@@ -36,6 +36,8 @@ func TestIcebergRecipe(t *testing.T) {
 	var sink map[string]string
 	check(t, json.Unmarshal([]byte(page.block("json")), &sink))
 	sink["iceberg.kafka.session.timeout.ms"] = "10000"
+	// Each task draws a new transactional id, so a killed one's open transaction blocks its successor until it times out.
+	sink["iceberg.kafka.transaction.timeout.ms"] = "20000"
 	putConnector(c, rest, sink)
 
 	event := func(id int) *kgo.Record {

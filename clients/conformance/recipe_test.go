@@ -41,10 +41,10 @@ func (r recipe) block(language string) string {
 	return strings.TrimSpace(block)
 }
 
-// runCommands runs the weir commands of the sh block.
+// runCommands runs the weir commands of the sh block. Their quoted arguments must have no spaces.
 func (r recipe) runCommands() {
 	for line := range strings.Lines(r.block("sh")) {
-		command := append(strings.Fields(line), "--profile", "none")
+		command := append(strings.Fields(strings.ReplaceAll(line, "'", "")), "--profile", "none")
 		command[0] = weirBinary
 		standalone.Run(r.t, "", command...)
 	}
