@@ -36,6 +36,15 @@ type AMQPLedger struct {
 	purging map[string]bool
 	// refusing has the queues that may have refused a message for their length.
 	refusing map[*Queue]bool
+
+	// These index the traces, because every operation routes all possible dead letters again.
+	byQueue   map[*Queue][]*trace
+	byMessage map[messageInQueue][]*trace
+}
+
+type messageInQueue struct {
+	id    int
+	queue *Queue
 }
 
 // trace stands for the copies of a message that may be in one queue under one routing key.
@@ -77,6 +86,7 @@ func NewAMQPLedger(rng *rand.Rand, rules Rules) *AMQPLedger {
 	return &AMQPLedger{
 		amqpState: amqpState[trace]{Rules: rules}, Tick: LedgerTick, setUp: setUpKinds(rng),
 		strays: map[*Queue]int{}, purging: map[string]bool{}, refusing: map[*Queue]bool{},
+		byQueue: map[*Queue][]*trace{}, byMessage: map[messageInQueue][]*trace{},
 	}
 }
 
@@ -241,8 +251,13 @@ func (l *AMQPLedger) Lost(client int) {
 	l.held[client] = nil
 }
 
-func (l *AMQPLedger) tracesIn(q *Queue) []*trace {
-	return filter(l.traces, func(t *trace) bool { return t.queue == q })
+func (l *AMQPLedger) tracesIn(q *Queue) []*trace { return l.byQueue[q] }
+
+func (l *AMQPLedger) addTrace(t *trace) {
+	l.traces = append(l.traces, t)
+	l.byQueue[t.queue] = append(l.byQueue[t.queue], t)
+	key := messageInQueue{t.ID, t.queue}
+	l.byMessage[key] = append(l.byMessage[key], t)
 }
 
 // spread adds every copy that may come to exist under the current topology.
@@ -275,11 +290,11 @@ func (l *AMQPLedger) follow(p *passage, under *topology) {
 		if !slices.Contains(p.targets, q) {
 			p.targets = append(p.targets, q)
 		}
-		others := filter(l.tracesIn(q), func(t *trace) bool { return t.ID == p.ID })
+		others := l.byMessage[messageInQueue{p.ID, q}]
 		t := find(others, func(t *trace) bool { return t.keys[0] == p.keys[0] })
 		if t == nil {
 			t = &trace{envelope: p.envelope, queue: q, notBefore: p.notBefore, moved: moved, via: p}
-			l.traces = append(l.traces, t)
+			l.addTrace(t)
 			// With others it may be a cycle, which servers drop.
 			if len(others) == 0 {
 				p.reached = append(p.reached, t)
