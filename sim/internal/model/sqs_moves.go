@@ -31,6 +31,9 @@ func (s *SQS) Redriven(op SQSOp, outcome RedriveOutcome) {
 // redrive adds the copies that a redrive may make now. The target refuses large messages.
 func (s *SQS) redrive(q, target *sqsQueue, inDoubt bool) {
 	for _, l := range q.letters {
+		if known := target.letter(l.ID); slices.Contains(l.heirs, known) && (known.inDoubt || !inDoubt) {
+			continue // there is nothing to add, and mayRepeat searches all faults
+		}
 		if !l.Large && (!l.gone || s.mayRepeat(q, l)) {
 			heir := l.mayMoveTo(target)
 			heir.inDoubt = heir.inDoubt || inDoubt
