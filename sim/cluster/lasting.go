@@ -267,7 +267,7 @@ func (p *lastingPhase) watch() error {
 		stranded := slices.IndexFunc(p.apps, func(a *resident.App) bool {
 			return w.Now().Sub(max(a.ServedAt, p.cutAt)) > bound && !p.walOutOfReach(a)
 		})
-		if stall > healthBound && p.reportsOutage() {
+		if stall > healthBound-serviceSlack && p.reportsOutage() {
 			namedAt = w.Now()
 		}
 		switch {
