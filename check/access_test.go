@@ -109,6 +109,12 @@ func TestLoginsFollowTheCredentials(t *testing.T) {
 			s.setPassword(true, ScramSHA256, 3)
 			s.login("b1", ScramSHA256, 2, true)
 		})},
+		{"it outlives the start of a rival", "", changed(false, func(s *accessScript) {
+			s.Standalone = true
+			s.restart("rival")
+			s.setPassword(true, ScramSHA256, 3)
+			s.login("b1", ScramSHA256, 2, true)
+		})},
 		{"PLAIN prefers SHA-256", WrongLogin, changed(true, func(s *accessScript) {
 			s.setPassword(true, ScramSHA512, 3)
 			s.login("b1", Plain, 3, true)

@@ -70,13 +70,14 @@ func newTimeline(h *AccessHistory, table AccessTable) *timeline {
 }
 
 // appliedBy returns the latest time at which a change can take effect. Without a response, the request or its proposal
-// may be delayed for any time, except that neither outlives a standalone server's process.
+// may be delayed for any time, except that neither outlives a standalone server's process. The start of a rival
+// on another machine does not end that process.
 func (h *AccessHistory) appliedBy(c *AccessChange) int64 {
 	if c.Acked {
 		return c.Return
 	}
 	for _, s := range h.Syncs {
-		if h.Standalone && s.Restart && s.At > c.Call {
+		if h.Standalone && s.Restart && s.Broker == c.Broker && s.At > c.Call {
 			return s.At
 		}
 	}
