@@ -128,6 +128,7 @@ var testLibraries = map[string][]string{
 	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen", "cmd/weir",
+		"cmd/weir/internal/migrate",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
 		"broker", "broker/internal/forward", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
