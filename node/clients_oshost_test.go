@@ -2,12 +2,14 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -94,6 +96,11 @@ func moveOn(ctx context.Context, t *testing.T, adm *kadm.Client, partitions int)
 		req.Assign(testTopic, p, []int32{want[p]})
 	}
 	begun, err := adm.AlterPartitionAssignments(ctx, req)
+	// An election among the controllers leaves the outcome unknown. Repeating a reassignment is harmless.
+	if errors.Is(begun.Error(), kerr.RequestTimedOut) {
+		t.Logf("repeating the reassignment after %+v", begun)
+		begun, err = adm.AlterPartitionAssignments(ctx, req)
+	}
 	require.NoError(t, err)
 	require.NoError(t, begun.Error())
 	require.Eventually(t, func() bool {
