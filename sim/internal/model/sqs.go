@@ -387,6 +387,9 @@ func (s *SQS) checkComplete(q *sqsQueue, op SQSOp, batch []*letter) error {
 			l.heirs[0].confirmed = true
 			l.heirs[0].visibleBy = max(l.heirs[0].visibleBy, s.Now()+lateness)
 		case len(batch)+len(deadLetters) < op.Max:
+			if l.Large && len(batch) > 0 {
+				return nil // SQS may return fewer messages than it has, so a batch may end before a large one
+			}
 			return fmt.Errorf("%s held back message %d", q.Name, l.ID)
 		case starves:
 			return fmt.Errorf("in %s, a message that keeps failing stays before message %d", q.Name, l.ID)
