@@ -27,6 +27,7 @@ type Options struct {
 	Layout
 	StoreLatency time.Duration // the mean of a request, without its transfer
 	Linger       time.Duration // linger.ms of the producers of a tuned run
+	Buffer       int64         // their buffer.memory; 0 = tunedBufferBytes
 
 	SpotLosses int // every other one comes without notice
 	// ControllerCapacity is 0 for small controller-only nodes. Otherwise the controllers are brokers too, and this is the
@@ -48,6 +49,7 @@ const (
 	byteScaleMin  = 1 << 13 // memory and run time double with each halving
 	byteScaleFine = 1 << 10 // a record is a real batch of 128 KiB; only for tuned runs
 	byteScaleMax  = 1 << 16 // a producer's buffer holds four records
+	bufferedMin   = 4       // with room for fewer, a run would show the size of its records more than that of the buffer
 
 	// Limits that keep a run within hours and some tens of GiB. recordsMax counts each subscription's copy.
 	partitionsMax, clientsMax, recordsMax, lossesMax = 4096, 256, 20_000_000, 1000
@@ -116,6 +118,14 @@ func (o *Options) smallControllers() bool { return o.ControllerCapacity == 0 }
 func (o *Options) partitions() int        { return int(o.Workload.Partitions()) }
 func (o *Options) producers() int         { return o.Workload.Topics * max(1, o.Workload.Producers) }
 
+// producerBuffer returns the producers' buffer.memory.
+func (o *Options) producerBuffer() int64 {
+	if !o.tuned() {
+		return bufferBytes
+	}
+	return cmp.Or(o.Buffer, tunedBufferBytes)
+}
+
 // consumers returns the number in each subscription that have a partition.
 func (o *Options) consumers() int {
 	return min(o.Workload.Topics*max(1, o.Workload.Consumers), o.partitions())
@@ -158,6 +168,8 @@ func (o *Options) Validate() error {
 		return errors.New("--zone-affinity and --zone-routing need several zones; add --zones 3")
 	case o.Linger != 0 && !o.tuned():
 		return errors.New("--producer-linger needs several zones or --wal object")
+	case o.Buffer != 0 && !o.tuned():
+		return errors.New("--producer-buffer needs several zones or --wal object; other runs have Java's 32MiB")
 	case o.StoreLatency < time.Millisecond || o.StoreLatency > time.Second:
 		return fmt.Errorf("--store-latency %v: must be between 1ms and 1s", o.StoreLatency)
 	case !o.smallControllers() && !(o.ControllerCapacity >= 0.1 && o.ControllerCapacity <= 1):
@@ -165,6 +177,9 @@ func (o *Options) Validate() error {
 			o.ControllerCapacity)
 	case o.ByteScale < least || o.ByteScale > byteScaleMax || bits.OnesCount64(uint64(o.ByteScale)) != 1:
 		return fmt.Errorf("--byte-scale %d: must be a power of two from %d to %d", o.ByteScale, least, byteScaleMax)
+	case o.producerBuffer() < bufferedMin*byteScale(o.ByteScale).recordBytes():
+		return fmt.Errorf("--producer-buffer must hold %d simulated records of %g MiB; raise it, or lower --byte-scale",
+			bufferedMin, float64(byteScale(o.ByteScale).recordBytes())/mib)
 	case o.From >= o.To:
 		return fmt.Errorf("--from %s: must be before --to %s; a run does not pass midnight",
 			Clock(int(o.From.Minutes())), Clock(int(o.To.Minutes())))

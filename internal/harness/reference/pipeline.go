@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	tunedBufferBytes = 128 * mib // buffer.memory
+	tunedBufferBytes = 128 * mib // buffer.memory, unless Options.Buffer is set
 	inFlightMax      = 5         // max.in.flight.requests.per.connection
 	requestBytes     = mib       // max.request.size
 )

@@ -37,7 +37,8 @@ type producer struct {
 	// singleThreaded says that the application calls send() for a record only when the previous call has returned.
 	// Otherwise it does so on time, from as many threads as that takes.
 	singleThreaded bool
-	tuned          bool          // it has tunedBufferBytes, and a pipeline to each broker
+	tuned          bool          // it has a pipeline to each broker
+	capacity       float64       // buffer.memory
 	rackAware      bool          // partitioner.rack.aware
 	linger         time.Duration // linger.ms
 
@@ -63,8 +64,8 @@ func newProducer(o *Options, h *history, p *partitioner, index int, id int64) *p
 	return &producer{
 		history: h, partitioner: p, index: index, id: id, singleThreaded: o.SingleThreaded,
 		tuned: o.tuned(), linger: o.Linger, rackAware: o.Affinity && !o.Workload.Keyed,
-		recordBytes: float64(byteScale(o.ByteScale).recordBytes()),
-		next:        make([]sequencing, o.partitions()), turn: index * o.partitions() / o.producers(),
+		recordBytes: float64(byteScale(o.ByteScale).recordBytes()), capacity: float64(o.producerBuffer()),
+		next: make([]sequencing, o.partitions()), turn: index * o.partitions() / o.producers(),
 	}
 }
 
@@ -138,7 +139,7 @@ func (p *producer) choose(now host.Time) int32 {
 //   - If the broker is stalled and records have no keys, it stands for the queues that Java's partitioner would build.
 func (p *producer) hasRoom(now host.Time) bool {
 	if p.tuned { // links are smoothed, so a record is held for about as long as a real one
-		return float64(len(p.buffer)+1)*p.recordBytes <= tunedBufferBytes
+		return float64(len(p.buffer)+1)*p.recordBytes <= p.capacity
 	}
 	var sending, stalled []*route
 	var held, queues float64
@@ -164,7 +165,7 @@ func (p *producer) hasRoom(now host.Time) bool {
 	// That partitioner gives a partition with the longest queue, of q batches, 1/q of the weight of one with none. So
 	// when n batches have gone to r others, dq/dn = 1/(r q), and q = sqrt(2 n / r).
 	held += queues * math.Sqrt(2*p.recordBytes*realBatchBytes/float64(max(1, responsive)))
-	return held+p.recordBytes <= bufferBytes
+	return held+p.recordBytes <= p.capacity
 }
 
 // stalled reports whether a partition has no leader, or records queue up for it or its leader.

@@ -39,6 +39,7 @@ type Report struct {
 	Layout
 	StoreLatency float64 `json:"store_latency_seconds"`
 	Linger       float64 `json:"producer_linger_seconds"`
+	Buffer       int64   `json:"producer_buffer_bytes"`
 
 	// These are set for several zones or an object WAL.
 	Steady *Steady `json:"steady,omitempty"`
@@ -107,6 +108,7 @@ func (r *Report) finish(o *Options, v Verdict, losses []SpotLoss) {
 	r.Baselines = o.Prices.Baselines(r.Usage, cost.DefaultKafka(), cost.FinalBytes)
 	r.Total, r.KafkaTotal = r.Bill.Weir.Total, r.Bill.Kafka.Total
 	r.Layout, r.StoreLatency, r.Linger = o.Layout, o.StoreLatency.Seconds(), o.Linger.Seconds()
+	r.Buffer = o.producerBuffer()
 	if o.tuned() {
 		e := cost.EstimatePeriod(o.Workload, o.deployment(), o.Prices.Network, o.From, o.To)
 		r.Estimate = new(o.Prices.Bill(e.Usage, cost.FinalBytes))

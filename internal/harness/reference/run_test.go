@@ -79,6 +79,8 @@ func TestInvalidOptions(t *testing.T) {
 		"--zones 4":                func(o *Options) { o.Zones = 4 },
 		"need several zones":       func(o *Options) { o.Routing = true },
 		"--producer-linger":        func(o *Options) { o.Linger = time.Second },
+		"--producer-buffer needs":  func(o *Options) { o.Buffer = bufferBytes },
+		"records of 4 MiB; raise":  func(o *Options) { o.Zones, o.Buffer = 3, 8*mib },
 		"less skew":                func(o *Options) { o.Workload.Skew = 2 },
 		"12800 partitions":         func(o *Options) { o.Workload.Topics = 100 },
 		"404 producers":            func(o *Options) { o.Workload.Subscriptions = 100 },

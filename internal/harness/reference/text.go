@@ -53,7 +53,7 @@ func (r *Report) Notes() []string {
 		fmt.Sprintf("An instance boots in %v to %v; a volume attaches within %v and detaches within %v.",
 			r.Cloud.Boot, r.Cloud.Boot+bootJitter, r.Cloud.Attach, r.Cloud.Detach),
 		fmt.Sprintf("Producers have %s, %s and %s.",
-			either(r.tuned(), fmt.Sprintf("buffers of %d MiB, linger.ms=%g", tunedBufferBytes/mib, 1000*r.Linger),
+			either(r.tuned(), fmt.Sprintf("buffers of %g MiB, linger.ms=%g", float64(r.Buffer)/mib, 1000*r.Linger),
 				"Java's defaults"),
 			either(r.Keyed, "keys", "no keys"),
 			either(r.SingleThreaded, "one sending thread", "a thread for each record")),

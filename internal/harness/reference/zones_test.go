@@ -58,6 +58,19 @@ func TestPipelinesSurviveASilentLoss(t *testing.T) {
 	require.GreaterOrEqual(t, report.Wait.Max, requestTimeout.Seconds())
 }
 
+func TestAProducerHoldsAsManyRecordsAsItsBufferAllows(t *testing.T) {
+	for buffer, records := range map[int64]int{0: 16, bufferBytes: 4} {
+		o := zoned(Layout{Zones: 3}, time.Minute)
+		o.Buffer = buffer
+		require.NoError(t, o.Validate())
+		p := newProducer(&o, nil, nil, 0, 0)
+		for p.hasRoom(0) {
+			p.buffer = append(p.buffer, buffered{})
+		}
+		require.Len(t, p.buffer, records)
+	}
+}
+
 func TestOnlyBytesBetweenZonesAreMetered(t *testing.T) {
 	m := &zoneMeter{scale: byteScaleMax, places: map[string]place{"1": {zone: "a"}, "2": {zone: "b"}}}
 	producer, value := m.client("producer", "a", &m.crossed.Producers), encodeValue(1)

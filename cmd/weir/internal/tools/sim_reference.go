@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/elastic/scale"
@@ -45,12 +46,13 @@ balancer and autoscaler in the simulator, at reduced byte scale. Each node has a
 instances are reclaimed, half of them without notice. The bill is metered from the run and printed beside Kafka's.
 
 The command fails if a record is lost, duplicated or undelivered, or if the history is not linearizable. It also
-fails on service: producers have Java's default buffer and timeouts, and the --max flags bound expired records,
+fails on service: producers have a limited buffer and Java's timeouts, and the --max flags bound expired records,
 producer waits and lag. The same seed and flags always give the same result. The whole day takes up to an hour and
 5 GiB of memory.`,
 		Example: `  weir sim reference --short
   weir sim reference --short --zones 3 --zone-affinity
   weir sim reference --short --zones 3 --keyed --zone-routing --wal object --spot-losses 0
+  weir sim reference --short --zones 3 --keyed --zone-routing --producer-buffer 32MiB --producer-linger 5ms
   weir sim reference --seed 7 --cloud slow --out day
   weir sim reference --workload step --from 08:55 --to 09:10 --scale-schedule 09:00-09:30=15`,
 		Args: cobra.NoArgs,
@@ -73,6 +75,8 @@ func (f *referenceFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.wal, "wal", server.WALOnVolume, "WAL storage: volume or object")
 	flags.DurationVar(&o.Linger, "producer-linger", 0, "linger.ms of the producers, with several zones or --wal object "+
 		"(default: 30ms for each of --zone-routing and --wal object)")
+	flags.Var((*cli.ByteSize)(&o.Buffer), "producer-buffer", "buffer.memory of the producers, with several zones or "+
+		"--wal object (default: 128MiB; Java's is 32MiB)")
 	flags.DurationVar(&o.StoreLatency, "store-latency", day.StoreLatency, "mean time of an object store request")
 	flags.BoolVar(&f.short, "short", false, "run 70 minutes with 6 spot losses, in a minute or two: one lower peak, or "+
 		"the steepest rise of --workload")
@@ -153,6 +157,9 @@ func (f *referenceFlags) applyLayout(o *reference.Options) (err error) {
 	o.Workload.Keyed = o.Workload.Keyed || f.keyed
 	o.ObjectWAL = f.wal == server.WALOfObjects
 	o.Linger = givenOr(f.set, "producer-linger", o.Linger, o.DefaultLinger())
+	if f.set.Changed("producer-buffer") && o.Buffer == 0 {
+		return errors.New("--producer-buffer 0: give a size such as 32MiB")
+	}
 	return checkWALKind(f.wal)
 }
 
