@@ -274,15 +274,58 @@ verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketm
 	$(MESSAGING) -run '^TestJavaRemoting' $(TESTFLAGS)
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.
-bench-rocketmq: build bin/rocketmq-server/pom.xml ## measure RocketMQ's protocols on weir and on RocketMQ (needs unshare and ip); one: BENCH='-test.bench Remoting'
-	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
-	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
-		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench RocketMQ -test.benchtime 1x $(BENCH)'
+ISOLATED_BENCH = cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net \
+	sh -c 'ip link set lo up && exec "$$@"' sh ../../bin/messaging.test -test.run '^$$' -test.benchtime 1x
+PEERS = bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml
 
-compare: build bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml ## measure each protocol beside its peer in about 35 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
-	cd clients && $(GO) test -tags integration,kafka -c -o ../bin/messaging.test ./messaging
-	cd clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net sh -c \
-		'ip link set lo up && ../../bin/messaging.test -test.run "^$$" -test.bench Compare -test.benchtime 1x -window 8s $(BENCH)'
+messaging-tools: build
+	cd clients && $(GO) test -tags integration,kafka -vet=off -c -o ../bin/messaging.test ./messaging
+
+bench-rocketmq: messaging-tools bin/rocketmq-server/pom.xml ## measure RocketMQ's protocols on weir and on RocketMQ (needs unshare and ip); one: BENCH='-test.bench Remoting'
+	$(ISOLATED_BENCH) -test.bench RocketMQ $(BENCH)
+
+compare: messaging-tools $(PEERS) ## measure each protocol beside its peer in about 30 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
+	$(ISOLATED_BENCH) -test.bench Compare -window 5s $(BENCH)
+
+# The parts of the published table, in its order. Each saves its rows in FIGURES, under the name of its target.
+FIGURES ?= bin/figures
+PROTOCOL_PARTS = $(addprefix figures-,kafka mqtt amqp sqs rocketmq remoting)
+FIGURE_PARTS = figures-one-node figures-three-nodes $(PROTOCOL_PARTS) figures-fan-out figures-deletion figures-partitions
+ROWS = $(abspath $(FIGURES))/$@.json
+BENCH_PART = WEIR_BIN="$(CURDIR)/bin/weir" $(GO) run ./bench --rows "$(ROWS)"
+# Kafka takes longer to create and delete 1,000 partitions than a run lasts, so that load is left to `make bench`.
+KAFKA_PART = $(BENCH_PART) --kafka-jars bin/kafka --skip '1,000 partitions'
+.PHONY: messaging-tools figures figures-table $(FIGURE_PARTS)
+
+figures: ## run or resume the measurements of docs/evidence/performance.md, and write its table and chart; about 75 minutes on an idle machine
+	@test -z "$$(git status --porcelain)" || { echo "the table names a commit: commit or stash your changes first"; exit 1; }
+	@.ci/verify "$(FIGURES)" $(FIGURE_PARTS) || \
+		{ echo "make figures repeats the failed parts; make figures-table publishes failed cells as such"; exit 1; }
+	@$(MAKE) --no-print-directory figures-table
+
+figures-table: ## write that table and chart from the parts that have been measured
+	$(GO) run ./bench/figures publish docs/evidence/performance.md docs/images/compare.svg "$(FIGURES)" $(FIGURE_PARTS)
+
+$(PROTOCOL_PARTS): figures-%: messaging-tools $(PEERS)
+	$(ISOLATED_BENCH) -test.bench Compare -window 5s -protocols $* -rows "$(ROWS)" $(BENCH)
+
+figures-one-node: build bin/kafka/pom.xml
+	$(KAFKA_PART) --only 'kafka,' $(BENCH)
+
+figures-three-nodes: build bin/kafka/pom.xml
+	$(KAFKA_PART) --only 'kafka cluster,' $(BENCH)
+
+figures-deletion: build
+	$(BENCH_PART) --only deletion $(BENCH)
+
+figures-partitions: build
+	$(BENCH_PART) --only 'idle partitions, 1000000 ' --short $(BENCH)
+
+# The recorder is built first, so that the compiler does not run beside the benchmark.
+figures-fan-out: messaging-tools
+	$(GO) build -o bin/figures-tool ./bench/figures
+	($(ISOLATED_BENCH) -test.bench '^BenchmarkFanOut$$' -test.count 3) | \
+		bin/figures-tool record "$(ROWS)" 'AMQP, fan-out to 100 queues' cpu-µs/copy
 
 # Tables of the object WAL on a store with latency. With WEIR_BIN they measure that binary, and weir is not built.
 stock: $(if $(WEIR_BIN),,build) stock-tools ## measure clients with default settings, in about 5 minutes a store; less: BENCH='-stores 30ms -clients java,sqs'

@@ -3,7 +3,7 @@
 //
 //	go run ./bench                 about five minutes: make bench
 //	go run ./bench --short         about two minutes
-//	go run ./bench --only 'idle partitions'    10,000 and 100,000 partitions, about eight minutes
+//	go run ./bench --only 'idle partitions'    10,000 to a million partitions on both WALs, minutes for each
 //	go run ./bench --only isolation    latency beside a backlog reader, a minute for each broker
 //	go run ./bench --only store    the delayed-store profile alone, about four minutes
 //	go run ./bench --only 'object WAL'    that profile's cases with --wal object

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/internal/harness/benchtable"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/harness/loadgen"
 	"github.com/weirmq/weir/internal/harness/omb"
@@ -59,8 +59,10 @@ type contender struct {
 // figures are the outcome of one run.
 type figures struct{ recordsPerSecond, cpuMicrosPerRecord, p99Millis float64 }
 
-// comparison measures weir, Kafka and optionally Kafka with fsync, in that order.
+// comparison measures its contenders in turn.
 type comparison struct {
+	title      string // with which the name of each case begins
+	part       *benchtable.Part
 	contenders []contender
 	rounds     int
 	window     time.Duration
@@ -90,76 +92,71 @@ func runKafkaProfile(o options, dir string) error {
 	}
 	defer kafka.Kill()
 	c := comparison{
-		contenders: []contender{{"weir", "", weir}, {"Kafka", "", kafka}, {"Kafka with fsync", "flush.messages=1", kafka}},
-		rounds:     o.rounds, window: cmp.Or(o.kafkaWindow, o.window), dir: dir,
+		title: "Kafka", part: o.part, rounds: o.rounds, window: cmp.Or(o.kafkaWindow, o.window), dir: dir,
+		contenders: []contender{
+			{"weir", "", weir}, {"Kafka, no fsync", "", kafka}, {"Kafka with fsync", "flush.messages=1", kafka},
+		},
 	}
-	fmt.Printf("\n%d processors, medians of %d runs of %s.\n", runtime.NumCPU(), c.rounds, c.window)
+	method := "These are the rows of producing on one node. A run of consuming reads 1 GiB."
+	if slices.ContainsFunc(loads, func(l omb.TunedLoad) bool { return l.Name == largeBatched().Name }) {
+		store, err := makeDirElsewhere(o.storeDir, dir)
+		if err != nil {
+			return fmt.Errorf("--store-dir: %w", err)
+		}
+		defer os.RemoveAll(store) //nolint:errcheck // it only frees space
+		url := "file://" + filepath.Join(store, "store")
+		second, err := startWeirBesideKafka(o, filepath.Join(dir, "elsewhere"), "--objstore-config", url)
+		if err != nil {
+			return err
+		}
+		defer second.Kill()
+		c.contenders = append(c.contenders, contender{"weir, store elsewhere", "", second})
+		method += fmt.Sprintf(" The store elsewhere is in `%s`. weir writes each record twice, so on one disk it can "+
+			"sustain half the bandwidth; a short run reaches more while uploads lag.", o.storeDir)
+	}
 	if err := c.warmUp(ctx); err != nil {
 		return err
 	}
-	if err := c.printProduce(ctx, loads); err != nil {
+	if err := c.reportProduce(ctx, loads, method); err != nil {
 		return err
 	}
-	return c.printConsume(ctx, loads)
+	return c.reportConsume(ctx, loads)
+}
+
+// makeDirElsewhere creates a directory in parent, which must not be on the file system of walDir.
+func makeDirElsewhere(parent, walDir string) (string, error) {
+	parent, err := filepath.Abs(parent)
+	if err != nil {
+		return "", err
+	}
+	var store, wal syscall.Stat_t
+	if err := errors.Join(syscall.Stat(parent, &store), syscall.Stat(walDir, &wal)); err != nil {
+		return "", fmt.Errorf("%s: %w", parent, err)
+	}
+	if store.Dev == wal.Dev {
+		return "", fmt.Errorf("%s is on the WAL's file system; name a directory on another disk or in memory", parent)
+	}
+	return os.MkdirTemp(parent, "weir-bench-")
 }
 
 // warmUp lets the JVM compile Kafka's request path, which takes some 400,000 requests, and takes weir's WAL through its
 // first lap.
 func (c comparison) warmUp(ctx context.Context) error {
-	weir, kafka := c.contenders[0], c.contenders[1]
 	c.window *= 2
-	_, weirErr := c.produce(ctx, weir, largeBatched(), 0)
-	_, kafkaErr := c.produce(ctx, kafka, largeBatched(), 0)
-	c.window *= 5
-	_, jitErr := c.produce(ctx, kafka, omb.Synchronous(), 0)
-	return errors.Join(weirErr, kafkaErr, jitErr)
-}
-
-// printProduce prints a row for each load as soon as it is measured.
-func (c comparison) printProduce(ctx context.Context, loads []omb.TunedLoad) error {
-	columns := []string{"Produce", "weir, records/s", "weir, MB/s", "Disk, synced", "Share of the disk"}
-	for _, other := range c.contenders[1:] {
-		columns = append(columns, "vs "+other.name)
-	}
-	columns = append(columns, "weir CPU per record", "CPU vs Kafka", "p99 at half load, weir / Kafka")
-	fmt.Print("\n", loadgen.Header(columns...))
-	for _, load := range loads {
-		row, err := c.produceRow(ctx, load)
-		if err != nil {
-			return fmt.Errorf("%s: %w", load.Name, err)
+	for i, on := range c.contenders {
+		if i == fsyncIndex { // the same server as the one before
+			continue
 		}
-		fmt.Println(row)
+		if _, err := c.produce(ctx, on, largeBatched(), 0); err != nil {
+			return fmt.Errorf("warm up %s: %w", on.name, err)
+		}
 	}
-	return nil
+	c.window *= 5
+	_, err := c.produce(ctx, c.contenders[kafkaIndex], omb.Synchronous(), 0)
+	return err
 }
 
-// produceRow measures a load unthrottled, then at half the rate of the slower of weir and Kafka, and then the disk.
-func (c comparison) produceRow(ctx context.Context, load omb.TunedLoad) (string, error) {
-	peak, err := c.medians(c.contenders, func(on contender) (figures, error) { return c.produce(ctx, on, load, 0) })
-	if err != nil {
-		return "", err
-	}
-	weir, kafka := peak[0], peak[1]
-	rate := int(min(weir.recordsPerSecond, kafka.recordsPerSecond)/2) + 1
-	half, err := c.medians(c.contenders[:2], func(on contender) (figures, error) { return c.produce(ctx, on, load, rate) })
-	if err != nil {
-		return "", fmt.Errorf("at %d records/s: %w", rate, err)
-	}
-	c.awaitIdle()
-	bandwidth, err := syncedBandwidth(c.dir, c.window/2)
-	if err != nil {
-		return "", err
-	}
-	bytes := weir.recordsPerSecond * float64(load.Size)
-	row := fmt.Sprintf("| %s | %.0f | %.0f | %s", load.Name, weir.recordsPerSecond, bytes/1e6, diskShare(bytes, bandwidth))
-	for _, other := range peak[1:] {
-		row += fmt.Sprintf(" | %.2f x", weir.recordsPerSecond/other.recordsPerSecond)
-	}
-	return row + fmt.Sprintf(" | %.2f µs | %.2f x | %.1f / %.1f ms |", weir.cpuMicrosPerRecord,
-		weir.cpuMicrosPerRecord/kafka.cpuMicrosPerRecord, half[0].p99Millis, half[1].p99Millis), nil
-}
-
-func startWeirBesideKafka(o options, dir string) (*server, error) {
+func startWeirBesideKafka(o options, dir string, flags ...string) (*server, error) {
 	binary, err := build(dir, "./cmd/weir")
 	if err != nil {
 		return nil, err
@@ -168,9 +165,9 @@ func startWeirBesideKafka(o options, dir string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return start("weir", launch.WeirReady, append([]string{
+	return start("weir", launch.WeirReady, slices.Concat([]string{
 		binary, "server", "--listen", addr, "--http", "", "--data", filepath.Join(dir, "beside-kafka"), "--memory", "1GiB",
-	}, strings.Fields(o.weir)...)...)
+	}, flags, strings.Fields(o.weir))...)
 }
 
 func startKafka(ctx context.Context, jars, dir string) (*server, error) {
@@ -219,36 +216,6 @@ func (s *server) awaitBrokers(ctx context.Context, brokers int) error {
 		cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client.SeedBrokers()[0])
 		return err == nil && len(cluster.Brokers) == brokers
 	})
-}
-
-// medians measures the contenders in turn. A first round, which is discarded, warms up the JIT compiler and memory.
-func (c comparison) medians(contenders []contender, measure func(contender) (figures, error)) ([]figures, error) {
-	runs := make([][]figures, len(contenders))
-	discarded := 1
-	if c.warm {
-		discarded = 0
-	}
-	for round := range discarded + c.rounds {
-		for _, i := range loadgen.Order(round, len(contenders)) {
-			got, err := measure(contenders[i])
-			if err == nil && round >= discarded && got.recordsPerSecond == 0 {
-				err = fmt.Errorf("no record was acknowledged within %s; raise --window", c.window)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", contenders[i].name, err)
-			}
-			runs[i] = append(runs[i], got)
-		}
-	}
-	var medians []figures
-	for _, r := range runs {
-		medians = append(medians, figures{
-			loadgen.Median(r[discarded:], func(f figures) float64 { return f.recordsPerSecond }),
-			loadgen.Median(r[discarded:], func(f figures) float64 { return f.cpuMicrosPerRecord }),
-			loadgen.Median(r[discarded:], func(f figures) float64 { return f.p99Millis }),
-		})
-	}
-	return medians, nil
 }
 
 // awaitIdle waits, for at most 10 s, until the servers have finished creating this run's topic and deleting the last.

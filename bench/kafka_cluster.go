@@ -47,14 +47,14 @@ func runClusterProfile(o options, dir string) error {
 	}
 	defer weir.killNodes()
 	c := comparison{
-		contenders: []contender{{"weir", clusterTopicConfig, weir}, {"Kafka", clusterTopicConfig, kafka}},
+		title: "Kafka on three nodes", part: o.part,
+		contenders: []contender{{"weir", clusterTopicConfig, weir}, {"Kafka, 3 replicas", clusterTopicConfig, kafka}},
 		rounds:     o.rounds, window: cmp.Or(o.kafkaWindow, o.window), dir: dir, warm: true,
 	}
 	fmt.Printf("\n%d weir nodes against %[1]d Kafka brokers with %[1]d replicas, acks=all and %s.\n",
 		clusterNodes, clusterTopicConfig)
 	fmt.Printf("All share %d processors and one disk. weir syncs one copy of a record; Kafka has %d in the page cache.\n",
 		runtime.NumCPU(), clusterNodes)
-	fmt.Printf("Medians of %d runs of %s.\n", c.rounds, c.window)
 	if err := c.lapWALs(ctx); err != nil {
 		return fmt.Errorf("warm up weir: %w", err)
 	}
@@ -62,8 +62,7 @@ func runClusterProfile(o options, dir string) error {
 	if err != nil {
 		return fmt.Errorf("warm up Kafka: %w", err)
 	}
-	fmt.Println(warmed)
-	return c.printProduce(ctx, loads)
+	return c.reportProduce(ctx, loads, warmed.String())
 }
 
 // startWeirCluster returns a cluster whose nodes are all brokers and controllers, and share a file store.
@@ -118,7 +117,7 @@ func (c comparison) lapWALs(ctx context.Context) error {
 	c.window = 3 * time.Second // a shorter one might see no acknowledgement
 	load := omb.TunedLoad{Size: 4096, Partitions: 4 * clusterNodes, Producers: 1}
 	for left := float64(clusterNodes * clusterWAL); left > 0; {
-		got, err := c.withoutPauses().produce(ctx, c.contenders[0], load, 0)
+		got, err := c.withoutPauses().produce(ctx, c.contenders[weirIndex], load, 0)
 		if err != nil {
 			return err
 		}
@@ -136,7 +135,7 @@ func (c comparison) withoutPauses() comparison {
 // warmUpJVMs runs the loads in turn on Kafka until their rates have levelled off, or for about limit.
 func (c comparison) warmUpJVMs(ctx context.Context, loads []omb.TunedLoad, limit time.Duration) (warmUp, error) {
 	var passes warmUp
-	kafka, began := c.contenders[1], time.Now()
+	kafka, began := c.contenders[kafkaIndex], time.Now()
 	for len(passes) == 0 || !passes.levelled() && time.Since(began) < limit {
 		pass, progress := warmUpPass{rate: 1}, ""
 		for _, load := range loads {

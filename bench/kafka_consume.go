@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,49 +21,55 @@ const (
 	backlogTimeout = 30 * time.Minute
 )
 
-// printConsume measures how fast one consumer reads a backlog that each load has written.
-func (c comparison) printConsume(ctx context.Context, loads []omb.TunedLoad) error {
-	fmt.Println("\n| Consume 1 GiB | weir, MiB/s | vs Kafka | CPU vs Kafka |\n| --- | --- | --- | --- |")
+// reportConsume measures how fast one consumer reads a backlog that each load has written.
+func (c comparison) reportConsume(ctx context.Context, loads []omb.TunedLoad) error {
 	for _, load := range loads {
-		weir, kafka, err := c.compareConsume(ctx, load)
-		if err != nil {
-			return fmt.Errorf("consume %s: %w", load.Name, err)
+		name := "consuming " + load.Name
+		if load.InFlight == 1 {
+			name = "consuming " + bytesText(load.Size) + ", single-record batches"
 		}
-		fmt.Printf("| %s | %.0f | %.2f x | %.2f x |\n", load.Name, weir.recordsPerSecond*float64(load.Size)/(1<<20),
-			weir.recordsPerSecond/kafka.recordsPerSecond, weir.cpuMicrosPerRecord/kafka.cpuMicrosPerRecord)
+		runs, err := c.compareConsume(ctx, load)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "bench: %s: %v\n", name, err)
+			runs = make([][]figures, len(c.contenders))
+		}
+		c.report(c.row(name, byteRate(load), runs, weirIndex, kafkaIndex),
+			c.row(name, cpuPerRecord, runs, weirIndex, kafkaIndex))
 	}
 	return nil
 }
 
-func (c comparison) compareConsume(ctx context.Context, load omb.TunedLoad) (weir, kafka figures, err error) {
+func (c comparison) compareConsume(ctx context.Context, load omb.TunedLoad) ([][]figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
 	defer cancel()
 	b := backlog{fmt.Sprint("backlog-", load.Partitions), load}
-	contenders := c.contenders[:2]
+	contenders := c.contenders[:fsyncIndex]
 	for _, on := range contenders {
+		if err := on.checkRunning(); err != nil {
+			return nil, fmt.Errorf("%s: %w", on.name, err)
+		}
 		producer, err := newBacklogProducer(on.server.addr, b.batching()...)
 		if err != nil {
-			return weir, kafka, err
+			return nil, err
 		}
 		defer producer.Close()
 		defer kadm.NewClient(producer).DeleteTopic(ctx, b.topic) //nolint:errcheck // it only frees disk space early
 		if err := b.write(ctx, producer); err != nil {
-			return weir, kafka, fmt.Errorf("%s: %w", on.name, err)
+			return nil, fmt.Errorf("%s: %w", on.name, err)
 		}
 	}
 	for range c.rounds { // one read has too few requests to warm up the JIT compiler
-		if _, err := b.read(ctx, contenders[1].server); err != nil {
-			return weir, kafka, fmt.Errorf("%s: %w", contenders[1].name, err)
+		if _, err := b.read(ctx, contenders[kafkaIndex].server); err != nil {
+			return nil, fmt.Errorf("%s: %w", contenders[kafkaIndex].name, err)
 		}
 	}
-	medians, err := c.medians(contenders, func(on contender) (figures, error) {
+	return c.inTurn(ctx, contenders, func(on contender) (figures, error) {
 		c.awaitIdle()
 		return b.read(ctx, on.server)
-	})
-	if err != nil {
-		return weir, kafka, err
-	}
-	return medians[0], medians[1], nil
+	}), nil
 }
 
 func newBacklogProducer(addr string, opts ...kgo.Opt) (*kgo.Client, error) {

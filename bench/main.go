@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/internal/harness/benchtable"
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 
@@ -32,6 +33,9 @@ type options struct {
 	kafkaJars   string
 	kafkaWindow time.Duration
 	kafkaWarmUp time.Duration // the most for the cluster's JVMs
+	storeDir    string        // on another file system than dir
+
+	part *benchtable.Part // takes the rows for make figures
 }
 
 func main() {
@@ -51,6 +55,9 @@ func main() {
 	flag.StringVar(&o.prof, "profile", "", "FILE for a CPU profile of weir in the last case's first run")
 	flag.StringVar(&o.kafkaJars, "kafka-jars", "", "directory of Apache Kafka's jars; without it Kafka is left out")
 	flag.DurationVar(&o.kafkaWarmUp, "warm-up", 15*time.Minute, "longest warm-up of the three Kafka brokers")
+	flag.StringVar(&o.storeDir, "store-dir", "/dev/shm",
+		"directory on another file system than --dir, for the row against Kafka that has weir's store elsewhere")
+	rows := flag.String("rows", "", "FILE in which to save the rows for make figures")
 	flag.Parse()
 	if o.kafkaWindow = o.window; o.window == 0 && !o.short {
 		o.kafkaWindow = 3 * time.Second
@@ -67,10 +74,24 @@ func main() {
 			o.rounds = 2
 		}
 	}
-	if err := run(o); err != nil {
+	if err := runAndSave(o, *rows); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
+}
+
+func runAndSave(o options, file string) (err error) {
+	o.part, err = benchtable.Begin(file)
+	if err != nil {
+		return err
+	}
+	if err := run(o); err != nil {
+		return err
+	}
+	if file != "" && len(o.part.Rows) == 0 {
+		return fmt.Errorf("--rows: --only %q selects no case of make figures", o.only)
+	}
+	return o.part.Finish()
 }
 
 func run(o options) error {

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/weirmq/weir/clients/internal/lean"
 	"github.com/weirmq/weir/clients/internal/standalone"
+	"github.com/weirmq/weir/internal/harness/benchtable"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/harness/loadgen"
 	"github.com/weirmq/weir/internal/harness/mems3"
@@ -32,9 +34,10 @@ var (
 	chosenProtocols = flag.String("protocols", "", "which to compare, separated by commas; all by default")
 	compareRounds   = flag.Int("rounds", 3, "how often each server is measured")
 	compareOut      = flag.String("out", binDir+"/compare", "the directory for compare.md and compare.svg")
+	compareRows     = flag.String("rows", "", "the file in which to save the rows for make figures")
 )
 
-// contenders are the servers of a comparison, in the order of its columns.
+// contenders are the servers of a comparison.
 var contenders = [...]string{"weir, volume WAL", "weir, object WAL", "Peer"}
 
 const volumeIndex, objectIndex, peerIndex = 0, 1, 2
@@ -57,26 +60,26 @@ type throughput struct {
 func contests() []contest {
 	batched := omb.TunedLoad{Size: messageBytes, Partitions: 16, Producers: 1}
 	return []contest{{
-		protocol: "Kafka", peer: "Apache Kafka, no fsync", startPeer: startKafkaServer, jvm: true,
+		protocol: "Kafka", peer: "Kafka, no fsync", startPeer: startKafkaServer, jvm: true,
 		oneSender: kafkaLoad(omb.TunedLoad{Size: messageBytes, Partitions: 1, Producers: 1, InFlight: 1}),
 		loads: []throughput{
-			{"Batched, 16 partitions", kafkaLoad(batched)}, {"32 unbatched producers", kafkaLoad(omb.Synchronous())},
+			{"1 KiB batched, 16 partitions", kafkaLoad(batched)}, {"32 unbatched producers", kafkaLoad(omb.Synchronous())},
 		},
 	}, {
 		protocol: "MQTT", peer: "mosquitto, in memory", startPeer: func(b *testing.B) server { return startMosquitto(b) },
 		oneSender: oneSender(lean.MQTT), loads: []throughput{{"100 publishers to one subscriber", mqttDeliveries}},
 	}, {
 		protocol: "AMQP", peer: "RabbitMQ, quorum queue", startPeer: func(b *testing.B) server { return startRabbitMQ(b) },
-		oneSender: oneSender(lean.AMQP), loads: []throughput{{"Publish and consume", amqpLoad}},
+		oneSender: oneSender(lean.AMQP), loads: []throughput{{"publish and consume", amqpLoad}},
 	}, {
 		protocol: "SQS", peer: "ElasticMQ, in memory", startPeer: func(b *testing.B) server { return startElasticMQ(b) },
-		jvm: true, oneSender: oneSender(lean.SQS), loads: []throughput{{"Send, receive and delete", sqsLoad}},
+		jvm: true, oneSender: oneSender(lean.SQS), loads: []throughput{{"send, receive and delete", sqsLoad}},
 	}, {
 		protocol: "RocketMQ", peer: "RocketMQ, synchronous flush", startPeer: startRocketMQServer, jvm: true,
-		oneSender: oneSender(lean.RocketMQ), loads: []throughput{{"Send, receive and acknowledge", rocketLoad}},
+		oneSender: oneSender(lean.RocketMQ), loads: []throughput{{"send, receive and acknowledge", rocketLoad}},
 	}, {
 		protocol: "Remoting", peer: "RocketMQ, synchronous flush", startPeer: startRocketMQBroker, jvm: true,
-		oneSender: oneSender(remotingDriver), loads: []throughput{{"Send and pull", remotingLoad}},
+		oneSender: oneSender(remotingDriver), loads: []throughput{{"send and pull", remotingLoad}},
 	}}
 }
 
@@ -102,17 +105,26 @@ func BenchmarkCompare(b *testing.B) {
 	if *compareRounds < 1 || *window < time.Second {
 		b.Fatal("-rounds must be at least 1, and -window at least 1s")
 	}
-	chosen, report := chooseContests(b), &comparison{}
-	report.watchMachine(b, "Before the first run", func() { time.Sleep(2 * time.Second) })
+	chosen := chooseContests(b)
+	part, err := benchtable.Begin(*compareRows)
+	check(b, err)
+	part.Note(fmt.Sprintf("Protocols on both WALs: %d alternating runs of %v, with messages of 1 KiB. "+
+		"A peer's JVM warms up for %v.", *compareRounds, *window, *warmUp))
+	part.Note(fmt.Sprintf("weir syncs every write. The object WAL's store delays each request by %v, and its budget "+
+		"is the default.", mems3.Constant().FirstByte))
+	watchMachine(b, part, "Before the runs of "+chosen[0].protocol, func() { time.Sleep(2 * time.Second) })
 	for _, c := range chosen {
 		rows := c.newRows()
-		report.watchMachine(b, "During the runs of "+c.protocol, func() {
+		watchMachine(b, part, "During the runs of "+c.protocol, func() {
 			b.Run(c.protocol, func(b *testing.B) { c.run(b, rows) })
 		})
-		report.rows = append(report.rows, rows...)
-		check(b, report.write(*compareOut))
+		part.Add(rows...)
+		check(b, errors.Join(os.MkdirAll(*compareOut, 0o755),
+			os.WriteFile(filepath.Join(*compareOut, "compare.md"), []byte(part.Markdown()), 0o644),
+			os.WriteFile(filepath.Join(*compareOut, "compare.svg"), []byte(part.Chart()), 0o644)))
 	}
-	fmt.Printf("\n%s\n", report.markdown())
+	fmt.Printf("\n%s\n", part.Markdown())
+	check(b, part.Finish())
 }
 
 func chooseContests(b *testing.B) (chosen []contest) {
@@ -133,14 +145,33 @@ func chooseContests(b *testing.B) (chosen []contest) {
 }
 
 // newRows returns one for each load, and then two for the latency.
-func (c contest) newRows() (rows []*row) {
+func (c contest) newRows() (rows []benchtable.Row) {
+	cell := benchtable.Cell{Planned: *compareRounds}
+	row := benchtable.Row{Measure: "Messages/s", Volume: cell, Object: cell, Peer: cell, PeerName: c.peer}
 	for _, l := range c.loads {
-		rows = append(rows, &row{protocol: c.protocol, peer: c.peer, name: l.name + ", messages/s"})
+		row.Case = c.protocol + ", " + l.name
+		rows = append(rows, row)
 	}
-	for _, name := range []string{medianLatency, tailLatency} {
-		rows = append(rows, &row{protocol: c.protocol, peer: c.peer, name: name})
+	row.Case = c.protocol + ", one send"
+	row.LessIsBetter = true
+	for _, measure := range []string{"Median, ms", "p99, ms"} {
+		row.Measure = measure
+		rows = append(rows, row)
 	}
 	return rows
+}
+
+// addRun adds a figure to a contender's cell, unless its run has failed.
+func addRun(b *testing.B, r *benchtable.Row, contender int, figure float64, unit string) {
+	if figure == 0 {
+		b.Error("no message was completed; raise -window")
+	}
+	if b.Failed() {
+		return
+	}
+	cells := [...]*benchtable.Cell{volumeIndex: &r.Volume, objectIndex: &r.Object, peerIndex: &r.Peer}
+	cells[contender].Runs = append(cells[contender].Runs, figure)
+	b.ReportMetric(figure, unit)
 }
 
 // listenerFlags returns the flags that make weir serve a protocol.
@@ -169,7 +200,7 @@ func startOnVolume(b *testing.B, protocol string) server {
 	return server{addr: s.Addr(protocol), pid: s.PID()}
 }
 
-func (c contest) run(b *testing.B, rows []*row) {
+func (c contest) run(b *testing.B, rows []benchtable.Row) {
 	m := match{protocol: strings.ToLower(c.protocol)}
 	m.volume = startOnVolume(b, m.protocol)
 	m.peer = c.startPeer(b)
@@ -185,14 +216,14 @@ func (c contest) run(b *testing.B, rows []*row) {
 	for round := range *compareRounds {
 		for _, i := range loadgen.Order(round, len(contenders)) {
 			for j, t := range c.loads {
-				m.trial(b, t.name, i, func(b *testing.B, s server) { rows[j].add(b, i, t.measure(b, s), "messages/s") })
+				m.trial(b, t.name, i, func(b *testing.B, s server) { addRun(b, &rows[j], i, t.measure(b, s), "messages/s") })
 			}
 			m.trial(b, "latency", i, func(b *testing.B, s server) {
 				plan, driver := c.oneSender(b, s.addr)
 				plan.Pause = sendInterval
 				latency := run(b, s, plan, driver).Publish
-				rows[len(c.loads)].add(b, i, latency.P50, "median-ms")
-				rows[len(c.loads)+1].add(b, i, latency.P99, "p99-ms")
+				addRun(b, &rows[len(c.loads)], i, latency.P50, "median-ms")
+				addRun(b, &rows[len(c.loads)+1], i, latency.P99, "p99-ms")
 			})
 		}
 	}
@@ -257,13 +288,13 @@ func awaitIdle(b *testing.B, servers []server) {
 }
 
 // watchMachine warns if others take a tenth of the processors during work, which must leave no child running.
-func (c *comparison) watchMachine(b *testing.B, when string, work func()) {
+func watchMachine(b *testing.B, part *benchtable.Part, when string, work func()) {
 	began, before := time.Now(), othersCPU(b)
 	work()
 	share := (othersCPU(b) - before).Seconds() / time.Since(began).Seconds() / float64(runtime.NumCPU())
 	if share > 0.1 {
 		warning := fmt.Sprintf("**The machine was busy.** %s, other work took %.0f%% of its processors.", when, 100*share)
-		c.warnings = append(c.warnings, warning)
+		part.Note(warning)
 		fmt.Println(warning)
 	}
 }

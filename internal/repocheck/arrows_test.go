@@ -310,12 +310,14 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/harness/omb": {level: 69, may: []string{
 		"internal/units", "internal/config/workloadfile", "internal/harness/loadgen",
 	}},
+	"internal/harness/benchtable": {level: 1, may: []string{"internal/harness/loadgen"}},
 	"internal/harness/rig": {level: 1, may: []string{
 		"internal/harness/launch", "internal/harness/loadgen", "internal/harness/mems3",
 	}},
 
 	// The yardstick shares no code with what it measures.
 	"bench/bare":        {level: 0},
+	"bench/figures":     {level: 2, may: []string{"internal/harness/benchtable"}},
 	"bench/controllers": {level: 70, below: true},
 	"bench":             {level: 70, below: true},
 })

@@ -100,7 +100,7 @@ var exempt = []string{
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
 	"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
-	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig",
+	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig", "internal/harness/benchtable",
 	"internal/harness/racetests", "internal/testtier",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
