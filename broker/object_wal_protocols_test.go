@@ -63,7 +63,7 @@ func (c *wire) mqttClient(id byte) *web {
 func remotingSends(n, size int) []byte {
 	f := &remotingwire.Frame{
 		Encoding: remotingwire.Binary, Code: 10, Body: make([]byte, size),
-		Fields: remotingwire.Fields{"topic": wireTopic, "queueId": "0"},
+		Fields: remotingwire.Fields{{Name: "topic", Value: wireTopic}, {Name: "queueId", Value: "0"}},
 	}
 	return []byte(strings.Repeat(string(f.Head())+string(f.Body), n))
 }

@@ -36,7 +36,7 @@ func (k *remoter) updateTopic(want int16, queues int, fields ...string) (remark 
 // pullFrom expects a code, and returns the next offset.
 func (k *remoter) pullFrom(offset int, want int16) string {
 	k.t.Helper()
-	return k.call(11, want, "", "sysFlag=4", fmt.Sprint("queueOffset=", offset)).Fields["nextBeginOffset"]
+	return k.call(11, want, "", "sysFlag=4", fmt.Sprint("queueOffset=", offset)).Fields.Get("nextBeginOffset")
 }
 
 // administer runs a script with clients of two brokers, and with three messages in the one queue of wireTopic.

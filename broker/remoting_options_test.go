@@ -124,16 +124,16 @@ func (s *remotingScenario) ask(step string, code int16, body, fields string) *re
 	f := &remotingwire.Frame{Code: code, Fields: remotingwire.Fields{}}
 	for field := range strings.FieldsSeq(strings.ReplaceAll(fields, "NAME", s.name)) {
 		name, value, _ := strings.Cut(field, "=")
-		f.Fields[name] = value
+		f.Fields.Set(name, value)
 	}
 	switch {
 	case strings.Contains(body, "@"+o.place+"@"):
 		s.sent = true
 	case o.place == step || o.place == "any":
-		f.Fields[o.name] = strings.ReplaceAll(o.value, "NAME", s.name)
+		f.Fields.Set(o.name, strings.ReplaceAll(o.value, "NAME", s.name))
 		s.sent = true
 	case o.place == "property" && step == "send":
-		f.Fields["properties"] = o.name + "\x01" + o.value
+		f.Fields.Set("properties", o.name+"\x01"+o.value)
 		s.sent = true
 	}
 	f.Body = []byte(strings.ReplaceAll(o.fill(body, fmt.Sprintf(",%q:%s", o.name, o.value)), "NAME", s.name))
@@ -148,7 +148,7 @@ func (s *remotingScenario) ask(step string, code int16, body, fields string) *re
 	if code == 11 {
 		content = describePulled(f.Body)
 	}
-	s.note(step, f.Code, f.Remark, "queueId:"+f.Fields["queueId"], "offset:"+f.Fields["offset"], content)
+	s.note(step, f.Code, f.Remark, "queueId:"+f.Fields.Get("queueId"), "offset:"+f.Fields.Get("offset"), content)
 	return f
 }
 
@@ -196,10 +196,10 @@ func (s *remotingScenario) run() {
 	s.ask("requery", 14, "", inGroup)
 	if half := s.ask("half", 10, "half", send+"sysFlag=4 properties=TRAN_MSG\x01true"); half.Code == 0 {
 		var position int64
-		_, err := fmt.Sscanf(half.Fields["msgId"][16:], "%X", &position)
+		_, err := fmt.Sscanf(half.Fields.Get("msgId")[16:], "%X", &position)
 		s.k.must(err)
 		s.ask("end", 37, "", fmt.Sprint("producerGroup=NAME tranStateTableOffset=0 commitOrRollback=8 commitLogOffset=",
-			position, " msgId=", half.Fields["transactionId"]))
+			position, " msgId=", half.Fields.Get("transactionId")))
 	}
 	s.ask("search", 29, "", queue+"timestamp=0")
 	s.ask("max", 30, "", queue)

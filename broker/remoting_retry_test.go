@@ -64,7 +64,7 @@ func (k *remoter) sendBack(m pulledMessage, want int16, fields ...string) {
 	k.must(k.h.Sleep(k.sc, 3*time.Second))
 }
 
-func (k *remoter) storedOffset() string { return k.call(14, 0, "").Fields["offset"] }
+func (k *remoter) storedOffset() string { return k.call(14, 0, "").Fields.Get("offset") }
 
 func TestASendBackNeedsOnlyItsPosition(t *testing.T) {
 	r := rocketCluster(t, metadata.LevelNewest)
@@ -102,7 +102,7 @@ func TestASendBackWithoutATopicBesideOlderBrokers(t *testing.T) {
 		c.remoter(r.broker(2), "a").sendBack(m, 0, "originTopic=a")
 		k.pullAll(retryTopic, "of a", "of b", "of a")
 		k.sendBack(m, 0, "delayLevel=-1")
-		assert.Equal(t, "2", k.call(30, 0, "", "topic="+deadTopic).Fields["offset"], "either may be meant")
+		assert.Equal(t, "2", k.call(30, 0, "", "topic="+deadTopic).Fields.Get("offset"), "either may be meant")
 	})
 }
 
@@ -227,6 +227,6 @@ func TestASendBackKeepsToTenantsAndSurvivesAFailedLogin(t *testing.T) {
 		b.call(15, 0, "", "commitOffset=1")
 		c.idle(3 * time.Second)
 		b.pullAll(retryTopic, "its own")
-		assert.Equal(t, "0", root.call(30, 0, "", "topic="+retryTopic).Fields["offset"])
+		assert.Equal(t, "0", root.call(30, 0, "", "topic="+retryTopic).Fields.Get("offset"))
 	})
 }

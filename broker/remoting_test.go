@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -46,18 +45,24 @@ const noResponse = -1
 func (k *remoter) call(code, want int16, body string, fields ...string) *remotingwire.Frame {
 	k.t.Helper()
 	f := &remotingwire.Frame{Encoding: remotingwire.Binary, Code: code, Body: []byte(body), Fields: remotingwire.Fields{
-		"topic": wireTopic, "queueId": "0", "consumerGroup": "g", "maxMsgNums": "32", "AccessKey": k.key.id,
+		{Name: "topic", Value: wireTopic},
+		{Name: "queueId", Value: "0"},
+		{Name: "consumerGroup", Value: "g"},
+		{Name: "maxMsgNums", Value: "32"},
+		{Name: "AccessKey", Value: k.key.id},
 	}}
 	for _, field := range fields {
 		name, value, _ := strings.Cut(field, "=")
-		f.Fields[name] = value
+		f.Fields.Set(name, value)
 	}
 	mac := hmac.New(sha1.New, []byte(k.key.secret))
-	for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
-		mac.Write([]byte(f.Fields[name]))
+	f.Fields.Sort()
+	for _, field := range f.Fields {
+		mac.Write([]byte(field.Value))
 	}
 	mac.Write(f.Body)
-	f.Fields["Signature"] = base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	f.Fields.Set("Signature", base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	slices.Reverse(f.Fields) // the broker must not rely on their order
 	k.connect()
 	k.conn.SetDeadlines(k.h.Now().Add(time.Minute), 0)
 	_, err := k.conn.Write(append(f.Head(), body...))
@@ -110,7 +115,7 @@ func TestRemotingPullsSayWhereToGoOn(t *testing.T) {
 		k.subscribe("y", 1)
 		k.call(11, 25, "", "queueOffset=0", "subVersion=2")
 		for offset, code := range []int16{20, 19, 21} {
-			assert.Equal(t, "1", k.call(11, code, "", fmt.Sprint("queueOffset=", offset)).Fields["nextBeginOffset"])
+			assert.Equal(t, "1", k.call(11, code, "", fmt.Sprint("queueOffset=", offset)).Fields.Get("nextBeginOffset"))
 		}
 		k.subscribe("x", 2)
 		assert.Contains(t, string(k.call(11, 0, "", "queueOffset=0", "subVersion=2").Body), "first")
@@ -123,7 +128,7 @@ func TestRemotingPullsSayWhereToGoOn(t *testing.T) {
 		k.call(10, 29, "x", "queueId=4")
 		k.call(15, 29, "", "commitOffset=soon")
 		k.call(46, 23, `{"subscriptionData":{"expressionType":"SQL92","subString":"a >"}}`)
-		assert.Equal(t, "1", k.call(30, 0, "").Fields["offset"])
+		assert.Equal(t, "1", k.call(30, 0, "").Fields.Get("offset"))
 	})
 }
 
@@ -143,7 +148,7 @@ func TestRemotingMembersAndLocksOutliveTheirCoordinator(t *testing.T) {
 		a, b := c.remoter(r.other(next), "a"), c.remoter(next, "b")
 		assert.False(t, b.locks())
 		assert.True(t, a.locks())
-		assert.Equal(t, "7", b.call(14, 0, "").Fields["offset"])
+		assert.Equal(t, "7", b.call(14, 0, "").Fields.Get("offset"))
 		a.subscribe("*", 1)
 		b.subscribe("*", 1)
 		c.idle(61 * time.Second)
@@ -160,7 +165,7 @@ func TestRemotingMembersAndLocksOutliveTheirCoordinator(t *testing.T) {
 		assert.EqualValues(t, unknownMember, c.committed(reset))
 		a.call(35, 0, "")
 		assert.Zero(t, c.committed(reset))
-		assert.Equal(t, "0", a.call(14, 0, "").Fields["offset"])
+		assert.Equal(t, "0", a.call(14, 0, "").Fields.Get("offset"))
 	})
 }
 
@@ -216,7 +221,7 @@ func TestANewRemotingGroupStartsAnUntrimmedQueueAtZero(t *testing.T) {
 		k := c.remoter(r.broker(1), "a")
 		k.call(105, 0, "")
 		k.call(10, 0, "sent before the consumer starts")
-		assert.Equal(t, "0", k.call(14, 0, "").Fields["offset"])
+		assert.Equal(t, "0", k.call(14, 0, "").Fields.Get("offset"))
 		k.call(14, 22, "", "setZeroIfNotFound=false")
 	})
 	r.do(r.broker(r.partition(wireTopic, 0).Owner), func(c *wire) {
@@ -252,7 +257,7 @@ func TestRemotingTenantsAreSeparateAndMetered(t *testing.T) {
 		hangUp := c.h.Now().Add(5 * time.Second)
 		b.call(105, 0, "")
 		b.call(10, 0, "its own")
-		assert.Equal(t, "0", b.call(14, 0, "").Fields["offset"])
+		assert.Equal(t, "0", b.call(14, 0, "").Fields.Get("offset"))
 		assert.Contains(t, string(b.call(11, 0, "", "queueOffset=0", "sysFlag=4", "maxMsgNums=1").Body), "its own")
 		c.idle(hangUp.Sub(c.h.Now()))
 		b.close()

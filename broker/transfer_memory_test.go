@@ -159,8 +159,14 @@ func TestWaitingPullsGetALargeMessageInTurn(t *testing.T) {
 		return stats.TotalAlloc
 	}
 	pull := remotingwire.Frame{Encoding: remotingwire.Binary, Code: 11, Fields: remotingwire.Fields{
-		"topic": wireTopic, "queueId": "0", "consumerGroup": "g", "maxMsgNums": "1", "queueOffset": "0",
-		"sysFlag": "6", "suspendTimeoutMillis": "20000", "subscription": "*",
+		{Name: "topic", Value: wireTopic},
+		{Name: "queueId", Value: "0"},
+		{Name: "consumerGroup", Value: "g"},
+		{Name: "maxMsgNums", Value: "1"},
+		{Name: "queueOffset", Value: "0"},
+		{Name: "sysFlag", Value: "6"},
+		{Name: "suspendTimeoutMillis", Value: "20000"},
+		{Name: "subscription", Value: "*"},
 	}}
 	onSmallestServer(t, func(dial func(string) *wire) {
 		producer := &remoter{wire: dial(remotingPort)}

@@ -194,7 +194,7 @@ func (k *call) storeSettings(list []groupConfig) error {
 // deleteGroup deletes a group's settings, and its progress if the request says so. As in RocketMQ, it leaves the topics
 // with failed messages alone: mqadmin deletes them with further requests.
 func (k *call) deleteGroup() error {
-	name := k.request.Fields["groupName"]
+	name := k.request.Fields.Get("groupName")
 	group, err := k.groupFor(acl.Delete, name)
 	if err != nil {
 		return err
@@ -206,7 +206,7 @@ func (k *call) deleteGroup() error {
 	if len(found.Consumers) > 0 { // they would create it again at once
 		return refuse(codeInvalid, "the group %s has consumers; stop them before you delete it", name)
 	}
-	if isTrue(k.request.Fields["cleanOffset"]) {
+	if isTrue(k.request.Fields.Get("cleanOffset")) {
 		err := k.deleteProgress(group, found.Finished)
 		k.client.LogChange(access.Change{Action: "DeleteGroup", Name: group}, err)
 		if err != nil {
@@ -275,7 +275,7 @@ func (k *call) listGroups() error {
 
 // describeGroup responds with the defaults for an unknown group, as RocketMQ does.
 func (k *call) describeGroup() error {
-	name := k.request.Fields["group"]
+	name := k.request.Fields.Get("group")
 	group, err := k.groupFor(acl.Describe, name)
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func (k *call) describeGroup() error {
 
 // listReaders responds with the groups that subscribe to a topic or have progress in it.
 func (k *call) listReaders() error {
-	t, err := k.describedTopic(k.request.Fields["topic"])
+	t, err := k.describedTopic(k.request.Fields.Get("topic"))
 	if err != nil {
 		return err
 	}
@@ -298,7 +298,7 @@ func (k *call) listReaders() error {
 
 // listConsumers responds with a group's remoting clients at all brokers.
 func (k *call) listConsumers() error {
-	group, err := k.groupFor(acl.Describe, k.request.Fields["consumerGroup"])
+	group, err := k.groupFor(acl.Describe, k.request.Fields.Get("consumerGroup"))
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ type queueStatus struct {
 }
 
 func (k *call) topicStatus() error {
-	t, err := k.describedTopic(k.request.Fields["topic"])
+	t, err := k.describedTopic(k.request.Fields.Get("topic"))
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (k *call) progressOf(group string) (*groupProgress, error) {
 
 // askedTopics returns the topics that a request for progress names, or else those in which the group has any.
 func (k *call) askedTopics(g *groupProgress) (topics []*replica.Topic, _ error) {
-	list := cmp.Or(k.request.Fields["topicList"], k.request.Fields["topic"])
+	list := cmp.Or(k.request.Fields.Get("topicList"), k.request.Fields.Get("topic"))
 	if list == "" {
 		queues := slices.SortedFunc(maps.Keys(g.committed), comparePartitions)
 		for _, p := range slices.CompactFunc(queues, func(a, b forward.Partition) bool { return a.Topic == b.Topic }) {
@@ -144,7 +144,7 @@ type queueLag struct {
 }
 
 func (k *call) consumerProgress() error {
-	group, err := k.groupFor(acl.Describe, k.request.Fields["consumerGroup"])
+	group, err := k.groupFor(acl.Describe, k.request.Fields.Get("consumerGroup"))
 	if err != nil {
 		return err
 	}
@@ -213,8 +213,8 @@ func trafficOf(messages int64, period time.Duration) traffic {
 
 // statistics serves the two statistics that statsAll shows.
 func (k *call) statistics() error {
-	topic, group, _ := strings.Cut(k.request.Fields["statsKey"], "@")
-	switch name := k.request.Fields["statsName"]; name {
+	topic, group, _ := strings.Cut(k.request.Fields.Get("statsKey"), "@")
+	switch name := k.request.Fields.Get("statsName"); name {
 	case "TOPIC_PUT_NUMS":
 		return k.topicTraffic(topic)
 	case "GROUP_GET_NUMS":

@@ -82,14 +82,14 @@ func (c *topicConfig) check() error {
 func (k *call) updateTopic() error {
 	fields := k.request.Fields
 	want := topicConfig{
-		Name: fields["topic"], ReadQueues: k.number("readQueueNums"), WriteQueues: k.number("writeQueueNums"),
-		Permission: k.optional("perm", readAndWrite), FilterType: fields["topicFilterType"],
+		Name: fields.Get("topic"), ReadQueues: k.number("readQueueNums"), WriteQueues: k.number("writeQueueNums"),
+		Permission: k.optional("perm", readAndWrite), FilterType: fields.Get("topicFilterType"),
 		SystemFlags: k.optional("topicSysFlag", 0), Attributes: map[string]string{},
 	}
 	if k.badField != nil {
 		return k.badField
 	}
-	for attribute := range strings.FieldsFuncSeq(fields["attributes"], func(r rune) bool { return r == ',' }) {
+	for attribute := range strings.FieldsFuncSeq(fields.Get("attributes"), func(r rune) bool { return r == ',' }) {
 		name, value, _ := strings.Cut(attribute, "=")
 		want.Attributes[name] = value
 	}
@@ -181,7 +181,7 @@ func (k *call) putTopic(want *topicConfig) (err error) {
 
 // deleteTopic succeeds for a missing topic, as in RocketMQ.
 func (k *call) deleteTopic() error {
-	name := k.request.Fields["topic"]
+	name := k.request.Fields.Get("topic")
 	if err := k.authorizeAdmin(name, acl.Delete); err != nil {
 		return err
 	}
@@ -191,12 +191,12 @@ func (k *call) deleteTopic() error {
 // deleteRoute is the second half of a deletion, which goes to the name server and deletes no messages. The Go client
 // asks for the topic's route between the two halves, and that may have created the topic again.
 func (k *call) deleteRoute() error {
-	name := k.request.Fields["topic"]
+	name := k.request.Fields.Get("topic")
 	if err := k.authorizeAdmin(name, acl.Delete); err != nil {
 		return err
 	}
 	// After an unknown cluster, mqadmin skips the first half, reports success and goes on.
-	if err := checkCluster(k.request.Fields["clusterName"]); err != nil {
+	if err := checkCluster(k.request.Fields.Get("clusterName")); err != nil {
 		return err
 	}
 	return k.removeIfUnused(k.live(name))
@@ -256,7 +256,7 @@ func (k *call) visibleTopics() (list []*replica.Topic, _ error) {
 
 func (k *call) listTopics() error {
 	topics, err := k.visibleTopics()
-	if err := cmp.Or(err, checkCluster(k.request.Fields["cluster"])); err != nil {
+	if err := cmp.Or(err, checkCluster(k.request.Fields.Get("cluster"))); err != nil {
 		return err
 	}
 	names := make([]string, len(topics))
@@ -278,7 +278,7 @@ func (k *call) configOf(t *replica.Topic) topicConfig {
 }
 
 func (k *call) describeTopic() error {
-	t, err := k.describedTopic(k.request.Fields["topic"])
+	t, err := k.describedTopic(k.request.Fields.Get("topic"))
 	if err != nil {
 		return err
 	}
@@ -300,7 +300,7 @@ func (k *call) describeTopics() error {
 // checkKeyNamespace refuses a name server's key-value settings, except the queues of ordered topics. It is all that the
 // deletion of such a key has to do, because those queues end with their topic.
 func (k *call) checkKeyNamespace() error {
-	if k.request.Fields["namespace"] != orderNamespace {
+	if k.request.Fields.Get("namespace") != orderNamespace {
 		return refuse(codeUnsupported, "weir has no key-value settings besides %s", orderNamespace)
 	}
 	return nil
@@ -313,14 +313,14 @@ func (k *call) orderedQueues() error {
 	if err := k.checkKeyNamespace(); err != nil {
 		return err
 	}
-	t, err := k.describedTopic(fields["key"])
+	t, err := k.describedTopic(fields.Get("key"))
 	if err != nil {
 		return err
 	}
 	queues := fmt.Sprintf("%s:%d", brokerName, len(t.Partitions))
-	if value, writes := fields["value"]; writes && value != queues {
+	if value := fields.Get("value"); fields.Has("value") && value != queues {
 		return refuse(codeInvalid, "the queues of %s are %s, not %.60q; updateTopic adds queues", t.Name, queues, value)
 	}
-	k.response.Fields = wire.Fields{"value": queues}
+	k.response.Fields = wire.Fields{{Name: "value", Value: queues}}
 	return nil
 }

@@ -71,9 +71,12 @@ var (
 // operation says how the server handles one request code.
 type operation struct {
 	inOrder func(*call) error // runs before run, in the reading task and so in the order of the requests; may be nil
-	run     func(*call) error // runs in the call's own task
+	run     func(*call) error // runs in the call's own task, unless isImmediate
 	body    bodyKind
 	polls   bool // the request is a pull, which may wait long for messages
+	// isImmediate, unless nil, reports that run has nothing to wait for. The reading task then calls it, which saves
+	// starting a task and growing its stack.
+	isImmediate func(*call) bool
 	// failed, unless nil, runs after any error, even if the request was refused before it ran. isAnswered says that the
 	// error is an answeredError. The result replaces isAnswered, so failed can suppress that response.
 	failed func(k *call, isAnswered bool) (mayAnswer bool)
@@ -85,13 +88,17 @@ type operation struct {
 	administers bool
 }
 
+var sendOperation = operation{
+	inOrder: (*call).prepareSend, run: (*call).send, isImmediate: (*call).isImmediateSend, body: messageBody,
+}
+
 var sendBackOperation = operation{
 	inOrder: (*call).prepareSendBack, run: (*call).sendBack, failed: (*call).sendBackFailed, failsSilently: true,
 }
 
 // operations has the supported requests, by RocketMQ's request code.
 var operations = map[int16]operation{
-	10:           {run: (*call).send, body: messageBody},
+	10:           sendOperation,
 	11:           {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
 	14:           {run: (*call).committedOffset, failsSilently: true},
 	15:           {inOrder: (*call).prepareCommit, run: (*call).commit},
@@ -107,8 +114,8 @@ var operations = map[int16]operation{
 	42:           {run: (*call).unlock, body: jsonBody},
 	46:           {run: (*call).checkFilter, body: jsonBody},
 	105:          {run: (*call).route},
-	310:          {run: (*call).send, body: messageBody},
-	requestBatch: {run: (*call).send, body: messageBody},
+	310:          sendOperation,
+	requestBatch: sendOperation,
 	361:          {inOrder: (*call).preparePull, run: (*call).pull, polls: true}, // of a lite pull consumer
 
 	17:  administration((*call).updateTopic, noBody),
@@ -171,7 +178,15 @@ type call struct {
 // errFinishesItself is returned by an operation that calls finish itself, now or later.
 var errFinishesItself = errors.New("the call finishes itself")
 
-// run is the task of a call.
+// start runs a call that has been admitted, without making the reading task wait for its outcome.
+func (k *call) start() {
+	if k.op.isImmediate != nil && k.op.isImmediate(k) {
+		k.run()
+		return
+	}
+	k.c.h.Go(k.sc, "remoting.call", func(*host.Scope) { k.run() })
+}
+
 func (k *call) run() {
 	if err := k.op.run(k); !errors.Is(err, errFinishesItself) {
 		k.finish(err)
@@ -240,14 +255,14 @@ func (k *call) failure(err error) *wire.Frame {
 func (k *call) number(name string) int64 {
 	n := k.optional(name, -1)
 	if n < 0 {
-		k.badField = refuse(codeInvalid, "the field %s is %.40q; expected 0 or more", name, k.request.Fields[name])
+		k.badField = refuse(codeInvalid, "the field %s is %.40q; expected 0 or more", name, k.request.Fields.Get(name))
 	}
 	return n
 }
 
 // optional returns an integer field, or absent if the request lacks it. For a malformed field it also sets k.badField.
 func (k *call) optional(name string, absent int64) int64 {
-	text := k.request.Fields[name]
+	text := k.request.Fields.Get(name)
 	if text == "" {
 		return absent
 	}

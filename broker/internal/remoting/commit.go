@@ -72,7 +72,7 @@ func (k *call) commit() error {
 	}
 	// Create the retry topic, from which RefuseGRPCGroup learns that the group has committed. A pull consumer has no other
 	// use for the topic, so an error is left to the next commit.
-	_, _ = k.groupTopic(retryPrefix + k.request.Fields["consumerGroup"])
+	_, _ = k.groupTopic(retryPrefix + k.request.Fields.Get("consumerGroup"))
 	if k.commits.overtaken[k.queue.partition] {
 		return errOvertaken
 	}

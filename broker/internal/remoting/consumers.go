@@ -153,7 +153,7 @@ func (k *call) register(client string, data *consumerData) error {
 	case g.member == nil:
 		changed := &wire.Frame{
 			Encoding: k.request.Encoding, Code: requestChanged, Flags: wire.IsOneWay,
-			Fields: wire.Fields{"consumerGroup": data.GroupName},
+			Fields: wire.Fields{{Name: "consumerGroup", Value: data.GroupName}},
 		}
 		g.member = &roster.Member{Group: group, Client: client, Changed: func() { c.send(changed) }}
 		k.s.Roster.Join(g.member)
@@ -193,7 +193,7 @@ func (k *call) profileOf(client string, data *consumerData) profile {
 }
 
 func (k *call) members() error {
-	group, err := k.group(k.request.Fields["consumerGroup"])
+	group, err := k.group(k.request.Fields.Get("consumerGroup"))
 	if err != nil {
 		return err
 	}
@@ -208,8 +208,8 @@ func (k *call) members() error {
 }
 
 func (k *call) unregister() error {
-	k.c.stopListening(k.request.Fields["producerGroup"])
-	group := k.stored(k.request.Fields["consumerGroup"])
+	k.c.stopListening(k.request.Fields.Get("producerGroup"))
+	group := k.stored(k.request.Fields.Get("consumerGroup"))
 	if !k.c.leave(k.sc, group) {
 		return nil
 	}

@@ -17,6 +17,7 @@
 //	retry_list.go     the failed ones as they are stored beside a group's offset
 //	retry_record.go   storing that list as soon as a send-back has failed
 //	pull.go           reading
+//	bodies.go         recycling the bodies of its responses
 //	consumers.go      heartbeats, members and locks
 //	offsets.go        queries for the offsets of groups and of queues
 //	commit.go         storing the offsets of groups
@@ -29,6 +30,7 @@
 //	conns.go          the connections that a survey visits
 //	meter.go          counting the messages of the last minute
 //
-// A connection has a task that reads, one that writes, and one for each request in progress. Responses go out in any
-// order. The package keeps no durable state, so any broker serves any request.
+// A connection has a task that reads, one that writes, and one for each request in progress. An ordinary send needs no
+// task: the reading task starts it, and a callback responds. Responses go out in any order. The package keeps no
+// durable state, so any broker serves any request.
 package remoting

@@ -6,8 +6,6 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"errors"
-	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -52,11 +50,9 @@ func (c *conn) readAll() {
 	in, loginBy := bufio.NewReaderSize(c.nc, readBytes), c.h.Now().Add(access.LoginTimeout)
 	for {
 		c.await(c.polls, func() bool { return c.out.bytes < outputBytesMax })
-		deadline := c.h.Now().Add(min(silenceMax, c.s.Topics.AppliedSettings().Duration(clustersettings.ConnectionIdle)))
-		if c.nc.Client() == nil && c.nc.Listener.Security.RequiresLogin() {
-			deadline = loginBy
+		if !hasWholeFrame(in) {
+			c.renewReadDeadline(loginBy)
 		}
-		c.setDeadline(&c.readBy, deadline)
 		err := c.readRequest(in)
 		if err != nil && !errors.Is(err, errHungUp) {
 			c.nc.Counters.Errors.Add(1)
@@ -68,16 +64,48 @@ func (c *conn) readAll() {
 	}
 }
 
+// hasWholeFrame reports whether the next request can be read without the socket.
+func hasWholeFrame(in *bufio.Reader) bool {
+	if in.Buffered() < wire.PrefixBytes {
+		return false
+	}
+	prefix, err := peekPrefix(in)
+	return err == nil && in.Buffered() >= wire.PrefixBytes+prefix.HeaderBytes+prefix.BodyBytes
+}
+
+func peekPrefix(in *bufio.Reader) (wire.Prefix, error) {
+	start, err := in.Peek(wire.PrefixBytes)
+	if err != nil {
+		return wire.Prefix{}, errHungUp
+	}
+	return wire.DecodePrefix([wire.PrefixBytes]byte(start))
+}
+
+// takeBuffered reads n bytes that are in the buffer already, which cannot fail. They are valid until the next read.
+func takeBuffered(in *bufio.Reader, n int) []byte {
+	b, _ := in.Peek(n)
+	_, _ = in.Discard(n)
+	return b
+}
+
+func (c *conn) renewReadDeadline(loginBy host.Time) {
+	deadline := c.h.Now().Add(min(silenceMax, c.s.Topics.AppliedSettings().Duration(clustersettings.ConnectionIdle)))
+	if c.nc.Client() == nil && c.nc.Listener.Security.RequiresLogin() {
+		deadline = loginBy
+	}
+	c.setDeadline(&c.readBy, deadline)
+}
+
 // readRequest starts or refuses a call. After an error the connection is of no further use.
 func (c *conn) readRequest(in *bufio.Reader) error {
-	var start [wire.PrefixBytes]byte
-	if _, err := io.ReadFull(in, start[:]); err != nil || c.polls.Err() != nil {
+	prefix, err := peekPrefix(in)
+	if c.polls.Err() != nil {
 		return errHungUp
 	}
-	prefix, err := wire.DecodePrefix(start)
 	if err != nil {
 		return err
 	}
+	takeBuffered(in, wire.PrefixBytes)
 	frame, err := c.readHeader(in, prefix)
 	if err != nil {
 		return err
@@ -87,7 +115,7 @@ func (c *conn) readRequest(in *bufio.Reader) error {
 	err = admission{k}.admit(in, prefix.HeaderBytes)
 	c.nc.CountRequest()
 	if err == nil {
-		c.h.Go(k.sc, "remoting.call", func(*host.Scope) { k.run() })
+		k.start()
 		return nil
 	}
 	k.finish(err)
@@ -100,7 +128,10 @@ func (c *conn) readRequest(in *bufio.Reader) error {
 	return nil
 }
 
-func (c *conn) readHeader(in io.Reader, prefix wire.Prefix) (*wire.Frame, error) {
+func (c *conn) readHeader(in *bufio.Reader, prefix wire.Prefix) (*wire.Frame, error) {
+	if prefix.HeaderBytes <= in.Buffered() {
+		return wire.DecodeHeader(prefix.Encoding, takeBuffered(in, prefix.HeaderBytes))
+	}
 	defer c.header.Release()
 	header, err := c.header.Read(c.polls, in, transfer.Body{Size: prefix.HeaderBytes, Free: smallBytes, Wait: waitMax})
 	if errors.Is(err, transfer.ErrNoRoom) {
@@ -112,16 +143,16 @@ func (c *conn) readHeader(in io.Reader, prefix wire.Prefix) (*wire.Frame, error)
 	return wire.DecodeHeader(prefix.Encoding, header)
 }
 
-// admission has the steps of a call that run in the reading task, before the call's own task starts.
+// admission has the steps of a call that run in the reading task, before the call starts.
 type admission struct{ *call }
 
 // admit does all that must happen in the order of the connection's requests.
-func (k admission) admit(in io.Reader, headerBytes int) error {
+func (k admission) admit(in *bufio.Reader, headerBytes int) error {
 	client, secret, err := k.claimedClient()
 	switch {
 	case err != nil:
 		return err
-	case !k.s.Member.HasLevel(metadata.LevelDelivery) && !k.reachesLevel():
+	case !k.hasLevel():
 		return errors.New(session.NeedsLevel("the remoting protocol", metadata.LevelDelivery))
 	case k.op.run == nil || k.request.Flags&wire.IsResponse != 0:
 		return refuse(codeUnsupported, "weir does not support request code %d", k.request.Code)
@@ -147,6 +178,12 @@ func (k admission) admit(in io.Reader, headerBytes int) error {
 	return k.op.inOrder(k.call)
 }
 
+// hasLevel reports whether the cluster's feature level allows the remoting protocol. The level never falls, so a
+// connection that has been admitted need not look again.
+func (k admission) hasLevel() bool {
+	return k.c.nc.Client() != nil || k.s.Member.HasLevel(metadata.LevelDelivery) || k.reachesLevel()
+}
+
 // reachesLevel refreshes this broker's metadata, which may lag behind an upgrade, and reports whether the cluster's
 // feature level then allows the remoting protocol.
 func (k admission) reachesLevel() bool {
@@ -163,7 +200,7 @@ func (k admission) claimedClient() (_ *access.Client, secret string, _ error) {
 	if !nc.Listener.Security.RequiresLogin() {
 		return client, "", nil
 	}
-	id := k.request.Fields["AccessKey"]
+	id := k.request.Fields.Get("AccessKey")
 	if id == "" {
 		return nil, "", k.failLogin("this listener requires requests that are signed with an access key; " +
 			"weir user key create makes one")
@@ -189,14 +226,15 @@ func (k admission) logIn(client *access.Client, secret string) error {
 	c, fields := k.c, k.request.Fields
 	if c.nc.Listener.Security.RequiresLogin() {
 		mac := hmac.New(sha1.New, []byte(secret))
-		for _, name := range slices.Sorted(maps.Keys(fields)) {
-			if name != "Signature" {
-				mac.Write([]byte(fields[name]))
+		fields.Sort()
+		for _, field := range fields {
+			if field.Name != "Signature" {
+				mac.Write([]byte(field.Value))
 			}
 		}
 		mac.Write(k.request.Body)
-		if !hmac.Equal([]byte(fields["Signature"]), base64.StdEncoding.AppendEncode(nil, mac.Sum(nil))) {
-			return k.failLogin("the signature does not match access key %s; check the secret", fields["AccessKey"])
+		if !hmac.Equal([]byte(fields.Get("Signature")), base64.StdEncoding.AppendEncode(nil, mac.Sum(nil))) {
+			return k.failLogin("the signature does not match access key %s; check the secret", fields.Get("AccessKey"))
 		}
 	}
 	previous := c.nc.Client()
@@ -215,8 +253,12 @@ func (k admission) logIn(client *access.Client, secret string) error {
 
 // readBody reads the request's body. The bytes count as a transfer while they arrive, and as request memory only once
 // the body is whole.
-func (k admission) readBody(in io.Reader, client *access.Client) error {
+func (k admission) readBody(in *bufio.Reader, client *access.Client) error {
 	c, size := k.c, k.unread
+	if size > 0 && size <= in.Buffered() { // an empty body must stay nil
+		k.unread = 0
+		return k.keepBody(slices.Clone(takeBuffered(in, size)))
+	}
 	arriving := c.nc.RequestHold(client, c.sender)
 	defer arriving.Release()
 	want := transfer.Body{Size: size, Free: smallBytes, Credit: c.credit, Wait: waitMax}
@@ -231,9 +273,13 @@ func (k admission) readBody(in io.Reader, client *access.Client) error {
 	if err != nil {
 		return errHungUp
 	}
-	c.credit = size
+	return k.keepBody(body)
+}
+
+func (k admission) keepBody(body []byte) error {
+	k.c.credit = len(body)
 	k.request.Body = body
-	return k.hold(size*k.op.body.growth, waitMax)
+	return k.hold(len(body)*k.op.body.growth, waitMax)
 }
 
 // enter counts the call as in progress, charges bytes for it and sets k.leave. Pulls are counted separately, so that
@@ -276,7 +322,7 @@ func (k admission) enter(bytes int64) error {
 	return nil
 }
 
-// detach gives back the memory of a call's task, which is about to end although the call goes on. At most smallBytes of
+// detach gives back the memory that was charged for a task, because the call goes on without one. At most smallBytes of
 // the payload stay charged here, because a larger payload is in request memory.
 func (k *call) detach(payloadBytes int64) {
 	c := k.c

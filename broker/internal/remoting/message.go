@@ -51,15 +51,21 @@ func addHeader(m *bus.Message, key, value string) {
 
 // header returns the value of the first header with the key, or "" if there is none.
 func header(headers []batch.Header, key string) string {
-	if i := slices.IndexFunc(headers, func(h batch.Header) bool { return h.Key == key }); i >= 0 {
-		return string(headers[i].Value)
+	for i := range headers {
+		if headers[i].Key == key {
+			return string(headers[i].Value)
+		}
 	}
 	return ""
 }
 
 // numberHeader returns 0 unless the header holds an integer of so many bits.
 func numberHeader(headers []batch.Header, key string, bits int) int64 {
-	n, err := strconv.ParseInt(header(headers, key), 10, bits)
+	text := header(headers, key)
+	if text == "" { // ParseInt would allocate an error
+		return 0
+	}
+	n, err := strconv.ParseInt(text, 10, bits)
 	if err != nil {
 		return 0
 	}
@@ -71,7 +77,8 @@ const propertyBytesMax = wire.PropertyBytesMax - 512
 
 // recordOf returns what is stored of a message.
 func recordOf(m wire.Message) (bus.Message, error) {
-	out := bus.Message{Body: m.Body}
+	const usualHeaders = 5 // the id, the tag, a key, and the time and host of its birth
+	out := bus.Message{Body: m.Body, Headers: make([]batch.Header, 0, usualHeaders)}
 	if len(m.Properties) > propertyBytesMax {
 		return out, refuse(codeIllegal, "the properties take %d bytes; the limit is %d", len(m.Properties), propertyBytesMax)
 	}
@@ -110,7 +117,7 @@ func idOf(p forward.Partition, r *batch.Record) string {
 // propertiesOf encodes a record's headers as properties. Those that clients depend on come first, because a record of
 // another protocol may have more headers than fit.
 func propertiesOf(p forward.Partition, r *batch.Record) wire.Properties {
-	var b []byte
+	b := make([]byte, 0, 256) // most properties fit, and then it stays on the stack
 	add := func(name, value string) { b = wire.AppendProperty(b, name, strings.ToValidUTF8(value, "\uFFFD")) }
 	add(propertyID, idOf(p, r))
 	add(propertyTopic, header(r.Headers, propertyTopic))
@@ -130,8 +137,8 @@ func propertiesOf(p forward.Partition, r *batch.Record) wire.Properties {
 }
 
 // messageOf returns the message of a record that any protocol may have written. The caller sets its position.
-func (c *conn) messageOf(topic string, p forward.Partition, r *batch.Record) *wire.Stored {
-	m := &wire.Stored{
+func (c *conn) messageOf(topic string, p forward.Partition, r *batch.Record) wire.Stored {
+	m := wire.Stored{
 		Topic: topic, Queue: p.Index, Offset: r.Offset, StoredAt: r.Timestamp, StoreHost: c.storeHost,
 		BornAt: numberHeader(r.Headers, headerBorn, 64), Retries: int32(numberHeader(r.Headers, headerRetries, 32)),
 	}

@@ -45,7 +45,7 @@ func comparePartitions(a, b forward.Partition) int {
 
 // openQueue sets k.queue to the queue that the request names, after checking the rights to the group and the topic.
 func (k *call) openQueue() error {
-	group, err := k.group(k.request.Fields["consumerGroup"])
+	group, err := k.group(k.request.Fields.Get("consumerGroup"))
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (k *call) openQueue() error {
 		if !k.c.state.grow(entryBytes) {
 			return errBusy
 		}
-		g.queues[p] = &groupQueue{group: g, topic: t.Name, clientTopic: k.request.Fields["topic"], partition: p}
+		g.queues[p] = &groupQueue{group: g, topic: t.Name, clientTopic: k.request.Fields.Get("topic"), partition: p}
 	}
 	k.queue = g.queues[p]
 	return nil
@@ -113,7 +113,7 @@ func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, 
 }
 
 func (k *call) respondWithOffset(offset int64, err error) error {
-	k.response.Fields = wire.Fields{"offset": decimal(offset)}
+	k.response.Fields = wire.Fields{{Name: "offset", Value: decimal(offset)}}
 	return err
 }
 
@@ -128,7 +128,7 @@ func (k *call) committedOffset() error {
 		k.c.tellReset(k.queue, stored.Offset)
 	}
 	offset := stored.Offset
-	if err == nil && offset < 0 && isTrue(cmp.Or(k.request.Fields["setZeroIfNotFound"], "true")) {
+	if err == nil && offset < 0 && isTrue(cmp.Or(k.request.Fields.Get("setZeroIfNotFound"), "true")) {
 		offset, err = k.s.initialOffset(k.sc, k.queue.partition)
 	}
 	if offset < 0 {
@@ -171,7 +171,7 @@ func (k *call) startOffset() error { return k.findOffset(replica.Earliest) }
 func (k *call) endOffset() error { return k.findOffset(replica.Latest) }
 
 func (k *call) offsetAtTime() error {
-	if strings.EqualFold(k.request.Fields["boundaryType"], "upper") {
+	if strings.EqualFold(k.request.Fields.Get("boundaryType"), "upper") {
 		return refuse(codeUnsupported, "weir finds only the first offset at or after a time")
 	}
 	return k.findOffset(k.number("timestamp"))

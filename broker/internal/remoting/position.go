@@ -68,10 +68,13 @@ type numbering struct {
 // because the group implies the topic.
 func (s *Server) numberingOf(topic string, p forward.Partition) numbering {
 	n := numbering{retry: strings.HasPrefix(topic, retryPrefix), partition: p.Index}
-	if n.retry || !s.Member.HasLevel(metadata.LevelSafeguards) { // the client may return to an older broker
+	if n.retry {
 		return n
 	}
 	s.Member.Meta.Read(func(state *metadata.State) {
+		if state.Level() < metadata.LevelSafeguards { // the client may return to an older broker
+			return
+		}
 		found, _ := state.Partition(p.Topic, p.Index) // a deleted topic has stream 0
 		n.stream = found.Stream
 	})

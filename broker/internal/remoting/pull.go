@@ -48,7 +48,7 @@ func (k *call) preparePull() error {
 }
 
 func (k *call) pull() error {
-	if k.request.Fields["queueOffset"] == "" {
+	if k.request.Fields.Get("queueOffset") == "" {
 		return refuse(codeInvalid, "the field queueOffset is absent")
 	}
 	flags := k.optional("sysFlag", 0)
@@ -83,8 +83,10 @@ func (k *call) pull() error {
 		code = codePullAgain
 	}
 	k.response.Code, k.response.Fields = code, wire.Fields{
-		"nextBeginOffset": decimal(at.offset), "minOffset": decimal(at.rest.Start), "maxOffset": decimal(at.rest.End),
-		"suggestWhichBrokerId": "0",
+		{Name: "nextBeginOffset", Value: decimal(at.offset)},
+		{Name: "minOffset", Value: decimal(at.rest.Start)},
+		{Name: "maxOffset", Value: decimal(at.rest.End)},
+		{Name: "suggestWhichBrokerId", Value: "0"},
 	}
 	if code != codeOffsetMoved { // the pull after a move must count as reading anew
 		k.keepCursor(at)
@@ -154,7 +156,7 @@ func (k *call) moveToCommitted(at *cursor) error {
 func (k *call) pullFilter(flags int64) (filter, error) {
 	c, fields := k.c, k.request.Fields
 	if flags&pullHasFilter != 0 {
-		return compileFilter(fields["expressionType"], fields["subscription"])
+		return compileFilter(fields.Get("expressionType"), fields.Get("subscription"))
 	}
 	// A client changes the version just before its heartbeat, and pauses for 3 s after an error. So it is worth waiting a
 	// second for the heartbeat.
@@ -162,7 +164,7 @@ func (k *call) pullFilter(flags int64) (filter, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		switch sub, known := k.queue.group.subscriptions[fields["topic"]]; {
+		switch sub, known := k.queue.group.subscriptions[fields.Get("topic")]; {
 		case known && sub.version >= version:
 			return sub.matches, sub.err
 		case c.subscribed.Wait(c.polls, until) == nil: // a heartbeat has arrived in time, so look again
@@ -268,11 +270,12 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 	}
 	var body []byte
 	var count int64
+	topic := k.request.Fields.Get("topic")
 	records := at.rest.Records
 	positions := k.s.numberingOf(k.queue.clientTopic, k.queue.partition)
 	expectedBytes := min(forward.SizeOf(records[:min(len(records), int(most))]), pullBytesMax)
 	for ; len(records) > 0 && count < most; records = records[1:] {
-		m := k.c.messageOf(k.request.Fields["topic"], k.queue.partition, &records[0])
+		m := k.c.messageOf(topic, k.queue.partition, &records[0])
 		if !matches(m.Properties) {
 			continue
 		}
@@ -287,7 +290,7 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 			break
 		}
 		if count == 0 && len(records) == len(at.rest.Records) { // a filter that has skipped some may leave few
-			body = make([]byte, 0, expectedBytes)
+			body = k.s.bodies.get(expectedBytes)
 		}
 		m.Position = positions.of(m.Offset)
 		body = m.Append(body)

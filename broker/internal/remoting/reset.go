@@ -109,7 +109,7 @@ func (g *consumer) noteReset(queues []queueProgress) {
 
 // resetOffsets serves resetOffsetByTime and skipAccumulatedMessage.
 func (k *call) resetOffsets() error {
-	name, topic := k.request.Fields["group"], k.request.Fields["topic"]
+	name, topic := k.request.Fields.Get("group"), k.request.Fields.Get("topic")
 	group, err := k.group(name)
 	if err := cmp.Or(err, k.authorize(topic, acl.Read)); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (k *call) planReset(
 	g *groupProgress, t *replica.Topic, targets []roster.Position,
 ) (moves []roster.Position, rows []queueRow[int64], err error) {
 	// A request with an offset of its own has isForce false, although it means that offset.
-	onlyBack := !isTrue(k.request.Fields["isForce"]) && k.optional("offset", -1) < 0
+	onlyBack := !isTrue(k.request.Fields.Get("isForce")) && k.optional("offset", -1) < 0
 	for _, to := range targets {
 		current, exists := g.committed[to.Queue]
 		if onlyBack && !exists {

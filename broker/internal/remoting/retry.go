@@ -43,7 +43,7 @@ func (k *call) repeatRetries() {
 			return
 		}
 		r.topic = k.queue.clientTopic // a tenant and an operator have different names for it
-		err := k.attempt(k.request.Fields["consumerGroup"], r)
+		err := k.attempt(k.request.Fields.Get("consumerGroup"), r)
 		k.response.Fields = nil // storing the copy has set the fields of a send's response
 		k.release()
 		if err != nil {

@@ -17,7 +17,7 @@ func (k *call) recheckPull() error {
 	if err := k.checkGroupSettings(); err != nil {
 		return err
 	}
-	return k.authorize(k.request.Fields["topic"], acl.Read)
+	return k.authorize(k.request.Fields.Get("topic"), acl.Read)
 }
 
 // watchMember takes a member out of its group once it loses the right to read the group. Clients divide the queues

@@ -23,6 +23,9 @@ const (
 	messageBytes, propertyGrowth = 512, 24
 )
 
+// decodedBytes returns the memory of a decoded message, without its body.
+func decodedBytes(p wire.Properties) int { return messageBytes + propertyGrowth*len(p) }
+
 // sendFields are the names of a send's fields. All but the oldest form of the request name them a, b, c and so on, in
 // this order.
 var sendFields = []string{
@@ -39,9 +42,17 @@ func levelDelay(level int64) time.Duration {
 	return delayLevels[min(max(level, 0), int64(len(delayLevels)-1))] * time.Second
 }
 
+// mayDelay is a quick test that is true for all properties in which delayOf can find a delay.
+func mayDelay(p wire.Properties) bool {
+	return strings.Contains(string(p), "DELAY") || strings.Contains(string(p), "TIMER_")
+}
+
 // delayOf returns the delay that a message's properties ask for. now is in Unix milliseconds. If several properties ask
 // for a delay, the first in the list below applies.
 func delayOf(p wire.Properties, now int64) (time.Duration, error) {
+	if !mayDelay(p) {
+		return 0, nil
+	}
 	for _, name := range []string{"DELAY", "TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
 		text := p.Get(name)
 		if text == "" || text == "0" {
@@ -69,14 +80,36 @@ func delayOf(p wire.Properties, now int64) (time.Duration, error) {
 	return 0, nil
 }
 
-func (k *call) send() error {
-	fields := k.request.Fields
-	for i, name := range sendFields {
-		if value := fields[string(rune('a'+i))]; value != "" && fields[name] == "" {
-			fields[name] = value
-		}
+// prepareSend names the fields in full. It must follow the check of the signature, which depends on their names.
+func (k *call) prepareSend() error {
+	k.request.Fields.Expand(sendFields)
+	return nil
+}
+
+func (k *call) isBatch() bool {
+	return k.request.Code == requestBatch || isTrue(k.request.Fields.Get("batch"))
+}
+
+// isImmediateSend reports whether send can hand the message to the forwarder without waiting for memory, metadata, a
+// quota or another write. If the topic is deleted or the quota runs out just after this check, that one send holds up
+// the connection's reading while it waits.
+func (k *call) isImmediateSend() bool {
+	topic := k.request.Fields.Get("topic")
+	properties := wire.Properties(k.request.Fields.Get("properties"))
+	switch {
+	case k.isBatch(), wire.CodecOf(k.optional("sysFlag", 0)) != wire.Uncompressed, decodedBytes(properties) > smallBytes:
+		return false
+	case strings.HasPrefix(topic, retryPrefix), mayDelay(properties), strings.Contains(string(properties), propertyHalf):
+		return false
+	case k.client.Overdrawn(quota.Produce) > 0, k.client.Overdrawn(quota.Request) > 0:
+		return false
 	}
-	topic := fields["topic"]
+	t := k.live(topic)
+	return t != nil && !queuedef.QueueOf(t).FIFO && k.optional("queueId", -1) < int64(len(t.Partitions))
+}
+
+func (k *call) send() error {
+	topic := k.request.Fields.Get("topic")
 	t, err := k.topic(topic, acl.Write)
 	if err != nil {
 		return err
@@ -140,9 +173,9 @@ func (k *call) sentMessages() ([]bus.Message, error) {
 		return nil, err
 	}
 	sent := []wire.Message{
-		{Flag: int32(k.optional("flag", 0)), Body: body, Properties: wire.Properties(fields["properties"])},
+		{Flag: int32(k.optional("flag", 0)), Body: body, Properties: wire.Properties(fields.Get("properties"))},
 	}
-	batched := k.request.Code == requestBatch || isTrue(fields["batch"])
+	batched := k.isBatch()
 	if batched {
 		sent, err = wire.DecodeBatch(body, batchMax)
 	}
@@ -151,7 +184,7 @@ func (k *call) sentMessages() ([]bus.Message, error) {
 	}
 	bytes := 0
 	for _, m := range sent {
-		bytes += messageBytes + propertyGrowth*len(m.Properties)
+		bytes += decodedBytes(m.Properties)
 	}
 	if err := k.hold(bytes, waitMax); err != nil {
 		return nil, err
@@ -239,9 +272,6 @@ func (k *call) respondToSend(topic string, t *replica.Topic, results []bus.Sent,
 			continue
 		}
 		at := position{partition: sent.Partition, offset: max(sent.Offset, 0)} // a delayed message has none yet
-		if ids == nil {
-			k.response.Fields = wire.Fields{"queueId": decimal(at.partition), "queueOffset": decimal(at.offset)}
-		}
 		positions := k.s.numberingOf(topic, forward.Partition{Topic: t.ID, Index: at.partition})
 		ids = append(ids, wire.MessageID(k.c.storeHost, positions.of(at.offset)))
 		k.c.nc.Counters.MessagesIn.Add(1)
@@ -253,6 +283,10 @@ func (k *call) respondToSend(topic string, t *replica.Topic, results []bus.Sent,
 	if err != nil {
 		return err
 	}
-	k.response.Fields["msgId"] = strings.Join(ids, ",")
+	k.response.Fields = wire.Fields{
+		{Name: "msgId", Value: strings.Join(ids, ",")},
+		{Name: "queueId", Value: decimal(results[0].Partition)},
+		{Name: "queueOffset", Value: decimal(max(results[0].Offset, 0))},
+	}
 	return nil
 }

@@ -28,7 +28,7 @@ type sendBack struct {
 // prepareSendBack parses the request and begins its retries. It runs in the reading task, so that they are pending
 // before the connection's next commit.
 func (k *call) prepareSendBack() error {
-	b := &sendBack{group: k.request.Fields["group"], position: k.number("offset")}
+	b := &sendBack{group: k.request.Fields.Get("group"), position: k.number("offset")}
 	k.back = b
 	if err := cmp.Or(k.badField, checkName("consumer group", b.group, groupBytesMax)); err != nil {
 		return answered(err)
@@ -36,7 +36,7 @@ func (k *call) prepareSendBack() error {
 	b.asked = retry{
 		level: k.optional("delayLevel", 0), limit: k.retryLimit(b.group), memory: k.c.state.share,
 	}
-	if id := k.request.Fields["originMsgId"]; len(id) <= idBytesMax {
+	if id := k.request.Fields.Get("originMsgId"); len(id) <= idBytesMax {
 		b.asked.id = id
 	}
 	_ = k.beginRetries() // sendBack repeats it with newer metadata, and reports the error
@@ -122,7 +122,7 @@ func (k *call) origin(at position) string {
 	if at.retry {
 		return retryPrefix + k.back.group
 	}
-	return k.request.Fields["originTopic"]
+	return k.request.Fields.Get("originTopic")
 }
 
 // pulledRetries looks among the queues that the connection has pulled. If a position without a stream fits several

@@ -55,6 +55,7 @@ type Server struct {
 	surveys        rpc.Endpoint
 	conns          *connSet
 	sent, pulled   meter
+	bodies         bodyPool
 	retries        *pendingRetries
 	decompressions host.Semaphore
 	warnings       stats.LogLimiter
@@ -119,7 +120,7 @@ func advertised(l frontend.Listener, bound string) string {
 // conn is what the requests of one connection share. One client process multiplexes all its producers and consumers
 // over it.
 //
-// One task reads requests, one writes, and requests run concurrently in tasks of their own, so responses leave in any
+// One task reads requests, one writes, and requests that wait have tasks of their own, so responses leave in any
 // order. Steps whose order matters, such as noting a send-back or a commit, run in the reading task before the
 // request's task starts. The connection leaves its groups only after its calls have ended, and stores their offsets
 // first, so that the consumer that takes over a queue continues from the last commit.

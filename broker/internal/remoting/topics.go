@@ -41,9 +41,13 @@ func weirName(name string) string { return strings.ReplaceAll(name, "%", ".") }
 // clientName is the inverse of weirName.
 func clientName(name string) string { return strings.ReplaceAll(name, ".", "%") }
 
+func isIllegalInName(r rune) bool {
+	isAlphanumeric := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+	return !isAlphanumeric && !strings.ContainsRune("_-%|", r)
+}
+
 func checkName(kind, name string, bytesMax int) error {
-	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-%|"
-	if name == "" || len(name) > bytesMax || strings.Trim(name, legal) != "" {
+	if name == "" || len(name) > bytesMax || strings.ContainsFunc(name, isIllegalInName) {
 		return refuse(codeInvalid, "the %s %.270q must have 1 to %d letters, digits, _, -, %% and |", kind, name, bytesMax)
 	}
 	return nil
@@ -158,10 +162,10 @@ func (k *call) partition(t *replica.Topic, id int64) (forward.Partition, error) 
 
 // namedQueue returns the queue in the request's fields.
 func (k *call) namedQueue(op acl.Operation) (*replica.Topic, forward.Partition, error) {
-	if k.request.Fields["liteTopic"] != "" {
+	if k.request.Fields.Get("liteTopic") != "" {
 		return nil, forward.Partition{}, refuse(codeUnsupported, "weir does not support lite topics (liteTopic)")
 	}
-	t, err := k.topic(k.request.Fields["topic"], op)
+	t, err := k.topic(k.request.Fields.Get("topic"), op)
 	if err != nil {
 		return nil, forward.Partition{}, err
 	}
@@ -178,7 +182,7 @@ func (k *call) mayCreate(name string) bool {
 // route responds with a topic's queues, all of which it places at this broker. It creates a missing topic as Kafka's
 // Metadata request does, so producers need no templateTopic.
 func (k *call) route() error {
-	name := k.request.Fields["topic"]
+	name := k.request.Fields.Get("topic")
 	switch {
 	case name == templateTopic && k.request.Language != wire.Java:
 		// Other clients would keep the empty route below for their own topic. They ask often, so it counts as no error.

@@ -35,7 +35,7 @@ func (k *call) prepare(topic string, partition int32, m bus.Message) error {
 	}
 	half := &bus.Half{
 		Topic: weirName(topic), Partition: partition, Key: m.Key, Body: m.Body,
-		Group:      cmp.Or(header(m.Headers, propertyProducers), k.request.Fields["producerGroup"]),
+		Group:      cmp.Or(header(m.Headers, propertyProducers), k.request.Fields.Get("producerGroup")),
 		ID:         header(m.Headers, headerID),
 		CheckAfter: time.Duration(max(checkAfter, 0)) * time.Second,
 	}
@@ -52,8 +52,10 @@ func (k *call) prepare(topic string, partition int32, m bus.Message) error {
 	}
 	k.c.nc.Counters.MessagesIn.Add(1)
 	k.response.Fields = wire.Fields{
-		"msgId": wire.MessageID(k.c.storeHost, at), "queueId": decimal(partition), "queueOffset": "0",
-		"transactionId": half.ID,
+		{Name: "msgId", Value: wire.MessageID(k.c.storeHost, at)},
+		{Name: "queueId", Value: decimal(partition)},
+		{Name: "queueOffset", Value: "0"},
+		{Name: "transactionId", Value: half.ID},
 	}
 	return nil
 }
@@ -66,7 +68,7 @@ func (k *call) endTransaction() error {
 	case outcome != outcomeCommit && outcome != outcomeRollback:
 		return refuse(codeInvalid, "the field commitOrRollback is %d; expected 0, 8 or 12", outcome)
 	}
-	id := cmp.Or(k.request.Fields["transactionId"], k.request.Fields["msgId"])
+	id := cmp.Or(k.request.Fields.Get("transactionId"), k.request.Fields.Get("msgId"))
 	return bus.Transactions(k.s.Bus.For(k.client)).End(k.sc, at, id, outcome == outcomeCommit)
 }
 
@@ -123,8 +125,13 @@ func (c *conn) sendCheck(encoding wire.Encoding, check *bus.Check) bool {
 	c.send(&wire.Frame{
 		Encoding: encoding, Code: requestCheck, Flags: wire.IsOneWay, Body: m.Append(nil),
 		Fields: wire.Fields{
-			"topic": m.Topic, "commitLogOffset": decimal(m.Position), "tranStateTableOffset": "0", "msgId": check.ID,
-			"transactionId": check.ID, "offsetMsgId": wire.MessageID(c.storeHost, m.Position), "bname": brokerName,
+			{Name: "topic", Value: m.Topic},
+			{Name: "commitLogOffset", Value: decimal(m.Position)},
+			{Name: "tranStateTableOffset", Value: "0"},
+			{Name: "msgId", Value: check.ID},
+			{Name: "transactionId", Value: check.ID},
+			{Name: "offsetMsgId", Value: wire.MessageID(c.storeHost, m.Position)},
+			{Name: "bname", Value: brokerName},
 		},
 	})
 	return true

@@ -2,10 +2,8 @@ package remotingwire
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -24,9 +22,9 @@ const (
 	// FrameBytesMax is the limit of RocketMQ's clients and servers.
 	FrameBytesMax = 16 << 20
 	fieldsMax     = 64
-	// usualFields is the initial capacity of a JSON header's map. A send names its fields with single letters, and the
-	// server adds each again under its full name. With this capacity, the map does not grow for that.
-	usualFields = 28
+	// usualFields and usualHeaderBytes are initial capacities, which suffice for most requests and responses.
+	usualFields      = 14
+	usualHeaderBytes = 192
 
 	// version is the number by which RocketMQ 4.9.8 identifies itself. Clients use SQL filters only with 4.1 or later.
 	version = 409
@@ -74,9 +72,6 @@ func languageNamed(name string) Language {
 	return otherLanguage
 }
 
-// Fields are the arguments of a request, or the results of a response.
-type Fields map[string]string
-
 // Frame is a request or a response. Code is the operation of a request or the status of a response, and Remark is the
 // text of an error.
 type Frame struct {
@@ -110,36 +105,6 @@ func DecodePrefix(b [PrefixBytes]byte) (Prefix, error) {
 	return Prefix{Encoding(b[4]), int(header), int(frame - 4 - header)}, nil
 }
 
-// jsonHeader is a header in the JSON encoding. V is string, or scalar for a header with values of other types.
-type jsonHeader[V ~string] struct {
-	Code     int16        `json:"code"`
-	Language V            `json:"language"`
-	Version  int32        `json:"version"`
-	ID       int32        `json:"opaque"`
-	Flags    int32        `json:"flag"`
-	Remark   string       `json:"remark,omitempty"`
-	Fields   map[string]V `json:"extFields"`
-}
-
-func (h *jsonHeader[V]) frame(fields Fields) *Frame {
-	return &Frame{
-		Code: h.Code, ID: h.ID, Flags: h.Flags, Remark: h.Remark, Fields: fields,
-		Language: languageNamed(string(h.Language)), Version: h.Version,
-	}
-}
-
-// scalar is a string that also decodes from the bare numbers and booleans that some clients write.
-type scalar string
-
-func (s *scalar) UnmarshalJSON(b []byte) error {
-	switch b[0] {
-	case '"', 'n', '{', '[': // a string or null; json.Unmarshal refuses an object or an array
-		return json.Unmarshal(b, (*string)(s))
-	}
-	*s = scalar(b)
-	return nil
-}
-
 var errFields = fmt.Errorf("the header has more than %d fields", fieldsMax)
 
 // DecodeHeader returns a frame without its body. It keeps no reference to b.
@@ -147,33 +112,15 @@ func DecodeHeader(encoding Encoding, b []byte) (*Frame, error) {
 	if encoding == Binary {
 		return decodeBinary(b)
 	}
-	// Nearly all clients write only strings, which decode faster. decodeScalars handles the rest: other types of values,
-	// "extFields": null, and the errors for a malformed header or too many fields.
-	h := jsonHeader[string]{Fields: make(Fields, usualFields)}
-	if json.Unmarshal(b, &h) != nil || h.Fields == nil || len(h.Fields) > fieldsMax {
-		return decodeScalars(b)
+	if f := scanJSON(b); f != nil {
+		return f, nil
 	}
-	return h.frame(h.Fields), nil
-}
-
-func decodeScalars(b []byte) (*Frame, error) {
-	var h jsonHeader[scalar]
-	if err := json.Unmarshal(b, &h); err != nil {
-		return nil, fmt.Errorf("malformed header: %.200s", err)
-	}
-	if len(h.Fields) > fieldsMax {
-		return nil, errFields
-	}
-	f := h.frame(make(Fields, len(h.Fields)))
-	for _, name := range slices.Sorted(maps.Keys(h.Fields)) {
-		f.Fields[name] = string(h.Fields[name])
-	}
-	return f, nil
+	return decodeJSON(b)
 }
 
 func decodeBinary(b []byte) (*Frame, error) {
 	in := cursor{rest: b}
-	f := &Frame{Encoding: Binary, Code: int16(in.number(2)), Fields: Fields{}}
+	f := &Frame{Encoding: Binary, Code: int16(in.number(2)), Fields: make(Fields, 0, usualFields)}
 	f.Language = Language(in.number(1))
 	f.Version = int32(in.number(2))
 	f.ID = int32(in.number(4))
@@ -185,7 +132,7 @@ func decodeBinary(b []byte) (*Frame, error) {
 			return nil, errFields
 		}
 		name := string(fields.sized(2))
-		f.Fields[name] = string(fields.sized(4))
+		f.Fields.Set(name, string(fields.sized(4)))
 	}
 	if in.short || fields.short {
 		return nil, errors.New("malformed header: it ends within a field")
@@ -195,16 +142,11 @@ func decodeBinary(b []byte) (*Frame, error) {
 
 // Head returns the encoded prefix and header, which the caller writes before f.Body.
 func (f *Frame) Head() []byte {
-	b := make([]byte, PrefixBytes, 256)
+	b := make([]byte, PrefixBytes, usualHeaderBytes)
 	if f.Encoding == Binary {
 		b = f.appendBinary(b)
 	} else {
-		h := jsonHeader[string]{f.Code, "JAVA", version, f.ID, f.Flags, f.Remark, f.Fields}
-		if h.Fields == nil { // clients do not expect null
-			h.Fields = Fields{}
-		}
-		header, _ := json.Marshal(h) // it has only integers and strings
-		b = append(b, header...)
+		b = f.appendJSON(b)
 	}
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4+len(f.Body)))
 	binary.BigEndian.PutUint32(b[4:], uint32(f.Encoding)<<24|uint32(len(b)-PrefixBytes))
@@ -217,12 +159,14 @@ func (f *Frame) appendBinary(b []byte) []byte {
 	b = appendNumber(b, 4, f.ID)
 	b = appendNumber(b, 4, f.Flags)
 	b = appendSized(b, 4, f.Remark)
-	var fields []byte
-	for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
-		fields = appendSized(fields, 2, name)
-		fields = appendSized(fields, 4, f.Fields[name])
+	b = appendNumber(b, 4, 0) // the length of the fields, which is filled in below
+	start := len(b)
+	for _, field := range f.Fields {
+		b = appendSized(b, 2, field.Name)
+		b = appendSized(b, 4, field.Value)
 	}
-	return appendSized(b, 4, fields)
+	binary.BigEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	return b
 }
 
 // cursor reads consecutive fields. If the input ends within a field, it sets short, and that read and all later ones

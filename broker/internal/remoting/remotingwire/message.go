@@ -41,7 +41,7 @@ func (p Properties) Get(wanted string) string {
 // AppendProperty leaves out a property that the encoding cannot carry, or that exceeds PropertyBytesMax.
 func AppendProperty(b []byte, name, value string) []byte {
 	if name == "" || value == "" || len(b)+len(name)+len(value)+2 > PropertyBytesMax ||
-		strings.ContainsAny(name, nameEnd+valueEnd) || strings.Contains(value, valueEnd) {
+		strings.Contains(name, nameEnd) || strings.Contains(name, valueEnd) || strings.Contains(value, valueEnd) {
 		return b
 	}
 	b = append(append(b, name...), nameEnd...)
@@ -125,5 +125,11 @@ func appendHost(b []byte, host netip.AddrPort) []byte {
 
 // MessageID returns the id in the response to a send, from which clients parse the position.
 func MessageID(storeHost netip.AddrPort, position int64) string {
-	return fmt.Sprintf("%X", appendNumber(appendHost(nil, storeHost), 8, position))
+	const idBytes, digits = 16, "0123456789ABCDEF"
+	id := appendHost(make([]byte, 0, idBytes), storeHost)
+	text := make([]byte, 0, 2*idBytes)
+	for _, b := range binary.BigEndian.AppendUint64(id, uint64(position)) {
+		text = append(text, digits[b>>4], digits[b&0xf])
+	}
+	return string(text)
 }

@@ -3,6 +3,7 @@ package remotingwire
 import (
 	"bytes"
 	"compress/zlib"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ const (
 
 func TestBothEncodingsOfAHeader(t *testing.T) {
 	for encoding, header := range []string{JSON: jsonRoute, Binary: binaryRoute} {
-		want := &Frame{Encoding: Encoding(encoding), Code: 105, ID: 7, Flags: IsOneWay, Fields: Fields{"topic": "12"}}
+		want := &Frame{Encoding: Encoding(encoding), Code: 105, ID: 7, Flags: IsOneWay, Fields: Fields{{"topic", "12"}}}
 		want.Language = languageNamed("CPP")
 		want.Version = 409
 		got, err := DecodeHeader(want.Encoding, []byte(header))
@@ -75,4 +76,14 @@ func FuzzDecode(f *testing.F) {
 		frame.Version = version
 		require.Equal(t, frame, again)
 	})
+}
+
+func TestAFullNameTakesPrecedenceOverALetter(t *testing.T) {
+	f := Fields{{"A", "0"}, {"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}, {"second", "full"}, {"third", ""}}
+	f.Expand([]string{"first", "second", "third"})
+	require.Equal(t, []string{"1", "full", "3"}, []string{f.Get("first"), f.Get("second"), f.Get("third")})
+}
+
+func TestAMessageIDHasTheHostAndThePosition(t *testing.T) {
+	require.Equal(t, "7F0000010000269400000000ABCDEF01", MessageID(netip.MustParseAddrPort("127.0.0.1:9876"), 0xabcdef01))
 }
