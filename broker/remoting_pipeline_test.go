@@ -34,7 +34,7 @@ func (k *remoter) pipeline(requests ...string) (responses []*remotingwire.Frame)
 	return responses
 }
 
-// The sizes put messages inside the read buffer, across its end and beyond its size, and make pulls reuse buffers.
+// The sizes put messages inside the read buffer, across its end and beyond its size.
 func TestPipelinedRemotingMessagesStayIntact(t *testing.T) {
 	body := func(i int) string { return strings.Repeat(fmt.Sprintf("%03d", i), 1+5*i*i) }
 	var sends, pulls []string

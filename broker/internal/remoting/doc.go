@@ -17,7 +17,6 @@
 //	retry_list.go     the failed ones as they are stored beside a group's offset
 //	retry_record.go   storing that list as soon as a send-back has failed
 //	pull.go           reading
-//	bodies.go         recycling the bodies of its responses
 //	consumers.go      heartbeats, members and locks
 //	offsets.go        queries for the offsets of groups and of queues
 //	commit.go         storing the offsets of groups

@@ -28,7 +28,7 @@ type output struct {
 	ended   bool             // the writing task has ended, so further frames are dropped
 }
 
-// send queues a frame. It does not block. The caller gives up f.Body, which is recycled once it has been written.
+// send queues a frame. It does not block.
 func (c *conn) send(f *wire.Frame) { c.sendHeld(f, nil) }
 
 // sendHeld is send for a frame whose memory is reserved by hold, which may be nil. The hold is released when the frame
@@ -78,9 +78,6 @@ func (c *conn) writeAll(sc *host.Scope) {
 		written = bytes
 		if err != nil {
 			break // the requests that the client has sent before it hung up still count
-		}
-		for _, b := range buffers {
-			c.s.bodies.put(b)
 		}
 	}
 	c.mu.Lock()

@@ -290,7 +290,7 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 			break
 		}
 		if count == 0 && len(records) == len(at.rest.Records) { // a filter that has skipped some may leave few
-			body = k.s.bodies.get(expectedBytes)
+			body = make([]byte, 0, expectedBytes)
 		}
 		m.Position = positions.of(m.Offset)
 		body = m.Append(body)

@@ -55,7 +55,6 @@ type Server struct {
 	surveys        rpc.Endpoint
 	conns          *connSet
 	sent, pulled   meter
-	bodies         bodyPool
 	retries        *pendingRetries
 	decompressions host.Semaphore
 	warnings       stats.LogLimiter
