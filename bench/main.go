@@ -108,6 +108,9 @@ func run(o options) error {
 	if err := runIsolationProfile(o, dir); err != nil {
 		return err
 	}
+	if err := runDeletionProfile(o, dir); err != nil {
+		return err
+	}
 	if err := runPartitionsProfile(o, dir); err != nil {
 		return err
 	}

@@ -231,3 +231,9 @@ func (f *file) Close() error {
 	}
 	return err
 }
+
+// Unlinked implements host.References.
+func (f *file) Unlinked() bool { return host.IsUnlinked(f.File) }
+
+// LastReference implements host.References.
+func (f *file) LastReference() bool { return host.IsLastReference(f.File) }

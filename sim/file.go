@@ -293,8 +293,15 @@ func (h *fileHandle) Close() error {
 			last := len(h.inc.handles) - 1
 			h.inc.handles[i] = h.inc.handles[last]
 			h.inc.handles = h.inc.handles[:last]
+			h.f.handles--
 			break
 		}
 	}
 	return nil
 }
+
+// Unlinked implements host.References.
+func (h *fileHandle) Unlinked() bool { return h.f.links == 0 }
+
+// LastReference implements host.References.
+func (h *fileHandle) LastReference() bool { return h.Unlinked() && h.f.handles == 1 }

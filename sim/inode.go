@@ -17,6 +17,8 @@ type inode struct {
 	links  int   // names a reader sees
 	orphan int64 // bytes of pages while there is none: they count for no volume
 
+	handles int // open ones, of all machines
+
 	cur      pages
 	size     int64
 	touched  []int64 // pages that are saved, in the order they were

@@ -224,6 +224,7 @@ func (inc *incarnation) crashVolumes(fate Fate, seed uint64) {
 		at.v.crash(inc, at, fate, seed)
 	}
 	for _, h := range inc.handles {
+		h.f.handles--
 		h.dead = host.ErrKilled
 	}
 	inc.handles = nil

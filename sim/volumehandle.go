@@ -63,6 +63,7 @@ func (h *volumeHandle) Open(path string, flag host.Flag) (host.File, error) {
 			file.align = h.inc.w.cfg.Disk.DirectAlign
 		}
 		h.inc.handles = append(h.inc.handles, file)
+		file.f.handles++
 		return nil
 	})
 	if err != nil {

@@ -217,3 +217,13 @@ func (f *file) Close() error {
 	}
 	return f.wrap("close", err)
 }
+
+// Unlinked implements host.References.
+func (f *file) Unlinked() bool {
+	var st syscall.Stat_t
+	err := control(f.f, func(fd int) error { return syscall.Fstat(fd, &st) })
+	return err == nil && st.Nlink == 0
+}
+
+// LastReference implements host.References.
+func (f *file) LastReference() bool { return f.Unlinked() && onlyHandle(f.f) }

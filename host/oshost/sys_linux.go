@@ -106,3 +106,14 @@ func birthTime(path string) (time.Time, error) {
 	}
 	return time.Unix(st.Btime.Sec, int64(st.Btime.Nsec)), nil
 }
+
+// onlyHandle reports whether no process has f's file open otherwise. Only then does the kernel grant a write lease.
+func onlyHandle(f *os.File) bool {
+	return control(f, func(fd int) error {
+		if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+			return err
+		}
+		_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
+		return err
+	}) == nil
+}

@@ -35,3 +35,6 @@ func space(path string) (free, total int64, err error) {
 
 // birthTime is of no use here, where a copy may keep it.
 func birthTime(string) (time.Time, error) { return time.Time{}, errors.ErrUnsupported }
+
+// onlyHandle cannot tell here.
+func onlyHandle(*os.File) bool { return false }

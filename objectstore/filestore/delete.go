@@ -1,8 +1,10 @@
 package filestore
 
 import (
+	"cmp"
 	"errors"
 	"path"
+	"slices"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/objectstore"
@@ -13,20 +15,71 @@ func (s *Store) Delete(sc *host.Scope, key string) error {
 	if err := s.begin(sc, key); err != nil {
 		return err
 	}
-	p := s.objectPath(key)
-	if err := s.vol.Remove(p); err != nil {
-		if s.fileAbove(key) != "" {
-			return nil // below an object there is nothing, and no directory to sync
+	return s.deleteKeys(sc, []string{key})
+}
+
+// DeleteBatch implements objectstore.BatchDeleter. It syncs each directory once, and ends at the first failure.
+func (s *Store) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
+	for _, key := range keys {
+		if err := s.begin(sc, key); err != nil {
+			return nil, err
 		}
-		if !s.absent(key, err) {
+	}
+	if err := s.deleteKeys(sc, keys); err != nil {
+		return nil, err
+	}
+	return slices.Repeat([]bool{true}, len(keys)), nil
+}
+
+// deleteKeys deletes the keys durably. Unless the volume is nearly full, the space of large objects is freed later.
+func (s *Store) deleteKeys(sc *host.Scope, keys []string) error {
+	var retained []string
+	_, paced := s.reclaim.spareSpace()
+	for i := 0; paced && i < len(keys) && sc.Err() == nil; i++ {
+		if temp := s.reclaim.retain(s.objectPath(keys[i])); temp != "" {
+			retained = append(retained, temp)
+		}
+	}
+	err := s.removeNames(sc, keys)
+	for _, temp := range retained {
+		if err != nil || !s.reclaim.adopt(temp) {
+			_ = s.vol.Remove(temp) // what cannot be removed now is removed by New
+		}
+	}
+	return err
+}
+
+// removeNames removes the keys' files, syncs their directories and prunes the empty ones. Each phase ends before the
+// next begins, so that a journalling file system commits once.
+func (s *Store) removeNames(sc *host.Scope, keys []string) error {
+	var onePerDir []string
+	seen := map[string]bool{}
+	for _, key := range keys {
+		if err := sc.Err(); err != nil {
+			return s.fail(objectstore.OpDelete, key, err)
+		}
+		if err := s.vol.Remove(s.objectPath(key)); err != nil {
+			if s.fileAbove(key) != "" {
+				continue // below an object there is nothing, and no directory to sync
+			}
+			if !s.absent(key, err) {
+				return s.fail(objectstore.OpDelete, key, err)
+			}
+		}
+		if dir := path.Dir(key); !seen[dir] {
+			seen[dir] = true
+			onePerDir = append(onePerDir, key)
+		}
+	}
+	for _, key := range onePerDir {
+		if err := cmp.Or(s.syncNearest(s.objectPath(key)), sc.Err()); err != nil {
 			return s.fail(objectstore.OpDelete, key, err)
 		}
 	}
-	if err := s.syncNearest(p); err != nil {
-		return s.fail(objectstore.OpDelete, key, err)
-	}
-	if err := s.prune(sc, p); err != nil {
-		return s.fail(objectstore.OpDelete, key, err)
+	for _, key := range onePerDir {
+		if err := s.prune(sc, s.objectPath(key)); err != nil {
+			return s.fail(objectstore.OpDelete, key, err)
+		}
 	}
 	return nil
 }

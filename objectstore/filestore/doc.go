@@ -11,7 +11,8 @@
 // gets its name (rename to replace, link to create) and every directory from there up to objects/ is
 // synced; then the put is acknowledged. A crash leaves the temporary file, which New removes once the
 // session's lock is free, or an object that is complete and was not acknowledged, and perhaps an empty
-// directory. Deleting an object also removes the directories it leaves empty.
+// directory. Deleting an object also removes the directories it leaves empty. A large object keeps a
+// temporary name, under which a background task frees its space in small steps.
 //
 // # Invariants
 //
@@ -22,6 +23,8 @@
 //	                    found nothing: an earlier delete may have removed the name and crashed before
 //	F4 OwnTemp          a temporary file is removed by its own session, or after its session's lock was taken
 //	F5 OneKindOfName    a name below objects/ is a directory or an object; what would need both is refused
+//	F6 ShrinkUnseen     a file is shrunk only after its object's deletion was synced, and only if it has no
+//	                    other name and no other open handle
 //
 // A reader may see an object before its put was acknowledged, and a crash may take that object away.
 // A failed directory sync is tried again by the next attempt. That is sound where directories are

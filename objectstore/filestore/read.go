@@ -9,6 +9,9 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
+// reopenTries ends the search for a named file on a file system that does not count links.
+const reopenTries = 4
+
 // GetRange implements objectstore.Store.
 func (s *Store) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
 	return s.StreamRange(sc, key, off, int64(len(dst)), objectstore.Fill(dst))
@@ -50,6 +53,11 @@ func (s *Store) open(sc *host.Scope, op objectstore.Op, key string) (host.File, 
 		return nil, 0, err
 	}
 	f, err := s.vol.Open(s.objectPath(key), host.ReadOnly)
+	// If the object was deleted or replaced during the call, the reclaimer may not have seen this handle (F6).
+	for try := 0; err == nil && host.IsUnlinked(f) && try < reopenTries; try++ {
+		_ = f.Close() // read only: a failed close loses nothing
+		f, err = s.vol.Open(s.objectPath(key), host.ReadOnly)
+	}
 	if err != nil {
 		if s.absent(key, err) {
 			err = objectstore.ErrNotFound

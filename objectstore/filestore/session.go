@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"strings"
 
 	"github.com/weirmq/weir/host"
 )
@@ -141,7 +142,11 @@ func (s *Store) removeSession(dir string) error {
 	if err != nil {
 		return err
 	}
+	_, paced := s.reclaim.spareSpace()
 	for _, e := range entries {
+		if strings.HasPrefix(e.Name, deletedPrefix) && paced && s.reclaim.adopt(path.Join(dir, e.Name)) {
+			continue // freeing a large backlog here would delay the start
+		}
 		if e.Name != lockName {
 			if err := s.removeQuietly(path.Join(dir, e.Name)); err != nil {
 				return err

@@ -21,6 +21,8 @@ type Store struct {
 	pool bufferPool
 	room headroom
 
+	reclaim reclaimer
+
 	// names is held while a name below objects/ is given, and while a directory found empty is removed:
 	// the volume's Remove takes files too, and must not meet an object where a directory was.
 	names host.Semaphore
@@ -34,6 +36,7 @@ var _ objectstore.Store = (*Store)(nil)
 func New(h host.Host, vol host.Volume, dir, label string) (*Store, error) {
 	s := &Store{h: h, vol: vol, name: "file store " + label, root: dir}
 	s.pool.init(h)
+	s.reclaim.init(s)
 	s.names.Init(h, 1)
 	if err := s.openSession(); err != nil {
 		return nil, fmt.Errorf("open %s: %w", s.name, err)
@@ -42,7 +45,10 @@ func New(h host.Host, vol host.Volume, dir, label string) (*Store, error) {
 }
 
 // Close ends the session. Calls under way may fail; what was acknowledged stays.
-func (s *Store) Close() error { return s.lock.Close() }
+func (s *Store) Close() error {
+	s.reclaim.close()
+	return s.lock.Close()
+}
 
 // Name implements objectstore.Store.
 func (s *Store) Name() string { return s.name }

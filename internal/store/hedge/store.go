@@ -29,6 +29,11 @@ func New(h host.Host, store objectstore.Store) *Store {
 // HedgedPuts returns how many extra PUTs were sent for calls that have returned.
 func (s *Store) HedgedPuts() uint64 { return s.hedgedPuts.Load() }
 
+// DeleteBatch implements objectstore.BatchDeleter.
+func (s *Store) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
+	return objectstore.DeleteBatch(sc, s.Store, keys)
+}
+
 // PutIfAbsent implements objectstore.Store.
 func (s *Store) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	if sc == nil { // nothing could cancel a loser
