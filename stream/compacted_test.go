@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/stream/internal/readcache"
 )
 
 const farOffset = 1 << 40
@@ -81,7 +83,8 @@ func FuzzCompactedBlock(f *testing.F) {
 			return
 		}
 		c := cursor{pos: b.start, limit: b.end, left: len(p), rd: &Read{}}
-		c.addBlock(p[blockHeaderSize : len(p)-crcSize])
+		packBlock(p, &readcache.Buffers{})
+		c.addBlock(entriesOf(&readcache.Buffer{Bytes: p}))
 		require.Equal(t, b.end, c.pos, "a reader reaches the end of the block")
 	})
 }

@@ -132,9 +132,8 @@ func (s *Stream) splitBlock(sc *host.Scope, x Extent) (parts []Extent, err error
 	if err != nil {
 		return nil, err
 	}
-	for len(p) > 0 {
-		h := getEntryHeader(p)
-		p = p[entryHeaderSize+int(h.length):]
+	for p.more() {
+		h, _ := p.next()
 		if end := h.base + int64(h.count); end > x.Start && h.base < x.End {
 			parts = append(parts, Extent{Start: h.base, End: end, MaxTimestamp: h.maxTs, Bytes: int64(h.length)})
 		}

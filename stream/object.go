@@ -69,7 +69,7 @@ func (o *objectCache) patiently(sc *host.Scope, get func() error) error {
 
 // readBlocks loads blocks of one object concurrently and shows visit the verified entries of each in order, until it
 // returns false. The caller accounts for their memory.
-func (o *objectCache) readBlocks(sc *host.Scope, loc Location, blocks []block, visit func([]byte) bool) error {
+func (o *objectCache) readBlocks(sc *host.Scope, loc Location, blocks []block, visit func(blockEntries) bool) error {
 	entries, consumed := o.demand(loc, blocks), 0
 	defer func() {
 		for i, entry := range entries {
@@ -98,7 +98,9 @@ func (o *objectCache) demand(loc Location, blocks []block) []*cachedBlock {
 }
 
 // awaitBlock waits for b's entry. It loads b on its own if entry is nil, and again while it is corrupt.
-func (o *objectCache) awaitBlock(sc *host.Scope, loc Location, b block, entry *cachedBlock) (body []byte, err error) {
+func (o *objectCache) awaitBlock(
+	sc *host.Scope, loc Location, b block, entry *cachedBlock,
+) (body blockEntries, err error) {
 	err = o.patiently(sc, func() error {
 		if entry == nil {
 			entry = o.demand(loc, []block{b})[0]
@@ -165,7 +167,8 @@ func (o *objectCache) checkpoint(sc *host.Scope, id ID, loc Location, p rangeget
 			if entry.Release(false); err != nil {
 				return nil, err
 			}
-			return slices.Clone(body[entryHeaderSize:]), nil
+			_, state := body.next()
+			return slices.Clone(state), nil
 		}
 	}
 	return nil, withID(loc.damage(0, "it lacks the checkpoint that metadata lists at that offset", nil), id)

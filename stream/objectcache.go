@@ -244,6 +244,7 @@ func (bb *blockBatch) receive(body *bufio.Reader, missing []missingBlock) (accep
 			return nil, err
 		}
 		if damage[i] = verifyBlock(bb.loc, m.block, buffer.Bytes); damage[i] == nil {
+			packBlock(buffer.Bytes, bb.o.buffers)
 			buffers[i] = buffer
 		}
 		at = m.limit()
@@ -263,21 +264,4 @@ func verifyBlock(loc Location, b block, p []byte) error {
 		return d
 	}
 	return nil
-}
-
-// entriesOf returns the entries of a block, which are valid while the buffer is held; nil if its load failed.
-func entriesOf(block *readcache.Buffer) []byte {
-	if block == nil {
-		return nil
-	}
-	return block.Bytes[blockHeaderSize : len(block.Bytes)-crcSize]
-}
-
-// keepEntries is entriesOf for callers that do not track how long they use the entries. It adds a hold that is
-// deliberately never released, so the buffer is garbage collected instead of reused.
-func keepEntries(block *readcache.Buffer) []byte {
-	if block != nil {
-		block.Hold()
-	}
-	return entriesOf(block)
 }

@@ -16,9 +16,18 @@ import (
 type Chunk struct {
 	Base  int64
 	Count uint32
-	off   uint32 // of Data in slab
+	off   uint32 // of Data in slab or block
 	Data  []byte
-	slab  *wal.Slab // nil if Data is not in one
+	slab  *wal.Slab         // nil if Data is not in one
+	block *readcache.Buffer // nil if Data is not in a packed one
+}
+
+// packedIn returns the packed block that Data lies in; nil if there is none or the caller has replaced Data.
+func (c *Chunk) packedIn() *readcache.Buffer {
+	if c.block == nil || len(c.Data) > 0 && &c.Data[0] != &c.block.Bytes[c.off] {
+		return nil
+	}
+	return c.block
 }
 
 // Read is an answer of Engine.Read. Its chunks tile the offsets they cover (but for gaps an operator
@@ -118,17 +127,21 @@ func (r *Read) Buffers(dst [][]byte) [][]byte {
 	for i := 0; i < len(r.Chunks); {
 		first := &r.Chunks[i]
 		n := uint32(len(first.Data))
-		for i++; i < len(r.Chunks) && first.slab != nil; i++ {
+		block := first.packedIn()
+		for i++; i < len(r.Chunks) && (first.slab != nil || block != nil); i++ {
 			next := &r.Chunks[i]
-			if next.slab != first.slab || next.off != first.off+n {
+			if next.slab != first.slab || next.packedIn() != block || next.off != first.off+n {
 				break
 			}
 			n += uint32(len(next.Data))
 		}
-		if first.slab == nil {
-			dst = append(dst, first.Data)
-		} else {
+		switch {
+		case first.slab != nil:
 			dst = append(dst, first.slab.Bytes(first.off, n))
+		case block != nil:
+			dst = append(dst, block.Bytes[first.off:][:n:n])
+		default:
+			dst = append(dst, first.Data)
 		}
 	}
 	return dst

@@ -76,7 +76,7 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 	}
 	blocks := c.needs(dataFrom(index, c.id, loc, c.pos))
 	c.sawCompacted = c.sawCompacted || slices.ContainsFunc(blocks, func(b block) bool { return b.kind == blockCompacted })
-	err = e.objects.readBlocks(sc, loc, blocks, func(p []byte) bool {
+	err = e.objects.readBlocks(sc, loc, blocks, func(p blockEntries) bool {
 		var added int
 		added, full = c.addBlock(p)
 		n += added
@@ -123,11 +123,10 @@ func (e *Engine) indexed(id ID, offset int64) bool {
 }
 
 // addBlock adds the entries of the block body p from c.pos on. full says that the next entry does not fit.
-func (c *cursor) addBlock(p []byte) (n int, full bool) {
-	for len(p) > 0 {
-		h := getEntryHeader(p)
-		data := p[entryHeaderSize : entryHeaderSize+int(h.length) : entryHeaderSize+int(h.length)]
-		p = p[entryHeaderSize+int(h.length):]
+func (c *cursor) addBlock(p blockEntries) (n int, full bool) {
+	for p.more() {
+		off := p.off
+		h, data := p.next()
 		end := h.base + int64(h.count)
 		if end <= c.pos {
 			continue
@@ -135,7 +134,7 @@ func (c *cursor) addBlock(p []byte) (n int, full bool) {
 		if !c.fits(len(data), end) {
 			return n, true
 		}
-		c.add(h.base, h.count, data)
+		c.append(Chunk{Base: h.base, Count: h.count, Data: data, off: off, block: p.packed})
 		n++
 	}
 	return n, false

@@ -94,7 +94,7 @@ func (a *readAhead) release(p *piece, consumed bool) {
 		a.consumed = min(a.consumed+p.cost, windowMax)
 		a.refill = min(a.refill+p.cost, windowMax)
 	} else {
-		a.cache.unread.Add(uint64(len(p.body())))
+		a.cache.unread.Add(uint64(len(p.body().bytes)))
 	}
 	p.block.Release(consumed)
 }

@@ -189,9 +189,8 @@ func (e *Engine) walkObject(
 		if err != nil {
 			return false, err
 		}
-		for len(p) > 0 {
-			h := getEntryHeader(p)
-			p = p[entryHeaderSize+int(h.length):]
+		for p.more() {
+			h, _ := p.next()
 			if h.base+int64(h.count) > pos && h.base < loc.End && want(h.maxTs) && !visit(h.base, h.maxTs) {
 				return true, nil
 			}

@@ -59,10 +59,10 @@ type upcomingObject struct {
 	index  *cachedIndex // nil until requested
 }
 
-// body returns the piece's entries; nil while they load or if that failed.
-func (p *piece) body() []byte {
+// body returns the piece's entries; none while they load or if that failed.
+func (p *piece) body() blockEntries {
 	if p.block == nil || !p.block.Done() {
-		return p.data
+		return blockEntries{bytes: p.data}
 	}
 	buffer, _ := p.block.Result()
 	return entriesOf(buffer)
@@ -81,12 +81,12 @@ func (p *piece) lend(rd *Read) int64 {
 
 // ready reports whether a request would get a result.
 func (t *track) ready() bool {
-	return t.outcome != nil || len(t.pieces) > 0 && t.pieces[0].body() != nil
+	return t.outcome != nil || len(t.pieces) > 0 && t.pieces[0].body().bytes != nil
 }
 
 // failed reports whether the next block could not be loaded.
 func (t *track) failed() bool {
-	return len(t.pieces) > 0 && t.pieces[0].block != nil && t.pieces[0].block.Done() && t.pieces[0].body() == nil
+	return len(t.pieces) > 0 && t.pieces[0].block != nil && t.pieces[0].block.Done() && t.pieces[0].body().bytes == nil
 }
 
 // busy reports whether what the track needs next is there or on its way.
