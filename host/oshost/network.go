@@ -186,9 +186,24 @@ func (c *conn) Write(p []byte) (int, error) {
 	return n, c.h.fail(err)
 }
 
+// A write of largeWrite bytes does not fit in a socket's usual buffer, and so waits for the peer in any case. It keeps
+// only largeWriteUnsent bytes queued beyond those in flight, so they leave while they are in the processor's cache.
+const (
+	largeWrite       = 4 << 20
+	largeWriteUnsent = 128 << 10
+)
+
 // Writev implements host.Conn; net.Buffers makes it writev(2), 1024 buffers a call.
 func (c *conn) Writev(bufs [][]byte) (int64, error) {
 	c.speak()
+	size := 0
+	for _, p := range bufs {
+		size += len(p)
+	}
+	if size >= largeWrite {
+		limitUnsent(c.c, largeWriteUnsent)
+		defer limitUnsent(c.c, 0)
+	}
 	c.vec = bufs
 	n, err := c.vec.WriteTo(c.c)
 	c.vec = nil

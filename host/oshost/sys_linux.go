@@ -3,6 +3,7 @@ package oshost
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"time"
 
@@ -116,4 +117,12 @@ func onlyHandle(f *os.File) bool {
 		_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
 		return err
 	}) == nil
+}
+
+// limitUnsent bounds the bytes that c queues before it can send them; 0 restores the system's default. A failure costs
+// only speed.
+func limitUnsent(c *net.TCPConn, bytes int) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
+	}
 }

@@ -4,6 +4,7 @@ package oshost
 
 import (
 	"errors"
+	"net"
 	"os"
 	"time"
 
@@ -38,3 +39,5 @@ func birthTime(string) (time.Time, error) { return time.Time{}, errors.ErrUnsupp
 
 // onlyHandle cannot tell here.
 func onlyHandle(*os.File) bool { return false }
+
+func limitUnsent(*net.TCPConn, int) {}
