@@ -87,7 +87,9 @@ func measureDeletion(ctx context.Context, o options, dir string) error {
 	if err != nil {
 		return err
 	}
-	printDeletion(without.Publish, with.Publish, stored-bytesBelow(dir))
+	freed := stored - bytesBelow(dir)
+	printDeletion(without.Publish, with.Publish, freed)
+	o.part.Add(deletionRows(without.Publish, with.Publish, freed)...)
 	return nil
 }
 
