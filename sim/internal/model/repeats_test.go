@@ -247,6 +247,34 @@ func TestAnSQSMessageRepeatsOnlyIfItsOwnMoveIsInDoubt(t *testing.T) {
 	}
 }
 
+func TestAnSQSBatchEndsEarlyOnlyAtAColdRead(t *testing.T) {
+	const heldBack = "held back"
+	first := []Received{{1, 1}}
+	for _, row := range []struct {
+		name, want string
+		movedAfter time.Duration // from the sends until "work" gets a new leader
+		took       time.Duration
+		got        []Received
+	}{
+		{"a slow receive after a move", "", time.Second, fillTimeout, first},
+		{"a quick receive", heldBack, time.Second, fillTimeout - 1, first},
+		{"an empty response", heldBack, time.Second, fillTimeout, nil},
+		{"messages that the leader has stored itself", heldBack, -time.Second, fillTimeout, first},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			c := newSQSCase(false)
+			c.send(1)
+			c.do(SQSOp{Kind: Publish, ID: 2, Large: true}, "work")
+			c.lost["work"] = c.now + row.movedAfter
+			c.now += time.Minute
+			receive := SQSOp{Kind: Receive, Queue: SQSQueue{Name: "work"}, Max: sqsBatchMax, Lease: longLease}
+			c.Begin(receive)
+			c.now += row.took
+			requireVerdict(t, row.want, c.End(receive, row.got))
+		})
+	}
+}
+
 func TestAnExactProgramTellsWhatASlowServerExplains(t *testing.T) {
 	sqs := func(run func(*sqsCase)) error {
 		c := newSQSCase(false)

@@ -22,6 +22,8 @@ const (
 	dedupWindow  = 5 * time.Minute
 	// lateness is how long a delay, a lease or the move of a dead letter may overrun without faults.
 	lateness = 1200 * time.Millisecond
+	// fillTimeout is how long a receive that has found a message looks for more (docs/reference/sqs-behaviour.md).
+	fillTimeout = 50 * time.Millisecond
 	// receivesInPlace is how often a standard queue may deliver a message before those that wait behind it.
 	receivesInPlace = 3
 	sqsBatchMax     = 10
@@ -364,8 +366,23 @@ func (s *SQS) checkDelivery(q *sqsQueue, op SQSOp, l *letter, count int, earlier
 	return nil
 }
 
+// mayEndAtColdRead reports whether a receive can have stopped waiting for the object store. A new leader has to load
+// the messages of its predecessor from there, and a receive that has leased a message waits only fillTimeout for more.
+func (s *SQS) mayEndAtColdRead(q *sqsQueue, batch []*letter) bool {
+	if len(batch) == 0 || s.Now()-s.began < fillTimeout {
+		return false
+	}
+	return slices.ContainsFunc(q.letters, func(l *letter) bool {
+		sinceSent := Handling{Holders: []string{q.Name}, From: l.sentAt, Until: s.Now()}
+		return !l.gone && !slices.Contains(batch, l) && s.Interrupted(sinceSent)
+	})
+}
+
 // checkComplete requires that a response without faults holds back no message, and moves the dead letters.
 func (s *SQS) checkComplete(q *sqsQueue, op SQSOp, batch []*letter) error {
+	if len(batch) < op.Max && s.mayEndAtColdRead(q, batch) {
+		return nil
+	}
 	// A dead letter may take a place in the batch, and leave it empty.
 	deadLetters := filter(q.letters, func(l *letter) bool { return len(l.heirs) > 0 && !l.gone })
 	for _, l := range q.letters {
@@ -387,9 +404,6 @@ func (s *SQS) checkComplete(q *sqsQueue, op SQSOp, batch []*letter) error {
 			l.heirs[0].confirmed = true
 			l.heirs[0].visibleBy = max(l.heirs[0].visibleBy, s.Now()+lateness)
 		case len(batch)+len(deadLetters) < op.Max:
-			if l.Large && len(batch) > 0 {
-				return nil // SQS may return fewer messages than it has, so a batch may end before a large one
-			}
 			return fmt.Errorf("%s held back message %d", q.Name, l.ID)
 		case starves:
 			return fmt.Errorf("in %s, a message that keeps failing stays before message %d", q.Name, l.ID)

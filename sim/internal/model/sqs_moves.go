@@ -60,7 +60,7 @@ func (s *SQS) spread() {
 func (l *letter) mayMoveTo(q *sqsQueue) *letter {
 	heir := q.letter(l.ID)
 	if heir == nil {
-		heir = &letter{SQSOp: l.SQSOp, moved: true}
+		heir = &letter{SQSOp: l.SQSOp, sentAt: l.sentAt, moved: true}
 		q.letters = append(q.letters, heir)
 	}
 	if !slices.Contains(l.heirs, heir) {
