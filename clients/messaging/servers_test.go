@@ -86,12 +86,13 @@ func writeConfig(t testing.TB, text string) string {
 	return path
 }
 
-func startWeir(t testing.TB, protocol string) server {
+// startWeir takes flags that override rig.Sizes.
+func startWeir(t testing.TB, protocol string, flags ...string) server {
 	return startServer(t, func(host, port string) *exec.Cmd {
 		return exec.Command(weirBinary, append([]string{
 			"server", "--listen", "127.0.0.1:0", "--http", "", "--data", t.TempDir(),
 			"--" + localcluster.ListenSetting(protocol), host + ":" + port,
-		}, rig.Sizes()...)...)
+		}, append(rig.Sizes(), flags...)...)...)
 	})
 }
 
