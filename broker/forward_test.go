@@ -117,6 +117,33 @@ func TestForwardedRecordsAreStoredOnceAndInOrder(t *testing.T) {
 	}
 }
 
+func TestLingeringRecordsShareABatch(t *testing.T) {
+	for name, lingers := range map[string][]time.Duration{
+		"until one does not linger": {time.Minute, time.Minute, 0},
+		"until the first wait ends": {2500 * time.Millisecond, time.Minute, time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newForwarding(t, 1)
+			stored := 0
+			done := func(_ int, _ int64, err error) {
+				if err == nil {
+					stored++
+				}
+			}
+			for _, linger := range lingers {
+				require.Zero(t, stored)
+				f.on(func(fw *forward.Forwarder, _ *host.Scope) error {
+					fw.Publish(&forward.Publication{To: f.to, Records: []batch.Record{{}}, Linger: linger, Done: done})
+					return nil
+				})
+				require.NoError(t, f.w.RunUntil(f.w.Now().Add(time.Second)))
+			}
+			require.Equal(t, len(lingers), stored)
+			require.EqualValues(t, 1, f.owner().b.Counters().ProduceBatch.Load())
+		})
+	}
+}
+
 func TestARefusedRecordFailsAlone(t *testing.T) {
 	f := newForwarding(t, 1, "cleanup.policy", "compact", "max.message.bytes", "1000")
 	var results []forward.Published

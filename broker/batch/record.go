@@ -111,6 +111,7 @@ func (d *Decoder) read(c *cursor, rec *Record) bool {
 	rec.Offset = d.batch.BaseOffset() + delta
 	rec.Key = c.nullable()
 	rec.Value = c.nullable()
+	previous := rec.Headers
 	rec.Headers = rec.Headers[:0]
 	headers := c.varint()
 	inGap := d.gaps && delta > int64(d.index) && delta <= int64(d.batch.LastOffsetDelta())
@@ -124,11 +125,19 @@ func (d *Decoder) read(c *cursor, rec *Record) bool {
 			return false
 		}
 		if d.headersMax == 0 || len(rec.Headers) < d.headersMax {
-			rec.Headers = append(rec.Headers, Header{Key: string(key), Value: value})
+			rec.Headers = append(rec.Headers, Header{Key: headerKey(key, previous, len(rec.Headers)), Value: value})
 		}
 	}
 	d.headers = int(headers)
 	return true
+}
+
+// headerKey returns the key of a record's header i. It allocates nothing if the previous record has the same key there.
+func headerKey(key []byte, previous []Header, i int) string {
+	if i < len(previous) && previous[i].Key == string(key) {
+		return previous[i].Key
+	}
+	return string(key)
 }
 
 // LimitHeaders makes Next keep only a record's first n headers. A Header takes 20 times the bytes of an empty one.

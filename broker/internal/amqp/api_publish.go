@@ -117,7 +117,7 @@ func (k *apiCall) store(a *arriving) error {
 	var done host.Future[struct{}]
 	done.Init(k.s.h)
 	k.s.traffic.countPublish(k.client.Namespace, k.vhost.Name, a)
-	k.bus.Routes().Publish(a.route, &a.message, atOnce, bus.Outcomes{Message: func(err error) {
+	k.bus.Routes().Publish(a.route, &a.message, bus.Pace{AtOnce: atOnce}, bus.Outcomes{Message: func(err error) {
 		done.Complete(struct{}{}, err)
 	}})
 	if a.route.Queues() == 0 {

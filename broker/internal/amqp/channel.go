@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 )
@@ -306,10 +307,23 @@ func (ch *channel) acknowledge(tag uint64, multiple bool, v verdict) error {
 		return precondition("unknown delivery tag %d", tag)
 	case ch.transactional:
 		postpone(named, v)
+	case v == accepted && !multiple:
+		ch.settle(ch.readAckRun(ch.window.since(tag)), undecided, v)
 	default:
 		ch.settle(named, undecided, v)
 	}
 	return nil
+}
+
+// readAckRun takes the deliveries from one on that the client has just acknowledged. It consumes the acknowledgements
+// of the following ones that have arrived too, so that all are settled at once, and returns that run. c.mu is held.
+func (ch *channel) readAckRun(list []unacked) []unacked {
+	n := 1
+	for n < len(list) && list[n].from != nil && ch.c.in.skipAck(ch.id, list[n].tag) {
+		ch.c.CountRequest()
+		n++
+	}
+	return list[:n]
 }
 
 // settle applies v to those deliveries in part whose postponed verdict equals postponed, which is undecided outside a
@@ -317,7 +331,7 @@ func (ch *channel) acknowledge(tag uint64, multiple bool, v verdict) error {
 func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	before := ch.window.open
 	var queue bus.Queue
-	var acks []bus.Ack // together, so that requeued messages keep their order
+	acks := make([]bus.Ack, 0, min(len(part), queuedef.BatchMax)) // together, so that requeued messages keep their order
 	send := func() {
 		if len(acks) > 0 {
 			ch.held.Settle(queue, acks...)

@@ -304,6 +304,15 @@ func (ch *channel) acceptAll(q bus.Queue, deliveries []bus.Delivery) {
 	ch.held.Settle(q, acks...)
 }
 
+// framedBytes estimates the size of deliveries in the output.
+func framedBytes(deliveries []bus.Delivery) (n int) {
+	const besidesBody = 128
+	for i := range deliveries {
+		n += besidesBody + len(deliveries[i].Body)
+	}
+	return n
+}
+
 // deliver sends messages with m, which is basic.deliver or basic.get-ok. c.mu is held.
 func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries []bus.Delivery) {
 	c := ch.c
@@ -316,7 +325,9 @@ func (ch *channel) deliver(m *wire.Method, from *source, noAck bool, deliveries 
 		ch.movedAt = c.s.h.Now()
 		ch.watchTimeouts(from)
 		c.deliveries.Add(int64(len(deliveries)) * unackedBytes)
+		ch.window.list = slices.Grow(ch.window.list, len(deliveries))
 	}
+	c.out.queue(slices.Grow(c.out.frames, framedBytes(deliveries))) // growing step by step would copy each several times
 	for i := range deliveries {
 		d := &deliveries[i]
 		if noAck {

@@ -150,7 +150,7 @@ func (w *window) find(tag uint64, multiple bool) (part []unacked, known bool) {
 	if tag == 0 && multiple {
 		return w.list, true
 	}
-	at, found := slices.BinarySearchFunc(w.list, tag, func(u unacked, tag uint64) int { return cmp.Compare(u.tag, tag) })
+	at, found := w.search(tag)
 	switch {
 	case !found || w.list[at].from == nil || w.list[at].postponed != undecided:
 		return nil, false
@@ -158,6 +158,16 @@ func (w *window) find(tag uint64, multiple bool) (part []unacked, known bool) {
 		return w.list[:at+1], true
 	}
 	return w.list[at : at+1], true
+}
+
+func (w *window) search(tag uint64) (at int, found bool) {
+	return slices.BinarySearchFunc(w.list, tag, func(u unacked, tag uint64) int { return cmp.Compare(u.tag, tag) })
+}
+
+// since returns the part of the list from a tag on.
+func (w *window) since(tag uint64) []unacked {
+	at, _ := w.search(tag)
+	return w.list[at:]
 }
 
 // postpone notes a verdict for the undecided deliveries in a part of the list. They still count as unacknowledged.

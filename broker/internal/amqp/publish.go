@@ -188,11 +188,22 @@ func (ch *channel) store(a *arriving) error {
 		ch.sendReturn(a)
 	}
 	c.locked(func() { c.unstored.add(a.route.Targets().Queues()) })
-	routes.Publish(a.route, &a.message, atOnce, bus.Outcomes{Copy: c.copyEnded, Message: p.done})
+	pace := bus.Pace{AtOnce: atOnce, More: c.publishFollows()}
+	routes.Publish(a.route, &a.message, pace, bus.Outcomes{Copy: c.copyEnded, Message: p.done})
 	if a.route.Queues() == 0 {
 		p.done(nil)
 	}
 	return nil
+}
+
+// publishFollows reports whether the connection goes straight on to another message.
+func (c *conn) publishFollows() bool {
+	if !c.in.hasNext(wire.BasicPublish) {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.hasRoom()
 }
 
 func (ch *channel) sendReturn(a *arriving) {

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -118,6 +119,31 @@ func (in *input) next() (wire.Frame, error) {
 	}
 	in.unread = in.unread[size:]
 	return wire.DecodeFrame(p)
+}
+
+// hasNext reports whether the next frame has begun to arrive, and is a certain method.
+func (in *input) hasNext(id wire.MethodID) bool {
+	const idBytes = 4
+	return len(in.unread) >= wire.PrefixBytes+idBytes && in.unread[0] == wire.FrameMethod &&
+		wire.MethodID(binary.BigEndian.Uint32(in.unread[wire.PrefixBytes:])) == id
+}
+
+// skipAck consumes the next frame if all of it has arrived, and it acknowledges exactly one given delivery.
+func (in *input) skipAck(channel uint16, tag uint64) bool {
+	if !in.hasNext(wire.BasicAck) {
+		return false
+	}
+	size := wire.FrameSize(in.unread)
+	if size > int64(len(in.unread)) {
+		return false
+	}
+	var m wire.Method
+	f, err := wire.DecodeFrame(in.unread[:size])
+	if err != nil || f.Channel != channel || m.Decode(f.Payload) != nil || m.Tag != tag || m.Multiple {
+		return false
+	}
+	in.unread = in.unread[size:]
+	return true
 }
 
 // awaitCloseOK reads until the client agrees to close, or a time passes. Closing with unread input resets the

@@ -2,7 +2,6 @@ package forward
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -80,9 +79,10 @@ func (f *Forwarder) appendAsLeader(sc *host.Scope, request []byte, a *leaderAppe
 	if err != nil {
 		return nil, err
 	}
-	if p.Config().LogAppendTime { // Prepare stamps the batch in place, and a local caller may send it again
-		records = slices.Clone(records)
-	}
+	// Prepare may stamp the batch's header in place, and a local caller may have to send the same bytes again.
+	var header [batch.HeaderSize]byte
+	copy(header[:], records)
+	defer copy(records, header[:])
 	a.done.Init(f.h)
 	a.append.Done, a.append.BrokerStamped = a, true
 	if a.append.Prepare(sc, until, p, records, batch.Rules{Zstd: true}) {

@@ -3,6 +3,7 @@ package forward
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -112,6 +113,9 @@ func (f *Forwarder) CheckLevel(feature string) error {
 	return replica.Explain(ErrUnavailable, session.NeedsLevel(feature, metadata.LevelRecovery))
 }
 
+// Handler serves one attempt of a Request.
+type Handler func(sc *host.Scope, request []byte) ([]byte, error)
+
 // Endpoint is a handler that runs at the leader of a partition.
 type Endpoint struct {
 	rpc     rpc.Endpoint
@@ -133,23 +137,25 @@ const ownErrorsFrom = rpc.CodeFirst + 32
 // return replica.ErrNotLeader only if it did nothing. Its errors reach the caller with their text. They still match
 // those of package replica, and those in own, whose order must never change. Any other is an unknown outcome, as
 // is replica.ErrTimeout.
-func (f *Forwarder) NewEndpoint(
-	method rpc.Method, name string, handler func(sc *host.Scope, request []byte) ([]byte, error), own ...error,
-) *Endpoint {
+func (f *Forwarder) NewEndpoint(method rpc.Method, name string, handler Handler, own ...error) *Endpoint {
 	e := &Endpoint{errors: own, traffic: &f.traffic}
 	e.rpc = rpc.Endpoint{
 		Method: method, Name: name, RequestMax: rpc.Bulk.PayloadMax(),
 		Concurrency: 16 * CallsMax, // each waits for the WAL or for records
-		Handler: func(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
-			// Metadata may name this broker as a leader before it has opened its WAL.
-			if f.deps.Storage.CheckReady() != nil {
-				return nil, e.status(replica.ErrNotLeader)
-			}
-			response, err := handler(sc, request)
-			return response, e.status(err)
-		},
+		Handler:     f.serving(e, handler),
 	}
 	return e
+}
+
+func (f *Forwarder) serving(e *Endpoint, handler Handler) rpc.Handler {
+	return func(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+		// Metadata may name this broker as a leader before it has opened its WAL.
+		if f.deps.Storage.CheckReady() != nil {
+			return nil, e.status(replica.ErrNotLeader)
+		}
+		response, err := handler(sc, request)
+		return response, e.status(err)
+	}
 }
 
 // Register makes a server respond to other brokers.
@@ -193,18 +199,24 @@ type Request struct {
 	Site     callsite.Site
 	To       Partition
 	Endpoint *Endpoint
-	Body     []byte // the handler must not change it
+	Body     []byte // the handler must leave it as it was
 	// Idempotent allows another attempt after one whose outcome is unknown.
 	Idempotent bool
 	// Wait is how long the handler may long-poll in each attempt. Keep it to seconds: a leader that goes silent is not
 	// noticed sooner.
 	Wait time.Duration
+	// Local, unless nil, returns what replaces the Endpoint's handler in an attempt at this broker, so that a large
+	// result can reach the caller without being encoded. It is called for each such attempt, because the handler of one
+	// with an unknown outcome may still be running.
+	Local func() Handler
 
 	// previous, unless nil, becomes true once the producer's previous batch is stored. Until then the append goes to
 	// followingAppends, so that it cannot overtake that batch.
 	previous *atomic.Bool
 	// exhausted is set by an attempt that fails with callsite.ErrLastAttempt.
 	exhausted bool
+	// bodyShared is set once Body has gone to package rpc, which may still read it after a failed call.
+	bodyShared bool
 }
 
 // Call repeats a request until a leader responds, sc ends or Timeout passes. It fails with the handler's error, with
@@ -267,12 +279,20 @@ func (f *Forwarder) attempt(sc *host.Scope, r *Request) ([]byte, error) {
 		}
 		defer slots.Release(1)
 		f.traffic.sent.Add(uint64(len(r.Body)))
+		r.bodyShared = true
+	} else if r.bodyShared { // a handler may change the body while it runs
+		r.Body = slices.Clone(r.Body)
+		r.bodyShared = false
 	}
 	endpoint := r.Endpoint
 	if r.previous != nil && !r.previous.Load() {
 		endpoint = f.followingAppends
 	}
-	response, err := f.deps.Member.Call(sc, r.Site, f.h.Now().Add(attemptTimeout+r.Wait), leader, endpoint.rpc, r.Body)
+	served := endpoint.rpc
+	if leader == f.deps.Member.NodeID && r.Local != nil {
+		served.Handler = f.serving(endpoint, r.Local())
+	}
+	response, err := f.deps.Member.Call(sc, r.Site, f.h.Now().Add(attemptTimeout+r.Wait), leader, served, r.Body)
 	if err != nil {
 		r.exhausted = errors.Is(err, callsite.ErrLastAttempt)
 		return nil, r.Endpoint.outcome(err)

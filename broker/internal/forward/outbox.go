@@ -41,6 +41,8 @@ type outbox struct {
 	waiting []entry
 	running bool
 	usedAt  host.Time
+	// lingerUntil is the earliest end of Publication.Linger among the waiting records.
+	lingerUntil host.Time
 
 	// Used by the task only.
 	producer producer
@@ -112,29 +114,34 @@ func (o *outbox) await(depth int) step {
 	if !invariant.Holds(o.running && p.outboxes[o.to] == o, invariant.PublishOrder) {
 		invariant.Fail(invariant.PublishOrder, "a task sends for partition %v, whose outbox is idle or replaced", o.to)
 	}
-	for len(o.flights) > 0 {
-		if o.flights[0].ended {
+	for len(o.flights) > 0 || len(o.waiting) > 0 {
+		if len(o.flights) > 0 && o.flights[0].ended {
 			return completeFirst
 		}
-		now, sendAt := p.f.h.Now(), host.Time(0)
-		stuck := now.Sub(o.flights[0].sentAt) >= attemptTimeout // a batch behind it would share its unknown outcome
-		// Send more only if the oldest batch is not stuck, there is room in flight, and the next record is still wanted.
-		if !stuck && len(o.flights) < depth && len(o.waiting) > 0 && o.waiting[0].abandoned(now) == nil {
-			sendAt = o.flights[len(o.flights)-1].sentAt.Add(o.spacing())
-			if now >= sendAt {
-				return sendNext
-			}
+		now := p.f.h.Now()
+		sendAt, planned := o.nextSend(now, depth)
+		if planned && now >= sendAt {
+			return sendNext
 		}
-		// It needs no scope, because the flights end with theirs.
+		// It needs no scope, because the flights end with theirs, and lingering is brief.
 		if err := o.changed.Wait(nil, sendAt); err != nil && !errors.Is(err, host.ErrTimeout) {
 			return endTask
 		}
 	}
-	if len(o.waiting) > 0 {
-		return sendNext
-	}
 	o.waiting, o.running = nil, false // so that an idle outbox keeps no records alive
 	return endTask
+}
+
+// nextSend returns when the next batch may leave. planned is false if that takes more than time. p.mu is held.
+func (o *outbox) nextSend(now host.Time, depth int) (at host.Time, planned bool) {
+	if len(o.flights) == 0 {
+		return o.lingerUntil, true
+	}
+	stuck := now.Sub(o.flights[0].sentAt) >= attemptTimeout // a batch behind it would share its unknown outcome
+	if stuck || len(o.flights) >= depth || len(o.waiting) == 0 || o.waiting[0].abandoned(now) != nil {
+		return 0, false
+	}
+	return max(o.flights[len(o.flights)-1].sentAt.Add(o.spacing()), o.lingerUntil), true
 }
 
 // take removes the entries of the next batch from waiting. If the first entry must not be sent any more, it returns the

@@ -44,6 +44,9 @@ type Publication struct {
 	Records []batch.Record
 	// Chain, unless nil, links the publications of one client.
 	Chain *Chain
+	// Linger is how long the records may wait for more to share their batch. A later publication for the partition
+	// cannot extend the wait, and ends it if its own Linger is 0.
+	Linger time.Duration
 	// Done receives the outcome of each record, once, in order and within twice Timeout. A nil error means that the
 	// record is durable. It must not block, but may publish.
 	Done func(i int, offset int64, err error)
@@ -164,7 +167,8 @@ func (p *publisher) enqueue(pub *Publication) {
 		p.outboxes[pub.To] = o
 	}
 	o.usedAt = now
-	if len(o.waiting) == 0 { // otherwise the task knows when it sends
+	if until := now.Add(pub.Linger); len(o.waiting) == 0 || until < o.lingerUntil {
+		o.lingerUntil = until
 		o.changed.Signal()
 	}
 	for i := range pub.Records {

@@ -104,6 +104,27 @@ func readError(err error) error {
 	return err
 }
 
+// reservedMax bounds the records, and the headers, that a reader allocates before it has decoded them.
+const reservedMax = 256
+
+// headerBlock is the unused rest of an allocation that the headers of several records share.
+type headerBlock []batch.Header
+
+// clone copies a record's headers. If the block is used up, it allocates one for so many similar records.
+func (b *headerBlock) clone(headers []batch.Header, records int) []batch.Header {
+	n := len(headers)
+	if n == 0 {
+		return nil
+	}
+	if len(*b) < n {
+		*b = make(headerBlock, max(n, min(n*records, reservedMax)))
+	}
+	clone := (*b)[:n:n]
+	*b = (*b)[n:]
+	copy(clone, headers)
+	return clone
+}
+
 // decodeFetched decodes batches until the records have maxBytes. It stops after a batch that it cannot decode, leaves
 // out that batch's records, and returns the reason as skipped.
 func decodeFetched(response []byte, offset int64, maxBytes int) (got Fetched, skipped, err error) {
@@ -120,11 +141,15 @@ func decodeFetched(response []byte, offset int64, maxBytes int) (got Fetched, sk
 		decoder := batch.NewDecoder(0) // the records refer to its buffer
 		before := len(got.Records)
 		_ = decoder.OpenCompacted(b) // Err repeats it
+		expected := int(min(max(b.Count(), 0), reservedMax))
+		got.Records = slices.Grow(got.Records, expected)
+		var headers headerBlock
 		for record := (batch.Record{}); decoder.Next(&record); {
 			size += decoder.RecordSize()
 			if record.Offset >= offset {
-				got.Records = append(got.Records, record)
-				record.Headers = nil // Next would reuse them
+				kept := record
+				kept.Headers = headers.clone(record.Headers, expected) // Next reuses them
+				got.Records = append(got.Records, kept)
 			}
 		}
 		if decoder.Err() != nil {

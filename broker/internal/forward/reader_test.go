@@ -55,3 +55,23 @@ func TestReadsKeepTheirFormat(t *testing.T) {
 	withheld := encodeWithheld(Fetched{Next: 4, Start: 1, End: 9}, 8)
 	require.Equal(t, string(want), fmt.Sprintf("%x\n%x\n%x\n", plain.encode(3), admitted.encode(3), withheld))
 }
+
+func TestDecodedRecordsKeepTheirOwnHeaders(t *testing.T) {
+	records := make([]batch.Record, 2*reservedMax)
+	for i := range records {
+		records[i].Offset = int64(i)
+		for k := range i % 4 {
+			header := batch.Header{Key: string(rune('a' + (i/3+k)%26)), Value: []byte{byte(i)}}
+			records[i].Headers = append(records[i].Headers, header)
+		}
+	}
+	b, err := batch.Build(batch.Plain(), records...)
+	require.NoError(t, err)
+	got, skipped, err := decodeFetched(append(appendNumbers(nil, 0, 0, 0), b...), 0, len(b))
+	require.NoError(t, err)
+	require.NoError(t, skipped)
+	require.Equal(t, records, got.Records)
+	for _, r := range got.Records {
+		require.Len(t, r.Headers, cap(r.Headers), "an append must not reach the next record's headers")
+	}
+}

@@ -52,6 +52,7 @@ type (
 
 	ClosedChannels = consumer.ClosedChannels
 	Outcomes       = exchange.Outcomes
+	Pace           = exchange.Pace
 )
 
 // The types of a Routing.

@@ -240,10 +240,10 @@ func (r Routes) Check(route Route) error {
 }
 
 // Publish is exchange.Routes.Publish. It charges the produce quota for each copy.
-func (r Routes) Publish(route Route, m *Message, atOnce int, report exchange.Outcomes) {
+func (r Routes) Publish(route Route, m *Message, pace Pace, report exchange.Outcomes) {
 	if done := report.Message; r.c.namespace() != "" {
 		report.Message = func(err error) { done(r.c.hide(err)) }
 	}
-	r.routes.Publish(route.queues, m, atOnce, report)
+	r.routes.Publish(route.queues, m, pace, report)
 	r.c.charge(quota.Produce, max(route.Queues(), 1)*sizeOf(m.Key, m.Body, m.Headers))
 }

@@ -32,6 +32,31 @@ const CallsAtOnce = 128
 func Call[R queuerpc.Reply](
 	sc *host.Scope, c *Client, to queuerpc.Target, op queuerpc.Returning[R], partitions ...int32,
 ) (R, error) {
+	body, err := c.Forwarder.Call(sc, c.requestFor(to, op, partitions))
+	return replyOf(op, body, err)
+}
+
+// Sync is Call for a holder's sync. If this broker is the leader, the messages of the reply are not copied: they share
+// the memory of all records that the leader has read with them, so the caller must not change them or keep them long.
+func (c *Client) Sync(sc *host.Scope, to queuerpc.Target, op queuerpc.Sync, index int32) (queuerpc.SyncReply, error) {
+	var latest *queuerpc.SyncReply // of the latest attempt at this broker
+	call := c.requestFor(to, op, []int32{index})
+	call.Local = func() forward.Handler {
+		reply := &queuerpc.SyncReply{}
+		latest = reply
+		return func(sc *host.Scope, body []byte) (_ []byte, err error) {
+			*reply, err = c.local.ServeSync(sc, body)
+			return nil, err
+		}
+	}
+	body, err := c.Forwarder.Call(sc, call)
+	if err == nil && len(body) == 0 && latest != nil { // an encoded reply is never empty
+		return *latest, nil
+	}
+	return replyOf(op, body, err)
+}
+
+func (c *Client) requestFor(to queuerpc.Target, op queuerpc.Operation, partitions []int32) forward.Request {
 	r := queuerpc.Request{Target: to, Partitions: partitions, Operation: op, Extended: c.Behavior().ExtendsCalls()}
 	call := forward.Request{
 		To: forward.Partition{Topic: to.Topic, Index: partitions[0]}, Endpoint: c.operate, Body: r.Encode(),
@@ -41,8 +66,12 @@ func Call[R queuerpc.Reply](
 		call.Endpoint = c.poll
 		call.Wait = time.Duration(poll.WaitMs) * time.Millisecond
 	}
+	return call
+}
+
+// replyOf decodes the outcome of a call.
+func replyOf[R queuerpc.Reply](op queuerpc.Returning[R], body []byte, err error) (R, error) {
 	var none R
-	body, err := c.Forwarder.Call(sc, call)
 	if err != nil {
 		return none, Translate(err)
 	}

@@ -61,6 +61,8 @@ type Client struct {
 type LocalLeader interface {
 	// Serve responds to an encoded request of package queuerpc.
 	Serve(sc *host.Scope, body []byte) ([]byte, error)
+	// ServeSync is Serve for a queuerpc.Sync from this broker. Nobody may change the bytes or headers of its messages.
+	ServeSync(sc *host.Scope, body []byte) (queuerpc.SyncReply, error)
 	// EvictWhere frees the messages of the holders that have ended.
 	EvictWhere(ended func(queue.Holder) bool)
 }

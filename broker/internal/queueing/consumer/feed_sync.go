@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/queueing/queuerpc"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -63,7 +62,7 @@ func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 	if len(hold.Settlements) > 0 {
 		window.Enter(f.cluster.Host, window.QueueSettling)
 	}
-	reply, err := cluster.Call(sc, f.cluster, f.target, op, f.key.partition)
+	reply, err := f.cluster.Sync(sc, f.target, op, f.key.partition)
 	got := &reply.Received
 	if err == nil && (reply.Hold == nil || len(got.Deliveries) > hold.Demand.Credit+hold.Gets) {
 		err = replica.Explain(replica.ErrUnknownOutcome, queuerpc.ErrMalformed.Error())

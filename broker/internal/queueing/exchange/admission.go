@@ -51,10 +51,12 @@ func (a *admission) init(r *Routes) {
 func (r *Routes) PublishAdmitted(p *forward.Publication) { r.admission.publish(p) }
 
 // publish is forward.Forwarder.Publish for one record.
-func (a *admission) publish(p *forward.Publication) { a.enter(pendingMessage{Publication: p}) }
+func (a *admission) publish(p *forward.Publication) {
+	a.enter(a.cluster.Topics.ByID(p.To.Topic), pendingMessage{Publication: p})
+}
 
-func (a *admission) enter(p pendingMessage) {
-	t := a.cluster.Topics.ByID(p.To.Topic)
+// enter takes a message for the topic t, which is nil if this broker does not know it.
+func (a *admission) enter(t *replica.Topic, p pendingMessage) {
 	if t == nil || !queuedef.QueueOf(t).Discipline.Rejects() && !a.hasWaiting(p.To) {
 		a.cluster.Forwarder.Publish(p.Publication)
 		return
@@ -62,6 +64,7 @@ func (a *admission) enter(p pendingMessage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	pending, running := a.waiting[p.To]
+	p.Linger = 0 // the leader may admit the next messages only once this one is stored
 	p.until = a.cluster.Now().Add(forward.Timeout)
 	a.waiting[p.To] = append(pending, p)
 	if !running {

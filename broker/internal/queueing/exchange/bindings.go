@@ -107,9 +107,9 @@ func (x *bindingIndex) match(exchangeID, kind, key string) (topics []*replica.To
 	return distinct(topics)
 }
 
-// distinct sorts topics by name, and keeps each once.
+// distinct sorts topics by id, and keeps each once. The bindingTable lists them in that order, which makes this cheap.
 func distinct(topics []*replica.Topic) []*replica.Topic {
-	slices.SortFunc(topics, func(a, b *replica.Topic) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(topics, func(a, b *replica.Topic) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 	return slices.CompactFunc(topics, func(a, b *replica.Topic) bool { return a.ID == b.ID })
 }
 

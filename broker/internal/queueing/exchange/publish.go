@@ -3,6 +3,7 @@ package exchange
 import (
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
@@ -14,6 +15,27 @@ import (
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/metadata"
 )
+
+// Every queue needs a batch of its own, which costs as much as dozens of copies in it. So in a burst, a message waits
+// for the next ones for about as long as its further batches would take: lingerPerQueue each, up to lingerMax.
+const lingerPerQueue, lingerMax = 200 * time.Microsecond, 20 * time.Millisecond
+
+// Pace says when the copies of a message leave.
+type Pace struct {
+	// AtOnce is how many go at a time, because each takes memory of its own. With more queues than that, a later message
+	// can overtake this one until it has its outcome.
+	AtOnce int
+	// More says that the caller is about to publish another message.
+	More bool
+}
+
+// linger returns the forward.Publication.Linger of a message for so many queues.
+func (p Pace) linger(queues int) time.Duration {
+	if !p.More || queues <= 1 {
+		return 0
+	}
+	return min(time.Duration(queues-1)*lingerPerQueue, lingerMax)
+}
 
 // Outcomes receives the outcomes of a message that is being published. Its functions must not block.
 type Outcomes struct {
@@ -27,9 +49,8 @@ type Outcomes struct {
 func (t Targets) Queues() []metadata.UUID { return t.now }
 
 // Publish begins to store a message in the queues that Route has returned, after the messages that were published
-// before. Each copy takes memory of its own, so they go atOnce at a time; with more queues than that, a later message
-// can overtake this one until it has its outcome.
-func (r *Routes) Publish(queues Targets, m *queuedef.Message, atOnce int, report Outcomes) {
+// before.
+func (r *Routes) Publish(queues Targets, m *queuedef.Message, pace Pace, report Outcomes) {
 	recordFor := func(q *topicconfig.Queue) batch.Record {
 		r.cluster.Counters.Sent.Add(1)
 		return r.cluster.RecordOf(q, m)
@@ -39,7 +60,8 @@ func (r *Routes) Publish(queues Targets, m *queuedef.Message, atOnce int, report
 	}
 	f := &fanOut{
 		cluster: r.cluster, admission: &r.admission, site: callsite.AppendRouted, waiting: queues,
-		atOnce: atOnce, recordFor: recordFor, done: report.Message, copyEnded: report.Copy,
+		atOnce: pace.AtOnce, linger: pace.linger(len(queues.now)),
+		recordFor: recordFor, done: report.Message, copyEnded: report.Copy,
 	}
 	f.sendRound()
 }
@@ -54,6 +76,7 @@ type fanOut struct {
 	site      callsite.Site
 	waiting   Targets // for later rounds
 	atOnce    int
+	linger    time.Duration
 	recordFor func(*topicconfig.Queue) batch.Record
 	done      func(error)
 	// copyEnded is Outcomes.Copy, or nil if the broker itself publishes.
@@ -96,18 +119,26 @@ func (f *fanOut) sendRound() {
 	f.waiting.now = f.waiting.now[len(now):]
 	f.waiting.later = f.waiting.later[len(later):]
 	f.left.Store(int32(len(now) + len(later)))
-	for _, id := range now {
-		f.send(id)
+	copies := make([]queueCopy, len(now))
+	for i, id := range now {
+		f.send(id, &copies[i])
 	}
 	for _, exchange := range later {
 		f.postpone(exchange)
 	}
 }
 
-func (f *fanOut) send(id metadata.UUID) {
+// queueCopy is the memory of one copy, so that a round can allocate all of them at once.
+type queueCopy struct {
+	publication forward.Publication
+	records     [1]batch.Record
+}
+
+func (f *fanOut) send(id metadata.UUID, c *queueCopy) {
 	settings := queuedef.PlainQueue // if the queue was deleted meanwhile, the Forwarder reports that
 	partitions := 1
-	if t := f.cluster.Topics.ByID(id); t != nil {
+	t := f.cluster.Topics.ByID(id)
+	if t != nil {
 		settings = queuedef.QueueOf(t)
 		partitions = len(t.Partitions)
 	}
@@ -117,12 +148,16 @@ func (f *fanOut) send(id metadata.UUID) {
 		f.sendOrRetryApart(to, record)
 		return
 	}
-	p := &forward.Publication{Site: f.site, To: to, Records: []batch.Record{record}, Done: f.copiedTo(queue.Target(id))}
-	if f.copyEnded != nil {
+	c.records[0] = record
+	c.publication = forward.Publication{Site: f.site, To: to, Records: c.records[:], Linger: f.linger}
+	p := &c.publication
+	if f.copyEnded == nil {
+		p.Done = f.copiedTo(queue.Target(id))
+	} else {
 		p.Done = func(i int, offset int64, err error) {
 			f.copyEnded(id)
 			f.copied(i, offset, err)
 		}
 	}
-	f.admission.enter(pendingMessage{Publication: p, parked: f.reachedTargets != nil})
+	f.admission.enter(t, pendingMessage{Publication: p, parked: f.reachedTargets != nil})
 }

@@ -180,7 +180,9 @@ func (r *Routes) destinations(
 			links = append(links, link)
 		}
 	}
-	for _, e := range r.matchTable(x, m) {
+	matched := r.matchTable(x, m)
+	queues = slices.Grow(queues, len(matched))
+	for _, e := range matched {
 		if e.exchange != "" {
 			links = append(links, topicconfig.Binding{Exchange: e.exchange, ExchangeID: e.destination})
 			continue

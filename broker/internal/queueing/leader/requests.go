@@ -29,6 +29,35 @@ func (l *Leader) Serve(sc *host.Scope, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, replica.Explain(queuedef.ErrInvalid, err.Error())
 	}
+	c, err := l.beginCall(sc, &r)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { c.memory.Release() }()
+	reply, err := c.perform(sc, r.Operation)
+	if err != nil {
+		return nil, err
+	}
+	return r.EncodeReply(reply), nil
+}
+
+// ServeSync implements cluster.LocalLeader.
+func (l *Leader) ServeSync(sc *host.Scope, body []byte) (queuerpc.SyncReply, error) {
+	r, err := queuerpc.DecodeRequest(body)
+	op, isSync := r.Operation.(queuerpc.Sync)
+	if err != nil || !isSync {
+		return queuerpc.SyncReply{}, replica.Explain(queuedef.ErrInvalid, queuerpc.ErrMalformed.Error())
+	}
+	c, err := l.beginCall(sc, &r)
+	if err != nil {
+		return queuerpc.SyncReply{}, err
+	}
+	defer func() { c.memory.Release() }()
+	return c.sync(sc, op)
+}
+
+// beginCall waits until the first partition of a request is open here.
+func (l *Leader) beginCall(sc *host.Scope, r *queuerpc.Request) (_ *leaderCall, err error) {
 	c := &leaderCall{leader: l, cluster: l.cluster, target: r.Target, partitions: r.Partitions}
 	c.t = l.cluster.Topics.ByID(r.Target.Topic)
 	if c.t == nil || !c.t.Has(r.Partitions[0]) { // the caller may know of it first
@@ -41,12 +70,7 @@ func (l *Leader) Serve(sc *host.Scope, body []byte) ([]byte, error) {
 	if c.match, err = l.Matcher(r.Target.Filter); err != nil {
 		return nil, err
 	}
-	defer func() { c.memory.Release() }()
-	reply, err := c.perform(sc, r.Operation)
-	if err != nil {
-		return nil, err
-	}
-	return r.EncodeReply(reply), nil
+	return c, nil
 }
 
 func (c *leaderCall) perform(sc *host.Scope, operation queuerpc.Operation) (queuerpc.Reply, error) {

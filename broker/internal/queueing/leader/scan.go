@@ -124,7 +124,11 @@ func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (
 		s.found = slices.Grow(s.found, len(scan.Found))
 		for _, e := range scan.Found {
 			r, _, _ := pq.windows.find(e.Start)
-			s.found = append(s.found, pq.deliveryOf(r, e.Lease, now))
+			d := pq.deliveryOf(r, e.Lease, now)
+			if s.mode != queue.Hold { // an id costs a hash, and the protocols of holders show none
+				d.ID = queuedef.IDOf(pq.address(), r)
+			}
+			s.found = append(s.found, d)
 			s.max--
 			s.maxBytes -= queuedef.SizeOf(r)
 			s.foundBytes += queuedef.SizeOf(r)
@@ -197,7 +201,7 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 func (pq *partitionQueue) deliveryOf(r *batch.Record, lease queue.Lease, now int64) queuedef.Delivery {
 	d := queuedef.Delivery{
 		Receipt: queuedef.Receipt{Partition: pq.partition.Index, Offset: r.Offset, Count: lease.Count},
-		ID:      queuedef.IDOf(pq.address(), r), Key: r.Key, Body: r.Value, Headers: queuedef.UsersHeaders(r),
+		Key:     r.Key, Body: r.Value, Headers: queuedef.UsersHeaders(r),
 		DedupID: string(queuedef.HeaderValue(r, queuedef.HeaderDedup)),
 		Source:  string(queuedef.HeaderValue(r, queuedef.HeaderSource)),
 		SentAt:  queuedef.NumberHeader(r, queuedef.HeaderSent, r.Timestamp), LeasedUntil: max(lease.Until, now),

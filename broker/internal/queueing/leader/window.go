@@ -24,6 +24,9 @@ func (w *logWindow) find(offset int64) (r *batch.Record, gap int64, ok bool) {
 	if offset < w.from || offset >= w.next {
 		return nil, 0, false
 	}
+	if i := offset - w.from; i < int64(len(w.records)) && w.records[i].Offset == offset { // most logs have no gaps
+		return &w.records[i], 0, true
+	}
 	i, found := slices.BinarySearchFunc(w.records, offset, func(r batch.Record, offset int64) int {
 		return cmp.Compare(r.Offset, offset)
 	})

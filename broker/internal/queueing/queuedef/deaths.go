@@ -53,9 +53,13 @@ type Death struct {
 const ReasonRejected = "rejected"
 
 // Deaths decodes the value of HeaderDeaths, latest first. Kafka's producers may have written it.
-func Deaths(value []byte) (deaths []Death) {
+func Deaths(value []byte) []Death {
 	const bytesMax = deathsMax * 6 * (3*NameMax + DeathKeysMax*amqpwire.ShortMax) // each byte of a name may be escaped
-	if len(value) == 0 || len(value) > bytesMax || json.Unmarshal(value, &deaths) != nil {
+	if len(value) == 0 || len(value) > bytesMax {
+		return nil
+	}
+	var deaths []Death // declared only here, because it escapes to the heap
+	if json.Unmarshal(value, &deaths) != nil {
 		return nil
 	}
 	return deaths[:min(len(deaths), deathsMax)]

@@ -120,7 +120,7 @@ type Receive struct {
 // Delivery is a received message. Its slices are the caller's. Times are Unix milliseconds.
 type Delivery struct {
 	Receipt
-	ID           MessageID
+	ID           MessageID // may be zero if the message is Held
 	Key, Body    []byte
 	Headers      []batch.Header
 	DedupID      string
