@@ -35,7 +35,7 @@ func (b *Broker) HealthFacts() health.Facts {
 	}
 	for _, t := range b.shares.Topics.Unready() {
 		for i := range t.Partitions {
-			if r := t.Partitions[i].Replica; r != nil && !r.IsOpen() {
+			if r := t.Partitions[i].Replica; r != nil && !r.IsDormant() && !r.IsOpen() {
 				f.OpeningPartitions++
 			}
 			if t.Partitions[i].Broken {

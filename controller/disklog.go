@@ -162,7 +162,12 @@ func (d *disklog) due(size int64) bool {
 	if host.Buggify(d.h, "controller.snapshot.now") {
 		return true
 	}
-	return int64(d.log.End()-d.snapAt) >= max(d.every, 2*d.snapBytes) || !d.fits(d.occupied()+size+d.capacity/16)
+	return d.hasGrownBy(2*d.snapBytes) || !d.fits(d.occupied()+size+d.capacity/16)
+}
+
+// hasGrownBy reports whether the entries after the last snapshot take that many bytes, and at least d.every.
+func (d *disklog) hasGrownBy(bytes int64) bool {
+	return int64(d.log.End()-d.snapAt) >= max(d.every, bytes)
 }
 
 // saveSnapshot makes a snapshot durable, then lets go of the log below it. Entries behind it that are in

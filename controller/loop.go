@@ -309,10 +309,11 @@ func (c *Controller) applyAll(entries []*raftpb.Entry) (answers []answer, err er
 		if err != nil {
 			return answers, fmt.Errorf("%w: entry %d: %w", ErrDamaged, e.GetIndex(), err)
 		}
+		ranges := metadata.RangeCount(c.state)
 		r := c.state.Apply(e.GetIndex(), e.GetTerm(), cmd)
 		c.applied = e.GetIndex()
 		if r.GetRefusal() == metadatapb.Refusal_REFUSAL_NONE {
-			c.size.note(e.GetIndex(), cmd, len(e.GetData()))
+			c.size.note(e.GetIndex(), cmd, len(e.GetData()), metadata.RangeCount(c.state)-ranges)
 		}
 		if p := c.claim(e.GetData()); p != nil {
 			answers = append(answers, answer{p, r})

@@ -26,20 +26,16 @@ type sizeEstimate struct {
 // It is counted separately because the command that creates one spends only a few bytes on it.
 const rangeBytes = 128
 
+// quickBytes is a size of the state that is encoded too quickly to delay a recovery.
+const quickBytes = 8 << 20
+
 func (e *sizeEstimate) bytes() int64 { return e.measured + e.grown }
 
-// note counts what an applied command, whose entry has size bytes, may have added.
-func (e *sizeEstimate) note(index uint64, cmd *metadatapb.Command, size int) {
-	more := int64(2 * size)
-	switch b := cmd.GetBody().(type) {
-	case *metadatapb.Command_CreateTopic:
-		more += int64(len(b.CreateTopic.GetOwners())) * rangeBytes
-	case *metadatapb.Command_CreatePartitions:
-		more += int64(len(b.CreatePartitions.GetOwners())) * rangeBytes
-	case *metadatapb.Command_SealRecovered:
-		more += int64(len(b.SealRecovered.GetEntries())) * rangeBytes
-	case *metadatapb.Command_SealAndOpen, *metadatapb.Command_OpenRange, *metadatapb.Command_AcceptLoss:
-		more += rangeBytes
+// note counts what an applied command may have added. Its entry has size bytes, and it has changed the number of ranges
+// by ranges: a restart replaces the empty ranges of idle partitions, and adds none.
+func (e *sizeEstimate) note(index uint64, cmd *metadatapb.Command, size, ranges int) {
+	more := int64(2*size + max(ranges, 0)*rangeBytes)
+	switch cmd.GetBody().(type) {
 	case *metadatapb.Command_DeleteTopic, *metadatapb.Command_RaiseLevel:
 		e.shrunkAt = index
 	case *metadatapb.Command_Forget, *metadatapb.Command_TrimStream, *metadatapb.Command_TrimStreams:
@@ -67,8 +63,8 @@ func (e *sizeEstimate) due(now host.Time, applied uint64, most int64) bool {
 	grown := e.grown > most/16 && (tight || e.grown > e.measured)
 	if e.at == 0 {
 		// The size is that of a loaded snapshot, and recovery is about to change every partition. So wait up to a minute
-		// before measuring, unless the state is small, the estimate has grown a lot, or space is tight.
-		return applied > e.index && (e.measured < most/16 || grown || tight || now >= e.loadedAt.Add(time.Minute))
+		// before measuring, unless the state is small or space is tight.
+		return applied > e.index && (e.bytes() < quickBytes || tight || now >= e.loadedAt.Add(time.Minute))
 	}
 	return applied > e.index && (grown || now >= e.at.Add(lasts) || e.shrunkAt > e.index && tight)
 }

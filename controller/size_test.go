@@ -16,11 +16,12 @@ func TestARestartDoesNotMeasureLargeMetadataBeforeRecovery(t *testing.T) {
 		age             time.Duration
 		due             bool
 	}{
-		"small":          {mib, 0, 0, true},
-		"large":          {8 * mib, mib, time.Second, false},
-		"a minute later": {8 * mib, mib, time.Minute, true},
-		"twice the size": {8 * mib, 9 * mib, time.Second, true},
-		"little room":    {24 * mib, 0, time.Second, true},
+		"small":           {mib, 0, 0, true},
+		"large":           {8 * mib, mib, time.Second, false},
+		"a minute later":  {8 * mib, mib, time.Minute, true},
+		"twice the size":  {8 * mib, 9 * mib, time.Second, false},
+		"only a long log": {0, 9 * mib, time.Second, false},
+		"little room":     {24 * mib, 0, time.Second, true},
 	} {
 		e := sizeEstimate{measured: c.measured, grown: c.grown, index: 1}
 		require.Equal(t, c.due, e.due(host.Time(c.age), 2, most), name)

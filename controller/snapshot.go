@@ -202,6 +202,9 @@ func (c *Controller) tendSnapshots(sc *host.Scope) error {
 	if !persist && !s.requested && len(c.held) == 0 && !c.size.due(c.h.Now(), c.applied, c.room.most) {
 		return nil
 	}
+	// A snapshot that is encoded anyway is worth writing earlier. The commands of a restart are small for the time that
+	// they take to apply, and every later start would apply them again.
+	persist = persist || c.applied > c.disk.snapIndex && c.disk.hasGrownBy(c.disk.snapBytes/4)
 	s.start(sc, c.cloneState(), c.roll, persist)
 	return s.advance(sc, c.applied)
 }

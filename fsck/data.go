@@ -170,7 +170,7 @@ func (c *checker) takeEntry(where string, m *metadata.WAL, e *entry) {
 	}
 	r := s.byEpoch(e.epoch)
 	if r == nil {
-		if e.epoch > s.ranges[0].LeaderEpoch {
+		if e.epoch > s.ranges[0].LeaderEpoch && !c.ofDroppedRange(s, e) {
 			c.stray(where, e, fmt.Sprintf("%s never had leader epoch %d", s.name(), e.epoch))
 		}
 		return
@@ -204,6 +204,21 @@ func (c *checker) takeEntry(where string, m *metadata.WAL, e *entry) {
 	}
 	c.decodeEntryData(s, &x)
 	r.entries = append(r.entries, x)
+}
+
+// ofDroppedRange reports whether e can belong to a range that metadata has dropped because it had no records. Such a
+// range began and ended where the next one starts. It may leave its opening state, and appends that were never
+// acknowledged.
+func (c *checker) ofDroppedRange(s *streamCheck, e *entry) bool {
+	if c.state.Level() < metadata.LevelSafeguards {
+		return false
+	}
+	for i := range s.ranges {
+		if next := &s.ranges[i]; next.LeaderEpoch > e.epoch {
+			return e.base == next.Start || e.base > next.Start && e.kind != kindState
+		}
+	}
+	return false
 }
 
 func (c *checker) stray(where string, e *entry, what string) {

@@ -21,7 +21,7 @@ func (s *State) Apply(index, term uint64, cmd *metadatapb.Command) *metadatapb.R
 	r := s.judge(cmd)
 	s.reshape(reach)
 	for _, id := range reach.streams { // only a command that reaches a stream can close its range or change its holes
-		if st := s.streams[id]; st != nil {
+		if st := s.streams.get(id); st != nil {
 			trackUnsettled(s, st)
 		}
 	}
@@ -153,6 +153,8 @@ func (s *State) dispatchStorage(cmd *metadatapb.Command) *metadatapb.Result {
 		return s.forgetBroker(b.ForgetBroker)
 	case *metadatapb.Command_SetZonalStores:
 		return s.setZonalStores(b.SetZonalStores)
+	case *metadatapb.Command_AlterRanges:
+		return s.alterRanges(b.AlterRanges)
 	case *metadatapb.Command_AlterImports:
 		return alterImports(s, b.AlterImports)
 	case *metadatapb.Command_SetReplicas:

@@ -17,7 +17,7 @@ func (s *State) abandonWal(c *metadatapb.AbandonWal) *metadatapb.Result {
 		return refuse(metadatapb.Refusal_REFUSAL_WAL_STATE, "WAL %s was never opened and holds nothing", w.id)
 	}
 	for _, sid := range w.sortedStreams() {
-		st := s.streams[sid]
+		st := s.streams.get(sid)
 		for _, r := range st.ranges {
 			if r.wal == w.id && !st.covered(r.epoch, st.frontier(r), r.end) {
 				return refuse(metadatapb.Refusal_REFUSAL_OWED,

@@ -91,7 +91,7 @@ type checkpoint struct {
 
 // judgeEntry is rule 31 for one entry, effects included.
 func (s *State) judgeEntry(p *pending, e *metadatapb.CommitEntry) metadatapb.Verdict {
-	st := s.streams[e.GetStream()]
+	st := s.streams.get(e.GetStream())
 	if st == nil {
 		if e.GetStream() != 0 && e.GetStream() < s.nextStream {
 			return metadatapb.Verdict_VERDICT_GONE
@@ -106,10 +106,15 @@ func (s *State) judgeEntry(p *pending, e *metadatapb.CommitEntry) metadatapb.Ver
 		if e.GetLeaderEpoch() <= st.epoch && e.GetEnd() <= st.logStart {
 			return metadatapb.Verdict_VERDICT_GONE
 		}
+		// A WAL may still hold the opening state of a range that was dropped because it has no records.
+		if s.level >= LevelSafeguards && e.GetLeaderEpoch() < st.epoch && e.GetStart() == e.GetEnd() {
+			return metadatapb.Verdict_VERDICT_GONE
+		}
 		return metadatapb.Verdict_VERDICT_REFUSED
 	}
 	if r.wal == p.wal.id && !p.dry && e.GetStart() >= r.start && e.GetStart() <= e.GetEnd() {
 		if s.acceptData(p, st, r, e) || s.acceptCheckpoint(p, st, r, e) {
+			st.noteCommitted(e)
 			return metadatapb.Verdict_VERDICT_ACCEPTED
 		}
 	}

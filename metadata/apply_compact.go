@@ -32,7 +32,7 @@ func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadata
 		s.addObject(id, &object{size: p.GetSize(), crc: p.GetCrc(), payload: p.GetPayload(), order: s.index})
 	}
 	for _, e := range c.GetStreams() {
-		if st := s.streams[e.GetStream()]; st != nil && s.mayCompact(st, e) {
+		if st := s.streams.get(e.GetStream()); st != nil && s.mayCompact(st, e) {
 			s.replacePrefix(st, e, outputs, ms)
 		}
 	}

@@ -25,7 +25,7 @@ func (s *State) forgetWal(c *metadatapb.ForgetWal) *metadatapb.Result {
 
 // forgetUnnamed forgets a WAL whose volume is deleted once no range is on it.
 func (s *State) forgetUnnamed(w *wal) {
-	if w.deleted && len(w.streams) == 0 {
+	if w.deleted && w.streams.count == 0 {
 		delete(s.wals, w.id)
 	}
 }

@@ -56,7 +56,7 @@ func (s *State) settleLoss(l Loss, checkedAfter uint64, ms int64) {
 	var kept []LostExtent
 	var counted *stream // the last stream whose stateLosses rose; each counts once
 	for _, x := range l.Extents {
-		st, needed := s.streams[x.Stream], !s.superseded(x)
+		st, needed := s.streams.get(x.Stream), !s.superseded(x)
 		if needed && (x.Requested == 0 || x.Requested > checkedAfter) {
 			kept = append(kept, x)
 			continue

@@ -30,7 +30,7 @@ func (s *State) measureObjects(c *metadatapb.MeasureObjects) *metadatapb.Result 
 		}
 		o.order, o.payload = measuredOrder, payloadOf(p.GetEntries())
 		for _, e := range p.GetEntries() {
-			st := s.streams[e.GetStream()]
+			st := s.streams.get(e.GetStream())
 			if st == nil {
 				o.purgeIndex = s.index // the object holds data of a deleted topic
 			} else if r := st.containing(e.GetLeaderEpoch()); r != nil {

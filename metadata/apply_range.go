@@ -11,7 +11,7 @@ import (
 
 // streamOf returns the stream, or the refusal that tells a deleted id from one never issued.
 func (s *State) streamOf(id uint64) (*stream, *metadatapb.Result) {
-	if st := s.streams[id]; st != nil {
+	if st := s.streams.get(id); st != nil {
 		return st, nil
 	}
 	if id != 0 && id < s.nextStream {
@@ -64,13 +64,13 @@ func (s *State) openOn(st *stream, start int64, w *wal) *rng {
 	}
 	invariant.Check(s.live(w.holder, w.holderEpoch) != nil && !s.brokers[w.holder].draining, invariant.MoveTarget,
 		"stream %d epoch %d is opened on WAL %s, whose holder drains or is not live", st.id, st.epoch, w.id)
-	delete(s.unowned, st.id)
+	s.unowned.remove(st.id)
 	r := &rng{
 		epoch: st.epoch, wal: w.id, generation: w.generation,
 		start: start, end: Open, committed: start, checkpointAt: -1,
 	}
 	st.ranges = append(st.ranges, r)
-	w.streams[st.id]++
+	s.attachRange(st, w)
 	w.open++
 	w.clean = false
 	return r
@@ -84,7 +84,7 @@ func (s *State) close(st *stream, end int64) {
 	invariant.Check(end >= r.committed && end >= r.start, invariant.EndNotBelowCommitted,
 		"stream %d epoch %d closed at %d, start %d, committed %d", st.id, r.epoch, end, r.start, r.committed)
 	r.end = end
-	s.unowned[st.id] = true
+	s.unowned.set(st.id, true)
 	trackUnsettled(s, st)
 	delete(s.moves, st.id)
 	w := s.wals[r.wal]
@@ -142,7 +142,9 @@ func (s *State) sealAndOpen(c *metadatapb.SealAndOpen) *metadatapb.Result {
 	if next == nil {
 		return rangeAnswer(st, nil)
 	}
-	return rangeAnswer(st, s.openOn(st, c.GetEnd(), next))
+	opened := s.openOn(st, c.GetEnd(), next)
+	s.dropUnusedRanges(st, 2) // the state that the last owner has handed over names the range just closed
+	return rangeAnswer(st, opened)
 }
 
 // sealHoled closes an open last range with a hole, if its owner has given it up for good: it has answered the seal of a
@@ -172,7 +174,11 @@ func (s *State) openRange(c *metadatapb.OpenRange) *metadatapb.Result {
 	if last.end == Open {
 		n := len(st.ranges)
 		w := s.wals[last.wal]
-		if n > 1 && st.ranges[n-2].epoch == c.GetAfterEpoch() && w.held && w.holder == c.GetTo() {
+		repeated := n > 1 && st.ranges[n-2].epoch == c.GetAfterEpoch()
+		if s.level >= LevelSafeguards { // the range before may have been dropped
+			repeated = last.epoch > 0 && last.epoch-1 == c.GetAfterEpoch()
+		}
+		if repeated && w.held && w.holder == c.GetTo() {
 			return rangeAnswer(st, last)
 		}
 		if last.epoch != c.GetAfterEpoch() {
@@ -193,7 +199,9 @@ func (s *State) openRange(c *metadatapb.OpenRange) *metadatapb.Result {
 	if w == nil {
 		return noTarget(c.GetTo())
 	}
-	return rangeAnswer(st, s.openOn(st, st.nextStart(), w))
+	opened := s.openOn(st, st.nextStart(), w)
+	s.dropUnusedRanges(st, 1)
+	return rangeAnswer(st, opened)
 }
 
 // nextStart is where a range after the last one begins: its end, or past the gap that was accepted there.
@@ -267,6 +275,11 @@ func (s *State) sealNow(st *stream, w *wal, e *metadatapb.SealEntry, out *metada
 		return
 	}
 	out.Next = rangeResult(st, s.openOn(st, out.End, to))
+	kept := 2 // the next owner finds the state in the WAL through the range just closed, and then needs no store
+	if e.GetUntouched() {
+		kept = 1
+	}
+	s.dropUnusedRanges(st, kept)
 }
 
 // drop forgets st's first range.
@@ -275,21 +288,23 @@ func (s *State) drop(st *stream) {
 	st.ranges = slices.Delete(st.ranges, 0, 1)
 }
 
+// attachRange counts a new range of st on w.
+func (s *State) attachRange(st *stream, w *wal) {
+	s.rangeCount++
+	w.streams.set(st.id, w.streams.get(st.id)+1)
+}
+
 // detachRange removes r from the range count of its WAL.
 func (s *State) detachRange(st *stream, r *rng) {
 	w := s.wals[r.wal]
-	if w.streams[st.id]--; w.streams[st.id] == 0 {
-		delete(w.streams, st.id)
+	s.rangeCount--
+	if left := w.streams.get(st.id) - 1; left > 0 {
+		w.streams.set(st.id, left)
+	} else {
+		w.streams.remove(st.id)
 		delete(w.unsettled, st.id)
 		s.forgetUnnamed(w)
 	}
 }
 
-func (w *wal) sortedStreams() []uint64 {
-	ids := make([]uint64, 0, len(w.streams))
-	for id := range w.streams {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+func (w *wal) sortedStreams() []uint64 { return w.streams.ids() }

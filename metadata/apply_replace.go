@@ -133,7 +133,7 @@ func (s *State) swapObjects(c *metadatapb.ReplaceObjects, ms int64) {
 		swap.outputs = append(swap.outputs, &o)
 	}
 	for _, id := range slices.Sorted(maps.Keys(affected)) {
-		for _, r := range s.streams[id].ranges {
+		for _, r := range s.streams.get(id).ranges {
 			swap.moveReferences(id, r)
 		}
 	}

@@ -35,7 +35,7 @@ func (s *State) trimStreams(c *metadatapb.TrimStreams, ms int64) *metadatapb.Res
 		return &metadatapb.Result{}
 	}
 	for _, e := range c.GetEntries() {
-		st := s.streams[e.GetStream()]
+		st := s.streams.get(e.GetStream())
 		if st == nil || s.topics[st.topic].configVersion != e.GetConfigVersion() {
 			continue
 		}
@@ -44,6 +44,9 @@ func (s *State) trimStreams(c *metadatapb.TrimStreams, ms int64) *metadatapb.Res
 		}
 		if offset := min(e.GetOffset(), s.TrimLimit(st.id)); offset > st.logStart {
 			s.raiseStart(st, offset, ms)
+			if offset == e.GetOffset() {
+				st.firstTimestamp = e.GetFirstTimestamp()
+			}
 		}
 	}
 	return &metadatapb.Result{}
@@ -52,7 +55,7 @@ func (s *State) trimStreams(c *metadatapb.TrimStreams, ms int64) *metadatapb.Res
 // TrimLimit returns how far TrimStreams can raise a stream's log start offset: to the newest checkpoint with no
 // pending upload below it. The next owner needs the records above a checkpoint to rebuild producer state.
 func (s *State) TrimLimit(streamID uint64) int64 {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return 0
 	}
@@ -69,7 +72,7 @@ func (s *State) TrimLimit(streamID uint64) int64 {
 // trimmedHoles returns those streams of a TrimStreams command in which the trim may change a hole.
 func (s *State) trimmedHoles(c *metadatapb.TrimStreams) (ids []uint64) {
 	for _, e := range c.GetEntries() {
-		if st := s.streams[e.GetStream()]; st != nil && st.holesMayChange(e.GetOffset()) {
+		if st := s.streams.get(e.GetStream()); st != nil && st.holesMayChange(e.GetOffset()) {
 			ids = append(ids, st.id)
 		}
 	}

@@ -122,7 +122,7 @@ func (s *State) grow(t *topic, owners []int32, place bool, starts []int64) *meta
 	for i, w := range targets {
 		st := &stream{id: s.nextStream, topic: t.id, partition: int32(len(t.streams))}
 		s.nextStream++
-		s.streams[st.id] = st
+		s.streams.set(st.id, st)
 		t.streams = append(t.streams, st.id)
 		if i < len(starts) {
 			st.logStart = starts[i]
@@ -212,7 +212,7 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 		return refuse(metadatapb.Refusal_REFUSAL_NOT_DELETING, "topic %s is not marked for deletion", t.name)
 	}
 	for _, id := range t.streams {
-		r := s.streams[id].last()
+		r := s.streams.get(id).last()
 		w := s.wals[r.wal]
 		if r.end == Open && w.held && r.generation == w.generation && !confirmed(c, w) {
 			return refuse(metadatapb.Refusal_REFUSAL_UNCONFIRMED, "broker %d epoch %d may still append to topic %s",
@@ -221,9 +221,9 @@ func (s *State) deleteTopic(c *metadatapb.DeleteTopic, ms int64) *metadatapb.Res
 	}
 	s.releaseObjects(t, ms)
 	for _, id := range t.streams {
-		s.empty(s.streams[id])
-		delete(s.streams, id)
-		delete(s.unowned, id)
+		s.empty(s.streams.get(id))
+		s.streams.remove(id)
+		s.unowned.remove(id)
 		delete(s.pins, id)
 	}
 	for _, w := range s.sortedWals() {

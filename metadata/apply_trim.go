@@ -32,6 +32,7 @@ func (s *State) raiseStart(st *stream, offset int64, ms int64) {
 	invariant.Check(offset >= st.logStart, invariant.LogStartGrows,
 		"stream %d log start offset %d, then %d", st.id, st.logStart, offset)
 	st.logStart = offset
+	st.firstTimestamp = 0
 	for _, r := range st.ranges {
 		if r.start >= offset {
 			break

@@ -85,7 +85,7 @@ func (s *State) createWal(c *metadatapb.CreateWal) *metadatapb.Result {
 		id: id, broker: b.id, disk: b.disk, kind: c.GetKind(), volume: volume, capacity: c.GetCapacity(), store: store,
 		state: metadatapb.WalState_WAL_STATE_FRESH, generation: 1,
 		held: true, holder: b.id, holderEpoch: b.epoch, resumed: true,
-		streams: map[uint64]int{}, unsettled: map[uint64]bool{},
+		unsettled: map[uint64]bool{},
 	}
 	s.wals[id] = w
 	return w.answer()
@@ -179,7 +179,7 @@ func (s *State) releaseWal(c *metadatapb.ReleaseWal) *metadatapb.Result {
 // pinned returns a stream with a hole on w that is neither accepted nor quarantined.
 func (s *State) pinned(w *wal) (uint64, bool) {
 	for _, id := range w.sortedUnsettled() {
-		for _, h := range s.streams[id].holes {
+		for _, h := range s.streams.get(id).holes {
 			if h.wal == w.id && !h.discharged() {
 				return id, true
 			}

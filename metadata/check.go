@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/internal/invariant"
@@ -21,20 +20,20 @@ func (s *State) Check() error {
 	}
 	walUse := map[UUID]*wal{}
 	for _, w := range s.sortedWals() {
-		walUse[w.id] = &wal{streams: make(map[uint64]int, len(w.streams))}
+		walUse[w.id] = &wal{}
 		if err := s.checkWal(w); err != nil {
 			return err
 		}
 	}
 	for _, id := range s.sortedStreams() {
-		st := s.streams[id]
+		st := s.streams.get(id)
 		if err := s.checkStream(st, use, walUse); err != nil {
 			return err
 		}
 	}
 	for _, w := range s.sortedWals() {
 		u := walUse[w.id]
-		if u.open != w.open || u.old != w.old || !maps.Equal(u.streams, w.streams) {
+		if u.open != w.open || u.old != w.old || !u.streams.equal(&w.streams) {
 			return broken(invariant.OneHolder, "WAL %s counts %d open and %d old ranges, there are %d and %d",
 				w.id, w.open, w.old, u.open, u.old)
 		}
@@ -55,14 +54,7 @@ func broken(name invariant.Name, format string, args ...any) error {
 	return fmt.Errorf("invariant %s: %s", name, fmt.Sprintf(format, args...))
 }
 
-func (s *State) sortedStreams() []uint64 {
-	ids := make([]uint64, 0, len(s.streams))
-	for id := range s.streams {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+func (s *State) sortedStreams() []uint64 { return s.streams.ids() }
 
 func (s *State) checkWal(w *wal) error {
 	b := s.brokers[w.holder]
@@ -105,7 +97,7 @@ func (s *State) checkStream(st *stream, use func(ObjectID, uint64), walUse map[U
 		if u == nil {
 			return broken(invariant.CoveredOnce, "stream %d epoch %d is on unknown WAL %s", st.id, r.epoch, r.wal)
 		}
-		u.streams[st.id]++
+		u.streams.set(st.id, u.streams.get(st.id)+1)
 		if r.end == Open {
 			u.open++
 			if r.generation < s.wals[r.wal].generation {
@@ -240,16 +232,16 @@ func (s *State) checkTopics() error {
 			named++
 		}
 		for p, id := range t.streams {
-			st := s.streams[id]
+			st := s.streams.get(id)
 			if st == nil || st.topic != t.id || int(st.partition) != p {
 				return broken(invariant.IDNeverReused, "topic %s partition %d is not stream %d", t.name, p, id)
 			}
 			streams++
 		}
 	}
-	if streams != len(s.streams) || named != len(s.names) || named != len(s.topics) {
+	if streams != s.streams.count || named != len(s.names) || named != len(s.topics) {
 		return broken(invariant.IDNeverReused, "%d streams in topics, %d known; %d names for %d topics",
-			streams, len(s.streams), len(s.names), len(s.topics))
+			streams, s.streams.count, len(s.names), len(s.topics))
 	}
 	for _, b := range s.Brokers() {
 		if b.Epoch < 1 || b.Epoch >= s.nextBrokerEpoch {

@@ -10,7 +10,7 @@ func (s *State) checkMoves() error {
 		}
 	}
 	for _, id := range s.sortedMoves() {
-		st, m := s.streams[id], s.moves[id]
+		st, m := s.streams.get(id), s.moves[id]
 		if st == nil || st.last().end != Open || s.topics[st.topic].deleting {
 			return broken(invariant.MoveTarget, "stream %d is moving but has no open range, or is being deleted", id)
 		}
@@ -25,15 +25,15 @@ func (s *State) checkMoves() error {
 	}
 	closed := 0
 	for _, id := range s.sortedStreams() {
-		if s.streams[id].last().end != Open {
+		if s.streams.get(id).last().end != Open {
 			closed++
-			if !s.unowned[id] {
+			if !s.unowned.get(id) {
 				return broken(invariant.RangesTile, "stream %d is closed but not tracked as closed", id)
 			}
 		}
 	}
-	if closed != len(s.unowned) {
-		return broken(invariant.RangesTile, "%d streams are tracked as closed, but %d are closed", len(s.unowned), closed)
+	if closed != s.unowned.count {
+		return broken(invariant.RangesTile, "%d streams are tracked as closed, but %d are closed", s.unowned.count, closed)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func TestCheckRejectsEachInconsistencyOfAMove(t *testing.T) {
 		{"to a draining broker", "cannot take it", func(s *State) { s.brokers[2].draining = true }},
 		{"to a deregistered live broker", "inconsistent", func(s *State) { s.brokers[2].deregistered = true }},
 		{"of an unknown stream", "no open range", func(s *State) { s.moves[9] = s.moves[1] }},
-		{"of an open stream listed as closed", "tracked as closed", func(s *State) { s.unowned[1] = true }},
+		{"of an open stream listed as closed", "tracked as closed", func(s *State) { s.unowned.set(1, true) }},
 	} {
 		w := newWorld(t)
 		w.broker(1, 1)

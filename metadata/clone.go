@@ -8,7 +8,7 @@ import (
 // Clone returns a deep copy. It is much faster than Snapshot, so callers clone under their lock and encode outside it.
 func (s *State) Clone() *State {
 	c := *s
-	c.names, c.unowned, c.changes = maps.Clone(s.names), maps.Clone(s.unowned), slices.Clone(s.changes)
+	c.names, c.unowned, c.changes = maps.Clone(s.names), s.unowned.clone(slices.Clone), slices.Clone(s.changes)
 	c.pins, c.nodeIDs, c.deleting = maps.Clone(s.pins), maps.Clone(s.nodeIDs), maps.Clone(s.deleting)
 	c.entities = s.entities.clone()
 	c.losses = slices.Clone(s.losses)
@@ -16,18 +16,26 @@ func (s *State) Clone() *State {
 	c.brokers = cloneMap(s.brokers, func(b *broker) {
 		b.endpoints, b.spent = slices.Clone(b.endpoints), slices.Clone(b.spent)
 	})
-	c.wals = cloneMap(s.wals, func(w *wal) { w.streams, w.unsettled = maps.Clone(w.streams), maps.Clone(w.unsettled) })
+	c.wals = cloneMap(s.wals, func(w *wal) {
+		w.streams = w.streams.clone(slices.Clone)
+		w.unsettled = maps.Clone(w.unsettled)
+	})
 	c.topics = cloneMap(s.topics, func(t *topic) {
 		t.streams = slices.Clip(t.streams) // shared: streams are only appended, and configs only replaced
 	})
 	c.objects = cloneMap(s.objects, func(o *object) { o.live = slices.Clone(o.live) })
 	var ranges arena[rng]
 	var holes arena[hole]
-	c.streams = cloneMap(s.streams, func(st *stream) {
-		st.ranges, st.holes = ranges.clone(st.ranges), holes.clone(st.holes)
-		for _, r := range st.ranges {
-			r.refs = slices.Clip(r.refs) // shared: references are appended or replaced, never changed in place
+	var streams arena[stream]
+	c.streams = s.streams.clone(func(page []*stream) []*stream {
+		page = streams.clone(page)
+		for _, st := range page {
+			st.ranges, st.holes = ranges.clone(st.ranges), holes.clone(st.holes)
+			for _, r := range st.ranges {
+				r.refs = slices.Clip(r.refs) // shared: references are appended or replaced, never changed in place
+			}
 		}
+		return page
 	})
 	return &c
 }

@@ -140,10 +140,10 @@ func (v *scene) judgeMoves(t failer, s *State, now *scene, c proto.Message) {
 		}
 	}
 	for sid := range v.moves {
-		if _, still := now.moves[sid]; still || s.streams[sid] == nil {
+		if _, still := now.moves[sid]; still || s.streams.get(sid) == nil {
 			continue
 		}
-		st := s.streams[sid]
+		st := s.streams.get(sid)
 		closed := st.find(v.moves[sid].LeaderEpoch)
 		require.True(t, closed == nil || closed.end != Open || s.topics[st.topic].deleting, "a move ended by %v", c)
 	}

@@ -109,7 +109,8 @@ func (s *State) Snapshot() []byte {
 		format = max(format, FormatNewest)
 	}
 	head, tail := splitAtTopics(marshal(p))
-	b := make([]byte, snapshotHeader, snapshotHeader+len(head)+len(tail)+(len(s.topics)+len(s.streams))*partitionBytes/2)
+	partitions := (len(s.topics) + s.streams.count) * partitionBytes / 2
+	b := make([]byte, snapshotHeader, snapshotHeader+len(head)+len(tail)+partitions)
 	b = append(b, head...)
 	b = appendPartitions(b, s, ordinals)
 	b = append(b, tail...)

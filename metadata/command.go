@@ -51,6 +51,8 @@ func newCommand(body any) *metadatapb.Command {
 	switch b := body.(type) {
 	case *metadatapb.SealAndOpen:
 		return &metadatapb.Command{Body: &metadatapb.Command_SealAndOpen{SealAndOpen: b}}
+	case *metadatapb.AlterRanges:
+		return &metadatapb.Command{Body: &metadatapb.Command_AlterRanges{AlterRanges: b}}
 	case *metadatapb.OpenRange:
 		return &metadatapb.Command{Body: &metadatapb.Command_OpenRange{OpenRange: b}}
 	case *metadatapb.CommitObject:

@@ -30,7 +30,7 @@ type Span struct {
 
 // Compaction returns the compaction state of a stream.
 func (s *State) Compaction(streamID uint64) Compaction {
-	if st := s.streams[streamID]; st != nil {
+	if st := s.streams.get(streamID); st != nil {
 		return st.compaction
 	}
 	return Compaction{}
@@ -39,7 +39,7 @@ func (s *State) Compaction(streamID uint64) Compaction {
 // CompactionLimit returns the offset below which a stream may be compacted: its TrimLimit, or its first hole that no
 // operator has accepted.
 func (s *State) CompactionLimit(streamID uint64) int64 {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil || s.level < LevelElastic {
 		return 0
 	}
@@ -54,7 +54,7 @@ func (s *State) CompactionLimit(streamID uint64) int64 {
 
 // Spans returns the spans of a stream from its log start offset up to offset to.
 func (s *State) Spans(streamID uint64, to int64) (spans []Span) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil || to <= st.logStart {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (s *State) importCompactions(p *metadatapb.Snapshot) bool {
 			slices.ContainsFunc(c.Marks, func(m TombstoneMark) bool { return m.End > c.Cleaned }) {
 			return false
 		}
-		s.streams[x.GetId()].compaction = c
+		s.streams.get(x.GetId()).compaction = c
 	}
 	return true
 }

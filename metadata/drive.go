@@ -31,7 +31,7 @@ func (s *State) Move(streamID uint64) (Move, bool) {
 	if m == nil {
 		return Move{}, false
 	}
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	r := st.last()
 	return Move{
 		Stream: st.id, Topic: st.topic, Partition: st.partition, LeaderEpoch: r.epoch,

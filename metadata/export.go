@@ -65,7 +65,7 @@ func appendPartitions(b []byte, s *State, ordinals map[ObjectID]int) []byte {
 	}
 	var streamState metadatapb.StreamState
 	for _, id := range s.sortedStreams() {
-		s.streams[id].exportTo(&streamState, ordinals)
+		s.streams.get(id).exportTo(&streamState, ordinals)
 		streamState.Move = s.moves[id].export()
 		if broker, pinned := s.pins[id]; pinned {
 			streamState.Pin = new(broker)
@@ -174,6 +174,7 @@ func (st *stream) exportTo(p *metadatapb.StreamState, ordinals map[ObjectID]int)
 	*p = metadatapb.StreamState{
 		Id: st.id, Topic: st.topic[:], Partition: st.partition, LogStart: st.logStart, LeaderEpoch: st.epoch,
 		Compaction: st.compaction.export(), StateLosses: st.stateLosses, Ranges: ranges,
+		StableAt: st.stableAt, FirstTimestamp: st.firstTimestamp,
 	}
 	for i, r := range st.ranges {
 		if ranges[i] == nil {

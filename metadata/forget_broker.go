@@ -39,7 +39,7 @@ func (s *State) UnusedObjectWALs() (list []UUID) {
 
 func (w *wal) unusedObjectWAL() bool {
 	return w.kind == metadatapb.WalKind_WAL_KIND_OBJECT && w.state == metadatapb.WalState_WAL_STATE_RELEASED &&
-		len(w.streams) == 0
+		w.streams.count == 0
 }
 
 // forgetBroker removes a broker's record and its assigned id. Pins to it stay, in case it returns.

@@ -87,7 +87,7 @@ func (s *State) importWals(p *metadatapb.Snapshot) bool {
 			held: x.GetHeld(), holder: x.GetHolder(), holderEpoch: x.GetHolderEpoch(), resumed: x.GetResumed(),
 			lost: x.GetLost(), trim: x.GetTrim(), durable: x.GetDurable(), clean: x.GetClean(), opened: x.GetOpened(),
 			deleted: x.GetDeleted(), rack: x.GetRack(),
-			streams: map[uint64]int{}, unsettled: map[uint64]bool{},
+			unsettled: map[uint64]bool{},
 		}
 		var ok1, ok2 bool
 		w.id, ok1 = uuidOf(x.GetId())
@@ -149,11 +149,13 @@ func (s *State) importTopics(p *metadatapb.Snapshot) bool {
 }
 
 func (s *State) importStreams(p *metadatapb.Snapshot) bool {
-	s.streams = make(map[uint64]*stream, len(p.GetStreams()))
 	for _, x := range p.GetStreams() {
 		st := &stream{
 			id: x.GetId(), partition: x.GetPartition(), logStart: x.GetLogStart(), epoch: x.GetLeaderEpoch(),
-			stateLosses: x.GetStateLosses(),
+			stateLosses: x.GetStateLosses(), stableAt: x.GetStableAt(), firstTimestamp: x.GetFirstTimestamp(),
+		}
+		if (st.stableAt != 0 || st.firstTimestamp != 0) && Level(p.GetLevel()) < LevelSafeguards {
+			return false
 		}
 		st.topic, _ = uuidOf(x.GetTopic())
 		if s.topics[st.topic] == nil || st.logStart < 0 {
@@ -165,7 +167,7 @@ func (s *State) importStreams(p *metadatapb.Snapshot) bool {
 			if !ok || w == nil {
 				return false
 			}
-			w.streams[st.id]++
+			s.attachRange(st, w)
 			if r.end == Open {
 				w.open++
 				if r.generation < w.generation {
@@ -186,7 +188,7 @@ func (s *State) importStreams(p *metadatapb.Snapshot) bool {
 			st.holes = append(st.holes, h)
 		}
 		if n := len(st.ranges); n > 0 && st.ranges[n-1].end != Open {
-			s.unowned[st.id] = true
+			s.unowned.set(st.id, true)
 		}
 		if m := x.GetMove(); m != nil {
 			if (m.To == nil) != (m.GetToEpoch() == 0) {
@@ -196,7 +198,7 @@ func (s *State) importStreams(p *metadatapb.Snapshot) bool {
 				from: m.GetFrom(), fromEpoch: m.GetFromEpoch(), to: m.GetTo(), toEpoch: m.GetToEpoch(), begun: m.GetBegun(),
 			}
 		}
-		s.streams[st.id] = st
+		s.streams.set(st.id, st)
 		trackUnsettled(s, st)
 	}
 	return rising(p.GetStreams(), func(a, b *metadatapb.StreamState) int { return cmp.Compare(a.GetId(), b.GetId()) })

@@ -32,7 +32,7 @@ func (s *State) Level() Level { return s.level }
 
 // levelOf returns the lowest level that can express cmd.
 func levelOf(cmd *metadatapb.Command) Level {
-	if cmd.GetRegister().GetNextEpoch() != 0 || concernsImport(cmd) {
+	if cmd.GetRegister().GetNextEpoch() != 0 || concernsImport(cmd) || concernsDormancy(cmd) {
 		return LevelSafeguards
 	}
 	if asksForExactName(cmd.GetCreateTopic()) {
@@ -52,7 +52,7 @@ func levelOf(cmd *metadatapb.Command) Level {
 	case *metadatapb.Command_ReplaceObjects, *metadatapb.Command_MeasureObjects,
 		*metadatapb.Command_AlterTopicConfig, *metadatapb.Command_TrimStreams, *metadatapb.Command_RecordBackup:
 		return LevelStorage
-	case *metadatapb.Command_SetZonalStores:
+	case *metadatapb.Command_SetZonalStores, *metadatapb.Command_AlterRanges:
 		return LevelSafeguards
 	case *metadatapb.Command_ForgetBroker, *metadatapb.Command_SetReplicas:
 		return LevelRecovery

@@ -10,7 +10,7 @@ import (
 // offsets from the log start offset on. ok is false if the stream has no object at or above offset. The cost
 // is logarithmic.
 func (s *State) Covering(streamID uint64, offset int64) (c Coverage, ok bool) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return Coverage{}, false
 	}
@@ -54,7 +54,7 @@ func (s *State) Coverages(streamID uint64, offset int64, limit int) []Coverage {
 // ByTimestamp returns the first part of a stream, at or above offset, whose records may be as young as ts
 // (its largest timestamp is not below ts). It looks at every object of the stream.
 func (s *State) ByTimestamp(streamID uint64, offset, ts int64) (Coverage, bool) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return Coverage{}, false
 	}
@@ -133,9 +133,9 @@ func (s *State) OpenOn(id UUID) []OwedRange {
 	if w == nil || w.open == 0 {
 		return nil
 	}
-	var list []OwedRange
+	list := make([]OwedRange, 0, w.open)
 	for _, sid := range w.sortedStreams() {
-		st := s.streams[sid]
+		st := s.streams.get(sid)
 		if r := st.last(); r.end == Open && r.wal == id {
 			list = append(list, OwedRange{Stream: sid, LeaderEpoch: r.epoch, From: st.frontier(r), To: Open})
 		}
@@ -151,7 +151,7 @@ func (s *State) Owed(id UUID) []OwedRange {
 	}
 	var list []OwedRange
 	for _, sid := range w.sortedUnsettled() {
-		st := s.streams[sid]
+		st := s.streams.get(sid)
 		for _, r := range st.ranges {
 			if from := st.frontier(r); r.wal == id && r.end != Open && from < r.end {
 				list = append(list, OwedRange{Stream: sid, LeaderEpoch: r.epoch, From: from, To: r.end})
@@ -167,7 +167,7 @@ const MaxOwedRanges = 16
 
 // OwedRanges counts the closed ranges of a stream that are not uploaded to their ends.
 func (s *State) OwedRanges(streamID uint64) (n int) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return 0
 	}
@@ -183,7 +183,7 @@ func (s *State) OwedRanges(streamID uint64) (n int) {
 // that has records, or is the last, and where it ends (Open: the caller's log end). An epoch before the
 // history is answered with itself and the history's start; one after it is not ok.
 func (s *State) EpochEnd(streamID uint64, epoch int32) (found int32, end int64, ok bool) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil || epoch > st.last().epoch || epoch < 0 {
 		return -1, Open, false
 	}

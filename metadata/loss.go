@@ -72,7 +72,7 @@ func (s *State) LossesOutdated() bool {
 func (s *State) referenced(l Loss) Loss {
 	var parts []LostExtent
 	for _, x := range l.Extents {
-		if st := s.streams[x.Stream]; st != nil {
+		if st := s.streams.get(x.Stream); st != nil {
 			parts = st.appendReferenced(parts, l.Root, x)
 		}
 	}
@@ -108,7 +108,7 @@ func (r *rng) refAt(offset int64) int {
 
 // superseded reports whether x is a checkpoint that a later one has made unnecessary. Its stream must still refer to x.
 func (s *State) superseded(x LostExtent) bool {
-	st := s.streams[x.Stream]
+	st := s.streams.get(x.Stream)
 	return x.IsCheckpoint() && st.superseded(slices.Index(st.ranges, st.find(x.LeaderEpoch)))
 }
 
@@ -128,7 +128,7 @@ func (r *rng) lacksCheckpoint() bool { return r.checkpointLost && r.checkpointAt
 // StateLost reports whether a stream has lost a checkpoint that no later one supersedes. Its state then has to be
 // rebuilt without that checkpoint, although records below it may already have been trimmed.
 func (s *State) StateLost(streamID uint64) bool {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return false
 	}
@@ -143,7 +143,7 @@ func (s *State) StateLost(streamID uint64) bool {
 // StateLosses counts the accepted losses that took away a checkpoint or records that the stream's state is rebuilt
 // from.
 func (s *State) StateLosses(streamID uint64) uint32 {
-	if st := s.streams[streamID]; st != nil {
+	if st := s.streams.get(streamID); st != nil {
 		return st.stateLosses
 	}
 	return 0
@@ -194,7 +194,7 @@ func (s *State) GapsAround(root ObjectID) (gaps []Extent) {
 		return nil
 	}
 	for _, use := range o.live {
-		for _, h := range s.streams[use.stream].holes {
+		for _, h := range s.streams.get(use.stream).holes {
 			if h.why == objectLost {
 				gaps = append(gaps, Extent{Stream: use.stream, LeaderEpoch: h.epoch, Start: h.from, End: h.to})
 			}

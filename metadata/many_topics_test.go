@@ -63,7 +63,7 @@ func TestAClonesPartitionsChangeIndependently(t *testing.T) {
 	before := w.s.Snapshot()
 	clone := w.s.Clone()
 	for _, id := range clone.sortedStreams() {
-		st := clone.streams[id]
+		st := clone.streams.get(id)
 		clone.close(st, 0)
 		clone.openOn(st, 0, clone.wals[st.last().wal])
 	}

@@ -73,7 +73,7 @@ func (s *State) importPacked(p *metadatapb.Snapshot) bool {
 		}
 	}
 	for _, x := range p.GetStreams() {
-		st := s.streams[x.GetId()]
+		st := s.streams.get(x.GetId())
 		for i, r := range st.ranges {
 			if !r.unpack(x.GetRanges()[i], p.GetObjects()) {
 				return false

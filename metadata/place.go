@@ -130,7 +130,7 @@ func (s *State) SeatsFor(topicID UUID) []Seat {
 
 func (s *State) countTopic(seats []Seat, t *topic) {
 	for _, id := range t.streams {
-		if r := s.streams[id].last(); s.wals[r.wal].owns(r) {
+		if r := s.streams.get(id).last(); s.wals[r.wal].owns(r) {
 			sit(seats, s.wals[r.wal].holder, 0)
 		}
 	}

@@ -22,7 +22,7 @@ type Progress struct {
 // Progress returns the state's position in the cluster's history.
 func (s *State) Progress() Progress {
 	p := Progress{
-		Epoch: s.nextBrokerEpoch - 1, Streams: s.nextStream - 1, Deleted: s.nextStream - 1 - uint64(len(s.streams)),
+		Epoch: s.nextBrokerEpoch - 1, Streams: s.nextStream - 1, Deleted: s.nextStream - 1 - uint64(s.streams.count),
 		ProducerIDs: s.nextProducer, Backup: s.backup.index, WALs: map[string]uint64{},
 	}
 	for _, w := range s.sortedWals() {

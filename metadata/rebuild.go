@@ -83,10 +83,10 @@ func (s *State) Rebuild(found Salvage) (*State, error) {
 		pieces[p.Stream] = append(pieces[p.Stream], p)
 	}
 	for _, id := range b.sortedStreams() {
-		b.rebuildStream(b.streams[id], pieces[id])
+		b.rebuildStream(b.streams.get(id), pieces[id])
 	}
 	for _, p := range found.Appended {
-		st := b.streams[p.Stream]
+		st := b.streams.get(p.Stream)
 		b.attach(st, p)
 		st.last().end = p.End
 	}
@@ -174,6 +174,7 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 			b.attachCompacted(st, p)
 		}
 	}
+	st.firstTimestamp = 0
 	st.compaction = Compaction{} // pieces may have brought superseded records back
 	if last := st.last(); last.end == Open {
 		last.end = max(b.reach(st, last), st.logStart)
@@ -207,6 +208,10 @@ func (st *stream) withoutAbandonedEntries(pieces []Piece) []Piece {
 		end := laterStart
 		if r := st.containing(p.LeaderEpoch); r != nil && r.end != Open {
 			end = min(end, r.end)
+		}
+		// If the epoch's range was dropped because it had no records, only the next one still tells where it ended.
+		if i := slices.IndexFunc(st.ranges, func(r *rng) bool { return r.epoch > p.LeaderEpoch }); i >= 0 {
+			end = min(end, st.ranges[i].start)
 		}
 		switch {
 		case !p.Object.IsZero() || p.End <= end:
@@ -457,14 +462,14 @@ func (b *rebuild) countReferences() {
 				b.objects[object].addReference(id)
 			}
 		}
-		for _, r := range b.streams[id].ranges {
+		for _, r := range b.streams.get(id).ranges {
 			named[r.wal] = true
 			use(r.checkpoint)
 			for _, x := range r.refs {
 				use(x.object)
 			}
 		}
-		for _, h := range b.streams[id].holes {
+		for _, h := range b.streams.get(id).holes {
 			use(h.quarantine)
 		}
 	}

@@ -60,14 +60,15 @@ func TestRebuildFromAnyEarlierState(t *testing.T) {
 		for _, id := range rebuilt.Objects() {
 			require.Contains(t, w.s.Objects(), id)
 		}
-		for id, st := range rebuilt.streams {
-			if lost := w.s.streams[id]; lost != nil {
+		for _, id := range rebuilt.sortedStreams() {
+			st := rebuilt.streams.get(id)
+			if lost := w.s.streams.get(id); lost != nil {
 				require.Greater(t, st.epoch, lost.epoch)
 				require.Greater(t, st.nextStart(), lost.last().committed)
 			}
 		}
 		for _, p := range found.Pieces {
-			if st := snapshot.streams[p.Stream]; st != nil && len(st.holes) == 0 {
+			if st := snapshot.streams.get(p.Stream); st != nil && len(st.holes) == 0 {
 				c, _ := rebuilt.Covering(p.Stream, p.End-1)
 				require.Equal(t, p.Object, c.Object, "%+v", p)
 			}
@@ -80,7 +81,7 @@ func TestRebuildBeginsAnEpochInTheWALBelowAnOvertakingUpload(t *testing.T) {
 	w.broker(1, 1)
 	w.topic("a", 10, 1)
 	b := rebuild{State: w.s.Clone(), found: Salvage{Whole: true}, pending: map[*rng]int64{}}
-	st, wal := b.streams[b.sortedStreams()[0]], b.sortedWals()[0].id
+	st, wal := b.streams.get(b.sortedStreams()[0]), b.sortedWals()[0].id
 	b.rebuildStream(st, []Piece{
 		{Stream: st.id, Coverage: Coverage{LeaderEpoch: 1, Start: 2, End: 5, Object: ObjectID{1, 1, 1}}},
 		{Stream: st.id, Coverage: Coverage{LeaderEpoch: 1, Start: 0, End: 8}, WAL: wal},
@@ -97,7 +98,7 @@ func TestRebuildIgnoresWALEntriesPastTheEndOfTheirEpoch(t *testing.T) {
 		w.broker(1, 1)
 		w.topic("a", 10, 1)
 		b := rebuild{State: w.s.Clone(), found: Salvage{Whole: true}, pending: map[*rng]int64{}}
-		st, wal := b.streams[b.sortedStreams()[0]], b.sortedWals()[0].id
+		st, wal := b.streams.get(b.sortedStreams()[0]), b.sortedWals()[0].id
 		pieces := []Piece{{Stream: st.id, Coverage: Coverage{LeaderEpoch: 0, Start: 0, End: 50}, WAL: wal}}
 		next := int64(37)
 		if closedInSnapshot {

@@ -158,10 +158,10 @@ func worldAfterMoves(t failer, level Level, pending int32) *world {
 }
 
 func TestFoldingKeepsPendingRangesAndTheCheckpointBeforeThem(t *testing.T) {
-	require.Len(t, worldAfterMoves(t, LevelBase, 20).s.streams[1].ranges, 41)
+	require.Len(t, worldAfterMoves(t, LevelBase, 20).s.streams.get(1).ranges, 41)
 	w := worldAfterMoves(t, LevelStorage, 20)
-	require.LessOrEqual(t, len(w.s.streams[1].ranges), foldAbove+1)
-	require.EqualValues(t, 20, w.s.streams[1].find(19).checkpointAt)
+	require.LessOrEqual(t, len(w.s.streams.get(1).ranges), foldAbove+1)
+	require.EqualValues(t, 20, w.s.streams.get(1).find(19).checkpointAt)
 	require.Equal(t, "lla", verdicts(w.ok(commit(1, 1, 1, 1, 20,
 		sizedEntry(1, 0, 0, 1), sizedEntry(1, 5, 5, 6), sizedEntry(1, 20, 20, 21)))))
 	for offset := range int64(40) {
@@ -176,7 +176,7 @@ func mergedWorld(t failer) *world {
 	w := worldAfterMoves(t, LevelStorage, -1)
 	w.ok(replacement(replaceIndex, 50, 0, 1, 2, 3))
 	w.ok(replacement(replaceCopy, 51, 4, 5, 39))
-	w.s.streams[1].eachObject(func(id ObjectID) { w.s.objects[id].purgeIndex = w.index })
+	w.s.streams.get(1).eachObject(func(id ObjectID) { w.s.objects[id].purgeIndex = w.index })
 	return w
 }
 

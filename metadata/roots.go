@@ -74,7 +74,7 @@ func (s *State) Manifests() []Root {
 func (s *State) IsManifest(id ObjectID) bool { return s.objects[id] != nil && s.objects[id].manifest }
 
 // StreamCount returns the number of streams.
-func (s *State) StreamCount() int { return len(s.streams) }
+func (s *State) StreamCount() int { return s.streams.count }
 
 // StreamIDs returns the ids of all streams in ascending order.
 func (s *State) StreamIDs() []uint64 { return s.sortedStreams() }
@@ -82,7 +82,7 @@ func (s *State) StreamIDs() []uint64 { return s.sortedStreams() }
 // AppendExtents appends a stream's extents to dst, ordered by leader epoch and SortOffset, and returns its log start
 // offset. For a stream that does not exist that offset is math.MaxInt64, as if everything were trimmed.
 func (s *State) AppendExtents(dst []Extent, streamID uint64) (extents []Extent, logStart int64) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return dst, math.MaxInt64
 	}
@@ -143,7 +143,7 @@ func (s *State) releaseObjects(t *topic, ms int64) {
 		}
 	}
 	for _, id := range t.streams {
-		s.streams[id].eachObject(release)
+		s.streams.get(id).eachObject(release)
 	}
 }
 

@@ -103,7 +103,7 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 	case *metadatapb.Command_CommitObject:
 		return reach{streams: s.holed(b.CommitObject)}
 	case *metadatapb.Command_TrimStream:
-		if st := s.streams[b.TrimStream.GetStream()]; st == nil || !st.holesMayChange(b.TrimStream.GetOffset()) {
+		if st := s.streams.get(b.TrimStream.GetStream()); st == nil || !st.holesMayChange(b.TrimStream.GetOffset()) {
 			return reach{}
 		}
 		return reach{streams: []uint64{b.TrimStream.GetStream()}}
@@ -115,6 +115,8 @@ func (s *State) reachOf(cmd *metadatapb.Command) reach {
 		return reach{streams: []uint64{b.SealAndOpen.GetStream()}}
 	case *metadatapb.Command_OpenRange:
 		return reach{streams: []uint64{b.OpenRange.GetStream()}}
+	case *metadatapb.Command_AlterRanges:
+		return reachOfRanges(b.AlterRanges)
 	case *metadatapb.Command_MarkHole:
 		return reach{streams: []uint64{b.MarkHole.GetStream()}}
 	case *metadatapb.Command_Quarantine:
@@ -163,7 +165,7 @@ func reachOfBroker(s *State, id int32) reach {
 // holed returns the streams of a commit whose holes may change.
 func (s *State) holed(c *metadatapb.CommitObject) (ids []uint64) {
 	for _, e := range c.GetEntries() {
-		if st := s.streams[e.GetStream()]; st != nil && st.holesMayChange(0) {
+		if st := s.streams.get(e.GetStream()); st != nil && st.holesMayChange(0) {
 			ids = append(ids, st.id)
 		}
 	}
@@ -187,7 +189,7 @@ func (s *State) reshape(r reach) {
 		}
 	}
 	for _, id := range r.streams {
-		if st := s.streams[id]; st != nil {
+		if st := s.streams.get(id); st != nil {
 			s.changed(st.topic, id)
 		}
 	}
@@ -198,7 +200,7 @@ func (s *State) reshape(r reach) {
 
 // changed notes a topic, or one stream of it, whose shape the current command may have changed.
 func (s *State) changed(topic UUID, stream uint64) {
-	if kept := max(keptChanges, len(s.streams)/4); len(s.changes) >= 2*kept {
+	if kept := max(keptChanges, s.streams.count/4); len(s.changes) >= 2*kept {
 		dropped := len(s.changes) - kept
 		s.reshaped = max(s.reshaped, s.changes[dropped-1].index)
 		s.changes = s.changes[:copy(s.changes, s.changes[dropped:])]

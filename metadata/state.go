@@ -32,13 +32,15 @@ type State struct {
 	wals      map[UUID]*wal
 	topics    map[UUID]*topic
 	names     map[string]UUID // by folded name: two names that differ only in '.' and '_' collide
-	streams   map[uint64]*stream
+	streams   streamTable[*stream]
 	objects   map[ObjectID]*object
 	dead      int // destroyed among objects
 	manifests int // manifests among objects, destroyed ones included; derived
 
-	moves   map[uint64]*move // by stream
-	unowned map[uint64]bool  // streams whose last range is closed; derived
+	rangeCount int // of all streams; derived
+
+	moves   map[uint64]*move  // by stream
+	unowned streamTable[bool] // streams whose last range is closed; derived
 
 	deleting map[UUID]bool // topics that are marked for deletion; derived
 
@@ -67,10 +69,8 @@ func NewState() *State {
 		wals:            map[UUID]*wal{},
 		topics:          map[UUID]*topic{},
 		names:           map[string]UUID{},
-		streams:         map[uint64]*stream{},
 		objects:         map[ObjectID]*object{},
 		moves:           map[uint64]*move{},
-		unowned:         map[uint64]bool{},
 		deleting:        map[UUID]bool{},
 		pins:            map[uint64]int32{},
 		nodeIDs:         map[int32]NodeAssignment{},
@@ -125,9 +125,9 @@ type wal struct {
 	zonal       zonalList
 
 	// Derived from the streams, kept for speed.
-	streams map[uint64]int // ranges on this WAL by stream
-	open    int            // open ranges on it
-	old     int            // … of an older generation, waiting for SealRecovered
+	streams streamTable[int32] // ranges on this WAL by stream
+	open    int                // open ranges on it
+	old     int                // … of an older generation, waiting for SealRecovered
 
 	unsettled map[uint64]bool // the keys of streams for which stream.unsettledOn holds
 }
@@ -159,6 +159,10 @@ type stream struct {
 
 	compaction  Compaction
 	stateLosses uint32 // how often a part of its state was given up with an object
+
+	// From LevelSafeguards on; see quiescent.go.
+	stableAt       int64 // the highest offset at which a commit found no transaction open
+	firstTimestamp int64 // of the batch at logStart; 0 if it is unknown
 }
 
 // rng is one range of a stream.

@@ -1,5 +1,7 @@
 package metadata
 
+import "iter"
+
 // StreamsOn returns, sorted, the streams that have a range on a WAL, open or closed.
 func (s *State) StreamsOn(id UUID) []uint64 {
 	if w := s.wals[id]; w != nil {
@@ -7,3 +9,20 @@ func (s *State) StreamsOn(id UUID) []uint64 {
 	}
 	return nil
 }
+
+// RangesOn yields the ranges on a WAL with their streams, by stream and leader epoch.
+func RangesOn(s *State, id UUID) iter.Seq2[uint64, Range] {
+	return func(yield func(uint64, Range) bool) {
+		for _, streamID := range s.StreamsOn(id) {
+			st := s.streams.get(streamID)
+			for _, r := range st.ranges {
+				if r.wal == id && !yield(streamID, st.viewOf(r)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// RangeCount returns the number of ranges of all streams.
+func RangeCount(s *State) int { return s.rangeCount }

@@ -42,7 +42,7 @@ func HeldFrom(imported *metadatapb.Import, partition int32) int64 {
 // UnheldEnd returns how far compaction may go in a stream because of HeldFrom. A hold may lie inside a batch, and
 // compaction rewrites whole batches, so it stops where the object with the first held record begins.
 func (s *State) UnheldEnd(streamID uint64) int64 {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return 0
 	}
@@ -70,7 +70,7 @@ func NextImport(imported *metadatapb.Import) *metadatapb.Import {
 
 // FirstOffset returns the offset at which a stream began. Only an import makes that more than 0.
 func (s *State) FirstOffset(streamID uint64) int64 {
-	if st := s.streams[streamID]; st != nil {
+	if st := s.streams.get(streamID); st != nil {
 		if starts := s.topics[st.topic].imported.GetStarts(); int(st.partition) < len(starts) {
 			return starts[st.partition]
 		}

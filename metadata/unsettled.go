@@ -37,10 +37,12 @@ func (w *wal) sortedUnsettled() []uint64 { return slices.Sorted(maps.Keys(w.unse
 // checkUnsettled verifies what trackUnsettled and MarkDeleting maintain.
 func checkUnsettled(s *State) error {
 	for _, w := range s.sortedWals() {
-		want := slices.DeleteFunc(w.sortedStreams(), func(id uint64) bool { return !s.streams[id].unsettledOn(w) })
+		want := slices.DeleteFunc(w.sortedStreams(), func(id uint64) bool { return !s.streams.get(id).unsettledOn(w) })
 		got := w.sortedUnsettled()
 		if w.state == metadatapb.WalState_WAL_STATE_RELEASED { // a release leaves its accepted losses tracked
-			got = slices.DeleteFunc(got, func(id uint64) bool { return w.streams[id] > 0 && !s.streams[id].unsettledOn(w) })
+			got = slices.DeleteFunc(got, func(id uint64) bool {
+				return w.streams.get(id) > 0 && !s.streams.get(id).unsettledOn(w)
+			})
 		}
 		if !slices.Equal(got, want) {
 			return broken(invariant.CoveredOnce, "WAL %s tracks the unsettled streams %v instead of %v", w.id, got, want)
@@ -73,7 +75,7 @@ func UnsettledOn(s *State, id UUID) []uint64 {
 // Impaired returns a sorted superset of the streams that have no leader, have a hole that is not accepted, or belong to
 // a topic that is being deleted. It visits healthy streams only on a WAL that is being recovered.
 func Impaired(s *State) []uint64 {
-	ids := slices.Sorted(maps.Keys(s.unowned))
+	ids := s.unowned.ids()
 	for _, id := range slices.SortedFunc(maps.Keys(s.deleting), UUID.compare) {
 		ids = append(ids, s.topics[id].streams...)
 	}
@@ -89,7 +91,7 @@ func Impaired(s *State) []uint64 {
 }
 
 // UnownedStreams returns, sorted, the streams whose last range is closed.
-func UnownedStreams(s *State) []uint64 { return slices.Sorted(maps.Keys(s.unowned)) }
+func UnownedStreams(s *State) []uint64 { return s.unowned.ids() }
 
 // PinnedStreams returns, sorted, the streams that State.Pin knows.
 func PinnedStreams(s *State) []uint64 { return slices.Sorted(maps.Keys(s.pins)) }

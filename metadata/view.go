@@ -313,7 +313,7 @@ func (s *State) Partition(id UUID, p int32) (Partition, bool) {
 
 // PartitionOf returns who leads the partition that a stream is the log of.
 func (s *State) PartitionOf(streamID uint64) (Partition, bool) {
-	st := s.streams[streamID]
+	st := s.streams.get(streamID)
 	if st == nil {
 		return Partition{}, false
 	}
@@ -339,7 +339,7 @@ func (s *State) PartitionOf(streamID uint64) (Partition, bool) {
 // Deleted reports whether a stream id was issued and its stream is gone. An id that is neither Deleted nor
 // known to Stream was never issued.
 func (s *State) Deleted(streamID uint64) bool {
-	return streamID != 0 && streamID < s.nextStream && s.streams[streamID] == nil
+	return streamID != 0 && streamID < s.nextStream && s.streams.get(streamID) == nil
 }
 
 // Stream returns a stream with its ranges and holes.
@@ -348,21 +348,25 @@ func (s *State) Stream(id uint64) (Stream, bool) {
 	if !ok {
 		return v, false
 	}
-	st := s.streams[id]
+	st := s.streams.get(id)
 	for _, r := range st.ranges {
-		v.Ranges = append(v.Ranges, Range{
-			LeaderEpoch: r.epoch, WAL: r.wal, Generation: r.generation, Start: r.start, End: r.end,
-			Committed: r.committed, Frontier: st.frontier(r),
-			Checkpoint: r.checkpoint, CheckpointAt: r.checkpointAt, Objects: len(r.refs), Folded: r.folded,
-			CheckpointLost: r.lacksCheckpoint(),
-		})
+		v.Ranges = append(v.Ranges, st.viewOf(r))
 	}
 	return v, true
 }
 
+func (st *stream) viewOf(r *rng) Range {
+	return Range{
+		LeaderEpoch: r.epoch, WAL: r.wal, Generation: r.generation, Start: r.start, End: r.end,
+		Committed: r.committed, Frontier: st.frontier(r),
+		Checkpoint: r.checkpoint, CheckpointAt: r.checkpointAt, Objects: len(r.refs), Folded: r.folded,
+		CheckpointLost: r.lacksCheckpoint(),
+	}
+}
+
 // Outline is Stream without the ranges, for whoever asks at each read.
 func (s *State) Outline(id uint64) (Stream, bool) {
-	st := s.streams[id]
+	st := s.streams.get(id)
 	if st == nil {
 		return Stream{}, false
 	}

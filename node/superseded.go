@@ -116,10 +116,19 @@ func closedAt(successor *metadata.State, r lostRange) (end int64, closed bool) {
 		return 0, false
 	}
 	st, _ := successor.Stream(r.stream)
-	for _, x := range st.Ranges {
+	for i, x := range st.Ranges {
 		if x.LeaderEpoch == r.epoch && x.Folded == 0 && x.End != metadata.Open {
 			return x.End, true
 		}
+		if x.LeaderEpoch <= r.epoch {
+			continue
+		}
+		// The successor has dropped the range if that had no records, and then it ended where the one before it ends.
+		if i == 0 {
+			return 0, x.Start == 0
+		}
+		before := st.Ranges[i-1]
+		return before.End, before.LeaderEpoch+before.Folded < r.epoch
 	}
 	return 0, false
 }

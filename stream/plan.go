@@ -41,6 +41,7 @@ type part struct {
 	start, end int64
 	entries    []entry // the range's own, not a copy: their slabs are looked up again, under the mutex
 	state      []byte  // checkpoint at end; nil if it is deferred
+	stable     bool    // see CommitEntry.Stable
 }
 
 // scope tells what a plan takes.
@@ -308,11 +309,15 @@ func (e *Engine) checkpoint(sc *host.Scope, pt *part, hold *slabRun) error {
 		r.shadowAt = en.end()
 	}
 	pt.state = nil
+	pt.stable = false
 	if !e.takesCheckpoint(pt) {
 		return nil
 	}
 	pt.state, r.renew = r.shadow.Snapshot(), false
 	r.stateBytes, r.deferred, r.deferredBytes = int64(len(pt.state)), 0, 0
+	if shadow, ok := r.shadow.(StableShadow); ok {
+		pt.stable = shadow.Stable()
+	}
 	if pt.state == nil {
 		pt.state = []byte{}
 	}

@@ -69,6 +69,13 @@ type SharedShadow interface {
 	Size() int
 }
 
+// StableShadow is a Shadow of a stream with transactions.
+type StableShadow interface {
+	Shadow
+	// Stable reports whether no transaction is open at the shadow's offset.
+	Stable() bool
+}
+
 // Location is where offsets of a stream are, as metadata says.
 type Location struct {
 	Key          string
@@ -131,6 +138,9 @@ type CommitEntry struct {
 	CheckpointBytes int64
 	Compacted       bool // set by DescribeObject for a run that compaction wrote
 	NoCheckpoint    bool // the range keeps its earlier checkpoint
+
+	Stable         bool  // the checkpoint is that of a StableShadow without an open transaction
+	FirstTimestamp int64 // the largest timestamp of the entry at Start; 0 without records
 }
 
 // Verdict is the applied answer to one CommitEntry.
@@ -141,7 +151,7 @@ const (
 	Accepted Verdict = iota + 1
 	// Already: another object held them all before.
 	Already
-	// Gone: the stream is deleted or its log start offset is past them.
+	// Gone: the stream is deleted or its log start offset is past them, or their range had no records and was dropped.
 	Gone
 	// Refused: anything else; a bug, alarmed, and nothing is trimmed for it.
 	Refused

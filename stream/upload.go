@@ -239,6 +239,10 @@ func (e *Engine) commitOf(p *plan) Commit {
 		pt := &p.parts[i]
 		ce := CommitEntry{ID: pt.r.st.id, Epoch: pt.r.epoch, Start: pt.start, End: pt.end, MaxTimestamp: minTimestamp}
 		ce.CheckpointBytes, ce.NoCheckpoint = int64(len(pt.state)), pt.state == nil
+		ce.Stable = pt.stable
+		if len(pt.entries) > 0 {
+			ce.FirstTimestamp = pt.entries[0].maxTs
+		}
 		for j := range pt.entries {
 			ce.Bytes += int64(pt.entries[j].at.Len)
 			ce.MaxTimestamp = max(ce.MaxTimestamp, pt.entries[j].maxTs)

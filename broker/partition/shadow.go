@@ -125,6 +125,9 @@ func (s *Shadow) ApplyHead(base int64, count uint32, head []byte, size int) bool
 // End is the offset that Snapshot would be of.
 func (s *Shadow) End() int64 { return s.state.end }
 
+// Stable reports whether no transaction is open at End.
+func (s *Shadow) Stable() bool { return len(s.state.producers.open) == 0 }
+
 // Snapshot encodes the state at End.
 func (s *Shadow) Snapshot() []byte {
 	if s.leader == nil {

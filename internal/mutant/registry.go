@@ -146,5 +146,6 @@ func All() []Bug {
 		walStore(), zonalStores(), relayObjects(),
 		queues(), queueGroups(), mqtt(), amqp(), delivery(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
-		producerState(), blockBuffers(), readBack(), agendas(), stalls(), remoting(), service(), internalCalls())...)
+		producerState(), blockBuffers(), readBack(), agendas(), stalls(), remoting(), service(), internalCalls(),
+		dormant())...)
 }

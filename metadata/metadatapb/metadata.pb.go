@@ -638,6 +638,7 @@ type Command struct {
 	//	*Command_SetReplicas
 	//	*Command_SetZonalStores
 	//	*Command_AlterImports
+	//	*Command_AlterRanges
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1115,6 +1116,15 @@ func (x *Command) GetAlterImports() *AlterImports {
 	return nil
 }
 
+func (x *Command) GetAlterRanges() *AlterRanges {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AlterRanges); ok {
+			return x.AlterRanges
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1309,6 +1319,10 @@ type Command_AlterImports struct {
 	AlterImports *AlterImports `protobuf:"bytes,121,opt,name=alter_imports,json=alterImports,proto3,oneof"`
 }
 
+type Command_AlterRanges struct {
+	AlterRanges *AlterRanges `protobuf:"bytes,122,opt,name=alter_ranges,json=alterRanges,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_Register) isCommand_Body() {}
@@ -1400,6 +1414,8 @@ func (*Command_SetReplicas) isCommand_Body() {}
 func (*Command_SetZonalStores) isCommand_Body() {}
 
 func (*Command_AlterImports) isCommand_Body() {}
+
+func (*Command_AlterRanges) isCommand_Body() {}
 
 type ObjectID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2355,8 +2371,9 @@ type SealEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stream        uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
 	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	End           int64                  `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`     // recovered end, exclusive offset
-	To            *int32                 `protobuf:"varint,4,opt,name=to,proto3,oneof" json:"to,omitempty"` // next owner; absent: none
+	End           int64                  `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`             // recovered end, exclusive offset
+	To            *int32                 `protobuf:"varint,4,opt,name=to,proto3,oneof" json:"to,omitempty"`         // next owner; absent: none
+	Untouched     bool                   `protobuf:"varint,5,opt,name=untouched,proto3" json:"untouched,omitempty"` // format 8: the WAL has no entry of the stream, not even an opening state
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2417,6 +2434,13 @@ func (x *SealEntry) GetTo() int32 {
 		return *x.To
 	}
 	return 0
+}
+
+func (x *SealEntry) GetUntouched() bool {
+	if x != nil {
+		return x.Untouched
+	}
+	return false
 }
 
 type SealRecovered struct {
@@ -2867,6 +2891,59 @@ func (x *OpenRange) GetTo() int32 {
 	return 0
 }
 
+// AlterRanges is many SealAndOpen and OpenRange commands in one. An entry that would be refused is skipped.
+type AlterRanges struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seals         []*SealAndOpen         `protobuf:"bytes,1,rep,name=seals,proto3" json:"seals,omitempty"`
+	Opens         []*OpenRange           `protobuf:"bytes,2,rep,name=opens,proto3" json:"opens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterRanges) Reset() {
+	*x = AlterRanges{}
+	mi := &file_metadata_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterRanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterRanges) ProtoMessage() {}
+
+func (x *AlterRanges) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterRanges.ProtoReflect.Descriptor instead.
+func (*AlterRanges) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AlterRanges) GetSeals() []*SealAndOpen {
+	if x != nil {
+		return x.Seals
+	}
+	return nil
+}
+
+func (x *AlterRanges) GetOpens() []*OpenRange {
+	if x != nil {
+		return x.Opens
+	}
+	return nil
+}
+
 type CommitEntry struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Stream       uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
@@ -2878,13 +2955,16 @@ type CommitEntry struct {
 	// Format 3:
 	Bytes           uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the records
 	CheckpointBytes uint64 `protobuf:"varint,8,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Format 8:
+	Stable         bool  `protobuf:"varint,9,opt,name=stable,proto3" json:"stable,omitempty"`                                        // no transaction is open at end
+	FirstTimestamp int64 `protobuf:"varint,10,opt,name=first_timestamp,json=firstTimestamp,proto3" json:"first_timestamp,omitempty"` // of the batch at start, if that is the log start offset; 0: unknown
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CommitEntry) Reset() {
 	*x = CommitEntry{}
-	mi := &file_metadata_proto_msgTypes[22]
+	mi := &file_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2896,7 +2976,7 @@ func (x *CommitEntry) String() string {
 func (*CommitEntry) ProtoMessage() {}
 
 func (x *CommitEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[22]
+	mi := &file_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2909,7 +2989,7 @@ func (x *CommitEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitEntry.ProtoReflect.Descriptor instead.
 func (*CommitEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{22}
+	return file_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CommitEntry) GetStream() uint64 {
@@ -2968,6 +3048,20 @@ func (x *CommitEntry) GetCheckpointBytes() uint64 {
 	return 0
 }
 
+func (x *CommitEntry) GetStable() bool {
+	if x != nil {
+		return x.Stable
+	}
+	return false
+}
+
+func (x *CommitEntry) GetFirstTimestamp() int64 {
+	if x != nil {
+		return x.FirstTimestamp
+	}
+	return 0
+}
+
 type CommitObject struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Broker        int32                  `protobuf:"varint,1,opt,name=broker,proto3" json:"broker,omitempty"`
@@ -2986,7 +3080,7 @@ type CommitObject struct {
 
 func (x *CommitObject) Reset() {
 	*x = CommitObject{}
-	mi := &file_metadata_proto_msgTypes[23]
+	mi := &file_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3092,7 @@ func (x *CommitObject) String() string {
 func (*CommitObject) ProtoMessage() {}
 
 func (x *CommitObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[23]
+	mi := &file_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3105,7 @@ func (x *CommitObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitObject.ProtoReflect.Descriptor instead.
 func (*CommitObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{23}
+	return file_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CommitObject) GetBroker() int32 {
@@ -3095,7 +3189,7 @@ type RaiseLow struct {
 
 func (x *RaiseLow) Reset() {
 	*x = RaiseLow{}
-	mi := &file_metadata_proto_msgTypes[24]
+	mi := &file_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3201,7 @@ func (x *RaiseLow) String() string {
 func (*RaiseLow) ProtoMessage() {}
 
 func (x *RaiseLow) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[24]
+	mi := &file_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3214,7 @@ func (x *RaiseLow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLow.ProtoReflect.Descriptor instead.
 func (*RaiseLow) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{24}
+	return file_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RaiseLow) GetBroker() int32 {
@@ -3155,7 +3249,7 @@ type TrimStream struct {
 
 func (x *TrimStream) Reset() {
 	*x = TrimStream{}
-	mi := &file_metadata_proto_msgTypes[25]
+	mi := &file_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3261,7 @@ func (x *TrimStream) String() string {
 func (*TrimStream) ProtoMessage() {}
 
 func (x *TrimStream) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[25]
+	mi := &file_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3274,7 @@ func (x *TrimStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimStream.ProtoReflect.Descriptor instead.
 func (*TrimStream) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{25}
+	return file_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TrimStream) GetStream() uint64 {
@@ -3214,7 +3308,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_metadata_proto_msgTypes[26]
+	mi := &file_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3320,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[26]
+	mi := &file_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3333,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{26}
+	return file_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Config) GetKey() string {
@@ -3267,7 +3361,7 @@ type AlterEntities struct {
 
 func (x *AlterEntities) Reset() {
 	*x = AlterEntities{}
-	mi := &file_metadata_proto_msgTypes[27]
+	mi := &file_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3279,7 +3373,7 @@ func (x *AlterEntities) String() string {
 func (*AlterEntities) ProtoMessage() {}
 
 func (x *AlterEntities) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[27]
+	mi := &file_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3292,7 +3386,7 @@ func (x *AlterEntities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterEntities.ProtoReflect.Descriptor instead.
 func (*AlterEntities) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{27}
+	return file_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AlterEntities) GetVersion() uint64 {
@@ -3321,7 +3415,7 @@ type Entity struct {
 
 func (x *Entity) Reset() {
 	*x = Entity{}
-	mi := &file_metadata_proto_msgTypes[28]
+	mi := &file_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3333,7 +3427,7 @@ func (x *Entity) String() string {
 func (*Entity) ProtoMessage() {}
 
 func (x *Entity) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[28]
+	mi := &file_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3346,7 +3440,7 @@ func (x *Entity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entity.ProtoReflect.Descriptor instead.
 func (*Entity) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{28}
+	return file_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Entity) GetKind() EntityKind {
@@ -3387,7 +3481,7 @@ type TrimStreams struct {
 
 func (x *TrimStreams) Reset() {
 	*x = TrimStreams{}
-	mi := &file_metadata_proto_msgTypes[29]
+	mi := &file_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3399,7 +3493,7 @@ func (x *TrimStreams) String() string {
 func (*TrimStreams) ProtoMessage() {}
 
 func (x *TrimStreams) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[29]
+	mi := &file_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3412,7 +3506,7 @@ func (x *TrimStreams) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimStreams.ProtoReflect.Descriptor instead.
 func (*TrimStreams) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{29}
+	return file_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TrimStreams) GetEntries() []*TrimEntry {
@@ -3430,18 +3524,19 @@ func (x *TrimStreams) GetSettingsVersion() uint64 {
 }
 
 type TrimEntry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stream        uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
-	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`       // of the proposer's open range
-	Offset        int64                  `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`                                    // the new log start offset
-	ConfigVersion uint64                 `protobuf:"varint,4,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"` // of the topic settings that allow the trim
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Stream         uint64                 `protobuf:"varint,1,opt,name=stream,proto3" json:"stream,omitempty"`
+	LeaderEpoch    int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`          // of the proposer's open range
+	Offset         int64                  `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`                                       // the new log start offset
+	ConfigVersion  uint64                 `protobuf:"varint,4,opt,name=config_version,json=configVersion,proto3" json:"config_version,omitempty"`    // of the topic settings that allow the trim
+	FirstTimestamp int64                  `protobuf:"varint,5,opt,name=first_timestamp,json=firstTimestamp,proto3" json:"first_timestamp,omitempty"` // format 8: of the batch at offset; 0: unknown
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TrimEntry) Reset() {
 	*x = TrimEntry{}
-	mi := &file_metadata_proto_msgTypes[30]
+	mi := &file_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3453,7 +3548,7 @@ func (x *TrimEntry) String() string {
 func (*TrimEntry) ProtoMessage() {}
 
 func (x *TrimEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[30]
+	mi := &file_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3466,7 +3561,7 @@ func (x *TrimEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimEntry.ProtoReflect.Descriptor instead.
 func (*TrimEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{30}
+	return file_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TrimEntry) GetStream() uint64 {
@@ -3497,6 +3592,13 @@ func (x *TrimEntry) GetConfigVersion() uint64 {
 	return 0
 }
 
+func (x *TrimEntry) GetFirstTimestamp() int64 {
+	if x != nil {
+		return x.FirstTimestamp
+	}
+	return 0
+}
+
 type AlterTopicConfig struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3508,7 +3610,7 @@ type AlterTopicConfig struct {
 
 func (x *AlterTopicConfig) Reset() {
 	*x = AlterTopicConfig{}
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3622,7 @@ func (x *AlterTopicConfig) String() string {
 func (*AlterTopicConfig) ProtoMessage() {}
 
 func (x *AlterTopicConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[31]
+	mi := &file_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3635,7 @@ func (x *AlterTopicConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopicConfig.ProtoReflect.Descriptor instead.
 func (*AlterTopicConfig) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{31}
+	return file_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AlterTopicConfig) GetId() []byte {
@@ -3574,7 +3676,7 @@ type CreateTopic struct {
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3688,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[32]
+	mi := &file_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3701,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{32}
+	return file_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateTopic) GetName() string {
@@ -3681,7 +3783,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3693,7 +3795,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[33]
+	mi := &file_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3706,7 +3808,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{33}
+	return file_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CreatePartitions) GetId() []byte {
@@ -3777,7 +3879,7 @@ type PartitionLimit struct {
 
 func (x *PartitionLimit) Reset() {
 	*x = PartitionLimit{}
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3789,7 +3891,7 @@ func (x *PartitionLimit) String() string {
 func (*PartitionLimit) ProtoMessage() {}
 
 func (x *PartitionLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[34]
+	mi := &file_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3802,7 +3904,7 @@ func (x *PartitionLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionLimit.ProtoReflect.Descriptor instead.
 func (*PartitionLimit) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{34}
+	return file_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PartitionLimit) GetPrefix() string {
@@ -3837,7 +3939,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +3951,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[35]
+	mi := &file_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +3964,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{35}
+	return file_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Replicas) GetFactor() int32 {
@@ -3889,7 +3991,7 @@ type PartitionReplicas struct {
 
 func (x *PartitionReplicas) Reset() {
 	*x = PartitionReplicas{}
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3901,7 +4003,7 @@ func (x *PartitionReplicas) String() string {
 func (*PartitionReplicas) ProtoMessage() {}
 
 func (x *PartitionReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[36]
+	mi := &file_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3914,7 +4016,7 @@ func (x *PartitionReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionReplicas.ProtoReflect.Descriptor instead.
 func (*PartitionReplicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{36}
+	return file_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PartitionReplicas) GetPartition() int32 {
@@ -3941,7 +4043,7 @@ type SetReplicas struct {
 
 func (x *SetReplicas) Reset() {
 	*x = SetReplicas{}
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3953,7 +4055,7 @@ func (x *SetReplicas) String() string {
 func (*SetReplicas) ProtoMessage() {}
 
 func (x *SetReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[37]
+	mi := &file_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3966,7 +4068,7 @@ func (x *SetReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicas.ProtoReflect.Descriptor instead.
 func (*SetReplicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{37}
+	return file_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetReplicas) GetTopics() []*TopicReplicas {
@@ -3986,7 +4088,7 @@ type TopicReplicas struct {
 
 func (x *TopicReplicas) Reset() {
 	*x = TopicReplicas{}
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3998,7 +4100,7 @@ func (x *TopicReplicas) String() string {
 func (*TopicReplicas) ProtoMessage() {}
 
 func (x *TopicReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[38]
+	mi := &file_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4011,7 +4113,7 @@ func (x *TopicReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicReplicas.ProtoReflect.Descriptor instead.
 func (*TopicReplicas) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{38}
+	return file_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TopicReplicas) GetId() []byte {
@@ -4037,7 +4139,7 @@ type MarkDeleting struct {
 
 func (x *MarkDeleting) Reset() {
 	*x = MarkDeleting{}
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4049,7 +4151,7 @@ func (x *MarkDeleting) String() string {
 func (*MarkDeleting) ProtoMessage() {}
 
 func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[39]
+	mi := &file_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4062,7 +4164,7 @@ func (x *MarkDeleting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDeleting.ProtoReflect.Descriptor instead.
 func (*MarkDeleting) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{39}
+	return file_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MarkDeleting) GetId() []byte {
@@ -4082,7 +4184,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4094,7 +4196,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[40]
+	mi := &file_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4107,7 +4209,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{40}
+	return file_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Confirmation) GetBroker() int32 {
@@ -4134,7 +4236,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4146,7 +4248,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[41]
+	mi := &file_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4159,7 +4261,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{41}
+	return file_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DeleteTopic) GetId() []byte {
@@ -4185,7 +4287,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4299,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[42]
+	mi := &file_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4312,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{42}
+	return file_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Forget) GetObjects() []*ObjectID {
@@ -4230,7 +4332,7 @@ type ReleaseWal struct {
 
 func (x *ReleaseWal) Reset() {
 	*x = ReleaseWal{}
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4242,7 +4344,7 @@ func (x *ReleaseWal) String() string {
 func (*ReleaseWal) ProtoMessage() {}
 
 func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[43]
+	mi := &file_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4255,7 +4357,7 @@ func (x *ReleaseWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseWal.ProtoReflect.Descriptor instead.
 func (*ReleaseWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{43}
+	return file_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleaseWal) GetWal() []byte {
@@ -4283,7 +4385,7 @@ type AbandonWal struct {
 
 func (x *AbandonWal) Reset() {
 	*x = AbandonWal{}
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4295,7 +4397,7 @@ func (x *AbandonWal) String() string {
 func (*AbandonWal) ProtoMessage() {}
 
 func (x *AbandonWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[44]
+	mi := &file_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4308,7 +4410,7 @@ func (x *AbandonWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonWal.ProtoReflect.Descriptor instead.
 func (*AbandonWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{44}
+	return file_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AbandonWal) GetWal() []byte {
@@ -4337,7 +4439,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4349,7 +4451,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[45]
+	mi := &file_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4362,7 +4464,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{45}
+	return file_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AllocateProducerIds) GetBroker() int32 {
@@ -4407,7 +4509,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4521,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[46]
+	mi := &file_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4534,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{46}
+	return file_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BeginMove) GetStream() uint64 {
@@ -4475,7 +4577,7 @@ type SetPins struct {
 
 func (x *SetPins) Reset() {
 	*x = SetPins{}
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4589,7 @@ func (x *SetPins) String() string {
 func (*SetPins) ProtoMessage() {}
 
 func (x *SetPins) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[47]
+	mi := &file_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4602,7 @@ func (x *SetPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPins.ProtoReflect.Descriptor instead.
 func (*SetPins) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{47}
+	return file_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetPins) GetTopic() string {
@@ -4536,7 +4638,7 @@ type AssignNodeId struct {
 
 func (x *AssignNodeId) Reset() {
 	*x = AssignNodeId{}
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4548,7 +4650,7 @@ func (x *AssignNodeId) String() string {
 func (*AssignNodeId) ProtoMessage() {}
 
 func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[48]
+	mi := &file_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4561,7 +4663,7 @@ func (x *AssignNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignNodeId.ProtoReflect.Descriptor instead.
 func (*AssignNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{48}
+	return file_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AssignNodeId) GetNonce() []byte {
@@ -4596,7 +4698,7 @@ type ReleaseNodeId struct {
 
 func (x *ReleaseNodeId) Reset() {
 	*x = ReleaseNodeId{}
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4710,7 @@ func (x *ReleaseNodeId) String() string {
 func (*ReleaseNodeId) ProtoMessage() {}
 
 func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[49]
+	mi := &file_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4723,7 @@ func (x *ReleaseNodeId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseNodeId.ProtoReflect.Descriptor instead.
 func (*ReleaseNodeId) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{49}
+	return file_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReleaseNodeId) GetId() int32 {
@@ -4649,7 +4751,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4661,7 +4763,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[50]
+	mi := &file_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4674,7 +4776,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{50}
+	return file_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Drain) GetBroker() int32 {
@@ -4702,7 +4804,7 @@ type Deregister struct {
 
 func (x *Deregister) Reset() {
 	*x = Deregister{}
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4714,7 +4816,7 @@ func (x *Deregister) String() string {
 func (*Deregister) ProtoMessage() {}
 
 func (x *Deregister) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[51]
+	mi := &file_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4727,7 +4829,7 @@ func (x *Deregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deregister.ProtoReflect.Descriptor instead.
 func (*Deregister) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{51}
+	return file_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Deregister) GetBroker() int32 {
@@ -4755,7 +4857,7 @@ type ForgetWal struct {
 
 func (x *ForgetWal) Reset() {
 	*x = ForgetWal{}
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4767,7 +4869,7 @@ func (x *ForgetWal) String() string {
 func (*ForgetWal) ProtoMessage() {}
 
 func (x *ForgetWal) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[52]
+	mi := &file_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4780,7 +4882,7 @@ func (x *ForgetWal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetWal.ProtoReflect.Descriptor instead.
 func (*ForgetWal) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{52}
+	return file_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ForgetWal) GetWal() []byte {
@@ -4808,7 +4910,7 @@ type ForgetBroker struct {
 
 func (x *ForgetBroker) Reset() {
 	*x = ForgetBroker{}
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +4922,7 @@ func (x *ForgetBroker) String() string {
 func (*ForgetBroker) ProtoMessage() {}
 
 func (x *ForgetBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[53]
+	mi := &file_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +4935,7 @@ func (x *ForgetBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetBroker.ProtoReflect.Descriptor instead.
 func (*ForgetBroker) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{53}
+	return file_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ForgetBroker) GetBroker() int32 {
@@ -4860,7 +4962,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +4974,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[54]
+	mi := &file_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +4987,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{54}
+	return file_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -4911,7 +5013,7 @@ type MergedObject struct {
 
 func (x *MergedObject) Reset() {
 	*x = MergedObject{}
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4923,7 +5025,7 @@ func (x *MergedObject) String() string {
 func (*MergedObject) ProtoMessage() {}
 
 func (x *MergedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[55]
+	mi := &file_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4936,7 +5038,7 @@ func (x *MergedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedObject.ProtoReflect.Descriptor instead.
 func (*MergedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{55}
+	return file_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MergedObject) GetSeq() uint64 {
@@ -5000,7 +5102,7 @@ type ReleasedObject struct {
 
 func (x *ReleasedObject) Reset() {
 	*x = ReleasedObject{}
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5012,7 +5114,7 @@ func (x *ReleasedObject) String() string {
 func (*ReleasedObject) ProtoMessage() {}
 
 func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[56]
+	mi := &file_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5025,7 +5127,7 @@ func (x *ReleasedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedObject.ProtoReflect.Descriptor instead.
 func (*ReleasedObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{56}
+	return file_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReleasedObject) GetId() *ObjectID {
@@ -5067,7 +5169,7 @@ type ReplaceObjects struct {
 
 func (x *ReplaceObjects) Reset() {
 	*x = ReplaceObjects{}
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5079,7 +5181,7 @@ func (x *ReplaceObjects) String() string {
 func (*ReplaceObjects) ProtoMessage() {}
 
 func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[57]
+	mi := &file_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5092,7 +5194,7 @@ func (x *ReplaceObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceObjects.ProtoReflect.Descriptor instead.
 func (*ReplaceObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{57}
+	return file_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReplaceObjects) GetBroker() int32 {
@@ -5171,7 +5273,7 @@ type CompactStreams struct {
 
 func (x *CompactStreams) Reset() {
 	*x = CompactStreams{}
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5183,7 +5285,7 @@ func (x *CompactStreams) String() string {
 func (*CompactStreams) ProtoMessage() {}
 
 func (x *CompactStreams) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[58]
+	mi := &file_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5196,7 +5298,7 @@ func (x *CompactStreams) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactStreams.ProtoReflect.Descriptor instead.
 func (*CompactStreams) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{58}
+	return file_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CompactStreams) GetBroker() int32 {
@@ -5245,7 +5347,7 @@ type CompactedStream struct {
 
 func (x *CompactedStream) Reset() {
 	*x = CompactedStream{}
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5257,7 +5359,7 @@ func (x *CompactedStream) String() string {
 func (*CompactedStream) ProtoMessage() {}
 
 func (x *CompactedStream) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[59]
+	mi := &file_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5270,7 +5372,7 @@ func (x *CompactedStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedStream.ProtoReflect.Descriptor instead.
 func (*CompactedStream) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{59}
+	return file_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CompactedStream) GetStream() uint64 {
@@ -5357,7 +5459,7 @@ type CompactedRun struct {
 
 func (x *CompactedRun) Reset() {
 	*x = CompactedRun{}
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5369,7 +5471,7 @@ func (x *CompactedRun) String() string {
 func (*CompactedRun) ProtoMessage() {}
 
 func (x *CompactedRun) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[60]
+	mi := &file_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5382,7 +5484,7 @@ func (x *CompactedRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactedRun.ProtoReflect.Descriptor instead.
 func (*CompactedRun) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{60}
+	return file_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CompactedRun) GetOutput() uint32 {
@@ -5437,7 +5539,7 @@ type MeasuredObject struct {
 
 func (x *MeasuredObject) Reset() {
 	*x = MeasuredObject{}
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5449,7 +5551,7 @@ func (x *MeasuredObject) String() string {
 func (*MeasuredObject) ProtoMessage() {}
 
 func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[61]
+	mi := &file_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5462,7 +5564,7 @@ func (x *MeasuredObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasuredObject.ProtoReflect.Descriptor instead.
 func (*MeasuredObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{61}
+	return file_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MeasuredObject) GetId() *ObjectID {
@@ -5489,7 +5591,7 @@ type MeasureObjects struct {
 
 func (x *MeasureObjects) Reset() {
 	*x = MeasureObjects{}
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5501,7 +5603,7 @@ func (x *MeasureObjects) String() string {
 func (*MeasureObjects) ProtoMessage() {}
 
 func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[62]
+	mi := &file_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5514,7 +5616,7 @@ func (x *MeasureObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureObjects.ProtoReflect.Descriptor instead.
 func (*MeasureObjects) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{62}
+	return file_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MeasureObjects) GetObjects() []*MeasuredObject {
@@ -5535,7 +5637,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5547,7 +5649,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[63]
+	mi := &file_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5560,7 +5662,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{63}
+	return file_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RecordBackup) GetIndex() uint64 {
@@ -5589,7 +5691,7 @@ type RecordLoss struct {
 
 func (x *RecordLoss) Reset() {
 	*x = RecordLoss{}
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +5703,7 @@ func (x *RecordLoss) String() string {
 func (*RecordLoss) ProtoMessage() {}
 
 func (x *RecordLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[64]
+	mi := &file_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +5716,7 @@ func (x *RecordLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLoss.ProtoReflect.Descriptor instead.
 func (*RecordLoss) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{64}
+	return file_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RecordLoss) GetLoss() *LostObject {
@@ -5643,7 +5745,7 @@ type RequestAcceptance struct {
 
 func (x *RequestAcceptance) Reset() {
 	*x = RequestAcceptance{}
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5757,7 @@ func (x *RequestAcceptance) String() string {
 func (*RequestAcceptance) ProtoMessage() {}
 
 func (x *RequestAcceptance) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[65]
+	mi := &file_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5770,7 @@ func (x *RequestAcceptance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestAcceptance.ProtoReflect.Descriptor instead.
 func (*RequestAcceptance) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{65}
+	return file_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RequestAcceptance) GetObjects() []*ObjectID {
@@ -5706,7 +5808,7 @@ type LostObject struct {
 
 func (x *LostObject) Reset() {
 	*x = LostObject{}
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5820,7 @@ func (x *LostObject) String() string {
 func (*LostObject) ProtoMessage() {}
 
 func (x *LostObject) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[66]
+	mi := &file_metadata_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5833,7 @@ func (x *LostObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostObject.ProtoReflect.Descriptor instead.
 func (*LostObject) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{66}
+	return file_metadata_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LostObject) GetId() *ObjectID {
@@ -5791,7 +5893,7 @@ type LostExtent struct {
 
 func (x *LostExtent) Reset() {
 	*x = LostExtent{}
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5803,7 +5905,7 @@ func (x *LostExtent) String() string {
 func (*LostExtent) ProtoMessage() {}
 
 func (x *LostExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[67]
+	mi := &file_metadata_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5816,7 +5918,7 @@ func (x *LostExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostExtent.ProtoReflect.Descriptor instead.
 func (*LostExtent) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{67}
+	return file_metadata_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LostExtent) GetStream() uint64 {
@@ -5886,7 +5988,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5898,7 +6000,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[68]
+	mi := &file_metadata_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5911,7 +6013,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{68}
+	return file_metadata_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Result) GetIndex() uint64 {
@@ -6120,7 +6222,7 @@ type NodeIdResult struct {
 
 func (x *NodeIdResult) Reset() {
 	*x = NodeIdResult{}
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6132,7 +6234,7 @@ func (x *NodeIdResult) String() string {
 func (*NodeIdResult) ProtoMessage() {}
 
 func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[69]
+	mi := &file_metadata_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6145,7 +6247,7 @@ func (x *NodeIdResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdResult.ProtoReflect.Descriptor instead.
 func (*NodeIdResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{69}
+	return file_metadata_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *NodeIdResult) GetId() int32 {
@@ -6164,7 +6266,7 @@ type PinsResult struct {
 
 func (x *PinsResult) Reset() {
 	*x = PinsResult{}
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6176,7 +6278,7 @@ func (x *PinsResult) String() string {
 func (*PinsResult) ProtoMessage() {}
 
 func (x *PinsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[70]
+	mi := &file_metadata_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6189,7 +6291,7 @@ func (x *PinsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinsResult.ProtoReflect.Descriptor instead.
 func (*PinsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{70}
+	return file_metadata_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PinsResult) GetChanged() int32 {
@@ -6210,7 +6312,7 @@ type WalResult struct {
 
 func (x *WalResult) Reset() {
 	*x = WalResult{}
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6222,7 +6324,7 @@ func (x *WalResult) String() string {
 func (*WalResult) ProtoMessage() {}
 
 func (x *WalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[71]
+	mi := &file_metadata_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6235,7 +6337,7 @@ func (x *WalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalResult.ProtoReflect.Descriptor instead.
 func (*WalResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{71}
+	return file_metadata_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *WalResult) GetWal() []byte {
@@ -6269,7 +6371,7 @@ type RegisterResult struct {
 
 func (x *RegisterResult) Reset() {
 	*x = RegisterResult{}
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6281,7 +6383,7 @@ func (x *RegisterResult) String() string {
 func (*RegisterResult) ProtoMessage() {}
 
 func (x *RegisterResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[72]
+	mi := &file_metadata_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6294,7 +6396,7 @@ func (x *RegisterResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResult.ProtoReflect.Descriptor instead.
 func (*RegisterResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{72}
+	return file_metadata_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RegisterResult) GetEpoch() int64 {
@@ -6324,7 +6426,7 @@ type RangeResult struct {
 
 func (x *RangeResult) Reset() {
 	*x = RangeResult{}
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6336,7 +6438,7 @@ func (x *RangeResult) String() string {
 func (*RangeResult) ProtoMessage() {}
 
 func (x *RangeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[73]
+	mi := &file_metadata_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6349,7 +6451,7 @@ func (x *RangeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeResult.ProtoReflect.Descriptor instead.
 func (*RangeResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{73}
+	return file_metadata_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RangeResult) GetStream() uint64 {
@@ -6401,7 +6503,7 @@ type SealedEntry struct {
 
 func (x *SealedEntry) Reset() {
 	*x = SealedEntry{}
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6413,7 +6515,7 @@ func (x *SealedEntry) String() string {
 func (*SealedEntry) ProtoMessage() {}
 
 func (x *SealedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[74]
+	mi := &file_metadata_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6426,7 +6528,7 @@ func (x *SealedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedEntry.ProtoReflect.Descriptor instead.
 func (*SealedEntry) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{74}
+	return file_metadata_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SealedEntry) GetStream() uint64 {
@@ -6481,7 +6583,7 @@ type SealRecoveredResult struct {
 
 func (x *SealRecoveredResult) Reset() {
 	*x = SealRecoveredResult{}
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6493,7 +6595,7 @@ func (x *SealRecoveredResult) String() string {
 func (*SealRecoveredResult) ProtoMessage() {}
 
 func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[75]
+	mi := &file_metadata_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6506,7 +6608,7 @@ func (x *SealRecoveredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRecoveredResult.ProtoReflect.Descriptor instead.
 func (*SealRecoveredResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{75}
+	return file_metadata_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SealRecoveredResult) GetEntries() []*SealedEntry {
@@ -6532,7 +6634,7 @@ type CommitResult struct {
 
 func (x *CommitResult) Reset() {
 	*x = CommitResult{}
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +6646,7 @@ func (x *CommitResult) String() string {
 func (*CommitResult) ProtoMessage() {}
 
 func (x *CommitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[76]
+	mi := &file_metadata_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +6659,7 @@ func (x *CommitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResult.ProtoReflect.Descriptor instead.
 func (*CommitResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{76}
+	return file_metadata_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CommitResult) GetVerdicts() []Verdict {
@@ -6576,7 +6678,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6690,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[77]
+	mi := &file_metadata_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6703,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{77}
+	return file_metadata_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TrimResult) GetLogStart() int64 {
@@ -6621,7 +6723,7 @@ type TopicResult struct {
 
 func (x *TopicResult) Reset() {
 	*x = TopicResult{}
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6633,7 +6735,7 @@ func (x *TopicResult) String() string {
 func (*TopicResult) ProtoMessage() {}
 
 func (x *TopicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[78]
+	mi := &file_metadata_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6646,7 +6748,7 @@ func (x *TopicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicResult.ProtoReflect.Descriptor instead.
 func (*TopicResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{78}
+	return file_metadata_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TopicResult) GetId() []byte {
@@ -6675,7 +6777,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +6789,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[79]
+	mi := &file_metadata_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,7 +6802,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{79}
+	return file_metadata_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *MoveResult) GetStream() uint64 {
@@ -6741,7 +6843,7 @@ type ProducerIdsResult struct {
 
 func (x *ProducerIdsResult) Reset() {
 	*x = ProducerIdsResult{}
-	mi := &file_metadata_proto_msgTypes[80]
+	mi := &file_metadata_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6753,7 +6855,7 @@ func (x *ProducerIdsResult) String() string {
 func (*ProducerIdsResult) ProtoMessage() {}
 
 func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[80]
+	mi := &file_metadata_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6766,7 +6868,7 @@ func (x *ProducerIdsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIdsResult.ProtoReflect.Descriptor instead.
 func (*ProducerIdsResult) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{80}
+	return file_metadata_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ProducerIdsResult) GetFirst() int64 {
@@ -6811,7 +6913,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_metadata_proto_msgTypes[81]
+	mi := &file_metadata_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6823,7 +6925,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[81]
+	mi := &file_metadata_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6836,7 +6938,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{81}
+	return file_metadata_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -6991,7 +7093,7 @@ type EntityTable struct {
 
 func (x *EntityTable) Reset() {
 	*x = EntityTable{}
-	mi := &file_metadata_proto_msgTypes[82]
+	mi := &file_metadata_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7003,7 +7105,7 @@ func (x *EntityTable) String() string {
 func (*EntityTable) ProtoMessage() {}
 
 func (x *EntityTable) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[82]
+	mi := &file_metadata_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7016,7 +7118,7 @@ func (x *EntityTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityTable.ProtoReflect.Descriptor instead.
 func (*EntityTable) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{82}
+	return file_metadata_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *EntityTable) GetVersion() uint64 {
@@ -7058,7 +7160,7 @@ type ForgottenBrokers struct {
 
 func (x *ForgottenBrokers) Reset() {
 	*x = ForgottenBrokers{}
-	mi := &file_metadata_proto_msgTypes[83]
+	mi := &file_metadata_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7070,7 +7172,7 @@ func (x *ForgottenBrokers) String() string {
 func (*ForgottenBrokers) ProtoMessage() {}
 
 func (x *ForgottenBrokers) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[83]
+	mi := &file_metadata_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7083,7 +7185,7 @@ func (x *ForgottenBrokers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenBrokers.ProtoReflect.Descriptor instead.
 func (*ForgottenBrokers) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{83}
+	return file_metadata_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ForgottenBrokers) GetEpoch() int64 {
@@ -7118,7 +7220,7 @@ type NodeIdState struct {
 
 func (x *NodeIdState) Reset() {
 	*x = NodeIdState{}
-	mi := &file_metadata_proto_msgTypes[84]
+	mi := &file_metadata_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7130,7 +7232,7 @@ func (x *NodeIdState) String() string {
 func (*NodeIdState) ProtoMessage() {}
 
 func (x *NodeIdState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[84]
+	mi := &file_metadata_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7143,7 +7245,7 @@ func (x *NodeIdState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeIdState.ProtoReflect.Descriptor instead.
 func (*NodeIdState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{84}
+	return file_metadata_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *NodeIdState) GetId() int32 {
@@ -7177,7 +7279,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_metadata_proto_msgTypes[85]
+	mi := &file_metadata_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7189,7 +7291,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[85]
+	mi := &file_metadata_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7202,7 +7304,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{85}
+	return file_metadata_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Span) GetFrom() uint64 {
@@ -7244,7 +7346,7 @@ type BrokerState struct {
 
 func (x *BrokerState) Reset() {
 	*x = BrokerState{}
-	mi := &file_metadata_proto_msgTypes[86]
+	mi := &file_metadata_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7256,7 +7358,7 @@ func (x *BrokerState) String() string {
 func (*BrokerState) ProtoMessage() {}
 
 func (x *BrokerState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[86]
+	mi := &file_metadata_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7269,7 +7371,7 @@ func (x *BrokerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerState.ProtoReflect.Descriptor instead.
 func (*BrokerState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{86}
+	return file_metadata_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *BrokerState) GetId() int32 {
@@ -7413,7 +7515,7 @@ type WalRecord struct {
 
 func (x *WalRecord) Reset() {
 	*x = WalRecord{}
-	mi := &file_metadata_proto_msgTypes[87]
+	mi := &file_metadata_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7425,7 +7527,7 @@ func (x *WalRecord) String() string {
 func (*WalRecord) ProtoMessage() {}
 
 func (x *WalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[87]
+	mi := &file_metadata_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7438,7 +7540,7 @@ func (x *WalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalRecord.ProtoReflect.Descriptor instead.
 func (*WalRecord) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{87}
+	return file_metadata_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *WalRecord) GetId() []byte {
@@ -7606,7 +7708,7 @@ type TopicState struct {
 
 func (x *TopicState) Reset() {
 	*x = TopicState{}
-	mi := &file_metadata_proto_msgTypes[88]
+	mi := &file_metadata_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7618,7 +7720,7 @@ func (x *TopicState) String() string {
 func (*TopicState) ProtoMessage() {}
 
 func (x *TopicState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[88]
+	mi := &file_metadata_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7631,7 +7733,7 @@ func (x *TopicState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicState.ProtoReflect.Descriptor instead.
 func (*TopicState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{88}
+	return file_metadata_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *TopicState) GetId() []byte {
@@ -7716,7 +7818,7 @@ type ObjectRef struct {
 
 func (x *ObjectRef) Reset() {
 	*x = ObjectRef{}
-	mi := &file_metadata_proto_msgTypes[89]
+	mi := &file_metadata_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +7830,7 @@ func (x *ObjectRef) String() string {
 func (*ObjectRef) ProtoMessage() {}
 
 func (x *ObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[89]
+	mi := &file_metadata_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +7843,7 @@ func (x *ObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectRef.ProtoReflect.Descriptor instead.
 func (*ObjectRef) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{89}
+	return file_metadata_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ObjectRef) GetStart() int64 {
@@ -7794,7 +7896,7 @@ type RangeState struct {
 
 func (x *RangeState) Reset() {
 	*x = RangeState{}
-	mi := &file_metadata_proto_msgTypes[90]
+	mi := &file_metadata_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7806,7 +7908,7 @@ func (x *RangeState) String() string {
 func (*RangeState) ProtoMessage() {}
 
 func (x *RangeState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[90]
+	mi := &file_metadata_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7819,7 +7921,7 @@ func (x *RangeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeState.ProtoReflect.Descriptor instead.
 func (*RangeState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{90}
+	return file_metadata_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RangeState) GetLeaderEpoch() int32 {
@@ -7929,7 +8031,7 @@ type HoleState struct {
 
 func (x *HoleState) Reset() {
 	*x = HoleState{}
-	mi := &file_metadata_proto_msgTypes[91]
+	mi := &file_metadata_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7941,7 +8043,7 @@ func (x *HoleState) String() string {
 func (*HoleState) ProtoMessage() {}
 
 func (x *HoleState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[91]
+	mi := &file_metadata_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7954,7 +8056,7 @@ func (x *HoleState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleState.ProtoReflect.Descriptor instead.
 func (*HoleState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{91}
+	return file_metadata_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HoleState) GetLeaderEpoch() int32 {
@@ -8014,25 +8116,27 @@ func (x *HoleState) GetQuarantine() *ObjectID {
 }
 
 type StreamState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Topic         []byte                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	Partition     int32                  `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
-	LogStart      int64                  `protobuf:"varint,4,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
-	LeaderEpoch   int32                  `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"` // highest issued
-	Ranges        []*RangeState          `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	Holes         []*HoleState           `protobuf:"bytes,7,rep,name=holes,proto3" json:"holes,omitempty"`
-	Move          *MoveState             `protobuf:"bytes,8,opt,name=move,proto3" json:"move,omitempty"`                                    // format 2; absent: none
-	Pin           *int32                 `protobuf:"varint,9,opt,name=pin,proto3,oneof" json:"pin,omitempty"`                               // format 4: the broker that an operator chose
-	Compaction    *CompactionState       `protobuf:"bytes,10,opt,name=compaction,proto3" json:"compaction,omitempty"`                       // format 4; absent: never compacted
-	StateLosses   uint32                 `protobuf:"varint,60,opt,name=state_losses,json=stateLosses,proto3" json:"state_losses,omitempty"` // format 6: how often a part of its state was given up with an object
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Topic          []byte                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition      int32                  `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	LogStart       int64                  `protobuf:"varint,4,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	LeaderEpoch    int32                  `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"` // highest issued
+	Ranges         []*RangeState          `protobuf:"bytes,6,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	Holes          []*HoleState           `protobuf:"bytes,7,rep,name=holes,proto3" json:"holes,omitempty"`
+	Move           *MoveState             `protobuf:"bytes,8,opt,name=move,proto3" json:"move,omitempty"`                                             // format 2; absent: none
+	Pin            *int32                 `protobuf:"varint,9,opt,name=pin,proto3,oneof" json:"pin,omitempty"`                                        // format 4: the broker that an operator chose
+	Compaction     *CompactionState       `protobuf:"bytes,10,opt,name=compaction,proto3" json:"compaction,omitempty"`                                // format 4; absent: never compacted
+	StableAt       int64                  `protobuf:"varint,11,opt,name=stable_at,json=stableAt,proto3" json:"stable_at,omitempty"`                   // format 8: the highest offset at which a commit found no transaction open
+	FirstTimestamp int64                  `protobuf:"varint,12,opt,name=first_timestamp,json=firstTimestamp,proto3" json:"first_timestamp,omitempty"` // format 8: of the batch at log_start; 0: unknown
+	StateLosses    uint32                 `protobuf:"varint,60,opt,name=state_losses,json=stateLosses,proto3" json:"state_losses,omitempty"`          // format 6: how often a part of its state was given up with an object
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StreamState) Reset() {
 	*x = StreamState{}
-	mi := &file_metadata_proto_msgTypes[92]
+	mi := &file_metadata_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8044,7 +8148,7 @@ func (x *StreamState) String() string {
 func (*StreamState) ProtoMessage() {}
 
 func (x *StreamState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[92]
+	mi := &file_metadata_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8057,7 +8161,7 @@ func (x *StreamState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamState.ProtoReflect.Descriptor instead.
 func (*StreamState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{92}
+	return file_metadata_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StreamState) GetId() uint64 {
@@ -8130,6 +8234,20 @@ func (x *StreamState) GetCompaction() *CompactionState {
 	return nil
 }
 
+func (x *StreamState) GetStableAt() int64 {
+	if x != nil {
+		return x.StableAt
+	}
+	return 0
+}
+
+func (x *StreamState) GetFirstTimestamp() int64 {
+	if x != nil {
+		return x.FirstTimestamp
+	}
+	return 0
+}
+
 func (x *StreamState) GetStateLosses() uint32 {
 	if x != nil {
 		return x.StateLosses
@@ -8149,7 +8267,7 @@ type CompactionState struct {
 
 func (x *CompactionState) Reset() {
 	*x = CompactionState{}
-	mi := &file_metadata_proto_msgTypes[93]
+	mi := &file_metadata_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8161,7 +8279,7 @@ func (x *CompactionState) String() string {
 func (*CompactionState) ProtoMessage() {}
 
 func (x *CompactionState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[93]
+	mi := &file_metadata_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8174,7 +8292,7 @@ func (x *CompactionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionState.ProtoReflect.Descriptor instead.
 func (*CompactionState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{93}
+	return file_metadata_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CompactionState) GetVersion() uint64 {
@@ -8216,7 +8334,7 @@ type TombstoneMark struct {
 
 func (x *TombstoneMark) Reset() {
 	*x = TombstoneMark{}
-	mi := &file_metadata_proto_msgTypes[94]
+	mi := &file_metadata_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8228,7 +8346,7 @@ func (x *TombstoneMark) String() string {
 func (*TombstoneMark) ProtoMessage() {}
 
 func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[94]
+	mi := &file_metadata_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8241,7 +8359,7 @@ func (x *TombstoneMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TombstoneMark.ProtoReflect.Descriptor instead.
 func (*TombstoneMark) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{94}
+	return file_metadata_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TombstoneMark) GetEnd() int64 {
@@ -8272,7 +8390,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_metadata_proto_msgTypes[95]
+	mi := &file_metadata_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8284,7 +8402,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[95]
+	mi := &file_metadata_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8297,7 +8415,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{95}
+	return file_metadata_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *MoveState) GetFrom() int32 {
@@ -8345,7 +8463,7 @@ type StreamCount struct {
 
 func (x *StreamCount) Reset() {
 	*x = StreamCount{}
-	mi := &file_metadata_proto_msgTypes[96]
+	mi := &file_metadata_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8357,7 +8475,7 @@ func (x *StreamCount) String() string {
 func (*StreamCount) ProtoMessage() {}
 
 func (x *StreamCount) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[96]
+	mi := &file_metadata_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8370,7 +8488,7 @@ func (x *StreamCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamCount.ProtoReflect.Descriptor instead.
 func (*StreamCount) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{96}
+	return file_metadata_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *StreamCount) GetStream() uint64 {
@@ -8410,7 +8528,7 @@ type ObjectState struct {
 
 func (x *ObjectState) Reset() {
 	*x = ObjectState{}
-	mi := &file_metadata_proto_msgTypes[97]
+	mi := &file_metadata_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8422,7 +8540,7 @@ func (x *ObjectState) String() string {
 func (*ObjectState) ProtoMessage() {}
 
 func (x *ObjectState) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[97]
+	mi := &file_metadata_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8435,7 +8553,7 @@ func (x *ObjectState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectState.ProtoReflect.Descriptor instead.
 func (*ObjectState) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{97}
+	return file_metadata_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ObjectState) GetId() *ObjectID {
@@ -8556,7 +8674,7 @@ type Import struct {
 
 func (x *Import) Reset() {
 	*x = Import{}
-	mi := &file_metadata_proto_msgTypes[98]
+	mi := &file_metadata_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8568,7 +8686,7 @@ func (x *Import) String() string {
 func (*Import) ProtoMessage() {}
 
 func (x *Import) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[98]
+	mi := &file_metadata_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8581,7 +8699,7 @@ func (x *Import) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Import.ProtoReflect.Descriptor instead.
 func (*Import) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{98}
+	return file_metadata_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Import) GetVersion() uint64 {
@@ -8671,7 +8789,7 @@ type AlterImports struct {
 
 func (x *AlterImports) Reset() {
 	*x = AlterImports{}
-	mi := &file_metadata_proto_msgTypes[99]
+	mi := &file_metadata_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8683,7 +8801,7 @@ func (x *AlterImports) String() string {
 func (*AlterImports) ProtoMessage() {}
 
 func (x *AlterImports) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[99]
+	mi := &file_metadata_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8696,7 +8814,7 @@ func (x *AlterImports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterImports.ProtoReflect.Descriptor instead.
 func (*AlterImports) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{99}
+	return file_metadata_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AlterImports) GetTopics() []*TopicImport {
@@ -8716,7 +8834,7 @@ type TopicImport struct {
 
 func (x *TopicImport) Reset() {
 	*x = TopicImport{}
-	mi := &file_metadata_proto_msgTypes[100]
+	mi := &file_metadata_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8728,7 +8846,7 @@ func (x *TopicImport) String() string {
 func (*TopicImport) ProtoMessage() {}
 
 func (x *TopicImport) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_proto_msgTypes[100]
+	mi := &file_metadata_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8741,7 +8859,7 @@ func (x *TopicImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicImport.ProtoReflect.Descriptor instead.
 func (*TopicImport) Descriptor() ([]byte, []int) {
-	return file_metadata_proto_rawDescGZIP(), []int{100}
+	return file_metadata_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *TopicImport) GetId() []byte {
@@ -8762,7 +8880,7 @@ var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\x8e\x19\n" +
+	"\x0emetadata.proto\x12\x10weir.metadata.v1\"\xd2\x19\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
@@ -8828,7 +8946,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\rforget_broker\x18F \x01(\v2\x1e.weir.metadata.v1.ForgetBrokerH\x00R\fforgetBroker\x12B\n" +
 	"\fset_replicas\x18i \x01(\v2\x1d.weir.metadata.v1.SetReplicasH\x00R\vsetReplicas\x12L\n" +
 	"\x10set_zonal_stores\x18x \x01(\v2 .weir.metadata.v1.SetZonalStoresH\x00R\x0esetZonalStores\x12E\n" +
-	"\ralter_imports\x18y \x01(\v2\x1e.weir.metadata.v1.AlterImportsH\x00R\falterImportsB\x06\n" +
+	"\ralter_imports\x18y \x01(\v2\x1e.weir.metadata.v1.AlterImportsH\x00R\falterImports\x12B\n" +
+	"\falter_ranges\x18z \x01(\v2\x1d.weir.metadata.v1.AlterRangesH\x00R\valterRangesB\x06\n" +
 	"\x04body\"J\n" +
 	"\bObjectID\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
@@ -8903,12 +9022,13 @@ const file_metadata_proto_rawDesc = "" +
 	"\x03wal\x18\x01 \x01(\fR\x03wal\x12\x16\n" +
 	"\x06broker\x18\x02 \x01(\x05R\x06broker\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x03R\x05epoch\x12\x1a\n" +
-	"\breplaces\x18\x04 \x01(\x03R\breplaces\"t\n" +
+	"\breplaces\x18\x04 \x01(\x03R\breplaces\"\x92\x01\n" +
 	"\tSealEntry\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x13\n" +
-	"\x02to\x18\x04 \x01(\x05H\x00R\x02to\x88\x01\x01B\x05\n" +
+	"\x02to\x18\x04 \x01(\x05H\x00R\x02to\x88\x01\x01\x12\x1c\n" +
+	"\tuntouched\x18\x05 \x01(\bR\tuntouchedB\x05\n" +
 	"\x03_to\"x\n" +
 	"\rSealRecovered\x12\x10\n" +
 	"\x03wal\x18\x01 \x01(\fR\x03wal\x12\x1e\n" +
@@ -8956,7 +9076,10 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12\x1f\n" +
 	"\vafter_epoch\x18\x02 \x01(\x05R\n" +
 	"afterEpoch\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\x05R\x02to\"\xf6\x01\n" +
+	"\x02to\x18\x03 \x01(\x05R\x02to\"u\n" +
+	"\vAlterRanges\x123\n" +
+	"\x05seals\x18\x01 \x03(\v2\x1d.weir.metadata.v1.SealAndOpenR\x05seals\x121\n" +
+	"\x05opens\x18\x02 \x03(\v2\x1b.weir.metadata.v1.OpenRangeR\x05opens\"\xb7\x02\n" +
 	"\vCommitEntry\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12\x14\n" +
@@ -8967,7 +9090,10 @@ const file_metadata_proto_rawDesc = "" +
 	"checkpoint\x18\x06 \x01(\bR\n" +
 	"checkpoint\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12)\n" +
-	"\x10checkpoint_bytes\x18\b \x01(\x04R\x0fcheckpointBytes\"\x94\x02\n" +
+	"\x10checkpoint_bytes\x18\b \x01(\x04R\x0fcheckpointBytes\x12\x16\n" +
+	"\x06stable\x18\t \x01(\bR\x06stable\x12'\n" +
+	"\x0ffirst_timestamp\x18\n" +
+	" \x01(\x03R\x0efirstTimestamp\"\x94\x02\n" +
 	"\fCommitObject\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\x05R\x06broker\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\x12\x10\n" +
@@ -9005,12 +9131,13 @@ const file_metadata_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\"o\n" +
 	"\vTrimStreams\x125\n" +
 	"\aentries\x18\x01 \x03(\v2\x1b.weir.metadata.v1.TrimEntryR\aentries\x12)\n" +
-	"\x10settings_version\x18P \x01(\x04R\x0fsettingsVersion\"\x85\x01\n" +
+	"\x10settings_version\x18P \x01(\x04R\x0fsettingsVersion\"\xae\x01\n" +
 	"\tTrimEntry\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x04R\x06stream\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12%\n" +
-	"\x0econfig_version\x18\x04 \x01(\x04R\rconfigVersion\"p\n" +
+	"\x0econfig_version\x18\x04 \x01(\x04R\rconfigVersion\x12'\n" +
+	"\x0ffirst_timestamp\x18\x05 \x01(\x03R\x0efirstTimestamp\"p\n" +
 	"\x10AlterTopicConfig\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x122\n" +
@@ -9389,7 +9516,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\boperator\x18\a \x01(\tR\boperator\x12:\n" +
 	"\n" +
 	"quarantine\x18\b \x01(\v2\x1a.weir.metadata.v1.ObjectIDR\n" +
-	"quarantine\"\xb0\x03\n" +
+	"quarantine\"\xf6\x03\n" +
 	"\vStreamState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x1c\n" +
@@ -9403,7 +9530,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"compaction\x18\n" +
 	" \x01(\v2!.weir.metadata.v1.CompactionStateR\n" +
-	"compaction\x12!\n" +
+	"compaction\x12\x1b\n" +
+	"\tstable_at\x18\v \x01(\x03R\bstableAt\x12'\n" +
+	"\x0ffirst_timestamp\x18\f \x01(\x03R\x0efirstTimestamp\x12!\n" +
 	"\fstate_losses\x18< \x01(\rR\vstateLossesB\x06\n" +
 	"\x04_pin\"\x9d\x01\n" +
 	"\x0fCompactionState\x12\x18\n" +
@@ -9567,7 +9696,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_metadata_proto_goTypes = []any{
 	(EntityKind)(0),             // 0: weir.metadata.v1.EntityKind
 	(MoveOrigin)(0),             // 1: weir.metadata.v1.MoveOrigin
@@ -9599,85 +9728,86 @@ var file_metadata_proto_goTypes = []any{
 	(*AcceptLoss)(nil),          // 27: weir.metadata.v1.AcceptLoss
 	(*SealAndOpen)(nil),         // 28: weir.metadata.v1.SealAndOpen
 	(*OpenRange)(nil),           // 29: weir.metadata.v1.OpenRange
-	(*CommitEntry)(nil),         // 30: weir.metadata.v1.CommitEntry
-	(*CommitObject)(nil),        // 31: weir.metadata.v1.CommitObject
-	(*RaiseLow)(nil),            // 32: weir.metadata.v1.RaiseLow
-	(*TrimStream)(nil),          // 33: weir.metadata.v1.TrimStream
-	(*Config)(nil),              // 34: weir.metadata.v1.Config
-	(*AlterEntities)(nil),       // 35: weir.metadata.v1.AlterEntities
-	(*Entity)(nil),              // 36: weir.metadata.v1.Entity
-	(*TrimStreams)(nil),         // 37: weir.metadata.v1.TrimStreams
-	(*TrimEntry)(nil),           // 38: weir.metadata.v1.TrimEntry
-	(*AlterTopicConfig)(nil),    // 39: weir.metadata.v1.AlterTopicConfig
-	(*CreateTopic)(nil),         // 40: weir.metadata.v1.CreateTopic
-	(*CreatePartitions)(nil),    // 41: weir.metadata.v1.CreatePartitions
-	(*PartitionLimit)(nil),      // 42: weir.metadata.v1.PartitionLimit
-	(*Replicas)(nil),            // 43: weir.metadata.v1.Replicas
-	(*PartitionReplicas)(nil),   // 44: weir.metadata.v1.PartitionReplicas
-	(*SetReplicas)(nil),         // 45: weir.metadata.v1.SetReplicas
-	(*TopicReplicas)(nil),       // 46: weir.metadata.v1.TopicReplicas
-	(*MarkDeleting)(nil),        // 47: weir.metadata.v1.MarkDeleting
-	(*Confirmation)(nil),        // 48: weir.metadata.v1.Confirmation
-	(*DeleteTopic)(nil),         // 49: weir.metadata.v1.DeleteTopic
-	(*Forget)(nil),              // 50: weir.metadata.v1.Forget
-	(*ReleaseWal)(nil),          // 51: weir.metadata.v1.ReleaseWal
-	(*AbandonWal)(nil),          // 52: weir.metadata.v1.AbandonWal
-	(*AllocateProducerIds)(nil), // 53: weir.metadata.v1.AllocateProducerIds
-	(*BeginMove)(nil),           // 54: weir.metadata.v1.BeginMove
-	(*SetPins)(nil),             // 55: weir.metadata.v1.SetPins
-	(*AssignNodeId)(nil),        // 56: weir.metadata.v1.AssignNodeId
-	(*ReleaseNodeId)(nil),       // 57: weir.metadata.v1.ReleaseNodeId
-	(*Drain)(nil),               // 58: weir.metadata.v1.Drain
-	(*Deregister)(nil),          // 59: weir.metadata.v1.Deregister
-	(*ForgetWal)(nil),           // 60: weir.metadata.v1.ForgetWal
-	(*ForgetBroker)(nil),        // 61: weir.metadata.v1.ForgetBroker
-	(*RaiseLevel)(nil),          // 62: weir.metadata.v1.RaiseLevel
-	(*MergedObject)(nil),        // 63: weir.metadata.v1.MergedObject
-	(*ReleasedObject)(nil),      // 64: weir.metadata.v1.ReleasedObject
-	(*ReplaceObjects)(nil),      // 65: weir.metadata.v1.ReplaceObjects
-	(*CompactStreams)(nil),      // 66: weir.metadata.v1.CompactStreams
-	(*CompactedStream)(nil),     // 67: weir.metadata.v1.CompactedStream
-	(*CompactedRun)(nil),        // 68: weir.metadata.v1.CompactedRun
-	(*MeasuredObject)(nil),      // 69: weir.metadata.v1.MeasuredObject
-	(*MeasureObjects)(nil),      // 70: weir.metadata.v1.MeasureObjects
-	(*RecordBackup)(nil),        // 71: weir.metadata.v1.RecordBackup
-	(*RecordLoss)(nil),          // 72: weir.metadata.v1.RecordLoss
-	(*RequestAcceptance)(nil),   // 73: weir.metadata.v1.RequestAcceptance
-	(*LostObject)(nil),          // 74: weir.metadata.v1.LostObject
-	(*LostExtent)(nil),          // 75: weir.metadata.v1.LostExtent
-	(*Result)(nil),              // 76: weir.metadata.v1.Result
-	(*NodeIdResult)(nil),        // 77: weir.metadata.v1.NodeIdResult
-	(*PinsResult)(nil),          // 78: weir.metadata.v1.PinsResult
-	(*WalResult)(nil),           // 79: weir.metadata.v1.WalResult
-	(*RegisterResult)(nil),      // 80: weir.metadata.v1.RegisterResult
-	(*RangeResult)(nil),         // 81: weir.metadata.v1.RangeResult
-	(*SealedEntry)(nil),         // 82: weir.metadata.v1.SealedEntry
-	(*SealRecoveredResult)(nil), // 83: weir.metadata.v1.SealRecoveredResult
-	(*CommitResult)(nil),        // 84: weir.metadata.v1.CommitResult
-	(*TrimResult)(nil),          // 85: weir.metadata.v1.TrimResult
-	(*TopicResult)(nil),         // 86: weir.metadata.v1.TopicResult
-	(*MoveResult)(nil),          // 87: weir.metadata.v1.MoveResult
-	(*ProducerIdsResult)(nil),   // 88: weir.metadata.v1.ProducerIdsResult
-	(*Snapshot)(nil),            // 89: weir.metadata.v1.Snapshot
-	(*EntityTable)(nil),         // 90: weir.metadata.v1.EntityTable
-	(*ForgottenBrokers)(nil),    // 91: weir.metadata.v1.ForgottenBrokers
-	(*NodeIdState)(nil),         // 92: weir.metadata.v1.NodeIdState
-	(*Span)(nil),                // 93: weir.metadata.v1.Span
-	(*BrokerState)(nil),         // 94: weir.metadata.v1.BrokerState
-	(*WalRecord)(nil),           // 95: weir.metadata.v1.WalRecord
-	(*TopicState)(nil),          // 96: weir.metadata.v1.TopicState
-	(*ObjectRef)(nil),           // 97: weir.metadata.v1.ObjectRef
-	(*RangeState)(nil),          // 98: weir.metadata.v1.RangeState
-	(*HoleState)(nil),           // 99: weir.metadata.v1.HoleState
-	(*StreamState)(nil),         // 100: weir.metadata.v1.StreamState
-	(*CompactionState)(nil),     // 101: weir.metadata.v1.CompactionState
-	(*TombstoneMark)(nil),       // 102: weir.metadata.v1.TombstoneMark
-	(*MoveState)(nil),           // 103: weir.metadata.v1.MoveState
-	(*StreamCount)(nil),         // 104: weir.metadata.v1.StreamCount
-	(*ObjectState)(nil),         // 105: weir.metadata.v1.ObjectState
-	(*Import)(nil),              // 106: weir.metadata.v1.Import
-	(*AlterImports)(nil),        // 107: weir.metadata.v1.AlterImports
-	(*TopicImport)(nil),         // 108: weir.metadata.v1.TopicImport
+	(*AlterRanges)(nil),         // 30: weir.metadata.v1.AlterRanges
+	(*CommitEntry)(nil),         // 31: weir.metadata.v1.CommitEntry
+	(*CommitObject)(nil),        // 32: weir.metadata.v1.CommitObject
+	(*RaiseLow)(nil),            // 33: weir.metadata.v1.RaiseLow
+	(*TrimStream)(nil),          // 34: weir.metadata.v1.TrimStream
+	(*Config)(nil),              // 35: weir.metadata.v1.Config
+	(*AlterEntities)(nil),       // 36: weir.metadata.v1.AlterEntities
+	(*Entity)(nil),              // 37: weir.metadata.v1.Entity
+	(*TrimStreams)(nil),         // 38: weir.metadata.v1.TrimStreams
+	(*TrimEntry)(nil),           // 39: weir.metadata.v1.TrimEntry
+	(*AlterTopicConfig)(nil),    // 40: weir.metadata.v1.AlterTopicConfig
+	(*CreateTopic)(nil),         // 41: weir.metadata.v1.CreateTopic
+	(*CreatePartitions)(nil),    // 42: weir.metadata.v1.CreatePartitions
+	(*PartitionLimit)(nil),      // 43: weir.metadata.v1.PartitionLimit
+	(*Replicas)(nil),            // 44: weir.metadata.v1.Replicas
+	(*PartitionReplicas)(nil),   // 45: weir.metadata.v1.PartitionReplicas
+	(*SetReplicas)(nil),         // 46: weir.metadata.v1.SetReplicas
+	(*TopicReplicas)(nil),       // 47: weir.metadata.v1.TopicReplicas
+	(*MarkDeleting)(nil),        // 48: weir.metadata.v1.MarkDeleting
+	(*Confirmation)(nil),        // 49: weir.metadata.v1.Confirmation
+	(*DeleteTopic)(nil),         // 50: weir.metadata.v1.DeleteTopic
+	(*Forget)(nil),              // 51: weir.metadata.v1.Forget
+	(*ReleaseWal)(nil),          // 52: weir.metadata.v1.ReleaseWal
+	(*AbandonWal)(nil),          // 53: weir.metadata.v1.AbandonWal
+	(*AllocateProducerIds)(nil), // 54: weir.metadata.v1.AllocateProducerIds
+	(*BeginMove)(nil),           // 55: weir.metadata.v1.BeginMove
+	(*SetPins)(nil),             // 56: weir.metadata.v1.SetPins
+	(*AssignNodeId)(nil),        // 57: weir.metadata.v1.AssignNodeId
+	(*ReleaseNodeId)(nil),       // 58: weir.metadata.v1.ReleaseNodeId
+	(*Drain)(nil),               // 59: weir.metadata.v1.Drain
+	(*Deregister)(nil),          // 60: weir.metadata.v1.Deregister
+	(*ForgetWal)(nil),           // 61: weir.metadata.v1.ForgetWal
+	(*ForgetBroker)(nil),        // 62: weir.metadata.v1.ForgetBroker
+	(*RaiseLevel)(nil),          // 63: weir.metadata.v1.RaiseLevel
+	(*MergedObject)(nil),        // 64: weir.metadata.v1.MergedObject
+	(*ReleasedObject)(nil),      // 65: weir.metadata.v1.ReleasedObject
+	(*ReplaceObjects)(nil),      // 66: weir.metadata.v1.ReplaceObjects
+	(*CompactStreams)(nil),      // 67: weir.metadata.v1.CompactStreams
+	(*CompactedStream)(nil),     // 68: weir.metadata.v1.CompactedStream
+	(*CompactedRun)(nil),        // 69: weir.metadata.v1.CompactedRun
+	(*MeasuredObject)(nil),      // 70: weir.metadata.v1.MeasuredObject
+	(*MeasureObjects)(nil),      // 71: weir.metadata.v1.MeasureObjects
+	(*RecordBackup)(nil),        // 72: weir.metadata.v1.RecordBackup
+	(*RecordLoss)(nil),          // 73: weir.metadata.v1.RecordLoss
+	(*RequestAcceptance)(nil),   // 74: weir.metadata.v1.RequestAcceptance
+	(*LostObject)(nil),          // 75: weir.metadata.v1.LostObject
+	(*LostExtent)(nil),          // 76: weir.metadata.v1.LostExtent
+	(*Result)(nil),              // 77: weir.metadata.v1.Result
+	(*NodeIdResult)(nil),        // 78: weir.metadata.v1.NodeIdResult
+	(*PinsResult)(nil),          // 79: weir.metadata.v1.PinsResult
+	(*WalResult)(nil),           // 80: weir.metadata.v1.WalResult
+	(*RegisterResult)(nil),      // 81: weir.metadata.v1.RegisterResult
+	(*RangeResult)(nil),         // 82: weir.metadata.v1.RangeResult
+	(*SealedEntry)(nil),         // 83: weir.metadata.v1.SealedEntry
+	(*SealRecoveredResult)(nil), // 84: weir.metadata.v1.SealRecoveredResult
+	(*CommitResult)(nil),        // 85: weir.metadata.v1.CommitResult
+	(*TrimResult)(nil),          // 86: weir.metadata.v1.TrimResult
+	(*TopicResult)(nil),         // 87: weir.metadata.v1.TopicResult
+	(*MoveResult)(nil),          // 88: weir.metadata.v1.MoveResult
+	(*ProducerIdsResult)(nil),   // 89: weir.metadata.v1.ProducerIdsResult
+	(*Snapshot)(nil),            // 90: weir.metadata.v1.Snapshot
+	(*EntityTable)(nil),         // 91: weir.metadata.v1.EntityTable
+	(*ForgottenBrokers)(nil),    // 92: weir.metadata.v1.ForgottenBrokers
+	(*NodeIdState)(nil),         // 93: weir.metadata.v1.NodeIdState
+	(*Span)(nil),                // 94: weir.metadata.v1.Span
+	(*BrokerState)(nil),         // 95: weir.metadata.v1.BrokerState
+	(*WalRecord)(nil),           // 96: weir.metadata.v1.WalRecord
+	(*TopicState)(nil),          // 97: weir.metadata.v1.TopicState
+	(*ObjectRef)(nil),           // 98: weir.metadata.v1.ObjectRef
+	(*RangeState)(nil),          // 99: weir.metadata.v1.RangeState
+	(*HoleState)(nil),           // 100: weir.metadata.v1.HoleState
+	(*StreamState)(nil),         // 101: weir.metadata.v1.StreamState
+	(*CompactionState)(nil),     // 102: weir.metadata.v1.CompactionState
+	(*TombstoneMark)(nil),       // 103: weir.metadata.v1.TombstoneMark
+	(*MoveState)(nil),           // 104: weir.metadata.v1.MoveState
+	(*StreamCount)(nil),         // 105: weir.metadata.v1.StreamCount
+	(*ObjectState)(nil),         // 106: weir.metadata.v1.ObjectState
+	(*Import)(nil),              // 107: weir.metadata.v1.Import
+	(*AlterImports)(nil),        // 108: weir.metadata.v1.AlterImports
+	(*TopicImport)(nil),         // 109: weir.metadata.v1.TopicImport
 }
 var file_metadata_proto_depIdxs = []int32{
 	10,  // 0: weir.metadata.v1.Command.init_cluster:type_name -> weir.metadata.v1.InitCluster
@@ -9694,137 +9824,140 @@ var file_metadata_proto_depIdxs = []int32{
 	27,  // 11: weir.metadata.v1.Command.accept_loss:type_name -> weir.metadata.v1.AcceptLoss
 	28,  // 12: weir.metadata.v1.Command.seal_and_open:type_name -> weir.metadata.v1.SealAndOpen
 	29,  // 13: weir.metadata.v1.Command.open_range:type_name -> weir.metadata.v1.OpenRange
-	31,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
-	32,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
-	33,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
-	40,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
-	41,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
-	47,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
-	49,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
-	50,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
-	51,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
-	53,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
-	52,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
-	54,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
-	58,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
-	59,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
-	60,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
-	62,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
-	65,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
-	70,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
-	39,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
-	37,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
-	71,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
-	56,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
-	57,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
-	55,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
-	66,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
-	35,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
-	72,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
-	73,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
-	61,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
-	45,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
+	32,  // 14: weir.metadata.v1.Command.commit_object:type_name -> weir.metadata.v1.CommitObject
+	33,  // 15: weir.metadata.v1.Command.raise_low:type_name -> weir.metadata.v1.RaiseLow
+	34,  // 16: weir.metadata.v1.Command.trim_stream:type_name -> weir.metadata.v1.TrimStream
+	41,  // 17: weir.metadata.v1.Command.create_topic:type_name -> weir.metadata.v1.CreateTopic
+	42,  // 18: weir.metadata.v1.Command.create_partitions:type_name -> weir.metadata.v1.CreatePartitions
+	48,  // 19: weir.metadata.v1.Command.mark_deleting:type_name -> weir.metadata.v1.MarkDeleting
+	50,  // 20: weir.metadata.v1.Command.delete_topic:type_name -> weir.metadata.v1.DeleteTopic
+	51,  // 21: weir.metadata.v1.Command.forget:type_name -> weir.metadata.v1.Forget
+	52,  // 22: weir.metadata.v1.Command.release_wal:type_name -> weir.metadata.v1.ReleaseWal
+	54,  // 23: weir.metadata.v1.Command.allocate_producer_ids:type_name -> weir.metadata.v1.AllocateProducerIds
+	53,  // 24: weir.metadata.v1.Command.abandon_wal:type_name -> weir.metadata.v1.AbandonWal
+	55,  // 25: weir.metadata.v1.Command.begin_move:type_name -> weir.metadata.v1.BeginMove
+	59,  // 26: weir.metadata.v1.Command.drain:type_name -> weir.metadata.v1.Drain
+	60,  // 27: weir.metadata.v1.Command.deregister:type_name -> weir.metadata.v1.Deregister
+	61,  // 28: weir.metadata.v1.Command.forget_wal:type_name -> weir.metadata.v1.ForgetWal
+	63,  // 29: weir.metadata.v1.Command.raise_level:type_name -> weir.metadata.v1.RaiseLevel
+	66,  // 30: weir.metadata.v1.Command.replace_objects:type_name -> weir.metadata.v1.ReplaceObjects
+	71,  // 31: weir.metadata.v1.Command.measure_objects:type_name -> weir.metadata.v1.MeasureObjects
+	40,  // 32: weir.metadata.v1.Command.alter_topic_config:type_name -> weir.metadata.v1.AlterTopicConfig
+	38,  // 33: weir.metadata.v1.Command.trim_streams:type_name -> weir.metadata.v1.TrimStreams
+	72,  // 34: weir.metadata.v1.Command.record_backup:type_name -> weir.metadata.v1.RecordBackup
+	57,  // 35: weir.metadata.v1.Command.assign_node_id:type_name -> weir.metadata.v1.AssignNodeId
+	58,  // 36: weir.metadata.v1.Command.release_node_id:type_name -> weir.metadata.v1.ReleaseNodeId
+	56,  // 37: weir.metadata.v1.Command.set_pins:type_name -> weir.metadata.v1.SetPins
+	67,  // 38: weir.metadata.v1.Command.compact_streams:type_name -> weir.metadata.v1.CompactStreams
+	36,  // 39: weir.metadata.v1.Command.alter_entities:type_name -> weir.metadata.v1.AlterEntities
+	73,  // 40: weir.metadata.v1.Command.record_loss:type_name -> weir.metadata.v1.RecordLoss
+	74,  // 41: weir.metadata.v1.Command.request_acceptance:type_name -> weir.metadata.v1.RequestAcceptance
+	62,  // 42: weir.metadata.v1.Command.forget_broker:type_name -> weir.metadata.v1.ForgetBroker
+	46,  // 43: weir.metadata.v1.Command.set_replicas:type_name -> weir.metadata.v1.SetReplicas
 	17,  // 44: weir.metadata.v1.Command.set_zonal_stores:type_name -> weir.metadata.v1.SetZonalStores
-	107, // 45: weir.metadata.v1.Command.alter_imports:type_name -> weir.metadata.v1.AlterImports
-	12,  // 46: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
-	5,   // 47: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
-	15,  // 48: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
-	16,  // 49: weir.metadata.v1.SetZonalStores.stores:type_name -> weir.metadata.v1.ZonalStore
-	16,  // 50: weir.metadata.v1.ZonalList.stores:type_name -> weir.metadata.v1.ZonalStore
-	23,  // 51: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
-	30,  // 52: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	36,  // 53: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
-	0,   // 54: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
-	34,  // 55: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
-	38,  // 56: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
-	34,  // 57: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
-	34,  // 58: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
-	43,  // 59: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
-	42,  // 60: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
-	106, // 61: weir.metadata.v1.CreateTopic.imported:type_name -> weir.metadata.v1.Import
-	43,  // 62: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
-	42,  // 63: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
-	44,  // 64: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
-	46,  // 65: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
-	43,  // 66: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
-	48,  // 67: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
-	9,   // 68: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
-	1,   // 69: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
-	9,   // 70: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
-	2,   // 71: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
-	9,   // 72: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
-	63,  // 73: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
-	64,  // 74: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
-	63,  // 75: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
-	67,  // 76: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
-	68,  // 77: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
-	9,   // 78: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
-	30,  // 79: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
-	69,  // 80: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
-	74,  // 81: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
-	9,   // 82: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
-	9,   // 83: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
-	9,   // 84: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
-	75,  // 85: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
-	3,   // 86: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
-	80,  // 87: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
-	79,  // 88: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
-	83,  // 89: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
-	81,  // 90: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
-	84,  // 91: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
-	85,  // 92: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
-	86,  // 93: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
-	88,  // 94: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
-	87,  // 95: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
-	77,  // 96: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
-	78,  // 97: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
-	6,   // 98: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
-	79,  // 99: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
-	3,   // 100: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
-	81,  // 101: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
-	3,   // 102: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
-	82,  // 103: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
-	6,   // 104: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
-	4,   // 105: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
-	94,  // 106: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
-	95,  // 107: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
-	96,  // 108: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
-	100, // 109: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
-	105, // 110: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
-	92,  // 111: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
-	90,  // 112: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
-	74,  // 113: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
-	91,  // 114: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
-	15,  // 115: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
-	36,  // 116: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
-	12,  // 117: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
-	93,  // 118: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
-	6,   // 119: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
-	5,   // 120: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
-	15,  // 121: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
-	18,  // 122: weir.metadata.v1.WalRecord.zonal:type_name -> weir.metadata.v1.ZonalList
-	34,  // 123: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
-	43,  // 124: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
-	106, // 125: weir.metadata.v1.TopicState.imported:type_name -> weir.metadata.v1.Import
-	9,   // 126: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
-	9,   // 127: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
-	97,  // 128: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
-	9,   // 129: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
-	98,  // 130: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
-	99,  // 131: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
-	103, // 132: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
-	101, // 133: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
-	102, // 134: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
-	9,   // 135: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
-	104, // 136: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
-	7,   // 137: weir.metadata.v1.Import.phase:type_name -> weir.metadata.v1.ImportPhase
-	108, // 138: weir.metadata.v1.AlterImports.topics:type_name -> weir.metadata.v1.TopicImport
-	106, // 139: weir.metadata.v1.TopicImport.next:type_name -> weir.metadata.v1.Import
-	140, // [140:140] is the sub-list for method output_type
-	140, // [140:140] is the sub-list for method input_type
-	140, // [140:140] is the sub-list for extension type_name
-	140, // [140:140] is the sub-list for extension extendee
-	0,   // [0:140] is the sub-list for field type_name
+	108, // 45: weir.metadata.v1.Command.alter_imports:type_name -> weir.metadata.v1.AlterImports
+	30,  // 46: weir.metadata.v1.Command.alter_ranges:type_name -> weir.metadata.v1.AlterRanges
+	12,  // 47: weir.metadata.v1.SetEndpoint.endpoints:type_name -> weir.metadata.v1.Endpoint
+	5,   // 48: weir.metadata.v1.CreateWal.kind:type_name -> weir.metadata.v1.WalKind
+	15,  // 49: weir.metadata.v1.CreateWal.store:type_name -> weir.metadata.v1.WalStore
+	16,  // 50: weir.metadata.v1.SetZonalStores.stores:type_name -> weir.metadata.v1.ZonalStore
+	16,  // 51: weir.metadata.v1.ZonalList.stores:type_name -> weir.metadata.v1.ZonalStore
+	23,  // 52: weir.metadata.v1.SealRecovered.entries:type_name -> weir.metadata.v1.SealEntry
+	28,  // 53: weir.metadata.v1.AlterRanges.seals:type_name -> weir.metadata.v1.SealAndOpen
+	29,  // 54: weir.metadata.v1.AlterRanges.opens:type_name -> weir.metadata.v1.OpenRange
+	31,  // 55: weir.metadata.v1.CommitObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	37,  // 56: weir.metadata.v1.AlterEntities.entities:type_name -> weir.metadata.v1.Entity
+	0,   // 57: weir.metadata.v1.Entity.kind:type_name -> weir.metadata.v1.EntityKind
+	35,  // 58: weir.metadata.v1.Entity.configs:type_name -> weir.metadata.v1.Config
+	39,  // 59: weir.metadata.v1.TrimStreams.entries:type_name -> weir.metadata.v1.TrimEntry
+	35,  // 60: weir.metadata.v1.AlterTopicConfig.configs:type_name -> weir.metadata.v1.Config
+	35,  // 61: weir.metadata.v1.CreateTopic.configs:type_name -> weir.metadata.v1.Config
+	44,  // 62: weir.metadata.v1.CreateTopic.replicas:type_name -> weir.metadata.v1.Replicas
+	43,  // 63: weir.metadata.v1.CreateTopic.limit:type_name -> weir.metadata.v1.PartitionLimit
+	107, // 64: weir.metadata.v1.CreateTopic.imported:type_name -> weir.metadata.v1.Import
+	44,  // 65: weir.metadata.v1.CreatePartitions.replicas:type_name -> weir.metadata.v1.Replicas
+	43,  // 66: weir.metadata.v1.CreatePartitions.limit:type_name -> weir.metadata.v1.PartitionLimit
+	45,  // 67: weir.metadata.v1.Replicas.assigned:type_name -> weir.metadata.v1.PartitionReplicas
+	47,  // 68: weir.metadata.v1.SetReplicas.topics:type_name -> weir.metadata.v1.TopicReplicas
+	44,  // 69: weir.metadata.v1.TopicReplicas.replicas:type_name -> weir.metadata.v1.Replicas
+	49,  // 70: weir.metadata.v1.DeleteTopic.confirmed:type_name -> weir.metadata.v1.Confirmation
+	9,   // 71: weir.metadata.v1.Forget.objects:type_name -> weir.metadata.v1.ObjectID
+	1,   // 72: weir.metadata.v1.BeginMove.origin:type_name -> weir.metadata.v1.MoveOrigin
+	9,   // 73: weir.metadata.v1.ReleasedObject.id:type_name -> weir.metadata.v1.ObjectID
+	2,   // 74: weir.metadata.v1.ReplaceObjects.kind:type_name -> weir.metadata.v1.ReplaceKind
+	9,   // 75: weir.metadata.v1.ReplaceObjects.inputs:type_name -> weir.metadata.v1.ObjectID
+	64,  // 76: weir.metadata.v1.ReplaceObjects.outputs:type_name -> weir.metadata.v1.MergedObject
+	65,  // 77: weir.metadata.v1.ReplaceObjects.released:type_name -> weir.metadata.v1.ReleasedObject
+	64,  // 78: weir.metadata.v1.CompactStreams.outputs:type_name -> weir.metadata.v1.MergedObject
+	68,  // 79: weir.metadata.v1.CompactStreams.streams:type_name -> weir.metadata.v1.CompactedStream
+	69,  // 80: weir.metadata.v1.CompactedStream.runs:type_name -> weir.metadata.v1.CompactedRun
+	9,   // 81: weir.metadata.v1.MeasuredObject.id:type_name -> weir.metadata.v1.ObjectID
+	31,  // 82: weir.metadata.v1.MeasuredObject.entries:type_name -> weir.metadata.v1.CommitEntry
+	70,  // 83: weir.metadata.v1.MeasureObjects.objects:type_name -> weir.metadata.v1.MeasuredObject
+	75,  // 84: weir.metadata.v1.RecordLoss.loss:type_name -> weir.metadata.v1.LostObject
+	9,   // 85: weir.metadata.v1.RequestAcceptance.objects:type_name -> weir.metadata.v1.ObjectID
+	9,   // 86: weir.metadata.v1.LostObject.id:type_name -> weir.metadata.v1.ObjectID
+	9,   // 87: weir.metadata.v1.LostObject.root:type_name -> weir.metadata.v1.ObjectID
+	76,  // 88: weir.metadata.v1.LostObject.extents:type_name -> weir.metadata.v1.LostExtent
+	3,   // 89: weir.metadata.v1.Result.refusal:type_name -> weir.metadata.v1.Refusal
+	81,  // 90: weir.metadata.v1.Result.register:type_name -> weir.metadata.v1.RegisterResult
+	80,  // 91: weir.metadata.v1.Result.wal:type_name -> weir.metadata.v1.WalResult
+	84,  // 92: weir.metadata.v1.Result.seal_recovered:type_name -> weir.metadata.v1.SealRecoveredResult
+	82,  // 93: weir.metadata.v1.Result.range:type_name -> weir.metadata.v1.RangeResult
+	85,  // 94: weir.metadata.v1.Result.commit:type_name -> weir.metadata.v1.CommitResult
+	86,  // 95: weir.metadata.v1.Result.trim:type_name -> weir.metadata.v1.TrimResult
+	87,  // 96: weir.metadata.v1.Result.topic:type_name -> weir.metadata.v1.TopicResult
+	89,  // 97: weir.metadata.v1.Result.producer_ids:type_name -> weir.metadata.v1.ProducerIdsResult
+	88,  // 98: weir.metadata.v1.Result.move:type_name -> weir.metadata.v1.MoveResult
+	78,  // 99: weir.metadata.v1.Result.node_id:type_name -> weir.metadata.v1.NodeIdResult
+	79,  // 100: weir.metadata.v1.Result.pins:type_name -> weir.metadata.v1.PinsResult
+	6,   // 101: weir.metadata.v1.WalResult.state:type_name -> weir.metadata.v1.WalState
+	80,  // 102: weir.metadata.v1.RegisterResult.wals:type_name -> weir.metadata.v1.WalResult
+	3,   // 103: weir.metadata.v1.SealedEntry.skipped:type_name -> weir.metadata.v1.Refusal
+	82,  // 104: weir.metadata.v1.SealedEntry.next:type_name -> weir.metadata.v1.RangeResult
+	3,   // 105: weir.metadata.v1.SealedEntry.unopened:type_name -> weir.metadata.v1.Refusal
+	83,  // 106: weir.metadata.v1.SealRecoveredResult.entries:type_name -> weir.metadata.v1.SealedEntry
+	6,   // 107: weir.metadata.v1.SealRecoveredResult.state:type_name -> weir.metadata.v1.WalState
+	4,   // 108: weir.metadata.v1.CommitResult.verdicts:type_name -> weir.metadata.v1.Verdict
+	95,  // 109: weir.metadata.v1.Snapshot.brokers:type_name -> weir.metadata.v1.BrokerState
+	96,  // 110: weir.metadata.v1.Snapshot.wals:type_name -> weir.metadata.v1.WalRecord
+	97,  // 111: weir.metadata.v1.Snapshot.topics:type_name -> weir.metadata.v1.TopicState
+	101, // 112: weir.metadata.v1.Snapshot.streams:type_name -> weir.metadata.v1.StreamState
+	106, // 113: weir.metadata.v1.Snapshot.objects:type_name -> weir.metadata.v1.ObjectState
+	93,  // 114: weir.metadata.v1.Snapshot.node_ids:type_name -> weir.metadata.v1.NodeIdState
+	91,  // 115: weir.metadata.v1.Snapshot.entities:type_name -> weir.metadata.v1.EntityTable
+	75,  // 116: weir.metadata.v1.Snapshot.losses:type_name -> weir.metadata.v1.LostObject
+	92,  // 117: weir.metadata.v1.Snapshot.forgotten:type_name -> weir.metadata.v1.ForgottenBrokers
+	15,  // 118: weir.metadata.v1.Snapshot.wal_store:type_name -> weir.metadata.v1.WalStore
+	37,  // 119: weir.metadata.v1.EntityTable.entities:type_name -> weir.metadata.v1.Entity
+	12,  // 120: weir.metadata.v1.BrokerState.endpoints:type_name -> weir.metadata.v1.Endpoint
+	94,  // 121: weir.metadata.v1.BrokerState.spent:type_name -> weir.metadata.v1.Span
+	6,   // 122: weir.metadata.v1.WalRecord.state:type_name -> weir.metadata.v1.WalState
+	5,   // 123: weir.metadata.v1.WalRecord.kind:type_name -> weir.metadata.v1.WalKind
+	15,  // 124: weir.metadata.v1.WalRecord.store:type_name -> weir.metadata.v1.WalStore
+	18,  // 125: weir.metadata.v1.WalRecord.zonal:type_name -> weir.metadata.v1.ZonalList
+	35,  // 126: weir.metadata.v1.TopicState.configs:type_name -> weir.metadata.v1.Config
+	44,  // 127: weir.metadata.v1.TopicState.replicas:type_name -> weir.metadata.v1.Replicas
+	107, // 128: weir.metadata.v1.TopicState.imported:type_name -> weir.metadata.v1.Import
+	9,   // 129: weir.metadata.v1.ObjectRef.object:type_name -> weir.metadata.v1.ObjectID
+	9,   // 130: weir.metadata.v1.RangeState.checkpoint:type_name -> weir.metadata.v1.ObjectID
+	98,  // 131: weir.metadata.v1.RangeState.objects:type_name -> weir.metadata.v1.ObjectRef
+	9,   // 132: weir.metadata.v1.HoleState.quarantine:type_name -> weir.metadata.v1.ObjectID
+	99,  // 133: weir.metadata.v1.StreamState.ranges:type_name -> weir.metadata.v1.RangeState
+	100, // 134: weir.metadata.v1.StreamState.holes:type_name -> weir.metadata.v1.HoleState
+	104, // 135: weir.metadata.v1.StreamState.move:type_name -> weir.metadata.v1.MoveState
+	102, // 136: weir.metadata.v1.StreamState.compaction:type_name -> weir.metadata.v1.CompactionState
+	103, // 137: weir.metadata.v1.CompactionState.marks:type_name -> weir.metadata.v1.TombstoneMark
+	9,   // 138: weir.metadata.v1.ObjectState.id:type_name -> weir.metadata.v1.ObjectID
+	105, // 139: weir.metadata.v1.ObjectState.live:type_name -> weir.metadata.v1.StreamCount
+	7,   // 140: weir.metadata.v1.Import.phase:type_name -> weir.metadata.v1.ImportPhase
+	109, // 141: weir.metadata.v1.AlterImports.topics:type_name -> weir.metadata.v1.TopicImport
+	107, // 142: weir.metadata.v1.TopicImport.next:type_name -> weir.metadata.v1.Import
+	143, // [143:143] is the sub-list for method output_type
+	143, // [143:143] is the sub-list for method input_type
+	143, // [143:143] is the sub-list for extension type_name
+	143, // [143:143] is the sub-list for extension extendee
+	0,   // [0:143] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -9879,14 +10012,15 @@ func file_metadata_proto_init() {
 		(*Command_SetReplicas)(nil),
 		(*Command_SetZonalStores)(nil),
 		(*Command_AlterImports)(nil),
+		(*Command_AlterRanges)(nil),
 	}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[19].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[20].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[25].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[46].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[26].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[47].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[68].OneofWrappers = []any{
+	file_metadata_proto_msgTypes[48].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[69].OneofWrappers = []any{
 		(*Result_Register)(nil),
 		(*Result_Wal)(nil),
 		(*Result_SealRecovered)(nil),
@@ -9899,16 +10033,16 @@ func file_metadata_proto_init() {
 		(*Result_NodeId)(nil),
 		(*Result_Pins)(nil),
 	}
-	file_metadata_proto_msgTypes[79].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[92].OneofWrappers = []any{}
-	file_metadata_proto_msgTypes[95].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[80].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[93].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[96].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   101,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

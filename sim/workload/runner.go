@@ -62,6 +62,9 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if c.plan.Seed%2 == 0 { // otherwise packing takes tens of thousands of producers
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.producers.pack")
 	}
+	if c.plan.Seed/2%2 == 1 { // otherwise only a broker with hundreds of partitions leaves any dormant
+		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.dormant.all")
+	}
 	c.recordFaults(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}

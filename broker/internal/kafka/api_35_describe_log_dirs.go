@@ -3,7 +3,6 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
@@ -42,7 +41,7 @@ func handleDescribeLogDirs(s *Server, _ *host.Scope, c *call) (reply, error) {
 		for n := range int32(len(t.Partitions)) {
 			if (req.Topics == nil || asked[partitionRef{t.Name, n}]) && sets.includes(t, n, addressedID(s, c)) {
 				out.Partitions = append(out.Partitions,
-					kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: n, Size: logSize(t.Partitions[n].Replica)})
+					kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: n, Size: t.Partitions[n].Replica.Size()})
 			}
 		}
 		if len(out.Partitions) > 0 && !t.Deleting {
@@ -51,16 +50,4 @@ func handleDescribeLogDirs(s *Server, _ *host.Scope, c *call) (reply, error) {
 	}
 	resp.Dirs = append(resp.Dirs, dir)
 	return encode(c, resp), nil
-}
-
-// logSize returns the bytes of a partition's durable batches, without I/O. Like a Kafka segment, the oldest object
-// counts whole when the log start offset is inside it.
-func logSize(r *replica.Replica) (bytes int64) {
-	if r == nil || !r.IsOpen() {
-		return 0
-	}
-	for x := range r.Stream.Extents(r.Stream.LogStart(), r.Stream.DurableEnd()) {
-		bytes += x.Bytes
-	}
-	return bytes
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"github.com/weirmq/weir/broker/internal/storage"
+	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -8,9 +10,10 @@ import (
 )
 
 // Lookup returns partition n of t if it is open here. If it is about to open, arriving is when this broker learned of
-// that, and Await can wait for the partition; otherwise arriving is 0.
+// that, and Await can wait for the partition; otherwise arriving is 0. Both wake a dormant partition.
 func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, err error) {
 	if p, err = t.partition(n); err != nil {
+		t.Wake(n)
 		if arriving = ts.arrives(t, n); arriving == 0 {
 			p, err = t.partition(n) // its opening may have ended in between
 		}
@@ -22,8 +25,8 @@ func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, e
 // so that a client which already knows the new leader is not turned away. It waits no longer than until, and no longer
 // than ArrivalWait from when this broker learned of the opening.
 func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Partition, error) {
-	p, err := t.partition(n)
-	if err == nil || ts.arrives(t, n) == 0 {
+	p, since, err := ts.Lookup(t, n)
+	if since == 0 {
 		return p, err
 	}
 	ts.mu.Lock()
@@ -33,10 +36,7 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 		if now == nil || now.Deleting {
 			return nil, ErrUnknownPartition
 		}
-		if p, err = now.partition(n); err == nil {
-			return p, err
-		}
-		since := ts.arrives(now, n)
+		p, since, err = ts.Lookup(now, n)
 		if since == 0 {
 			return p, err
 		}
@@ -60,7 +60,7 @@ func (ts *Topics) arrives(t *Topic, n int32) host.Time {
 	}
 	ref := &t.Partitions[n]
 	if p := ref.Replica; p != nil {
-		if p.IsOpen() || p.IsBroken() || p.isClosed() {
+		if p.IsDormant() || p.IsOpen() || p.IsBroken() || p.isClosed() {
 			return 0
 		}
 		return p.since
@@ -104,6 +104,27 @@ type arrival struct {
 	epoch int32
 	index uint64
 	since host.Time // when this broker first saw it
+}
+
+// openPublished opens a replica that requests can see, and shows them the outcome.
+func (ts *Topics) openPublished(sc *host.Scope, r *Replica, sup *supervisor.Supervisor, store *storage.Storage) {
+	switch err := r.open(sc, store); {
+	case r.IsBroken():
+		ts.showBroken(r)
+	case err != nil && store.Log.Err() != nil: // the broker fails once it has uploaded what it acknowledged (rule 15)
+	case err != nil && !r.isClosed() && sc.Err() == nil && !sup.Draining():
+		sup.Fail(err)
+	}
+	ts.arrived()
+}
+
+// noteOpening adds the topic of a replica that has woken to those that Unready considers.
+func (ts *Topics) noteOpening(r *Replica) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if t := ts.index.byID[r.topic]; t != nil {
+		ts.index.unready[t.ID] = t
+	}
 }
 
 // arrived wakes the requests that wait for a partition to open.

@@ -44,6 +44,12 @@ func (s *sharedShadow) Reset(at int64, state []byte) error {
 	return s.shadow.Reset(at, state)
 }
 
+func (s *sharedShadow) Stable() bool {
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	return s.shadow.Stable()
+}
+
 func (s *sharedShadow) Size() int {
 	s.p.mu.Lock()
 	defer s.p.mu.Unlock()

@@ -45,7 +45,7 @@ func (t *trimmer) deleteRecords(sc *host.Scope, pending []*RecordDeletion) {
 		}
 		trims := make([]trim, len(pending))
 		for i, d := range pending {
-			trims[i] = trim{d.Partition, d.Offset, d.configVersion}
+			trims[i] = trim{part: d.Partition, offset: d.Offset, configVersion: d.configVersion}
 		}
 		needsUpload, _ := t.apply(sc, trims, 0) // an unknown outcome is retried
 		if needsUpload && !uploading {

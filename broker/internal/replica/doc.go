@@ -12,8 +12,10 @@
 // The [Manager] follows metadata and creates a [Replica] for each range (the part of a partition's stream that is
 // written in one leader epoch) that this broker leads:
 //
-//	opening ─▶ open ─▶ drained ─▶ sealed ─▶ yielded ─▶ closed
-//	   └──▶ broken: the stream is unreadable
+//	dormant ─▶ opening ─▶ open ─▶ drained ─▶ sealed ─▶ yielded ─▶ closed
+//	              └──▶ broken: the stream is unreadable
+//
+// Only an idle partition begins dormant, and it opens when it is first needed.
 //
 // A replica can close in any phase. The topic's [Kind] supplies the [Machine] that holds the state: a [Partition] for
 // records, or a coordinator. A new coordinator implements these two interfaces, calls [Topics.Reserve], and gets

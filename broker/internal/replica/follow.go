@@ -65,7 +65,8 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	}
 	mgr.sup.InjectDelay(sc, "broker.follow.late")
 	mgr.topics.adoptPolicies(policies)
-	c := &change{index: index}
+	counters := mgr.topics.counters
+	c := &change{index: index, awake: int(counters.Partitions.Load() - counters.DormantPartitions.Load())}
 	for i := range changed {
 		mgr.buildTopic(&changed[i], c)
 	}
@@ -106,6 +107,10 @@ type seenPartition struct {
 	home int32   // the broker whose WAL its last range is on
 
 	repaired bool // it failed to open for lack of an object, and is to be tried again
+
+	// See metadata.Quiescent.
+	quiescent bool
+	newest    int64
 }
 
 // look returns what has changed in metadata after the index since: the topics that changed as a whole, the changed
@@ -151,6 +156,7 @@ func seePartition(s *metadata.State, v metadata.Partition) seenPartition {
 	if w, ok := s.WAL(v.WAL); ok {
 		seen.home = w.Broker
 	}
+	seen.newest, seen.quiescent = metadata.Quiescent(s, v.Stream)
 	if v.Holed {
 		if st, ok := s.Stream(v.Stream); ok {
 			seen.why, seen.left = holeText(st), belowHole(&st)
@@ -230,6 +236,11 @@ func (mgr *Manager) assign(t, before *Topic, seen *seenPartition, c *change) {
 	}
 	if mine && ref.Replica == nil && !t.Deleting {
 		ref.Replica = mgr.newReplica(t, v.Partition, v)
+		if mgr.staysDormant(t, seen, c) {
+			ref.Replica.partition().makeDormant()
+			return
+		}
+		ref.Replica.prepareOpening(mgr.h)
 		c.openings = append(c.openings, ref.Replica)
 	}
 }
@@ -242,9 +253,8 @@ func (mgr *Manager) leads(v *metadata.Partition) bool {
 
 func (mgr *Manager) newReplica(t *Topic, index int32, v *metadata.Partition) *Replica {
 	r := &Replica{topic: t.ID, name: t.Name, kind: mgr.kindOf(t.Name, t.ID), Index: index, ID: stream.ID(v.Stream),
-		Epoch: v.LeaderEpoch, Start: v.Start, logStart: v.LogStart, givenUp: v.GivenUp, since: mgr.h.Now()}
+		Epoch: v.LeaderEpoch, Start: v.Start, logStart: v.LogStart, givenUp: v.GivenUp}
 	r.openMu.Init(mgr.h)
-	r.opened.Init(mgr.h)
 	r.Machine = r.kind.NewMachine(t, r)
 	return r
 }

@@ -40,17 +40,29 @@ type Position struct {
 
 var noPosition = Position{-1, -1, -1}
 
-// FindOffsets sets Found and Err of each query. It waits for partitions that are about to open, but not past until.
-// Results that depend on the newest records are linearizable (rule 28). It fails only if sc ends.
+// FindOffsets sets Found and Err of each query. It waits for partitions that are about to open, but not past until,
+// and up to ArrivalWait for those that it has to wake. Results that depend on the newest records are linearizable
+// (rule 28). It fails only if sc ends.
 func (ps *Partitions) FindOffsets(sc *host.Scope, until host.Time, queries []OffsetQuery) error {
 	var lookups timestampLookups
+	var waking []*OffsetQuery
 	linearizable := false
 	for i := range queries {
 		q := &queries[i]
 		linearizable = linearizable || q.Target != Earliest && q.Target != NoOffset
-		if q.Found = noPosition; q.Err == nil {
-			q.Err = ps.findOffset(sc, until, q, &lookups)
+		q.Found = noPosition
+		if q.Err != nil {
+			continue
 		}
+		if p := q.Topic.unopened(q.Partition); p == nil {
+			q.Err = ps.findOffset(sc, until, q, &lookups)
+		} else if !p.findUnopened(q) {
+			q.Topic.Wake(q.Partition)
+			waking = append(waking, q)
+		}
+	}
+	for _, q := range waking { // they open together
+		q.Err = ps.findOffset(sc, ps.h.Now().Add(ArrivalWait), q, &lookups)
 	}
 	if err := lookups.run(ps.h, sc); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
@@ -30,7 +31,8 @@ type Partitions struct {
 	stalls    stalls
 	producers producerKeeper
 	agendas   [agendaCount]agenda
-	queueWake host.Parker // of AwaitQueues
+	queueWake host.Parker  // of AwaitQueues
+	waking    atomic.Int32 // dormant partitions whose opening is under way
 	pages     loadingCache[pageKey, []partition.AbortSpan]
 	remains   loadingCache[remainsKey, *remainsState]
 }

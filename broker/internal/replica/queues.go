@@ -132,7 +132,7 @@ type Consumed struct {
 func (ps *Partitions) TrimConsumed(sc *host.Scope, list []Consumed) error {
 	trims := make([]trim, len(list))
 	for i, c := range list {
-		trims[i] = trim{c.Partition, c.Offset, c.Partition.limits().version}
+		trims[i] = trim{part: c.Partition, offset: c.Offset, configVersion: c.Partition.limits().version}
 	}
 	_, err := ps.trimmer.apply(sc, trims, 0)
 	return err

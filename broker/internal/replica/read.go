@@ -128,6 +128,10 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 	}
 	f.latest, f.aborts = nil, partition.AbortIndex{}
 	out := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1}
+	if p := t.unopened(want.Partition); p != nil && want.Offset == p.Start {
+		err := f.readUnopened(p, want, &out)
+		return out, err
+	}
 	p, since, err := f.consumer.ps.topics.Lookup(t, want.Partition)
 	switch {
 	case err == nil:
@@ -135,13 +139,23 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 	case errors.Is(err, ErrStorage):
 		err = f.readRemains(t, want, &out)
 	case since != 0: // most open within milliseconds, and a rejected client backs off for far longer
-		f.arriving++
-		f.movesUntil, err = max(f.movesUntil, since.Add(hintWait)), ErrMoving
+		f.AwaitArrival(t, want.Partition, since)
+		err = ErrMoving
 	}
 	f.consumer.ps.stalls.observe(t, want, &out, err)
 	f.truncated = f.truncated || out.Truncated
 	f.outOfRange = f.outOfRange || errors.Is(err, partition.ErrOffsetOutOfRange)
 	return out, err
+}
+
+// AwaitArrival has a poll wait for a partition that Topics.Lookup has reported as arriving.
+func (f *Fetch) AwaitArrival(t *Topic, n int32, since host.Time) {
+	wait := hintWait
+	if t.unopened(n) != nil { // it has to read its state from the store, and the client has no other broker to try
+		wait = ArrivalWait
+	}
+	f.arriving++
+	f.movesUntil = max(f.movesUntil, since.Add(wait))
 }
 
 func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error {

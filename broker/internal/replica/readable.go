@@ -37,13 +37,11 @@ func (t *Topic) readable(n, leaderEpoch int32) (Readable, error) {
 		return nil, ErrStorage
 	case r == nil || !r.IsOpen():
 		return nil, ErrNotLeader
-	case leaderEpoch >= 0 && leaderEpoch < r.Epoch:
-		return nil, partition.ErrFencedLeaderEpoch
-	case leaderEpoch > r.Epoch:
-		return nil, partition.ErrUnknownLeaderEpoch
-	default:
-		return r.Machine.(ReadableMachine).Log(), nil
 	}
+	if err := ref.Replica.checkLeaderEpoch(leaderEpoch); err != nil {
+		return nil, err
+	}
+	return ref.Replica.Machine.(ReadableMachine).Log(), nil
 }
 
 // readOffsetsTopic is Fetch.Read for the offsets topic.

@@ -35,7 +35,9 @@ type Replica struct {
 	kind     *streamKind
 	logStart int64
 	givenUp  int       // accepted losses of the stream, when the replica was created
-	since    host.Time // when this broker learned that it is to lead the range
+	since    host.Time // when this broker learned that it is to lead the range, or when it woke
+
+	beganDormant bool
 
 	opened      openGate      // open has ended, with its error
 	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening
@@ -80,8 +82,9 @@ type partPhase = uint32
 const (
 	partOpening partPhase = iota
 	partOpen
-	partBroken // its bytes cannot be read
-	partFailed // the opening failed for another reason, or the replica was closed first
+	partBroken  // its bytes cannot be read
+	partFailed  // the opening failed for another reason, or the replica was closed first
+	partDormant // comes before partOpening, if at all; see dormant.go
 )
 
 // TopicID returns the id of the replica's topic.
@@ -92,6 +95,21 @@ func (r *Replica) IsOpen() bool { return r.phase.Load() == partOpen }
 
 // IsBroken reports whether the replica failed to open because its stream is unreadable.
 func (r *Replica) IsBroken() bool { return r.phase.Load() == partBroken }
+
+// Size returns the bytes of the durable batches, without I/O. Like a Kafka segment, the oldest object counts whole when
+// the log start offset is inside it. r may be nil.
+func (r *Replica) Size() (bytes int64) {
+	switch {
+	case r == nil:
+	case r.unopened():
+		r.partition().ps.meta.Read(func(s *metadata.State) { bytes = metadata.StoredOf(s, uint64(r.ID)).Bytes })
+	case r.IsOpen():
+		for x := range r.Stream.Extents(r.Stream.LogStart(), r.Stream.DurableEnd()) {
+			bytes += x.Bytes
+		}
+	}
+	return bytes
+}
 
 func (r *Replica) isClosed() bool {
 	r.openMu.Lock()
@@ -105,6 +123,12 @@ func (r *Replica) partition() (p *Partition) {
 		p, _ = r.Machine.(*Partition)
 	}
 	return p
+}
+
+// prepareOpening must be called before requests can see the replica in partOpening.
+func (r *Replica) prepareOpening(h host.Host) {
+	r.since = h.Now()
+	r.opened.Init(h)
 }
 
 // open begins the partition's range: it builds the state at the range's start (PROTOCOL rule 26:
@@ -173,6 +197,9 @@ func (r *Replica) close(reason error) {
 	r.Machine.Close(reason)
 	r.openMu.Lock()
 	defer r.openMu.Unlock()
+	if r.IsDormant() && !r.ended {
+		r.partition().ps.counters.DormantPartitions.Add(-1)
+	}
 	r.ended = true
 	if r.cancel != nil {
 		r.cancel()
@@ -204,7 +231,7 @@ func (r *Replica) end(sc *host.Scope, reason error) error {
 // snapshot describes exactly the records below the returned end.
 func (r *Replica) seal(sc *host.Scope) (int64, []byte, error) {
 	r.Machine.Drain()
-	if r.phase.Load() == partOpening {
+	if phase := r.phase.Load(); phase == partOpening || phase == partDormant {
 		probe.Hit(probe.BrokerMoveOpening)
 		r.close(ErrNotLeader) // the opening may wait indefinitely for its state, and must not block the move
 	}

@@ -96,7 +96,9 @@ func (ps *Partitions) wakeAll() {
 	for _, t := range ps.topics.All() {
 		parts = t.served(parts[:0])
 		for _, p := range parts {
-			p.wakeTask(retentionAgenda)
+			if !p.IsDormant() || p.logStart < p.Start {
+				p.wakeTask(retentionAgenda)
+			}
 		}
 	}
 }
@@ -133,10 +135,11 @@ func (r *retentionTask) confirmTrims(sc *host.Scope, parts []*Partition) error {
 // visit reports whether p needs a scan or a trim, and arranges its next visit.
 func (r *retentionTask) visit(p *Partition, now int64) bool {
 	t := r.ps.topics.ByID(p.topic)
-	if p.isClosed() || p.phase.Load() > partOpen {
+	phase := p.phase.Load()
+	if p.isClosed() || phase == partBroken || phase == partFailed {
 		return false
 	}
-	if t == nil || !p.IsOpen() { // its opening is not published yet
+	if t == nil || phase == partOpening { // its opening is not published yet
 		p.wakeTask(retentionAgenda)
 		return false
 	}
@@ -144,6 +147,10 @@ func (r *retentionTask) visit(p *Partition, now int64) bool {
 	// visit goes on; metadata ignores a trim for outdated settings.
 	if t.config != p.limits() {
 		p.wakeTask(retentionAgenda)
+	}
+	if phase == partDormant {
+		r.visitDormant(t, p, now)
+		return false
 	}
 	p.syncLogStart() // a trim that timed out may have been applied since
 	if t.compacted() {
@@ -223,7 +230,10 @@ func (r *retentionTask) trim(sc *host.Scope, parts []*Partition, settingsVersion
 	for _, p := range parts {
 		state := p.retention
 		if target := min(state.tracker.Target(), state.held); target > state.view.Start {
-			trims = append(trims, trim{part: p, offset: target, configVersion: state.limits.configVersion})
+			trims = append(trims, trim{
+				part: p, offset: target, configVersion: state.limits.configVersion,
+				firstTimestamp: state.tracker.TimestampAt(target),
+			})
 		}
 		if ts := state.tracker.Blocker(); ts-state.view.Now > futureWarningMs && !state.warned {
 			state.warned = true

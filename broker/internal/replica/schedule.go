@@ -14,6 +14,7 @@ type change struct {
 	next, gone []*Topic
 	openings   []*Replica
 	leavers    []*Replica // their ranges have ended
+	awake      int        // record partitions that were open or opening before
 }
 
 // schedule decides when replicas open and close relative to the publication of a change.
@@ -30,16 +31,20 @@ type schedule interface {
 	startMoves()
 }
 
-// standalone finishes each step in the follow task, so that requests see only replicas that are open.
+// standalone finishes each step in the follow task, so that requests see only replicas that are open or dormant.
 type standalone struct{ mgr *Manager }
 
 func (standalone) startMoves() {}
 
 func (standalone) continues(*Assignment, *metadata.Partition) (same, keep bool) { return true, true }
 
+// openingTasks bounds the partitions that a standalone broker opens at a time. Each waits for a WAL commit, which takes
+// a tenth of a second on an object WAL, so thousands have to share one.
+const openingTasks = 4096
+
 func (s standalone) apply(sc *host.Scope, c *change) error {
 	mgr := s.mgr
-	err := fanout.Each(sc, mgr.h, len(c.openings), mgr.sup.AtMost(openingsMax, "broker.follow.open"),
+	err := fanout.Each(sc, mgr.h, len(c.openings), mgr.sup.AtMost(openingTasks, "broker.follow.open"),
 		func(sc *host.Scope, i int) error { return c.openings[i].open(sc, mgr.storage) })
 	if err != nil {
 		return err
@@ -124,13 +129,7 @@ func (mgr *Manager) publish(c *change) {
 func (mgr *Manager) beginOpening(replicas []*Replica) {
 	for _, r := range replicas {
 		mgr.sup.Go("broker.open", func(sc *host.Scope) error {
-			switch err := r.open(sc, mgr.storage); {
-			case r.IsBroken():
-				mgr.topics.showBroken(r)
-			case err != nil && !r.isClosed() && sc.Err() == nil && !mgr.sup.Draining():
-				mgr.sup.Fail(err)
-			}
-			mgr.topics.arrived()
+			mgr.topics.openPublished(sc, r, mgr.sup, mgr.storage)
 			return nil
 		})
 	}

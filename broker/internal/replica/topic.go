@@ -132,7 +132,7 @@ func (x *topicIndex) note(t *Topic, unready bool) {
 // hasUnready reports whether a partition of t is opening on this broker, or has failed to open.
 func (t *Topic) hasUnready() bool {
 	return slices.ContainsFunc(t.Partitions, func(a Assignment) bool {
-		return a.Broken || a.Replica != nil && !a.Replica.IsOpen()
+		return a.Broken || a.Replica != nil && !a.Replica.IsDormant() && !a.Replica.IsOpen()
 	})
 }
 

@@ -51,10 +51,10 @@ func (f *Fetch) countTraffic() {
 	}
 }
 
-// Traffic returns the counters of the open replicas. Those of internal topics are zero.
+// Traffic returns the counters of the open and the dormant replicas. Those of internal topics are zero.
 func (mgr *Manager) Traffic() (list []load.Counters) {
 	for _, r := range mgr.allReplicas() {
-		if r.IsOpen() {
+		if r.unopened() || r.IsOpen() {
 			list = append(list, r.trafficCounters())
 		}
 	}

@@ -21,6 +21,19 @@ type trim struct {
 	part          *Partition
 	offset        int64
 	configVersion uint64 // of the topic settings that allow it
+	// firstTimestamp is that of the batch at offset, or 0. It tells a later leader how long the partition may be dormant.
+	firstTimestamp int64
+}
+
+// entry returns the request to trim up to offset, which may be below x.offset.
+func (x trim) entry(offset int64, level metadata.Level) *metadatapb.TrimEntry {
+	e := &metadatapb.TrimEntry{
+		Stream: uint64(x.part.ID), LeaderEpoch: x.part.Epoch, Offset: offset, ConfigVersion: x.configVersion,
+	}
+	if offset == x.offset && level >= metadata.LevelSafeguards {
+		e.FirstTimestamp = x.firstTimestamp
+	}
+	return e
 }
 
 // trimmer raises log start offsets for retention and DeleteRecords. Metadata trims only up to a checkpoint (rule 36),
@@ -57,9 +70,7 @@ func (t *trimmer) apply(sc *host.Scope, trims []trim, settingsVersion uint64) (n
 					limited = append(limited, x)
 				}
 				if v, ok := s.PartitionOf(id); ok && v.Owned && v.LeaderEpoch == x.part.Epoch && offset > v.LogStart {
-					cmd.Entries = append(cmd.Entries, &metadatapb.TrimEntry{
-						Stream: id, LeaderEpoch: x.part.Epoch, Offset: offset, ConfigVersion: x.configVersion,
-					})
+					cmd.Entries = append(cmd.Entries, x.entry(offset, s.Level()))
 				}
 			}
 		})
@@ -98,6 +109,7 @@ func noteUnconfirmed(trims []trim, cmd *metadatapb.TrimStreams) {
 	for _, x := range trims {
 		if len(entries) > 0 && entries[0].GetStream() == uint64(x.part.ID) {
 			x.offset = entries[0].GetOffset()
+			x.firstTimestamp = 0 // the repetition may have another offset
 			x.part.addUnconfirmed(unconfirmedTrim{x, cmd.GetSettingsVersion()})
 			entries = entries[1:]
 		}

@@ -224,11 +224,10 @@ func (f *fetch) visit(out *Fetched) error {
 	if f.Denied != nil && f.Denied(t.Name) {
 		return ErrDenied
 	}
-	want := replica.ReadRequest{Partition: out.Partition, LeaderEpoch: -1, NoRecords: true}
 	leader, arriving, err := f.s.Topics.Lookup(t, out.Partition)
 	switch {
 	case arriving != 0:
-		_, _ = f.reads.Read(t, &want) // so that the poll watches for its arrival
+		f.reads.AwaitArrival(t, out.Partition, arriving)
 		return replica.ErrMoving
 	case errors.Is(err, replica.ErrInternalTopic): // share groups see it as empty
 		return nil
@@ -240,7 +239,7 @@ func (f *fetch) visit(out *Fetched) error {
 	if from < 0 || f.records >= f.MaxRecords || f.bytes >= f.MaxBytes {
 		return err
 	}
-	want = replica.ReadRequest{
+	want := replica.ReadRequest{
 		Partition: out.Partition, LeaderEpoch: -1, Offset: from, Committed: f.committed,
 		MaxBytes: max(1, min(f.MaxBytes-f.bytes, partitionBytesMax)), Strict: f.bytes > 0,
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Counters are the broker's plain numbers; cmd turns them into metrics. All are monotonic but
-// Connections and Partitions.
+// Connections, Partitions and DormantPartitions.
 type Counters struct {
 	Connections   atomic.Int64 // open now
 	BadRequests   atomic.Int64 // connections closed for what they sent
@@ -21,6 +21,8 @@ type Counters struct {
 	TopicsCreated atomic.Int64
 	Partitions    atomic.Int64 // served now
 	Merge         merge.Counters
+
+	DormantPartitions atomic.Int64 // those of Partitions that have not begun to open
 
 	ConnectionsMoved atomic.Int64 // ended to relieve this broker
 	UnmatchedZones   atomic.Int64 // connections with a zone that was no broker's rack

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -185,13 +186,10 @@ func (own *Storage) announceWAL(sc *host.Scope, w metadata.WAL) error {
 // WAL before its holder has opened the file, so only a range with a commit is proof.
 func (own *Storage) openedAt(id metadata.UUID) (generation int64) {
 	own.meta.Read(func(s *metadata.State) {
-		for _, streamID := range s.StreamsOn(id) {
-			st, _ := s.Stream(streamID)
-			for _, r := range st.Ranges {
-				written := !own.member.Failover() || r.Committed > r.Start || !r.Checkpoint.IsZero()
-				if r.WAL == id && written && r.Folded == 0 {
-					generation = max(generation, r.Generation)
-				}
+		for _, r := range metadata.RangesOn(s, id) {
+			written := !own.member.Failover() || r.Committed > r.Start || !r.Checkpoint.IsZero()
+			if written && r.Folded == 0 {
+				generation = max(generation, r.Generation)
 			}
 		}
 	})
@@ -220,17 +218,14 @@ func (own *Storage) recoverStreams(sc *host.Scope, w *heldWAL, rec *wal.Recovery
 	own.Engine = stream.NewEngine(own.h, own.streamConfig(w), own.Log, own.traffic.streams, own.catalog)
 	w.engine, w.catalog = own.Engine, own.catalog
 	own.cfg.Slabs.Pressure = func() { own.Engine.Relieve(own.cfg.Slabs) }
-	var ranges []stream.RangeInfo
-	own.meta.Read(func(s *metadata.State) { ranges = rangesOn(s, metadata.UUID(own.WALID)) })
-	found, err := own.Engine.Recover(rec, ranges)
+	found, err := own.recoverRanges(w, rec)
 	if err != nil {
 		return err
 	}
 	// Publish the engine to the heartbeats only now. They read its statistics, and would block for as long as Recover
 	// indexes the entries, of which there may be a million.
 	own.vital.Store(w)
-	own.warnUnverified(w.id, rec, ranges, found)
-	return own.sealRecovered(sc, ranges, found)
+	return own.sealRecovered(sc, found)
 }
 
 // streamConfig returns the configuration of the stream engine for w, which is the broker's own WAL or one that it
@@ -252,76 +247,28 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	return cfg
 }
 
-// rangesOn lists the ranges whose records a scan of the WAL may find. It leaves out those of the WAL's current
-// generation: they were assigned to its holder, perhaps while the holder was starting, and have no entries yet.
-func rangesOn(s *metadata.State, id metadata.UUID) []stream.RangeInfo {
-	var out []stream.RangeInfo
-	w, _ := s.WAL(id)
-	for _, streamID := range s.StreamsOn(id) {
-		st, _ := s.Stream(streamID)
-		for _, r := range st.Ranges {
-			if r.WAL == id && r.Generation < w.Generation && r.Folded == 0 {
-				out = append(out, stream.RangeInfo{
-					ID: stream.ID(streamID), Epoch: stream.Epoch(r.LeaderEpoch), Start: r.Start, End: r.End,
-					Committed: r.Committed, LogStart: st.LogStart, Checkpointed: !r.Checkpoint.IsZero(),
-					Hole: knownHole(&st, &r),
-				})
-			}
-		}
-	}
-	return out
-}
-
-// knownHole returns the lowest recorded hole in the part of r that is pending upload, or nil if there is none. Recovery
-// must respect it even if the block that caused it is readable again, because metadata accepts no commit across a hole.
-func knownHole(st *metadata.Stream, r *metadata.Range) *stream.HoleError {
-	for i := range st.Holes { // by offset
-		h := &st.Holes[i]
-		from, to := max(h.From, st.LogStart), h.To
-		if r.End != metadata.Open && (to == metadata.Open || to > r.End) {
-			to = r.End
-		}
-		// The hole belongs to this range, lies above what is uploaded, and is not empty after the clipping above.
-		if h.LeaderEpoch == r.LeaderEpoch && h.WAL == r.WAL && h.From >= r.Committed && (to == metadata.Open || from < to) {
-			return &stream.HoleError{ID: stream.ID(st.ID), Epoch: stream.Epoch(h.LeaderEpoch), From: from, To: to, Why: h.Why}
-		}
-	}
-	return nil
-}
-
-// sealBatch bounds the entries of one SealRecovered command.
-const sealBatch = 1000
-
 // sealRecovered closes the open ranges of the WAL at their recovered ends and opens the next ones here.
-func (own *Storage) sealRecovered(sc *host.Scope, ranges []stream.RangeInfo, found []stream.Recovered) error {
-	open := openRanges(ranges)
-	var entries []*metadatapb.SealEntry
-	for i := range found {
-		f := &found[i]
-		if f.Hole != nil {
-			probe.Hit(probe.BrokerBootHole)
-			if err := own.markHole(sc, *f.Hole); err != nil {
-				return err
-			}
-			own.PartitionLog().Error("offset range is offline", "stream", uint64(f.ID), "epoch", int32(f.Epoch), "reason",
-				f.Hole.Error())
-			continue
+func (own *Storage) sealRecovered(sc *host.Scope, found recoveredRanges) error {
+	for _, f := range found.holed {
+		probe.Hit(probe.BrokerBootHole)
+		if err := own.markHole(sc, *f.Hole); err != nil {
+			return err
 		}
-		if epoch, ok := open[f.ID]; ok && epoch == f.Epoch {
-			own.sup.InjectDelay(sc, "broker.boot.between")
-			to := own.member.NodeID
-			entries = append(entries, &metadatapb.SealEntry{
-				Stream: uint64(f.ID), LeaderEpoch: int32(f.Epoch), End: f.End, To: &to,
-			})
-		}
+		own.PartitionLog().Error("offset range is offline", "stream", uint64(f.ID), "epoch", int32(f.Epoch), "reason",
+			f.Hole.Error())
 	}
-	for len(entries) > 0 {
-		n := min(len(entries), own.sup.AtMost(sealBatch, "broker.boot.seal"))
-		cmd := &metadatapb.SealRecovered{Wal: own.WALID[:], Generation: own.walGen, Entries: entries[:n]}
+	to := own.member.NodeID
+	for some := range slices.Chunk(found.open, own.sup.AtMost(sealBatch, "broker.boot.seal")) {
+		own.sup.InjectDelay(sc, "broker.boot.between")
+		cmd := &metadatapb.SealRecovered{Wal: own.WALID[:], Generation: own.walGen}
+		for _, f := range some {
+			entry := found.entryOf(f)
+			entry.To = &to
+			cmd.Entries = append(cmd.Entries, entry)
+		}
 		if _, err := own.member.Apply(sc, "seal the recovered ranges", cmd); err != nil {
 			return err
 		}
-		entries = entries[n:]
 	}
 	return nil
 }
@@ -338,20 +285,6 @@ func (own *Storage) markHole(sc *host.Scope, hole stream.HoleError) (err error) 
 		return unanswered
 	}
 	return err
-}
-
-// reopenRanges opens a range for every partition that a clean stop left without owner.
-func (own *Storage) reopenRanges(sc *host.Scope) error {
-	var cmds []*metadatapb.OpenRange
-	own.meta.Read(func(s *metadata.State) {
-		for _, v := range s.Unowned() {
-			cmds = append(cmds, &metadatapb.OpenRange{Stream: v.Stream, AfterEpoch: v.LeaderEpoch, To: own.member.NodeID})
-		}
-	})
-	return own.sup.Each(sc, len(cmds), func(sc *host.Scope, i int) error {
-		_, err := own.member.Apply(sc, "reopen a partition", cmds[i])
-		return err
-	})
 }
 
 // writerID returns the identity of this broker epoch, which every object that it writes carries.

@@ -123,18 +123,11 @@ func (c *catalog) Commit(sc *host.Scope, com stream.Commit) ([]stream.Verdict, e
 		Broker: c.broker, Epoch: c.epoch, Wal: c.walID[:], Generation: c.walGen,
 		Seq: com.Seq, Size: uint64(com.Size), Crc: com.CRC, WalTrim: uint64(com.Trim), Durable: uint64(com.Durable),
 	}
-	var level metadata.Level
-	c.meta.Read(func(s *metadata.State) { level = s.Level() })
-	for _, e := range com.Entries {
-		entry := &metadatapb.CommitEntry{
-			Stream: uint64(e.ID), LeaderEpoch: int32(e.Epoch), Start: e.Start, End: e.End,
-			MaxTimestamp: e.MaxTimestamp, Checkpoint: !e.NoCheckpoint,
+	c.meta.Read(func(s *metadata.State) {
+		for i := range com.Entries {
+			cmd.Entries = append(cmd.Entries, commitEntryOf(s, &com.Entries[i]))
 		}
-		if level >= metadata.LevelStorage {
-			entry.Bytes, entry.CheckpointBytes = uint64(e.Bytes), uint64(e.CheckpointBytes)
-		}
-		cmd.Entries = append(cmd.Entries, entry)
-	}
+	})
 	res, err := c.propose(sc, "commit object "+com.Key, metadata.NewCommand(cmd))
 	if err != nil {
 		return nil, err
@@ -159,6 +152,24 @@ func (c *catalog) Commit(sc *host.Scope, com stream.Commit) ([]stream.Verdict, e
 		return nil, err
 	}
 	return verdicts, nil
+}
+
+// commitEntryOf returns as much of e as the cluster's feature level allows.
+func commitEntryOf(s *metadata.State, e *stream.CommitEntry) *metadatapb.CommitEntry {
+	entry := &metadatapb.CommitEntry{
+		Stream: uint64(e.ID), LeaderEpoch: int32(e.Epoch), Start: e.Start, End: e.End,
+		MaxTimestamp: e.MaxTimestamp, Checkpoint: !e.NoCheckpoint,
+	}
+	if s.Level() >= metadata.LevelStorage {
+		entry.Bytes, entry.CheckpointBytes = uint64(e.Bytes), uint64(e.CheckpointBytes)
+	}
+	if s.Level() >= metadata.LevelSafeguards {
+		entry.Stable = e.Stable
+		if st, _ := s.Outline(uint64(e.ID)); st.LogStart == e.Start {
+			entry.FirstTimestamp = e.FirstTimestamp
+		}
+	}
+	return entry
 }
 
 func verdictOf(v metadatapb.Verdict) stream.Verdict {

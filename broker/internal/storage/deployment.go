@@ -57,10 +57,17 @@ func (standalone) startRecoveries()                     {}
 func (standalone) readPeers(*stream.Config, *heldWAL)   {}
 func (standalone) canServeReads(*host.Scope, bool) bool { return true }
 
-func (d standalone) stateFor(sc *host.Scope, id stream.ID, epoch int32, start int64, _ *StateLimiter) ([]byte, error) {
+func (d standalone) stateFor(sc *host.Scope, id stream.ID, epoch int32, start int64, t *StateLimiter) ([]byte, error) {
+	if start > 0 { // a partition that never had a record does not queue behind those that wait for the store
+		if err := t.store.Acquire(sc, 1); err != nil {
+			return nil, err
+		}
+		defer t.store.Release(1)
+	}
 	for {
 		state, err := d.own.Engine.StateAt(sc, id, stream.Epoch(epoch), start)
-		final := errors.Is(err, objectstore.ErrTerminal) && !errors.Is(err, objectstore.ErrDenied)
+		// Once the broker serves, a partition that wakes must not take the others down with it.
+		final := d.own.sup.Starting() && errors.Is(err, objectstore.ErrTerminal) && !errors.Is(err, objectstore.ErrDenied)
 		if !errors.Is(err, stream.ErrStore) || final || sc.Err() != nil {
 			return state, err
 		}

@@ -83,35 +83,6 @@ func (own *Storage) walDied(err error) {
 	})
 }
 
-// sealAll closes every range that this run opened at its committed end, so that the next start recovers
-// nothing and a lost WAL volume loses nothing. A range left open by an earlier run is for its recovery, and one
-// with durable records above its committed end is for the next.
-func (own *Storage) sealAll(sc *host.Scope) error {
-	ends := own.streams.DurableEnds()
-	var cmds []*metadatapb.SealAndOpen
-	own.meta.Read(func(s *metadata.State) {
-		for _, r := range s.OpenOn(metadata.UUID(own.WALID)) {
-			st, _ := s.Stream(r.Stream)
-			last := st.Ranges[len(st.Ranges)-1]
-			if last.Generation != own.walGen || ends[r.Stream] > last.Committed {
-				continue
-			}
-			cmds = append(cmds, &metadatapb.SealAndOpen{Stream: r.Stream, LeaderEpoch: r.LeaderEpoch, End: last.Committed})
-		}
-	})
-	return own.sup.Each(sc, len(cmds), func(sc *host.Scope, i int) error {
-		res, err := own.meta.Propose(sc, metadata.NewCommand(cmds[i]))
-		if err != nil {
-			return fmt.Errorf("seal a partition: %w", err)
-		}
-		switch res.GetRefusal() {
-		case metadatapb.Refusal_REFUSAL_NONE, metadatapb.Refusal_REFUSAL_HOLE, metadatapb.Refusal_REFUSAL_STREAM_DELETED:
-			return nil // a range with a hole stays as it is: offline, with its reason
-		}
-		return session.RefusedError("seal a partition", res)
-	})
-}
-
 // reportClean tells metadata that nothing lies beyond the WAL's end.
 func (own *Storage) reportClean(sc *host.Scope) error {
 	cmd := &metadatapb.ReportWal{Broker: own.member.NodeID, Epoch: own.member.Epoch, Wal: own.WALID[:],

@@ -152,32 +152,20 @@ func (e *objectEvidence) close() {
 }
 
 // warnUnverified names the partitions that may have had acknowledged records past the recovered end of a WAL.
-func (own *Storage) warnUnverified(
-	id wal.UUID, rec *wal.Recovery, ranges []stream.RangeInfo, found []stream.Recovered,
-) {
-	if rec.Verified {
+func (own *Storage) warnUnverified(id wal.UUID, rec *wal.Recovery, open []stream.Recovered) {
+	if rec.Verified || len(open) == 0 {
 		return
 	}
-	open, count := openRanges(ranges), 0
 	var ends []string
 	own.meta.Read(func(s *metadata.State) {
-		for _, f := range found {
-			epoch, isOpen := open[f.ID]
-			p, known := s.PartitionOf(uint64(f.ID))
-			if !isOpen || epoch != f.Epoch || f.Hole != nil || !known {
-				continue
-			}
-			count++
-			if count <= unverifiedListed {
+		for _, f := range open[:min(len(open), unverifiedListed)] {
+			if p, known := s.PartitionOf(uint64(f.ID)); known {
 				ends = append(ends, fmt.Sprintf("%s/%d@%d", s.TopicName(p.Topic), p.Partition, f.End))
 			}
 		}
 	})
-	if count == 0 {
-		return
-	}
 	own.h.Log().Warn("cannot verify the end of the recovered WAL; a crash alone loses nothing, but if its volume was "+
 		"damaged or its objects were deleted, records acknowledged just before the crash may be missing and their offsets "+
 		"reused: in that case resend what producers wrote at or past these offsets, and rewind consumers to them",
-		"wal", metadata.UUID(id).String(), "partitions", count, "next_offsets", strings.Join(ends, " "))
+		"wal", metadata.UUID(id).String(), "partitions", len(open), "next_offsets", strings.Join(ends, " "))
 }

@@ -295,17 +295,14 @@ func (r *recovery) seal(sc *host.Scope) error {
 	if err != nil {
 		return err
 	}
-	var ranges []stream.RangeInfo
-	r.rc.meta.Read(func(s *metadata.State) { ranges = rangesOn(s, r.w.ID) })
-	found, err := r.held.engine.Recover(rec, ranges)
+	found, err := r.rc.storage.recoverRanges(r.held, rec)
 	if err != nil {
 		return err
 	}
 	r.note(rec)
-	r.rc.storage.warnUnverified(r.held.id, rec, ranges, found)
 	// Before the seal: the next owners ask for the state of their ranges at once.
 	r.rc.held.hold(r.held)
-	return r.sealRanges(sc, ranges, found)
+	return r.sealRanges(sc, found)
 }
 
 // takeOver goes from the fence word to the scan, in the order of rule 7.

@@ -15,13 +15,8 @@ import (
 
 // sealRanges records what holes the scan found and closes every other range of the WAL that is open in metadata,
 // whether or not the scan found a record of it (A26). A range with a hole stays unopened (rule 38).
-func (r *recovery) sealRanges(sc *host.Scope, ranges []stream.RangeInfo, found []stream.Recovered) error {
-	ends := map[uint64]*stream.Recovered{}
-	for i := range found {
-		f := &found[i]
-		if f.Hole == nil {
-			continue
-		}
+func (r *recovery) sealRanges(sc *host.Scope, found recoveredRanges) error {
+	for _, f := range found.holed {
 		probe.Hit(probe.BrokerRecoveryHole)
 		if err := r.patiently(sc, func() error { return r.held.catalog.MarkHole(sc, *f.Hole) }); err != nil {
 			return err
@@ -29,16 +24,8 @@ func (r *recovery) sealRanges(sc *host.Scope, ranges []stream.RangeInfo, found [
 		r.rc.storage.PartitionLog().Error("offset range is offline",
 			"stream", uint64(f.ID), "epoch", int32(f.Epoch), "reason", f.Hole.Error())
 	}
-	open := openRanges(ranges)
-	for i := range found {
-		if f := &found[i]; f.Hole == nil && open[f.ID] == f.Epoch {
-			ends[uint64(f.ID)] = f
-		}
-	}
-	entries := r.entries(ends)
-	for len(entries) > 0 {
-		n := min(len(entries), r.rc.sup.AtMost(sealBatch, "broker.recover.seal"))
-		cmd := &metadatapb.SealRecovered{Wal: r.held.id[:], Generation: r.held.gen, Entries: entries[:n]}
+	for some := range slices.Chunk(found.open, r.rc.sup.AtMost(sealBatch, "broker.recover.seal")) {
+		cmd := &metadatapb.SealRecovered{Wal: r.held.id[:], Generation: r.held.gen, Entries: r.entries(&found, some)}
 		err := r.patiently(sc, func() error {
 			_, err := r.held.catalog.propose(sc, "seal the ranges of another broker", metadata.NewCommand(cmd))
 			return err
@@ -46,36 +33,24 @@ func (r *recovery) sealRanges(sc *host.Scope, ranges []stream.RangeInfo, found [
 		if err != nil {
 			return err
 		}
-		entries = entries[n:]
 		r.rc.sup.InjectDelay(sc, "broker.recover.between-seals")
 	}
 	return nil
 }
 
-// openRanges returns by stream the epoch of the range that is open.
-func openRanges(ranges []stream.RangeInfo) map[stream.ID]stream.Epoch {
-	open := map[stream.ID]stream.Epoch{}
-	for _, x := range ranges {
-		if x.End == stream.Open {
-			open[x.ID] = x.Epoch
-		}
+// entries are what SealRecovered is told, with the next owners.
+func (r *recovery) entries(found *recoveredRanges, open []stream.Recovered) []*metadatapb.SealEntry {
+	ids := make([]uint64, len(open))
+	for i, f := range open {
+		ids[i] = uint64(f.ID)
 	}
-	return open
-}
-
-// entries are what SealRecovered is told, by stream, with the next owners.
-func (r *recovery) entries(ends map[uint64]*stream.Recovered) []*metadatapb.SealEntry {
-	ids := make([]uint64, 0, len(ends))
-	for id := range ends {
-		ids = append(ids, id)
+	var owners map[uint64]int32
+	if !r.atStartup { // a standalone broker names the owners once it has a WAL to open their ranges on
+		r.rc.meta.Read(func(s *metadata.State) { owners = nextOwners(s, ids, r.shunned()) })
 	}
-	slices.Sort(ids)
-	owners := map[uint64]int32{}
-	r.rc.meta.Read(func(s *metadata.State) { owners = nextOwners(s, ids, r.shunned()) })
 	list := make([]*metadatapb.SealEntry, 0, len(ids))
-	for _, id := range ids {
-		f := ends[id]
-		e := &metadatapb.SealEntry{Stream: id, LeaderEpoch: int32(f.Epoch), End: f.End}
+	for i, id := range ids {
+		e := found.entryOf(open[i])
 		if to, ok := owners[id]; ok {
 			e.To = &to
 		}
@@ -85,9 +60,9 @@ func (r *recovery) entries(ends map[uint64]*stream.Recovered) []*metadatapb.Seal
 }
 
 // shunned is a broker that is named no next owner, or -1. Named itself, a broker that got its own old WAL back would
-// open the ranges on just that one, which it does not write. Alone, nobody is: the start names the owners.
+// open the ranges on just that one, which it does not write.
 func (r *recovery) shunned() int32 {
-	if r.w.Resumed || r.atStartup {
+	if r.w.Resumed {
 		return r.rc.member.NodeID
 	}
 	return -1

@@ -282,7 +282,11 @@ func (s *markerSender) serve(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 	for i, w := range writes {
 		results[i].Init(s.h)
 		done := func(err error) { results[i].Complete(struct{}{}, err) }
-		if p := participantOf(s.Topics.ByID(w.target.Topic), w.target.Index); p != nil {
+		t := s.Topics.ByID(w.target.Topic)
+		if t != nil {
+			t.Wake(w.target.Index) // a transaction may enroll a dormant partition and write nothing; the marker is retried
+		}
+		if p := participantOf(t, w.target.Index); p != nil {
 			p.WriteMarker(sc, until, w.marker, done)
 		} else {
 			done(coordinator.ErrNotAvailable)

@@ -67,6 +67,7 @@ func (l *Leader) beginCall(sc *host.Scope, r *queuerpc.Request) (_ *leaderCall, 
 	if err != nil {
 		return nil, err
 	}
+	l.cluster.Topics.AwaitWoken(sc, c.t, r.Partitions[1:], l.cluster.Now().Add(queuerpc.SearchTimeout))
 	if c.match, err = l.Matcher(r.Target.Filter); err != nil {
 		return nil, err
 	}

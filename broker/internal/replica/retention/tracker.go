@@ -64,6 +64,15 @@ func (t *Tracker) Blocker() int64 {
 	return t.age.upcoming[0].timestamp
 }
 
+// TimestampAt returns the timestamp that must expire before retention.ms deletes the record at offset, or 0 if that is
+// not known.
+func (t *Tracker) TimestampAt(offset int64) int64 {
+	if offset != t.age.target || len(t.age.unstamped) > 0 || len(t.age.upcoming) == 0 {
+		return 0
+	}
+	return t.age.upcoming[0].first
+}
+
 // NextExpiry returns the Unix milliseconds from which Advance can raise the target although nothing is appended or
 // trimmed, or math.MaxInt64. It is valid after an Advance that asked for no scan.
 func (t *Tracker) NextExpiry() int64 {

@@ -4,6 +4,7 @@ import "github.com/weirmq/weir/node"
 
 var (
 	metricPartitions    = gauge("partitions_led", "Partitions that this broker leads.")
+	metricDormant       = gauge("partitions_dormant", "Idle partitions that this broker leads and has not opened yet.")
 	metricBalancerMoves = counter("balancer_moves_total", "Partition moves that this node's balancer began.")
 	metricFleetFailing  = gauge("fleet_provider_failing", "1 if the autoscaler's last call to its provider failed.")
 
@@ -17,6 +18,7 @@ var (
 func collectElastic(n *node.Node, emit func(metric, float64, ...string)) {
 	if b := n.Broker(); b != nil {
 		emit(metricPartitions, float64(b.Counters().Partitions.Load()))
+		emit(metricDormant, float64(b.Counters().DormantPartitions.Load()))
 		emit(metricEgress, float64(b.Egress()))
 		emit(metricCapacity, float64(node.Capacity(n)))
 		emit(metricConnectionsMax, float64(b.ConnectionLimit()))
