@@ -135,6 +135,10 @@ func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 			open := w.OfObjects() && w.State == metadatapb.WalState_WAL_STATE_OPEN
 			whole = whole && open && len(wals[w.ID]) > 0 && consecutiveFrom(wals[w.ID], wals[w.ID][0]) &&
 				uint64(objectwal.Position(slices.Max(wals[w.ID])+1)) >= w.Durable
+			// Before the first upload nothing was trimmed, so a first key that is absent is missing too.
+			if len(uploads[w.HolderEpoch]) == 0 && w.Trim == 0 {
+				whole = whole && wals[w.ID][0] == 0
+			}
 			writers[w.Broker] = true
 		}
 	}
