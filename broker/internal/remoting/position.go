@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/forward"
@@ -17,11 +18,14 @@ type position struct {
 	offset    int64
 }
 
-// A packed position has, from bit 62 down: the retry flag, 14 bits of partition and 48 bits of offset.
-const offsetBits, partitionBits = 48, 14
+// A packed position has, from bit 62 down: the retry flag, 14 bits of partition and the low 48 bits of the offset.
+const (
+	offsetBits, partitionBits = 48, 14
+	offsetMask                = 1<<offsetBits - 1
+)
 
 func (p position) pack() int64 {
-	n := int64(p.partition)<<offsetBits | p.offset
+	n := int64(p.partition)<<offsetBits | p.offset&offsetMask
 	if p.retry {
 		n |= 1 << (offsetBits + partitionBits)
 	}
@@ -30,7 +34,47 @@ func (p position) pack() int64 {
 
 func unpack(n int64) position {
 	high := n >> offsetBits
-	return position{high>>partitionBits != 0, int32(high & (1<<partitionBits - 1)), n & (1<<offsetBits - 1)}
+	return position{high>>partitionBits != 0, int32(high & (1<<partitionBits - 1)), n & offsetMask}
+}
+
+// wholeOffsets returns the offsets of a log that the low bits from a packed position can mean, in ascending order.
+// Offsets outgrow those bits only by a jump, such as an accepted loss or an import makes. So a record is near the start
+// of one of the log's ranges, or near pulledTo, where its consumer reads. Records on both sides of a jump may be in
+// use at once. The result is never empty, and may include offsets that the log does not have.
+func wholeOffsets(log metadata.Stream, low, pulledTo int64) []int64 {
+	nearStart := nearestOffset(low, log.LogStart)
+	offsets := []int64{nearStart, nearestOffset(low, pulledTo)}
+	for _, r := range log.Ranges {
+		offsets = append(offsets, nearestOffset(low, r.Start))
+	}
+	offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return isGone(log, offset) })
+	if len(offsets) == 0 {
+		return []int64{nearStart}
+	}
+	slices.Sort(offsets)
+	return slices.Compact(offsets)
+}
+
+// nearestOffset returns the offset with these low bits that is closest to another offset.
+func nearestOffset(low, to int64) int64 {
+	from := max(to-offsetMask/2, 0)
+	return from + (low-from)&offsetMask
+}
+
+// isGone reports whether an offset is before the start of a log, or between two of its ranges.
+func isGone(log metadata.Stream, offset int64) bool {
+	next := slices.IndexFunc(log.Ranges, func(r metadata.Range) bool { return offset < r.Start })
+	return offset < log.LogStart || next == 0 || next > 0 && offset >= log.Ranges[next-1].End
+}
+
+// logOf returns the stream of a queue, or an empty one if this broker does not know the queue.
+func (s *Server) logOf(q queueName) (log metadata.Stream) {
+	s.Member.Meta.Read(func(state *metadata.State) {
+		t, _ := state.TopicByName(q.topic)
+		p, _ := state.Partition(t.ID, q.partition)
+		log, _ = state.Stream(p.Stream)
+	})
+	return log
 }
 
 // streamPosition names a record of any topic. Each partition has a stream, whose id the cluster never uses again.

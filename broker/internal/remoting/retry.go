@@ -122,9 +122,10 @@ func (k *call) explainEmptyRead(from forward.Partition, offset int64) error {
 
 // mayHaveID reports whether the record with this id can be the one that the client sent back, rather than one at the
 // same position in another topic, or in an earlier topic with the same name. Some clients give the id that the broker
-// made from the position, whose last 12 hex digits are the offset. That id proves nothing, so any record passes.
+// made from the position, whose last 12 hex digits are the offset's. That id proves nothing, so any record passes.
 func (r *retry) mayHaveID(id string) bool {
-	return r.exact || r.id == "" || r.id == id || strings.HasSuffix(strings.ToUpper(r.id), fmt.Sprintf("%012X", r.offset))
+	return r.exact || r.id == "" || r.id == id ||
+		strings.HasSuffix(strings.ToUpper(r.id), fmt.Sprintf("%012X", r.offset&offsetMask))
 }
 
 // retryOf copies a record without its count of retries and without the headers of an earlier delay. The copy keeps the

@@ -105,11 +105,11 @@ func (k *call) beginRetries() error {
 	b := k.back
 	b.retries = k.pulledRetries()
 	if len(b.retries) == 0 && k.client != nil { // a request that has failed its login has no rights
-		r, err := k.namedRetry()
+		named, err := k.namedRetries()
 		if err != nil {
 			return err
 		}
-		b.retries = []*retry{r}
+		b.retries = named
 	}
 	for _, r := range b.retries {
 		k.s.retries.begin(r, k.c.h.Now())
@@ -126,7 +126,7 @@ func (k *call) origin(at position) string {
 }
 
 // pulledRetries looks among the queues that the connection has pulled. If a position without a stream fits several
-// topics, each of the messages is retried: a duplicate does less harm than a loss.
+// messages, each of them is retried: a duplicate does less harm than a loss.
 func (k *call) pulledRetries() (found []*retry) {
 	b, c := k.back, k.c
 	at := unpack(b.position)
@@ -139,10 +139,29 @@ func (k *call) pulledRetries() (found []*retry) {
 	inStream, exact := unpackStream(b.position)
 	if exact {
 		p, exists := k.s.partitionOfStream(inStream.stream)
-		at.offset = inStream.offset
 		fits = func(q *groupQueue) bool { return exists && q.partition == p }
 	}
-	group := c.nc.Client().Namespace.Add(weirName(b.group))
+	for _, from := range c.pulledSources(b.group, fits) {
+		for _, r := range k.retriesIn(from) {
+			if r.offset < from.pulledTo {
+				r.pulled = true
+				found = append(found, r)
+			}
+		}
+	}
+	return found
+}
+
+// source is a queue from which the message of a send-back may have come.
+type source struct {
+	queue    queueName
+	topic    string // as the client names it
+	pulledTo int64  // 0 if the message came through another connection
+}
+
+// pulledSources returns those of the connection's queues that fit. It takes the client's name of the group.
+func (c *conn) pulledSources(group string, fits func(*groupQueue) bool) (found []source) {
+	group = c.nc.Client().Namespace.Add(weirName(group))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	g := c.groups[group]
@@ -150,18 +169,16 @@ func (k *call) pulledRetries() (found []*retry) {
 		return nil
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(g.queues), comparePartitions) {
-		if q := g.queues[p]; fits(q) && at.offset < q.pulledTo {
-			r := b.retryAt(q.name(), q.clientTopic, at.offset)
-			r.pulled = true
-			found = append(found, r)
+		if q := g.queues[p]; fits(q) {
+			found = append(found, source{q.name(), q.clientTopic, q.pulledTo})
 		}
 	}
 	return found
 }
 
-// namedRetry finds the queue from the request alone, for a message that the client has pulled through another
+// namedRetries finds the queue from the request alone, for a message that the client has pulled through another
 // connection.
-func (k *call) namedRetry() (*retry, error) {
+func (k *call) namedRetries() ([]*retry, error) {
 	b := k.back
 	group, err := k.group(b.group)
 	if err != nil {
@@ -175,7 +192,7 @@ func (k *call) namedRetry() (*retry, error) {
 		if t == nil || t.Internal || !k.client.Namespace.Owns(t.Name) {
 			return nil, answered(refuse(codeInvalid, "the field offset is %d, which names a message of no topic", b.position))
 		}
-		at = position{partition: p.Index, offset: inStream.offset}
+		at.partition = p.Index
 		if queuedef.TopicName(k.stored(topic)) != t.Name {
 			topic = clientName(k.client.Namespace.Strip(t.Name))
 		}
@@ -186,14 +203,24 @@ func (k *call) namedRetry() (*retry, error) {
 	if err := k.authorize(topic, acl.Read); err != nil {
 		return nil, err
 	}
-	return b.retryAt(queueName{group, queuedef.TopicName(k.stored(topic)), at.partition}, topic, at.offset), nil
+	queue := queueName{group, queuedef.TopicName(k.stored(topic)), at.partition}
+	return k.retriesIn(source{queue: queue, topic: topic}), nil
 }
 
-func (b *sendBack) retryAt(q queueName, topic string, offset int64) *retry {
-	r := b.asked
-	r.queue = q
-	r.topic = topic
-	r.offset = offset
-	_, r.exact = unpackStream(b.position)
-	return &r
+// retriesIn returns a retry for each offset of a queue that the request's position can mean.
+func (k *call) retriesIn(from source) (retries []*retry) {
+	inStream, exact := unpackStream(k.back.position)
+	offsets := []int64{inStream.offset}
+	if !exact {
+		offsets = wholeOffsets(k.s.logOf(from.queue), unpack(k.back.position).offset, from.pulledTo)
+	}
+	for _, offset := range offsets {
+		r := k.back.asked
+		r.queue = from.queue
+		r.topic = from.topic
+		r.offset = offset
+		r.exact = exact
+		retries = append(retries, &r)
+	}
+	return retries
 }
