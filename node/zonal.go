@@ -159,8 +159,8 @@ func hasZonalStores(meta metadata.Service, w metadata.WAL) (has bool) {
 	return has
 }
 
-// refuseIntactZonalStores refuses to give up the WAL of a stopped server while all its zonal stores but one are there.
-// The start that failed to recover it may only have lacked the flag, or have met an outage.
+// refuseIntactZonalStores refuses to give up the WAL of a stopped server while all its zonal stores but one may be
+// there. The start that failed to recover it may only have lacked the flag, or have met an outage.
 func (n *Node) refuseIntactZonalStores(sc *host.Scope, w metadata.WAL) error {
 	if n.cfg.Zonal == nil {
 		return fmt.Errorf("%w: WAL %s has objects in zonal stores; add the server's --zonal-stores, so that this command "+
@@ -173,13 +173,23 @@ func (n *Node) refuseIntactZonalStores(sc *host.Scope, w metadata.WAL) error {
 	var list metadata.ZonalList
 	n.controller.Read(func(s *metadata.State) { list = s.ZonalList(w.ID) })
 	intact := 0
+	var unknown []error
 	for _, store := range n.wals.Zonal.Open(list.Stores) {
-		if store.Intact(sc, n.h) {
+		switch isIntact, err := store.Probe(sc, n.h); {
+		case err != nil:
+			unknown = append(unknown, fmt.Errorf("%s: %w", store.Name, err))
+		case isIntact:
 			intact++
 		}
 	}
-	if intact < len(list.Stores)-1 {
+	needed := len(list.Stores) - 1
+	if intact+len(unknown) < needed {
 		return nil
+	}
+	if intact < needed {
+		return fmt.Errorf("%w: WAL %s may be intact in stores that this command cannot read; check the network and the "+
+			"credentials. Only if they are lost for good, give --zonal-stores a file that has \"stores: []\"\n%w",
+			ErrZonalStores, w.ID, errors.Join(unknown...))
 	}
 	return fmt.Errorf("%w: %d of the %d zonal stores of WAL %s respond, which is enough; start the server with this "+
 		"--zonal-stores. Only if it then reports a corrupt copy, run this command with a file that has \"stores: []\"",

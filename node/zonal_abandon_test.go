@@ -14,6 +14,22 @@ import (
 )
 
 func TestAServerThatLostTwoZonalStoresGivesUpItsWALAndReusesNoOffset(t *testing.T) {
+	t.Run("emptied", func(t *testing.T) {
+		abandonZonalWAL(t, func(z *zonalStores) {
+			emptyStore(z.w, "y/")
+			z.dead["z"] = true // it could not save the WAL
+		})
+	})
+	t.Run("declared lost", func(t *testing.T) {
+		abandonZonalWAL(t, func(z *zonalStores) {
+			z.dead["y"] = true
+			z.listed = nil
+		})
+	})
+}
+
+// abandonZonalWAL empties the store x, and requires that the WAL can be given up only after loseSecond.
+func abandonZonalWAL(t *testing.T, loseSecond func(*zonalStores)) {
 	r := startZonal(t, zonesXYZ)
 	id := metadata.UUID(r.node.Broker().Log().Identity().WAL)
 	r.m.Kill()
@@ -40,14 +56,16 @@ func TestAServerThatLostTwoZonalStoresGivesUpItsWALAndReusesNoOffset(t *testing.
 	require.Nil(t, started)
 	r.m.Kill()
 
+	require.ErrorContains(t, onStopped(abandon), "may be intact", "the second store is only unreachable")
 	r.zonal.dead["y"] = false
 	require.ErrorIs(t, onStopped(abandon), node.ErrWALNotLost, "the second store is back")
 	r.configure(func(c *node.Config) { c.Zonal = nil })
 	require.ErrorIs(t, onStopped(abandon), node.ErrZonalStores, "the command was not given the stores")
 	r.configure()
 
-	emptyStore(r.w, "y/")
+	loseSecond(r.zonal)
 	require.NoError(t, onStopped(abandon))
+	clear(r.zonal.dead)
 	require.NoError(t, r.boot())
 	require.True(t, r.node.Health().Has(health.OfflinePartitions))
 	require.NoError(t, r.stop())

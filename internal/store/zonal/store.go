@@ -38,20 +38,27 @@ type Store struct {
 	Health   *Health
 }
 
-// Intact reports whether the store responds, and is still the one that the list names. It makes several attempts,
-// because an operator may give up records on its word.
+// Intact reports whether the store responds, and is still the one that the list names.
 func (s *Store) Intact(sc *host.Scope, h host.Host) bool {
+	intact, _ := s.Probe(sc, h) // false after an error
+	return intact
+}
+
+// Probe reports whether this node has the store, and it is still the one that the list names. An error means that the
+// store has not told. Probe makes several attempts, because an operator may give up records on its word.
+func (s *Store) Probe(sc *host.Scope, h host.Host) (intact bool, err error) {
 	const attempts, pause = 5, 200 * time.Millisecond
 	for attempt := 0; s.Objects != nil && attempt < attempts; attempt++ {
-		id, err := s.readID(sc, h)
+		var id ID
+		id, err = s.readID(sc, h)
 		if err == nil {
-			return id == s.ID && id != ID{}
+			return id == s.ID && id != ID{}, nil
 		}
 		if h.Sleep(sc, pause) != nil {
 			break
 		}
 	}
-	return false
+	return false, err
 }
 
 // readID is Identify with a timeout.
