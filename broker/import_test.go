@@ -232,3 +232,28 @@ func TestATenantImportsIntoItsOwnNamespace(t *testing.T) {
 		assert.ElementsMatch(t, []int16{0, notLeaderOrFollower}, codes)
 	})
 }
+
+func TestASealedTopicRefusesWritesAtOnceWithoutTheControllers(t *testing.T) {
+	const partitions, notLeader = 4, 6
+	q := newQueues(t, 1)
+	q.do(q.via, func(c *wire) {
+		c.beginImport(partitions)
+		assert.Error(t, c.promoteCopy(false), "the copy is incomplete, so the topic stays sealed")
+		c.idle(time.Second)
+		q.w.Block(q.via.m.Name(), q.control.Name())
+		q.w.Block(q.control.Name(), q.via.m.Name())
+		c.idle(clusterLease)
+
+		req := produceOf(nil)
+		req.Topics[0].Partitions = nil
+		for i := range int32(partitions) {
+			part := kmsg.ProduceRequestTopicPartition{Partition: i, Records: batchOf(batch.Plain(), "early")}
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, part)
+		}
+		start := c.h.Now()
+		for _, p := range ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions {
+			assert.EqualValues(t, notLeader, p.ErrorCode)
+		}
+		assert.Less(t, c.h.Now().Sub(start), time.Second)
+	})
+}

@@ -41,8 +41,9 @@ func (p *Partition) limitsFor(sc *host.Scope, fromCopier bool) (*topicConfig, er
 	if phase := limits.imported.GetPhase(); err == nil || phase == metadata.ImportCopying && p.ps.member.HoldsLease() {
 		return limits, err // a promotion needs this leader's confirmation, so it cannot have happened unseen
 	}
-	// The refusal is final for a producer, and another broker may already have reported the promotion.
-	if p.ps.topics.CatchUp(sc) != nil || p.isClosed() {
+	// The refusal is final for a producer, and another broker may already have reported the promotion. Without a lease
+	// the controllers are probably unreachable, and each partition of a request would wait for them in turn.
+	if !p.ps.member.HoldsLease() || p.ps.topics.CatchUp(sc) != nil || p.isClosed() {
 		return nil, ErrNotLeader
 	}
 	limits = p.limits()
