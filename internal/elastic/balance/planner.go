@@ -116,6 +116,9 @@ func (p *Planner) decideAmong(view *load.Cluster, brokers []*load.Broker) Decisi
 		return Decision{State: "balanced"}
 	}
 	p.quiet = 0
+	if wait == 1 {
+		return Decision{State: "uneven: moves begin if that lasts for 1 more poll"}
+	}
 	if wait > 0 {
 		return Decision{State: fmt.Sprintf("uneven: moves begin if that lasts for %d more polls", wait)}
 	}

@@ -100,6 +100,7 @@ func TestEmptyBrokerGetsItsShare(t *testing.T) {
 			c.add(tc.each, 1, 1, tc.rate)
 			c.addBroker().Capacity = tc.capacity
 			require.Empty(t, c.poll(1), "one poll is not enough")
+			require.Regexp(t, `for 1 more poll$`, c.state)
 			moves := c.poll(2)
 			require.Equal(t, tc.want, c.counts())
 			require.Len(t, moves, tc.want[2], "no needless move")

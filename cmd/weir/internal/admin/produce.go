@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
@@ -142,9 +143,19 @@ func produceLines(
 	fmt.Fprintf(os.Stderr, "%s acknowledged in %s\n", cli.Count(done.Load(), "record", "records"),
 		time.Since(start).Round(time.Millisecond))
 	if err := failed.Load(); err != nil {
-		return fmt.Errorf("produce to %s: %w", t.topic, explainOffline(*err))
+		return fmt.Errorf("produce to %s: %w", t.topic, explainRefusal(*err))
 	}
 	return nil
+}
+
+// explainRefusal names the possible causes of a failed write, because the client library drops the broker's message.
+func explainRefusal(err error) error {
+	if !errors.Is(err, kerr.PolicyViolation) {
+		return explainOffline(err)
+	}
+	const causes = "the topic is read-only until its import is promoted (see weir import status), " +
+		"or a limit such as the tenant's --max-storage is reached (see weir tenant describe)"
+	return rewordedError{err, strings.Replace(err.Error(), kerr.PolicyViolation.Description, causes, 1)}
 }
 
 // line is a line of standard input, or why there is none any more.

@@ -194,6 +194,8 @@ func TestTenantLimits(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return produce() != nil }, time.Minute, 100*time.Millisecond)
 	require.ErrorIs(t, produce(), kerr.PolicyViolation)
+	_, err = user.Try("x\n", "produce", topics[0])
+	require.ErrorContains(t, err, "--max-storage")
 	require.NotEmpty(t, user.Run("consume -e "+topics[0]), "reading goes on")
 	s.admin.Run("tenant alter a --max-storage 0 --max-connections 1")
 	require.NoError(t, produce())

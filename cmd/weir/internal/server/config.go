@@ -81,7 +81,7 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Listen, "listen", "127.0.0.1:9092", "listen address for Kafka clients")
 	f.StringVar(&c.Advertise, "advertise", "", "host:port advertised to clients (default: the listen address)")
 	f.StringVar(&c.HTTP, "http", "127.0.0.1:9644",
-		`listen address for the console, /readyz, /livez, /metrics, /usage and /debug/pprof; "" disables it`)
+		`listen address for the console, /readyz, /livez, /metrics, /status, /usage and /debug/pprof; "" disables it`)
 	f.StringVar(&c.Data, "data", "./weir-data", "directory for the WAL, the metadata and the embedded object store")
 	f.Var(memoryFlag{&c.Memory, &c.memoryGiven}, "memory", "memory limit of the process; by default a quarter of the "+
 		"machine (two thirds with --roles controller), or three quarters of the cgroup limit if that is less")
