@@ -275,6 +275,21 @@ func TestAnSQSBatchEndsEarlyOnlyAtAColdRead(t *testing.T) {
 	}
 }
 
+func TestALeasedMessageExcusesNoShortSQSBatch(t *testing.T) {
+	c := newSQSCase(false)
+	c.send(1)
+	c.get("work", Received{1, 1})
+	c.lost["work"] = c.now + time.Millisecond
+	c.now += time.Second
+	c.send(2)
+	c.send(3)
+	c.now += 2 * lateness
+	receive := SQSOp{Kind: Receive, Queue: SQSQueue{Name: "work"}, Max: sqsBatchMax, Lease: longLease}
+	c.Begin(receive)
+	c.now += fillTimeout
+	requireVerdict(t, "held back message 3", c.End(receive, []Received{{2, 1}}))
+}
+
 func TestAnExactProgramTellsWhatASlowServerExplains(t *testing.T) {
 	sqs := func(run func(*sqsCase)) error {
 		c := newSQSCase(false)

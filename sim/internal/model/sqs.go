@@ -374,7 +374,8 @@ func (s *SQS) mayEndAtColdRead(q *sqsQueue, batch []*letter) bool {
 	}
 	return slices.ContainsFunc(q.letters, func(l *letter) bool {
 		sinceSent := Handling{Holders: []string{q.Name}, From: l.sentAt, Until: s.Now()}
-		return !l.gone && !slices.Contains(batch, l) && s.Interrupted(sinceSent)
+		mayBeVisible := !l.gone && l.hiddenUntil <= s.Now()+s.Skew()
+		return mayBeVisible && !slices.Contains(batch, l) && s.Interrupted(sinceSent)
 	})
 }
 
