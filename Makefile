@@ -325,7 +325,7 @@ figures-partitions: build
 figures-fan-out: messaging-tools
 	$(GO) build -o bin/figures-tool ./bench/figures
 	($(ISOLATED_BENCH) -test.bench '^BenchmarkFanOut$$' -test.count 3) | \
-		bin/figures-tool record "$(ROWS)" 'AMQP, fan-out to 100 queues' cpu-µs/copy
+		bin/figures-tool record "$(ROWS)" 'AMQP, bursts of 1,000 fanned out to 100 queues' cpu-µs/copy
 
 # Tables of the object WAL on a store with latency. With WEIR_BIN they measure that binary, and weir is not built.
 stock: $(if $(WEIR_BIN),,build) stock-tools ## measure clients with default settings, in about 5 minutes a store; less: BENCH='-stores 30ms -clients java,sqs'

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -88,6 +89,11 @@ func measureDeletion(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	freed := stored - bytesBelow(dir)
+	if freed < deletionBytes/10*9 {
+		return fmt.Errorf("only %d of %d bytes were freed within %s, so the latency says nothing about the deletion",
+			freed, deletionBytes, deletionWindow)
+	}
+	o.part.Note("Deletion: one run. Freeing space delays writes mainly on a file system that is mounted with `discard`.")
 	printDeletion(without.Publish, with.Publish, freed)
 	o.part.Add(deletionRows(without.Publish, with.Publish, freed)...)
 	return nil
@@ -123,4 +129,20 @@ func bytesBelow(dir string) (total int64) {
 		return nil
 	})
 	return total >> 20 << 20
+}
+
+// collectorDelay is how long after a topic's deletion the collector may begin to delete its objects.
+const collectorDelay = 15 * time.Second
+
+// awaitFreedSpace waits until the servers below dir have freed the space of the topics that were just deleted. That
+// takes too little CPU time for awaitIdle to notice, but much of the disk.
+func awaitFreedSpace(dir string) {
+	time.Sleep(collectorDelay)
+	for previous := int64(math.MaxInt64); ; time.Sleep(deletionSettle) {
+		stored := bytesBelow(dir)
+		if stored >= previous {
+			return
+		}
+		previous = stored
+	}
 }

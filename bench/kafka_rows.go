@@ -106,7 +106,7 @@ func (c comparison) produceRows(ctx context.Context, load omb.TunedLoad) []bench
 // diskAllowance measures how many MB of records a second the disk allows weir.
 func (c comparison) diskAllowance() benchtable.Cell {
 	cell := benchtable.Cell{Planned: c.rounds}
-	c.awaitIdle()
+	awaitFreedSpace(c.dir)
 	syscall.Sync() // Kafka's writeback would take bandwidth from the measurement, and so flatter weir
 	for range c.rounds {
 		bandwidth, err := syncedBandwidth(c.dir, c.window/2)

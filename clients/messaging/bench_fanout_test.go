@@ -53,6 +53,7 @@ func measureFanOut(b *testing.B, consumed bool) {
 	const copies = fanOutBursts * fanOutBurst * fanOutQueues
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(copies/time.Since(began).Seconds(), "copies/s")
+	awaitIdle(b, []server{s}) // uploads that are under way count too, but not those that are due only by their age
 	b.ReportMetric(float64((cpuTime(b, s.pid)-before).Microseconds())/copies, "cpu-µs/copy")
 }
 
