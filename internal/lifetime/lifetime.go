@@ -243,6 +243,12 @@ type file struct {
 	entry *list.Element
 }
 
+// Unlinked implements host.References.
+func (f *file) Unlinked() bool { return host.IsUnlinked(f.File) }
+
+// LastReference implements host.References.
+func (f *file) LastReference() bool { return host.IsLastReference(f.File) }
+
 // Close implements host.File.
 func (f *file) Close() error {
 	f.l.mu.Lock()

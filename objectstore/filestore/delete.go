@@ -33,20 +33,33 @@ func (s *Store) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
 
 // deleteKeys deletes the keys durably. Unless the volume is nearly full, the space of large objects is freed later.
 func (s *Store) deleteKeys(sc *host.Scope, keys []string) error {
-	var retained []string
+	retained := make([]string, len(keys))
 	_, paced := s.reclaim.spareSpace()
 	for i := 0; paced && i < len(keys) && sc.Err() == nil; i++ {
-		if temp := s.reclaim.retain(s.objectPath(keys[i])); temp != "" {
-			retained = append(retained, temp)
-		}
+		retained[i] = s.reclaim.retain(s.objectPath(keys[i]))
 	}
 	err := s.removeNames(sc, keys)
-	for _, temp := range retained {
-		if err != nil || !s.reclaim.adopt(temp) {
+	for i, temp := range retained {
+		if temp == "" {
+			continue
+		}
+		// After a failure, the keys before it are gone all the same, and freeing them together would stall the disk.
+		durable := err == nil || s.syncIfRemoved(keys[i])
+		if !durable || !s.reclaim.adopt(temp) {
 			_ = s.vol.Remove(temp) // what cannot be removed now is removed by New
 		}
 	}
 	return err
+}
+
+// syncIfRemoved reports whether key has no file, and makes that durable.
+func (s *Store) syncIfRemoved(key string) bool {
+	f, err := s.vol.Open(s.objectPath(key), host.ReadOnly)
+	if err == nil {
+		_ = f.Close() // read only: a failed close loses nothing
+		return false
+	}
+	return s.absent(key, err) && s.syncNearest(s.objectPath(key)) == nil
 }
 
 // removeNames removes the keys' files, syncs their directories and prunes the empty ones. Each phase ends before the

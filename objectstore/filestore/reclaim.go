@@ -27,7 +27,8 @@ const (
 // Its task exists only while files wait. Errors are not reported, because the objects are already deleted: a file that
 // cannot be shrunk is freed whole, and one that cannot be removed is left to the next session.
 type reclaimer struct {
-	s *Store
+	s    *Store
+	step int64 // reclaimStep, or less in a simulation, whose objects are small
 
 	mu      host.Mutex // guards the fields below
 	waiting []string   // paths, oldest first
@@ -36,6 +37,10 @@ type reclaimer struct {
 
 func (r *reclaimer) init(s *Store) {
 	r.s = s
+	r.step = reclaimStep
+	if host.Buggify(s.h, "filestore.reclaim.small") {
+		r.step = 2 << 10
+	}
 	r.mu.Init(s.h)
 }
 
@@ -54,7 +59,7 @@ func (r *reclaimer) retain(p string) string {
 	}
 	size, err := f.Size()
 	_ = f.Close() // read only: a failed close loses nothing
-	if err != nil || size <= reclaimStep {
+	if err != nil || size <= r.step {
 		return ""
 	}
 	temp := path.Join(r.s.temp, r.s.uniqueName())
@@ -159,7 +164,7 @@ func (p *reclaimPace) take(sc *host.Scope, wanted int64) int64 {
 			return wanted
 		}
 		p.peakFree = max(p.peakFree, free)
-		p.left = reclaimStep + (p.peakFree-free)/lagPerStep
+		p.left = p.r.step + (p.peakFree-free)/lagPerStep
 	}
 	n := min(wanted, p.left)
 	p.left -= n

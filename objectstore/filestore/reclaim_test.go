@@ -29,12 +29,18 @@ type deleteRig struct {
 	keys    []string
 	content []byte
 	calls   []sim.Call
+	onCall  func() // may be nil
 	s       *filestore.Store
 }
 
 func newDeleteRig(t *testing.T, objects int) *deleteRig {
 	r := &deleteRig{t: t, content: bytes.Repeat([]byte("data"), largeObject/4)}
-	r.w = sim.New(sim.Config{Seed: 1, Hooks: sim.Hooks{OnCall: func(c sim.Call) { r.calls = append(r.calls, c) }}})
+	r.w = sim.New(sim.Config{Seed: 1, Hooks: sim.Hooks{OnCall: func(c sim.Call) {
+		r.calls = append(r.calls, c)
+		if r.onCall != nil {
+			r.onCall()
+		}
+	}}})
 	r.m = r.w.Machine("a")
 	t.Cleanup(func() { require.NoError(t, r.w.Close()) })
 	r.do(r.open)
@@ -83,6 +89,24 @@ func TestABatchSyncsEachDirectoryOnceAndFreesInSteps(t *testing.T) {
 		require.GreaterOrEqual(t, steps[i].At.Sub(steps[i-1].At), 5*time.Millisecond)
 	}
 	require.Zero(t, r.used())
+}
+
+func TestABatchThatFailsMidwayStillFreesInSteps(t *testing.T) {
+	r := newDeleteRig(t, 6)
+	r.do(func(_ host.Host, sc *host.Scope) error {
+		sc, cancel := sc.Child(0)
+		defer cancel()
+		r.onCall = func() {
+			if len(r.callsOf(sim.OpRemove)) == 2 {
+				cancel()
+			}
+		}
+		_, err := r.s.DeleteBatch(sc, r.keys)
+		assert.Error(t, err)
+		return nil
+	}, awaitReclaim)
+	require.Len(t, r.callsOf(sim.OpResize), 2*3)
+	require.EqualValues(t, 4*largeObject, r.used())
 }
 
 func TestANearlyFullVolumeGetsItsSpaceAtOnce(t *testing.T) {

@@ -65,6 +65,9 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if c.plan.Seed/2%2 == 1 { // otherwise only a broker with hundreds of partitions leaves any dormant
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.dormant.all")
 	}
+	if c.plan.Seed/4%2 == 1 { // otherwise no object is large enough to be freed in steps
+		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "filestore.reclaim.small")
+	}
 	c.recordFaults(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}

@@ -117,7 +117,8 @@ type Receive struct {
 	OnePerKey bool
 }
 
-// Delivery is a received message. Its slices are the caller's. Times are Unix milliseconds.
+// Delivery is a received message. The slices of a held one may be the leader's, so a caller that changes or keeps them
+// makes a copy. Times are Unix milliseconds.
 type Delivery struct {
 	Receipt
 	ID           MessageID // may be zero if the message is Held
