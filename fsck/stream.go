@@ -85,6 +85,7 @@ func (c *checker) checkRange(s *streamCheck, r *rangeCheck, at int64) int64 {
 	for _, e := range []*entry{r.state, cp} {
 		if e != nil && e.say.state != nil {
 			s.expired = max(s.expired, e.say.state.expired)
+			c.checkStable(s, e.say.state)
 		}
 	}
 	passed := false

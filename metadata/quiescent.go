@@ -44,6 +44,14 @@ func Quiescent(s *State, streamID uint64) (newest int64, ok bool) {
 	return 0, true
 }
 
+// StableAt returns the highest offset of a stream at which a commit has found no transaction open, or 0.
+func StableAt(s *State, streamID uint64) int64 {
+	if st := s.streams.get(streamID); st != nil {
+		return st.stableAt
+	}
+	return 0
+}
+
 // Stored summarizes the records of a stream that are in objects.
 type Stored struct {
 	Bytes    int64 // the oldest object counts whole, even if the log start offset is inside it

@@ -175,6 +175,9 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 		}
 	}
 	st.firstTimestamp = 0
+	if lostCheckpoint { // the state is replayed from what is left, which may lack a transaction's marker
+		st.stableAt = 0
+	}
 	st.compaction = Compaction{} // pieces may have brought superseded records back
 	if last := st.last(); last.end == Open {
 		last.end = max(b.reach(st, last), st.logStart)

@@ -121,6 +121,25 @@ func TestALongPollOnADormantPartitionGetsTheFirstAppend(t *testing.T) {
 	})
 }
 
+func TestAnAppendWaitsForASlowWake(t *testing.T) {
+	slow := slowBucket()
+	slow.AlwaysBuggify = []string{"broker.dormant.all"}
+	slow.Store.Latency.Min = 800 * time.Millisecond
+	slow.Store.Latency.Max = slow.Store.Latency.Min
+	r := newRig(t, slow)
+	r.change = func(c *node.Config) { c.ObjectWAL = true }
+	require.NoError(t, r.boot())
+	r.client(func(c *client) error { return c.createTopic(testTopic, 1) })
+	r.appendValues("before")
+	require.NoError(t, r.stop())
+	require.NoError(t, r.boot())
+	require.Equal(t, 1, dormantOn(r.node))
+	r.client(func(c *client) error {
+		_, err := c.produce(0, "sent once")
+		return err
+	})
+}
+
 func TestAWokenPartitionRecognizesARetry(t *testing.T) {
 	eachDormantRig(t, nil, func(t *testing.T, r dormantRig) {
 		for range 2 {

@@ -42,6 +42,7 @@ func Covered() []Guarded {
 	list = append(list, coveredQueueGroups()...)
 	list = append(list, coveredMetering()...)
 	list = append(list, coveredRepeats()...)
+	list = append(list, coveredDormant()...)
 	for _, by := range []struct {
 		in, test string
 		bugs     []Bug

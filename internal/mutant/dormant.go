@@ -11,7 +11,14 @@ func dormant() []Bug {
 	const pkg = "broker/internal/replica"
 	return []Bug{
 		{DormantInTransaction, "broker/partition", "rule 117", "a partition with an open transaction is left dormant"},
-		{DormantNeverDue, pkg, "rule 117", "neither retention nor compaction wakes a dormant partition"},
 		{DormantWakesEmpty, pkg, "rule 117", "a dormant partition wakes without the state of its producers"},
 	}
+}
+
+// coveredDormant needs a partition that nobody uses until its records expire, and a seed's clients use all of theirs.
+func coveredDormant() []Guarded {
+	return []Guarded{{
+		Bug{DormantNeverDue, "broker/internal/replica", "rule 117", "retention never wakes a dormant partition"},
+		"node", "TestADormantPartitionWakesWhenItsOldestRecordExpires",
+	}}
 }

@@ -259,11 +259,12 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 }
 
 // appendLate appends to the partitions that were about to open, after the batches of the other partitions have been
-// submitted. It waits for them to open, for at most replica.ArrivalWait.
+// submitted. It waits for them to open, each for at most its replica.Topic.OpeningWait.
 func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 	// The wait counts from now, not from the request's arrival: reading the request and submitting the other batches may
 	// have taken long.
-	req, until := c.req.(*kmsg.ProduceRequest), min(p.until, s.h.Now().Add(replica.ArrivalWait))
+	began := s.h.Now()
+	req := c.req.(*kmsg.ProduceRequest)
 	rules := batch.Rules{Zstd: c.version >= zstdFrom}
 	for i := range req.Topics {
 		rt := &req.Topics[i]
@@ -275,6 +276,7 @@ func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
 			}
 			var to *replica.Partition
 			if code == codeNone {
+				until := min(p.until, began.Add(topic.OpeningWait(it.partition)))
 				found, err := s.Topics.Await(sc, topic, it.partition, until)
 				to, code = found, codeOf(err)
 			}

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
@@ -23,7 +25,7 @@ func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, e
 
 // Await returns partition n of t. If the partition is about to open here, as at the end of a move, Await waits for it,
 // so that a client which already knows the new leader is not turned away. It waits no longer than until, and no longer
-// than ArrivalWait from when this broker learned of the opening.
+// than OpeningWait from when this broker learned of the opening.
 func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Partition, error) {
 	p, since, err := ts.Lookup(t, n)
 	if since == 0 {
@@ -40,7 +42,7 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 		if since == 0 {
 			return p, err
 		}
-		wait := min(until, since.Add(ArrivalWait))
+		wait := min(until, since.Add(now.OpeningWait(n)))
 		if ts.h.Now() >= wait {
 			return nil, ErrNotLeader
 		}
@@ -49,6 +51,14 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 			return nil, ErrNotLeader
 		}
 	}
+}
+
+// OpeningWait returns how long after the beginning of its opening a request may wait for partition n.
+func (t *Topic) OpeningWait(n int32) time.Duration {
+	if t.Has(n) && t.Partitions[n].Replica != nil && t.Partitions[n].Replica.beganDormant {
+		return wakeWait
+	}
+	return ArrivalWait
 }
 
 // arrives returns when this broker learned that partition n of t is to open here, or 0 if the partition is not about

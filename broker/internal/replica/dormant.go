@@ -23,6 +23,9 @@ const (
 	// after the failover, and whose requests would wake one topic after the other.
 	idleAfter = time.Minute
 
+	// wakeWait replaces ArrivalWait for a partition that wakes. It outlasts a few retries of the store, because a producer
+	// with acks=0 loses the records that are refused. It ends at all because the wait holds up the client's connection.
+	wakeWait = 10 * time.Second
 	// wakingMax bounds the partitions that wake at a time, and so the tasks and the memory that one request for all topics
 	// takes. A request for a further partition fails with ErrNotLeader, and its client retries.
 	wakingMax = 8192

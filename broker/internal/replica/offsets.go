@@ -61,8 +61,9 @@ func (ps *Partitions) FindOffsets(sc *host.Scope, until host.Time, queries []Off
 			waking = append(waking, q)
 		}
 	}
+	wokenBy := ps.h.Now().Add(ArrivalWait)
 	for _, q := range waking { // they open together
-		q.Err = ps.findOffset(sc, ps.h.Now().Add(ArrivalWait), q, &lookups)
+		q.Err = ps.findOffset(sc, wokenBy, q, &lookups)
 	}
 	if err := lookups.run(ps.h, sc); err != nil {
 		return err
