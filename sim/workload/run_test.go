@@ -94,7 +94,7 @@ func TestARunStopsAtAnEventWithItsWorldDumped(t *testing.T) {
 	require.Empty(t, r.Oracle)
 	require.Equal(t, at, last)
 	require.Less(t, r.Events, whole.Events)
-	for _, part := range []string{"event 30", "machine weir: up", "volume weir:wal", "ring-", "timers: ", "store: "} {
+	for _, part := range []string{"event 30", "machine admin: up", "volume weir:wal", "ring-", "timers: ", "store: "} {
 		require.Contains(t, dump.String(), part)
 	}
 }

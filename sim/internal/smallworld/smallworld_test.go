@@ -109,8 +109,8 @@ func TestTheManualStatesTheBounds(t *testing.T) {
 		"controllers' leader | " + s(2*failoverStall),
 		"wait until " + s(resumeStall) + " after it resumes",
 		"all nodes | " + s(failoverStall) + ", and " + s(isolationStall),
-		"but " + s(relayStall) + " for [routed]",
-		"the failure and " + ms(retryStall) + ", or " + s(outageStall),
+		"except " + s(relayStall) + " for [routed]",
+		"the failure plus " + ms(retryStall) + ", or plus " + s(outageStall),
 		"times out | " + s(callStall),
 	} {
 		require.True(t, strings.Contains(string(manual), text), "the manual does not say %q", text)
