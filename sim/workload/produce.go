@@ -292,7 +292,7 @@ func (a *actor) sendBatches(sc *host.Scope, batches []sending, pipelined bool) e
 		}
 		whole = whole && batches[i].ended
 	}
-	a.inOrder(batches)
+	a.inOrder(beforeGap(batches))
 	a.requireSendOrder(batches, sent)
 	return nil
 }
@@ -316,6 +316,17 @@ func (a *actor) sendTogether(sc *host.Scope, batches []sending) (failed error) {
 		}
 	}
 	return failed
+}
+
+// beforeGap returns the batches of a pipeline up to the first that the client has given up. That one leaves a gap in
+// the sequences, so the broker is right to refuse those after it.
+func beforeGap(batches []sending) []sending {
+	for i := range batches {
+		if batches[i].Idempotent && batches[i].ended && batches[i].Outcome != check.OK {
+			return batches[:i]
+		}
+	}
+	return batches
 }
 
 // inOrder fails the run if a batch was refused for its sequence although it was the next one.
