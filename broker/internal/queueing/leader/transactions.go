@@ -30,9 +30,6 @@ import (
 const (
 	halfTopic      = "__half"
 	halfPartitions = 4
-	// A position identifies a half message to its producer. Its lowest positionBits bits are the partition, and the bits
-	// above them are the offset.
-	positionBits = 8
 	// headerHalf is the first header of a half message. Its value is a halfHeader.
 	headerHalf = "weir.half"
 )
@@ -91,8 +88,6 @@ func halfTopicOf(names tenant.Namespace) string {
 
 func isHalfTopic(t *replica.Topic) bool { return t.Internal && strings.HasPrefix(t.Name, halfTopic) }
 
-func positionOf(partition int32, offset int64) int64 { return offset<<positionBits | int64(partition) }
-
 // Transactions serves RocketMQ's transactional messages, which are unrelated to Kafka's transactions. Front ends call
 // Prepare, End and Listen on any broker, and the leader of a half message's partition ends and checks it. Only one task
 // at a time may end a half message, and only while that is still waiting. Otherwise a retried commit, or a commit that
@@ -145,6 +140,9 @@ func (x *Transactions) Prepare(sc *host.Scope, names tenant.Namespace, m *Half) 
 	}
 	to := forward.Partition{Topic: halves.ID, Index: int32(x.cluster.Pick(len(halves.Partitions)))}
 	stored := x.cluster.Forwarder.PublishAndWait(sc, callsite.AppendHalf, to, record)[0]
+	if stored.Err == nil && stored.Offset > halfOffsetMax {
+		return 0, errNoPosition
+	}
 	return positionOf(to.Index, stored.Offset), cluster.Translate(stored.Err)
 }
 
@@ -184,8 +182,8 @@ func (x *Transactions) End(sc *host.Scope, by queuedef.Grantor, position int64, 
 		}
 		x.cluster.AwaitCreation(sc, name)
 	}
-	r := endRequest{offset: position >> positionBits, id: id, commit: commit, by: by}
-	r.from.Index = int32(position & (1<<positionBits - 1))
+	r := endRequest{id: id, commit: commit, by: by}
+	r.from.Index, r.offset = splitPosition(position)
 	_, pending := x.cluster.Topics.PendingID(name)
 	t := x.cluster.Topics.Live(name)
 	switch {

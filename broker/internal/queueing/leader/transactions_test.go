@@ -26,6 +26,18 @@ func TestTransactionFormatsAreGolden(t *testing.T) {
 	}
 }
 
+func TestAPositionHoldsTheOffsetsThatFollowAnAcceptedLoss(t *testing.T) {
+	for _, offset := range []int64{0, 1<<55 - 1, 1 << 55, 37_800_000_000_000_123, 1<<61 - 1} {
+		for partition := range int32(halfPartitions) {
+			position := positionOf(partition, offset)
+			require.GreaterOrEqual(t, position, int64(0))
+			gotPartition, gotOffset := splitPosition(position)
+			require.Equal(t, partition, gotPartition)
+			require.Equal(t, offset, gotOffset)
+		}
+	}
+}
+
 var (
 	sampleHalf = joinHalf(halfHeader{"orders", []byte{1, 15: 0}, 13, "shop", "A1", 9000},
 		[]batch.Header{{Key: "weir.rocketmq.born", Value: []byte("1700")}})
