@@ -7,9 +7,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
@@ -253,4 +255,32 @@ func TestAFailoverLeavesIdlePartitionsDormant(t *testing.T) {
 		assert.EqualValues(t, 2, offset)
 		return err
 	}))
+}
+
+func TestAStoreOutageLeavesALimitedNumberOfPartitionsWaking(t *testing.T) {
+	const partitions, openedAhead, wakingMax = 9000, 256, 8192
+	r, _ := objectWALServer(t, 1<<30, partitions)
+	toEach := backlog{1, firstPartitions(partitions), 10}
+	r.client(toEach.produce)
+	r.elapse(2 * time.Minute)
+	require.NoError(t, r.stop())
+	require.NoError(t, r.boot())
+
+	toEach.partitions = toEach.partitions[openedAhead:]
+	const outage = 15 * time.Second
+	r.w.Inject(fault.Step{At: r.w.Now() + 1, Nth: 1, Target: sim.StoreNode, Kind: fault.StoreOutage, For: outage})
+	r.client(func(c *client) error {
+		assert.Equal(t, answered(kerr.NotLeaderForPartition.Code), toEach.produce(c))
+		return nil
+	})
+	require.Equal(t, partitions-openedAhead-wakingMax, dormantOn(r.node))
+
+	r.elapse(30 * time.Second)
+	r.client(toEach.produce)
+	require.Zero(t, dormantOn(r.node))
+	r.client(func(c *client) error {
+		offset, err := c.produce(partitions/2, "third")
+		assert.EqualValues(t, 2, offset, "the refused record was not appended")
+		return err
+	})
 }
