@@ -165,7 +165,8 @@ type Config struct {
 	WALCommit wal.CommitPolicy
 	// Waits, unless nil, is told what the node waits for, so that its owner can report that before Start returns.
 	Waits *health.Waits
-	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage.
+	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage,
+	// and Start refuses to give a cluster of volume WALs its first object WAL.
 	FencingFault string
 	// GivenFlags has, by name, the text of the server flags that were set and that nodes compare. It tells a default
 	// that was asked for from an omitted one; see Shared settings in docs/operate/configuration.md.

@@ -86,13 +86,13 @@ func (c *serverConfig) usesAlready(sc *host.Scope, store objectstore.Store, role
 	case role == walStore:
 		return hasAnyKey(sc, store, bucket.WALPrefix, walObjects)
 	}
+	// The absence of WAL objects proves nothing, because an object WAL that was trimmed to its end has no key until its
+	// tombstone is written. So any uploaded record counts as use here. Once the node has the metadata, it refuses a cluster
+	// that has only volume WALs.
 	hasWAL, err := hasAnyKey(sc, store, walObjects)
-	if err != nil || hasWAL || standalone {
+	if err != nil || hasWAL {
 		return hasWAL, err
 	}
-	// In a cluster, the absence of WAL objects proves nothing. An object WAL that was trimmed to its end has no key until
-	// its tombstone is written, and the store's copy of the metadata may be out of date. So a cluster that has only used
-	// volumes looks like one with object WALs that has crashed, and any uploaded record counts as use.
 	return hasRecords(sc, store)
 }
 

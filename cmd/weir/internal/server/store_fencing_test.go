@@ -29,7 +29,8 @@ func TestAStoreThatCannotFenceServesOnlyClustersThatUseItAlready(t *testing.T) {
 	}{
 		"new server":                 {want: refused},
 		"new server, shared bucket":  {storedKey: walKey, want: refused},
-		"server leaves its volume":   {restarts: true, storedKey: dataKey, want: refused},
+		"server without records":     {restarts: true, want: refused},
+		"server with a trimmed WAL":  {restarts: true, storedKey: dataKey, want: reported},
 		"existing server":            {restarts: true, storedKey: walKey, want: reported},
 		"new diskless server":        {diskless: true, walStoreFile: "wal.yaml", want: refused},
 		"existing diskless server":   {diskless: true, storedKey: journal.Prefix + "head", want: reported},

@@ -1,0 +1,61 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim"
+)
+
+const fencingFault = "the store lets two writers create one key"
+
+func TestOnlyAServerWithAnObjectWALStartsOnAStoreThatCannotFence(t *testing.T) {
+	for _, c := range []struct{ objectWAL, crashes bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			r := newRig(t, slowBucket())
+			original := func(cfg *node.Config) { cfg.ObjectWAL = c.objectWAL }
+			r.change = original
+			require.NoError(t, r.boot())
+			r.client(func(c *client) error { return c.createTopic(testTopic, 1) })
+			r.appendValues("kept")
+			if c.crashes {
+				r.m.KillWith(sim.LoseUnsynced)
+			} else {
+				require.NoError(t, r.stop())
+			}
+
+			r.change = func(cfg *node.Config) {
+				cfg.ObjectWAL = true
+				cfg.FencingFault = fencingFault
+			}
+			if !c.objectWAL {
+				require.ErrorContains(t, r.boot(), fencingFault)
+				r.m.KillWith(sim.KeepUnsynced)
+				r.change = original
+			}
+			require.NoError(t, r.boot())
+			require.Equal(t, []string{"kept"}, r.valuesFrom(0))
+		})
+	}
+}
+
+func TestAClusterCannotChangeToObjectWALsOnAStoreThatCannotFence(t *testing.T) {
+	c := newCrowd(t, 1, 3)
+	c.form()
+	c.fill(3)
+	changed := c.list[2]
+	require.NoError(t, c.stop(changed)[0])
+	original := changed.cfg
+	changed.cfg.ObjectWAL = true
+	changed.cfg.FencingFault = fencingFault
+	require.ErrorContains(t, c.refusal(changed), fencingFault)
+
+	c.kill(changed)
+	changed.cfg = original
+	c.boot(changed)
+	c.until(time.Minute, "the node serves on a volume again", c.serve)
+}
