@@ -80,14 +80,16 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-VERIFY = verify-test verify-worlds timed mutants verify-race verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
+# The small worlds take hours, so they run in parts, and an interrupted `make verify` repeats only one.
+WORLD_PARTS = $(addprefix verify-worlds-,1 2 3 4 5 6 7 8)
+VERIFY = verify-test $(WORLD_PARTS) timed mutants verify-race verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
 	verify-delivery verify-model verify-stock-clients verify-zones verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: test-cloud fresh-seeds image vulncheck actionlint
 .PHONY: stock targets stock-tools
-.PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify $(VERIFY)
+.PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify verify-worlds $(VERIFY)
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
@@ -217,9 +219,12 @@ verify-test: build ## verify: the tests with their exhaustive loops, and each of
 	$(GO) test -count=1 -vet=off -timeout 60m -skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) ./...
 	DOUBLE_EVERY=1 .ci/run sweep clusters
 
-# A process runs one world at a time, so each core takes every second one.
-verify-worlds: build ## verify: every small world, which takes an hour or two; other latencies: SEED=2
-	printf '0\n1\n' | xargs -P2 -n1 bin/weir sim worlds --seed $(SEED) --every 2 --offset
+verify-worlds: $(WORLD_PARTS) ## verify: every small world, which takes an hour or two; other latencies: SEED=2
+
+# A process runs one world at a time, so each part has two.
+$(WORLD_PARTS): verify-worlds-%: build
+	seq $$((2 * $* - 2)) $$((2 * $* - 1)) | \
+		xargs -P2 -n1 bin/weir sim worlds --seed $(SEED) --every $$((2 * $(words $(WORLD_PARTS)))) --offset
 
 timed: bin/python bin/java ## verify: unit and client tests that depend on wall-clock time
 	$(GO) test -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))
