@@ -51,10 +51,9 @@ func runClusterProfile(o options, dir string) error {
 		contenders: []contender{{"weir", clusterTopicConfig, weir}, {"Kafka, 3 replicas", clusterTopicConfig, kafka}},
 		rounds:     o.rounds, window: cmp.Or(o.kafkaWindow, o.window), dir: dir, warm: true,
 	}
-	fmt.Printf("\n%d weir nodes against %[1]d Kafka brokers with %[1]d replicas, acks=all and %s.\n",
-		clusterNodes, clusterTopicConfig)
-	fmt.Printf("All share %d processors and one disk. weir syncs one copy of a record; Kafka has %d in the page cache.\n",
-		runtime.NumCPU(), clusterNodes)
+	method := fmt.Sprintf("Both have acks=all and %s. All nodes and the client share %d processors and one disk. "+
+		"weir syncs one copy of a record, and Kafka has %d in the page cache. weir's WALs can hold a whole run, "+
+		"so its rates are those of a burst. ", clusterTopicConfig, runtime.NumCPU(), clusterNodes)
 	if err := c.lapWALs(ctx); err != nil {
 		return fmt.Errorf("warm up weir: %w", err)
 	}
@@ -62,7 +61,7 @@ func runClusterProfile(o options, dir string) error {
 	if err != nil {
 		return fmt.Errorf("warm up Kafka: %w", err)
 	}
-	return c.reportProduce(ctx, loads, warmed.String())
+	return c.reportProduce(ctx, loads, method+warmed.String())
 }
 
 // startWeirCluster returns a cluster whose nodes are all brokers and controllers, and share a file store.
@@ -117,7 +116,7 @@ func (c comparison) lapWALs(ctx context.Context) error {
 	c.window = 3 * time.Second // a shorter one might see no acknowledgement
 	load := omb.TunedLoad{Size: 4096, Partitions: 4 * clusterNodes, Producers: 1}
 	for left := float64(clusterNodes * clusterWAL); left > 0; {
-		got, err := c.withoutPauses().produce(ctx, c.contenders[weirIndex], load, 0)
+		got, err := c.warmUpRun(ctx, c.contenders[weirIndex], load)
 		if err != nil {
 			return err
 		}
@@ -126,10 +125,18 @@ func (c comparison) lapWALs(ctx context.Context) error {
 	return nil
 }
 
-// withoutPauses returns a comparison whose runs do not wait for idle servers.
-func (c comparison) withoutPauses() comparison {
+// warmUpRun runs a load without waiting for idle servers. It repeats a run that fails, because cold JVMs can take a
+// whole window to create a topic.
+func (c comparison) warmUpRun(ctx context.Context, on contender, load omb.TunedLoad) (figures, error) {
+	const attemptsMax = 3
 	c.contenders = nil // whom awaitIdle waits for
-	return c
+	for attempt := 1; ; attempt++ {
+		got, err := c.attempt(on, func(on contender) (figures, error) { return c.produce(ctx, on, load, 0) })
+		if err == nil || attempt == attemptsMax || ctx.Err() != nil {
+			return got, err
+		}
+		fmt.Fprintf(os.Stderr, "bench: repeating a warm-up run of %s: %v\n", on.name, err)
+	}
 }
 
 // warmUpJVMs runs the loads in turn on Kafka until their rates have levelled off, or for about limit.
@@ -139,7 +146,7 @@ func (c comparison) warmUpJVMs(ctx context.Context, loads []omb.TunedLoad, limit
 	for len(passes) == 0 || !passes.levelled() && time.Since(began) < limit {
 		pass, progress := warmUpPass{rate: 1}, ""
 		for _, load := range loads {
-			got, err := c.withoutPauses().produce(ctx, kafka, load, 0)
+			got, err := c.warmUpRun(ctx, kafka, load)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", load.Name, err)
 			}

@@ -24,6 +24,13 @@ const (
 // diskCopies is how often weir writes a record to a disk that has both its WAL and its store.
 const diskCopies = 2
 
+// sustainedWindows is how many times longer than the others a run must be that is compared with the disk. The WAL can
+// hold all of an ordinary run, whose records then reach the disk only once.
+const sustainedWindows = 10
+
+// largeRunBytes is the size from which freeing a run's space takes a noticeable share of the disk.
+const largeRunBytes = 128 << 20
+
 // quantity is one of the figures of a run, as the table shows it.
 type quantity struct {
 	name         string
@@ -77,7 +84,7 @@ func (c comparison) produceRows(ctx context.Context, load omb.TunedLoad) []bench
 	if load.Name != largeBatched().Name {
 		contenders = contenders[:min(len(contenders), elsewhereIndex)]
 	}
-	peak := c.inTurn(ctx, contenders, func(on contender) (figures, error) { return c.produce(ctx, on, load, 0) })
+	peak := c.peakRuns(ctx, contenders, load)
 	rates := c.row(name, recordRate, peak, weirIndex, kafkaIndex)
 	rows := []benchtable.Row{rates}
 	if len(contenders) > fsyncIndex {
@@ -90,23 +97,47 @@ func (c comparison) produceRows(ctx context.Context, load omb.TunedLoad) []bench
 		if slower == 0 {
 			return figures{}, errors.New("half the load is unknown, because the unthrottled runs have failed")
 		}
-		return c.produce(ctx, on, load, int(slower/2)+1)
+		return c.produceAndSettle(ctx, on, load, int(slower/2)+1)
 	})
 	rows = append(rows,
 		c.row(name, cpuPerRecord, peak, weirIndex, kafkaIndex), c.row(name, halfLoadP99, half, weirIndex, kafkaIndex))
 	if len(contenders) > elsewhereIndex { // not a cluster, whose WALs can hold a whole run without any upload
-		share := c.row(name, byteRate(load), peak, weirIndex, kafkaIndex)
-		share.PeerName = "Half the disk's bandwidth"
-		share.Peer = c.diskAllowance()
-		rows = append(rows, share, c.row(name+", store elsewhere", recordRate, peak, elsewhereIndex, kafkaIndex))
+		rows = append(rows,
+			c.sustainedRow(ctx, load), c.row(name+", store elsewhere", recordRate, peak, elsewhereIndex, kafkaIndex))
 	}
 	return rows
+}
+
+func (c comparison) peakRuns(ctx context.Context, among []contender, load omb.TunedLoad) [][]figures {
+	return c.inTurn(ctx, among, func(on contender) (figures, error) { return c.produceAndSettle(ctx, on, load, 0) })
+}
+
+// produceAndSettle also waits until weir has freed the space of a large run, which would slow the next runs of either
+// broker. Kafka frees its space at once.
+func (c comparison) produceAndSettle(ctx context.Context, on contender, load omb.TunedLoad, rate int) (figures, error) {
+	got, err := c.produce(ctx, on, load, rate)
+	written := got.recordsPerSecond * c.window.Seconds() * float64(load.Size)
+	if on.server == c.contenders[weirIndex].server && written >= largeRunBytes {
+		awaitFreedSpace(c.dir)
+	}
+	return got, err
+}
+
+// sustainedRow compares weir's rate in longer runs with what the disk allows.
+func (c comparison) sustainedRow(ctx context.Context, load omb.TunedLoad) benchtable.Row {
+	long := c
+	long.window *= sustainedWindows
+	runs := long.peakRuns(ctx, c.contenders[:kafkaIndex], load)
+	name := fmt.Sprintf("producing %s, for %s", load.Name, long.window)
+	row := c.row(name, byteRate(load), runs, weirIndex, weirIndex)
+	row.PeerName = "Half the disk's bandwidth"
+	row.Peer = c.diskAllowance()
+	return row
 }
 
 // diskAllowance measures how many MB of records a second the disk allows weir.
 func (c comparison) diskAllowance() benchtable.Cell {
 	cell := benchtable.Cell{Planned: c.rounds}
-	awaitFreedSpace(c.dir)
 	syscall.Sync() // Kafka's writeback would take bandwidth from the measurement, and so flatter weir
 	for range c.rounds {
 		bandwidth, err := syncedBandwidth(c.dir, c.window/2)

@@ -111,7 +111,8 @@ func comparePartitions(o options, dir string, shape topicShape, partitions int) 
 	}
 	add := func(measure string, figure func(*partitionsRun) float64) {
 		o.part.Add(benchtable.Row{
-			Case: loadgen.Number(float64(partitions)) + " idle partitions " + topics, Measure: measure, LessIsBetter: true,
+			Case:    "One server, " + loadgen.Number(float64(partitions)) + " empty partitions " + topics,
+			Measure: measure, LessIsBetter: true,
 			Volume: benchtable.CellOf(planned["volume"], runs["volume"], figure),
 			Object: benchtable.CellOf(planned["object"], runs["object"], figure),
 		})
