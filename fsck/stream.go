@@ -118,7 +118,7 @@ func (c *checker) checkState(s *streamCheck, r *rangeCheck, at int64) {
 		// A restore brings back a topic that was deleted after its snapshot, when the WAL may have trimmed the opening state.
 		// Recovery then replays the state from the ranges before.
 		p, _ := c.state.PartitionOf(s.meta.ID)
-		restored := p.RestoredAfterCrash() && r.End != metadata.Open
+		restored := p.RestoredSince(r.LeaderEpoch)
 		if len(r.entries) > 0 && r.CheckpointAt < 0 && !r.damaged && !r.CheckpointLost && !restored {
 			c.find(Finding{Kind: Checkpoint, Where: s.name(), Span: s.span(r.Start, r.Start), Do: doBug,
 				What: fmt.Sprintf("leader epoch %d has records but neither an initial state at %d nor a checkpoint",

@@ -103,6 +103,11 @@ func (s *State) RestoredProducerIDs() int64 {
 // RestoredAfterCrash reports whether the partition's leader epoch is as high as a restore after a crash leaves it.
 func (p Partition) RestoredAfterCrash() bool { return p.LeaderEpoch >= skippedLeaderEpochs }
 
+// RestoredSince reports whether such a restore came after one of the partition's leader epochs.
+func (p Partition) RestoredSince(leaderEpoch int32) bool {
+	return leaderEpoch/skippedLeaderEpochs < p.LeaderEpoch/skippedLeaderEpochs
+}
+
 // comparePieces sorts by leader epoch, then objects before WALs, then by offset.
 func comparePieces(a, b Piece) int {
 	return cmp.Or(cmp.Compare(a.LeaderEpoch, b.LeaderEpoch), a.WAL.compare(b.WAL), cmp.Compare(a.Start, b.Start),
