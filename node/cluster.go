@@ -151,6 +151,9 @@ func (n clusterMode) admit(sc *host.Scope) error {
 	if _, err := checkLevel(n.client, n.cfg.maxLevel()); err != nil {
 		return err
 	}
+	if err := refuseUnsafeWALChange(n.Node); err != nil {
+		return err
+	}
 	if err := n.guard.verify(sc, clientView(n.client)); err != nil {
 		return err
 	}

@@ -165,9 +165,10 @@ type Config struct {
 	WALCommit wal.CommitPolicy
 	// Waits, unless nil, is told what the node waits for, so that its owner can report that before Start returns.
 	Waits *health.Waits
-	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage,
-	// and Start refuses to give a cluster of volume WALs its first object WAL.
+	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage.
 	FencingFault string
+	// DataStoreCannotFence says that FencingFault is about Store. Start then refuses to move a cluster's WALs into it.
+	DataStoreCannotFence bool
 	// GivenFlags has, by name, the text of the server flags that were set and that nodes compare. It tells a default
 	// that was asked for from an omitted one; see Shared settings in docs/operate/configuration.md.
 	GivenFlags map[string]string

@@ -88,9 +88,6 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 	if err := n.mode.admit(sc); err != nil {
 		return err
 	}
-	if err := refuseUnsafeWALChange(n); err != nil {
-		return err
-	}
 	if err := n.wals.mark(sc, n); err != nil {
 		return err
 	}

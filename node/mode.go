@@ -52,6 +52,9 @@ func (n standaloneMode) verifyStore(sc *host.Scope) error {
 }
 
 func (n standaloneMode) admit(sc *host.Scope) error {
+	if err := refuseUnsafeWALChange(n.Node); err != nil {
+		return err
+	}
 	if err := n.raiseLevel(sc); err != nil {
 		return err
 	}

@@ -7,17 +7,27 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
 
 const fencingFault = "the store lets two writers create one key"
 
+func withUnsafeObjectWAL(cfg *node.Config) {
+	cfg.ObjectWAL = true
+	cfg.FencingFault = fencingFault
+	cfg.DataStoreCannotFence = true
+}
+
 func TestOnlyAServerWithAnObjectWALStartsOnAStoreThatCannotFence(t *testing.T) {
 	for _, c := range []struct{ objectWAL, crashes bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			r := newRig(t, slowBucket())
-			original := func(cfg *node.Config) { cfg.ObjectWAL = c.objectWAL }
+			original := func(cfg *node.Config) {
+				cfg.ObjectWAL = c.objectWAL
+				cfg.MaxLevel = metadata.LevelDelivery // so that it could not start again after an upgrade
+			}
 			r.change = original
 			require.NoError(t, r.boot())
 			r.client(func(c *client) error { return c.createTopic(testTopic, 1) })
@@ -28,10 +38,7 @@ func TestOnlyAServerWithAnObjectWALStartsOnAStoreThatCannotFence(t *testing.T) {
 				require.NoError(t, r.stop())
 			}
 
-			r.change = func(cfg *node.Config) {
-				cfg.ObjectWAL = true
-				cfg.FencingFault = fencingFault
-			}
+			r.change = withUnsafeObjectWAL
 			if !c.objectWAL {
 				require.ErrorContains(t, r.boot(), fencingFault)
 				r.m.KillWith(sim.KeepUnsynced)
@@ -50,12 +57,23 @@ func TestAClusterCannotChangeToObjectWALsOnAStoreThatCannotFence(t *testing.T) {
 	changed := c.list[2]
 	require.NoError(t, c.stop(changed)[0])
 	original := changed.cfg
-	changed.cfg.ObjectWAL = true
-	changed.cfg.FencingFault = fencingFault
+	withUnsafeObjectWAL(&changed.cfg)
 	require.ErrorContains(t, c.refusal(changed), fencingFault)
 
 	c.kill(changed)
 	changed.cfg = original
 	c.boot(changed)
 	c.until(time.Minute, "the node serves on a volume again", c.serve)
+}
+
+func TestTheWALMayLeaveAStoreThatCannotFenceButNotEnterOne(t *testing.T) {
+	r := startWithStores(t, separate)
+	r.m.Kill()
+	moving := stores{data: "data", previous: "a"}
+	r.useStores(moving, withUnsafeObjectWAL)
+	require.ErrorContains(t, r.boot(), fencingFault)
+	r.m.Kill()
+	r.useStores(moving, func(cfg *node.Config) { cfg.FencingFault = "the previous store cannot fence" })
+	require.NoError(t, r.boot())
+	require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
 }

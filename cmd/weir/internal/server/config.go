@@ -59,9 +59,10 @@ type serverConfig struct {
 	clouds Clouds
 	waits  *health.Waits // set by a server, which waits for an unreachable store; nil in other commands
 
-	markerInterval time.Duration // set by openStore, because the store's file may be a pipe and is read once
-	fencingFault   string        // set by checkFencing
-	walInBucket    bool          // set as the stores open: object WALs go to a store that is not a directory
+	markerInterval  time.Duration // set by openStore, because the store's file may be a pipe and is read once
+	fencingFault    string        // set by checkFencing
+	unsafeDataStore bool          // fencingFault is about the data store
+	walInBucket     bool          // set as the stores open: object WALs go to a store that is not a directory
 }
 
 const (

@@ -168,6 +168,7 @@ func (c *serverConfig) complete(
 		return err
 	}
 	cfg.FencingFault = c.fencingFault
+	cfg.DataStoreCannotFence = c.unsafeDataStore
 	err = c.eachSection(func(s configSection) error { return s.apply(h, c, cfg) })
 	cfg.DrainDelay = c.drainDelay.orDefault(&cfg.Listeners) // now that the listeners are known
 	return err

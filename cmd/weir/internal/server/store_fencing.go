@@ -45,7 +45,10 @@ func (c *serverConfig) checkFencing(sc *host.Scope, h host.Host, store objectsto
 		return unsafe
 	}
 	h.Log().Error("opening existing data in a store that cannot fence", "error", unsafe)
-	c.fencingFault = unsafe.Error()
+	if !c.unsafeDataStore { // its fault can end the start, so that of a previous WAL store must not replace it
+		c.fencingFault = unsafe.Error()
+		c.unsafeDataStore = role == dataStore
+	}
 	return nil
 }
 
@@ -88,7 +91,7 @@ func (c *serverConfig) usesAlready(sc *host.Scope, store objectstore.Store, role
 	}
 	// The absence of WAL objects proves nothing, because an object WAL that was trimmed to its end has no key until its
 	// tombstone is written. So any uploaded record counts as use here. Once the node has the metadata, it refuses a cluster
-	// that has only volume WALs.
+	// whose WALs are all elsewhere.
 	hasWAL, err := hasAnyKey(sc, store, walObjects)
 	if err != nil || hasWAL {
 		return hasWAL, err

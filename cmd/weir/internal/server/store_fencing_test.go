@@ -77,6 +77,7 @@ func TestAStoreThatCannotFenceServesOnlyClustersThatUseItAlready(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
+			require.Equal(t, c.want == reported && c.role == dataStore, cfg.unsafeDataStore)
 			report := health.Evaluate(health.Facts{Broker: true, FencingFault: cfg.fencingFault})
 			require.Equal(t, c.want == reported, report.Has(health.StoreCannotFence))
 			require.Equal(t, c.want == reported, report.Outage())
