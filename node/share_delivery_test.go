@@ -49,6 +49,23 @@ func TestShareAcknowledgementsSurviveARestart(t *testing.T) {
 	r.requireAcquired(r.reader("b").fetch(nil), [3]int64{1, 1, 2}, [3]int64{4, 5, 1})
 }
 
+func TestAShareAcknowledgementDuringALongElectionLeavesNoRecordLocked(t *testing.T) {
+	r := newDeliveryRig(t, 1, 3, false)
+	r.configureGroup("share.record.lock.duration.ms", "30000")
+	r.fill(2)
+	a := r.reader("a")
+	r.requireAcquired(a.fetch(nil), [3]int64{0, 1, 1})
+	for _, p := range r.list {
+		r.cutLinks(p, r.list...)
+	}
+	r.pass(3500 * time.Millisecond)
+	const notLeader = 6
+	require.EqualValues(t, notLeader, a.acknowledge(ackOf(0, 1, ackAccept, ackRelease)))
+	r.w.Heal()
+	r.pass(10 * time.Second)
+	r.requireAcquired(r.reader("b").fetch(nil), [3]int64{1, 1, 2})
+}
+
 func TestShareLocksEndWithTheirTimeOrTheirSession(t *testing.T) {
 	for name, end := range map[string]func(r *deliveryRig, a *shareClient){
 		"timeout":    func(r *deliveryRig, _ *shareClient) { r.pass(deliveryLock) },

@@ -38,21 +38,27 @@ func (s *Service) leaderEpoch(key delivery.Key) (int32, error) {
 
 // Acknowledge applies the acknowledgements, waits for their writes, and sets the Err of each. Err is nil only if the
 // outcome is durable.
+//
+// A broker without a lease redirects the member at once, but still applies what it says. The member takes its locks for
+// lost, so if the lease returns, as after a long election, its records would otherwise wait for the locks to expire. If
+// another leader has loaded the state meanwhile, the write is fenced.
 func (m *Session) Acknowledge(sc *host.Scope, list []Acknowledgement) {
 	s := m.g.s
 	for i := range list {
 		if a := &list[i]; a.Err == nil {
-			if a.leaderEpoch, a.Err = s.leaderEpoch(a.Key); a.Err == nil && !s.Storage.CanServeReads() {
-				a.Err = replica.ErrNotLeader
-			}
+			a.leaderEpoch, a.Err = s.leaderEpoch(a.Key)
 		}
 	}
+	serving := len(list) == 0 || s.Storage.CanServeReads()
 	until := s.h.Now().Add(delivery.StateTimeout)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range list {
 		if a := &list[i]; a.Err == nil {
 			a.Err = m.apply(a)
+			if !serving {
+				a.Err = replica.ErrNotLeader
+			}
 		}
 	}
 	for i := range list {
