@@ -2,6 +2,7 @@ package resident
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +13,15 @@ type shareConsumer struct {
 	member
 	leader       *route
 	sessionEpoch int32
+
+	// An acknowledgement that has failed may still take effect. The member is then unsure of the record at offset, until
+	// it gets a record again or the group's start offset has passed that one.
+	isUnsure bool
+	offset   int64
 }
+
+// unsurePoll replaces the long poll of a member that is unsure, so that it soon looks at the start offset again.
+const unsurePoll = 50 * time.Millisecond
 
 func consumeInShareGroup(c *client) error {
 	s := shareConsumer{member: member{group: coordinatorOf(c, groupCoordinator), id: c.Name}, leader: leaderOf(c)}
@@ -59,9 +68,13 @@ func (s *shareConsumer) consumeOne() error {
 		}
 		return r.Topics[0].Partitions[0].ErrorCode
 	}
+	poll := s.leader.Poll
+	if s.isUnsure {
+		poll = unsurePoll
+	}
 	resp, err := ask(s.leader, &kmsg.ShareFetchRequest{
 		Version: 1, GroupID: &s.id, MemberID: &s.id, ShareSessionEpoch: s.sessionEpoch,
-		MaxWaitMillis: int32(s.leader.Poll.Milliseconds()), MinBytes: 1, MaxBytes: fetchBytes, MaxRecords: 1, BatchSize: 1,
+		MaxWaitMillis: int32(poll.Milliseconds()), MinBytes: 1, MaxBytes: fetchBytes, MaxRecords: 1, BatchSize: 1,
 		Topics: []kmsg.ShareFetchRequestTopic{{
 			TopicID: s.leader.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}},
 		}},
@@ -69,14 +82,18 @@ func (s *shareConsumer) consumeOne() error {
 	if err == nil {
 		err = s.advance(code(resp))
 	}
-	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions[0].AcquiredRecords) == 0 {
+	if err != nil {
 		return err
 	}
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions[0].AcquiredRecords) == 0 {
+		return s.learnOutcome()
+	}
+	s.isUnsure = false
 	r := recordsIn(resp.Topics[0].Partitions[0].Records)[0]
 	if err := s.leader.receiveRecord(r.body); err != nil {
 		return err
 	}
-	return s.leader.acknowledge(s.accept(r.offset))
+	return s.accept(r.offset)
 }
 
 func (s *shareConsumer) accept(offset int64) error {
@@ -102,9 +119,21 @@ func (s *shareConsumer) accept(offset int64) error {
 	}
 	lost := s.advance(code(resp))
 	if lost == nil {
+		return s.leader.acknowledge(nil)
+	}
+	s.isUnsure = true
+	s.offset = offset
+	if err := s.learnOutcome(); err != nil || !s.isUnsure {
+		return err
+	}
+	return lost
+}
+
+// learnOutcome asks whether an acknowledgement of which the member is unsure has taken effect by now.
+func (s *shareConsumer) learnOutcome() error {
+	if !s.isUnsure {
 		return nil
 	}
-	// An earlier attempt that got no response may have taken effect. The group's start offset tells.
 	described, err := ask(s.group, &kmsg.DescribeShareGroupOffsetsRequest{
 		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
 			GroupID: s.id,
@@ -116,8 +145,9 @@ func (s *shareConsumer) accept(offset int64) error {
 		}
 		return r.Groups[0].ErrorCode
 	})
-	if err != nil || described.Groups[0].Topics[0].Partitions[0].StartOffset > offset {
+	if err != nil || described.Groups[0].Topics[0].Partitions[0].StartOffset <= s.offset {
 		return err
 	}
-	return lost
+	s.isUnsure = false
+	return s.leader.acknowledge(nil)
 }
