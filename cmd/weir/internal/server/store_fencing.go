@@ -90,8 +90,8 @@ func (c *serverConfig) usesAlready(sc *host.Scope, store objectstore.Store, role
 		return hasAnyKey(sc, store, bucket.WALPrefix, walObjects)
 	}
 	// The absence of WAL objects proves nothing, because an object WAL that was trimmed to its end has no key until its
-	// tombstone is written. So any uploaded record counts as use here. Once the node has the metadata, it refuses a cluster
-	// whose WALs are all elsewhere.
+	// tombstone is written. So any uploaded record counts as use here. Once the node has the metadata, it refuses a
+	// cluster whose WALs are all elsewhere.
 	hasWAL, err := hasAnyKey(sc, store, walObjects)
 	if err != nil || hasWAL {
 		return hasWAL, err
