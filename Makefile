@@ -302,7 +302,7 @@ BENCH_PART = WEIR_BIN="$(CURDIR)/bin/weir" $(GO) run ./bench --rows "$(ROWS)"
 KAFKA_PART = $(BENCH_PART) --kafka-jars bin/kafka --skip '1,000 partitions'
 .PHONY: messaging-tools figures figures-table $(FIGURE_PARTS)
 
-figures: ## run or resume the measurements of docs/evidence/performance.md, and write its table and chart; about 90 minutes on an idle machine
+figures: ## run or resume the measurements of docs/evidence/performance.md, and write its table and chart; about 70 minutes on an idle machine
 	@test -z "$$(git status --porcelain)" || { echo "the table names a commit: commit or stash your changes first"; exit 1; }
 	@.ci/verify "$(FIGURES)" $(FIGURE_PARTS) || \
 		{ echo "make figures repeats the failed parts; make figures-table publishes failed cells as such"; exit 1; }
