@@ -44,6 +44,7 @@ type Crowd struct {
 	transcript   *transcript          // nil unless the run is recorded
 	wallOffset   time.Duration        // of every node, once the clock errors have been waited out
 	backupDue    func()               // takes a backup that waits for pending offsets
+	skew         *skewWatch           // nil unless a backup waits for a partly uploaded transaction
 	killedAt     host.Time            // when a standalone server last died
 	upgraded     bool                 // the feature level was raised under load
 	progressed   bool                 // every partition has taken a record since the faults ended
@@ -216,6 +217,7 @@ func (c *Crowd) uploaded(key string, b []byte) {
 			c.takeDueBackup(zonalAcknowledgement)
 		}
 	}
+	c.backUpIfSkewed(b)
 }
 
 // awaited tells whether some client waits for the answer to a produce.

@@ -60,6 +60,7 @@ type Mistakes struct {
 	wrongStarts int
 	copies      [][]*sim.Volume // by server, then as dataVolumes
 	backups     []*backup       // taken at RestoreAt, before the final stop and after it
+	skewed      *backup         // taken when the bucket had only a part of a transaction; often nil
 	last        lastWrites
 }
 
@@ -81,6 +82,9 @@ func (m *Mistakes) Begin(c *Crowd, ledger *Ledger, servers ...Server) {
 	})
 	if m.Audit != nil {
 		at(c.settings.Mistakes.RestoreAt, m.planBackup)
+	}
+	if m.Audit != nil && m.active && c.settings.Mistakes.RestoreAt > 0 {
+		m.watchForSkew()
 	}
 }
 
@@ -114,8 +118,12 @@ func (c *Crowd) takeDueBackup(delay time.Duration) bool {
 
 // backUp copies the bucket of the running nodes.
 func (m *Mistakes) backUp() {
+	m.backups = append(m.backups, m.copyRunningBucket())
+}
+
+func (m *Mistakes) copyRunningBucket() *backup {
 	m.Audit("when the bucket is copied")
-	m.backups = append(m.backups, newBackup(m.c, m.ledger, false))
+	return newBackup(m.c, m.ledger, false)
 }
 
 // BeforeStop leaves work for the final stop, if the bucket is to be restored after it.
@@ -143,6 +151,12 @@ func (m *Mistakes) restoreBackups() error {
 		if err := newRestoreDrill(m.c, m.backups[i], m.last, rng).run(); err != nil {
 			return fmt.Errorf("restore after %s: %w", when, err)
 		}
+	}
+	if m.skewed == nil {
+		return nil
+	}
+	if err := newRestoreDrill(m.c, m.skewed, m.last, rng).run(); err != nil {
+		return fmt.Errorf("restore after a crash between the uploads of a transaction: %w", err)
 	}
 	return nil
 }
