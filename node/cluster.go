@@ -151,7 +151,7 @@ func (n clusterMode) admit(sc *host.Scope) error {
 	if _, err := checkLevel(n.client, n.cfg.maxLevel()); err != nil {
 		return err
 	}
-	if err := refuseUnsafeWALChange(n.Node); err != nil {
+	if err := refuseUnsafeWALChange(n.Node, n.cfg.ObjectWAL); err != nil {
 		return err
 	}
 	if err := n.guard.verify(sc, clientView(n.client)); err != nil {

@@ -25,7 +25,8 @@ const convertUploadTimeout = 10 * time.Minute
 // and the files go last, so a start after a crash repeats the conversion.
 type converter struct {
 	standaloneMode
-	volume host.Volume
+	volume    host.Volume
+	objectWAL bool // the cluster node will have one
 }
 
 // convertStandalone runs a converter if the node has files of a standalone WAL.
@@ -40,7 +41,7 @@ func (n *Node) convertStandalone(sc *host.Scope) error {
 	server.cfg.Zones.Routing.Enabled = false // it needs the cluster, which starts after the conversion
 	server.settings = server.cfg.settingsAgent(n.h)
 	server.failed.Init(n.h)
-	server.mode = converter{standaloneMode{server}, vol}
+	server.mode = converter{standaloneMode{server}, vol, n.cfg.ObjectWAL}
 	if err = server.run(sc); err == nil {
 		err = server.mode.stop(sc)
 	}
@@ -77,6 +78,14 @@ func (n *Node) standaloneWALFiles(sc *host.Scope) (vol host.Volume, files []stri
 		}
 	}
 	return vol, files, nil
+}
+
+// admit refuses the cluster node's WAL before the conversion has changed anything.
+func (c converter) admit(sc *host.Scope) error {
+	if err := refuseUnsafeWALChange(c.Node, c.objectWAL); err != nil {
+		return err
+	}
+	return c.standaloneMode.admit(sc)
 }
 
 // ready uploads the backlog before the broker is stopped, because the upload may take longer than a stop allows. Unlike

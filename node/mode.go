@@ -52,7 +52,7 @@ func (n standaloneMode) verifyStore(sc *host.Scope) error {
 }
 
 func (n standaloneMode) admit(sc *host.Scope) error {
-	if err := refuseUnsafeWALChange(n.Node); err != nil {
+	if err := refuseUnsafeWALChange(n.Node, n.cfg.ObjectWAL); err != nil {
 		return err
 	}
 	if err := n.raiseLevel(sc); err != nil {

@@ -14,8 +14,8 @@ var errUnsafeWALChange = errors.New("node: refusing to move the WAL into the dat
 // store that cannot fence (rule 106). Only current metadata tells such a cluster from one that depends on the store
 // already, because an object WAL that was trimmed to its end has no key there. Call it before the node raises the
 // feature level or registers its broker, so that the operator can still go back.
-func refuseUnsafeWALChange(n *Node) error {
-	if !n.cfg.DataStoreCannotFence || !n.cfg.ObjectWAL || n.cfg.WALStore != nil || n.cfg.Diskless {
+func refuseUnsafeWALChange(n *Node, objectWAL bool) error {
+	if !n.cfg.DataStoreCannotFence || !objectWAL || n.cfg.WALStore != nil || n.cfg.Diskless {
 		return nil
 	}
 	var wals []metadata.WAL

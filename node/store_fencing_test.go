@@ -77,3 +77,24 @@ func TestTheWALMayLeaveAStoreThatCannotFenceButNotEnterOne(t *testing.T) {
 	require.NoError(t, r.boot())
 	require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
 }
+
+func TestAConversionToAnUnsafeObjectWALLeavesTheServerAtItsFeatureLevel(t *testing.T) {
+	c := newCrowd(t, 1, 2)
+	g := growth{c, c.list[0], c.list[1]}
+	g.first.cfg.Form = false
+	upgraded := g.first.cfg
+	withUnsafeObjectWAL(&upgraded)
+	g.first.cfg.MaxLevel = metadata.LevelDelivery
+	original := g.first.cfg
+	require.NoError(t, g.startStandalone())
+	require.NoError(t, c.client(g.first, produceAcked))
+	c.kill(g.first)
+
+	g.first.cfg = upgraded
+	require.ErrorContains(t, g.start(g.first), fencingFault)
+	c.kill(g.first)
+
+	g.first.cfg = original
+	require.NoError(t, g.startStandalone())
+	g.requireServes(g.first)
+}
