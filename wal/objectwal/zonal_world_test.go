@@ -201,7 +201,11 @@ func (z *zonalWorld) propose(list storeList) {
 // recover ends the log twice, each time with another view of the stores.
 func (z *zonalWorld) recover(h host.Host, sc *host.Scope, epoch int64, ids []zonal.ID) error {
 	for done := 0; done < 2; {
-		stores := z.open(h, ids, z.rng.Perm(worldZones)[:z.rng.IntN(3)], z.upTo(3*time.Second))
+		hiddenFor := z.upTo(3 * time.Second)
+		if z.rng.IntN(4) == 0 {
+			hiddenFor = time.Minute // longer than a recovery waits before it reports that it cannot decide
+		}
+		stores := z.open(h, ids, z.rng.Perm(worldZones)[:z.rng.IntN(3)], hiddenFor)
 		l, rec, err := objectwal.Fence(sc, h, objectwal.ReadConfig{Store: z.w.Store(h), Attempt: 3 * time.Second, Heads: 4},
 			objectwal.Expect{
 				WAL: z.id, Trim: z.trim, Durable: z.durable, Broker: 2, BrokerEpoch: epoch, Generation: epoch,
