@@ -61,6 +61,7 @@ type broker struct {
 	count       int // of all its partitions
 	demand      demand
 	capped      demand
+	costliest   *load.Broker // the broker of its model on which a partition causes the most egress
 
 	// Before the plan.
 	before       load.Rates
@@ -68,6 +69,11 @@ type broker struct {
 	countBefore  int
 	demandBefore demand // including what was capped
 }
+
+// egressOf returns the bytes per second with which p counts on b. That is the same for all brokers of a zone, but zones
+// can differ in their kind of WAL. A partition that kept the figure of its old zone could seem to fit into another,
+// overflow that one after the move, and go back and forth.
+func (b *broker) egressOf(p *partition) float64 { return b.costliest.Egress(p.Rates) }
 
 // model is a placement that a plan changes step by step. Every step of the search lowers the sum of the brokers' excess
 // or, without raising that, the sum of count²/capacity. So a search ends, and while the traffic stays the same no
@@ -100,6 +106,9 @@ func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, 
 		if capacity += b.Capacity; b.ObjectWAL {
 			costliest = b
 		}
+	}
+	for _, b := range m.brokers {
+		b.costliest = costliest
 	}
 	requestCost := capacity / float64(len(brokers)) / requestCapacity
 	topics := map[metadata.UUID]int{}
@@ -263,6 +272,7 @@ func (m *model) move(p *partition, to *broker, why cause) {
 		from.movable, to.movable = slices.Delete(from.movable, i, i+1), append(to.movable, p)
 	}
 	from.demand, from.count = from.demand.plus(&p.demand, -1), from.count-1
+	p.demand[saturation] = to.egressOf(p)
 	to.demand, to.count = to.demand.plus(&p.demand, 1), to.count+1
 	from.capped, to.capped = from.capped.plus(&p.capped, -1), to.capped.plus(&p.capped, 1)
 	m.countTopic(p, -1)

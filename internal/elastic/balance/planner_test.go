@@ -322,6 +322,12 @@ func TestBalancerConvergesWithoutOscillating(t *testing.T) {
 			}
 			return brokers
 		}
+		// Moves between zones come last in a plan, so each can call for another round within its new zone. About one
+		// cluster in 100,000 takes four rounds.
+		roundsMax := 3
+		if brokers, _ := participants(&c.Cluster); len(byZone(brokers)) > 1 {
+			roundsMax = 5
+		}
 		seen := map[string]bool{placement(): true}
 		for c.state != "balanced" && c.state != "idle: fewer than two brokers can take partitions" {
 			moves := c.poll(1)
@@ -332,7 +338,7 @@ func TestBalancerConvergesWithoutOscillating(t *testing.T) {
 			}
 			require.True(t, len(moves) == 0 || !seen[placement()], "an earlier placement returned")
 			seen[placement()] = true
-			require.LessOrEqual(t, len(seen), 4, "it takes too many rounds")
+			require.LessOrEqual(t, len(seen)-1, roundsMax, "it takes too many rounds")
 		}
 		c.planner = NewPlanner(0)
 		require.Empty(t, c.poll(2*delayMin), "a new leader accepts the placement")

@@ -86,11 +86,12 @@ func (c *crossing) overflow(from *broker) {
 		var bestPeak, relief float64
 		for _, p := range from.movable {
 			sent := p.demand[saturation]
-			if sent == 0 || to.utilisation(sent) > ceiling {
+			filled := to.utilisation(to.egressOf(p))
+			if sent == 0 || filled > ceiling {
 				continue
 			}
 			relief += sent
-			if peak := max(from.utilisation(-sent), to.utilisation(sent)); best == nil || peak < bestPeak {
+			if peak := max(from.utilisation(-sent), filled); best == nil || peak < bestPeak {
 				best, bestPeak = p, peak
 			}
 		}
@@ -123,7 +124,7 @@ func (c *crossing) restoreSpread() {
 
 // seat returns the broker of a zone that should take p, or nil if none has room.
 func (c *crossing) seat(p *partition, zone []*broker) *broker {
-	sent := p.demand[saturation]
+	sent := zone[0].egressOf(p)
 	ceiling := c.limit[saturation]
 	if sent == 0 {
 		// An idle partition needs no room, so it may go to a broker above the target. But it stays out of a zone that

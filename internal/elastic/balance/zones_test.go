@@ -85,3 +85,34 @@ func TestZonesWithRoomEndUpWithEqualSharesOfEveryTopic(t *testing.T) {
 		require.Empty(t, c.crossings(c.poll(10)))
 	})
 }
+
+// A partition of 5 MiB/s takes 10% of a broker with a volume WAL, and 15% of one with an object WAL.
+func TestAMoveBetweenZonesCountsWithTheWALOfItsDestination(t *testing.T) {
+	for _, tc := range []struct {
+		name         string
+		before, want []int // partitions in the zone with volumes, and in the zone with object WALs
+	}{
+		{"a zone gets its share only up to the target", []int{8, 4}, []int{7, 5}},
+		{"an overflow does not overload its destination", []int{11, 5}, []int{10, 6}},
+		{"an overflow uses all the room on volumes", []int{4, 9}, []int{8, 5}},
+		{"two zones within the target stay as they are", []int{8, 5}, []int{8, 5}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			c := zoned("ab")
+			c.Brokers[1].ObjectWAL = true
+			c.add(tc.before[0], 1, 0, 5*mib)
+			c.add(tc.before[1], 1, 1, 5*mib)
+			c.poll(delayMin)
+			require.Equal(t, tc.want, c.counts())
+			require.Empty(t, c.poll(delayMax))
+		})
+	}
+}
+
+func TestPartitionsDoNotBounceBetweenZonesWithDifferentWALs(t *testing.T) {
+	c := zoned("ab")
+	c.Brokers[0].Capacity = 400 * mib
+	c.Brokers[1].ObjectWAL = true
+	c.add(2, 1, 0, 35*mib) // each would take 70% of broker 1 on a volume, but takes 105% on its object WAL
+	require.Empty(t, c.poll(delayMax))
+}
