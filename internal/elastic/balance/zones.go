@@ -79,27 +79,47 @@ func (c *crossing) overflow(from *broker) {
 	if from.utilisation(0) <= target+gap {
 		return
 	}
-	elsewhere := slices.DeleteFunc(slices.Clone(c.brokers), func(b *broker) bool { return b.rack == from.rack })
 	for ; from.utilisation(0) > target && c.steps < stepsMax; c.steps++ {
-		to, ceiling := leastUtilised(elsewhere, 0), max(target, from.utilisation(0)-gap)
-		var best *partition
-		var bestPeak, relief float64
-		for _, p := range from.movable {
-			sent := p.demand[saturation]
-			filled := to.utilisation(to.egressOf(p))
-			if sent == 0 || filled > ceiling {
-				continue
-			}
-			relief += sent
-			if peak := max(from.utilisation(-sent), filled); best == nil || peak < bestPeak {
-				best, bestPeak = p, peak
-			}
-		}
-		if relief < tolerance*from.Capacity { // the quiet neighbours of one very busy partition are not worth moving
+		ceiling := max(target, from.utilisation(0)-gap)
+		if !c.overflowOne(from, ceiling) {
 			return
 		}
-		c.move(best, to, causeOverflow)
 	}
+}
+
+// overflowOne moves one partition to a broker of another zone that stays within the utilisation ceiling, and reports
+// whether it did. The least utilised broker comes first, but with less capacity or an object WAL it may have no room.
+func (c *crossing) overflowOne(from *broker, ceiling float64) bool {
+	for _, to := range c.sortedBy(func(b *broker) float64 { return b.demand[saturation] }) {
+		if to.rack == from.rack {
+			continue
+		}
+		if p := bestOverflow(from, to, ceiling); p != nil {
+			c.move(p, to, causeOverflow)
+			return true
+		}
+	}
+	return false
+}
+
+// bestOverflow returns the partition whose move leaves the two brokers with the lowest peak, or nil if too little fits.
+func bestOverflow(from, to *broker, ceiling float64) (best *partition) {
+	var bestPeak, relief float64
+	for _, p := range from.movable {
+		sent := p.demand[saturation]
+		filled := to.utilisation(to.egressOf(p))
+		if sent == 0 || filled > ceiling {
+			continue
+		}
+		relief += sent
+		if peak := max(from.utilisation(-sent), filled); best == nil || peak < bestPeak {
+			best, bestPeak = p, peak
+		}
+	}
+	if relief < tolerance*from.Capacity { // the quiet neighbours of one very busy partition are not worth moving
+		return nil
+	}
+	return best
 }
 
 // restoreSpread gives each zone its share of every topic, as far as its brokers stay within the target.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/weirmq/weir/internal/elastic/load"
 )
 
 // zoned returns a cluster with a broker for each letter, which is its rack.
@@ -115,4 +117,22 @@ func TestPartitionsDoNotBounceBetweenZonesWithDifferentWALs(t *testing.T) {
 	c.Brokers[1].ObjectWAL = true
 	c.add(2, 1, 0, 35*mib) // each would take 70% of broker 1 on a volume, but takes 105% on its object WAL
 	require.Empty(t, c.poll(delayMax))
+}
+
+func TestAnOverflowLooksBeyondTheLeastUtilisedBroker(t *testing.T) {
+	for name, shrink := range map[string]func(*load.Broker){
+		"an object WAL": func(b *load.Broker) { b.ObjectWAL = true },
+		"less capacity": func(b *load.Broker) { b.Capacity = 66 * mib },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := zoned("abc")
+			shrink(&c.Brokers[1])
+			c.add(2, 1, 0, 25*mib)
+			c.add(2, 1, 1, 3.5*mib) // 21%, or 96% with a partition of broker 0
+			c.add(2, 1, 2, 6*mib)   // 24%, or 74%
+			c.poll(delayMin)
+			require.LessOrEqual(t, c.peak(), 0.8)
+			require.Empty(t, c.poll(delayMax))
+		})
+	}
 }
