@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/rpc"
 )
 
 // convertUploadTimeout bounds the upload of a standalone server's backlog, but is renewed while the store is down.
@@ -169,6 +170,12 @@ func (n *Node) finishConversion(sc *host.Scope) error {
 	}
 	if err != nil {
 		return fmt.Errorf("sync volume %s: %w", volumeWAL, err)
+	}
+	// A server with an object WAL had no converter to refuse its new WAL, and the level cannot be lowered again.
+	if n.has(rpc.RoleBroker) {
+		if err := refuseUnsafeWALChange(n, n.cfg.ObjectWAL); err != nil {
+			return err
+		}
 	}
 	return n.raiseLevel(sc)
 }

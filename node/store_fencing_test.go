@@ -98,3 +98,29 @@ func TestAConversionToAnUnsafeObjectWALLeavesTheServerAtItsFeatureLevel(t *testi
 	require.NoError(t, g.startStandalone())
 	g.requireServes(g.first)
 }
+
+// A server with an object WAL has no files for the converter, so it takes another path into the cluster.
+func TestAConversionThatLeavesTheWALStoreForAnUnsafeOneKeepsTheFeatureLevel(t *testing.T) {
+	c := newCrowd(t, 1, 2)
+	g := growth{c, c.list[0], c.list[1]}
+	g.first.cfg.Form = false
+	g.first.cfg.ObjectWAL = true
+	upgraded := g.first.cfg
+	withUnsafeObjectWAL(&upgraded)
+	g.first.cfg.MaxLevel = metadata.LevelDelivery
+	original := g.first.cfg
+	g.first.stores = separate
+	require.NoError(t, g.startStandalone())
+	require.NoError(t, c.client(g.first, produceAcked))
+	c.kill(g.first)
+
+	g.first.cfg = upgraded
+	g.first.stores = stores{data: "data", previous: "a"}
+	require.ErrorContains(t, g.start(g.first), fencingFault)
+	c.kill(g.first)
+
+	g.first.cfg = original
+	g.first.stores = separate
+	require.NoError(t, g.startStandalone())
+	g.requireServes(g.first)
+}
