@@ -43,6 +43,14 @@ type zonalWorld struct {
 	removesEarly bool
 
 	copies map[string]int // of each key that has been stored; the bucket counts for two zonal stores
+
+	reached zonalCoverage
+}
+
+// zonalCoverage counts the situations without which the worlds would prove little.
+type zonalCoverage struct {
+	zonalObjects int // that were only in zonal stores
+	undecided    int // recoveries that gave up because too few stores answered
 }
 
 // storeList has ids whose first byte is the store's zone.
@@ -212,6 +220,7 @@ func (z *zonalWorld) recover(h host.Host, sc *host.Scope, epoch int64, ids []zon
 				Zonal: &zonal.List{Stores: stores},
 			})
 		if errors.Is(err, zonal.ErrUndecided) {
+			z.reached.undecided++
 			continue
 		}
 		if err == nil {
@@ -264,8 +273,8 @@ func (z *zonalWorld) runUpTo(d time.Duration) {
 }
 
 // liveZonal is one world: a log is written, its list may change, a store may be harmed, and two machines recover it at
-// overlapping times, while its writer runs on, is paused or was killed. It returns how many objects were only zonal.
-func liveZonal(seed uint64) (zonalObjects int, _ error) {
+// overlapping times, while its writer runs on, is paused or was killed.
+func liveZonal(seed uint64) (zonalCoverage, error) {
 	z := &zonalWorld{rng: rand.New(rand.NewPCG(seed, 2)), copies: map[string]int{}}
 	cfg := sim.Config{Seed: seed, Faults: hardStore, Limit: host.Time(10 * time.Minute)}
 	cfg.Store = sim.StoreConfig{LateMax: 4 * time.Second, Timeout: 2 * time.Second}
@@ -294,7 +303,7 @@ func liveZonal(seed uint64) (zonalObjects int, _ error) {
 	z.harm()
 	for _, key := range z.w.Objects() {
 		if _, inStore, _ := strings.Cut(key, "/"); z.copies[inStore] == 2 {
-			zonalObjects++
+			z.reached.zonalObjects++
 		}
 	}
 	ids := []storeList{z.list, z.snapshot}[z.rng.IntN(2)].ids // a restore has only the snapshot
@@ -307,7 +316,7 @@ func liveZonal(seed uint64) (zonalObjects int, _ error) {
 	if z.w.Run(func() bool { return z.seen >= 4 }) == nil {
 		_ = z.w.RunUntil(z.w.Now().Add(5 * time.Second)) // for a paused writer to acknowledge what it must not
 	}
-	return zonalObjects, errors.Join(z.w.Err(), z.w.Close())
+	return z.reached, errors.Join(z.w.Err(), z.w.Close())
 }
 
 func TestZonalStoresKeepWhatWasAcknowledged(t *testing.T) {
@@ -315,11 +324,13 @@ func TestZonalStoresKeepWhatWasAcknowledged(t *testing.T) {
 	if mutant.Active() != "" {
 		seeds = 2000
 	}
-	zonalObjects := 0
+	var total zonalCoverage
 	for seed := uint64(1); seed <= seeds; seed++ {
-		n, err := liveZonal(seed)
+		reached, err := liveZonal(seed)
 		require.NoError(t, err, "seed %d", seed)
-		zonalObjects += n
+		total.zonalObjects += reached.zonalObjects
+		total.undecided += reached.undecided
 	}
-	require.Greater(t, zonalObjects, int(seeds), "the worlds hardly use the zonal stores")
+	require.Greater(t, total.zonalObjects, int(seeds), "the worlds hardly use the zonal stores")
+	require.Positive(t, total.undecided, "no store stays silent for longer than a recovery waits")
 }
