@@ -2,6 +2,7 @@ package balance
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -134,5 +135,17 @@ func TestAnOverflowLooksBeyondTheLeastUtilisedBroker(t *testing.T) {
 			require.LessOrEqual(t, c.peak(), 0.8)
 			require.Empty(t, c.poll(delayMax))
 		})
+	}
+}
+
+// Every broker is above its capacity, so each looks for room in the other zones and finds none.
+func BenchmarkDecideWithFullZones(b *testing.B) {
+	const brokers, partitionsEach = 99, 1000
+	c := zoned(strings.Repeat("abc", brokers/3))
+	for broker := range int32(brokers) {
+		c.add(partitionsEach, 1, broker, 55*mib/partitionsEach)
+	}
+	for b.Loop() {
+		NewPlanner(0).Decide(&c.Cluster)
 	}
 }
