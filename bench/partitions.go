@@ -87,7 +87,10 @@ func runPartitionsProfile(o options, dir string) error {
 func comparePartitions(o options, dir string, shape topicShape, partitions int) (lines string) {
 	planned := map[string]int{}
 	runs := map[string][]*partitionsRun{}
-	topics := fmt.Sprintf("in topics of %s and %s", count(shape.width, "partition"), count(len(shape.settings), "setting"))
+	topics := "in topics of " + count(shape.width, "partition")
+	if len(shape.settings) > 0 {
+		topics += " and " + count(len(shape.settings), "setting")
+	}
 	for _, wal := range []string{"volume", "object"} {
 		name := fmt.Sprintf("idle partitions, %d %s, wal=%s", partitions, topics, wal)
 		if !strings.Contains(name, o.only) {
