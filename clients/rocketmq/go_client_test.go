@@ -34,11 +34,11 @@ func TestGoClient(t *testing.T) {
 	if len(queues) != 8 || !isListed() {
 		t.Fatalf("the topic is not listed, or its queues are %v: %v", queues, err)
 	}
-	sendAndReceive(t, resolver, "sales", "billing")
-	groups, err := a.GetAllSubscriptionGroup(t.Context(), addr, patience)
-	check(t, err)
-	if g := groups.SubscriptionGroupTable["billing"]; !g.ConsumeEnable || g.RetryMaxTimes != 16 {
-		t.Fatalf("the groups are %+v", groups)
+	stopClients := sendAndReceive(t, resolver, "sales", "billing")
+	group := awaitGroup(t, a, addr, "billing")
+	stopClients()
+	if !group.ConsumeEnable || group.RetryMaxTimes != 16 {
+		t.Fatalf("the group is %+v", group)
 	}
 	check(t, a.DeleteTopic(t.Context(), admin.WithTopicDelete("sales")))
 	if isListed() {
@@ -46,11 +46,29 @@ func TestGoClient(t *testing.T) {
 	}
 }
 
-func sendAndReceive(t *testing.T, resolver primitive.NsResolver, topic, group string) {
+// awaitGroup waits until the broker lists a group, which it does once a consumer has used the group's retry topic. The
+// consumer takes its topics in random order, so its first message can arrive before that.
+func awaitGroup(t *testing.T, a admin.Admin, addr, name string) admin.SubscriptionGroupConfig {
+	deadline := time.Now().Add(patience)
+	for {
+		groups, err := a.GetAllSubscriptionGroup(t.Context(), addr, patience)
+		check(t, err)
+		if group, isListed := groups.SubscriptionGroupTable[name]; isListed {
+			return group
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the groups are %+v", groups)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// sendAndReceive leaves its producer and its consumer running until stop is called or the test ends.
+func sendAndReceive(t *testing.T, resolver primitive.NsResolver, topic, group string) (stop func()) {
 	p, err := producer.NewDefaultProducer(producer.WithNsResolver(resolver))
 	check(t, err)
 	check(t, p.Start())
-	defer func() { check(t, p.Shutdown()) }()
+	t.Cleanup(func() { check(t, p.Shutdown()) })
 	_, err = p.SendSync(t.Context(), primitive.NewMessage(topic, []byte("order 17")))
 	check(t, err)
 
@@ -63,7 +81,7 @@ func sendAndReceive(t *testing.T, resolver primitive.NsResolver, topic, group st
 	}
 	check(t, c.Subscribe(topic, consumer.MessageSelector{}, receive))
 	check(t, c.Start())
-	defer func() { check(t, c.Shutdown()) }()
+	t.Cleanup(func() { check(t, c.Shutdown()) })
 	select {
 	case body := <-bodies:
 		if body != "order 17" {
@@ -71,5 +89,9 @@ func sendAndReceive(t *testing.T, resolver primitive.NsResolver, topic, group st
 		}
 	case <-time.After(patience):
 		t.Fatal("received nothing")
+	}
+	return func() {
+		check(t, c.Shutdown())
+		check(t, p.Shutdown())
 	}
 }
