@@ -152,6 +152,7 @@ func resultOf(ctx context.Context, seed uint64, s side, timeout time.Duration,
 		r.Failure = "interrupted"
 	case late.Err() != nil:
 		r.Oracle = OracleStuck
+		r.timedOut = true
 		r.Failure = fmt.Sprintf("no result within %v, %s\n%s", timeout, s.name, said)
 	default:
 		first, _, _ := strings.Cut(strings.TrimSpace(said.String()), "\n")

@@ -123,6 +123,18 @@ var lives = map[string]life{
 		}
 		return nil
 	},
+	"fails with a mutant": func(workload.Options, host.Host, *host.Scope) error {
+		if os.Getenv(mutantEnv) != "" {
+			return &workload.OracleError{Oracle: "history:Lost", Err: errors.New("a planted cause")}
+		}
+		return nil
+	},
+	"slow with a mutant": func(workload.Options, host.Host, *host.Scope) error {
+		if os.Getenv(mutantEnv) != "" {
+			time.Sleep(time.Hour)
+		}
+		return nil
+	},
 	"exit":  func(workload.Options, host.Host, *host.Scope) error { panic(exitNow()) },
 	"never": func(workload.Options, host.Host, *host.Scope) error { time.Sleep(time.Hour); return nil },
 }
@@ -139,8 +151,13 @@ func world(o workload.Options, l life) *workload.Result {
 		Hooks: sim.Hooks{OnEvent: o.OnEvent}})
 	defer w.Close()
 	err := w.Do(w.Machine("a"), func(h host.Host, sc *host.Scope) error { return l(o, h, sc) })
+	oracle := ""
+	if named, ok := errors.AsType[*workload.OracleError](err); ok {
+		oracle = named.Oracle
+	}
 	return &workload.Result{
 		Seed: o.Seed, Hash: w.Hash(), Events: w.Events(), Virtual: w.Now().Sub(0), Ops: 10, Fired: w.Fired(),
+		Oracle:  oracle,
 		Crashes: []string{fmt.Sprintf("site %d", o.Seed%2)}, Objects: 2, Restarts: 3, Err: err,
 		Verdict: &check.Verdict{Counts: check.Counts{Acked: 1, Unknown: 2, ReadRecords: 3}},
 	}

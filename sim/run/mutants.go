@@ -129,6 +129,7 @@ func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64, controls *co
 		}
 		switch {
 		case r.OK():
+		case r.timedOut: // it may only have been slow; the child's watchdog reports a run that hangs
 		case Outside(r.Oracle):
 			f.Found, f.Seed, f.Oracle, f.Cause = true, seed, r.Oracle, r.Cause()
 			return f

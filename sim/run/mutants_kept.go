@@ -21,7 +21,7 @@ func (h Hunt) replayKept(ctx context.Context, b mutant.Bug) Find {
 		return Find{} // the search replaces a plan that is missing or outdated
 	}
 	r := h.with(b.ID).replay(ctx, file, plan.Seed, h.Timeout)
-	if r.OK() || !Outside(r.Oracle) || !h.Program.replay(ctx, file, plan.Seed, h.Timeout).OK() {
+	if r.OK() || r.timedOut || !Outside(r.Oracle) || !h.Program.replay(ctx, file, plan.Seed, h.Timeout).OK() {
 		return Find{}
 	}
 	return Find{Found: true, Kept: true, Seed: plan.Seed, Oracle: r.Oracle, Cause: r.Cause()}

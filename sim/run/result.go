@@ -88,6 +88,9 @@ type Result struct {
 	Mutants []mutant.ID `json:"mutants,omitempty"`
 	// Checkpoints are the hashes after every 1,024 events.
 	Checkpoints []Hash `json:"checkpoints,omitempty"`
+
+	// timedOut means that the parent ended the process at its wall-clock timeout, which a busy machine can cause.
+	timedOut bool
 }
 
 // The oracles of this package: they judge a process, not a run.
