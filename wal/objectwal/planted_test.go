@@ -23,6 +23,7 @@ func TestEachPlantedBugIsFound(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			var exit *exec.ExitError
 			require.ErrorAs(t, err, &exit, "not found: %s\n%s", b.What, out)
+			require.Contains(t, string(out), "--- FAIL: TestWhatWasAcknowledgedOutlivesItsWriter", "the process ended with %v", exit)
 			t.Logf("%s", out)
 		})
 	}

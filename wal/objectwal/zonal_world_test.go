@@ -331,6 +331,10 @@ func TestZonalStoresKeepWhatWasAcknowledged(t *testing.T) {
 		total.zonalObjects += reached.zonalObjects
 		total.undecided += reached.undecided
 	}
+	// A mutant can keep the worlds from reaching a case, and that must not count as its detection.
+	if mutant.Active() != "" {
+		return
+	}
 	require.Greater(t, total.zonalObjects, int(seeds), "the worlds hardly use the zonal stores")
 	require.Positive(t, total.undecided, "no store stays silent for longer than a recovery waits")
 }

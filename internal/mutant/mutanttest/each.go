@@ -33,9 +33,11 @@ func EachIsFound(t *testing.T, dir string) {
 				}
 			}
 			passed[b.Test] = true
-			if out, ok := run(t, b.Test, b.ID); ok || !strings.Contains(out, "--- FAIL: "+b.Test) {
+			out, ok := run(t, b.Test, b.ID)
+			if ok || !strings.Contains(out, "--- FAIL: "+b.Test) {
 				t.Fatalf("%s does not find that %s:\n%s", b.Test, b.What, out)
 			}
+			t.Log(out) // with -v, a reader can check that the test has failed because of the bug
 		})
 	}
 	if len(passed) == 0 {
