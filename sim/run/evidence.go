@@ -168,6 +168,8 @@ type Find struct {
 	Guilty int    `json:"guilty"` // seeds that fail without the bug as well, which tell nothing
 
 	Kept bool `json:"kept,omitempty"` // the plan of an earlier hunt found it, and Seed is that plan's
+	// TimedOut counts the seeds that exceeded the wall-clock timeout with the bug, which is no detection.
+	TimedOut int `json:"timed_out,omitempty"`
 }
 
 // PlanSize is how long a plan is, and was.

@@ -130,6 +130,7 @@ func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64, controls *co
 		switch {
 		case r.OK():
 		case r.timedOut: // it may only have been slow; the child's watchdog reports a run that hangs
+			f.TimedOut++
 		case Outside(r.Oracle):
 			f.Found, f.Seed, f.Oracle, f.Cause = true, seed, r.Oracle, r.Cause()
 			return f
@@ -218,6 +219,13 @@ func (r MutantRow) String() string {
 	line := fmt.Sprintf("%-26s %-16s %-8s %6d %6d  %s", r.Mutant, r.Package, r.Rule, r.Median, r.Max, found)
 	if len(r.Starts) > 0 && r.Starts[0].Kept {
 		line += "  (kept plan)"
+	}
+	timedOut := 0
+	for _, f := range r.Starts {
+		timedOut += f.TimedOut
+	}
+	if timedOut > 0 {
+		line += fmt.Sprintf("  (seeds that timed out: %d)", timedOut)
 	}
 	if r.Plan != nil {
 		line += fmt.Sprintf("  (%d operations, %d faults", r.Plan.Ops, r.Plan.Faults)

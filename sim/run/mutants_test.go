@@ -7,24 +7,41 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 func TestAHuntCountsAFailureButNoTimeout(t *testing.T) {
+	bug := mutant.Bug{ID: mutant.CopyAccepted}
 	for _, tc := range []struct {
-		life    string
-		timeout time.Duration
-		found   int
+		life     string
+		timeout  time.Duration
+		found    bool
+		timedOut int
 	}{
-		{"fails with a mutant", time.Minute, 1},
-		{"slow with a mutant", time.Second, 0},
+		{"fails with a mutant", time.Minute, true, 0},
+		{"slow with a mutant", time.Second, false, 1},
 	} {
-		t.Run(tc.life, func(t *testing.T) {
-			hunt := Hunt{
-				Program: testProgram(t, tc.life), Bugs: []mutant.Bug{{ID: mutant.CopyAccepted}},
-				Starts: []uint64{1}, Most: 1, Timeout: tc.timeout,
-			}
-			result := hunt.Run(t.Context())
-			require.Equal(t, tc.found, result.Found, "%+v", result.Mutants)
+		hunt := Hunt{Program: testProgram(t, tc.life), Most: 1, Timeout: tc.timeout}
+		t.Run("seed, "+tc.life, func(t *testing.T) {
+			// The run without the mutant is given as passed, because on a busy machine it could time out too.
+			controls := &controlRuns{runs: map[controlKey]func() *Result{
+				{bug.InCluster(), 1}: func() *Result { return &Result{Seed: 1} },
+			}}
+			find := hunt.from(t.Context(), bug, 1, controls)
+			require.Equal(t, tc.found, find.Found, "%+v", find)
+			require.Equal(t, tc.timedOut, find.TimedOut)
+		})
+		t.Run("kept plan, "+tc.life, func(t *testing.T) {
+			hunt.Kept = t.TempDir()
+			hunt.Program.ReplayArgs = []string{"--seed", "1"}
+			require.NoError(t, SavePlan(hunt.keptPlan(bug), *workload.NewPlan(1, workload.Plain())))
+			require.Equal(t, tc.found, hunt.replayKept(t.Context(), bug).Found)
 		})
 	}
+}
+
+func TestAMutantsRowShowsItsTimeouts(t *testing.T) {
+	row := MutantRow{Starts: []Find{{TimedOut: 1}, {TimedOut: 2}}}
+	require.Contains(t, row.String(), "NOT FOUND  (seeds that timed out: 3)")
+	require.NotContains(t, MutantRow{Starts: []Find{{}}}.String(), "timed out")
 }
