@@ -40,6 +40,13 @@ func TestAHuntCountsAFailureButNoTimeout(t *testing.T) {
 	}
 }
 
+func TestAHuntInSmallWorldsCountsATimeout(t *testing.T) {
+	hunt := Hunt{Program: testProgram(t, "slow with a mutant"), Timeout: time.Second}
+	hunt.Program.Args = []string{"sim"}
+	find := hunt.inSmallWorlds(t.Context(), mutant.Bug{ID: mutant.CopyAccepted}, 1)
+	require.Equal(t, Find{First: 1, Tried: 1, TimedOut: 1}, find)
+}
+
 func TestAMutantsRowShowsItsTimeouts(t *testing.T) {
 	row := MutantRow{Starts: []Find{{TimedOut: 1}, {TimedOut: 2}}}
 	require.Contains(t, row.String(), "NOT FOUND  (seeds that timed out: 3)")

@@ -87,6 +87,8 @@ func (h Hunt) inSmallWorlds(ctx context.Context, b mutant.Bug, seed uint64) Find
 	}
 	f := Find{First: seed, Tried: 1}
 	switch r := try(h.with(b.ID)); {
+	case r.timedOut:
+		f.TimedOut++
 	case r.Oracle != oracleService:
 	case !try(h.Program).OK():
 		f.Guilty++
