@@ -62,6 +62,17 @@ func (e *evidence) note(s *metadata.State, id metadata.ObjectID) {
 	}
 }
 
+// hasWAL reports whether the store has an object of a WAL that is in use.
+func (e *evidence) hasWAL() bool {
+	return slices.ContainsFunc(e.inUse, func(w metadata.WAL) bool {
+		_, found := e.wals[w.ID]
+		return found
+	})
+}
+
+// hasData reports whether the store has any data of the cluster, even an object that only awaits its deletion.
+func (e *evidence) hasData() bool { return e.epoch > 0 || e.present > 0 || e.hasWAL() }
+
 // sample notes what the metadata expects in the store and looks for some of its objects.
 func (g *Guard) sample(sc *host.Scope, v View, e *evidence) error {
 	var ids []metadata.ObjectID
@@ -103,9 +114,8 @@ func (g *Guard) judgeUnmarked(s *metadata.State, e *evidence) error {
 	if g.Standalone && !verified && e.ranOn() {
 		return g.stale("the server committed uploads that this metadata lacks")
 	}
-	hasWAL := func(w metadata.WAL) bool { _, found := e.wals[w.ID]; return found }
 	switch {
-	case e.present > 0 || slices.ContainsFunc(e.inUse, hasWAL):
+	case e.present > 0 || e.hasWAL():
 		return nil
 	case len(e.inUse) > 0:
 		return g.wrong(fmt.Sprintf("it has no cluster marker and no object of WAL %s", e.inUse[0].ID), adviseAdopt)

@@ -84,7 +84,8 @@ func (g *Guard) Verify(sc *host.Scope, v View) error {
 	}
 	g.Pace.found(g.Host, marker)
 	marked, intact := !errors.Is(err, objectstore.ErrNotFound), err == nil
-	if err := g.checkCurrent(sc, v, marker, newest, marked); err != nil {
+	found, err := g.checkCurrent(sc, v, marker, newest, marked)
+	if err != nil {
 		return err
 	}
 	if newest.Epoch > 0 {
@@ -93,25 +94,33 @@ func (g *Guard) Verify(sc *host.Scope, v View) error {
 		}
 	}
 	if !intact {
-		if err := g.tolerateFull(g.PutMarker(sc, g.newMarker(v))); err != nil {
+		err := g.PutMarker(sc, g.newMarker(v))
+		// A store with neither a marker nor the cluster's data must get its marker now, because the next start would
+		// take it for the wrong store. A running node could not make room in it anyway.
+		if marked || found.hasData() {
+			err = g.tolerateFull(err)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return g.ClaimEpochs(sc, v)
 }
 
-// checkCurrent compares the marker, the claims and the keys in the store with the metadata.
-func (g *Guard) checkCurrent(sc *host.Scope, v View, m Marker, newest metadata.Registration, marked bool) error {
+// checkCurrent compares the marker, the claims and the keys in the store with the metadata. It returns what those keys
+// have shown.
+func (g *Guard) checkCurrent(sc *host.Scope, v View, m Marker, newest metadata.Registration,
+	marked bool) (*evidence, error) {
 	claims, err := g.ClaimsAfter(sc, newest.Epoch)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	e, err := g.survey(sc, v, !marked && newest.Epoch > 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := v.Sync(sc); err != nil {
-		return err
+		return nil, err
 	}
 	v.Read(func(s *metadata.State) {
 		own, seen := s.Progress().Epoch, slices.Max(append(claims, e.epoch, m.Progress.Epoch))
@@ -126,10 +135,10 @@ func (g *Guard) checkCurrent(sc *host.Scope, v View, m Marker, newest metadata.R
 	})
 	if errors.Is(err, ErrWrong) { // another node may have adopted the store since the marker was read
 		if marked, headErr := g.Has(sc, g.key(markerName)); marked || headErr != nil {
-			return headErr
+			return e, headErr
 		}
 	}
-	return err
+	return e, err
 }
 
 // checkClaim compares the claim of the newest epoch with the metadata.
