@@ -342,6 +342,19 @@ targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL against 
 stock-tools: bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modules/kafkajs
 	@cd clients && $(GO) build -o ../bin/clientbench ./bench
 
+.PHONY: bench-failover verify-failover failover-tools
+FAILOVER_JAVA = bin/kafka/pom.xml bin/failover-classes/Application.class
+
+bench-failover: $(if $(WEIR_BIN),,build) failover-tools ## run or resume the measurement of what clients see when a broker leaves (needs unshare, ip and nft); less: BENCH='-systems weir -events silent'
+	@bin/failoverbench $(BENCH)
+
+failover-tools: $(FAILOVER_JAVA)
+	@cd clients && $(GO) build -o ../bin/failoverbench ./failover
+
+# Compiled against the older client, the class runs with both.
+bin/failover-classes/Application.class: clients/internal/kafkaapp/java/Application.java bin/java3/pom.xml
+	javac -proc:none -cp 'bin/java3/*' -d $(@D) $<
+
 bench-transactions: bin/kafka/pom.xml ## measure transactions per second on weir and on Apache Kafka
 	$(CONFORMANCE) -run '^$$' -bench Transactions -benchtime 1x $(BENCH)
 

@@ -123,6 +123,7 @@ bin/node/node_modules/kafkajs:
 	npm install --prefix bin/node --loglevel error --ignore-scripts --no-audit --no-fund --no-package-lock kafkajs@$(KAFKAJS)
 
 bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
+bin/java3/pom.xml: clients/internal/kafkaapp/java/java3.pom.xml
 bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
 bin/iceberg/pom.xml: clients/conformance/testdata/iceberg.pom.xml
 bin/flink/pom.xml: clients/conformance/testdata/flink.pom.xml
@@ -139,7 +140,7 @@ bin/rocketmq-tools5/pom.xml: clients/rocketmq/testdata/tools5.pom.xml
 bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml \
 bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml \
 bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/perftest/pom.xml bin/iceberg/pom.xml bin/flink/pom.xml \
-bin/kafka/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
+bin/kafka/pom.xml bin/java3/pom.xml bin/connect/pom.xml bin/mns/pom.xml bin/elasticmq/pom.xml:
 	rm -rf $(@D)
 	mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory="$(CURDIR)/$(@D)"
 	cp $< $@

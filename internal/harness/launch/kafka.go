@@ -3,6 +3,7 @@ package launch
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,14 +32,17 @@ func Java(flags []string, jars, logLevel string, args ...string) *exec.Cmd {
 	return exec.Command("java", slices.Concat(flags, own, args)...)
 }
 
-// kafkaSettings make a Kafka node respond promptly and keep every record, as weir does by default.
+// kafkaSettings are what every node needs.
 const kafkaSettings = `process.roles=broker,controller
 node.id=%d
 listeners=PLAINTEXT://%s,CONTROLLER://%s
 controller.listener.names=CONTROLLER
 controller.quorum.voters=%s
-controller.quorum.append.linger.ms=0
 log.dirs=%s
+`
+
+// kafkaTuning makes a Kafka node respond promptly and keep every record, as weir does by default.
+const kafkaTuning = `controller.quorum.append.linger.ms=0
 log.retention.ms=-1
 log.cleaner.dedupe.buffer.size=2097152
 offsets.topic.replication.factor=1
@@ -59,8 +63,10 @@ type Kafka struct {
 	Jars     string // the directory that make bin/kafka/pom.xml fills
 	Dir      string // an existing directory for its settings and logs
 	JVMFlags []string
-	Settings []string // more lines of server.properties
-	Addr     string   // set by Start
+	Settings []string  // more lines of server.properties
+	Defaults bool      // leaves out kafkaTuning; the internal topics then need three nodes
+	Log      io.Writer // if set, gets the node's log
+	Addr     string    // set by Start
 	Server
 }
 
@@ -104,6 +110,9 @@ func (k *Kafka) formatAndLaunch(settings string) error {
 		return fmt.Errorf("%w: run make bin/kafka/pom.xml", err)
 	}
 	file := filepath.Join(k.Dir, "server.properties")
+	if !k.Defaults {
+		settings += kafkaTuning
+	}
 	settings += strings.Join(k.Settings, "\n") + "\n"
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		return err
@@ -113,5 +122,11 @@ func (k *Kafka) formatAndLaunch(settings string) error {
 	if out, err := format.CombinedOutput(); err != nil {
 		return fmt.Errorf("format Kafka's storage: %w\n%s", err, out)
 	}
-	return k.Launch(Java(k.JVMFlags, k.Jars, "off", "kafka.Kafka", file))
+	if k.Log == nil {
+		return k.Launch(Java(k.JVMFlags, k.Jars, "off", "kafka.Kafka", file))
+	}
+	cmd := Java(k.JVMFlags, k.Jars, "info", "-Dorg.slf4j.simpleLogger.showDateTime=true",
+		"-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS", "kafka.Kafka", file)
+	cmd.Stderr = k.Log
+	return k.Launch(cmd)
 }

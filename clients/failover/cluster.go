@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/mems3"
+	"github.com/weirmq/weir/localcluster"
+)
+
+// basePort can be fixed, because each run has its own network.
+const basePort = 26500
+
+type broker struct {
+	id         int32
+	addr, zone string
+	pid        int
+	proxies    []string // addresses on which this process listens for the broker
+}
+
+// cluster is a running cluster, and the choice of the broker that it will lose.
+type cluster struct {
+	lost      broker
+	survivors []broker
+	replicas  int
+	nodes     *localcluster.Cluster // nil for Kafka
+}
+
+func (c *cluster) survivorAddrs() []string {
+	var addrs []string
+	for _, b := range c.survivors {
+		addrs = append(addrs, b.addr)
+	}
+	return addrs
+}
+
+// assignment returns the replicas of a partition, with the leader first.
+func (c *cluster) assignment(partition int) []int32 {
+	var ids []int32
+	if placeOf(partition) == onLost {
+		ids = append(ids, c.lost.id)
+	}
+	for i := range c.survivors {
+		ids = append(ids, c.survivors[(partition+i)%len(c.survivors)].id)
+	}
+	return append(ids, c.lost.id)[:c.replicas]
+}
+
+// clientZone returns the zone that clients name, or "" without routing.
+func (c *cluster) clientZone(r routing) string {
+	return map[routing]string{sameZone: c.lost.zone, otherZone: c.survivors[1].zone}[r]
+}
+
+func startCluster(p plan) (*cluster, error) {
+	if p.System == kafka {
+		return startKafka(p)
+	}
+	return startWeir(p)
+}
+
+// startWeir starts a controller and broker in each of three zones, and a spot broker in the first.
+func startWeir(p plan) (*cluster, error) {
+	const spot = 4
+	spec := localcluster.Spec{
+		Binary: p.Binary, Dir: p.Dir, Controllers: 3, Brokers: spot, Zones: 3, BasePort: basePort,
+		StoreConfig: mems3.Config, StoreAddr: mems3.Start(mems3.Constant()).Addr(),
+		// The balancer could move a coordinator away before the event.
+		Set:  map[string]string{"wal": "object", "memory": "2GiB", "balance": "false"},
+		Args: map[int][]string{spot: {"--spot"}},
+	}
+	if p.Routing != direct {
+		spec.Set["zone-routing"] = "true"
+	}
+	for id := 1; id <= spot; id++ {
+		spec.Args[id] = append(spec.Args[id], p.ServerFlags...)
+	}
+	nodes, err := localcluster.New(spec, func(string, ...any) {})
+	if err != nil {
+		return nil, err
+	}
+	if err := nodes.StartAll(context.Background()); err != nil {
+		return nil, err
+	}
+	var brokers []broker
+	for _, s := range nodes.Status() {
+		// A controller that does not vote yet would leave the cluster with a smaller quorum than users have.
+		if s.ID != spot {
+			if err := eventually("a voter", func(ctx context.Context) error { return checkVoter(ctx, s.HTTP) }); err != nil {
+				return nil, err
+			}
+		}
+		brokers = append(brokers, broker{int32(s.ID), s.Kafka, s.Zone, s.PID, []string{s.Cluster}})
+	}
+	return &cluster{lost: brokers[spot-1], survivors: brokers[:spot-1], replicas: 1, nodes: nodes}, nil
+}
+
+func checkVoter(ctx context.Context, addr string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz?voter", nil)
+	if err != nil {
+		return err
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	if response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s answers %s", request.URL, response.Status)
+	}
+	return errors.Join(err, response.Body.Close())
+}
+
+// startKafka starts three nodes. Like weir's spot broker, the one to be lost is not the active controller.
+func startKafka(p plan) (*cluster, error) {
+	var nodes []*launch.Kafka
+	for id := 1; id <= 3; id++ {
+		dir := filepath.Join(p.Dir, fmt.Sprint("node-", id))
+		logs, err := os.Create(dir + ".log")
+		if err := errors.Join(err, os.Mkdir(dir, 0o755)); err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, &launch.Kafka{
+			Jars: filepath.Join(p.Bin, "kafka"), Dir: dir, Defaults: true, Log: logs,
+			JVMFlags: append(launch.SmallJVM(), "-Xmx1g", "-XX:-UsePerfData"),
+		})
+	}
+	if err := launch.StartKafka(nodes...); err != nil {
+		return nil, err
+	}
+	active, err := activeController(nodes[0].Addr)
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{replicas: len(nodes)}
+	for i, node := range nodes {
+		b := broker{id: int32(i + 1), addr: node.Addr, pid: node.PID()}
+		if c.lost.id == 0 && b.id != active {
+			c.lost = b
+		} else {
+			c.survivors = append(c.survivors, b)
+		}
+	}
+	return c, nil
+}
+
+func activeController(addr string) (id int32, err error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	request := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}}},
+	}}
+	err = eventually("Kafka's controller", func(ctx context.Context) error {
+		response, err := request.RequestWith(ctx, client.SeedBrokers()[0])
+		if err != nil {
+			return err
+		}
+		if response.ErrorCode != 0 {
+			return kerr.ErrorForCode(response.ErrorCode)
+		}
+		quorum := response.Topics[0].Partitions[0]
+		id = quorum.LeaderID
+		return kerr.ErrorForCode(quorum.ErrorCode)
+	})
+	return id, err
+}

@@ -1,0 +1,128 @@
+package kafkaapp
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	confluent "github.com/confluentinc/confluent-kafka-go/v2/kafka"
+)
+
+// Librdkafka is librdkafka, through confluent-kafka-go. Its settings are its properties.
+type Librdkafka struct{}
+
+func librdkafkaConfig(c Config, properties map[string]string) *confluent.ConfigMap {
+	logs := make(chan confluent.LogEvent, 1000)
+	go func() {
+		for event := range logs {
+			c.Log.Println(event.Tag, event.Message)
+		}
+	}()
+	config := confluent.ConfigMap{"go.logs.channel.enable": true, "go.logs.channel": logs}
+	if c.Debug {
+		config["debug"] = "broker,metadata,topic,cgrp,eos"
+	}
+	for name, value := range properties {
+		config[name] = value
+	}
+	return &config
+}
+
+type librdkafkaProducer struct {
+	*confluent.Producer
+	topic string
+}
+
+// Produce implements Library.
+func (Librdkafka) Produce(c Config, report Outcome) (Send, error) {
+	config := librdkafkaConfig(c, c.producerProperties())
+	(*config)["go.events.channel.size"] = 10_000 // the wrapper's default costs the garbage collector much CPU
+	(*config)["go.produce.channel.size"] = 1     // unused
+	client, err := confluent.NewProducer(config)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for event := range client.Events() {
+			message, isReport := event.(*confluent.Message)
+			if !isReport {
+				c.Log.Println(event)
+			} else if !c.Transactional {
+				report(message.Opaque.(Record), message.TopicPartition.Error)
+			}
+		}
+	}()
+	producer := librdkafkaProducer{client, c.Topic}
+	if c.Transactional {
+		send := func(records []Record) { report.all(records, producer.transact(records)) }
+		return send, whileRetriable(client.InitTransactions)
+	}
+	return func(records []Record) {
+		for _, record := range records {
+			if err := producer.enqueue(record); err != nil {
+				report(record, err)
+			}
+		}
+	}, nil
+}
+
+// enqueue waits for room in the buffer, which the library leaves to its caller.
+func (p librdkafkaProducer) enqueue(record Record) error {
+	message := &confluent.Message{
+		TopicPartition: confluent.TopicPartition{Topic: &p.topic, Partition: int32(record.Partition)},
+		Value:          record.value(), Opaque: record,
+	}
+	for {
+		err := p.Produce(message, nil)
+		if failure, ok := errors.AsType[confluent.Error](err); !ok || failure.Code() != confluent.ErrQueueFull {
+			return err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func (p librdkafkaProducer) transact(records []Record) error {
+	if err := p.BeginTransaction(); err != nil {
+		return err
+	}
+	for _, record := range records {
+		if err := p.enqueue(record); err != nil {
+			return errors.Join(err, whileRetriable(p.AbortTransaction))
+		}
+	}
+	if err := whileRetriable(p.CommitTransaction); err != nil {
+		return errors.Join(err, whileRetriable(p.AbortTransaction))
+	}
+	return nil
+}
+
+func whileRetriable(call func(context.Context) error) error {
+	for {
+		err := call(context.Background())
+		if failure, ok := errors.AsType[confluent.Error](err); !ok || !failure.IsRetriable() {
+			return err
+		}
+	}
+}
+
+// Consume implements Library.
+func (Librdkafka) Consume(c Config, deliver func(Stored)) error {
+	consumer, err := confluent.NewConsumer(librdkafkaConfig(c, c.consumerProperties()))
+	if err != nil {
+		return err
+	}
+	if err := consumer.Subscribe(c.Topic, nil); err != nil {
+		return err
+	}
+	go func() {
+		for {
+			message, err := consumer.ReadMessage(-1)
+			if err != nil {
+				c.Log.Println("poll:", err)
+				continue
+			}
+			deliver(Decode(message.TopicPartition.Partition, int64(message.TopicPartition.Offset), message.Value))
+		}
+	}()
+	return nil
+}
