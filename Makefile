@@ -83,7 +83,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 # The small worlds take hours, so they run in parts, and an interrupted `make verify` repeats only one.
 WORLD_PARTS = $(addprefix verify-worlds-,1 2 3 4 5 6 7 8)
 VERIFY = verify-test $(WORLD_PARTS) timed mutants verify-race verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-delivery verify-model verify-stock-clients verify-zones verify-crash verify-cluster verify-fuzz verify-dist
+	verify-delivery verify-model verify-stock-clients verify-zones verify-failover verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -347,6 +347,9 @@ FAILOVER_JAVA = bin/kafka/pom.xml bin/failover-classes/Application.class
 
 bench-failover: $(if $(WEIR_BIN),,build) failover-tools ## run or resume the measurement of what clients see when a broker leaves (needs unshare, ip and nft); less: BENCH='-systems weir -events silent'
 	@bin/failoverbench $(BENCH)
+
+verify-failover: $(FAILOVER_JAVA) ## verify: after a silent loss, Kafka clients resume and the survivors' partitions are unharmed (needs unshare, ip and nft)
+	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./failover $(TESTFLAGS)
 
 failover-tools: $(FAILOVER_JAVA)
 	@cd clients && $(GO) build -o ../bin/failoverbench ./failover

@@ -30,11 +30,20 @@ func newAdmin(c *cluster, topics []string, options ...kgo.Opt) (*admin, error) {
 	return &admin{kadm.NewClient(raw), raw, c, topics}, nil
 }
 
-func (a *admin) createTopics(ctx context.Context) error {
+// createCoordinators makes the cluster create its internal topics. It must precede createTopics, after which weir would
+// place none of their partitions on the lost broker, because that has the most.
+func (a *admin) createCoordinators(ctx context.Context, transactional bool) error {
 	brokers, err := a.ListBrokers(ctx)
 	if err != nil || len(brokers) <= len(a.cluster.survivors) {
 		return errors.Join(err, fmt.Errorf("only %d brokers are listed", len(brokers)))
 	}
+	if err := a.FindGroupCoordinators(ctx, "first").Error(); err != nil || !transactional {
+		return err
+	}
+	return a.FindTxnCoordinators(ctx, "first").Error()
+}
+
+func (a *admin) createTopics(ctx context.Context) error {
 	request := kmsg.NewPtrCreateTopicsRequest()
 	for _, name := range a.topics {
 		topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
@@ -92,7 +101,7 @@ func (a *admin) nameAt(where place, prefix string, find findCoordinators) (name 
 				return nil
 			}
 		}
-		return errors.Join(found.Error(), fmt.Errorf("no %s broker is one", where))
+		return errors.Join(found.Error(), fmt.Errorf("no %s broker is a coordinator", where))
 	})
 	return name, err
 }

@@ -90,6 +90,11 @@ func (r *run) prepare() (err error) {
 	if err != nil {
 		return err
 	}
+	transactional := slices.ContainsFunc(r.plan.Clients, func(c client) bool { return c.mode().Transactional })
+	create := func(ctx context.Context) error { return r.admin.createCoordinators(ctx, transactional) }
+	if err := eventually("the coordinators", create); err != nil {
+		return err
+	}
 	if err := eventually("the topics", r.admin.createTopics); err != nil || r.plan.Routing == direct {
 		return err
 	}
