@@ -49,7 +49,12 @@ func (ws *walStores) checkZonal(sc *host.Scope, n *Node, level metadata.Level) e
 		return fmt.Errorf("%w: %s", ErrZonalStores, zonalNeedsLevel(level))
 	}
 	ws.Zonal.AllowMarking()
-	return ws.Zonal.Check(sc)
+	if err := ws.Zonal.Check(sc); err != nil {
+		return err
+	}
+	var listed []metadata.ZonalStore
+	n.Metadata().Read(func(s *metadata.State) { listed = bucket.ListedStores(s) })
+	return ws.Zonal.CheckSites(listed)
 }
 
 func zonalNeedsLevel(level metadata.Level) string {

@@ -20,6 +20,7 @@ import (
 type zonalStores struct {
 	w      *sim.World
 	listed []string
+	sites  map[string]string        // see shareSite
 	dead   map[string]bool          // requests get no response
 	delay  map[string]time.Duration // added to each PUT
 
@@ -38,7 +39,7 @@ func newZonalStores(w *sim.World, listed ...string) *zonalStores {
 func (z *zonalStores) source(m *sim.Machine) func() node.ZonalConfig {
 	return func() (cfg node.ZonalConfig) {
 		for _, zone := range z.listed {
-			cfg.Stores = append(cfg.Stores, node.ZonalStore{Zone: zone, Store: z.open(m.Host(), zone)})
+			cfg.Stores = append(cfg.Stores, node.ZonalStore{Zone: zone, Store: z.open(m.Host(), zone), Site: z.sites[zone]})
 		}
 		return cfg
 	}

@@ -30,7 +30,7 @@ const (
 	zonalExample = `# For example:
 # stores:
 #   - {zone: us-west-2a, url: "s3://weir--usw2-az1--x-s3/wal"}
-#   - {zone: us-west-2b, url: "s3://weir--usw2-az2--x-s3/wal"}
+#   - {zone: us-west-2b, url: "s3://weir--usw2-az3--x-s3/wal"}
 stores: []
 `
 )
@@ -83,17 +83,17 @@ func (c *cluster) chooseZonalStores(o Options) error {
 	if err != nil {
 		return err
 	}
-	places := []string{placeOf(data)}
+	var earlier []*storefile.File
 	text := zonalHeader + "stores:\n"
 	for i, argument := range o.ZonalStores {
-		place, err := c.addZonalStore(o, argument)
-		if err == nil && slices.Contains(places, place) {
-			err = errors.New("that is the cluster's object store or an earlier zonal store; give each zone its own")
+		file, err := c.addZonalStore(o, argument)
+		if err == nil {
+			err = checkApart(file, data, earlier)
 		}
 		if err != nil {
 			return fmt.Errorf("--zonal-store number %d: %w", i+1, err) // the argument may hold a secret
 		}
-		places = append(places, place)
+		earlier = append(earlier, file)
 		text += fmt.Sprintf("  - {zone: %q, config: %s}\n", c.ZonalZones[i], zonalStoreFile(i))
 	}
 	c.Zonal = true
@@ -101,29 +101,45 @@ func (c *cluster) chooseZonalStores(o Options) error {
 	return nil
 }
 
-// addZonalStore reads ZONE=URL or ZONE=FILE, and returns the place of the store.
-func (c *cluster) addZonalStore(o Options, argument string) (place string, err error) {
+// checkApart refuses a zonal store that is the data store, or that would be lost together with an earlier one.
+func checkApart(file, data *storefile.File, earlier []*storefile.File) error {
+	same := func(other *storefile.File) bool { return placeOf(other) == placeOf(file) }
+	if same(data) || slices.ContainsFunc(earlier, same) {
+		return errors.New("that is the cluster's object store or an earlier zonal store; give each zone its own")
+	}
+	site := file.Site()
+	for i, other := range earlier {
+		if site != "" && site == other.Site() {
+			return fmt.Errorf("it and number %d are both in %s, whose loss would take both copies; replace one of them "+
+				"with a store in another zone", i+1, site)
+		}
+	}
+	return nil
+}
+
+// addZonalStore reads ZONE=URL or ZONE=FILE, and returns the settings of the store.
+func (c *cluster) addZonalStore(o Options, argument string) (*storefile.File, error) {
 	name, source, _ := strings.Cut(argument, "=")
 	switch {
 	case source == "" || strings.ContainsAny(name, ":/"):
-		return "", errors.New("expected ZONE=URL or ZONE=FILE, such as us-west-2a=s3://weir--usw2-az1--x-s3/wal")
+		return nil, errors.New("expected ZONE=URL or ZONE=FILE, such as us-west-2a=s3://weir--usw2-az1--x-s3/wal")
 	case slices.ContainsFunc(c.ZonalZones, func(other string) bool { return strings.EqualFold(other, name) }):
-		return "", fmt.Errorf("a second store in zone %s, whose loss would take both copies; give one for each zone", name)
+		return nil, fmt.Errorf("a second store in zone %s, whose loss would take both copies; give one for each zone", name)
 	}
 	if err := zone.CheckName(name); err != nil {
-		return "", err
+		return nil, err
 	}
 	settings, err := readZonalStore(source)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	file, err := c.checkZonalStore(o, settings)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	c.files[zonalStoreFile(len(c.ZonalZones))] = settings
 	c.ZonalZones = append(c.ZonalZones, name)
-	return placeOf(file), nil
+	return file, nil
 }
 
 func readZonalStore(source string) ([]byte, error) {

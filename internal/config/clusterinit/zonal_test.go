@@ -13,6 +13,8 @@ import (
 const (
 	zonalA = "x=s3://zonal-a/wal?endpoint=http://127.0.0.1:1 "
 	zonalB = "y=s3://zonal-b/wal?endpoint=http://127.0.0.1:2 "
+
+	inZone1 = "--usw2-az1--x-s3?region=us-west-2&endpoint=http://127.0.0.1:1 "
 )
 
 func TestEveryNodeGetsTheZonalStores(t *testing.T) {
@@ -43,6 +45,8 @@ func TestWrongZonalStoresAreRefused(t *testing.T) {
 		{"", zonalA, "give two or three"},
 		{"", zonalA + "x" + zonalB[1:], "a second store in zone x"},
 		{"", zonalA + "y" + zonalA[1:], "an earlier zonal store"},
+		{"", zonalA + "y=s3://zonal-a/other?endpoint=http://127.0.0.1:1", "are both in the bucket zonal-a"},
+		{"", "x=s3://one" + inZone1 + zonalB + "z=s3://two" + inZone1, "number 1 are both in the zone usw2-az1"},
 		{"", zonalA + zonalB[2:], "expected ZONE=URL"},
 		{"", zonalA + "y=file:///zonal", "one machine only"},
 	} {

@@ -159,7 +159,9 @@ func (z *ZonalStores) checkStore(sc *host.Scope, e *zonalEntry, marker zonalMark
 			return marker, err
 		}
 	}
-	if marker.id().IsZero() && z.mayMark.Load() {
+	// With markers, a pair that CheckSites refuses now would pass at the next start for one that the cluster has used.
+	_, sharesSite := z.pairOf(e)
+	if marker.id().IsZero() && z.mayMark.Load() && !sharesSite {
 		var err error
 		if marker, err = z.mark(sc, e); err != nil {
 			return marker, err
@@ -243,6 +245,10 @@ func (z *ZonalStores) Problems(listed []metadata.ZonalStore) (problems []health.
 	defer z.mu.Unlock()
 	if z.problem != "" {
 		add(health.ZonalStoreRefused, "a change of the zonal stores is not in force: %s", z.problem)
+	}
+	for _, pair := range sitePairs(z.inForce) {
+		add(health.ZonalStoreRefused, "%s, so they count as one zonal store; replace one of them with a store in "+
+			"another zone", pair)
 	}
 	for _, e := range z.current {
 		switch name := e.store.Name(); {

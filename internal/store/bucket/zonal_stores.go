@@ -23,6 +23,9 @@ const retiredMax = 8
 type ZonalStore struct {
 	Zone  string
 	Store objectstore.Store // without retries
+	// Site, unless empty, names what the store is known to be lost with, such as "the zone usw2-az1". Zone is only the
+	// operator's label. Stores with one site never count as two.
+	Site string
 }
 
 // ZonalConfig is the zonal stores that a node should use now.
@@ -79,6 +82,7 @@ type ZonalStores struct {
 	mayMark atomic.Bool // see AllowMarking
 
 	mu      host.Mutex
+	inForce []ZonalStore // the configuration that current was made from
 	current []*zonalEntry
 	retired []*zonalEntry // still used for the WALs whose lists name them
 	problem string        // why the source's configuration is not in force
@@ -113,10 +117,16 @@ func (z *ZonalStores) reload() error {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	z.problem = cfg.Problem
-	if err := cfg.Validate(); err != nil {
+	err := cfg.Validate()
+	isEdit := z.limits.Load() != nil // CheckSites judges the first configuration
+	if err == nil && isEdit {
+		err = CheckZonalEdit(z.inForce, cfg.Stores)
+	}
+	if err != nil {
 		z.problem = err.Error()
 		return err
 	}
+	z.inForce = slices.Clone(cfg.Stores)
 	z.limits.Store(&cfg.Limits)
 	rest := slices.Concat(z.retired, z.current)
 	z.current = nil
@@ -185,6 +195,7 @@ func (z *ZonalStores) Wanted() (list []metadata.ZonalStore) {
 			list = append(list, metadata.ZonalStore{ID: e.id, Zone: e.zone, Name: strings.ToValidUTF8(e.store.Name(), "?")})
 		}
 	}
+	list = z.onePerSite(list)
 	if len(list) < 2 {
 		return nil
 	}

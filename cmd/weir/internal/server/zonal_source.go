@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/zonalfile"
+	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/internal/store/zonal"
 	"github.com/weirmq/weir/node"
@@ -166,10 +167,17 @@ func (z *zonalSource) adopt(sc *host.Scope, reading zonalReading) error {
 		}
 		clients = append(clients, client)
 		listed = append(listed, z.stores[client.name])
-		cfg.Stores = append(cfg.Stores, node.ZonalStore{Zone: entry.zone, Store: z.stores[client.name]})
+		cfg.Stores = append(cfg.Stores, node.ZonalStore{
+			Zone: entry.zone, Store: z.stores[client.name], Site: entry.file.Site(),
+		})
 	}
 	if err := cfg.Validate(); err != nil {
 		return err
+	}
+	if before := z.current.Load(); before != nil {
+		if err := bucket.CheckZonalEdit(before.Stores, cfg.Stores); err != nil {
+			return err
+		}
 	}
 	for i, store := range listed {
 		store.use(clients[i])

@@ -238,3 +238,16 @@ func TestZonalDirectoriesAreFreeUnlessTheFileHasPrices(t *testing.T) {
 		require.InDelta(t, want, reading.limits.CommitTokens, 0, text)
 	}
 }
+
+func TestAnEditMayKeepTwoZonalStoresInOneSiteButNotAddThem(t *testing.T) {
+	r := newZonalRig(t)
+	r.write("b.yaml", "type: FILESYSTEM\nprefix: b\nconfig: {directory: "+r.dir+"/a}")
+	require.NoError(t, r.load(), "only the node can tell whether the cluster has used them")
+	r.list("c", "b", "a")
+	require.Equal(t, "cba", r.settle())
+	r.list("a", "c")
+	require.Equal(t, "ac", r.settle())
+	r.list("a", "b", "c")
+	require.Equal(t, "ac", r.settle())
+	require.Contains(t, r.config().Problem, "are both in the directory "+r.dir+"/a")
+}
