@@ -55,6 +55,7 @@ var releases = []release{
 	{"4b0234f", metadata.LevelTransactions},
 	{"b5745262", metadata.LevelRecovery},
 	{"a30e20fe", metadata.LevelDelivery},
+	{"09019e9d", metadata.LevelSafeguards},
 }
 
 // hasFeatures reports whether the release has what a featureState describes.
@@ -179,7 +180,8 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 	}
 	recorded, err := os.ReadFile(filepath.Join(dir, "addresses"))
 	require.NoError(t, err)
-	bucket, err := fixtureHost(t, dir, "").Disk().Volume(nil, "store")
+	disk := fixtureHost(t, dir, "").Disk()
+	bucket, err := disk.Volume(nil, "store")
 	require.NoError(t, err)
 	var actual sync.Map
 	var wg sync.WaitGroup
@@ -198,6 +200,9 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 		}
 		if f.routed() {
 			configureRouting(&cfg)
+		}
+		if f.hasZonalStores() {
+			cfg.Zonal = f.zonalSource(t, h, disk)
 		}
 		if f.hasFeatures() {
 			cfg.Authorization = broker.Authorization{Enabled: true, SuperUsers: fixtureSuperUser}
@@ -353,8 +358,8 @@ func fsckArgs(t *testing.T, dir string, nodes int) []string {
 	return append([]string{"fsck", "--objstore-config", writeStoreConfig(t, dir)}, args...)
 }
 
-func requireCleanFsck(t *testing.T, dir string, nodes int) {
-	out, err := runWeir(fsckArgs(t, dir, nodes)...)
+func requireCleanFsck(t *testing.T, dir string, nodes int, flags ...string) {
+	out, err := runWeir(append(fsckArgs(t, dir, nodes), flags...)...)
 	require.NoError(t, err, out)
 }
 
@@ -383,6 +388,9 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			if f.routed() {
 				o.requireRouting(t)
 			}
+			if f.hasZonalStores() {
+				f.requireZonalStores(t, nodes[0])
+			}
 			if f.nodes > 1 {
 				requireLevel(t, nodes[0], f.level)
 				sc, next := fixtureHost(t, dir, "").Root(), 0
@@ -395,9 +403,15 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			require.NoError(t, c.produce(fixtureRecords, fixtureRecords+5))
 			c.requireRecords(fixtureRecords + 5)
 			o.requireFeatures(c)
+			if f.hasSafeguards() {
+				c.requireImports()
+			}
+			if f.hasDormant() {
+				c.requireIdle()
+			}
 			c.Close()
 			o.stop()
-			requireCleanFsck(t, dir, f.nodes)
+			requireCleanFsck(t, dir, f.nodes, f.zonalArgs(t, dir)...)
 		})
 	}
 }

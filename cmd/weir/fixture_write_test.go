@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -56,6 +57,9 @@ func (f fixture) write(t *testing.T, released string) string {
 		settings["zone-routing-min-rate"] = "0"
 	}
 	d := deploy(t, released, f.nodes, settings)
+	if f.hasDormant() {
+		d.writeIdle(released)
+	}
 	c := d.client()
 	c.createTopic(fixtureTopic, fixturePartitions)
 	c.createTopic("deleted", 1)
@@ -66,8 +70,17 @@ func (f fixture) write(t *testing.T, released string) string {
 	if f.hasFeatures() {
 		features.writeEarly()
 	}
-	d.roll(released) // uploads everything and moves every partition
+	if f.hasSafeguards() {
+		c.writeEarlyImports()
+	}
+	d.roll(released, f.zonalArgs(t, d.dir)...) // uploads everything and moves every partition
+	if f.hasZonalStores() {
+		d.awaitMetric("weir_zonal_stores_in_use 3")
+	}
 	c.produceAndCommit("late", fixtureRecords/2)
+	if f.hasSafeguards() {
+		c.writeLateImports()
+	}
 	if f.hasFeatures() {
 		features.writeLate()
 		features.save(d.dir)
@@ -102,7 +115,7 @@ func hasRelayObjects(t *testing.T, dir string) bool {
 
 // requireWALContent checks that every topic of a crashed fixture has records only in the WAL, and none of a clean one.
 func (f fixture) requireWALContent(t *testing.T, dir string) {
-	out, err := runWeir(append(fsckArgs(t, dir, f.nodes), "--json")...)
+	out, err := runWeir(slices.Concat(fsckArgs(t, dir, f.nodes), f.zonalArgs(t, dir), []string{"--json"})...)
 	require.NoError(t, err, out)
 	var report fsck.Report
 	require.NoError(t, json.Unmarshal([]byte(out), &report))
@@ -111,6 +124,7 @@ func (f fixture) requireWALContent(t *testing.T, dir string) {
 		onlyInWAL[s.Topic] += s.Owed
 	}
 	require.Contains(t, onlyInWAL, fixtureTopic)
+	delete(onlyInWAL, idleTopic) // a dormant partition has nothing there
 	for topic, offsets := range onlyInWAL {
 		require.Equal(t, f.crashed, offsets > 0, "offsets only in the WAL, of %s: %v", topic, onlyInWAL)
 	}

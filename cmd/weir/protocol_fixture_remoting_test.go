@@ -21,6 +21,9 @@ const (
 	remotingSendBack    = 36
 	remotingLock        = 41
 
+	remotingListGroups    = 201
+	remotingDescribeGroup = 352
+
 	remotingOK        = 0
 	remotingNoMessage = 19
 )

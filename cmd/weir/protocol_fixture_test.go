@@ -178,6 +178,9 @@ func TestReleasedProtocolStateOpensWhole(t *testing.T) {
 					if f.hasDelivery() {
 						c.requireDelivery(round, want.Rounds[round])
 					}
+					if f.hasSafeguards() {
+						c.requireSafeguards(round)
+					}
 				}
 			})
 			f.serve(t, dir, want.Written.Add(2*shortLease), func(c protocolClient) {
@@ -186,6 +189,9 @@ func TestReleasedProtocolStateOpensWhole(t *testing.T) {
 					c.requireRocketMQGroupAfterShortLease(round)
 					if f.hasDelivery() {
 						c.requireDeliveryAfterShortLease(round)
+					}
+					if f.hasSafeguards() {
+						c.requireSafeguardsAfterShortLease(round)
 					}
 				}
 			})

@@ -84,6 +84,9 @@ func (f protocolFixture) write(t *testing.T, released string) string {
 		if f.hasDelivery() {
 			c.writeDelivery(round, state.Rounds[round])
 		}
+		if f.hasSafeguards() {
+			c.writeSafeguards(round)
+		}
 		c.Close()
 	}
 	state.Written = time.Now().UTC()

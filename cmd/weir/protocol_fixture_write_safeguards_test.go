@@ -1,0 +1,91 @@
+//go:build integration && fixtures
+
+package main
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/weirmq/weir/cmd/weir/internal/admin"
+	"github.com/weirmq/weir/internal/amqpwire"
+)
+
+// writeSafeguards stores the protocols' formats of feature level 8.
+func (c protocolClient) writeSafeguards(round string) {
+	c.writeRocketMQGroup(longRound(round))
+	c.writeWill(round + "-kept")
+	c.writeWill(round + "-revoked")
+	c.writePolicies(round)
+	c.writeResetGroup(round)
+	c.weir("acl", "create", "--principal", "User:"+round, "--operation", "read", "--topic", round+"-typed-",
+		"--prefixed")
+	c.weir("config", "alter", "--config", "weir.wal.budget=77")
+}
+
+// writeWill leaves an offline MQTT 5 session of a new user, with a will whose delay outlasts any test.
+func (c protocolClient) writeWill(user string) {
+	const version, hasWill, willQoS1, disconnectWithWill = 5, 0x04, 0x08, 0x04
+	const sessionExpiry, willDelay = 0x11, 0x18
+	const password = "will-password"
+	will := willOf(user)
+	credentials := []kadm.UpsertSCRAM{
+		{User: user, Mechanism: kadm.ScramSha256, Iterations: admin.SCRAMIterations, Password: password},
+	}
+	require.NoError(c.t, admin.AlterUser(c.ctx, kadm.NewClient(c.Client), user, nil, credentials))
+	c.weir("acl", "create", "--principal", "User:"+user, "--operation", "read", "--group", "mqtt:"+user)
+	c.weir("acl", "create", "--principal", "User:"+user, "--operation", "write", "--topic", "mqtt:"+will.topic)
+
+	onlyProperty := func(id byte) []byte {
+		const length = 5
+		return binary.BigEndian.AppendUint32([]byte{length, id}, uint32(10*shortLease.Seconds()))
+	}
+	k := mqttConn{rawConn: c.dial(tenantListener)}
+	k.send(mqttConnect, mqttString("MQTT"), []byte{version, mqttLogin | hasWill | willQoS1, 0, 0},
+		onlyProperty(sessionExpiry), mqttString(user),
+		onlyProperty(willDelay), mqttString(will.topic), mqttString(will.payload),
+		mqttString(user), mqttString(password))
+	require.Zero(c.t, k.await(mqttConnAck)[1])
+	k.send(mqttDisconnect, []byte{disconnectWithWill})
+	_, err := io.ReadAll(k.conn)
+	require.NoError(c.t, err)
+}
+
+// writePolicies deletes the policy with the TTL again, so that only the message still has it.
+func (c protocolClient) writePolicies(round string) {
+	vhost := policyHost(round)
+	put := func(path, pattern, definition string) {
+		body := fmt.Sprintf(`{"pattern":%q,"apply-to":"queues","definition":{%s}}`, pattern, definition)
+		c.request(managementListener, http.MethodPut, path, body)
+	}
+	c.request(managementListener, http.MethodPut, "/api/vhosts/"+vhost, "{}")
+	operator := "/api/operator-policies/" + vhost
+	put("/api/policies/"+vhost+"/letters", "^work", `"dead-letter-exchange":"","dead-letter-routing-key":"dead"`)
+	put(operator+"/length", "short", `"max-length":1`)
+	put(operator+"/ttl", "timed", fmt.Sprintf(`"message-ttl":%d`, shortLease.Milliseconds()))
+	k := c.dialVirtualHost(vhost)
+	for _, queue := range []string{"dead", "work.short", "work.timed"} {
+		k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: queue, Durable: true})
+	}
+	k.publish("", "work.short", "old")
+	k.publish("", "work.timed", "mortal")
+	k.close()
+	c.request(managementListener, http.MethodDelete, operator+"/ttl", "")
+}
+
+// writeResetGroup resets a group to the start of the topic of writeRemotingGroup.
+func (c protocolClient) writeResetGroup(round string) {
+	const updateGroup, resetOffsets = 200, 222
+	fields := resetGroup(round)
+	c.remoting(round, updateGroup, nil,
+		fmt.Sprintf(`{"groupName":%q,"consumeMessageOrderly":true,"consumeBroadcastEnable":false}`, fields["group"]))
+	fields["commitOffset"] = "1"
+	c.remoting(round, remotingCommit, fields, "")
+	fields["timestamp"] = "1"
+	fields["isForce"] = "true"
+	c.remoting(round, resetOffsets, fields, "")
+}
