@@ -67,6 +67,8 @@ type fixture struct {
 	nodes   int
 	wal     string
 	crashed bool
+	// sharesSite says that the two zonal stores with the WAL's objects are in one directory.
+	sharesSite bool
 }
 
 func fixtures() (all []fixture) {
@@ -79,7 +81,8 @@ func fixtures() (all []fixture) {
 func (r release) fixtures() (all []fixture) {
 	for _, nodes := range []int{1, 3} {
 		for _, wal := range []string{walOnVolume, walOfObjects} {
-			all = append(all, fixture{r, nodes, wal, false}, fixture{r, nodes, wal, true})
+			sharesSite := r.commit == "09019e9d" && nodes == 1 && wal == walOfObjects // no other release accepts that
+			all = append(all, fixture{r, nodes, wal, false, sharesSite}, fixture{r, nodes, wal, true, sharesSite})
 		}
 	}
 	return all

@@ -56,6 +56,9 @@ func (f fixture) write(t *testing.T, released string) string {
 		settings["zone-routing"] = "true"
 		settings["zone-routing-min-rate"] = "0"
 	}
+	if f.hasSafeguards() && f.nodes > 1 {
+		settings["balance"] = "false" // a move would upload the records that a crash should leave in a WAL
+	}
 	d := deploy(t, released, f.nodes, settings)
 	if f.hasDormant() {
 		d.writeIdle(released)

@@ -23,13 +23,8 @@ type fixtureZonalStore struct{ zone, directory string }
 // hasZonalStores reports whether the fixture's WALs committed to zonal stores.
 func (f fixture) hasZonalStores() bool { return f.hasSafeguards() && f.wal == walOfObjects }
 
-// sharesSite reports whether the two stores with the WAL's objects are in one directory. Only 0.5.0 accepted that.
-func (f fixture) sharesSite() bool {
-	return f.hasZonalStores() && f.commit == "09019e9d" && f.nodes == 1
-}
-
 func (f fixture) zonalStores() []fixtureZonalStore {
-	if f.sharesSite() {
+	if f.sharesSite {
 		return []fixtureZonalStore{{"a", "zonal-a"}, {"b", "zonal-a"}, {"c", "zonal-c"}}
 	}
 	return []fixtureZonalStore{{"a", "zonal-a"}, {"b", "zonal-b"}, {"c", "zonal-c"}}
@@ -70,7 +65,7 @@ func (f fixture) zonalSource(t *testing.T, h host.Host, disk host.Disk) func() n
 // requireZonalStores checks that a node's new WAL uses one store of each site, and that health names a shared site.
 func (f fixture) requireZonalStores(t *testing.T, n *node.Node) {
 	want := []string{"a", "b", "c"}
-	if f.sharesSite() {
+	if f.sharesSite {
 		want = []string{"a", "c"}
 	}
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
@@ -83,5 +78,5 @@ func (f fixture) requireZonalStores(t *testing.T, n *node.Node) {
 		})
 		assert.Equal(t, want, zones)
 	}, upgradeTimeout, fixturePoll)
-	require.Equal(t, f.sharesSite(), n.Health().Has(health.ZonalStoreRefused))
+	require.Equal(t, f.sharesSite, n.Health().Has(health.ZonalStoreRefused))
 }

@@ -36,7 +36,7 @@ func TestReleasedStandaloneDataGrowsIntoACluster(t *testing.T) {
 			o.requireFeatures(c)
 			c.Close()
 			o.stop()
-			requireCleanFsck(t, dir, f.nodes)
+			requireCleanFsck(t, dir, f.nodes, f.zonalArgs(t, dir)...)
 		})
 	}
 }

@@ -12,6 +12,9 @@ import (
 // hasSafeguards reports whether the release has the formats of feature level 8.
 func (r release) hasSafeguards() bool { return r.level >= metadata.LevelSafeguards }
 
+// hasBudget reports whether the fixture stores a request budget, which only an object WAL can have.
+func (f protocolFixture) hasBudget() bool { return f.hasSafeguards() && f.diskless }
+
 // requireSafeguards checks what writeSafeguards has stored, except for what is due later.
 func (c protocolClient) requireSafeguards(round string) {
 	c.requireLongGroup(round)
@@ -19,7 +22,6 @@ func (c protocolClient) requireSafeguards(round string) {
 	c.requirePolicies(round)
 	c.requireResetGroup(round)
 	require.Contains(c.t, string(c.weir("acl", "list")), round+"-typed-")
-	require.Regexp(c.t, `weir\.wal\.budget\s+77\b`, string(c.weir("config", "describe")))
 }
 
 // requireSafeguardsAfterShortLease checks that a message expires by the TTL that a policy gave it on its arrival.

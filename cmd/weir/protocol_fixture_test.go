@@ -184,6 +184,9 @@ func TestReleasedProtocolStateOpensWhole(t *testing.T) {
 				}
 			})
 			f.serve(t, dir, want.Written.Add(2*shortLease), func(c protocolClient) {
+				if f.hasBudget() {
+					require.Regexp(c.t, `weir\.wal\.budget\s+77\b`, string(c.weir("config", "describe")))
+				}
 				for _, round := range protocolRounds {
 					c.requireQueueAfterShortLease(round)
 					c.requireRocketMQGroupAfterShortLease(round)

@@ -24,7 +24,6 @@ func (c protocolClient) writeSafeguards(round string) {
 	c.writeResetGroup(round)
 	c.weir("acl", "create", "--principal", "User:"+round, "--operation", "read", "--topic", round+"-typed-",
 		"--prefixed")
-	c.weir("config", "alter", "--config", "weir.wal.budget=77")
 }
 
 // writeWill leaves an offline MQTT 5 session of a new user, with a will whose delay outlasts any test.
@@ -51,8 +50,7 @@ func (c protocolClient) writeWill(user string) {
 		mqttString(user), mqttString(password))
 	require.Zero(c.t, k.await(mqttConnAck)[1])
 	k.send(mqttDisconnect, []byte{disconnectWithWill})
-	_, err := io.ReadAll(k.conn)
-	require.NoError(c.t, err)
+	_, _ = io.ReadAll(k.conn) // until the broker closes or resets the connection
 }
 
 // writePolicies deletes the policy with the TTL again, so that only the message still has it.

@@ -87,6 +87,9 @@ func (f protocolFixture) write(t *testing.T, released string) string {
 		if f.hasSafeguards() {
 			c.writeSafeguards(round)
 		}
+		if f.hasBudget() {
+			c.weir("config", "alter", "--config", "weir.wal.budget=77")
+		}
 		c.Close()
 	}
 	state.Written = time.Now().UTC()
