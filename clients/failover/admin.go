@@ -120,12 +120,18 @@ func (a *admin) createGroup(where place, topic string) (string, error) {
 	return group, eventually("the group "+group, commit)
 }
 
-// hasCommitted reports whether a group has committed the record at an offset of partition 0.
-func (a *admin) hasCommitted(group, topic string, offset int64) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+// checkCommitted requires that a group has committed the record at an offset of partition 0.
+func (a *admin) checkCommitted(group, topic string, offset int64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	offsets, err := a.FetchOffsets(ctx, group)
-	return err == nil && offsets[topic][0].At > offset
+	if err != nil {
+		return fmt.Errorf("fetch the offsets of %s: %w", group, err)
+	}
+	if offsets[topic][0].At <= offset {
+		return fmt.Errorf("%s has not committed offset %d", group, offset)
+	}
+	return nil
 }
 
 // misplaced reports whether a partition of that place has left its first leader.
@@ -136,7 +142,9 @@ func (a *admin) misplaced(where place) (moved bool, err error) {
 		return err
 	})
 	topics.EachPartition(func(p kadm.PartitionDetail) {
-		if placeOf(int(p.Partition)) == where && p.Leader != a.cluster.assignment(int(p.Partition))[0] {
+		// weir returns a partition to its assigned broker, so only the epoch may tell. Kafka raises it for more reasons.
+		returned := a.cluster.nodes != nil && p.LeaderEpoch > 0
+		if placeOf(int(p.Partition)) == where && (returned || p.Leader != a.cluster.assignment(int(p.Partition))[0]) {
 			moved = true
 		}
 	})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"os"
@@ -19,11 +20,11 @@ const (
 
 // bursts are the cheapest loads that overfill each library's default buffer, and the sockets behind it.
 var bursts = map[library]struct{ records, size int }{
-	java4:      {140, 256 << 10}, // buffer.memory is 32 MiB
-	java3:      {140, 256 << 10},
-	librdkafka: {102_000, kafkaapp.HeaderSize}, // queue.buffering.max.messages is 100,000
-	franzGo:    {52_000, kafkaapp.HeaderSize},  // MaxBufferedRecords is 50,000
-	sarama:     {5_000, recordSize},            // its channels hold 256 records each
+	java4:      {130, 256 << 10}, // buffer.memory is 32 MiB
+	java3:      {130, 256 << 10},
+	librdkafka: {100_500, kafkaapp.HeaderSize}, // queue.buffering.max.messages is 100,000
+	franzGo:    {50_500, kafkaapp.HeaderSize},  // MaxBufferedRecords is 50,000
+	sarama:     {5_000, recordSize},            // it has no fixed buffer, and queues retries without a limit
 	kafkaGo:    {3_000, 4 << 10},               // it waits for no acknowledgement, so the socket must fill
 }
 
@@ -64,6 +65,7 @@ type application struct {
 	burstDue  atomic.Bool
 	burstSent atomic.Pointer[time.Time] // when the producer had taken the whole burst
 	committed [places]time.Time         // each group has committed a record that was issued after this time
+	resumed   bool                      // by the latest check
 }
 
 func (a *application) config(c *cluster, role, name string) (kafkaapp.Config, error) {
@@ -151,21 +153,20 @@ func (a *application) burst() []kafkaapp.Record {
 	return records
 }
 
-// works reports whether current records flow, and both groups have committed one that was issued after a time. A member
-// that has not found its new coordinator goes on fetching, and would stall only after the run had ended.
-func (a *application) works(admin *admin, after time.Time) bool {
-	if !a.ledger.flows(after) || !a.ledger.flows(time.Now().Add(-currentWithin)) {
-		return false
+// check requires that current records flow, and that both groups have committed one that was issued after a time. A
+// member that has not found its new coordinator goes on fetching, and would stall only after the run had ended.
+func (a *application) check(admin *admin, after time.Time) error {
+	if err := cmp.Or(a.ledger.checkFlow(after), a.ledger.checkFlow(time.Now().Add(-currentWithin))); err != nil {
+		return err
 	}
 	for where := range places {
 		if a.committed[where].Equal(after) {
 			continue
 		}
-		offset, found := a.ledger.firstOffset(where, after)
-		if !found || !admin.hasCommitted(a.groups[where], a.name(), offset) {
-			return false
+		if err := admin.checkCommitted(a.groups[where], a.name(), a.ledger.firstOffset(where, after)); err != nil {
+			return err
 		}
 		a.committed[where] = after
 	}
-	return true
+	return nil
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -90,16 +92,19 @@ func (l *ledger) snapshot() [partitions]history {
 	return histories
 }
 
-// flows reports whether each partition has acknowledged and delivered a record that was issued after a time.
-func (l *ledger) flows(after time.Time) bool {
-	for _, h := range l.snapshot() {
-		for _, p := range []progress{h.acks, h.deliveries[onLost], h.deliveries[onSurvivor]} {
-			if !h.reached(p, after) {
-				return false
+// checkFlow requires that each partition has acknowledged and delivered a record that was issued after a time.
+func (l *ledger) checkFlow(after time.Time) error {
+	for partition, h := range l.snapshot() {
+		if !h.reached(h.acks, after) {
+			return fmt.Errorf("the producer is behind on partition %d", partition)
+		}
+		for group := range places {
+			if !h.reached(h.deliveries[group], after) {
+				return fmt.Errorf("the group of the %s coordinator is behind on partition %d", group, partition)
 			}
 		}
 	}
-	return true
+	return nil
 }
 
 // drained reports whether every send has ended, and both groups have the last acknowledged records.
@@ -114,12 +119,12 @@ func (l *ledger) drained() bool {
 }
 
 // firstOffset returns the offset of the first record of partition 0 that a group got of those issued after a time.
-func (l *ledger) firstOffset(group place, after time.Time) (offset int64, found bool) {
+func (l *ledger) firstOffset(group place, after time.Time) int64 {
 	h := l.snapshot()[0]
 	for _, r := range h.delivered[group] {
 		if h.reached(progress{next: r.Sequence + 1}, after) {
-			return r.Offset, true
+			return r.Offset
 		}
 	}
-	return 0, false
+	return math.MaxInt64 // no commit reaches it
 }

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	patience      = 2 * time.Minute // for each step before the event and of the audit
-	attemptLimit  = 30 * time.Second
-	pollInterval  = 50 * time.Millisecond
-	checkInterval = 250 * time.Millisecond
-	currentWithin = 5 * time.Second // the age up to which a delivered record shows that a client keeps up
+	patience       = 2 * time.Minute // for each step before the event and of the audit
+	attemptLimit   = 30 * time.Second
+	pollInterval   = 50 * time.Millisecond
+	checkInterval  = 250 * time.Millisecond
+	reportInterval = 20 * time.Second
+	currentWithin  = 5 * time.Second // the age up to which a delivered record shows that a client keeps up
 
 	leadersReady = "the new leaders are ready" // a line of progress
 )
@@ -62,11 +63,13 @@ func carryOut(p plan, network *privateNetwork) (*result, error) {
 	if err := r.failOver(); err != nil {
 		return nil, err
 	}
-	stalled := r.await(r.window.ready, r.window.event.Add(p.Wait))
+	if stalled := r.await(r.window.ready, r.window.event.Add(p.Wait)); stalled != nil {
+		fmt.Println("giving up:", stalled)
+	}
 	r.window.end = time.Now()
 	stopSending()
-	fmt.Println("auditing; clients that have not resumed:", stalled)
-	return r.judge(stalled)
+	fmt.Println("auditing")
+	return r.judge()
 }
 
 func (r *run) prepare() (err error) {
@@ -122,8 +125,8 @@ func (r *run) warmUp(sending context.Context) error {
 	if err := r.each(func(_ int, a *application) error { return a.start(sending, r.admin) }); err != nil {
 		return err
 	}
-	if stalled := r.await(began, began.Add(patience)); len(stalled) > 0 {
-		return fmt.Errorf("%v did not work before the event", stalled)
+	if stalled := r.await(began, began.Add(patience)); stalled != nil {
+		return fmt.Errorf("before the event: %w", stalled)
 	}
 	moved, err := r.admin.misplaced(onLost)
 	if moved {
@@ -132,17 +135,20 @@ func (r *run) warmUp(sending context.Context) error {
 	return err
 }
 
-// await waits until all applications work at once, and returns the names of those that do not at the deadline.
-func (r *run) await(after, deadline time.Time) []string {
-	for ; ; time.Sleep(checkInterval) {
-		var stalled []string
-		for _, a := range r.applications {
-			if !a.works(r.admin, after) {
-				stalled = append(stalled, a.name())
-			}
-		}
-		if len(stalled) == 0 || time.Now().After(deadline) {
+// await waits until all applications work at once. At the deadline, it returns why some do not.
+func (r *run) await(after, deadline time.Time) error {
+	for reported := time.Now(); ; time.Sleep(checkInterval) {
+		stalled := r.each(func(_ int, a *application) error {
+			err := a.check(r.admin, after)
+			a.resumed = err == nil
+			return err
+		})
+		if stalled == nil || time.Now().After(deadline) {
 			return stalled
+		}
+		if time.Since(reported) > reportInterval {
+			fmt.Println(stalled)
+			reported = time.Now()
 		}
 	}
 }
@@ -193,22 +199,22 @@ func (r *run) inject(ctx context.Context) error {
 	return errors.Join(syscall.Kill(lost.pid, syscall.SIGSTOP), r.network.drop(append(listeners, lost.proxies...)))
 }
 
-func (r *run) judge(stalled []string) (*result, error) {
+func (r *run) judge() (*result, error) {
 	disturbed, err := r.admin.misplaced(onSurvivor)
 	if err != nil {
 		return nil, err
 	}
 	rows := make([]row, len(r.applications))
 	err = r.each(func(i int, a *application) (err error) {
-		rows[i], err = r.judgeOne(a, !slices.Contains(stalled, a.name()))
+		rows[i], err = r.judgeOne(a)
 		return err
 	})
 	return &result{Plan: r.plan, Ready: r.window.ready.Sub(r.window.event), Disturbed: disturbed, Rows: rows}, err
 }
 
-func (r *run) judgeOne(a *application, resumed bool) (row, error) {
+func (r *run) judgeOne(a *application) (row, error) {
 	limit := attemptLimit
-	if !resumed {
+	if !a.resumed {
 		limit = time.Second // only for the partitions that flow
 	}
 	for began := time.Now(); !a.ledger.drained() && time.Since(began) < limit; {
@@ -216,7 +222,7 @@ func (r *run) judgeOne(a *application, resumed bool) (row, error) {
 	}
 	burstSent := a.burstSent.Load()
 	judged := row{
-		Client: a.client, Resumed: resumed && a.ledger.drained(),
+		Client: a.client, Resumed: a.resumed && a.ledger.drained(),
 		Blocked: r.plan.Load == full && (burstSent == nil || burstSent.After(r.window.ready)),
 	}
 	// The histories are taken first, so that the log must have all that they report.
