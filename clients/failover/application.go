@@ -14,6 +14,8 @@ import (
 
 const (
 	recordSize     = 100
+	burstParts     = 100
+	warmUpBacklog  = 2 * time.Second
 	javaClasses    = "failover-classes" // in bin
 	failuresLogged = 100                // for each producer
 )
@@ -62,7 +64,7 @@ type application struct {
 	ledger  ledger
 	groups  [places]string
 
-	burstDue  atomic.Bool
+	measuring atomic.Bool               // the event has happened
 	burstSent atomic.Pointer[time.Time] // when the producer had taken the whole burst
 	committed [places]time.Time         // each group has committed a record that was issued after this time
 	resumed   bool                      // by the latest check
@@ -131,26 +133,47 @@ func (a *application) startGroup(admin *admin, where place) error {
 // produce is the application's one sending thread, so a full buffer stops the records of all partitions.
 func (a *application) produce(ctx context.Context, send kafkaapp.Send) {
 	for tick := time.Tick(a.plan.Interval); ctx.Err() == nil; <-tick {
-		if a.burstDue.Swap(false) {
-			send(a.burst())
-			a.burstSent.Store(new(time.Now()))
-			continue
+		switch measuring := a.measuring.Load(); {
+		case measuring && a.plan.Load == full && a.burstSent.Load() == nil:
+			a.sendBurst(ctx, send, tick)
+		case !measuring && a.ledger.hasPending(time.Now().Add(-warmUpBacklog)):
+			// Kafka handles a connection's requests one by one, and could take minutes for the backlog of its cold start.
+		default:
+			send(a.round(time.Now()))
 		}
-		var records []kafkaapp.Record
-		for partition := range partitions {
-			records = append(records, a.ledger.issue(partition, recordSize, time.Now()))
-		}
-		send(records)
 	}
 }
 
-// burst issues its records without a time, so that the application flows only once it has worked them off.
-func (a *application) burst() []kafkaapp.Record {
+// round issues a record for each partition.
+func (a *application) round(at time.Time) []kafkaapp.Record {
 	var records []kafkaapp.Record
-	for i := range bursts[a.Library].records {
-		records = append(records, a.ledger.issue(i%lostPartitions, bursts[a.Library].size, time.Time{}))
+	for partition := range partitions {
+		records = append(records, a.ledger.issue(partition, recordSize, at))
 	}
 	return records
+}
+
+// sendBurst keeps up the rounds between the burst's parts, or the time to enqueue it would count as a gap on the other
+// partitions. It issues records without a time, so that the application flows only once it has worked them off.
+func (a *application) sendBurst(ctx context.Context, send kafkaapp.Send, tick <-chan time.Time) {
+	burst := bursts[a.Library]
+	part := burst.records / burstParts
+	if a.mode().Transactional { // each call is a transaction, so parts would never fill the buffer
+		part = burst.records
+	}
+	for sent := 0; sent < burst.records && ctx.Err() == nil; sent += part {
+		var records []kafkaapp.Record
+		for i := range part {
+			records = append(records, a.ledger.issue((sent+i)%lostPartitions, burst.size, time.Time{}))
+		}
+		select {
+		case <-tick:
+			records = append(records, a.round(time.Time{})...)
+		default:
+		}
+		send(records)
+	}
+	a.burstSent.Store(new(time.Now()))
 }
 
 // check requires that current records flow, and that both groups have committed one that was issued after a time. A

@@ -107,6 +107,16 @@ func (l *ledger) checkFlow(after time.Time) error {
 	return nil
 }
 
+// hasPending reports whether a record that was issued before a time has no outcome yet.
+func (l *ledger) hasPending(before time.Time) bool {
+	for _, h := range l.snapshot() {
+		if oldest := slices.Index(h.outcomes, pending); oldest >= 0 && h.issued[oldest].Before(before) {
+			return true
+		}
+	}
+	return false
+}
+
 // drained reports whether every send has ended, and both groups have the last acknowledged records.
 func (l *ledger) drained() bool {
 	for _, h := range l.snapshot() {

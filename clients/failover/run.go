@@ -132,6 +132,13 @@ func (r *run) warmUp(sending context.Context) error {
 	if moved {
 		return errors.New("the broker lost its partitions before the event; the machine may be too busy")
 	}
+	if err != nil || r.plan.System != kafka {
+		return err
+	}
+	active, err := activeController(r.cluster.survivors[0].addr)
+	if active == r.cluster.lost.id {
+		return errors.New("the broker became the active controller before the event; the machine may be too busy")
+	}
 	return err
 }
 
@@ -162,7 +169,7 @@ func (r *run) failOver() (err error) {
 	}
 	fmt.Printf("event: %s, broker %d at %s\n", r.plan.Event, r.cluster.lost.id, r.cluster.lost.addr)
 	for _, a := range r.applications {
-		a.burstDue.Store(r.plan.Load == full)
+		a.measuring.Store(true)
 	}
 	if err := awaitLeaders(ctx, r.admin.raw.SeedBrokers(), r.admin.topics); err != nil {
 		return err

@@ -117,8 +117,11 @@ func summary(results []*result) string {
 func (r row) worst() string {
 	lost, others := r.Partitions[onLost], r.Partitions[onSurvivor]
 	deliveries := longest(slices.Concat(lost.Deliveries[:], others.Deliveries[:])...)
-	deliveries.Open = deliveries.Open || !r.Resumed
-	return pair(longest(lost.Acks, others.Acks), deliveries)
+	cell := pair(longest(lost.Acks, others.Acks), deliveries)
+	if !r.Resumed && !deliveries.Open { // records flow, but a group has not committed or caught up
+		cell += " (not resumed)"
+	}
+	return cell
 }
 
 func longest(gaps ...gap) (worst gap) {

@@ -17,6 +17,7 @@ import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -44,6 +45,11 @@ public class Application {
     }
 
     public static void main(String[] args) throws IOException {
+        // Most of a client's start is class loading, which can happen while the cluster starts.
+        ApiKeys.values();
+        ConsumerConfig.configNames();
+        ProducerConfig.configNames();
+
         Map<String, Application> clients = new HashMap<>();
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
