@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weirmq/weir/internal/harness/launch"
 )
@@ -15,6 +16,17 @@ var (
 	moreFlags = flag.String("weir", "", "more flags for weir server, separated by spaces")
 	program   string
 )
+
+// A producer with acks=0 waits for no response, so by default it can write to a silent broker for five minutes.
+var frequentRefresh = []setting{
+	{java4, "producer", "metadata.max.age.ms", "30000"},
+	{java3, "producer", "metadata.max.age.ms", "30000"},
+	{librdkafka, "producer", "topic.metadata.refresh.interval.ms", "30000"},
+	{franzGo, "producer", "MetadataMaxAge", "30s"},
+}
+
+// abortAfter is a little less than the shortest time after which one of the libraries gives up on a transaction.
+const abortAfter = 25 * time.Second
 
 func TestMain(m *testing.M) {
 	if isRunProcess() {
@@ -44,6 +56,9 @@ func TestHintsDoNoHarm(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			if strings.Contains(c.variants, string(noAcks)) {
+				m.common.Settings = frequentRefresh
+			}
 			r, err := m.run(t.Context(), m.plans()[0], func() {})
 			if err != nil {
 				t.Fatal(err)
@@ -66,8 +81,8 @@ func requireUnharmed(t *testing.T, r row) {
 		t.Errorf("%s has not resumed", name)
 	}
 	lost, others := r.Partitions[onLost], r.Partitions[onSurvivor]
-	if mode.Transactional {
-		others.Writes.Failed = 0 // each transaction also writes to the lost broker, so it may abort without any hint
+	if mode.Transactional && lost.Acks.Longest > abortAfter {
+		others.Writes.Failed = 0 // the transaction has timed out at the lost broker, as it would without any hint
 	}
 	if others.Writes != (writeFaults{}) || others.Reads != [places]readFaults{} {
 		t.Errorf("%s, on the survivors' partitions: writes %+v, reads %+v", name, others.Writes, others.Reads)

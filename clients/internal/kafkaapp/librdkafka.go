@@ -33,8 +33,7 @@ type librdkafkaProducer struct {
 	topic string
 }
 
-// Produce implements Library.
-func (Librdkafka) Produce(c Config, report Outcome) (Send, error) {
+func newLibrdkafkaProducer(c Config, report Outcome) (*librdkafkaProducer, error) {
 	config := librdkafkaConfig(c, c.producerProperties())
 	(*config)["go.events.channel.size"] = 10_000 // the wrapper's default costs the garbage collector much CPU
 	(*config)["go.produce.channel.size"] = 1     // unused
@@ -52,10 +51,39 @@ func (Librdkafka) Produce(c Config, report Outcome) (Send, error) {
 			}
 		}
 	}()
-	producer := librdkafkaProducer{client, c.Topic}
 	if c.Transactional {
-		send := func(records []Record) { report.all(records, producer.transact(records)) }
-		return send, whileRetriable(client.InitTransactions)
+		err = whileRetriable(client.InitTransactions)
+	}
+	return &librdkafkaProducer{client, c.Topic}, err
+}
+
+// transactions replaces the producer after a fatal error, as the library demands. A producer gets one if it aborts a
+// transaction of which its coordinator has never heard.
+func (p *librdkafkaProducer) transactions(c Config, report Outcome) Send {
+	return func(records []Record) {
+		report.all(records, p.transact(records))
+		fatal := p.GetFatalError()
+		if fatal == nil {
+			return
+		}
+		c.Log.Println("replacing the producer:", fatal)
+		replacement, err := newLibrdkafkaProducer(c, report)
+		if err != nil {
+			c.Log.Println(err)
+			return
+		}
+		p.Producer = replacement.Producer
+	}
+}
+
+// Produce implements Library.
+func (Librdkafka) Produce(c Config, report Outcome) (Send, error) {
+	producer, err := newLibrdkafkaProducer(c, report)
+	if err != nil {
+		return nil, err
+	}
+	if c.Transactional {
+		return producer.transactions(c, report), nil
 	}
 	return func(records []Record) {
 		for _, record := range records {
@@ -67,7 +95,7 @@ func (Librdkafka) Produce(c Config, report Outcome) (Send, error) {
 }
 
 // enqueue waits for room in the buffer, which the library leaves to its caller.
-func (p librdkafkaProducer) enqueue(record Record) error {
+func (p *librdkafkaProducer) enqueue(record Record) error {
 	message := &confluent.Message{
 		TopicPartition: confluent.TopicPartition{Topic: &p.topic, Partition: int32(record.Partition)},
 		Value:          record.value(), Opaque: record,
@@ -81,7 +109,7 @@ func (p librdkafkaProducer) enqueue(record Record) error {
 	}
 }
 
-func (p librdkafkaProducer) transact(records []Record) error {
+func (p *librdkafkaProducer) transact(records []Record) error {
 	if err := p.BeginTransaction(); err != nil {
 		return err
 	}
