@@ -315,8 +315,9 @@ var brokerArrows = map[string]arrow{
 		"internal/importwire", "internal/manage", "metadata", "metadata/metadatapb", "rpc",
 	}},
 
+	"broker/internal/kafka/failoverhint": {level: 54, may: []string{"host", "metadata"}},
 	"broker/internal/kafka": {level: 55, may: []string{
-		"internal/importwire",
+		"internal/importwire", "broker/internal/kafka/failoverhint",
 		"broker/batch", "broker/group", "broker/internal/access", "broker/internal/access/acl",
 		"broker/internal/access/quota", "broker/internal/access/sasl", "broker/internal/admin",
 		"broker/internal/clientmem", "broker/internal/config/brokerconfig", "broker/internal/config/groupconfig",

@@ -39,6 +39,7 @@ type Conn struct {
 	shed            atomic.Bool // Shed or Dismiss is ending the connection
 	suspended       atomic.Bool
 	onSuspend       hook
+	hintTaker       atomic.Pointer[HintTaker]
 
 	description Description // without its Name and Software
 	name        atomic.Pointer[clientName]

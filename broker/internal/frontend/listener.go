@@ -16,6 +16,9 @@ type Listeners struct {
 	Security Security
 	More     []Listener // for Kafka clients
 	SASL     sasl.Config
+	// BootstrapBrokers has the ids of all brokers to which the bootstrap addresses of Kafka clients lead. While they are
+	// live, a failover may tell Java producers to bootstrap again. Without any, it never does.
+	BootstrapBrokers []int32
 	// The listeners of the other protocols, each of which is off without any.
 	SQS, MNS, MQTT []Listener
 	AMQP           []Listener

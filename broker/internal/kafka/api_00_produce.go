@@ -53,6 +53,8 @@ type produceCall struct {
 	done   host.Future[struct{}]
 	until  host.Time // the end of the request's timeout
 
+	fromZero bool // see replica.Append.FromZero
+
 	recordErrors int // the invalid records that all items so far report; reader task only
 
 	// The WAL refers to this state until the appends complete. With acks=0, a timeout or a closed connection, that is
@@ -116,6 +118,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	p.done.Init(s.h)
 	p.pipeline, p.memory, p.overhead = &c.conn.client.Pipeline, c.memory, c.overhead
 	p.references.Store(1)
+	p.fromZero = req.TransactionID == nil && c.conn.hints.mayOvertake()
 	c.produce = p
 	p.pending = 1
 	for i := range req.Topics {
@@ -235,6 +238,8 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				s.noteUnserved(c, topic, rt, j, rules)
 				it.settleWith(codeRequestTimedOut, overQuotaText)
 				continue
+			case code == codeNone && c.refusesPartition && i == 0 && j == 0:
+				code = codeNotLeaderOrFollower
 			case code == codeNone:
 				found, arriving, err := s.Topics.Lookup(topic, it.partition)
 				if arriving != 0 {
@@ -337,6 +342,9 @@ func (p *produceCall) leaders(s *Server, c *call) []session.Endpoint {
 	if c.version < produceHint {
 		return nil
 	}
+	if withdrawn := c.conn.hints.withdrawAddresses(c); withdrawn != nil {
+		return withdrawn
+	}
 	var hints []*hint
 	for i := range p.topics {
 		t := &p.topics[i]
@@ -386,6 +394,7 @@ func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code,
 		return
 	}
 	it.append.Done, it.append.NoWait = it, it.call.acks == 0
+	it.append.FromZero = it.call.fromZero
 	it.append.MaxRecordErrors = recordErrorsMax - it.call.recordErrors
 	it.prepared = it.append.Prepare(sc, it.call.until, to, records, rules)
 	if !it.prepared {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/kafka/failoverhint"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
@@ -91,6 +92,7 @@ func handleFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if err := c.conn.awaitPace(sc); err != nil {
 		return reply{}, err
 	}
+	c.refusesPartition = len(req.Topics) > 0 && c.conn.hints.take(failoverhint.FetchRequest) != failoverhint.None
 	f := &fetchCall{srv: s, c: c, req: req, version: c.version}
 	f.fetch.OneShot, f.fetch.Pace = req.MaxWaitMillis <= 0, &c.conn.pace
 	until := c.received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax))
@@ -214,7 +216,9 @@ func (f *fetchCall) Pass(sc *host.Scope) (replica.Progress, error) {
 func (f *fetchCall) Discard() { f.release() }
 
 // Interrupted implements replica.Poller.
-func (f *fetchCall) Interrupted() bool { return f.c.conn.interrupts(f.c.received) }
+func (f *fetchCall) Interrupted() bool {
+	return f.c.conn.interrupts(f.c.received) || f.c.conn.hints.awaitsFetch()
+}
 
 // WakeWith implements replica.Poller.
 func (f *fetchCall) WakeWith(p host.Parker) {

@@ -28,6 +28,12 @@ import (
 // v8 authorized operations; v10 topic ids; v13 top-level error code.
 func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
+	if c.version >= metadataErrorCode && c.conn != nil && c.conn.hints.takeRebootstrap() {
+		// It lists no brokers, so a client with metadata.recovery.strategy=none ignores it and asks again.
+		resp := req.ResponseKind().(*kmsg.MetadataResponse)
+		resp.ErrorCode = int16(codeRebootstrapRequired)
+		return encode(c, resp), nil
+	}
 	sender := permissionsOf(s, c)
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
 		return describeAllTopics(s, c, sender)

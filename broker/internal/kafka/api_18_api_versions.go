@@ -1,10 +1,12 @@
 package kafka
 
 import (
+	"errors"
 	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/kafka/failoverhint"
 	"github.com/weirmq/weir/host"
 )
 
@@ -15,7 +17,8 @@ import (
 // that the client can retry with a supported version; see unsupportedAPIVersions.
 //
 // Version notes: v3 client software name and version, which Kafka validates, and features; v5 the cluster and node that
-// the client means to reach (KIP-1242), with the error REBOOTSTRAP_REQUIRED if they are not this broker's.
+// the client means to reach (KIP-1242), with the error REBOOTSTRAP_REQUIRED if they are not this broker's. See
+// replacesAddressed for the exception.
 func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ApiVersionsRequest)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
@@ -25,6 +28,8 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 	// or not at all; they are nil and -1 when absent, as they always are below v5.
 	case c.version >= 3 && !named, (req.ClusterID == nil) != (req.NodeID == -1):
 		resp.ErrorCode = int16(codeInvalidRequest)
+	case s.replacesAddressed(c, req):
+		return reply{}, errReplaced
 	// The client meant to reach another cluster or node. With zone routing it may know this broker by a second id.
 	case req.ClusterID != nil && (*req.ClusterID != s.Member.ClusterID.Base64() || req.NodeID != addressedID(s, c)):
 		resp.ErrorCode = int16(codeRebootstrapRequired)
@@ -33,9 +38,24 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 		addFeatures(s, resp)
 		if named && c.conn != nil {
 			c.conn.client.SetSoftware(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
+			c.conn.hints.learn(failoverhint.Software(req.ClientSoftwareName, req.ClientSoftwareVersion))
 		}
 	}
 	return encode(c, resp), nil
+}
+
+// errReplaced closes a connection without a response or a warning.
+var errReplaced = errors.New("broker: the client meant to reach the broker that had this address before")
+
+// replacesAddressed reports whether the client means to reach another broker of this cluster, whose address this broker
+// has taken. Closing the connection shows the client what is true, which is that its broker is down.
+//
+// REBOOTSTRAP_REQUIRED would do harm. The metadata lists the dead broker until its lease expires, so the client would
+// close its healthy connections again and again, and depend on its bootstrap addresses each time. Java's client also
+// loses responses when it gets that error here, and keeps waiting on a coordinator connection that got it.
+func (s *Server) replacesAddressed(c *call, req *kmsg.ApiVersionsRequest) bool {
+	sameCluster := req.ClusterID != nil && *req.ClusterID == s.Member.ClusterID.Base64()
+	return sameCluster && req.NodeID != addressedID(s, c) && s.Member.Failover()
 }
 
 // softwareName is Kafka's pattern for both the name and the version of a client's software.

@@ -34,6 +34,7 @@ type conn struct {
 	sc      *host.Scope
 	answers callQueue
 	meter   connMeter
+	hints   connHints
 
 	identity  *access.Client // reader task only; nil before the first request
 	session   saslSession    // reader task only
@@ -60,7 +61,7 @@ type conn struct {
 
 	caughtUpAt host.Time // responder only; see call.catchUp
 
-	inFlight    atomic.Int32 // requests whose responses have not been written
+	inFlight    atomic.Int32 // requests whose responses have not been written, or about closedIdle
 	respondedAt atomic.Int64 // the host.Time of the latest response
 
 	urgent    atomic.Int32 // calls in line that a Fetch before them does not keep waiting: all but Fetch
@@ -90,7 +91,7 @@ func (s *Server) serve(client *frontend.Conn) {
 	if errors.Is(err, errLoginFailed) {
 		return // the pending responses are still written
 	}
-	if errors.Is(err, errRerouted) || errors.Is(err, tunnel.ErrDrained) {
+	if errors.Is(err, errRerouted) || errors.Is(err, errHinted) || errors.Is(err, tunnel.ErrDrained) {
 		c.urgent.Add(1) // ends the long polls
 		c.wake()
 		return
@@ -116,6 +117,7 @@ func (c *conn) open() {
 	c.client.Pipeline.WakePoll = c.wake
 	c.client.OnDrain(c.drain)
 	c.client.OnSuspend(c.client.Abort)
+	c.hints.init(c)
 }
 
 // end comes when nothing is read any more. Whoever answers for the connection then ends it: if nobody does, the reader,

@@ -254,6 +254,11 @@ func halfRead(err error, size int64) error {
 // take reads one request and begins it. A Produce request is used up by then, so its bytes stay in the
 // buffer they were read into; the others keep theirs.
 func (c *conn) take(key int16, size int) error {
+	// The request counts from here, so that no hint takes the connection for idle while an append waits for the WAL.
+	if c.inFlight.Add(1) < 0 {
+		return errHinted
+	}
+	defer c.inFlight.Add(-1)
 	if c.in.holds(4 + size) {
 		p, err := c.in.peek(4 + size)
 		if err != nil {
@@ -333,6 +338,9 @@ func (c *conn) admit(key int16, frame []byte, needsCopy bool) error {
 func (c *conn) begin(call *call, body []byte) (err error) {
 	if !call.done {
 		err = call.decodeChecked(body)
+	}
+	if err == nil && !call.done {
+		err = c.hints.admit(call)
 	}
 	if err == nil && !call.done {
 		c.client.SetRack(rackIn(call.req))

@@ -68,9 +68,13 @@ func (f *fetchCall) gather(sc *host.Scope) error {
 func (f *fetchCall) gatherRange(sc *host.Scope, from, to, budget int) error {
 	for i := 0; i < len(f.req.Topics) && to > 0; i++ {
 		rt := &f.req.Topics[i]
-		topic, code := f.findTopic(rt)
+		topic, topicCode := f.findTopic(rt)
 		for j := max(from, 0); j < min(to, len(rt.Partitions)); j++ {
 			out := &f.topics[i].parts[j]
+			code := topicCode
+			if code == codeNone && f.c.refusesPartition && i == 0 && j == 0 {
+				code = codeNotLeaderOrFollower
+			}
 			if err := f.fetchPart(sc, topic, code, &rt.Partitions[j], out, budget-f.bytes); err != nil {
 				return err
 			}

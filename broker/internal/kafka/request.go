@@ -56,6 +56,8 @@ type call struct {
 
 	hasRecords bool // its response has some
 	isDraft    bool // its response will be amended before it is encoded
+
+	refusesPartition bool // it gives failoverhint.RefusePartition, on its first partition
 }
 
 // newCall is for every request but Produce, which is pooled.

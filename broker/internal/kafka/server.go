@@ -69,6 +69,7 @@ type Server struct {
 	listingTurn   host.Semaphore // see listReserved
 	fetchSessions sessionCache
 	groupLimit    groupLimit
+	failovers     failoverWatch
 }
 
 // NewServer returns a server that does not listen yet.
@@ -77,6 +78,9 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 	s := &Server{
 		Backend: backend, h: h, cfg: cfg, sup: gateway.Supervisor, gateway: gateway, access: gateway.Access,
 		counters: counters, apis: apis, requestMemory: &gateway.Memory,
+	}
+	s.failovers = failoverWatch{
+		h: h, member: s.Member, topics: s.Topics, gateway: gateway, bootstrap: cfg.Listeners.BootstrapBrokers,
 	}
 	s.quotaWaits.Init(h, memory/4)
 	s.buffers.hugeBytes = int(memory / 4)
@@ -92,5 +96,9 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 	return s
 }
 
-// Start implements frontend.Frontend. All of the server's tasks belong to connections.
-func (*Server) Start() {}
+// Start implements frontend.Frontend.
+func (s *Server) Start() {
+	if s.Member.Failover() {
+		s.sup.Go("broker.failovers", s.failovers.run)
+	}
+}

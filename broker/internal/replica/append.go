@@ -39,6 +39,9 @@ type Append struct {
 	// Accepted exempts the batch from max.message.bytes. Its records met that limit when a broker took them over, and
 	// their client can no longer be refused.
 	Accepted bool
+	// FromZero rejects the first batch of an idempotent producer unless it has sequence 0. Without it the partition takes
+	// any sequence, as in Kafka, and then rejects the producer's earlier batches for good.
+	FromZero bool
 	// MaxRecordErrors is how many records a *RecordErrors may list.
 	MaxRecordErrors int
 
@@ -263,6 +266,9 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 	}
 	if err == nil && d.Unknown {
 		err = p.ps.skipped.admits(p, a.data, p.ps.h.Now())
+	}
+	if err == nil && d.Unknown && a.FromZero && a.data.BaseSequence() != 0 {
+		err = errEarlierBatchesMissing
 	}
 	if err != nil {
 		a.refused = err

@@ -71,6 +71,11 @@ const (
 	skippedByNameFor = 30 * time.Second
 )
 
+// errEarlierBatchesMissing rejects a batch for Append.FromZero.
+var errEarlierBatchesMissing = fmt.Errorf(
+	"the producer's earlier batches may have gone to a lost broker, and must be retried first: %w",
+	partition.ErrOutOfOrderSequence)
+
 func (s *skipped) init(h host.Host) { s.mu.Init(h) }
 
 // take removes what is remembered under k and returns it, unless its time is over; s.mu is held.

@@ -24,6 +24,7 @@ type Counters struct {
 
 	DormantPartitions atomic.Int64 // those of Partitions that have not begun to open
 
+	FailoverHints    atomic.Int64 // given to Kafka connections
 	ConnectionsMoved atomic.Int64 // ended to relieve this broker
 	UnmatchedZones   atomic.Int64 // connections with a zone that was no broker's rack
 

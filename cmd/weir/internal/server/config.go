@@ -49,6 +49,7 @@ type serverConfig struct {
 	security  clusterSecuritySettings
 	podZone   podZoneSettings
 	zones     zoneSettings
+	bootstrap bootstrapSettings
 
 	FaultPlan   string // file with the faults to inject; "" = none
 	AllowFaults bool   // on the command line only, so that it is never inherited from a file or a variable

@@ -28,6 +28,7 @@ func (c *serverConfig) sections() []configSection {
 		&c.clusterSettings, &c.elastic, &c.listeners, &c.acls, &c.tracing, &c.security, &c.forming,
 		&c.prices, &c.shared, &c.walCommit, &c.disklessSettings, &c.walStore, &c.zonal, &c.uploads,
 		&c.podZone, &c.zones, // in this order: podZone provides the rack that zones checks
+		&c.bootstrap, // after listeners, to whose configuration it adds
 	}
 }
 

@@ -35,6 +35,7 @@ func gauge(name, help string, labels ...string) metric {
 var (
 	metricConnections = gauge("kafka_connections", "Open client connections.")
 	metricBadRequests = counter("kafka_bad_requests_total", "Connections closed because of invalid requests.")
+	metricHints       = counter("kafka_failover_hints_total", "Hints that told a client connection of a lost broker.")
 	metricRequests    = counter("kafka_requests_total", "Requests completed, by API key.", "key")
 	metricRequestTime = counter("kafka_request_seconds_total", "Time from reading a request to responding, by API key.",
 		"key")
@@ -115,6 +116,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	collectRouting(n, emit)
 	emit(metricConnections, float64(b.Connections.Load()))
 	emit(metricBadRequests, float64(b.BadRequests.Load()))
+	emit(metricHints, float64(b.FailoverHints.Load()))
 	emit(metricProduced, float64(b.ProduceBatch.Load()))
 	emit(metricProducedBytes, float64(b.ProduceBytes.Load()))
 	emit(metricDuplicates, float64(b.Duplicates.Load()))

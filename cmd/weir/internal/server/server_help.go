@@ -17,7 +17,7 @@ import (
 var serverFlagGroups = []struct{ title, patterns string }{
 	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help help-all"},
 	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
-		"gossip-listen gossip-advertise max-feature-level"},
+		"gossip-listen gossip-advertise max-feature-level bootstrap-brokers"},
 	{"Zones and prices", "zone-* kubernetes-node prices"},
 	{"Listeners and other protocols", "listener listener-name *-listen amqp-*"},
 	{"Client security", "tls-* sasl-* access-key-file encrypted-at-rest acls acl-*"},
