@@ -148,3 +148,24 @@ func TestOnlyBrokerPodsAreSafeToEvict(t *testing.T) {
 		require.Equal(t, want, strings.Count(out, safe), set)
 	}
 }
+
+func TestChartNamesTheBootstrapBrokersOnlyIfNoFleetPodIsOne(t *testing.T) {
+	const external = ",external.protocols={kafka},external.brokers.type=PodIP"
+	for values, named := range map[string]bool{
+		"autoscaling.enabled=true":                   true,
+		"autoscaling.enabled=false":                  false,
+		"autoscaling.enabled=true,broker.replicas=1": false,
+		"autoscaling.enabled=true" + external:        false,
+	} {
+		out, err := helm(t, os.DevNull, "template", "weir", "weir", required, "--set="+values)
+		require.NoError(t, err, out)
+		if named {
+			require.Contains(t, out, "--bootstrap-brokers=100,101,102\n")
+			require.Contains(t, out, "{name: kafka, containerPort: 9092}", "the fixed brokers")
+			require.Contains(t, out, "{name: kafka-direct, containerPort: 9092}", "the fleet")
+		} else {
+			require.NotContains(t, out, "--bootstrap-brokers", values)
+			require.NotContains(t, out, "kafka-direct", values)
+		}
+	}
+}

@@ -91,6 +91,9 @@ type record struct {
 	OwnStore bool   `json:"ownStore"`
 	// Shared is the path of SharedDir in the nodes' files; "" if its first nodes shared no directory.
 	Shared string `json:"shared"`
+	// Bootstrap has the IDs of the nodes in the clients' bootstrap.servers, which are the first controllers. It is empty
+	// if an older release wrote the clients' files.
+	Bootstrap []int `json:"bootstrapBrokers,omitempty"`
 
 	Routing bool   `json:"zoneRouting,omitempty"`
 	Subnets string `json:"zoneSubnets,omitempty"`
@@ -160,6 +163,9 @@ func plan(o Options) (c *cluster, err error) {
 	}
 	if err := appoint(c.nodes, 0, cmp.Or(o.Controllers, quorum)); err != nil {
 		return nil, err
+	}
+	for _, n := range controllers(c.nodes) {
+		c.Bootstrap = append(c.Bootstrap, n.ID)
 	}
 	if oneMachine(c.nodes) {
 		wal = WALVolume

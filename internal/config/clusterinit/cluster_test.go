@@ -233,3 +233,19 @@ func TestRenewSkipsNoNode(t *testing.T) {
 	_, err = Renew(o)
 	require.ErrorContains(t, err, "lacks node-2.json")
 }
+
+func TestEveryNodeNamesTheBrokersAtWhichClientsBootstrap(t *testing.T) {
+	o := options(t, "a b c d", bucket)
+	_, err := Create(o)
+	require.NoError(t, err)
+	o.Hosts = []string{"e", "f"}
+	o.Controllers = 5 // the clients' files do not change, so neither may the setting
+	_, err = Add(o)
+	require.NoError(t, err)
+
+	files := contents(t, o.Dir)
+	require.Contains(t, files["client/java.properties"], "\nbootstrap.servers=a:9092,b:9092,c:9092\n")
+	for _, node := range []string{"node-1", "node-4", "node-6"} {
+		require.Contains(t, files[node+"/"+ConfigFile], "\nbootstrap-brokers: [1, 2, 3]\n", node)
+	}
+}

@@ -60,6 +60,10 @@ func (c *cluster) nodeHeader(n Node) string {
 		line("roles: [broker]")
 	}
 	line("join: %s\n", addressList(controllers(c.nodes), Node.Cluster))
+	if len(c.Bootstrap) > 0 {
+		line("# The nodes in the clients' bootstrap.servers. If a client lists another node, add it here on every node.")
+		line("bootstrap-brokers: %s\n", strings.ReplaceAll(fmt.Sprint(c.Bootstrap), " ", ", "))
+	}
 	line("listen: %q", n.bindAddress(0))
 	line("advertise: %q", n.Kafka())
 	line("cluster-listen: %q", n.bindAddress(clusterOffset))
@@ -189,7 +193,7 @@ func (c *cluster) addClient(t *tree) error {
 	// The profile holds no secret, but the CLI finds it by itself only if it is private.
 	t.secret(dir, profile.FileName, fmt.Appendf(nil, profileText, addressList(c.nodes, Node.Kafka),
 		addressList(controllers(c.nodes), Node.Cluster), addressList(c.nodes, Node.Console)))
-	brokers := strings.Join(addresses(c.nodes, Node.Kafka), ",")
+	brokers := strings.Join(addresses(controllers(c.nodes), Node.Kafka), ",")
 	password := strings.TrimSpace(string(c.files[passwordFile]))
 	ca := strings.ReplaceAll(strings.TrimSpace(string(c.ca.cert)), "\n", " \\\n  ")
 	t.secret(dir, "java.properties", fmt.Appendf(nil, javaText, brokers, password, ca, c.clientZone()))

@@ -70,6 +70,9 @@
 - --drain={{ int $own.drainSeconds }}s
 - --listen=:9092
 - --advertise={{ $host }}:9092
+{{- with include "weir.bootstrapBrokers" .root }}
+- --bootstrap-brokers={{ . }}
+{{- end }}
 {{- if include "weir.brokerAccess" .root }}
 - --listener={{ include "weir.externalListener" .root }}
 {{- end }}

@@ -117,3 +117,15 @@ rollingUpdate, and server-side apply removes only fields that Helm has set, so a
   {{- fail "lease must match on all nodes; put it in the top-level settings" }}
 {{- end }}
 {{- end }}
+
+{{/*
+The node IDs for --bootstrap-brokers, or nothing. With autoscaling, Kafka clients bootstrap only at the fixed brokers, so
+they can safely bootstrap again when a fleet pod is lost. One fixed broker would be a single point of failure, and the
+external Service leads to every broker.
+*/}}
+{{- define "weir.bootstrapBrokers" -}}
+{{- $fixed := int .Values.broker.replicas }}
+{{- if and .Values.autoscaling.enabled (gt $fixed 1) (not (include "weir.brokerAccess" .)) }}
+{{- untilStep 100 (int (add 100 $fixed)) 1 | join "," }}
+{{- end }}
+{{- end }}

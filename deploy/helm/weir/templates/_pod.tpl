@@ -115,7 +115,8 @@ spec:
       {{- end }}
       ports:
         {{- if eq $role "broker" }}
-        - {name: kafka, containerPort: 9092}
+        {{- /* The bootstrap Service sends Kafka clients only to the pods whose port is named kafka. */}}
+        - {name: kafka{{ if and (eq .role "fleet") (include "weir.bootstrapBrokers" .root) }}-direct{{ end }}, containerPort: 9092}
         {{- if $access }}
         - {name: external, containerPort: 9094{{ if eq $access "HostPort" }}, hostPort: 9094{{ end }}}
         {{- end }}
