@@ -41,6 +41,7 @@ func Covered() []Guarded {
 	list = append(list, coveredOutages()...)
 	list = append(list, coveredQueueGroups()...)
 	list = append(list, coveredMetering()...)
+	list = append(list, coveredFailoverHints()...)
 	list = append(list, coveredRepeats()...)
 	list = append(list, coveredDormant()...)
 	for _, by := range []struct {

@@ -147,5 +147,6 @@ func All() []Bug {
 		queues(), queueGroups(), mqtt(), amqp(), delivery(),
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
 		producerState(), blockBuffers(), readBack(), agendas(), stalls(), remoting(), service(), internalCalls(),
+		failoverHints(),
 		dormant())...)
 }

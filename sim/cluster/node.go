@@ -314,6 +314,7 @@ func (n *node) config(h host.Host) real.Config {
 	n.configureElastic(h, &cfg)
 	cfg = n.r.crowd.Secure(n.r.crowd.WithStores(h, cfg))
 	n.r.routing.configure(n, h, &cfg)
+	cfg.Listeners.BootstrapBrokers = []int32{n.ID} // the clients try every node, so any live one will do
 	if c.Lasting != 0 {
 		resident.Listen(&cfg.Listeners, resident.Protocols...)
 	}

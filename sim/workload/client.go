@@ -20,6 +20,7 @@ type wireClient struct {
 	addr    string // of the node, if there is but one
 	guide   *guide // to the nodes of a cluster; nil = there is one
 	id      string
+	library library
 	zone    *zoneView // nil unless it has a zone
 	timeout host.Time // of one request, ns
 
@@ -158,7 +159,7 @@ func (c *wireClient) dial(sc *host.Scope) error {
 		return err
 	}
 	c.line.conn, c.line.answered = conn, c.line.correlation
-	return nil
+	return c.introduce(sc)
 }
 
 // whereTo is the address of the node that a request is for.
@@ -193,6 +194,7 @@ func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, e
 	c.transcript.request(c.id, c.line.addr, req, resp)
 	c.zone.learn(c.line, resp)
 	c.guide.heed(req, resp)
+	c.heedRebootstrap(resp)
 	return resp, nil
 }
 

@@ -153,6 +153,7 @@ func (c *Crowd) start() {
 					a.ops, a.role, a.far = ops[k.ID], k.Role, k.Machine == farClients
 					a.byID, a.first, a.timeless, a.both = k.ByID, k.First, k.Timeless, k.Role != RoleAdmin
 					a.skipsSync = k.SkipsSync
+					a.wire.library = libraryOf(&k)
 					c.actors = append(c.actors, a)
 					h.Go(sc, "client."+string(k.Role), a.loop)
 				}

@@ -85,6 +85,9 @@ func (g *guide) leader(list []check.Partition) (addr string, known bool) {
 func (c *wireClient) refresh(sc *host.Scope) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.SetVersion(10) // of all topics
+	if c.library == javaLibrary {
+		req.SetVersion(metadataWithError)
+	}
 	c.guide.stale = false
 	c.ask(sc, req)
 }

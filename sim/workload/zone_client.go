@@ -88,6 +88,9 @@ func (v *zoneView) learn(l *line, resp kmsg.Response) {
 }
 
 func (v *zoneView) told(broker int32, entry string, port int32) {
+	if port == 0 { // a failover hint has withdrawn the address
+		return
+	}
 	target := v.machine(broker % fallbackIDBase)
 	v.targets[hostPort(entry, port)] = target
 	if entry == target {

@@ -51,9 +51,8 @@ func Software(name, version string) Client {
 // librdkafkaRelease returns dropsUnlisted from librdkafka 2.10 on. A binding may put its own version first, as in
 // "1.4.0-librdkafka-v2.11.0".
 func librdkafkaRelease(version string) Client {
-	if _, own, found := strings.Cut(version, "rdkafka-"); found {
-		version = own
-	}
+	parts := strings.Split(version, "rdkafka-")
+	version = parts[len(parts)-1]
 	var major, minor int
 	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &major, &minor)
 	if err == nil && (major > 2 || major == 2 && minor >= 10) {
