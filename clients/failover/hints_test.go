@@ -39,9 +39,9 @@ func TestMain(m *testing.M) {
 // Whatever the survivors do to wake their clients after a silent loss, their own partitions must not suffer from it.
 func TestHintsDoNoHarm(t *testing.T) {
 	for _, c := range []struct{ name, variants, serverFlags string }{
-		{"unprotected producers", "acks0,no-idempotence", ""},
-		{"transactions", "txn,txn-lost", ""},
-		{"groups", "default,consumer-protocol", ""},
+		{"unprotected producers", "acks0,no-idempotence", "--bootstrap-brokers=1,2,3"},
+		{"transactions", "txn,txn-lost", "--bootstrap-brokers=1,2,3"},
+		{"groups", "default,consumer-protocol", "--bootstrap-brokers=1,2,3"},
 		{"lost bootstrap address", "lost-bootstrap", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
