@@ -108,6 +108,9 @@ type Config struct {
 	// UsageEvery is how often the usage of tenants is stored; 0 = 10 s. Their storage is sampled every sixth time.
 	UsageEvery time.Duration
 	Zones      Zones
+	// PartitionMemory is the memory of its partitions up to which the broker opens dormant ones in the background;
+	// 0 = unlimited.
+	PartitionMemory int64
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.
@@ -179,6 +182,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.partitions = replica.NewPartitions(b.sup, b.member, b.storage, topics, &b.counters,
 		b.clients.Share(clientmem.Producers, cfg.ProducerMemory))
 	b.partitions.SetDecompressionMemory(cfg.RequestMemory / 2)
+	b.partitions.SetPartitionMemory(cfg.PartitionMemory)
 	if cfg.Telemetry.Traces != nil {
 		b.partitions.SetTraces(cfg.Telemetry.Traces)
 	}

@@ -59,4 +59,5 @@
 //	the WAL's lock → replica.Partition.mu → kafka.produceCall.mu or replica.skipped.mu
 //	the WAL's lock → coordinator.Runtime.mu
 //	replica.Topics.mu → replica.Topics.comingMu, replica.Replica.openMu or storage.Handovers.mu
+//	replica.Topics.mu → replica.waker.mu → replica.Replica.openMu
 package broker

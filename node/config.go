@@ -236,8 +236,9 @@ func (c *Config) broker() broker.Config {
 		ScrubRate:     c.ScrubRate,
 		UsageEvery:    c.UsageEvery,
 		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit,
-		ClientMemory:   memory.clients,
-		ProducerMemory: memory.producers,
+		ClientMemory:    memory.clients,
+		ProducerMemory:  memory.producers,
+		PartitionMemory: c.partitionMemory(),
 		Stream: stream.Config{
 			UploadAge: c.UploadAge, UploadBytes: memory.uploadBytes, ObjectBytes: c.ObjectBytes,
 			IndexCacheBytes: memory.indexes, BlockCacheBytes: memory.blocks, ColdBytes: memory.cold,

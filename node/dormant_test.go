@@ -11,13 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
 
-// dormantRig is a server that leaves every idle partition dormant, as one with hundreds of open partitions does.
+// dormantRig is a server that leaves every idle partition dormant, as one without memory to spare does.
 type dormantRig struct{ *rig }
 
 // eachDormantRig runs a test on both kinds of WAL, with one partition that has the given settings.
@@ -194,9 +193,42 @@ func TestADormantPartitionWakesWhenItsOldestRecordExpires(t *testing.T) {
 	})
 }
 
-func TestIdlePartitionsCostARestartNoWALEntryAndNoRange(t *testing.T) {
-	const partitions, openedAhead = 5000, 256
+// serverWithoutRoom is an objectWALServer that opens partitions only for requests.
+func serverWithoutRoom(t *testing.T, partitions int32) *rig {
+	r := newRig(t, withoutRoom(slowBucket()))
+	r.change = func(c *node.Config) { asServer(c, 1<<30) }
+	require.NoError(t, r.boot())
+	r.client(func(c *client) error { return c.createTopic(testTopic, partitions) })
+	return r
+}
+
+func TestOpeningDormantPartitionsInTheBackgroundDelaysNoRestart(t *testing.T) {
+	const partitions, openedAhead = 3000, 256
 	r, _ := objectWALServer(t, 1<<30, partitions)
+	r.client(backlog{1, firstPartitions(partitions), 10}.produce)
+	r.elapse(2 * time.Minute)
+	for range 4 {
+		r.m.KillWith(sim.LoseUnsynced)
+		began := r.w.Now()
+		require.NoError(t, r.boot())
+		require.Less(t, r.w.Now().Sub(began), 3*time.Second)
+		require.Equal(t, partitions-openedAhead, dormantOn(r.node))
+		r.elapse(5 * time.Second)
+		require.Zero(t, dormantOn(r.node))
+	}
+	r.client(func(*client) error {
+		r.node.Metadata().Read(func(s *metadata.State) {
+			topic, _ := s.TopicByName(testTopic)
+			st, _ := s.Stream(topic.Streams[partitions-1])
+			assert.LessOrEqual(t, len(st.Ranges), 3, "restarts do not enlarge the metadata")
+		})
+		return nil
+	})
+}
+
+func TestIdlePartitionsCostARestartNoWALEntryAndNoRange(t *testing.T) {
+	const partitions, wokenTogether = 5000, 256
+	r := serverWithoutRoom(t, partitions)
 	r.client(backlog{1, firstPartitions(partitions), 10}.produce)
 	r.elapse(2 * time.Minute)
 	for restart := range 4 {
@@ -209,9 +241,9 @@ func TestIdlePartitionsCostARestartNoWALEntryAndNoRange(t *testing.T) {
 		require.NoError(t, r.boot())
 		require.Less(t, r.w.Now().Sub(began), 3*time.Second)
 		r.elapse(30 * time.Second)
-		require.Equal(t, partitions-openedAhead, dormantOn(r.node))
+		require.Equal(t, partitions, dormantOn(r.node))
 		r.client(func(*client) error {
-			require.LessOrEqual(t, int(r.node.Broker().Engine().Stats().OwingRanges), openedAhead)
+			require.Zero(t, r.node.Broker().Engine().Stats().OwingRanges)
 			r.node.Metadata().Read(func(s *metadata.State) {
 				topic, _ := s.TopicByName(testTopic)
 				st, _ := s.Stream(topic.Streams[partitions-1])
@@ -226,10 +258,10 @@ func TestIdlePartitionsCostARestartNoWALEntryAndNoRange(t *testing.T) {
 		assert.EqualValues(t, 1, offset)
 		return err
 	})
-	require.Equal(t, partitions-2*openedAhead, dormantOn(r.node), "as many again have woken together")
+	require.Equal(t, partitions-wokenTogether, dormantOn(r.node))
 }
 
-func TestAFailoverLeavesIdlePartitionsDormant(t *testing.T) {
+func TestDormantPartitionsOpenInTheBackgroundAfterAFailover(t *testing.T) {
 	c := newCrowdIn(t, slowBucket(), 3)
 	for _, p := range c.list {
 		asServer(&p.cfg, 256<<20)
@@ -247,8 +279,12 @@ func TestAFailoverLeavesIdlePartitionsDormant(t *testing.T) {
 	require.NoError(t, c.client(victim, load.produce))
 	c.pass(2 * time.Minute)
 	c.kill(victim)
-	c.pass(30 * time.Second)
-	require.Equal(t, len(load.partitions), dormantOn(c.list[0].node)+dormantOn(c.list[1].node))
+	dormant := func() int { return dormantOn(c.list[0].node) + dormantOn(c.list[1].node) }
+	for began := c.w.Now(); dormant() == 0; c.pass(10 * time.Millisecond) {
+		require.Less(t, c.w.Now().Sub(began), 30*time.Second, "the failover does not open idle partitions")
+	}
+	c.pass(2 * time.Second)
+	require.Zero(t, dormant())
 	p := load.partitions[7]
 	require.NoError(t, c.client(c.owner(c.list[0], p), func(k *client) error {
 		offset, err := k.produce(p, "next")
@@ -258,22 +294,20 @@ func TestAFailoverLeavesIdlePartitionsDormant(t *testing.T) {
 }
 
 func TestAStoreOutageLeavesALimitedNumberOfPartitionsWaking(t *testing.T) {
-	const partitions, openedAhead, wakingMax = 9000, 256, 8192
-	r, _ := objectWALServer(t, 1<<30, partitions)
+	const partitions, wakingMax = 9000, 8192
+	r := serverWithoutRoom(t, partitions)
 	toEach := backlog{1, firstPartitions(partitions), 10}
-	r.client(toEach.produce)
+	r.client(toEach.produce) // those beyond the limit wait for their turn
 	r.elapse(2 * time.Minute)
 	require.NoError(t, r.stop())
 	require.NoError(t, r.boot())
 
-	toEach.partitions = toEach.partitions[openedAhead:]
-	const outage = 15 * time.Second
-	r.w.Inject(fault.Step{At: r.w.Now() + 1, Nth: 1, Target: sim.StoreNode, Kind: fault.StoreOutage, For: outage})
+	r.loseStoreFor(15 * time.Second)
 	r.client(func(c *client) error {
 		assert.Equal(t, answered(kerr.NotLeaderForPartition.Code), toEach.produce(c))
 		return nil
 	})
-	require.Equal(t, partitions-openedAhead-wakingMax, dormantOn(r.node))
+	require.Equal(t, partitions-wakingMax, dormantOn(r.node))
 
 	r.elapse(30 * time.Second)
 	r.client(toEach.produce)

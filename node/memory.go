@@ -96,6 +96,10 @@ func (b memoryBudget) dataPathHeap() int64 {
 		int64(b.entries)*entryBytes
 }
 
+// partitionMemory returns the memory within which the broker opens dormant partitions in the background. It is not a
+// share: like metadata, partitions take what the shares leave unused, and they do not shrink in a scale model.
+func (c *Config) partitionMemory() int64 { return max(c.Memory, processMemoryMin) / 4 }
+
 // transitShare returns the limit in bytes that applies separately to the requests of other nodes, to the responses to
 // them, and to the console. It returns 0 for an embedded budget, which sets no such limit.
 func (c *Config) transitShare() int64 { return c.memoryBudget().transit }

@@ -64,6 +64,8 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	}
 	if c.plan.Seed/2%2 == 1 { // otherwise only a broker with hundreds of partitions leaves any dormant
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.dormant.all")
+	} else if c.plan.Seed/8%2 == 0 { // the same, with the memory to open them in the background
+		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "broker.dormant.briefly")
 	}
 	if c.plan.Seed/4%2 == 1 { // otherwise no object is large enough to be freed in steps
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "filestore.reclaim.small")

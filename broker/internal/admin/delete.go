@@ -68,7 +68,7 @@ type RecordDeletion struct {
 }
 
 // DeleteRecords raises the log start offsets of partitions that this broker leads, for a client, and sets LogStart and
-// Err of each deletion. It waits until openBy for a partition that is about to open.
+// Err of each deletion. It waits until openBy for a partition that is moving here.
 func (a *Admin) DeleteRecords(sc *host.Scope, deletions []RecordDeletion, openBy host.Time) {
 	var refused error
 	if a.CatchUp(sc) != nil {
@@ -76,6 +76,11 @@ func (a *Admin) DeleteRecords(sc *host.Scope, deletions []RecordDeletion, openBy
 	} else if !a.member.HasStorageLevel() {
 		refused = replica.Explain(ErrLevel, session.NeedsUpgrade("DeleteRecords"))
 		a.h.Log().Warn(refused.Error()) // Kafka's response has no field for a message
+	}
+	for _, want := range deletions { // dormant partitions open together
+		if t := a.topics.Live(want.Topic); t != nil && refused == nil {
+			t.Wake(want.Partition)
+		}
 	}
 	local := make([]replica.RecordDeletion, len(deletions))
 	for i, want := range deletions {
@@ -89,7 +94,7 @@ func (a *Admin) DeleteRecords(sc *host.Scope, deletions []RecordDeletion, openBy
 		case t.BrokerOnly():
 			d.Err = replica.ErrInternalTopic
 		default:
-			d.Partition, d.Err = a.topics.Await(sc, t, want.Partition, openBy)
+			d.Partition, d.Err = a.topics.AwaitAwake(sc, t, want.Partition, openBy)
 		}
 	}
 	a.partitions.DeleteRecords(sc, local)

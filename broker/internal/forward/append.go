@@ -75,7 +75,8 @@ func (f *Forwarder) appendAsLeader(sc *host.Scope, request []byte, a *leaderAppe
 		return nil, err
 	}
 	until := f.h.Now().Add(attemptTimeout)
-	p, err := f.deps.Topics.Await(sc, t, to.Index, until)
+	// The caller repeats a refused append. A slow wake that used up the attempt would leave it with an unknown outcome.
+	p, err := f.deps.Topics.Await(sc, t, to.Index, f.h.Now().Add(attemptTimeout/2))
 	if err != nil {
 		return nil, err
 	}

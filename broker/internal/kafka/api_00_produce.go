@@ -55,15 +55,16 @@ type produceCall struct {
 
 	fromZero bool // see replica.Append.FromZero
 
-	recordErrors int // the invalid records that all items so far report; reader task only
+	recordErrors int // the invalid records that all items so far report; reader task, and then heldBatches
 
 	// The WAL refers to this state until the appends complete. With acks=0, a timeout or a closed connection, that is
 	// after the call has ended, so the last of the references releases overhead, the request memory that is charged for
 	// this state.
-	references atomic.Int32 // the call, its enrolling task, and each submitted append that has not completed
+	references atomic.Int32 // the call, its enrolling task, heldBatches, and each append that has not completed
 	pipeline   *frontend.Pipeline
 	memory     *frontend.RequestMemory
 	overhead   int64
+	copied     int64 // the charge for the request's bytes if heldBatches has copied some; released with overhead
 
 	oneTopic [1]producedTopic // with oneItem, saves a request for one partition two allocations
 	oneItem  [1]produceItem
@@ -86,7 +87,7 @@ type produceItem struct {
 	partition int32
 	prepared  bool // the append is to be submitted
 	submitted bool // the append is one of call.references
-	late      bool // the partition was about to open, so appendLate handles the item
+	held      bool // the append belongs to the task of heldBatches
 
 	// The outcome, guarded by call.mu. settled means that the item has one; the first outcome stays.
 	settled    bool
@@ -101,7 +102,8 @@ type produceItem struct {
 
 // beginProduce validates a request's batches and submits their appends, in the connection's reader task. A batch that
 // opens a transaction in its partition is enrolled first: the transaction coordinator confirms that the partition is in
-// the transaction. See enrollments for how requests wait for that without being reordered.
+// the transaction. See enrollments for how requests wait for that without being reordered, and heldBatches for how
+// they wait for a partition to open.
 func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	req := c.req.(*kmsg.ProduceRequest)
 	defer clear(req.Topics) // they point into a read buffer, which a waiting request must not keep alive
@@ -124,9 +126,11 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	for i := range req.Topics {
 		p.pending += len(req.Topics[i].Partitions)
 	}
-	opening := p.shape(s, sc, c)
+	if held := p.shape(s, sc, c); len(held) > 0 {
+		c.conn.held.start(sc, c, held)
+	}
 	// A task takes over if the request would have to wait for the coordinator or for an earlier request's task.
-	if overlaps && !opening && (earlier.pending() || p.needsEnrollment()) {
+	if overlaps && (earlier.pending() || p.needsEnrollment()) {
 		earlier.start(s, sc, c)
 		return nil
 	}
@@ -135,9 +139,6 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 		return err
 	}
 	p.submit(s, sc, c)
-	if opening {
-		p.appendLate(s, sc, c)
-	}
 	p.endBeginning()
 	return nil
 }
@@ -152,7 +153,7 @@ func (p *produceCall) endBeginning() {
 // submit appends the batches that are prepared.
 func (p *produceCall) submit(s *Server, sc *host.Scope, c *call) {
 	if id := c.req.(*kmsg.ProduceRequest).TransactionID; id != nil {
-		p.enroll(s, sc, *id, c.version)
+		p.enroll(s, sc, p.preparedItems, *id, c.version)
 	}
 	for it := range p.preparedItems {
 		it.submit(s, sc)
@@ -170,10 +171,11 @@ func (it *produceItem) submit(s *Server, sc *host.Scope) {
 	}
 }
 
+// preparedItems yields the items that are to be submitted, except for the held ones.
 func (p *produceCall) preparedItems(yield func(*produceItem) bool) {
 	for i := range p.topics {
 		for j := range p.topics[i].items {
-			if it := &p.topics[i].items[j]; it.prepared && !yield(it) {
+			if it := &p.topics[i].items[j]; !it.held && it.prepared && !yield(it) {
 				return
 			}
 		}
@@ -186,7 +188,7 @@ func (p *produceCall) dropReference() bool { return p.references.Add(-1) == 0 }
 // release drops a reference other than the call's.
 func (p *produceCall) release() {
 	if p.dropReference() {
-		p.pipeline.Release(p.memory, p.overhead)
+		p.pipeline.Release(p.memory, p.overhead+p.copied)
 	}
 }
 
@@ -198,9 +200,8 @@ func (p *produceCall) lessLocked() {
 }
 
 // shape lays out the response and validates each batch. Outside a transaction it appends the batch at once, while the
-// batch is in the CPU cache. It reports whether some partitions are about to open on this broker. Their items are
-// marked late and left to appendLate, and the items after the first of them are only prepared.
-func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
+// batch is in the CPU cache. It returns the batches that have to be held instead.
+func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (held []heldBatch) {
 	req, sender := c.req.(*kmsg.ProduceRequest), permissionsOf(s, c)
 	byID := c.version >= produceTopicID
 	rules := batch.Rules{Zstd: c.version >= zstdFrom}
@@ -242,8 +243,8 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				code = codeNotLeaderOrFollower
 			case code == codeNone:
 				found, arriving, err := s.Topics.Lookup(topic, it.partition)
-				if arriving != 0 {
-					it.late, opening = true, true
+				if line := (heldPartition{topic.ID, it.partition}); arriving != 0 || c.conn.held.has(line) {
+					held = append(held, c.conn.hold(line, it, &rt.Partitions[j]))
 					continue
 				}
 				to, code = found, codeOf(err)
@@ -255,49 +256,12 @@ func (p *produceCall) shape(s *Server, sc *host.Scope, c *call) (opening bool) {
 				continue
 			}
 			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
-			if req.TransactionID == nil && !opening { // a transaction enrolls them in one call
-				it.submit(s, sc)
-			}
-		}
-	}
-	return opening
-}
-
-// appendLate appends to the partitions that were about to open, after the batches of the other partitions have been
-// submitted. It waits for them to open, each for at most its replica.Topic.OpeningWait.
-func (p *produceCall) appendLate(s *Server, sc *host.Scope, c *call) {
-	// The wait counts from now, not from the request's arrival: reading the request and submitting the other batches may
-	// have taken long.
-	began := s.h.Now()
-	req := c.req.(*kmsg.ProduceRequest)
-	rules := batch.Rules{Zstd: c.version >= zstdFrom}
-	for i := range req.Topics {
-		rt := &req.Topics[i]
-		topic, topicCode := findWritable(permissionsOf(s, c), rt.Topic, rt.TopicID, c.version >= produceTopicID)
-		for j := range rt.Partitions {
-			it, code := &p.topics[i].items[j], topicCode
-			if !it.late {
-				continue
-			}
-			var to *replica.Partition
-			if code == codeNone {
-				until := min(p.until, began.Add(topic.OpeningWait(it.partition)))
-				found, err := s.Topics.Await(sc, topic, it.partition, until)
-				to, code = found, codeOf(err)
-			}
-			if unserved(code) {
-				s.noteUnserved(c, topic, rt, j, rules)
-			}
-			if code == codeNone && it.serveImport(sc, permissionsOf(s, c), topic, to, &rt.Partitions[j]) {
-				continue
-			}
-			it.prepare(sc, to, code, rt.Partitions[j].Records, rules)
 			if req.TransactionID == nil { // a transaction enrolls them in one call
 				it.submit(s, sc)
 			}
 		}
 	}
-	p.submit(s, sc, c)
+	return held
 }
 
 // settle fails the item, unless it has an outcome.

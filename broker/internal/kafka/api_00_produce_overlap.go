@@ -48,7 +48,7 @@ func (e *enrollments) await(sc *host.Scope) error {
 func (e *enrollments) mayOverlap(c *call) bool {
 	req := c.req.(*kmsg.ProduceRequest)
 	adds := req.TransactionID != nil && c.version >= produceAdds
-	return adds && req.Acks != 0 && c.bytes < c.memory.Size()/2 && (!e.pending() || e.tasks < overlapMax)
+	return adds && req.Acks != 0 && c.isChargedInFull() && (!e.pending() || e.tasks < overlapMax)
 }
 
 // start enrolls and appends the prepared batches of a request in a task.
@@ -67,7 +67,7 @@ func (e *enrollments) start(s *Server, sc *host.Scope, c *call) {
 	e.tasks++
 	p.references.Add(1)
 	s.h.Go(sc, "broker.enroll", func(sc *host.Scope) {
-		p.enroll(s, sc, id, version)
+		p.enroll(s, sc, p.preparedItems, id, version)
 		if previous != nil {
 			_, _ = previous.Wait(nil, 0) // it ends with its timeout or the same scope
 		}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -36,10 +37,12 @@ func isTransactional(records []byte) bool {
 
 // enroll asks the coordinator about the prepared batches that would open a transaction, and fails those that it does
 // not confirm. No later request overtakes them; see enrollments.
-func (p *produceCall) enroll(s *Server, sc *host.Scope, transactionalID string, version int16) {
+func (p *produceCall) enroll(
+	s *Server, sc *host.Scope, prepared iter.Seq[*produceItem], transactionalID string, version int16,
+) {
 	var items []*produceItem
 	var list []replica.Enrollment
-	for it := range p.preparedItems {
+	for it := range prepared {
 		if e, needed := it.append.Enrollment(); needed {
 			e.TransactionalID, e.Add = strings.Clone(transactionalID), version >= produceAdds
 			items, list = append(items, it), append(list, e)

@@ -30,6 +30,11 @@ func handleWriteTxnMarkers(s *Server, sc *host.Scope, c *call) (reply, error) {
 		s.h.Log().Warn(session.NeedsLevel("WriteTxnMarkers", metadata.LevelTransactions)) // the response has no message
 	}
 	for _, rm := range req.Markers {
+		for _, rt := range rm.Topics {
+			s.wake(rt.Topic, rt.Partitions)
+		}
+	}
+	for _, rm := range req.Markers {
 		m := partition.Marker{
 			ProducerID: rm.ProducerID, ProducerEpoch: rm.ProducerEpoch, CoordinatorEpoch: rm.CoordinatorEpoch,
 			Ordinal: partition.OperatorOrdinal,

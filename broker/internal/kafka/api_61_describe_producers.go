@@ -24,6 +24,9 @@ func handleDescribeProducers(s *Server, sc *host.Scope, c *call) (reply, error) 
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	seen, room := map[partitionRef]bool{}, describedProducersMax
 	for _, rt := range req.Topics {
+		s.wake(rt.Topic, rt.Partitions)
+	}
+	for _, rt := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: rt.Topic}
 		for _, n := range rt.Partitions {
 			ref := partitionRef{rt.Topic, n}
@@ -77,7 +80,7 @@ func (s *Server) machineOf(sc *host.Scope, ref partitionRef, until host.Time) (r
 		}
 		return nil, replica.ErrNotLeader
 	}
-	p, err := s.Topics.Await(sc, t, ref.partition, until)
+	p, err := s.Topics.AwaitAwake(sc, t, ref.partition, until)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,8 @@ type conn struct {
 	openedAt  host.Time
 	rerouteAt host.Time // reader task only; see checkRoute
 
-	enrollments enrollments // reader task only
+	enrollments enrollments  // reader task only
+	held        *heldBatches // reader task only; nil until a batch has to wait for its partition
 
 	arriving *transfer.Hold // reader task only; nil until a request exceeds the read buffer
 	credit   int            // reader task only; about the largest of its recent such requests
@@ -88,6 +89,7 @@ func (s *Server) serve(client *frontend.Conn) {
 		return // before ApiVersions: clients ask a broker that has answered it for metadata
 	}
 	err := c.read()
+	c.held.awaitUnheard()
 	if errors.Is(err, errLoginFailed) {
 		return // the pending responses are still written
 	}

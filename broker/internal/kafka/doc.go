@@ -6,5 +6,6 @@
 //
 // A connection has a reader task, which decodes requests and submits appends. While responses are pending it also has
 // a responder task, which runs the handlers and writes the responses in request order. A Produce request that adds
-// partitions to a transaction has a task of its own; see enrollments.
+// partitions to a transaction has a task of its own; see enrollments. Batches for partitions that are about to open
+// are appended by another task; see heldBatches.
 package kafka

@@ -25,6 +25,13 @@ func (s *Server) find(name string, id [16]byte, byID bool) (*replica.Topic, Code
 	return t, codeOf(err)
 }
 
+// wake begins to open the dormant ones among the partitions, so that a request does not wait for one after the other.
+func (s *Server) wake(topic string, partitions []int32) {
+	if t := s.Topics.Live(topic); t != nil {
+		t.WakeAll(partitions)
+	}
+}
+
 // findWritable finds a topic that the sender may append to.
 func findWritable(sender permissions, name string, id [16]byte, byID bool) (*replica.Topic, Code) {
 	t, code := sender.findTopic(acl.Write, name, id, byID)

@@ -65,9 +65,7 @@ func countErrorFields(counts *stats.ErrorCounts, v reflect.Value, fields []error
 func countPartitionErrors(counters *stats.Counters, c *call, failed bool) {
 	switch p, f := c.produce, c.meter.fetch; {
 	case p != nil && failed:
-		p.mu.Lock() // some partitions may have no outcome yet
-		defer p.mu.Unlock()
-		p.countErrors(&counters.Errors[kmsg.Produce])
+		p.countErrorsSoFar(counters)
 	case p != nil && p.acks != 0:
 		p.countErrors(&counters.Errors[kmsg.Produce])
 	case f != nil && !failed:
@@ -77,6 +75,13 @@ func countPartitionErrors(counters *stats.Counters, c *call, failed bool) {
 			}
 		}
 	}
+}
+
+// countErrorsSoFar is for a request that closes its connection. Some of its partitions may have no outcome yet.
+func (p *produceCall) countErrorsSoFar(counters *stats.Counters) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.countErrors(&counters.Errors[kmsg.Produce])
 }
 
 func (p *produceCall) countErrors(counts *stats.ErrorCounts) {

@@ -66,11 +66,15 @@ func (c *call) loneOverhead(size, overhead int) int {
 
 func (c *call) isFetch() bool { return c.key == keyFetch || c.key == int16(kmsg.ShareFetch) }
 
-// releaseMemory ends the call's charge. The overhead of a Produce request stays while the WAL refers to its state.
+// isChargedInFull reports whether the charge covers the request's bytes. It stops at half of the request memory.
+func (c *call) isChargedInFull() bool { return c.bytes < c.memory.Size()/2 }
+
+// releaseMemory ends the call's charge. The overhead of a Produce request stays while the WAL refers to its state, and
+// so does the charge for its held batches.
 func (c *call) releaseMemory() {
-	charge := c.bytes
-	if c.produce == nil || c.produce.dropReference() {
-		charge += c.overhead
+	charge := c.bytes + c.overhead
+	if p := c.produce; p != nil && !p.dropReference() {
+		charge = c.bytes - p.copied
 	}
 	c.conn.client.Pipeline.Release(c.memory, charge)
 }

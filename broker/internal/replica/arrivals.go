@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -27,6 +28,17 @@ func (ts *Topics) Lookup(t *Topic, n int32) (p *Partition, arriving host.Time, e
 // so that a client which already knows the new leader is not turned away. It waits no longer than until, and no longer
 // than OpeningWait from when this broker learned of the opening.
 func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Partition, error) {
+	return ts.await(sc, t, n, until, until)
+}
+
+// AwaitAwake is Await, except that until does not end the wait for a partition that wakes. It is for requests that come
+// straight from a client, which has no other broker to try and may not retry. The forwarder does retry, and its calls
+// have to end in time.
+func (ts *Topics) AwaitAwake(sc *host.Scope, t *Topic, n int32, until host.Time) (*Partition, error) {
+	return ts.await(sc, t, n, until, never)
+}
+
+func (ts *Topics) await(sc *host.Scope, t *Topic, n int32, arriveBy, wakeBy host.Time) (*Partition, error) {
 	p, since, err := ts.Lookup(t, n)
 	if since == 0 {
 		return p, err
@@ -42,12 +54,18 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 		if since == 0 {
 			return p, err
 		}
+		until := arriveBy
+		if now.BeganDormant(n) {
+			until = wakeBy
+		}
 		wait := min(until, since.Add(now.OpeningWait(n)))
 		if ts.h.Now() >= wait {
 			return nil, ErrNotLeader
 		}
 		probe.Hit(probe.BrokerRequestParked)
-		if ts.follows.Wait(sc, wait) != nil {
+		// After a timeout the loop looks again, because a partition that waited for its turn to wake may have got it.
+		err = ts.follows.Wait(sc, wait)
+		if err != nil && (sc.Err() != nil || !errors.Is(err, host.ErrTimeout)) {
 			return nil, ErrNotLeader
 		}
 	}
@@ -55,7 +73,7 @@ func (ts *Topics) Await(sc *host.Scope, t *Topic, n int32, until host.Time) (*Pa
 
 // OpeningWait returns how long after the beginning of its opening a request may wait for partition n.
 func (t *Topic) OpeningWait(n int32) time.Duration {
-	if t.Has(n) && t.Partitions[n].Replica != nil && t.Partitions[n].Replica.beganDormant {
+	if t.BeganDormant(n) {
 		return wakeWait
 	}
 	return ArrivalWait
@@ -70,8 +88,11 @@ func (ts *Topics) arrives(t *Topic, n int32) host.Time {
 	}
 	ref := &t.Partitions[n]
 	if p := ref.Replica; p != nil {
-		if p.IsDormant() || p.IsOpen() || p.IsBroken() || p.isClosed() {
+		if p.IsOpen() || p.IsBroken() || p.isClosed() || p.IsDormant() && ref.Offline != "" {
 			return 0
+		}
+		if p.IsDormant() { // it waits for its turn to wake, which is worth waiting for as long as the line moves
+			return host.Time(p.partition().ps.waker.movedAt.Load())
 		}
 		return p.since
 	}
@@ -118,6 +139,8 @@ type arrival struct {
 
 // openPublished opens a replica that requests can see, and shows them the outcome.
 func (ts *Topics) openPublished(sc *host.Scope, r *Replica, sup *supervisor.Supervisor, store *storage.Storage) {
+	ts.opening.Add(1)
+	defer ts.opening.Add(-1)
 	switch err := r.open(sc, store); {
 	case r.IsBroken():
 		ts.showBroken(r)
@@ -149,6 +172,13 @@ func (ts *Topics) arrived() {
 func (ts *Topics) followedLocked() {
 	ts.follows.Broadcast()
 	ts.arrivals.wake()
+}
+
+// WatchArrivals unparks p whenever the result of a Lookup may have changed, until unwatch is called.
+func (ts *Topics) WatchArrivals(p host.Parker) (unwatch func()) {
+	w := &fetchWaiter{parker: p}
+	ts.watchArrivals(w)
+	return func() { ts.unwatchArrivals(w) }
 }
 
 // watchArrivals registers w to be woken whenever a partition opens.

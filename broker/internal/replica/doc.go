@@ -15,7 +15,7 @@
 //	dormant ─▶ opening ─▶ open ─▶ drained ─▶ sealed ─▶ yielded ─▶ closed
 //	              └──▶ broken: the stream is unreadable
 //
-// Only an idle partition begins dormant, and it opens when it is first needed.
+// Only an idle partition begins dormant. It opens in the background if memory allows, or when it is first needed.
 //
 // A replica can close in any phase. The topic's [Kind] supplies the [Machine] that holds the state: a [Partition] for
 // records, or a coordinator. A new coordinator implements these two interfaces, calls [Topics.Reserve], and gets

@@ -11,7 +11,8 @@ import (
 // Opening a partition reads its state from the store and writes it to the WAL. A broker with very many partitions
 // cannot do that for all of them at a restart or a failover, so it leaves the idle ones dormant (rule 117): they have a
 // Replica, but no state and no WAL entry. A dormant partition wakes, which is an ordinary opening, when a request or a
-// periodic task needs its state. It does not become dormant again in that leader epoch.
+// periodic task needs its state (see waker), or when the broker has memory to spare (see warmer). It does not become
+// dormant again in that leader epoch.
 
 const (
 	// openAheadMax is how many partitions a broker has open before it leaves any dormant. That many can open at once,
@@ -23,15 +24,9 @@ const (
 	// after the failover, and whose requests would wake one topic after the other.
 	idleAfter = time.Minute
 
-	// wakeWait replaces ArrivalWait for a partition that wakes. It outlasts a few retries of the store, because a producer
-	// with acks=0 loses the records that are refused. It ends at all because the wait holds up the client's connection.
+	// wakeWait replaces ArrivalWait for a partition that wakes. It outlasts a few retries of the store. It ends at all
+	// because in a store outage the wait would hold up the responses for the connection's open partitions.
 	wakeWait = 10 * time.Second
-	// wakingMax bounds the partitions that wake at a time, and so the tasks and the memory that one request for all topics
-	// takes. A request for a further partition fails with ErrNotLeader, and its client retries.
-	wakingMax = 8192
-	// wakingUnaskedMax is the same bound for partitions that no request waits for. It keeps them from delaying the others
-	// by more than a few rounds of store requests.
-	wakingUnaskedMax = 4 * openingsMax
 )
 
 // staysDormant reports whether a partition that c assigns to this broker is left dormant instead of being opened.
@@ -40,7 +35,8 @@ func (mgr *Manager) staysDormant(t *Topic, seen *seenPartition, c *change) bool 
 	if !seen.quiescent || seen.repaired || !t.mayBeDormant() || mgr.storage.Recovered.Damaged > 0 {
 		return false
 	}
-	if host.Buggify(mgr.h, "broker.dormant.all") {
+	// The first of these also stops the warmer.
+	if host.Buggify(mgr.h, "broker.dormant.all") || host.Buggify(mgr.h, "broker.dormant.briefly") {
 		return true
 	}
 	limit := openAheadMax
@@ -78,19 +74,32 @@ func (r *Replica) unopened() bool {
 }
 
 // Wake wakes partition n if it is dormant, and with it as many of the following ones as can open at once. A client that
-// needs one partition is about to need the rest, and some clients send a request for each, which would wait for one
-// opening after the other.
+// needs one partition is about to need the rest, and one that awaits each response would wait for one opening after
+// the other.
 func (t *Topic) Wake(n int32) {
 	p := t.unopened(n)
-	if p == nil || !p.wake(wakingMax) {
+	if p == nil || !p.IsDormant() || !p.ps.waker.demand(p) {
 		return
 	}
+	probe.Hit(probe.BrokerDormantDemanded)
 	count := int32(len(t.Partitions))
 	for i := int32(1); i < min(count, openingsMax); i++ {
-		if other := t.unopened((n + i) % count); other != nil {
-			other.wake(wakingUnaskedMax)
+		if other := t.unopened((n + i) % count); other != nil && other.IsDormant() {
+			p.ps.waker.offer(other)
 		}
 	}
+}
+
+// WakeAll calls Wake for each of the partitions.
+func (t *Topic) WakeAll(partitions []int32) {
+	for _, n := range partitions {
+		t.Wake(n)
+	}
+}
+
+// BeganDormant reports whether partition n is or was dormant on this broker, in its current leader epoch.
+func (t *Topic) BeganDormant(n int32) bool {
+	return t.Has(n) && t.Partitions[n].Replica != nil && t.Partitions[n].Replica.beganDormant
 }
 
 // unopened returns partition n if it is dormant or waking on this broker, and otherwise nil.
@@ -103,24 +112,6 @@ func (t *Topic) unopened(n int32) *Partition {
 		return nil
 	}
 	return ref.Replica.partition()
-}
-
-// wake begins to open p if it is dormant and fewer than limit partitions are waking, and reports whether it did. It
-// does not block.
-func (p *Partition) wake(limit int32) bool {
-	ps := p.ps
-	if ps.waking.Load() >= limit || !p.endDormancy() {
-		return false
-	}
-	probe.Hit(probe.BrokerDormantWoken)
-	ps.waking.Add(1)
-	ps.sup.Go("broker.open", func(sc *host.Scope) error {
-		defer ps.waking.Add(-1)
-		ps.topics.noteOpening(p.Replica)
-		ps.topics.openPublished(sc, p.Replica, ps.sup, ps.storage)
-		return nil
-	})
-	return true
 }
 
 func (p *Partition) endDormancy() bool {
@@ -138,6 +129,7 @@ func (p *Partition) endDormancy() bool {
 // AwaitWoken wakes those of the partitions that are dormant, and waits for them as Await does. Lookup then tells the
 // outcome of each.
 func (ts *Topics) AwaitWoken(sc *host.Scope, t *Topic, partitions []int32, until host.Time) {
+	t.WakeAll(partitions)
 	for _, n := range partitions {
 		if t.unopened(n) != nil {
 			_, _ = ts.Await(sc, t, n, until)
@@ -151,7 +143,7 @@ func (r *retentionTask) visitDormant(t *Topic, p *Partition, now int64) {
 	switch {
 	case due > now:
 		p.deferTask(retentionAgenda, due)
-	case p.wake(wakingUnaskedMax):
+	case r.ps.waker.offer(p):
 		probe.Hit(probe.BrokerDormantDue)
 	default:
 		p.wakeTask(retentionAgenda)

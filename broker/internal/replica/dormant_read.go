@@ -31,18 +31,45 @@ func (r *Replica) checkLeaderEpoch(expected int32) error {
 	return nil
 }
 
-// readUnopened is Fetch.Read at the end of a partition that is not open. A long poll watches the partition as usual,
-// and is woken by the first append after it has opened.
-func (f *Fetch) readUnopened(p *Partition, want *ReadRequest, out *ReadResult) error {
+// readUnopened is Fetch.Read for a partition that is not open. A long poll watches the partition as usual. A read of
+// records wakes it, and treats them like any others that are being loaded from the store: the response has no error,
+// and does not keep the records of other partitions waiting.
+func (f *Fetch) readUnopened(t *Topic, p *Partition, want *ReadRequest, out *ReadResult) error {
 	if err := p.checkUnopened(want.LeaderEpoch); err != nil {
 		return err
 	}
-	probe.Hit(probe.BrokerDormantFetched)
 	out.HighWatermark = p.Start
 	out.LastStable = p.Start
 	out.LogStart = p.logStart
+	switch {
+	case want.Offset < p.logStart || want.Offset > p.Start:
+		f.outOfRange = true
+		return partition.ErrOffsetOutOfRange
+	case want.Offset == p.Start:
+		probe.Hit(probe.BrokerDormantFetched)
+	case want.NoRecords:
+		t.Wake(p.Index)
+		out.Truncated = true
+		f.truncated = true
+	default:
+		t.Wake(p.Index)
+		f.noteLoading(want.Strict)
+		f.missed = true
+	}
 	f.parts = append(f.parts, partitionRead{p: p})
 	return nil
+}
+
+// AwaitWake has a poll make another pass when partition n, which began dormant, has opened.
+func (f *Fetch) AwaitWake(t *Topic, n int32) {
+	f.parts = append(f.parts, partitionRead{p: t.Partitions[n].Replica.partition()})
+}
+
+// wakePolls wakes the long polls that have waited for p to open.
+func (p *Partition) wakePolls() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.wakeLocked()
 }
 
 // findUnopened answers q for a partition that is not open. It reports false if that takes the partition's state or its

@@ -238,6 +238,7 @@ func (mgr *Manager) assign(t, before *Topic, seen *seenPartition, c *change) {
 		ref.Replica = mgr.newReplica(t, v.Partition, v)
 		if mgr.staysDormant(t, seen, c) {
 			ref.Replica.partition().makeDormant()
+			c.toWarm = c.toWarm || ref.Replica.wantsWarming()
 			return
 		}
 		ref.Replica.prepareOpening(mgr.h)

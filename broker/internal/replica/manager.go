@@ -32,6 +32,7 @@ type Manager struct {
 	storage  *storage.Storage
 	topics   *Topics
 	mover    *mover
+	warmer   *warmer
 	schedule schedule
 
 	records  *streamKind
@@ -48,7 +49,7 @@ type Manager struct {
 func NewManager(records *Partitions) *Manager {
 	mgr := &Manager{
 		h: records.h, sup: records.sup, member: records.member, meta: records.meta, storage: records.storage,
-		topics: records.topics, records: newStreamKind(records.h, records),
+		topics: records.topics, warmer: &records.warmer, records: newStreamKind(records.h, records),
 		internal: map[string]*streamKind{}, deleting: map[metadata.UUID]*topicNews{}, reopens: reopenBackoff{},
 	}
 	for _, spec := range mgr.topics.reserved {

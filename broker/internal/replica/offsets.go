@@ -40,8 +40,8 @@ type Position struct {
 
 var noPosition = Position{-1, -1, -1}
 
-// FindOffsets sets Found and Err of each query. It waits for partitions that are about to open, but not past until,
-// and up to ArrivalWait for those that it has to wake. Results that depend on the newest records are linearizable
+// FindOffsets sets Found and Err of each query. It waits for partitions that are moving here, but not past until,
+// and as AwaitAwake does for those that it has to wake. Results that depend on the newest records are linearizable
 // (rule 28). It fails only if sc ends.
 func (ps *Partitions) FindOffsets(sc *host.Scope, until host.Time, queries []OffsetQuery) error {
 	var lookups timestampLookups
@@ -61,9 +61,8 @@ func (ps *Partitions) FindOffsets(sc *host.Scope, until host.Time, queries []Off
 			waking = append(waking, q)
 		}
 	}
-	wokenBy := ps.h.Now().Add(ArrivalWait)
 	for _, q := range waking { // they open together
-		q.Err = ps.findOffset(sc, wokenBy, q, &lookups)
+		q.Err = ps.findOffset(sc, until, q, &lookups)
 	}
 	if err := lookups.run(ps.h, sc); err != nil {
 		return err
@@ -80,7 +79,7 @@ func (ps *Partitions) findOffset(sc *host.Scope, until host.Time, q *OffsetQuery
 	if q.Topic.Name == OffsetsTopic {
 		return findInOffsetsTopic(sc, until, q)
 	}
-	p, err := ps.topics.Await(sc, q.Topic, q.Partition, until)
+	p, err := ps.topics.AwaitAwake(sc, q.Topic, q.Partition, until)
 	offline := errors.Is(err, ErrStorage) && q.Topic.ReadOnly(q.Partition)
 	switch {
 	case err == nil && q.Target == EpochEnd:

@@ -13,8 +13,7 @@ import (
 // in the error (A36). They never reached the WAL, so that error is definite (rule 30).
 //
 // The new leader parks requests for a partition that it is about to open, but only during the first ArrivalWait of the
-// opening. A parked request holds up everything after it on its connection, and a client may send one for each
-// partition.
+// opening. A parked request holds up the later responses on its connection.
 
 const (
 	// parkedMax bounds the appends that one sealed partition parks; further ones fail at once.

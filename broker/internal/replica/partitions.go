@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
@@ -31,8 +30,9 @@ type Partitions struct {
 	stalls    stalls
 	producers producerKeeper
 	agendas   [agendaCount]agenda
-	queueWake host.Parker  // of AwaitQueues
-	waking    atomic.Int32 // dormant partitions whose opening is under way
+	queueWake host.Parker // of AwaitQueues
+	waker     waker
+	warmer    warmer
 	pages     loadingCache[pageKey, []partition.AbortSpan]
 	remains   loadingCache[remainsKey, *remainsState]
 }
@@ -49,6 +49,8 @@ func NewPartitions(
 		ps.agendas[task].init(ps.h, task)
 	}
 	ps.queueWake = ps.h.Parker()
+	ps.waker.init(ps)
+	ps.warmer = warmer{ps: ps, work: ps.h.Parker()}
 	ps.skipped.init(ps.h)
 	ps.trimmer.init(ps)
 	ps.stalls.init(ps.h)
@@ -58,10 +60,11 @@ func NewPartitions(
 	return ps
 }
 
-// Start begins the tasks that delete records. Retention is checked at the given interval.
+// Start begins the tasks that delete records and open dormant partitions. Retention is checked at the given interval.
 func (ps *Partitions) Start(every time.Duration) {
 	ps.sup.Go("broker.retention", (&retentionTask{ps: ps, every: every, log: newExpiryLog(ps.h)}).run)
 	ps.sup.Go("broker.trim.upload", ps.trimmer.runUploads)
+	ps.sup.Go("broker.warm", ps.warmer.run)
 }
 
 // Visits counts how often retention, compaction and the search for hanging transactions have looked at a partition.

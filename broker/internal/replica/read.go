@@ -41,7 +41,7 @@ type Fetch struct {
 	partitions int                  // how many partitions the pass was to read
 	arriving   int                  // partitions that are about to open here
 	movesUntil host.Time            // until then it is worth waiting for the outcome of a move
-	parts      []partitionRead      // the open partitions that it read, which a long poll can watch
+	parts      []partitionRead      // the partitions that it read, which a long poll can watch
 	logs       []Readable           // the same for partitions of the offsets topic
 	latest     *stream.Read         // the records read from the last of parts
 	outOfRange bool                 // a requested offset was out of range, which takes a stricter check of the fence
@@ -128,8 +128,8 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 	}
 	f.latest, f.aborts = nil, partition.AbortIndex{}
 	out := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1}
-	if p := t.unopened(want.Partition); p != nil && want.Offset == p.Start {
-		err := f.readUnopened(p, want, &out)
+	if p := t.unopened(want.Partition); p != nil {
+		err := f.readUnopened(t, p, want, &out)
 		return out, err
 	}
 	p, since, err := f.consumer.ps.topics.Lookup(t, want.Partition)
@@ -139,7 +139,7 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 	case errors.Is(err, ErrStorage):
 		err = f.readRemains(t, want, &out)
 	case since != 0: // most open within milliseconds, and a rejected client backs off for far longer
-		f.AwaitArrival(t, want.Partition, since)
+		f.AwaitArrival(since)
 		err = ErrMoving
 	}
 	f.consumer.ps.stalls.observe(t, want, &out, err)
@@ -149,13 +149,9 @@ func (f *Fetch) Read(t *Topic, want *ReadRequest) (ReadResult, error) {
 }
 
 // AwaitArrival has a poll wait for a partition that Topics.Lookup has reported as arriving.
-func (f *Fetch) AwaitArrival(t *Topic, n int32, since host.Time) {
-	wait := hintWait
-	if t.unopened(n) != nil { // it has to read its state from the store, and the client has no other broker to try
-		wait = ArrivalWait
-	}
+func (f *Fetch) AwaitArrival(since host.Time) {
 	f.arriving++
-	f.movesUntil = max(f.movesUntil, since.Add(wait))
+	f.movesUntil = max(f.movesUntil, since.Add(hintWait))
 }
 
 func (f *Fetch) readOpen(p *Partition, want *ReadRequest, out *ReadResult) error {

@@ -72,14 +72,22 @@ func (c *coldFetch) read(id stream.ID, from, limit int64, maxBytes int, strictMa
 	}
 	read, err = c.consumer.cold.Read(id, from, limit, maxBytes, strictMax)
 	if errors.Is(err, stream.ErrNotAtHand) {
-		if c.loading++; c.OneShot && !strictMax && !c.missed {
-			c.first = true
+		if c.noteLoading(strictMax) {
 			c.consumer.cold.Expedite(id)
 		}
 		err = stream.ErrNotNow
 	}
 	c.last, c.lastID, c.missed = read, id, c.missed || errors.Is(err, stream.ErrNotNow)
 	return read, err
+}
+
+// noteLoading counts a partition whose records are on their way, and reports whether it is the first with records of a
+// OneShot request.
+func (c *coldFetch) noteLoading(strictMax bool) (first bool) {
+	c.loading++
+	first = c.OneShot && !strictMax && !c.missed
+	c.first = c.first || first
+	return first
 }
 
 // skip tells the Reader that the response had no room for a stream's records.

@@ -38,6 +38,7 @@ type Replica struct {
 	since    host.Time // when this broker learned that it is to lead the range, or when it woke
 
 	beganDormant bool
+	queued       bool // it has joined the waker's queue; guarded by waker.mu
 
 	opened      openGate      // open has ended, with its error
 	phase       atomic.Uint32 // a partPhase; what open sets may be read once it is not partOpening

@@ -15,6 +15,7 @@ type change struct {
 	openings   []*Replica
 	leavers    []*Replica // their ranges have ended
 	awake      int        // record partitions that were open or opening before
+	toWarm     bool       // it leaves partitions dormant that are to open in the background
 }
 
 // schedule decides when replicas open and close relative to the publication of a change.
@@ -123,6 +124,9 @@ func (s clustered) delete(_ *host.Scope, c *change) error {
 func (mgr *Manager) publish(c *change) {
 	mgr.sup.MarkStarted()
 	mgr.topics.install(c.next, c.gone, c.index)
+	if c.toWarm {
+		mgr.warmer.work.Unpark()
+	}
 }
 
 // beginOpening opens replicas, each in a task of its own.

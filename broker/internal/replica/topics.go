@@ -31,6 +31,7 @@ type Topics struct {
 	cluster   atomic.Pointer[clustersettings.Effective]
 	policies  atomic.Pointer[policy.Table]
 	racks     atomic.Pointer[[]string] // see Racks
+	opening   atomic.Int64             // published replicas whose opening is under way
 	activity  activity
 	reserved  []InternalTopic // constant once the broker starts
 

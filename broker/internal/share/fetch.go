@@ -226,8 +226,11 @@ func (f *fetch) visit(out *Fetched) error {
 	}
 	leader, arriving, err := f.s.Topics.Lookup(t, out.Partition)
 	switch {
+	case arriving != 0 && t.BeganDormant(out.Partition):
+		f.reads.AwaitWake(t, out.Partition)
+		return nil
 	case arriving != 0:
-		f.reads.AwaitArrival(t, out.Partition, arriving)
+		f.reads.AwaitArrival(arriving)
 		return replica.ErrMoving
 	case errors.Is(err, replica.ErrInternalTopic): // share groups see it as empty
 		return nil
