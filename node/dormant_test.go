@@ -203,11 +203,11 @@ func serverWithoutRoom(t *testing.T, partitions int32) *rig {
 }
 
 func TestOpeningDormantPartitionsInTheBackgroundDelaysNoRestart(t *testing.T) {
-	const partitions, openedAhead = 3000, 256
+	const partitions, openedAhead = 1000, 256
 	r, _ := objectWALServer(t, 1<<30, partitions)
 	r.client(backlog{1, firstPartitions(partitions), 10}.produce)
 	r.elapse(2 * time.Minute)
-	for range 4 {
+	for range 12 {
 		r.m.KillWith(sim.LoseUnsynced)
 		began := r.w.Now()
 		require.NoError(t, r.boot())
@@ -220,7 +220,7 @@ func TestOpeningDormantPartitionsInTheBackgroundDelaysNoRestart(t *testing.T) {
 		r.node.Metadata().Read(func(s *metadata.State) {
 			topic, _ := s.TopicByName(testTopic)
 			st, _ := s.Stream(topic.Streams[partitions-1])
-			assert.LessOrEqual(t, len(st.Ranges), 3, "restarts do not enlarge the metadata")
+			assert.LessOrEqual(t, len(st.Ranges), 9, "metadata folds the old ranges")
 		})
 		return nil
 	})

@@ -5,6 +5,7 @@ const (
 	DormantInTransaction ID = "dormant-in-transaction"
 	DormantNeverDue      ID = "dormant-never-due"
 	DormantWakesEmpty    ID = "dormant-wakes-empty"
+	HeldBatchOvertaken   ID = "held-batch-overtaken"
 )
 
 func dormant() []Bug {
@@ -16,9 +17,13 @@ func dormant() []Bug {
 }
 
 // coveredDormant needs a partition that nobody uses until its records expire, and a seed's clients use all of theirs.
+// The second needs a batch that arrives between a partition's opening and the append of its held batches.
 func coveredDormant() []Guarded {
 	return []Guarded{{
 		Bug{DormantNeverDue, "broker/internal/replica", "rule 117", "retention never wakes a dormant partition"},
 		"node", "TestADormantPartitionWakesWhenItsOldestRecordExpires",
+	}, {
+		Bug{HeldBatchOvertaken, "broker/internal/kafka", "rule 117", "a batch overtakes those that waited for a wake"},
+		"node", "TestBatchesKeepTheirOrderWhileADormantPartitionWakes",
 	}}
 }

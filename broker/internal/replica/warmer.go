@@ -16,6 +16,10 @@ const (
 	// warmMax is how many open partitions end the background opening, whatever the memory. Each has an entry in the WAL,
 	// which the recovery after a crash has to read and upload.
 	warmMax = 100_000
+	// warmRangesMax is the same for the ranges in the cluster's metadata, of which so many fill about half of its default
+	// capacity. A partition that opens under each leader keeps several more than a dormant one, and full metadata stops
+	// the uploads.
+	warmRangesMax = 500_000
 
 	// warmEvery is the pause between two rounds of at most openingsMax openings. On a fast store, it is what leaves the CPU
 	// to requests.
@@ -92,12 +96,16 @@ func openLimit(memory, led int64) int64 {
 	return min(spare/(openBytes-dormantBytes), warmMax)
 }
 
-// mustYield reports whether openings would take WAL space that producers need, or add to what a drain has to upload.
+// mustYield reports whether openings would take space that producers need, or add to what a drain has to upload.
 func (w *warmer) mustYield() bool {
 	var self metadata.Broker
-	w.ps.meta.Read(func(s *metadata.State) { self, _ = s.Broker(w.ps.member.NodeID) })
+	var ranges int
+	w.ps.meta.Read(func(s *metadata.State) {
+		self, _ = s.Broker(w.ps.member.NodeID)
+		ranges = metadata.RangeCount(s)
+	})
 	engine := w.ps.storage.Engine.Stats()
-	return self.Draining || engine.StoreFull || engine.Backpressure > 0
+	return self.Draining || ranges >= warmRangesMax || engine.StoreFull || engine.Backpressure > 0
 }
 
 // candidates returns the partitions to open. Those that have had records come first, because the others can wake
