@@ -21,8 +21,8 @@ const (
 	// the uploads.
 	warmRangesMax = 500_000
 
-	// warmEvery is the pause between two rounds of at most openingsMax openings. On a fast store, it is what leaves the CPU
-	// to requests.
+	// warmEvery is the pause between two rounds of at most openingsMax openings. On a fast store, it is what leaves the
+	// CPU to requests.
 	warmEvery = 50 * time.Millisecond
 	// warmRetry is the further pause while the broker has no room.
 	warmRetry = time.Second

@@ -63,11 +63,12 @@ func (l *Leader) beginCall(sc *host.Scope, r *queuerpc.Request) (_ *leaderCall, 
 	if c.t == nil || !c.t.Has(r.Partitions[0]) { // the caller may know of it first
 		return nil, replica.ErrNotLeader
 	}
-	c.first, err = l.cluster.Topics.Await(sc, c.t, r.Partitions[0], l.cluster.Now().Add(queuerpc.SearchTimeout))
+	openBy := l.cluster.Now().Add(queuerpc.SearchTimeout) // for all of them, so that the search still fits the call
+	c.first, err = l.cluster.Topics.Await(sc, c.t, r.Partitions[0], openBy)
 	if err != nil {
 		return nil, err
 	}
-	l.cluster.Topics.AwaitWoken(sc, c.t, r.Partitions[1:], l.cluster.Now().Add(queuerpc.SearchTimeout))
+	l.cluster.Topics.AwaitWoken(sc, c.t, r.Partitions[1:], openBy)
 	if c.match, err = l.Matcher(r.Target.Filter); err != nil {
 		return nil, err
 	}
