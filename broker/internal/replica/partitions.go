@@ -50,7 +50,7 @@ func NewPartitions(
 	}
 	ps.queueWake = ps.h.Parker()
 	ps.waker.init(ps)
-	ps.warmer = warmer{ps: ps, work: ps.h.Parker()}
+	ps.warmer.ps = ps
 	ps.skipped.init(ps.h)
 	ps.trimmer.init(ps)
 	ps.stalls.init(ps.h)
@@ -60,11 +60,10 @@ func NewPartitions(
 	return ps
 }
 
-// Start begins the tasks that delete records and open dormant partitions. Retention is checked at the given interval.
+// Start begins the tasks that delete records. Retention is checked at the given interval.
 func (ps *Partitions) Start(every time.Duration) {
 	ps.sup.Go("broker.retention", (&retentionTask{ps: ps, every: every, log: newExpiryLog(ps.h)}).run)
 	ps.sup.Go("broker.trim.upload", ps.trimmer.runUploads)
-	ps.sup.Go("broker.warm", ps.warmer.run)
 }
 
 // Visits counts how often retention, compaction and the search for hanging transactions have looked at a partition.

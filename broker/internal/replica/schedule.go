@@ -125,7 +125,7 @@ func (mgr *Manager) publish(c *change) {
 	mgr.sup.MarkStarted()
 	mgr.topics.install(c.next, c.gone, c.index)
 	if c.toWarm {
-		mgr.warmer.work.Unpark()
+		mgr.warmer.notify()
 	}
 }
 

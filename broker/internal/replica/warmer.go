@@ -36,11 +36,22 @@ const (
 type warmer struct {
 	ps     *Partitions
 	memory int64       // for all partitions that the broker leads; 0 = unlimited
-	work   host.Parker // unparked when the Manager has published partitions to open
+	work   host.Parker // of the task; nil until the first call of notify
 }
 
-// SetPartitionMemory sets the memory within which dormant partitions open in the background. Call it before Start.
+// SetPartitionMemory sets the memory within which dormant partitions open in the background.
+// Call it before Manager.Open.
 func (ps *Partitions) SetPartitionMemory(bytes int64) { ps.warmer.memory = bytes }
+
+// notify says that partitions to open have been published. Only the Manager calls it. The first call starts the task,
+// which most brokers never need.
+func (w *warmer) notify() {
+	if w.work == nil {
+		w.work = w.ps.h.Parker()
+		w.ps.sup.Go("broker.warm", w.run)
+	}
+	w.work.Unpark()
+}
 
 func (w *warmer) run(sc *host.Scope) error {
 	for w.work.Park(sc, 0) == nil && sc.Err() == nil {
