@@ -263,7 +263,7 @@ func (b *Broker) start(sc *host.Scope) error {
 		return err
 	}
 	held := b.storage.Resumable()
-	b.member.StartLease(b.storage.Healthy, b.storage.Load) // before anything that takes long
+	b.member.StartLease(b.storage.Healthy, b.storage.Load, b.storage.RecoveryStalls) // before anything that takes long
 	if b.cfg.Registered != nil {
 		if err := b.cfg.Registered(sc); err != nil {
 			return err

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/weirmq/weir/broker/internal/session"
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/rpc"
 )
@@ -36,6 +37,8 @@ type SessionHooks struct {
 	Load func() Load
 	// Fenced is called once when the epoch is not live any more: the broker must end.
 	Fenced func()
+	// RecoveryStalls is asked for the recoveries that a heartbeat reports; it may be nil.
+	RecoveryStalls func() []api.RecoveryStall
 }
 
 // Load is what a broker tells of itself with each heartbeat.
@@ -47,5 +50,6 @@ type sessionCluster struct{ Cluster }
 func (c sessionCluster) StartSession(sc *host.Scope, epoch int64, hooks session.SessionHooks) session.Session {
 	return c.Cluster.StartSession(sc, epoch, SessionHooks{
 		Alive: hooks.Alive, Fenced: hooks.Fenced, Load: func() Load { return Load(hooks.Load()) },
+		RecoveryStalls: hooks.RecoveryStalls,
 	})
 }

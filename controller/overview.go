@@ -52,6 +52,18 @@ func (c *Controller) WALStall(broker int32, epoch int64) time.Duration {
 	return 0
 }
 
+// RecoveryStall is for how long a broker had made no progress with one generation of a WAL, at its last heartbeat to
+// this member. It may be called from Read.
+func (c *Controller) RecoveryStall(broker int32, wal metadata.UUID, generation int64) time.Duration {
+	s, _ := c.signOf(broker)
+	for _, stall := range s.beat.RecoveryStalls {
+		if stall.WAL == wal && stall.Generation == generation {
+			return stall.For
+		}
+	}
+	return 0
+}
+
 // Load is how many MiB of records a second a broker epoch takes and gives, as its last heartbeat to this member says; 0
 // if there was none. Less than one is nothing, so that it is not chance what decides between idle brokers. It may be
 // called from Read.

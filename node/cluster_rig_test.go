@@ -30,6 +30,8 @@ type crowd struct {
 	list    []*peer
 	cloud   *sim.Cloud // whose volumes the nodes use; nil: every machine has every volume
 	wrap    func(host.Host, objectstore.Store) objectstore.Store
+
+	wrapHost func(*peer, host.Host) host.Host
 }
 
 // peer is one node of a crowd.
@@ -107,6 +109,9 @@ func (c *crowd) boot(p *peer) {
 		}
 		if c.cloud != nil {
 			cfg.Volumes = c.cloud.On(h)
+		}
+		if c.wrapHost != nil {
+			h = c.wrapHost(p, h)
 		}
 		n, err := node.Start(sc, h, cfg)
 		if err == nil {

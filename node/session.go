@@ -31,7 +31,7 @@ func (m *member) Pool() *rpc.Pool { return m.pool }
 // StartSession implements broker.Cluster.
 func (m *member) StartSession(sc *host.Scope, epoch int64, hooks broker.SessionHooks) broker.Session {
 	m.rumours.setEpoch(epoch)
-	r := &reporter{member: m, load: hooks.Load, at: m.h.Now()}
+	r := &reporter{member: m, load: hooks.Load, stalls: hooks.RecoveryStalls, at: m.h.Now()}
 	alive := func() bool { return !m.inbound.unreachable.Load() && (hooks.Alive == nil || hooks.Alive()) }
 	s := &session{m.client.StartSession(sc, m.node, epoch, remote.Hooks{
 		Alive: alive, Report: r.report, Fenced: hooks.Fenced,
@@ -56,6 +56,8 @@ type reporter struct {
 	last broker.Load // …
 	at   host.Time   // … as of then
 	rate gossip.Load
+
+	stalls func() []api.RecoveryStall
 }
 
 // rateSpan is over how much time a broker's load is averaged at the least, in nanoseconds.
@@ -64,6 +66,9 @@ const rateSpan = 1e9
 func (r *reporter) report(q *api.HeartbeatRequest) {
 	r.client.Read(func(s *metadata.State) { q.Applied, _ = s.Index() })
 	q.MaxLevel = uint32(r.maxLevel)
+	if r.stalls != nil {
+		q.RecoveryStalls = r.stalls()
+	}
 	if r.load == nil {
 		return
 	}

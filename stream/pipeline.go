@@ -33,6 +33,8 @@ type pipeline struct {
 	limit  putLimit
 	busy   time.Duration // the time of all PUTs together, up to busyAt
 	busyAt host.Time
+
+	lastPut time.Duration // of the latest PUT that succeeded
 }
 
 // planning says whether the driver adds plans while it waits for the oldest PUT.
@@ -243,6 +245,7 @@ func (u *pipeline) finish(p *plan, err error, slow bool) {
 		u.storeFull = u.storeFull || errors.Is(err, host.ErrNoSpace) && e.pending > 0
 	} else {
 		e.stats.PutBytes += uint64(p.body.size)
+		u.lastPut = u.busyAt.Sub(p.began)
 		u.storeFull = u.storeFull && p != u.queue[0]
 		if p.bytes >= u.usualBytes()/2 { // a small PUT shows only the store's latency
 			u.limit.observe(p.body.size, u.busyAt.Sub(p.began), u.busy-p.busyBefore)

@@ -364,6 +364,9 @@ func (e *Engine) unmarked() (holes []HoleError) {
 // repeats what fails until sc ends. ErrRefused when all is done but what cannot be.
 func (e *Engine) Flush(sc *host.Scope) error {
 	target := e.log.Durable()
+	watch := host.NewGroup(e.h, sc)
+	watch.Go("stream.flush.watch", e.uploads.watchFlush)
+	defer watch.Cancel()
 	retry := backoff.Exponential{Min: e.cfg.RetryMin, Max: e.cfg.RetryMax}
 	for e.owes(target) {
 		done, err := e.upload(sc, takeStates)

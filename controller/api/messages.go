@@ -144,6 +144,8 @@ type HeartbeatRequest struct {
 	UploadStall time.Duration
 	WALs        []WALEnd
 	MaxLevel    uint32 // highest feature level the broker supports; 0 if it does not report one
+
+	RecoveryStalls []RecoveryStall
 }
 
 // Encode returns its bytes.
@@ -159,7 +161,7 @@ func (q HeartbeatRequest) Encode() []byte {
 		w.u64(e.Position)
 	}
 	w.u64(uint64(q.UploadStall))
-	w.trailingLevel(q.MaxLevel)
+	w.heartbeatTail(&q)
 	return w
 }
 
@@ -179,7 +181,7 @@ func DecodeHeartbeat(p []byte) (HeartbeatRequest, error) {
 	if len(r.p) > 0 { // an older program ends here
 		q.UploadStall = time.Duration(r.u64())
 	}
-	q.MaxLevel = r.trailingLevel()
+	r.heartbeatTail(&q)
 	return q, r.end("heartbeat")
 }
 

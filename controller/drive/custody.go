@@ -16,6 +16,13 @@ type Stalls interface {
 	WALStall(broker int32, epoch int64) time.Duration
 }
 
+// RecoveryStalls may be implemented by Signs, so that a recoverer that is stuck is replaced long before
+// Config.RecoverDeadline.
+type RecoveryStalls interface {
+	// RecoveryStall returns for how long the broker has made no progress with one generation of a WAL.
+	RecoveryStall(broker int32, wal metadata.UUID, generation int64) time.Duration
+}
+
 // custodian connects a leadership's custody.Leader to metadata and the heartbeats. It gathers evidence and decides
 // nothing.
 type custodian struct {
@@ -68,6 +75,9 @@ func (p *planner) progress(view *custody.View) map[metadata.UUID]custody.Progres
 		}
 		assigned[w.ID] = first
 		progress := custody.Progress{Waiting: len(waiting)}
+		if stalls, ok := p.d.signs.(RecoveryStalls); ok {
+			progress.Stall = stalls.RecoveryStall(w.Holder.Broker, w.ID, w.Generation)
+		}
 		if view.Away(w) {
 			progress.Closed = len(waiting) < p.countExisting(first.streams)
 			progress.Owes = progress.Closed && len(waiting) == 0 && len(p.s.Owed(w.ID)) > 0

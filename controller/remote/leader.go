@@ -164,6 +164,11 @@ func (c *Client) ask(
 			c.answered(addr)
 			return p, nil
 		}
+		// A proposer that stops waiting has learned nothing about the leader. If the client forgot a leader that is only
+		// busy, the next call could go to a dead controller.
+		if m == api.Propose && sc.Err() != nil && errors.Is(err, rpc.ErrUnknown) {
+			return nil, err
+		}
 		told := c.failed(addr, err)
 		if !may(err) {
 			return nil, err

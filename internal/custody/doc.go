@@ -21,13 +21,15 @@
 //	node                     Watch           gives way if no node can connect to the broker
 //	internal/elastic/load    View.Needed     keeps a machine that a WAL may depend on
 //
-// These run on different machines and share nothing but metadata. All their memory may be lost at any time: a new
-// controller leader or broker epoch starts from zero, which only restarts deadlines.
+// These run on different machines and share only metadata and heartbeats. All their memory may be lost at any time: a
+// new controller leader or broker epoch starts from zero, which only restarts deadlines.
 //
 // # Rules, and the failure that each prevents
 //
 //	An orphaned WAL goes to the likeliest broker   its partitions stay offline
 //	A recoverer without progress is replaced       the one broker that cannot attach the volume keeps it
+//	… in seconds if it reports a stall             partitions wait for a deadline that has to allow for a slow attach
+//	… but only five times, ever more slowly        a store that is slow for all makes every scan start again
 //	Every broker has a turn before any has two     two brokers that cannot reach the WAL alternate for ever
 //	Brokers in other zones have turns too          a shared volume waits for a zone that is gone
 //	A volume goes to its zone as soon as it can    a recoverer in the wrong zone uses up its whole turn

@@ -53,6 +53,47 @@ func TestTheOrderOfTurns(t *testing.T) {
 	}
 }
 
+func TestReportedStallsEndTurnsEarlyButNotForEver(t *testing.T) {
+	type turn struct {
+		broker int32
+		second int
+	}
+	for name, c := range map[string]struct {
+		brokers []custody.Broker
+		site    custody.Site
+		waiting int
+		want    []turn
+	}{
+		"a store that is down for all": {
+			brokers(seat(2, "a"), seat(3, "a"), seat(4, "a")), inDataStore, 1,
+			[]turn{{2, 0}, {3, 5}, {4, 15}, {2, 35}, {3, 75}, {2, 155}, {3, 276}},
+		},
+		"another zone only after the deadline": {
+			brokers(seat(2, "a"), seat(3, "b")), zonal, 1, []turn{{2, 0}, {3, 121}, {2, 126}, {3, 367}, {2, 377}},
+		},
+		"no partition waits": {brokers(seat(2, "a"), seat(3, "a")), inDataStore, 0, []turn{{2, 0}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leader := custody.NewLeader(deadlines)
+			view := &custody.View{Brokers: c.brokers, WALs: []custody.WAL{{Site: c.site, Generation: 1, NeedsRecovery: true}}}
+			w := &view.WALs[0]
+			var got []turn
+			var began time.Duration
+			for passed := time.Duration(0); passed < 8*time.Minute; passed += time.Second {
+				stuck := map[metadata.UUID]custody.Progress{w.ID: {Waiting: c.waiting, Stall: passed - began}}
+				for _, a := range leader.Step(view, custody.Evidence{Now: at(passed), Room: 1, Progress: stuck}).Assignments {
+					w.Held = true
+					w.Holder = a.To
+					w.Generation++
+					began = passed
+					got = append(got, turn{a.To.Broker, int(passed.Seconds())})
+				}
+			}
+			require.Equal(t, c.want, got)
+		})
+	}
+}
+
 func TestWhatKeepsAVolumeInAnotherZone(t *testing.T) {
 	for name, c := range map[string]struct {
 		progress custody.Progress

@@ -1,6 +1,7 @@
 package custody
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -9,6 +10,8 @@ import (
 )
 
 const (
+	// FirstStall is the reported stall at which a WAL's first recoverer is replaced. It outlasts the retry of a request.
+	FirstStall = 5 * time.Second
 	// maxDoublings bounds how often the deadline of a WAL's recoverers is doubled.
 	maxDoublings = 5
 	// shortTurns divides Deadlines.Recover into the deadline of a recoverer that is probably in the wrong zone.
@@ -20,7 +23,7 @@ const (
 	scanRate = 100 << 20
 )
 
-// Progress is what metadata shows of a recoverer's work. Closed and Owes matter only if View.Away is true.
+// Progress is what is known of a recoverer's work. Closed and Owes matter only if View.Away is true.
 type Progress struct {
 	// Waiting is how many partitions have no leader until the WAL is scanned. Those with a hole wait for an operator,
 	// and do not count.
@@ -29,6 +32,8 @@ type Progress struct {
 	Closed bool
 	// Owes says that the WAL has pending uploads. It matters only if Closed is true and nothing is waiting.
 	Owes bool
+	// Stall is for how long the recoverer says that it has got nowhere. An older release never says so.
+	Stall time.Duration
 }
 
 // Recovery is what a leadership remembers of one WAL that needs recovery.
@@ -44,6 +49,7 @@ type Recovery struct {
 	Replaced int     // how many recoverers got nowhere
 	Failed   []int32 // the brokers that have had their turn in this round
 	Tried    []Epoch // every recoverer so far
+	Stalled  []int32 // the recoverers that were replaced for a reported stall, in order
 }
 
 // Away reports whether w is a volume whose holder is not expected to reach it.
@@ -90,6 +96,23 @@ func (s *step) supervise(w *WAL, r *Recovery) {
 	late := r.Waiting > 0 && s.Now >= r.Since.Add(deadline<<min(r.Replaced, maxDoublings)+scanTime(w))
 	if r.Idle || late {
 		s.replace(w, r)
+	} else if r.Waiting > 0 {
+		s.relieve(w, r, progress.Stall)
+	}
+}
+
+// relieve replaces a recoverer that reports a stall, without waiting for its deadline. The store may be slow or down
+// for everybody, so each successor gets twice as long, and after maxDoublings of them only the deadlines remain.
+func (s *step) relieve(w *WAL, r *Recovery, stall time.Duration) {
+	if len(r.Stalled) >= maxDoublings || stall < FirstStall<<len(r.Stalled) {
+		return
+	}
+	// A broker that only might reach the WAL is a worse bet than one whose trouble may pass.
+	likely := func(b *Broker) bool { return b.ID != w.Holder.Broker && b.Reach(w.Site) >= Presumed }
+	fresh := func(b *Broker) bool { return likely(b) && !slices.Contains(r.Stalled, b.ID) }
+	if to := cmp.Or(s.choose(w, fresh), s.choose(w, likely)); to != nil {
+		r.Stalled = append(r.Stalled, w.Holder.Broker)
+		s.assign(w, to)
 	}
 }
 
@@ -103,7 +126,7 @@ func (r *Recovery) observe(w *WAL, waiting int, now host.Time) {
 		}
 		*r = Recovery{
 			Generation: w.Generation, Holder: w.Holder.Broker, Waiting: waiting, Since: now,
-			Replaced: r.Replaced, Failed: r.Failed, Tried: include(r.Tried, w.Holder),
+			Replaced: r.Replaced, Failed: r.Failed, Tried: include(r.Tried, w.Holder), Stalled: r.Stalled,
 		}
 	}
 	if waiting < r.Waiting {

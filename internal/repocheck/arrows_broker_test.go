@@ -62,12 +62,14 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/supervisor": {level: 41, may: []string{"host", "internal/fanout"}},
 
 	"broker/internal/session": {level: 42, may: []string{
+		"controller/api",
 		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
 	}},
 
 	"broker/internal/reconcile": {level: 41, may: []string{"host", "internal/backoff"}},
 
 	"broker/internal/storage": {level: 43, may: []string{
+		"controller/api",
 		"internal/custody",
 		"broker/internal/reconcile",
 		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
@@ -332,6 +334,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
+		"controller/api",
 		"broker/internal/importer",
 		"broker/internal/reconcile",
 		"broker/group", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/sasl",

@@ -82,7 +82,7 @@ func (p *prefetcher) list(sc *host.Scope) (bytes int64) {
 	for {
 		var page []objectstore.Info
 		err := p.c.once(sc, func(sc *host.Scope) (err error) {
-			page, err = p.c.store.List(sc, prefix(p.c.log), after, listPage)
+			page, err = p.c.list(sc, after, listPage)
 			return err
 		})
 		if err != nil {

@@ -28,7 +28,7 @@ const (
 	// readsAtOnce is how many GETs of a log's objects run at the same time; more wait. Those that have timed out are
 	// repeated slowReadsAtOnce at a time: on a slow link they would share the bandwidth, and all time out again.
 	readsAtOnce, slowReadsAtOnce = 64, 4
-	// removeAtOnce is how many objects one attempt deletes. Close waits for that attempt.
+	// removeAtOnce is how many objects one attempt deletes. Close waits a moment for that attempt.
 	removeAtOnce = 64
 )
 
@@ -143,6 +143,13 @@ func (c *client) head(sc *host.Scope, key string) (info objectstore.Info, err er
 			return info, fmt.Errorf("objectwal: inspect %s in %s: %w", key, c.store.Name(), err)
 		}
 	}
+}
+
+// list returns one page of the log's keys. It repeats a slow request, but not one that fails.
+func (c *client) list(sc *host.Scope, after string, limit int) ([]objectstore.Info, error) {
+	return backoff.RepeatIfSlow(sc, c.h, backoff.Slow, func(sc *host.Scope) ([]objectstore.Info, error) {
+		return c.store.List(sc, prefix(c.log), after, limit)
+	})
 }
 
 // put puts body at key if that is absent: nil = the key holds it by this very call, ErrExists = it is taken, perhaps by

@@ -141,7 +141,7 @@ func (w *walk) run(sc *host.Scope) error {
 // and never the end.
 func (w *walk) shown(sc *host.Scope) (uint64, error) {
 	for t := (tries{}); ; {
-		page, err := w.store.List(sc, prefix(w.log), Key(w.log, w.at), shownPage)
+		page, err := w.list(sc, Key(w.log, w.at), shownPage)
 		for i := len(page) - 1; err == nil && i >= 0; i-- { // the last one knows most
 			sequence, ours := parseKey(w.log, page[i].Key)
 			if !ours || page[i].Size == headerSize {

@@ -138,6 +138,8 @@ type Log struct {
 	deleteP  host.Parker
 	stats    wal.Stats
 	attempts uint64
+
+	cancelDeletes atomic.Pointer[func()] // set by the task that deletes
 }
 
 // Create begins a log under a uuid that was never used and starts its tasks in sc. Metadata must know id.WAL as fresh
@@ -292,6 +294,7 @@ func (l *Log) Close(sc *host.Scope) error {
 	if !l.shut() {
 		return wal.ErrClosed
 	}
+	l.endDeletes(sc)
 	for i := range l.done {
 		if _, err := l.done[i].Wait(sc, 0); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/objectstore"
@@ -18,6 +19,9 @@ func (l *Log) runDelete(sc *host.Scope) {
 	defer l.done[1].Complete(struct{}{}, nil)
 	p := l.deleteP
 	defer l.leaveDelete(p)
+	requests, cancel := sc.Child(0)
+	defer cancel()
+	l.cancelDeletes.Store(&cancel)
 	c := l.client()
 	for {
 		from, to, over := l.deletable()
@@ -27,9 +31,9 @@ func (l *Log) runDelete(sc *host.Scope) {
 		var until host.Time
 		if from < to {
 			if l.cfg.Zonal != nil {
-				l.cfg.Zonal.Sweep(sc, to)
+				l.cfg.Zonal.Sweep(requests, to)
 			}
-			next, err := c.remove(sc, from, to)
+			next, err := c.remove(requests, from, to)
 			l.gone(next)
 			failing.WALDelete.For(l.Name()).Report(l.h.Log(), err)
 			if err == nil {
@@ -40,6 +44,15 @@ func (l *Log) runDelete(sc *host.Scope) {
 		if err := p.Park(sc, until); err != nil && sc.Err() != nil {
 			return
 		}
+	}
+}
+
+// endDeletes lets a closing log's last deletes finish, unless they are slow. One lost request must not use up the time
+// of a stop, and the collector finds what is left.
+func (l *Log) endDeletes(sc *host.Scope) {
+	_, _ = l.done[1].Wait(sc, l.h.Now().Add(backoff.Slow)) // Close waits again
+	if cancel := l.cancelDeletes.Load(); cancel != nil {
+		(*cancel)()
 	}
 }
 

@@ -106,7 +106,12 @@ type zonalWalk struct {
 	shown atomic.Uint64
 	// absent is one more than the sequence number for which the stores have no object, or 0.
 	absent uint64
+	// missed counts the objects that had to be resolved one by one. When it reaches gatherAt, the walk gathers again.
+	missed, gatherAt int
 }
+
+// firstRegather allows for a few objects that were still in flight during the listings.
+const firstRegather = 4
 
 // beginZonal copies what the zonal stores list to the bucket, before the walk reads the bucket.
 func (w *walk) beginZonal(sc *host.Scope, cfg ReadConfig) error {
@@ -114,7 +119,7 @@ func (w *walk) beginZonal(sc *host.Scope, cfg ReadConfig) error {
 	if list == nil || len(list.Stores) == 0 {
 		return nil
 	}
-	w.zonal = &zonalWalk{recovery: zonal.Recovery{
+	w.zonal = &zonalWalk{gatherAt: firstRegather, recovery: zonal.Recovery{
 		Host: w.h, Stores: list.Stores, Format: zonalFormat{w.log}, Bucket: cfg.Store, ToBucket: w.copyToBucket,
 		Abandon: list.Abandon,
 	}}
@@ -147,7 +152,21 @@ func (w *walk) resolve(sc *host.Scope) error {
 	if absent {
 		w.zonal.absent = w.at + 1
 	}
-	return err
+	if absent || err != nil {
+		return err
+	}
+	return w.regather(sc)
+}
+
+// regather returns to copying in parallel if the listings have missed many objects, so that a short outage during the
+// first attempt does not slow the whole walk. The intervals double, because a store may never list.
+func (w *walk) regather(sc *host.Scope) error {
+	w.zonal.missed++
+	if w.zonal.missed < w.zonal.gatherAt {
+		return nil
+	}
+	w.zonal.gatherAt *= 2
+	return w.zonal.recovery.Gather(sc, w.at, w.ahead.memoryMax)
 }
 
 // shownByCopies returns zonalWalk.shown, or 0 for a log without zonal stores.

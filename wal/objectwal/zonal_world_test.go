@@ -210,7 +210,7 @@ func (z *zonalWorld) propose(list storeList) {
 func (z *zonalWorld) recover(h host.Host, sc *host.Scope, epoch int64, ids []zonal.ID) error {
 	for done := 0; done < 2; {
 		hiddenFor := z.upTo(3 * time.Second)
-		if z.rng.IntN(4) == 0 {
+		if z.rng.IntN(2) == 0 {
 			hiddenFor = time.Minute // longer than a recovery waits before it reports that it cannot decide
 		}
 		stores := z.open(h, ids, z.rng.Perm(worldZones)[:z.rng.IntN(3)], hiddenFor)

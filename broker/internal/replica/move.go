@@ -188,7 +188,7 @@ func (mv *mover) sealAndOpen(sc *host.Scope, m metadata.Move, end int64) (bool, 
 	if !m.Nobody {
 		cmd.To = &m.To
 	}
-	res, err := mv.meta.Propose(sc, metadata.NewCommand(cmd))
+	res, err := mv.member.Repeating.Propose(sc, metadata.NewCommand(cmd))
 	if err != nil {
 		return false, err // the outcome is unknown, and the command is safe to repeat
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -28,6 +29,8 @@ type SessionHooks struct {
 	Alive  func() bool
 	Load   func() Load
 	Fenced func()
+
+	RecoveryStalls func() []api.RecoveryStall
 }
 
 // Load is what a broker tells of itself with each heartbeat.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 )
@@ -20,8 +21,8 @@ const (
 // ErrFenced is the error with which a broker fails when the controllers have ended its epoch.
 var ErrFenced = errors.New("broker: this broker epoch was fenced and its partitions were reassigned")
 
-// StartLease renews the broker's lease while healthy reports true. Neither function may block.
-func (m *Member) StartLease(healthy func() bool, load func() Load) {
+// StartLease renews the broker's lease while healthy reports true. None of the functions may block.
+func (m *Member) StartLease(healthy func() bool, load func() Load, stalls func() []api.RecoveryStall) {
 	m.lease = m.StartSession(m.sup.Root, m.Epoch, SessionHooks{
 		Alive: func() bool { return !m.sup.HasFailed() && !m.unfit.Load() && healthy() },
 		Load:  load,
@@ -32,6 +33,7 @@ func (m *Member) StartLease(healthy func() bool, load func() Load) {
 				m.sup.Cancel() // the start may wait for what never comes
 			}
 		},
+		RecoveryStalls: stalls,
 	})
 }
 

@@ -35,6 +35,9 @@ type Member struct {
 	Controllers
 	Meta   metadata.Service
 	NodeID int32
+	// Repeating is Meta for commands that are safe to repeat. It proposes one again if the response is slow, so that a
+	// lost request does not hold up a drain or a failover for a whole timeout.
+	Repeating metadata.Service
 
 	// Set by Join.
 	ClusterID  metadata.UUID
@@ -57,6 +60,10 @@ type Member struct {
 // New returns a member that has not joined yet.
 func New(sup *supervisor.Supervisor, nodeID int32, cfg Config, meta metadata.Service, c Controllers) *Member {
 	m := &Member{Controllers: c, Meta: meta, NodeID: nodeID, h: sup.Host, sup: sup, cfg: cfg, lease: noLease{}}
+	m.Repeating = meta
+	if _, remote := c.(clustered); remote {
+		m.Repeating = &repeating{Service: meta, clock: m.h}
+	}
 	m.bulk.Init(m.h, BulkCommands)
 	return m
 }
@@ -87,7 +94,7 @@ const CatchUpMax = 5 * time.Second
 func (m *Member) ProposeWithRetry(sc *host.Scope, doing string, body any) (*metadatapb.Result, error) {
 	var res *metadatapb.Result
 	err := m.Retry(sc, doing, func() (err error) {
-		res, err = m.Meta.Propose(sc, metadata.NewCommand(body))
+		res, err = m.Repeating.Propose(sc, metadata.NewCommand(body))
 		return err
 	})
 	return res, err

@@ -229,7 +229,10 @@ func (ps *peers) askState(sc *host.Scope, address string, q peer.StateAt, turns 
 		return nil, err
 	}
 	defer turns.Release(1)
-	p, err := ps.member.Pool().Call(sc, address, peer.MethodStateAt, q.Encode(), stateWait)
+	p, err := ps.member.Pool().Call(sc, address, peer.MethodStateAt, q.Encode(), backoff.Slow)
+	if errors.Is(err, rpc.ErrUnknown) { // one lost request must not cost a replay of the partition's log
+		p, err = ps.member.Pool().Call(sc, address, peer.MethodStateAt, q.Encode(), stateWait)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for the state of stream %d at offset %d: %w", address, q.Stream, q.End, err)
 	}

@@ -50,15 +50,14 @@ func (own *Storage) sealAll(sc *host.Scope) error {
 	seals := own.uploadedRanges(ends)
 	if own.level() >= metadata.LevelSafeguards {
 		for some := range slices.Chunk(seals, own.sup.AtMost(sealBatch, "broker.stop.seal")) {
-			cmd := metadata.NewCommand(&metadatapb.AlterRanges{Seals: some})
-			if _, err := session.Propose(sc, own.meta, "seal partitions", cmd); err != nil {
+			if _, err := own.member.Apply(sc, "seal partitions", &metadatapb.AlterRanges{Seals: some}); err != nil {
 				return err
 			}
 		}
 		seals = own.uploadedRanges(ends) // a command of its own tells why an entry was skipped
 	}
 	return own.sup.Each(sc, len(seals), func(sc *host.Scope, i int) error {
-		res, err := own.meta.Propose(sc, metadata.NewCommand(seals[i]))
+		res, err := own.member.ProposeWithRetry(sc, "seal a partition", seals[i])
 		if err != nil {
 			return fmt.Errorf("seal a partition: %w", err)
 		}

@@ -151,7 +151,7 @@ func (rc *recoverer) beginRecovery(w metadata.WAL) {
 	if !rc.claimRecovery(w) {
 		return
 	}
-	r := &recovery{rc: rc, w: w}
+	r := newRecovery(rc, w)
 	rc.sup.Go("broker.recover.wal", func(sc *host.Scope) error {
 		if r.run(sc) {
 			rc.endRecovery(w)
@@ -191,6 +191,11 @@ type recovery struct {
 
 	atStartup  bool  // a standalone broker is recovering its own WAL and does not serve yet
 	cacheBytes int64 // the memory for the objects of an object WAL
+	progress   *progress
+}
+
+func newRecovery(rc *recoverer, w metadata.WAL) *recovery {
+	return &recovery{rc: rc, w: w, progress: &progress{clock: rc.h, wal: w.ID, generation: w.Generation}}
 }
 
 // run recovers the WAL until it is released, or somebody else's, or the broker ends. It reports false for one that is
@@ -203,8 +208,11 @@ func (r *recovery) run(sc *host.Scope) bool {
 	began := r.rc.h.Now()
 	task := failing.WALRecovery.For(r.w.ID.String())
 	defer task.Report(log, nil)
+	r.rc.storage.recoveries.add(r.progress)
+	defer r.rc.storage.recoveries.remove(r.progress)
 	retry := backoff.Exponential{Min: recoverRetryMin, Max: recoverRetryMax}
 	for {
+		r.progress.rest()
 		err := r.attempt(sc)
 		switch {
 		case sc.Err() != nil:
@@ -223,6 +231,9 @@ func (r *recovery) run(sc *host.Scope) bool {
 			return true
 		}
 		probe.Hit(probe.BrokerRecoveryAgain)
+		if r.w.OfObjects() || !errors.Is(err, host.ErrTimeout) { // a provider of volumes that needs time has not failed
+			r.progress.fail()
+		}
 		task.Report(log, err)
 		wait := retry.Next()
 		log.Error("failed to recover another broker's WAL; retrying, its partitions are offline until then",
@@ -292,6 +303,7 @@ func (r *recovery) seal(sc *host.Scope) error {
 	}
 	defer leave()
 	rec, err := r.takeOver(sc)
+	r.progress.rest()
 	if err != nil {
 		return err
 	}
@@ -311,10 +323,12 @@ func (r *recovery) takeOver(sc *host.Scope) (*wal.Recovery, error) {
 		return r.takeOverObjects(sc)
 	}
 	rc, name := r.rc, walFile(r.w.ID)
+	r.progress.watch()
 	var err error
 	if r.fence, err = wal.TakeFence(rc.h, r.vol, name+fenceSuffix, wal.UUID(r.w.ID), r.w.Generation); err != nil {
 		return nil, fmt.Errorf("acquire the fence of WAL %s: %w", r.w.ID, err)
 	}
+	r.progress.rest()
 	rc.sup.InjectDelay(sc, "broker.recover.after-fence")
 	if err := rc.member.Sync(sc); err != nil { // before the scan: a later commit trims what it would find
 		return nil, fmt.Errorf("read current metadata: %w", err)
@@ -359,8 +373,9 @@ func (r *recovery) scan(sc *host.Scope, name string) (*wal.Recovery, error) {
 	if r.fence != nil {
 		cfg.Fence = r.fence.Check
 	}
+	r.progress.watch()
 	durable, complete := evidenceOf(rc.h.Disk(), r.w, walhint.Read(r.vol, name+hintSuffix))
-	log, rec, err := wal.OpenReadOnly(sc, rc.h, r.vol, name, cfg, wal.Expect{
+	log, rec, err := wal.OpenReadOnly(sc, rc.h, progressVolume{r.vol, r.progress}, name, cfg, wal.Expect{
 		Cluster: wal.UUID(rc.member.ClusterID), Volume: wal.UUID(r.w.Volume), WAL: wal.UUID(r.w.ID), Broker: r.w.Broker,
 		Generation: r.w.Generation, Durable: durable, Complete: complete, Opened: rc.storage.openedAt(r.w.ID),
 	})
@@ -451,6 +466,9 @@ func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
 	if err := r.lookAgain(); err != nil {
 		return nil, err
 	}
+	sc, cancel := r.whileCurrent(sc)
+	defer cancel()
+	r.progress.watch()
 	store, err := r.walStore(sc)
 	if err != nil {
 		return nil, err

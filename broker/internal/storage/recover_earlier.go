@@ -34,7 +34,9 @@ func (rc *recoverer) settleOthers(sc *host.Scope) error {
 // recoverAtStartup waits out an outage of the store, like every other step of a start (rule 54).
 func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL) error {
 	for {
-		err := (&recovery{rc: rc, w: w, atStartup: true}).attempt(sc)
+		r := newRecovery(rc, w)
+		r.atStartup = true
+		err := r.attempt(sc)
 		if !errors.Is(err, objectstore.ErrGaveUp) || objectstore.Definite(err) {
 			return err
 		}

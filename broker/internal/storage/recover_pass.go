@@ -28,7 +28,7 @@ func (r *recovery) passOn(sc *host.Scope) bool {
 
 // handTo assigns the WAL to another broker, and reports whether it did.
 func (r *recovery) handTo(sc *host.Scope, to custody.Epoch) bool {
-	res, err := r.rc.meta.Propose(sc, metadata.NewCommand(&metadatapb.AssignRecoverer{
+	res, err := r.rc.member.Repeating.Propose(sc, metadata.NewCommand(&metadatapb.AssignRecoverer{
 		Wal: r.w.ID[:], Broker: to.Broker, Epoch: to.Epoch, Replaces: r.w.Generation,
 	}))
 	if err != nil || res.GetRefusal() != metadatapb.Refusal_REFUSAL_NONE {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -18,12 +19,32 @@ func (r *recovery) walStore(sc *host.Scope) (store objectstore.Store, err error)
 	t := &r.rc.storage.traffic
 	store = t.data
 	if r.w.Store.Separate() {
-		store, err = r.rc.cfg.WALStores.Find(sc, r.w.Store)
+		store, err = backoff.RepeatIfSlow(sc, r.rc.h, backoff.Slow, func(sc *host.Scope) (objectstore.Store, error) {
+			return r.rc.cfg.WALStores.Find(sc, r.w.Store)
+		})
 	}
 	if err != nil {
 		return nil, err
 	}
-	return t.limiter.SplitStore(store, bandwidth.Tail, bandwidth.Upload), nil
+	return t.limiter.SplitStore(progressStore{store, r.progress}, bandwidth.Tail, bandwidth.Upload), nil
+}
+
+// whileCurrent returns a scope that ends when the WAL is reassigned. A scan retries for as long as its store fails, and
+// would otherwise keep its turn from other WALs, and from this one if it comes back.
+func (r *recovery) whileCurrent(sc *host.Scope) (*host.Scope, func()) {
+	sc, cancel := sc.Child(0)
+	assigned := recovery{rc: r.rc, w: r.w} // a copy, because the next attempt changes r.w
+	r.rc.h.Go(sc, "broker.recover.watch", func(sc *host.Scope) {
+		for seen := uint64(0); assigned.current(); {
+			index, err := r.rc.meta.Wait(sc, seen, 0)
+			if err != nil {
+				return
+			}
+			seen = index
+		}
+		cancel()
+	})
+	return sc, cancel
 }
 
 // cacheShare returns the memory in which this recovery scans an object WAL and reads it back. A broker that serves

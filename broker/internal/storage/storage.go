@@ -109,7 +109,8 @@ type Storage struct {
 	scanned atomic.Int64            // the host.Time by which the log must be open; 0 until its volume is attached
 	up      atomic.Bool             // the WAL is recovered, so other brokers can read it
 
-	stall stallWatch
+	stall      stallWatch
+	recoveries progressList
 
 	partitionLines stats.LogLimiter
 }
@@ -139,6 +140,7 @@ func New(
 	})
 	own.Repairs = Repairs{own}
 	own.volumes.mu.Init(h)
+	own.recoveries.mu.Init(h)
 	own.keys.init(h)
 	own.stall.init(own)
 	own.peers = &peers{
@@ -180,8 +182,10 @@ func (own *Storage) LastCheckpoint(id stream.ID) (stream.Location, error) {
 // newCatalog returns the catalog through which an engine commits the uploads of a WAL that this broker holds at the
 // given generation.
 func (own *Storage) newCatalog(id wal.UUID, generation int64) *catalog {
-	return &catalog{meta: own.meta, cluster: own.member.ClusterID, broker: own.member.NodeID, epoch: own.member.Epoch,
-		walID: id, walGen: generation, keys: &own.keys, manifests: own.manifests, scrubber: own.Scrubber}
+	return &catalog{
+		meta: own.member.Repeating, cluster: own.member.ClusterID, broker: own.member.NodeID, epoch: own.member.Epoch,
+		walID: id, walGen: generation, keys: &own.keys, manifests: own.manifests, scrubber: own.Scrubber,
+	}
 }
 
 // Register adds the handlers for other brokers' requests to s. Call it before s is started; it does not matter whether

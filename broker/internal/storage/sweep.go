@@ -158,7 +158,7 @@ func (vs *volumes) forgetWAL(sc *host.Scope, w metadata.WAL) error {
 	if w.OfObjects() {
 		return nil
 	}
-	if _, err := vs.meta.Propose(sc, metadata.NewCommand(&metadatapb.ForgetWal{Wal: w.ID[:]})); err != nil {
+	if _, err := vs.member.Repeating.Propose(sc, metadata.NewCommand(&metadatapb.ForgetWal{Wal: w.ID[:]})); err != nil {
 		return fmt.Errorf("record the deletion in the metadata: %w", err)
 	}
 	return nil

@@ -70,7 +70,7 @@ func reconciling(node int32, meta *localMetadata, cfg Config, begin func(*host.S
 	w := sim.New(sim.Config{Seed: 1})
 	w.Machine("broker").Boot(func(h host.Host, sc *host.Scope) {
 		cfg.Reconciler = reconcile.New(h)
-		vs := &volumes{h: h, cfg: &cfg, meta: meta, member: &session.Member{NodeID: node}}
+		vs := &volumes{h: h, cfg: &cfg, meta: meta, member: &session.Member{NodeID: node, Repeating: meta}}
 		vs.mu.Init(h)
 		vs.reconcileReleased()
 		begin(sc, vs)

@@ -157,6 +157,11 @@ func (r *recovery) addZonal(want *objectwal.Expect) error {
 		return nil
 	}
 	stores, err := r.rc.cfg.WALStores.Zonal.OpenForRecovery(list.Stores)
+	for _, store := range stores {
+		if store.Objects != nil {
+			store.Objects = progressStore{store.Objects, r.progress}
+		}
+	}
 	want.Zonal = &zonal.List{Stores: r.rc.storage.limitZonal(stores)}
 	return r.explainZonal(err)
 }

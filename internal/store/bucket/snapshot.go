@@ -107,6 +107,7 @@ func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
 
 // Save stores a snapshot and the marker of s unless the marker shows a newer state. It needs no quorum.
 func (b Bucket) Save(sc *host.Scope, s *metadata.State, timeout time.Duration) error {
+	b = b.repeating()
 	var m Marker
 	err := b.within(sc, timeout, func(sc *host.Scope) (err error) { m, err = b.Marker(sc); return err })
 	if err != nil && !Unusable(err) {
@@ -140,6 +141,6 @@ func (b Bucket) Stop(sc *host.Scope, epoch int64) (Stop, error) {
 // PutStop stores the stop record of a broker epoch.
 func (b Bucket) PutStop(sc *host.Scope, epoch int64, s Stop) error {
 	return b.within(sc, putTimeout, func(sc *host.Scope) error {
-		return b.Store.Put(sc, b.stopKey(epoch), objectstore.BytesBody(encode(s)))
+		return b.repeating().Store.Put(sc, b.stopKey(epoch), objectstore.BytesBody(encode(s)))
 	})
 }

@@ -64,6 +64,7 @@ func (z *ZonalStores) AllowMarking() { z.mayMark.Store(true) }
 // Watch runs until sc ends. It follows the configuration and checks the stores. While the node's controller leads, it
 // also answers the pings that Running leaves. before is called in each round, and leads may be nil.
 func (z *ZonalStores) Watch(sc *host.Scope, before func(), leads func() bool) {
+	z.h.Go(sc, "node.zonal.writes", z.watchWrites)
 	for {
 		before()
 		_ = z.reload()  // Problems reports it
@@ -257,6 +258,9 @@ func (z *ZonalStores) Problems(listed []metadata.ZonalStore) (problems []health.
 		case e.failure != nil && now.Sub(e.failingSince) >= zonalFailingMax:
 			add(health.ZonalStoreFailing, "the zonal store of %q (%s) is failing, so commits avoid it: %v", e.zone, name,
 				e.failure)
+		case e.writes.hasFailedFor(now, zonalFailingMax):
+			add(health.ZonalStoreFailing, "the zonal store of %q (%s) is slow or refuses writes, so commits avoid it: %v",
+				e.zone, name, e.writes.failure)
 		case e.health.Lagging(now):
 			add(health.ZonalStoreFailing, "the zonal store of %q (%s) is slow or refuses writes, so commits avoid it",
 				e.zone, name)

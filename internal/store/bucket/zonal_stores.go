@@ -100,6 +100,7 @@ type zonalEntry struct {
 	failure      error         // of the last read of the marker
 	failingSince host.Time
 	emptiedAt    host.Time // when its marker was last found to be gone or replaced
+	writes       writeTest
 }
 
 // NewZonalStores returns the stores of a node in the given zone. source must not block. wrap is applied to each store.
@@ -190,7 +191,8 @@ func (z *ZonalStores) Wanted() (list []metadata.ZonalStore) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	for _, e := range z.current {
-		dead := e.failure != nil && z.h.Now().Sub(e.failingSince) >= zonalDropAfter
+		dead := e.failure != nil && z.h.Now().Sub(e.failingSince) >= zonalDropAfter ||
+			e.writes.hasFailedFor(z.h.Now(), zonalDropAfter)
 		if !e.id.IsZero() && e.id == e.checked && e.refusal == nil && !dead {
 			list = append(list, metadata.ZonalStore{ID: e.id, Zone: e.zone, Name: strings.ToValidUTF8(e.store.Name(), "?")})
 		}

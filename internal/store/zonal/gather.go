@@ -16,6 +16,8 @@ const (
 	listPage = 1000 // the most keys that stores return for one request
 	// gatherAtOnce is how many objects Gather copies at a time, if they fit in its memory.
 	gatherAtOnce = 64
+	// gatherTries is how often Gather sends a request that a store refuses.
+	gatherTries = 6
 )
 
 // listing is the sizes of a WAL's objects in one store, by sequence number.
@@ -44,13 +46,45 @@ func (r *Recovery) Gather(sc *host.Scope, from uint64, memory int64) error {
 	}
 	atOnce := int(min(max(memory/int64(largest), 1), gatherAtOnce))
 	return fanout.Each(sc, r.Host, len(sequences), atOnce, func(sc *host.Scope, i int) error {
-		object, _ := sources[sequences[i]].read(sc, r.Host, requestTimeout)
+		object := r.readCopy(sc, sources[sequences[i]])
 		if object == nil {
 			return nil
 		}
 		probe.Hit(probe.ZonalGathered)
 		return r.ToBucket(sc, sequences[i], object)
 	})
+}
+
+// insist repeats a request that is refused or slow, because what Gather misses costs several round trips for each
+// object, one after the other. It gives up soon, because the store may be gone with its zone.
+func insist[T any](sc *host.Scope, h host.Host, request func(*host.Scope) (T, error)) (result T, err error) {
+	pause := backoff.Exponential{Min: retryMin, Max: retryMax}
+	err = within(sc, h, backoff.Slow+requestTimeout, func(sc *host.Scope) error {
+		for try := 1; ; try++ {
+			result, err = backoff.RepeatIfSlow(sc, h, backoff.Slow, request)
+			if err == nil || try == gatherTries || pause.Wait(sc, h) != nil {
+				return err
+			}
+		}
+	})
+	return result, err
+}
+
+// readCopy returns a valid copy of an object, or nil. The attempts take the stores in turn, because one may have died
+// since its listing.
+func (r *Recovery) readCopy(sc *host.Scope, source copyOf) []byte {
+	stores := byPreference(source.stores, r.Host.Now())
+	attempts := 0
+	object, _ := insist(sc, r.Host, func(sc *host.Scope) ([]byte, error) { // after an error, Resolve has to find it
+		source.stores = []*Store{stores[attempts%len(stores)]}
+		attempts++
+		object, silent := source.read(sc, r.Host, requestTimeout)
+		if silent || object == nil && attempts < len(stores) {
+			return nil, ErrUndecided
+		}
+		return object, nil
+	})
+	return object
 }
 
 // Sequences returns the sequence numbers that the zonal stores list from one on, in order. A restore begins its walk at
@@ -111,7 +145,7 @@ func (r *Recovery) list(sc *host.Scope, from uint64) (sources map[uint64]copyOf,
 }
 
 func (r *Recovery) hasMarker(sc *host.Scope, store *Store) bool {
-	id, err := store.readID(sc, r.Host)
+	id, err := insist(sc, r.Host, store.Identify)
 	return err == nil && id == store.ID
 }
 
@@ -139,10 +173,8 @@ func (r *Recovery) listStore(sc *host.Scope, store objectstore.Store, from uint6
 		after = r.Format.Key(from - 1)
 	}
 	for {
-		var page []objectstore.Info
-		err := within(sc, r.Host, requestTimeout, func(sc *host.Scope) (err error) {
-			page, err = store.List(sc, r.Format.Prefix(), after, listPage)
-			return err
+		page, err := insist(sc, r.Host, func(sc *host.Scope) ([]objectstore.Info, error) {
+			return store.List(sc, r.Format.Prefix(), after, listPage)
 		})
 		if err != nil {
 			return nil, err

@@ -138,8 +138,10 @@ func (r *Recovery) askUntilHeard(sc *host.Scope, votes *host.Queue[vote], i int,
 	pause := backoff.Exponential{Min: retryMin, Max: retryMax}
 	for corrupt := 0; ; {
 		var got vote
-		err := within(sc, r.Host, 2*requestTimeout, func(sc *host.Scope) (err error) {
-			got, err = r.ask(sc, i, sequence, tombstone)
+		err := within(sc, r.Host, backoff.Slow+2*requestTimeout, func(sc *host.Scope) (err error) {
+			got, err = backoff.RepeatIfSlow(sc, r.Host, backoff.Slow, func(sc *host.Scope) (vote, error) {
+				return r.ask(sc, i, sequence, tombstone)
+			})
 			return err
 		})
 		if err == nil && got.response == hasCorrupt {

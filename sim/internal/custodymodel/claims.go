@@ -21,6 +21,7 @@ const (
 const (
 	orphansAssigned = iota
 	turnsEnd
+	stallReported
 	eachInTurn
 	otherZones
 	broughtHome
@@ -55,6 +56,10 @@ var rules = []rule{
 	turnsEnd: {
 		"7", "turns-end", "A recoverer that closes no range in time is replaced.",
 		noHolder, 2, "a recoverer without the store keeps the WAL for ever",
+	},
+	stallReported: {
+		"7", "stall-reported", "A recoverer that reports a stall is replaced before its deadline.",
+		needlessWait, 7, "a recoverer that has lost the store uses up its turn",
 	},
 	eachInTurn: {
 		"7", "each-in-turn", "Every broker has a turn before any has a second.",

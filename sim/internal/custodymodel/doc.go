@@ -26,5 +26,6 @@
 //
 // Commands are applied at once, and a broker that gives way is fenced at once; the lease model has those delays. A
 // returning broker does not resume its WAL. There is no second WAL to compete for recoverers, no partition move, no
-// older release, and no recoverer that scans but cannot upload. Table tests in custody and drive cover those.
+// older release, and no recoverer that scans but cannot upload. Only the first reported stall of an object WAL is long
+// enough to count. Table tests in custody and drive cover those.
 package custodymodel

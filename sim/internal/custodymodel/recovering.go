@@ -26,6 +26,9 @@ func (m *leaderMemory) restore() *custody.Recovery {
 	if m.replaced {
 		r.Replaced = 1 // any more doublings still lie between the last two ages
 	}
+	if m.relieved {
+		r.Stalled = []int32{nobody}
+	}
 	for b := range int8(brokers) {
 		if m.failed.has(b) {
 			r.Failed = append(r.Failed, int32(b))
@@ -40,7 +43,7 @@ func (m *leaderMemory) restore() *custody.Recovery {
 func (m *leaderMemory) save(r *custody.Recovery) {
 	*m = leaderMemory{
 		current: r.Generation == generation, holder: int8(r.Holder), waiting: int8(r.Waiting), atTurn: m.atTurn,
-		age: m.age, dismissed: r.Dismissed, replaced: r.Replaced > 0,
+		age: m.age, dismissed: r.Dismissed, replaced: r.Replaced > 0, relieved: len(r.Stalled) > 0,
 	}
 	if r.Since == now {
 		m.age = 0
@@ -71,6 +74,9 @@ func (x *explorer) plan(s state) state {
 	leader := custody.NewLeader(limits)
 	leader.Recoveries = map[metadata.UUID]*custody.Recovery{walID: s.leader.restore()}
 	progress := custody.Progress{Waiting: int(s.waiting), Closed: s.waiting < s.leader.atTurn && !x.off.Has(workKept)}
+	if s.reportsStall() && !x.off.Has(stallReported) {
+		progress.Stall = custody.FirstStall
+	}
 	decided := leader.Step(x.view(&s), custody.Evidence{
 		Now: now, Room: 1, Progress: map[metadata.UUID]custody.Progress{walID: progress},
 	})
@@ -85,6 +91,11 @@ func (x *explorer) plan(s state) state {
 		s.assign(int8(a.To.Broker))
 	}
 	return s
+}
+
+// reportsStall reports whether the recoverer of an object WAL has been without its store for a while.
+func (s *state) reportsStall() bool {
+	return s.holder != nobody && s.leader.age > 0 && s.setup().medium == custody.Objects && !s.reaches(s.holder)
 }
 
 // passOn lets a recoverer that finds no such volume or store hand the WAL on. An attach in the wrong zone only fails.
@@ -122,6 +133,10 @@ func wait(s state) state {
 	w := s.setup()
 	untried := func(b int8) bool { return s.reaches(b) && w.names(b) && !s.had.has(b) }
 	if s.leader.age == last && !w.reaches.has(s.holder) && anyBroker(untried) {
+		s.broken = needlessWait
+	}
+	couldRelieve := func(b int8) bool { return s.seated(b) && untried(b) }
+	if s.leader.age == last && s.reportsStall() && !s.leader.relieved && anyBroker(couldRelieve) {
 		s.broken = needlessWait
 	}
 	return s

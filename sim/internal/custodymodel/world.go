@@ -145,6 +145,7 @@ type leaderMemory struct {
 	age             int8 // index in ages
 	dismissed       bool
 	replaced        bool
+	relieved        bool // a recoverer was replaced for a reported stall
 	failed, tried   set
 }
 
@@ -210,7 +211,9 @@ func (s *state) assign(b int8) {
 		s.had |= setOf(b)
 	}
 	m := s.leader
-	s.leader = leaderMemory{dismissed: m.dismissed, replaced: m.replaced, failed: m.failed, tried: m.tried}
+	s.leader = leaderMemory{
+		dismissed: m.dismissed, replaced: m.replaced, relieved: m.relieved, failed: m.failed, tried: m.tried,
+	}
 	if m.dismissed {
 		s.leader.holder = m.holder
 	}
