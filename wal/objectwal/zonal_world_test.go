@@ -210,7 +210,7 @@ func (z *zonalWorld) propose(list storeList) {
 func (z *zonalWorld) recover(h host.Host, sc *host.Scope, epoch int64, ids []zonal.ID) error {
 	for done := 0; done < 2; {
 		hiddenFor := z.upTo(3 * time.Second)
-		if z.rng.IntN(2) == 0 {
+		if z.rng.IntN(4) == 0 {
 			hiddenFor = time.Minute // longer than a recovery waits before it reports that it cannot decide
 		}
 		stores := z.open(h, ids, z.rng.Perm(worldZones)[:z.rng.IntN(3)], hiddenFor)
@@ -311,7 +311,8 @@ func liveZonal(seed uint64) (zonalCoverage, error) {
 		z.boot(z.w.Machine(fmt.Sprint("recoverer", epoch)), func(h host.Host, sc *host.Scope) error {
 			return z.recover(h, sc, epoch, ids)
 		})
-		z.runUpTo(500 * time.Millisecond)
+		// A recoverer that misses stores repeats its listings for a second. It needs a head start to reach the vote first.
+		z.runUpTo([]time.Duration{500 * time.Millisecond, 5 * time.Second}[z.rng.IntN(2)])
 	}
 	if z.w.Run(func() bool { return z.seen >= 4 }) == nil {
 		_ = z.w.RunUntil(z.w.Now().Add(5 * time.Second)) // for a paused writer to acknowledge what it must not
@@ -320,7 +321,7 @@ func liveZonal(seed uint64) (zonalCoverage, error) {
 }
 
 func TestZonalStoresKeepWhatWasAcknowledged(t *testing.T) {
-	seeds := testtier.Pick[uint64](40, 400)
+	seeds := testtier.Pick[uint64](100, 400)
 	if mutant.Active() != "" {
 		seeds = 2000
 	}
@@ -336,5 +337,6 @@ func TestZonalStoresKeepWhatWasAcknowledged(t *testing.T) {
 		return
 	}
 	require.Greater(t, total.zonalObjects, int(seeds), "the worlds hardly use the zonal stores")
+	t.Logf("%d recoveries were undecided", total.undecided)
 	require.Positive(t, total.undecided, "no store stays silent for longer than a recovery waits")
 }
