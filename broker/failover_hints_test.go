@@ -198,12 +198,14 @@ func TestAJavaProducersFirstBatchIsNotOvertakenAfterAFailover(t *testing.T) {
 		assert.Equal(t, outOfOrderSequence, c.produced(produceV12(7, 1)).ErrorCode)
 		assert.Zero(t, c.produced(produceV12(7, 0)).ErrorCode)
 		assert.Zero(t, c.produced(produceV12(7, 1)).ErrorCode)
+		assert.Equal(t, outOfOrderSequence, c.produced(produceV12(9, 10)).ErrorCode)
 		c.staysQuiet(time.Minute)
+		assert.Equal(t, outOfOrderSequence, c.produced(produceV12(9, 11)).ErrorCode, "it would overtake sequence 10")
 		assert.Zero(t, c.produced(produceV12(8, 5)).ErrorCode, "afterwards any first sequence is taken, as in Kafka")
 	})
 }
 
-func TestABrokerClosesAConnectionThatIsMeantForAnotherOfItsCluster(t *testing.T) {
+func TestABrokerClosesAJavaConnectionThatIsMeantForAnotherOfItsCluster(t *testing.T) {
 	r := newCluster(t, 1)
 	addressedTo := func(cluster string, node int32) *kmsg.ApiVersionsRequest {
 		req := apiVersionsOf(javaSoftware)
@@ -215,5 +217,8 @@ func TestABrokerClosesAConnectionThatIsMeantForAnotherOfItsCluster(t *testing.T)
 		assert.True(t, c.hangsUp(addressedTo(clusterID.Base64(), 1000)))
 		assert.Zero(t, ask[*kmsg.ApiVersionsResponse](c, addressedTo(clusterID.Base64(), 1)).ErrorCode)
 		assert.Equal(t, rebootstrapRequired, ask[*kmsg.ApiVersionsResponse](c, addressedTo("other", 1)).ErrorCode)
+		franz := addressedTo(clusterID.Base64(), 1000)
+		franz.ClientSoftwareName = franzSoftware
+		assert.Equal(t, rebootstrapRequired, ask[*kmsg.ApiVersionsResponse](c, franz).ErrorCode)
 	})
 }

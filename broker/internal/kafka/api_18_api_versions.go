@@ -47,15 +47,16 @@ func handleAPIVersions(s *Server, _ *host.Scope, c *call) (reply, error) {
 // errReplaced closes a connection without a response or a warning.
 var errReplaced = errors.New("broker: the client meant to reach the broker that had this address before")
 
-// replacesAddressed reports whether the client means to reach another broker of this cluster, whose address this broker
-// has taken. Closing the connection shows the client what is true, which is that its broker is down.
+// replacesAddressed reports whether a Java client means to reach another broker of this cluster, whose address this
+// broker has taken. Closing the connection shows the client what is true, which is that its broker is down.
 //
-// REBOOTSTRAP_REQUIRED would do harm. The metadata lists the dead broker until its lease expires, so the client would
-// close its healthy connections again and again, and depend on its bootstrap addresses each time. Java's client also
-// loses responses when it gets that error here, and keeps waiting on a coordinator connection that got it.
+// After REBOOTSTRAP_REQUIRED, Java would keep waiting on a coordinator connection that got the error, and its producer
+// can stall until its records expire. Other clients do get the error: franz-go handles it, but can take a connection
+// that closes this early for a wrong TLS setting, and fail its records.
 func (s *Server) replacesAddressed(c *call, req *kmsg.ApiVersionsRequest) bool {
 	sameCluster := req.ClusterID != nil && *req.ClusterID == s.Member.ClusterID.Base64()
-	return sameCluster && req.NodeID != addressedID(s, c) && s.Member.Failover()
+	isJava := req.ClientSoftwareName == failoverhint.JavaSoftware
+	return isJava && sameCluster && req.NodeID != addressedID(s, c) && s.Member.Failover()
 }
 
 // softwareName is Kafka's pattern for both the name and the version of a client's software.

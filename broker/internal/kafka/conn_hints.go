@@ -174,7 +174,7 @@ func (h *connHints) withdrawAddresses(c *call) []session.Endpoint {
 	var endpoints []session.Endpoint
 	for _, loss := range failover.Lost {
 		// The client may have requests in flight to a broker that has come back, and would send them a second time.
-		if !s.failovers.isLive(loss.Broker) {
+		if s.h.Now().Sub(loss.At) < failoverhint.Lifetime && !s.failovers.isLive(loss.Broker) {
 			endpoints = append(endpoints, session.Endpoint{ID: loss.Broker, Host: self.Host, Port: 0})
 		}
 	}

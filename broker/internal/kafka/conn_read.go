@@ -209,6 +209,10 @@ func (c *conn) read() error {
 			return hangUp("request of %d bytes with key %d; the limit is %d: "+
 				"is this a Kafka client?", size, key, limit)
 		}
+		// The request counts from here, so that no hint takes the connection for idle while it waits for memory or the WAL.
+		if c.inFlight.Add(1) < 0 {
+			return errHinted
+		}
 		// Memory is not held for what is only promised: it is taken when the request is in the buffer, or
 		// has filled it.
 		if err := c.in.await(4 + int(size)); err != nil {
@@ -221,6 +225,7 @@ func (c *conn) read() error {
 		if err := c.take(key, int(size)); err != nil {
 			return err
 		}
+		c.inFlight.Add(-1) // enqueue has counted it again
 		if c.srv.Router != nil && carriesRecords(key) {
 			if err := c.checkRoute(c.srv.h.Now()); err != nil {
 				return err
@@ -254,11 +259,6 @@ func halfRead(err error, size int64) error {
 // take reads one request and begins it. A Produce request is used up by then, so its bytes stay in the
 // buffer they were read into; the others keep theirs.
 func (c *conn) take(key int16, size int) error {
-	// The request counts from here, so that no hint takes the connection for idle while an append waits for the WAL.
-	if c.inFlight.Add(1) < 0 {
-		return errHinted
-	}
-	defer c.inFlight.Add(-1)
 	if c.in.holds(4 + size) {
 		p, err := c.in.peek(4 + size)
 		if err != nil {

@@ -224,7 +224,7 @@ func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 	if full {
 		ps.producers.noteRefusal(a.part, a.refused)
 	}
-	if full || errors.Is(a.refused, partition.ErrTransactionRetry) {
+	if full || errors.Is(a.refused, partition.ErrTransactionRetry) || errors.Is(a.refused, errEarlierBatchesMissing) {
 		a.Defer()
 	}
 	a.reject(a.refused)

@@ -34,10 +34,13 @@ const (
 	produceOfKafka4      = 12
 )
 
+// JavaSoftware is the software name of Apache Kafka's own client.
+const JavaSoftware = "apache-kafka-java"
+
 // Software returns what the software name and version of an ApiVersions request show.
 func Software(name, version string) Client {
 	switch {
-	case name == "apache-kafka-java":
+	case name == JavaSoftware:
 		return java
 	case name == "kgo":
 		return franzGo | dropsUnlisted
@@ -88,6 +91,9 @@ func (c Client) retriesSafely() bool {
 	return c.some(produces|Transacts) && !c.some(sendsUnacknowledged|sendsWithoutIdempotence)
 }
 
-// Rebootstraps reports whether the client is an idempotent Java producer. It keeps waiting for its requests to the lost
-// broker whatever the metadata says, and abandons them only when it is told to bootstrap again.
-func (c Client) Rebootstraps() bool { return c.all(java) && c.retriesSafely() }
+// Rebootstraps reports whether the client is an idempotent producer of Java 4. It keeps waiting for its requests to the
+// lost broker whatever the metadata says, and abandons them only when it is told to bootstrap again.
+func (c Client) Rebootstraps() bool {
+	older := c.all(produces) && !c.all(fromKafka4)
+	return c.all(java) && c.retriesSafely() && !older
+}

@@ -11,7 +11,8 @@
 //
 //   - A connection that has carried acks=0 gets no hint. Its client would never resend what a hint had dropped.
 //   - Only an idempotent producer has a request refused or dropped. Another one may have no retries, and its later
-//     batches would overtake the refused one.
+//     batches would overtake the refused one. Only a request that crosses the close of an idle connection is dropped
+//     for any producer, as it is after connections.max.idle.ms.
 //   - A producer is sent for new metadata only if it then abandons its requests to the lost broker. Otherwise its later
 //     batches would reach the new leader before the retries of those requests.
 //   - A client is told to bootstrap again only while every broker behind its bootstrap addresses is live. It forgets

@@ -47,7 +47,9 @@ func (c Client) HintAt(occasion Occasion, s Situation) Hint {
 	if c.some(sendsUnacknowledged) {
 		return None
 	}
-	if occasion == ProduceResponse && c.all(librdkafka|readsEndpoints) {
+	// A new connection may replace one that was closed as idle. It may also belong to a client that never knew the lost
+	// broker, and that would keep the withdrawn address for good unless it drops unlisted brokers.
+	if occasion == ProduceResponse && c.all(librdkafka|readsEndpoints) && (!s.Reconnected || c.all(dropsUnlisted)) {
 		return WithdrawAddress
 	}
 	// The other hints can make the client reconnect, so giving them to new connections would repeat them without end.

@@ -51,6 +51,7 @@ func TestEachProducerGetsItsHints(t *testing.T) {
 		"Java 4 without bootstrap brokers":      {java | Produce(12, all, idempotent), Situation{}, nil},
 		"Java 4 without idempotence":            {java | Produce(12, all, plain), live, nil},
 		"Java that has not produced":            {java, live, nil},
+		"Java 3":                                {java | Produce(11, all, idempotent), live, nil},
 		"an unknown library":                    {Produce(13, all, idempotent), live, nil},
 	} {
 		for _, occasion := range []Occasion{ProduceRequest, ProduceResponse, MetadataRequest, Idle} {

@@ -11,6 +11,9 @@ import (
 const (
 	// Lifetime is how long after the fence a hint may still be given. By then, default clients have timed out.
 	Lifetime = time.Minute
+	// lossMemory is how long a loss is remembered. Java keeps its idle bootstrap connection for 9 minutes, even to a
+	// machine that has disappeared, and would use it to bootstrap again.
+	lossMemory = 10 * time.Minute
 	// IdleAfter is how long a connection has had no request when it counts as Idle.
 	IdleAfter = time.Second
 	// leaderWaitMax is how long hints wait for the new leaders. A client that is told earlier polls for them with a
@@ -22,8 +25,7 @@ const (
 
 // Failover is the loss of one or more brokers. It never changes: a further loss makes a new one.
 type Failover struct {
-	// Lost also has the brokers of the failover before, if that had not expired, because some connections may not have
-	// had its hint yet.
+	// Lost has every loss within lossMemory, oldest first. Some connections may not have had their hint of the one before.
 	Lost     []Loss
 	FencedAt host.Time // of the latest loss
 }
@@ -72,7 +74,7 @@ func (t *Tracker) lose(now host.Time, broker int32) {
 	var lost []Loss
 	if t.latest != nil {
 		lost = slices.DeleteFunc(slices.Clone(t.latest.Lost), func(l Loss) bool {
-			return l.Broker == broker || now >= l.At.Add(Lifetime)
+			return l.Broker == broker || now >= l.At.Add(lossMemory)
 		})
 	}
 	t.latest = &Failover{Lost: append(lost, Loss{Broker: broker, At: now}), FencedAt: now}

@@ -48,7 +48,7 @@ func TestRoundsWaitForLeadersAndForEachOther(t *testing.T) {
 		{what: "another loss, too soon", at: 12, brokers: "LLLFF", led: true, retryAt: 13, lost: 2},
 		{what: "a third loss does not extend the wait", at: 14, brokers: "LLFFF", retryAt: 15, lost: 3},
 		{what: "the leaders are overdue", at: 15, brokers: "LLFFF", begins: true, lost: 3},
-		{what: "old losses have expired", at: 80, brokers: "LFFFF", led: true, begins: true, lost: 1},
+		{what: "old losses have expired", at: 700, brokers: "LFFFF", led: true, begins: true, lost: 1},
 	} {
 		failover := tracker.Observe(step.at*second, brokers(step.brokers))
 		begins, retryAt := tracker.BeginRound(step.at*second, step.led)
