@@ -157,6 +157,20 @@ func TestADormantPartitionHoldsUpNoOtherAndLosesNothingWithoutAcks(t *testing.T)
 	require.Equal(t, []string{"first", "second"}, r.valuesFrom(1))
 }
 
+func TestAFailedRequestWithoutAcksLosesNoBatchThatWasHeldBeforeIt(t *testing.T) {
+	r, _ := idleTopics(t, withoutRoom(slowBucket()), false, 1)
+	r.client(func(c *client) error {
+		const absentPartition = 99
+		require.NoError(t, c.send(withoutAcks(produceRequest(testTopic, 0, "held"))))
+		c.sent = nil // it gets no response
+		_, err := c.do(withoutAcks(produceRequest(testTopic, absentPartition, "refused")))
+		assert.Error(t, err, "the broker ends the connection")
+		return nil
+	})
+	r.elapse(time.Second)
+	require.Equal(t, []string{"held"}, r.valuesFrom(1))
+}
+
 func TestABatchThatGaveUpOnADormantPartitionIsNeverAppended(t *testing.T) {
 	r, topics := idleTopics(t, withoutRoom(slowBucket()), false, 1)
 	r.loseStoreFor(40 * time.Second)

@@ -64,7 +64,7 @@ type produceCall struct {
 	pipeline   *frontend.Pipeline
 	memory     *frontend.RequestMemory
 	overhead   int64
-	copied     int64 // the charge for the request's bytes if heldBatches has copied some; released with overhead
+	copied     int64 // the part of the request's bytes that heldBatches has copied; released with overhead
 
 	oneTopic [1]producedTopic // with oneItem, saves a request for one partition two allocations
 	oneItem  [1]produceItem
@@ -128,6 +128,9 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	}
 	if held := p.shape(s, sc, c); len(held) > 0 {
 		c.conn.held.start(sc, c, held)
+		if !c.isChargedInFull() {
+			defer c.conn.held.await() // after the other batches are submitted, which must not wait for a wake
+		}
 	}
 	// A task takes over if the request would have to wait for the coordinator or for an earlier request's task.
 	if overlaps && (earlier.pending() || p.needsEnrollment()) {

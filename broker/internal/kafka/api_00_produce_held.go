@@ -110,7 +110,8 @@ func (h *heldBatches) release(batches []heldBatch) {
 	}
 }
 
-// start hands the held batches of a request to the task.
+// start hands the held batches of a request to the task. Unless the request isChargedInFull, a copy would exceed the
+// request memory, so the reader has to keep its buffer and await the task.
 func (h *heldBatches) start(sc *host.Scope, c *call, batches []heldBatch) {
 	probe.Hit(probe.BrokerBatchHeld)
 	p := c.produce
@@ -126,14 +127,11 @@ func (h *heldBatches) start(sc *host.Scope, c *call, batches []heldBatch) {
 		p.until = max(p.until, now.Add(unheardHoldMin))
 	}
 	p.references.Add(1)
-	if !c.isChargedInFull() { // a copy would exceed the request memory, so the reader keeps its buffer for the task
-		h.add(sc, r)
-		h.await()
-		return
-	}
-	p.copied = c.bytes
-	for i := range batches {
-		batches[i].detach()
+	if c.isChargedInFull() {
+		for i := range batches {
+			batches[i].detach()
+			p.copied += int64(len(batches[i].sent.Records))
+		}
 	}
 	h.add(sc, r)
 }
@@ -171,7 +169,7 @@ func (h *heldBatches) add(sc *host.Scope, r *heldRequest) {
 
 // await waits until nothing is held.
 func (h *heldBatches) await() {
-	_, _ = h.ended.Wait(nil, 0) // the task ends with the requests' timeouts or the connection's scope
+	_, _ = h.ended.Wait(nil, 0) // the task ends with the requests' timeouts or scopes
 }
 
 // awaitUnheard keeps a connection whose reading has ended until its batches with acks=0 are appended. Their producer
@@ -182,22 +180,35 @@ func (h *heldBatches) awaitUnheard() {
 	}
 }
 
-// run is the task "broker.held". Once sc has ended, a pass refuses every batch.
+// run is the task "broker.held". sc is the connection's scope.
 func (h *heldBatches) run(sc *host.Scope, parker host.Parker) {
 	unwatch := h.s.Topics.WatchArrivals(parker)
 	defer unwatch()
 	for requests := h.refill(nil); len(requests) > 0; requests = h.refill(requests) {
 		pass := heldPass{held: h, waiting: map[heldPartition]bool{}, next: math.MaxInt64}
-		requests = slices.DeleteFunc(requests, func(r *heldRequest) bool { return pass.visit(sc, r) })
+		requests = slices.DeleteFunc(requests, func(r *heldRequest) bool { return pass.visit(h.scopeOf(r, sc), r) })
 		if pass.hangUp != nil && sc.Err() == nil {
 			h.s.h.Log().Warn("client connection closed", "client", h.client.Conn.Peer().Addr, "error", pass.hangUp)
 			h.client.Abort()
 		}
 		if len(requests) > 0 {
-			_ = h.s.h.Sleep(sc, time.Duration(len(requests)+len(pass.waiting))*heldPause)
-			_ = parker.Park(sc, pass.next)
+			waitScope := sc
+			if sc.Err() != nil { // an ended scope would make this loop spin
+				waitScope = h.scopeOf(requests[0], sc)
+			}
+			_ = h.s.h.Sleep(waitScope, time.Duration(len(requests)+len(pass.waiting))*heldPause)
+			_ = parker.Park(waitScope, pass.next)
 		}
 	}
+}
+
+// scopeOf returns the scope whose end refuses r's batches. A request with acks=0 outlives its connection unless the
+// broker stops. Otherwise one later request that fails, and so ends the connection, would lose the records before it.
+func (h *heldBatches) scopeOf(r *heldRequest, connection *host.Scope) *host.Scope {
+	if r.produce.acks == 0 && !h.s.sup.Draining() {
+		return h.s.sup.Root
+	}
+	return connection
 }
 
 // refill appends the requests that the reader has added. If the result is empty, the task must end.
