@@ -152,6 +152,8 @@ func TestTheRecovererOfAVolumeIsReplacedOnlyIfItGetsNowhere(t *testing.T) {
 			served := x.failover().served
 			require.Equal(t, c.replaced, len(c.trouble.recoverers) > 1)
 			require.Equal(t, c.replaced, served < 12*time.Second, "served after %v", served)
+			require.NoError(t, x.w.RunUntil(x.w.Now().Add(10*time.Second)))
+			require.LessOrEqual(t, len(c.trouble.recoverers), 2, "a replaced recoverer has attached the volume again")
 		})
 	}
 }

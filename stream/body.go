@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/objectstore"
@@ -22,6 +23,8 @@ type body struct {
 
 	// Set by the last reader; one reads at a time.
 	err error // why it could not be read; not the store's fault
+
+	readAt atomic.Int64 // the host.Time of the latest Read
 }
 
 // chunk is where the entries of one block are: in r's index or, for a checkpoint, in state.
@@ -121,6 +124,7 @@ type bodyReader struct {
 // Read implements io.Reader.
 func (r *bodyReader) Read(p []byte) (int, error) {
 	defer r.hold.release() // a reader has no Close
+	r.b.readAt.Store(int64(r.b.e.h.Now()))
 	r.dst = p[copy(p, r.spill.Next(len(p))):]
 	for len(r.dst) > 0 && r.block <= len(r.b.blocks) {
 		if err := r.step(); err != nil {

@@ -36,7 +36,9 @@ func (u *pipeline) overdue() (cancel func()) {
 	}
 	oldest := u.queue[0]
 	transfer := time.Duration(oldest.body.size) * time.Second / overdueRate
-	if u.e.h.Now().Sub(oldest.began) < max(backoff.Slow+transfer, overdueFactor*u.lastPut) {
+	// A PUT that is still sending is not lost. Sending it again could take longer than a stop has left.
+	progressed := max(oldest.began, host.Time(oldest.body.readAt.Load()))
+	if u.e.h.Now().Sub(progressed) < max(backoff.Slow+transfer, overdueFactor*u.lastPut) {
 		return nil
 	}
 	return oldest.cancel

@@ -231,7 +231,8 @@ func (r *recovery) run(sc *host.Scope) bool {
 			return true
 		}
 		probe.Hit(probe.BrokerRecoveryAgain)
-		if r.w.OfObjects() || !errors.Is(err, host.ErrTimeout) { // a provider of volumes that needs time has not failed
+		slowProvider := !r.w.OfObjects() && errors.Is(err, host.ErrTimeout)
+		if !slowProvider && !errors.Is(err, metadata.ErrNoLeader) { // another broker would wait just as long for those
 			r.progress.fail()
 		}
 		task.Report(log, err)
@@ -292,6 +293,10 @@ func (r *recovery) attempt(sc *host.Scope) error {
 // seal makes what the WAL owes readable and closes its open ranges.
 func (r *recovery) seal(sc *host.Scope) error {
 	if !r.w.OfObjects() { // before its turn to scan: a volume that hangs must not keep others back
+		// The WAL may have been reassigned since the last attempt, and a detach would take it from its next recoverer.
+		if !r.current() {
+			return fmt.Errorf("%w: WAL %s has a different holder or generation", stream.ErrFenced, r.w.ID)
+		}
 		var err error
 		if r.vol, err = r.rc.volumes.deadVolume(sc, r.w); err != nil {
 			return err

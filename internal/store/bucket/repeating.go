@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/objectstore"
@@ -13,6 +15,17 @@ func (b Bucket) repeating() Bucket {
 	return b
 }
 
+// firstAttempt returns the time that b may spend on a request of size bytes before it repeats it. A step's timeout is
+// that much longer, so that a store which is merely slow still has the whole timeout for the second attempt.
+func (b Bucket) firstAttempt(size int64) time.Duration {
+	if _, repeats := b.Store.(repeatingStore); !repeats {
+		return 0
+	}
+	return repeatAfter(size)
+}
+
+func repeatAfter(size int64) time.Duration { return backoff.Slow + objectstore.Sending(size) }
+
 // repeatingStore sends a slow request a second time. The ErrExists of PutIfAbsent may stem from the first.
 type repeatingStore struct {
 	objectstore.Store
@@ -20,8 +33,7 @@ type repeatingStore struct {
 }
 
 func (s repeatingStore) send(sc *host.Scope, size int64, request func(*host.Scope) error) error {
-	limit := backoff.Slow + objectstore.Sending(size)
-	_, err := backoff.RepeatIfSlow(sc, s.clock, limit, func(sc *host.Scope) (struct{}, error) {
+	_, err := backoff.RepeatIfSlow(sc, s.clock, repeatAfter(size), func(sc *host.Scope) (struct{}, error) {
 		return struct{}{}, request(sc)
 	})
 	return err

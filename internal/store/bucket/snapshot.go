@@ -74,7 +74,7 @@ func (b Bucket) Snapshot(sc *host.Scope, id SnapshotID) (*metadata.State, error)
 // putSnapshot stores s, which no other task may change, and returns its encoded size.
 func (b Bucket) putSnapshot(sc *host.Scope, s *metadata.State, timeout time.Duration) (int64, error) {
 	body := objectstore.BytesBody(s.Snapshot())
-	sc, cancel := sc.Child(b.Host.Now().Add(timeout + objectstore.Sending(body.Size())))
+	sc, cancel := sc.Child(b.Host.Now().Add(b.firstAttempt(body.Size()) + timeout + objectstore.Sending(body.Size())))
 	defer cancel()
 	err := b.Store.PutIfAbsent(sc, b.SnapshotKey(snapshotID(s)), body)
 	if errors.Is(err, objectstore.ErrExists) { // another controller stored the same state
@@ -128,7 +128,7 @@ func (b Bucket) Save(sc *host.Scope, s *metadata.State, timeout time.Duration) e
 }
 
 func (b Bucket) within(sc *host.Scope, timeout time.Duration, do func(*host.Scope) error) error {
-	sc, cancel := sc.Child(b.Host.Now().Add(timeout))
+	sc, cancel := sc.Child(b.Host.Now().Add(b.firstAttempt(0) + timeout))
 	defer cancel()
 	return do(sc)
 }
@@ -140,7 +140,8 @@ func (b Bucket) Stop(sc *host.Scope, epoch int64) (Stop, error) {
 
 // PutStop stores the stop record of a broker epoch.
 func (b Bucket) PutStop(sc *host.Scope, epoch int64, s Stop) error {
+	b = b.repeating()
 	return b.within(sc, putTimeout, func(sc *host.Scope) error {
-		return b.repeating().Store.Put(sc, b.stopKey(epoch), objectstore.BytesBody(encode(s)))
+		return b.Store.Put(sc, b.stopKey(epoch), objectstore.BytesBody(encode(s)))
 	})
 }

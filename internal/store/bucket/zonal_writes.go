@@ -57,8 +57,10 @@ func (z *ZonalStores) testWrite(sc *host.Scope, e *zonalEntry, key string) {
 		return
 	}
 	err := e.store.PutIfAbsent(sc, key, objectstore.BytesBody([]byte{0}))
-	if err == nil || errors.Is(err, objectstore.ErrExists) {
-		err = nil
+	if errors.Is(err, objectstore.ErrExists) { // which a store can say although it has become read-only
+		err = e.store.Put(sc, key, objectstore.BytesBody([]byte{0}))
+	}
+	if err == nil {
 		_ = e.store.Delete(sc, key) // the next test tries again
 	}
 	z.mu.Lock()
