@@ -392,9 +392,9 @@ func TestAnIdleRecovererWithoutTheWALStoreGivesWay(t *testing.T) {
 
 	c.w.Block(idle.m.Name(), sim.StoreNode)
 	c.kill(dead)
-	c.pass(30 * time.Second)
+	c.pass(5 * time.Second) // a lease, and less than the stall after which a recoverer is replaced
 	require.Nil(t, c.owner(other, 0), "the partition waits for its recoverer")
-	c.until(45*time.Second, "another broker recovers it", func() bool { return c.owner(other, 0) != nil })
+	c.until(10*time.Second, "another broker recovers it", func() bool { return c.owner(other, 0) != nil })
 	c.requireRecords(other, 0, "to 0", "only in the WAL store")
 }
 
