@@ -12,9 +12,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/host"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata")
+
+// stoppedClock is a host for an engine that only asks for the time.
+type stoppedClock struct{ host.Host }
+
+func (stoppedClock) Now() host.Time { return 0 }
 
 // sampleObject builds an object without an engine: two streams, one with two leader epochs and a checkpoint.
 func sampleObject() ([]byte, []block) {
@@ -124,7 +131,7 @@ func TestNewerFormatIsRefusedByName(t *testing.T) {
 }
 
 func TestBodyYieldsTheLayoutWhateverTheBuffer(t *testing.T) {
-	e := &Engine{cfg: Config{BlockBytes: 100, Writer: WriterID{1}}}
+	e := &Engine{h: stoppedClock{}, cfg: Config{BlockBytes: 100, Writer: WriterID{1}}}
 	r := &rangeLog{st: &streamLog{id: 9}, epoch: 2}
 	p := &plan{seq: 5, parts: []part{{r: r, end: 7, state: bytes.Repeat([]byte("s"), 300)}}}
 	b := e.layout(p)
