@@ -18,6 +18,8 @@ const (
 	queueExpiryCheckMs = 60_000
 	// queueClockCheck bounds how late a step of the wall clock is noticed while a visit is scheduled.
 	queueClockCheck = time.Minute
+	// queueOverdueMs is how late a visit is when such a step is the likely cause.
+	queueOverdueMs = 1000
 )
 
 // Bounds returns the log start offset and the last stable offset. It fails once the partition moves or is closed, but
@@ -65,7 +67,13 @@ func (p *Partition) visitQueueLocked(deadline int64) {
 func (p *Partition) reviewQueueLocked() {
 	q := p.config.Queue
 	if q.Temporary() || q.ActiveMove() != nil || q != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
-		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)
+		now := p.ps.h.Wall().UnixMilli()
+		// If the wall clock has stepped past a scheduled visit, AwaitQueues still sleeps. The new deadline is the later one
+		// and would not wake it, so a new move task would wait for up to queueClockCheck.
+		if p.queueVisit != 0 && p.queueVisit < now-queueOverdueMs {
+			p.ps.queueWake.Unpark()
+		}
+		p.visitQueueLocked(now + queueVisitDelayMs)
 	}
 }
 
