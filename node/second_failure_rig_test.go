@@ -44,6 +44,13 @@ var (
 	hungRequest    = mishap{delay: time.Hour}
 )
 
+func (m mishap) onlyIf(applies bool) mishap {
+	if applies {
+		return m
+	}
+	return mishap{}
+}
+
 // troubledHost lets a takeover decide about each request of a node.
 type troubledHost struct {
 	host.Host

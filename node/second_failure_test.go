@@ -111,6 +111,41 @@ func TestOneConnectionResetCostsATakeoverOneRetry(t *testing.T) {
 	})
 }
 
+func TestAFetchStopsWaitingForAPreviousLeaderThatHasDisappeared(t *testing.T) {
+	x := newTakeover(t, "object", 5)
+	x.decide = func(q request) mishap { return mishap{refused: q.from == x.lost && isUpload(q)} }
+	x.reassign(1, x.other.id)
+	x.await("the partition has moved", func() bool { return x.owner(x.other, 1) == x.other })
+	x.append("afterwards")
+	x.lost.m.Pause(time.Hour)
+	x.pass(2500 * time.Millisecond) // so that the read's own timeout ends long after the lease
+
+	began := x.w.Now()
+	require.NoError(t, x.client(x.other, func(k *client) error {
+		got, _, err := k.fetchToEnd(1, 0)
+		require.Equal(t, x.records, got)
+		return err
+	}))
+	require.Less(t, x.w.Now().Sub(began), 1500*time.Millisecond)
+}
+
+// A request that is repeated because it seemed lost must still succeed if the store is merely slow.
+func TestADrainFinishesOnAStoreThatIsSlowForEveryRequest(t *testing.T) {
+	x := newTakeover(t, "volume", 5)
+	attempts := map[string]int{}
+	x.decide = func(q request) mishap {
+		if isUpload(q) {
+			attempts[q.subject]++
+		}
+		return mishap{delay: 4 * time.Second}.onlyIf(q.op != "PROPOSE")
+	}
+	x.drain()
+	require.NotEmpty(t, attempts)
+	for key, n := range attempts {
+		require.LessOrEqual(t, n, 2, key)
+	}
+}
+
 func TestAZoneFailsOverInTimeWhileStoresRefuseOneRequestInTwenty(t *testing.T) {
 	const commits = 400
 	clean := newTakeover(t, "zonal", commits).failover()

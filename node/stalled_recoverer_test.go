@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -48,6 +49,37 @@ func TestARecovererThatCannotUseTheStoreIsReplacedInSeconds(t *testing.T) {
 			t.Logf("served after %v", served)
 			require.Less(t, served, 12*time.Second)
 			require.Len(t, *recoverers, 2)
+		})
+	}
+}
+
+func isUpload(q request) bool { return q.op == "PUT" && strings.HasPrefix(q.task, "stream.") }
+
+func TestARecovererThatCannotUploadIsReplacedInSeconds(t *testing.T) {
+	for kind, failure := range map[string]mishap{"volume": hungRequest, "object": refusedRequest} {
+		t.Run(kind, func(t *testing.T) {
+			x := newTakeover(t, kind, 5, func(nodes *crowd) {
+				for _, p := range nodes.list {
+					p.stores = stores{} // which would put off all uploads
+					p.cfg.UploadAge = 10 * time.Second
+				}
+			})
+			x.kill(x.lost)
+			var first metadata.WAL
+			x.await("the WAL has a recoverer", func() bool {
+				first, _ = x.lostWAL()
+				return first.Held && first.Holder != x.lost.id
+			})
+			x.decide = func(q request) mishap { return failure.onlyIf(q.from.id == first.Holder && isUpload(q)) }
+			took := x.measure(func() bool {
+				x.produce(x.other, 0, "load")
+				x.produce(x.other, 2, "load")
+				x.pass(time.Second)
+				return x.released()
+			})
+			require.Less(t, took.served, 2*time.Second)
+			require.Greater(t, took.finished, 10*time.Second, "the first recoverer has uploaded")
+			require.Less(t, took.finished, 30*time.Second)
 		})
 	}
 }

@@ -30,6 +30,7 @@
 //	A recoverer without progress is replaced       the one broker that cannot attach the volume keeps it
 //	… in seconds if it reports a stall             partitions wait for a deadline that has to allow for a slow attach
 //	… but only five times, ever more slowly        a store that is slow for all makes every scan start again
+//	… and in its upload only if another uploads    an outage of the store makes the recovered records unreadable
 //	Every broker has a turn before any has two     two brokers that cannot reach the WAL alternate for ever
 //	Brokers in other zones have turns too          a shared volume waits for a zone that is gone
 //	A volume goes to its zone as soon as it can    a recoverer in the wrong zone uses up its whole turn

@@ -94,6 +94,43 @@ func TestReportedStallsEndTurnsEarlyButNotForEver(t *testing.T) {
 	}
 }
 
+func TestARecovererWhoseUploadStallsGivesWayOnlyToABrokerThatUploads(t *testing.T) {
+	const never = 1000
+	for name, c := range map[string]struct {
+		other custody.Broker
+		// In seconds since the stall began.
+		uploadAt, stallEnds, replacedAt int
+	}{
+		"another broker uploads":             {seat(3, "a"), 7, never, 17},
+		"nobody uploads":                     {seat(3, "a"), never, never, never},
+		"a commit just after an outage":      {seat(3, "a"), 2, never, never},
+		"an outage ends for the other first": {seat(3, "a"), 60, 66, never},
+		"the uploader is in another zone":    {seat(3, "b"), 7, never, never},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leader := custody.NewLeader(deadlines)
+			holder := custody.Epoch{Broker: 2, Epoch: 1}
+			w := custody.WAL{Site: zonal, Generation: 2, NeedsRecovery: true, Held: true, Holder: holder}
+			view := &custody.View{Brokers: brokers(seat(2, "a"), c.other), WALs: []custody.WAL{w}}
+			second := 0
+			for ; second < never; second++ {
+				passed := time.Duration(second) * time.Second
+				e := custody.Evidence{Now: at(passed), Room: 1, Uploads: &custody.Uploads{}}
+				if second < c.stallEnds {
+					e.Progress = map[metadata.UUID]custody.Progress{w.ID: {Stall: passed}}
+				}
+				if second == c.uploadAt {
+					view.Brokers[1].Committed++
+				}
+				if len(leader.Step(view, e).Assignments) > 0 {
+					break
+				}
+			}
+			require.Equal(t, c.replacedAt, second)
+		})
+	}
+}
+
 func TestWhatKeepsAVolumeInAnotherZone(t *testing.T) {
 	for name, c := range map[string]struct {
 		progress custody.Progress

@@ -12,6 +12,8 @@ import (
 const (
 	// FirstStall is the reported stall at which a WAL's first recoverer is replaced. It outlasts the retry of a request.
 	FirstStall = 5 * time.Second
+	// uploadBackoff is the longest pause of a broker between two attempts to upload.
+	uploadBackoff = 5 * time.Second
 	// maxDoublings bounds how often the deadline of a WAL's recoverers is doubled.
 	maxDoublings = 5
 	// shortTurns divides Deadlines.Recover into the deadline of a recoverer that is probably in the wrong zone.
@@ -44,6 +46,7 @@ type Recovery struct {
 	Waiting    int
 	Since      host.Time // when it was first seen, or Waiting last fell
 	Idle       bool      // it uploads nothing although others do
+	Outdone    host.Time // when another broker first uploaded during its present stall; 0 if none has
 	Dismissed  bool      // an assignment to replace it has been made
 
 	Replaced int     // how many recoverers got nowhere
@@ -94,23 +97,49 @@ func (s *step) supervise(w *WAL, r *Recovery) {
 		}
 	}
 	late := r.Waiting > 0 && s.Now >= r.Since.Add(deadline<<min(r.Replaced, maxDoublings)+scanTime(w))
-	if r.Idle || late {
+	switch {
+	case r.Idle || late:
 		s.replace(w, r)
-	} else if r.Waiting > 0 {
-		s.relieve(w, r, progress.Stall)
+	case r.Waiting > 0:
+		s.relieve(w, r, progress.Stall, likelySuccessor(w))
+	default:
+		s.relieveUploader(w, r, progress.Stall)
 	}
+}
+
+// likelySuccessor leaves out the brokers that only might reach w. They are a worse bet than a recoverer whose trouble
+// may pass.
+func likelySuccessor(w *WAL) func(*Broker) bool {
+	return func(b *Broker) bool { return b.ID != w.Holder.Broker && b.Reach(w.Site) >= Presumed }
+}
+
+// relieveUploader replaces a recoverer that has brought the partitions back, but reports that its uploads stall. It
+// serves the recovered records meanwhile, so it gives way only to a broker that has uploaded during the stall.
+func (s *step) relieveUploader(w *WAL, r *Recovery, stall time.Duration) {
+	likely := likelySuccessor(w)
+	// An upload from just before an outage can be committed in its first seconds, and proves nothing.
+	proofFrom := s.Now.Add(FirstStall - stall)
+	uploads := func(b *Broker) bool {
+		committed := s.uploads.commits[b.epoch()].at
+		return likely(b) && committed != 0 && committed >= proofFrom
+	}
+	if s.choose(w, uploads) == nil {
+		r.Outdone = 0
+		return
+	}
+	r.Outdone = cmp.Or(r.Outdone, s.Now)
+	// When a store comes back for all brokers, the recoverer may be the last to retry.
+	s.relieve(w, r, s.Now.Sub(r.Outdone)-uploadBackoff, uploads)
 }
 
 // relieve replaces a recoverer that reports a stall, without waiting for its deadline. The store may be slow or down
 // for everybody, so each successor gets twice as long, and after maxDoublings of them only the deadlines remain.
-func (s *step) relieve(w *WAL, r *Recovery, stall time.Duration) {
+func (s *step) relieve(w *WAL, r *Recovery, stall time.Duration, suits func(*Broker) bool) {
 	if len(r.Stalled) >= maxDoublings || stall < FirstStall<<len(r.Stalled) {
 		return
 	}
-	// A broker that only might reach the WAL is a worse bet than one whose trouble may pass.
-	likely := func(b *Broker) bool { return b.ID != w.Holder.Broker && b.Reach(w.Site) >= Presumed }
-	fresh := func(b *Broker) bool { return likely(b) && !slices.Contains(r.Stalled, b.ID) }
-	if to := cmp.Or(s.choose(w, fresh), s.choose(w, likely)); to != nil {
+	fresh := func(b *Broker) bool { return suits(b) && !slices.Contains(r.Stalled, b.ID) }
+	if to := cmp.Or(s.choose(w, fresh), s.choose(w, suits)); to != nil {
 		r.Stalled = append(r.Stalled, w.Holder.Broker)
 		s.assign(w, to)
 	}

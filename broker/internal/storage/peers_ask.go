@@ -20,6 +20,9 @@ const (
 	owedPause    = 20 * time.Millisecond // before who did not answer is asked again
 	stateWait    = 2 * time.Second       // for the answer to a StateAt
 
+	// owedSlow is how long a read may take before it is given up for another source.
+	owedSlow = 200 * time.Millisecond
+
 	statePauseMin = 20 * time.Millisecond // between attempts to have a state
 	statePauseMax = time.Second
 )
@@ -46,10 +49,33 @@ func (ps *peers) readOwedBy(sc *host.Scope, q stream.OwedRead, by *stream.Engine
 		if err != nil || len(entries) > 0 {
 			return entries, err
 		}
+		if !ps.stillOwed(q, &o) {
+			until = ps.h.Now().Add(owedPatience) // the time went into a source that is no longer the right one
+			continue
+		}
 		if err := ps.pause(sc, again, until); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// stillOwed reports whether the holder in o is still the only source of the records that q asks for.
+func (ps *peers) stillOwed(q stream.OwedRead, o *owing) bool {
+	now := ps.owingAt(q.ID, q.From)
+	return !now.committed && now.address == o.address && now.wal.HolderEpoch == o.wal.HolderEpoch
+}
+
+// whileOwed returns a scope that ends if a read is slow, and its records are uploaded or their holder is fenced.
+// Without it, a consumer would wait out peerReadTimeout for a machine that has disappeared. Asking the same holder
+// again is no remedy, because the request would queue on the same connection.
+func (ps *peers) whileOwed(sc *host.Scope, q stream.OwedRead, o owing) (*host.Scope, func()) {
+	sc, cancel := sc.Child(0)
+	ps.h.Go(sc, "broker.owed.watch", func(sc *host.Scope) {
+		if ps.h.Sleep(sc, owedSlow) == nil && waitWhile(sc, ps.meta, func() bool { return ps.stillOwed(q, &o) }) == nil {
+			cancel()
+		}
+	})
+	return sc, cancel
 }
 
 // pause waits for metadata above an index, or if that is 0 for a moment. ErrNotNow when until comes first.
@@ -80,8 +106,10 @@ func (ps *peers) askOwed(
 	case o.address == "":
 		return nil, o.index, nil // nobody holds it
 	default:
-		p, err = ps.reads.do(sc, holderEpoch{o.wal.Holder, o.wal.HolderEpoch}, until, func() ([]byte, error) {
-			return ps.member.Pool().Call(sc, o.address, peer.MethodReadOwed, ask.Encode(), peerReadTimeout)
+		call, cancel := ps.whileOwed(sc, q, *o)
+		defer cancel()
+		p, err = ps.reads.do(call, holderEpoch{o.wal.Holder, o.wal.HolderEpoch}, until, func() ([]byte, error) {
+			return ps.member.Pool().Call(call, o.address, peer.MethodReadOwed, ask.Encode(), peerReadTimeout)
 		})
 	}
 	switch {

@@ -359,7 +359,8 @@ func (r *recovery) lookAgain() error {
 func (r *recovery) serveFrom(log Log) {
 	held := &heldWAL{id: wal.UUID(r.w.ID), gen: r.w.Generation, log: log}
 	held.catalog = r.rc.storage.newCatalog(held.id, held.gen)
-	held.engine = stream.NewEngine(r.rc.h, r.streamConfig(held), log, r.rc.storage.traffic.streams, held.catalog)
+	store := progressStore{r.rc.storage.traffic.streams, r.progress}
+	held.engine = stream.NewEngine(r.rc.h, r.streamConfig(held), log, store, held.catalog)
 	r.held = held
 }
 

@@ -14,8 +14,8 @@ import (
 // progress says since when one recovery has got nowhere. Metadata shows nothing of a scan before its end, so without
 // this the controller leader could not tell a recoverer that is stuck from one that has a large WAL.
 //
-// A recovery stalls while its scan gets no response from the WAL's stores or volume, and between attempts that keep
-// failing. It does not while it waits for a provider of volumes, for its turn or for the controllers: another broker
+// A recovery stalls while its scan or upload gets no response from a store or volume, and between attempts that keep
+// failing. It does not while it waits for a provider of volumes, for its turn or for an operator: another broker
 // would be no faster. The recovery's task calls the methods, but any task may call advance.
 type progress struct {
 	clock      host.Clock
@@ -80,7 +80,7 @@ func (own *Storage) RecoveryStalls() (stalls []api.RecoveryStall) {
 	return stalls
 }
 
-// progressStore reports the requests that the scan of an object WAL makes for each object.
+// progressStore reports the requests that a scan or an upload makes for each object.
 type progressStore struct {
 	objectstore.Store
 	progress *progress

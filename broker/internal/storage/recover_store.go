@@ -29,22 +29,25 @@ func (r *recovery) walStore(sc *host.Scope) (store objectstore.Store, err error)
 	return t.limiter.SplitStore(progressStore{store, r.progress}, bandwidth.Tail, bandwidth.Upload), nil
 }
 
-// whileCurrent returns a scope that ends when the WAL is reassigned. A scan retries for as long as its store fails, and
-// would otherwise keep its turn from other WALs, and from this one if it comes back.
+// whileCurrent returns a scope that ends when the WAL is reassigned. A scan or an upload retries for as long as its
+// store fails. It would otherwise keep its memory, and a scan would keep its turn from other WALs.
 func (r *recovery) whileCurrent(sc *host.Scope) (*host.Scope, func()) {
 	sc, cancel := sc.Child(0)
 	assigned := recovery{rc: r.rc, w: r.w} // a copy, because the next attempt changes r.w
 	r.rc.h.Go(sc, "broker.recover.watch", func(sc *host.Scope) {
-		for seen := uint64(0); assigned.current(); {
-			index, err := r.rc.meta.Wait(sc, seen, 0)
-			if err != nil {
-				return
-			}
-			seen = index
+		if waitWhile(sc, r.rc.meta, assigned.current) == nil {
+			cancel()
 		}
-		cancel()
 	})
 	return sc, cancel
+}
+
+// waitWhile blocks until a condition on the metadata no longer holds.
+func waitWhile(sc *host.Scope, meta metadata.Service, holds func() bool) (err error) {
+	for seen := uint64(0); err == nil && holds(); {
+		seen, err = meta.Wait(sc, seen, 0)
+	}
+	return err
 }
 
 // cacheShare returns the memory in which this recovery scans an object WAL and reads it back. A broker that serves

@@ -26,6 +26,8 @@ const recoveredLook = time.Second
 // upload uploads all that the WAL has, what may be lost in a hole as a quarantine object, until it owes nothing. What
 // only an operator can decide, it waits for.
 func (r *recovery) upload(sc *host.Scope) error {
+	sc, cancel := r.whileCurrent(sc)
+	defer cancel()
 	q := r.rc.storage.newQuarantine(r.held)
 	for {
 		whole, err := r.flush(sc, q)
@@ -48,7 +50,10 @@ func (r *recovery) upload(sc *host.Scope) error {
 // operator's.
 func (r *recovery) flush(sc *host.Scope, q *quarantine) (whole bool, err error) {
 	done := true
-	if err = r.held.engine.Flush(sc); errors.Is(err, stream.ErrRefused) {
+	r.progress.watch()
+	err = r.held.engine.Flush(sc)
+	r.progress.rest()
+	if errors.Is(err, stream.ErrRefused) {
 		if done = q.holes(sc); done {
 			err = r.held.engine.Flush(sc)
 		}
