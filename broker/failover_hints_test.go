@@ -190,6 +190,19 @@ func TestAJavaProducerIsToldOnceToBootstrapAgain(t *testing.T) {
 	})
 }
 
+func TestAJavaProducerIsNotSentToABootstrapBrokerThatIsGoneButNotYetFenced(t *testing.T) {
+	r := loseThirdBroker(t, 1, 1, 2)
+	r.client(javaSoftware, func(c *wire) { c.staysQuiet(clusterLease / 2) })
+	r.kill(r.broker(2))
+	r.client(javaSoftware, func(c *wire) {
+		for sequence := range int32(100) {
+			assert.Zero(t, c.produced(produceV12(7, sequence)).ErrorCode)
+			assert.Zero(t, c.metadataError())
+			c.staysQuiet(untilHinted / 100)
+		}
+	})
+}
+
 func TestAJavaProducersFirstBatchIsNotOvertakenAfterAFailover(t *testing.T) {
 	loseThirdBroker(t, 1, 1, 2).client(javaSoftware, func(c *wire) {
 		c.staysQuiet(untilHinted)

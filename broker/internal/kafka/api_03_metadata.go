@@ -28,7 +28,7 @@ import (
 // v8 authorized operations; v10 topic ids; v13 top-level error code.
 func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
-	if c.version >= metadataErrorCode && c.conn != nil && c.conn.hints.takeRebootstrap() {
+	if c.version >= metadataErrorCode && c.conn != nil && c.conn.hints.takeRebootstrap(sc) {
 		// It lists no brokers, so a client with metadata.recovery.strategy=none ignores it and asks again.
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
 		resp.ErrorCode = int16(codeRebootstrapRequired)

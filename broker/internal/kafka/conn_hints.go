@@ -82,7 +82,7 @@ func (h *connHints) choose(occasion failoverhint.Occasion, failover *failoverhin
 	client := h.facts()
 	situation := failoverhint.Situation{Reconnected: h.conn.openedAt > failover.FencedAt}
 	if client.Rebootstraps() && !situation.Reconnected { // no other request needs to lock the metadata
-		situation.BootstrapLive = s.failovers.bootstrapLive(failover)
+		situation.BootstrapLive = s.failovers.bootstrapLive()
 	}
 	return client.HintAt(occasion, situation)
 }
@@ -133,7 +133,10 @@ func isIdempotent(req *kmsg.ProduceRequest) bool {
 // takeRebootstrap reports whether a Metadata request is to fail with REBOOTSTRAP_REQUIRED. It does not wait for an
 // offer. Java closes only the connections to brokers in its metadata, so after one ordinary response without the lost
 // broker, nothing could free it any more.
-func (h *connHints) takeRebootstrap() bool {
+func (h *connHints) takeRebootstrap(sc *host.Scope) bool {
+	if h.facts().Rebootstraps() {
+		h.conn.srv.failovers.awaitBootstrapCheck(sc)
+	}
 	failover := h.conn.srv.failovers.fenced.Load()
 	if failover == h.rebootstrapped || h.choose(failoverhint.MetadataRequest, failover) != failoverhint.Rebootstrap {
 		return false

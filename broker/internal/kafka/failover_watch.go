@@ -39,6 +39,7 @@ type failoverWatch struct {
 
 	fenced  atomic.Pointer[failoverhint.Failover] // the latest failover
 	offered atomic.Pointer[failoverhint.Failover] // the latest whose round has begun
+	check   atomic.Pointer[bootstrapCheck]        // of the latest failover; nil without bootstrap brokers
 }
 
 // run is the task "broker.failovers".
@@ -51,6 +52,9 @@ func (w *failoverWatch) run(sc *host.Scope) error {
 		w.member.Meta.Read(func(s *metadata.State) {
 			index, _ = s.Index()
 			failover := tracker.Observe(w.h.Now(), s.Brokers())
+			if failover != w.fenced.Load() && len(w.bootstrap) > 0 {
+				w.checkBootstrap(sc, failover)
+			}
 			w.fenced.Store(failover)
 			if tracker.Pending() {
 				begins, retryAt = tracker.BeginRound(w.h.Now(), hasNewLeaders(s, failover))
@@ -83,10 +87,11 @@ func (w *failoverWatch) round(sc *host.Scope, failover *failoverhint.Failover, i
 	if w.topics.AwaitApplied(sc, index) != nil || w.h.Sleep(sc, hintDelay) != nil {
 		return
 	}
+	w.awaitBootstrapCheck(sc)
 	w.offered.Store(failover)
 	conns := w.gateway.HintTakers()
 	w.h.Log().Info("telling Kafka clients of a failover", "broker", failover.Lost[len(failover.Lost)-1].Broker,
-		"connections", len(conns), "bootstrap_brokers_live", w.bootstrapLive(failover))
+		"connections", len(conns), "bootstrap_brokers_live", w.bootstrapLive())
 	w.eachPaced(sc, conns, frontend.HintTaker.OfferHint)
 
 	// The first survivor closes no idle connection. A client needs one on which to ask for metadata, and librdkafka would
@@ -112,13 +117,6 @@ func (w *failoverWatch) eachPaced(sc *host.Scope, conns []frontend.HintTaker, vi
 		}
 		visit(c)
 	}
-}
-
-// bootstrapLive reports whether a client that bootstraps again is sure to reach a live broker. A bootstrap broker that
-// was lost and has come back does not count, because Java would reuse its silent connection to the old machine.
-func (w *failoverWatch) bootstrapLive(failover *failoverhint.Failover) bool {
-	isDown := func(broker int32) bool { return failover.Includes(broker) || !w.isLive(broker) }
-	return len(w.bootstrap) > 0 && !slices.ContainsFunc(w.bootstrap, isDown)
 }
 
 func (w *failoverWatch) isLive(broker int32) (live bool) {
