@@ -111,6 +111,9 @@ public class Application {
         producer.beginTransaction();
         try {
             records.forEach(this::send);
+            // The client's sender looks for unsent batches before it locks the transaction. If it is preempted in between,
+            // it sends the commit ahead of the records, which is fatal on any broker with transaction version 2.
+            producer.flush();
             repeatAfterTimeout(producer::commitTransaction);
         } catch (KafkaException e) {
             repeatAfterTimeout(producer::abortTransaction);
