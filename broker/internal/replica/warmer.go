@@ -77,7 +77,8 @@ func (w *warmer) openAll(sc *host.Scope) {
 		if len(next) == 0 {
 			return
 		}
-		turns := min(room, openingsMax-ps.topics.opening.Load())
+		// In an outage of the store these openings keep their turns, and a failover needs some too.
+		turns := min(room, openingsMax/2-ps.topics.opening.Load())
 		for ; turns > 0 && len(next) > 0; next = next[1:] {
 			if ps.waker.offer(next[0]) {
 				probe.Hit(probe.BrokerDormantWarmed)
