@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +39,7 @@ func (q request) class() string {
 type mishap struct {
 	refused bool
 	delay   time.Duration
+	sending time.Duration // how long the body of a conditional PUT takes, before anything else happens
 }
 
 var (
@@ -83,11 +86,18 @@ type troubledStore struct {
 }
 
 func (s troubledStore) send(sc *host.Scope, op, key string, do func() error) error {
+	return s.suffer(sc, s.decide(sc, op, key), do)
+}
+
+func (s troubledStore) decide(sc *host.Scope, op, key string) mishap {
 	q := request{from: s.h.p, op: op, subject: key, task: sc.TaskName()}
 	if zonal, ok := s.Store.(*zonalStore); ok {
 		q.zone = zonal.zone
 	}
-	m := s.h.x.decide(q)
+	return s.h.x.decide(q)
+}
+
+func (s troubledStore) suffer(sc *host.Scope, m mishap, do func() error) error {
 	if m.refused {
 		return sim.ErrUnavailable
 	}
@@ -104,7 +114,17 @@ func (s troubledStore) Put(sc *host.Scope, key string, body objectstore.Body) er
 }
 
 func (s troubledStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
-	return s.send(sc, "PUT", key, func() error { return s.Store.PutIfAbsent(sc, key, body) })
+	m := s.decide(sc, "PUT", key)
+	if m.sending > 0 {
+		r := body.Open(sc)
+		for range body.Size() {
+			_, err := io.CopyN(io.Discard, r, 1)
+			if err = cmp.Or(err, s.h.Sleep(sc, m.sending/time.Duration(body.Size()))); err != nil {
+				return err
+			}
+		}
+	}
+	return s.suffer(sc, m, func() error { return s.Store.PutIfAbsent(sc, key, body) })
 }
 
 func (s troubledStore) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {

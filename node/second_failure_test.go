@@ -111,14 +111,13 @@ func TestOneConnectionResetCostsATakeoverOneRetry(t *testing.T) {
 	})
 }
 
-func TestAFetchStopsWaitingForAPreviousLeaderThatHasDisappeared(t *testing.T) {
+func TestAFetchStopsWaitingForAPreviousLeaderOnceItHasUploaded(t *testing.T) {
 	x := newTakeover(t, "object", 5)
-	x.decide = func(q request) mishap { return mishap{refused: q.from == x.lost && isUpload(q)} }
+	x.decide = func(q request) mishap { return mishap{delay: 700 * time.Millisecond}.onlyIf(isUpload(q)) }
 	x.reassign(1, x.other.id)
 	x.await("the partition has moved", func() bool { return x.owner(x.other, 1) == x.other })
 	x.append("afterwards")
-	x.lost.m.Pause(time.Hour)
-	x.pass(2500 * time.Millisecond) // so that the read's own timeout ends long after the lease
+	x.w.Block(x.other.m.Name(), x.lost.m.Name())
 
 	began := x.w.Now()
 	require.NoError(t, x.client(x.other, func(k *client) error {
@@ -126,7 +125,9 @@ func TestAFetchStopsWaitingForAPreviousLeaderThatHasDisappeared(t *testing.T) {
 		require.Equal(t, x.records, got)
 		return err
 	}))
-	require.Less(t, x.w.Now().Sub(began), 1500*time.Millisecond)
+	waited := x.w.Now().Sub(began)
+	require.Greater(t, waited, 500*time.Millisecond, "the records were not pending")
+	require.Less(t, waited, 1500*time.Millisecond)
 }
 
 // A request that is repeated because it seemed lost must still succeed if the store is merely slow.

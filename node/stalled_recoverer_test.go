@@ -56,9 +56,18 @@ func TestARecovererThatCannotUseTheStoreIsReplacedInSeconds(t *testing.T) {
 func isUpload(q request) bool { return q.op == "PUT" && strings.HasPrefix(q.task, "stream.") }
 
 func TestARecovererThatCannotUploadIsReplacedInSeconds(t *testing.T) {
-	for kind, failure := range map[string]mishap{"volume": hungRequest, "object": refusedRequest} {
-		t.Run(kind, func(t *testing.T) {
-			x := newTakeover(t, kind, 5, func(nodes *crowd) {
+	for name, c := range map[string]struct {
+		kind string
+		mishap
+		replaced bool
+	}{
+		"no response":              {"volume", hungRequest, true},
+		"a refusal":                {"object", refusedRequest, true},
+		"a refusal after the body": {"volume", mishap{refused: true, sending: time.Millisecond}, true},
+		"a slow link":              {"object", mishap{sending: 40 * time.Second}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newTakeover(t, c.kind, 5, func(nodes *crowd) {
 				for _, p := range nodes.list {
 					p.stores = stores{} // which would put off all uploads
 					p.cfg.UploadAge = 10 * time.Second
@@ -70,7 +79,7 @@ func TestARecovererThatCannotUploadIsReplacedInSeconds(t *testing.T) {
 				first, _ = x.lostWAL()
 				return first.Held && first.Holder != x.lost.id
 			})
-			x.decide = func(q request) mishap { return failure.onlyIf(q.from.id == first.Holder && isUpload(q)) }
+			x.decide = func(q request) mishap { return c.onlyIf(q.from.id == first.Holder && isUpload(q)) }
 			took := x.measure(func() bool {
 				x.produce(x.other, 0, "load")
 				x.produce(x.other, 2, "load")
@@ -78,8 +87,9 @@ func TestARecovererThatCannotUploadIsReplacedInSeconds(t *testing.T) {
 				return x.released()
 			})
 			require.Less(t, took.served, 2*time.Second)
-			require.Greater(t, took.finished, 10*time.Second, "the first recoverer has uploaded")
-			require.Less(t, took.finished, 30*time.Second)
+			last, _ := x.lostWAL()
+			require.Equal(t, c.replaced, last.Generation > first.Generation)
+			require.Equal(t, c.replaced, took.finished < 30*time.Second, "released after %v", took.finished)
 		})
 	}
 }

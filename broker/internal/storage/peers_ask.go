@@ -20,7 +20,7 @@ const (
 	owedPause    = 20 * time.Millisecond // before who did not answer is asked again
 	stateWait    = 2 * time.Second       // for the answer to a StateAt
 
-	// owedSlow is how long a read may take before it is given up for another source.
+	// owedSlow is how long a read may take before it is given up for the store.
 	owedSlow = 200 * time.Millisecond
 
 	statePauseMin = 20 * time.Millisecond // between attempts to have a state
@@ -49,8 +49,7 @@ func (ps *peers) readOwedBy(sc *host.Scope, q stream.OwedRead, by *stream.Engine
 		if err != nil || len(entries) > 0 {
 			return entries, err
 		}
-		if !ps.stillOwed(q, &o) {
-			until = ps.h.Now().Add(owedPatience) // the time went into a source that is no longer the right one
+		if ps.owingAt(q.ID, q.From).committed { // even if the holder has used up the patience
 			continue
 		}
 		if err := ps.pause(sc, again, until); err != nil {
@@ -59,19 +58,14 @@ func (ps *peers) readOwedBy(sc *host.Scope, q stream.OwedRead, by *stream.Engine
 	}
 }
 
-// stillOwed reports whether the holder in o is still the only source of the records that q asks for.
-func (ps *peers) stillOwed(q stream.OwedRead, o *owing) bool {
-	now := ps.owingAt(q.ID, q.From)
-	return !now.committed && now.address == o.address && now.wal.HolderEpoch == o.wal.HolderEpoch
-}
-
-// whileOwed returns a scope that ends if a read is slow, and its records are uploaded or their holder is fenced.
-// Without it, a consumer would wait out peerReadTimeout for a machine that has disappeared. Asking the same holder
-// again is no remedy, because the request would queue on the same connection.
-func (ps *peers) whileOwed(sc *host.Scope, q stream.OwedRead, o owing) (*host.Scope, func()) {
+// untilUploaded returns a scope that ends if a read is slow, and the store has its records by then. Without it, a
+// consumer would wait out peerReadTimeout. Asking the holder again is no remedy, because the request would queue on the
+// same connection.
+func (ps *peers) untilUploaded(sc *host.Scope, q stream.OwedRead) (*host.Scope, func()) {
 	sc, cancel := sc.Child(0)
+	pending := func() bool { return !ps.owingAt(q.ID, q.From).committed }
 	ps.h.Go(sc, "broker.owed.watch", func(sc *host.Scope) {
-		if ps.h.Sleep(sc, owedSlow) == nil && waitWhile(sc, ps.meta, func() bool { return ps.stillOwed(q, &o) }) == nil {
+		if ps.h.Sleep(sc, owedSlow) == nil && waitWhile(sc, ps.meta, pending) == nil {
 			cancel()
 		}
 	})
@@ -106,7 +100,7 @@ func (ps *peers) askOwed(
 	case o.address == "":
 		return nil, o.index, nil // nobody holds it
 	default:
-		call, cancel := ps.whileOwed(sc, q, *o)
+		call, cancel := ps.untilUploaded(sc, q)
 		defer cancel()
 		p, err = ps.reads.do(call, holderEpoch{o.wal.Holder, o.wal.HolderEpoch}, until, func() ([]byte, error) {
 			return ps.member.Pool().Call(call, o.address, peer.MethodReadOwed, ask.Encode(), peerReadTimeout)

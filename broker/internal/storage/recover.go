@@ -212,7 +212,7 @@ func (r *recovery) run(sc *host.Scope) bool {
 	defer r.rc.storage.recoveries.remove(r.progress)
 	retry := backoff.Exponential{Min: recoverRetryMin, Max: recoverRetryMax}
 	for {
-		r.progress.rest()
+		r.progress.beginAttempt()
 		err := r.attempt(sc)
 		switch {
 		case sc.Err() != nil:
@@ -359,7 +359,7 @@ func (r *recovery) lookAgain() error {
 func (r *recovery) serveFrom(log Log) {
 	held := &heldWAL{id: wal.UUID(r.w.ID), gen: r.w.Generation, log: log}
 	held.catalog = r.rc.storage.newCatalog(held.id, held.gen)
-	store := progressStore{r.rc.storage.traffic.streams, r.progress}
+	store := &uploadProgress{Store: r.rc.storage.traffic.streams, progress: r.progress}
 	held.engine = stream.NewEngine(r.rc.h, r.streamConfig(held), log, store, held.catalog)
 	r.held = held
 }

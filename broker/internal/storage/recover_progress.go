@@ -16,27 +16,40 @@ import (
 //
 // A recovery stalls while its scan or upload gets no response from a store or volume, and between attempts that keep
 // failing. It does not while it waits for a provider of volumes, for its turn or for an operator: another broker
-// would be no faster. The recovery's task calls the methods, but any task may call advance.
+// would be no faster. The recovery's task calls the methods, but others call advance and restart.
 type progress struct {
 	clock      host.Clock
 	wal        metadata.UUID
 	generation int64
 
 	since        atomic.Int64 // a host.Time; 0 while the time does not count
+	uploading    atomic.Bool  // this attempt has begun its first PUT
 	firstFailure host.Time
+}
+
+func (p *progress) beginAttempt() {
+	p.rest()
+	p.uploading.Store(false)
 }
 
 // watch starts to count the time without a response, and rest stops.
 func (p *progress) watch() { p.since.Store(int64(p.clock.Now())) }
 func (p *progress) rest()  { p.since.Store(0) }
 
-// advance notes the outcome of a request, and returns it.
+// advance notes the outcome of a request to the WAL's stores or volume, and returns it.
 func (p *progress) advance(err error) error {
 	responded := err == nil || objectstore.Definite(err) && !errors.Is(err, objectstore.ErrTerminal)
-	if since := p.since.Load(); responded && since != 0 {
-		p.since.CompareAndSwap(since, int64(p.clock.Now()))
+	if responded && !p.uploading.Load() { // consumers and failing uploads keep reading the WAL, which would hide a stall
+		p.restart()
 	}
 	return err
+}
+
+// restart counts the time from now, if it counts.
+func (p *progress) restart() {
+	if since := p.since.Load(); since != 0 {
+		p.since.CompareAndSwap(since, int64(p.clock.Now()))
+	}
 }
 
 // fail notes a failed attempt. All the work since the first of them was in vain, whatever responses it had.
@@ -80,7 +93,7 @@ func (own *Storage) RecoveryStalls() (stalls []api.RecoveryStall) {
 	return stalls
 }
 
-// progressStore reports the requests that a scan or an upload makes for each object.
+// progressStore reports the requests that the scan of an object WAL makes for each object.
 type progressStore struct {
 	objectstore.Store
 	progress *progress
