@@ -139,7 +139,8 @@ func (p *planner) decide(out *plan) {
 			report.addPartition(x.participant)
 		}
 	}
-	if p.partitionsLost && p.history.holed && p.lastMarker() > 0 { // nothing tells who wrote to those partitions
+	// A gap in the transaction log hides who wrote to the partitions that are lost, or that have lost their ends.
+	if p.history.holed && p.lastMarker() > 0 && (p.partitionsLost || !p.consistent) {
 		report.Elsewhere = true
 	}
 	if report.Count > 0 || len(report.Partitions) > 0 || report.Elsewhere {

@@ -149,6 +149,7 @@ func TestPlanEndsEveryTransactionAndListsThePartialOnes(t *testing.T) {
 		moment := rapid.IntRange(0, len(m.events))
 		coordinatorCut, trimmed := moment.Draw(t, "coordinator"), rapid.IntRange(0, 1).Draw(t, "trimmed")*moment.Draw(t, "to")
 		m.addCoordinator(h, coordinatorCut, trimmed)
+		h.holed = trimmed > 0 && rapid.Bool().Draw(t, "lost instead of trimmed")
 		var kept []*survivors
 		for n := range modelPartitions {
 			cut := coordinatorCut
@@ -180,7 +181,7 @@ func TestPlanEndsEveryTransactionAndListsThePartialOnes(t *testing.T) {
 		}
 		for ordinal, batches := range visible {
 			require.True(t, m.commits[ordinal], "transaction %d is visible, but had aborted", ordinal)
-			if batches < m.writes[ordinal] && (trimmed == 0 || consistent) {
+			if batches < m.writes[ordinal] && (trimmed == 0 || h.holed || consistent) {
 				require.NotEmpty(t, p.Partial, "transaction %d is partial", ordinal)
 			}
 		}
