@@ -140,7 +140,7 @@ func (p *planner) decide(out *plan) {
 		}
 	}
 	// A gap in the transaction log hides who wrote to the partitions that are lost, or that have lost their ends.
-	if p.history.holed && p.lastMarker() > 0 && (p.partitionsLost || !p.consistent) {
+	if p.history.holed && max(p.decided, p.lastMarker()) > 0 && (p.partitionsLost || !p.consistent) {
 		report.Elsewhere = true
 	}
 	if report.Count > 0 || len(report.Partitions) > 0 || report.Elsewhere {
