@@ -230,8 +230,15 @@ func accessFalsifications() []Falsification {
 				func(d *Decision) { d.Applied = true })
 		})},
 		{"a client far over its quota is not throttled", WrongThrottle, on(func(a *AccessHistory) bool {
-			return changeFirst(a.Metered, func(m *MeteredRequest) bool { return m.User == ThrottledUser && m.Throttle > 0 },
-				func(m *MeteredRequest) { m.Throttle = 0 })
+			// All of them, because the quota of a single request can be uncertain after a change without a response.
+			changed := false
+			for i := range a.Metered {
+				if m := &a.Metered[i]; m.User == ThrottledUser && m.Throttle > 0 {
+					m.Throttle = 0
+					changed = true
+				}
+			}
+			return changed
 		})},
 	}
 }
