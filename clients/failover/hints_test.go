@@ -59,7 +59,7 @@ func TestHintsDoNoHarm(t *testing.T) {
 			if strings.Contains(c.variants, string(noAcks)) {
 				m.common.Settings = frequentRefresh
 			}
-			r, err := m.run(t.Context(), m.plans()[0], func() {})
+			r, err := m.run(t.Context(), m.plans()[0])
 			if err != nil {
 				t.Fatal(err)
 			}

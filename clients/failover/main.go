@@ -63,8 +63,6 @@ func parse(args []string) (*matrix, error) {
 	flags.DurationVar(&common.Interval, "interval", 100*time.Millisecond, "the time between a partition's records")
 	flags.DurationVar(&common.Watch, "watch", 3*time.Second, "go on at least this long after the new leaders are ready")
 	flags.DurationVar(&common.Wait, "wait", 2*time.Minute, "give up on clients this long after the event")
-	flags.DurationVar(&m.overlap, "overlap", 10*time.Second,
-		"start the next run when one has waited this long after its new leaders; 0 runs one at a time")
 	flags.BoolVar(&m.fresh, "fresh", false, "repeat the runs that have a saved result")
 	flags.BoolVar(&m.savedOnly, "saved", false, "run nothing, and print the saved results, whatever their settings were")
 	_ = flags.Parse(args) // it exits after an error

@@ -7,13 +7,7 @@ import (
 	"log"
 	"path/filepath"
 	"reflect"
-	"slices"
-	"sync"
-	"time"
 )
-
-// runsAtOnce bounds the runs that overlap, because even a waiting run takes some CPU.
-const runsAtOnce = 3
 
 // matrix is the set of runs that the flags select.
 type matrix struct {
@@ -25,11 +19,9 @@ type matrix struct {
 	libraries []library
 	variants  []variant
 
-	overlap          time.Duration
 	fresh, savedOnly bool
 }
 
-// plans varies the event fastest, so that short runs fill the wait of each silent loss.
 func (m *matrix) plans() []plan {
 	var plans []plan
 	for _, r := range m.routings {
@@ -73,38 +65,25 @@ func (m *matrix) saved(p plan) *result {
 	return nil
 }
 
-// measure returns the results of all runs that have succeeded, and the errors of the others.
-func (m *matrix) measure(ctx context.Context) ([]*result, error) {
-	plans := m.plans()
-	results := make([]*result, len(plans))
-	errs := make([]error, len(plans))
-	slots := make(chan struct{}, runsAtOnce)
-	var running sync.WaitGroup
-	for i, p := range plans {
-		results[i] = m.saved(p)
-		if results[i] != nil || m.savedOnly || ctx.Err() != nil {
-			continue
+// measure returns the results of all runs that have succeeded, and the errors of the others. It runs one at a time,
+// because even a run that only waits for a client's timeout lengthens the gaps of another.
+func (m *matrix) measure(ctx context.Context) (results []*result, errs error) {
+	for _, p := range m.plans() {
+		r := m.saved(p)
+		if r == nil && !m.savedOnly && ctx.Err() == nil {
+			var err error
+			r, err = m.run(ctx, p)
+			errs = errors.Join(errs, err)
 		}
-		slots <- struct{}{}
-		turn, endTurn := context.WithCancel(ctx)
-		running.Go(func() {
-			results[i], errs[i] = m.run(ctx, p, endTurn)
-			endTurn()
-			<-slots
-		})
-		<-turn.Done()
+		if r != nil {
+			results = append(results, r)
+		}
 	}
-	running.Wait()
-	return slices.DeleteFunc(results, func(r *result) bool { return r == nil }), errors.Join(errs...)
+	return results, errs
 }
 
-func (m *matrix) run(ctx context.Context, p plan, endTurn func()) (*result, error) {
-	r, err := runIsolated(ctx, p, func(line string) {
-		log.Printf("%s: %s", p.name(), line)
-		if line == leadersReady && m.overlap > 0 {
-			time.AfterFunc(m.overlap, endTurn)
-		}
-	})
+func (m *matrix) run(ctx context.Context, p plan) (*result, error) {
+	r, err := runIsolated(ctx, p, func(line string) { log.Printf("%s: %s", p.name(), line) })
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; its logs are in %s", p.name(), err, p.Dir)
 	}

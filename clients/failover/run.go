@@ -20,7 +20,6 @@ const (
 	reportInterval = 20 * time.Second
 	currentWithin  = 5 * time.Second // the age up to which a delivered record shows that a client keeps up
 
-	leadersReady = "the new leaders are ready" // a line of progress
 )
 
 // eventually repeats an attempt until it succeeds.
@@ -175,7 +174,7 @@ func (r *run) failOver() (err error) {
 		return err
 	}
 	r.window.ready = time.Now()
-	fmt.Println(leadersReady)
+	fmt.Println("the new leaders are ready")
 	if r.plan.Event == notice { // its exit can cause a second gap
 		if err := r.cluster.nodes.Gone(ctx, int(r.cluster.lost.id)); err != nil {
 			return err
