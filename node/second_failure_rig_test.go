@@ -116,6 +116,9 @@ func (s troubledStore) Put(sc *host.Scope, key string, body objectstore.Body) er
 func (s troubledStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	m := s.decide(sc, "PUT", key)
 	if m.sending > 0 {
+		if _, err := io.Copy(io.Discard, body.Open(sc)); err != nil { // as for a checksum
+			return err
+		}
 		r := body.Open(sc)
 		for range body.Size() {
 			_, err := io.CopyN(io.Discard, r, 1)

@@ -63,7 +63,7 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/session": {level: 42, may: []string{
 		"controller/api",
-		"broker/internal/supervisor", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
+		"broker/internal/supervisor", "broker/peer", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
 	}},
 
 	"broker/internal/reconcile": {level: 41, may: []string{"host", "internal/backoff"}},

@@ -1,15 +1,11 @@
 package kafka
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/kafka/failoverhint"
-	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
 )
 
 const (
@@ -30,28 +26,14 @@ func (w *failoverWatch) checkBootstrap(sc *host.Scope, failover *failoverhint.Fa
 	check := &bootstrapCheck{failover: failover}
 	w.check.Store(check)
 	w.h.Go(sc, "broker.bootstrap.check", func(sc *host.Scope) {
+		until := w.h.Now().Add(bootstrapTimeout)
 		pings := host.NewGroup(w.h, sc)
 		for _, broker := range w.bootstrap {
-			if broker != w.member.NodeID {
-				pings.Go("broker.bootstrap.ping", func(sc *host.Scope) error { return w.ping(sc, broker) })
-			}
+			pings.Go("broker.bootstrap.ping", func(sc *host.Scope) error { return w.member.Ping(sc, until, broker) })
 		}
 		check.passed.Store(pings.Wait() == nil)
 		check.done.Store(true)
 	})
-}
-
-func (w *failoverWatch) ping(sc *host.Scope, broker int32) error {
-	var b metadata.Broker
-	w.member.Meta.Read(func(s *metadata.State) { b, _ = s.Broker(broker) })
-	if !b.Live {
-		return rpc.ErrUnreachable
-	}
-	_, err := w.member.Pool().Call(sc, b.Address, peer.MethodReady, nil, bootstrapTimeout)
-	if _, refused := errors.AsType[*rpc.Status](err); refused { // a broker that takes no partitions still serves metadata
-		return nil
-	}
-	return err
 }
 
 // awaitBootstrapCheck returns when the latest check has a result, or sc ends.

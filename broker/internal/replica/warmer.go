@@ -21,7 +21,7 @@ const (
 	// the uploads.
 	warmRangesMax = 500_000
 
-	// warmEvery is the pause between two rounds of at most openingsMax openings. On a fast store, it is what leaves the
+	// warmEvery is the pause between two rounds of at most openingsMax/2 openings. On a fast store, it leaves the
 	// CPU to requests.
 	warmEvery = 50 * time.Millisecond
 	// warmRetry is the further pause while the broker has no room.
@@ -31,7 +31,7 @@ const (
 // warmer is the task "broker.warm". It opens dormant partitions in the background as far as memory allows, so that
 // their first request waits neither for a second WAL commit nor for the store, which may be down by then.
 //
-// It uses only those of the openingsMax turns that other openings leave free. So a failover or a request finds at most
+// It uses at most half of the openingsMax turns, less those of other openings. So a failover or a request finds at most
 // one round of lookups ahead of it.
 type warmer struct {
 	ps     *Partitions

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"io"
 	"sync/atomic"
 
@@ -14,18 +15,31 @@ import (
 type uploadProgress struct {
 	objectstore.Store
 	progress *progress
-	furthest atomic.Int64 // in bytes of a body
+	furthest atomic.Int64           // in bytes of a body
+	found    atomic.Pointer[string] // the last key that existed already
 }
 
 // PutIfAbsent implements objectstore.Store.
 func (u *uploadProgress) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	u.progress.uploading.Store(true)
 	err := u.Store.PutIfAbsent(sc, key, &countedBody{Body: body, uploads: u})
-	if err == nil {
+	if err == nil || errors.Is(err, objectstore.ErrExists) && u.firstFound(key) {
 		u.furthest.Store(0)
 		u.progress.restart()
 	}
 	return err
+}
+
+// firstFound reports whether it is news that an earlier attempt has stored key. If the comparison of its bytes keeps
+// failing, that is a stall.
+func (u *uploadProgress) firstFound(key string) bool {
+	last := u.found.Swap(&key)
+	return last == nil || *last != key
+}
+
+// StreamRange implements objectstore.RangeStreamer.
+func (u *uploadProgress) StreamRange(sc *host.Scope, key string, off, n int64, read func(io.Reader) error) error {
+	return objectstore.StreamRange(sc, u.Store, key, off, n, read)
 }
 
 // countedBody tells how far each of its readers has got.
