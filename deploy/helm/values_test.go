@@ -150,7 +150,7 @@ func TestOnlyBrokerPodsAreSafeToEvict(t *testing.T) {
 }
 
 func TestChartNamesTheBootstrapBrokersOnlyIfNoFleetPodIsOne(t *testing.T) {
-	const external = ",external.protocols={kafka},external.brokers.type=PodIP"
+	const external = ",external.protocols={kafka},external.brokers.type=PodIP,external.allowUnauthenticated=true"
 	for values, named := range map[string]bool{
 		"autoscaling.enabled=true":                   true,
 		"autoscaling.enabled=false":                  false,
