@@ -10,6 +10,8 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/callsite/commandsite"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -56,6 +58,7 @@ type session struct {
 type fencing struct {
 	epoch    lease.Epoch
 	proposed bool
+	retryAt  host.Time // after an injected fault
 }
 
 // ask takes a read.
@@ -278,13 +281,24 @@ func (c *Controller) due() {
 		c.fences = append(c.fences, fencing{epoch: e})
 	}
 	for i := range c.fences {
-		if f := &c.fences[i]; !f.proposed {
+		if f := &c.fences[i]; !f.proposed && !c.postpones(f, now) {
 			for _, cmd := range c.evidence(f.epoch.Broker) { // before the fence, after which it holds nothing
 				_ = c.propose(c.newProposal(metadata.EncodeCommand(cmd), c.term.Load()))
 			}
 			f.proposed = c.propose(c.fence(f.epoch)) == nil
 		}
 	}
+}
+
+// postpones reports whether the simulator keeps a fence from being proposed now. Raft drops a proposal during a transfer
+// of leadership, but seldom just this one. The raft task cannot wait, so a slow call is a later attempt too.
+func (c *Controller) postpones(f *fencing, now host.Time) bool {
+	if now < f.retryAt {
+		return true
+	}
+	fault, _ := commandsite.Begin(c.h, metadata.NewCommand(&metadatapb.Fence{}))
+	f.retryAt = now.Add(fault.Delay)
+	return fault.Effect != callsite.None
 }
 
 func (c *Controller) logFencing(e lease.Epoch) {

@@ -307,14 +307,17 @@ func (c *Controller) ProposeIn(
 	if withoutPeers && sc.Until() == 0 {
 		return c.proposeIn(sc, cmd, term)
 	}
+	return c.withFaults(sc, cmd, func(sc *host.Scope) (*metadatapb.Result, error) { return c.proposeIn(sc, cmd, term) })
+}
+
+// withFaults proposes cmd under the fault that the simulator has for it, if any.
+func (c *Controller) withFaults(
+	sc *host.Scope, cmd *metadatapb.Command, propose func(*host.Scope) (*metadatapb.Result, error),
+) (*metadatapb.Result, error) {
 	fault, _ := commandsite.Begin(c.h, cmd)
-	if fault.Effect == callsite.None {
-		return c.proposeIn(sc, cmd, term)
-	}
 	// Its refusals all mean that the term or the process is over, so a failure is a timeout.
 	return callsite.Call[*metadatapb.Result]{
-		Host: c.h, Refused: ErrUnknown, Unknown: ErrUnknown, Queued: true,
-		Run: func(sc *host.Scope) (*metadatapb.Result, error) { return c.proposeIn(sc, cmd, term) },
+		Host: c.h, Refused: ErrUnknown, Unknown: ErrUnknown, Queued: true, Run: propose,
 	}.Inject(sc, fault)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -28,7 +29,7 @@ func (p *peers) sendSnapshot(sc *host.Scope, addr string, m *raftpb.Message) err
 	q := api.SnapshotChunkRequest{Checksum: checksum(message), Total: uint64(len(message))}
 	for at := 0; at < len(message) && err == nil; at += size {
 		q.Offset, q.Data = uint64(at), message[at:min(at+size, len(message))]
-		_, err = cfg.Pool.Call(sc, addr, api.SnapshotChunk, q.Encode(), snapshotWait)
+		_, err = cfg.Pool.Call(sc, addr, api.SnapshotChunk, q.Encode(), longtimer.SnapshotTransfer.Start(p.c.h, snapshotWait))
 	}
 	var status *rpc.Status
 	if !errors.As(err, &status) || status.Code != rpc.CodeNoMethod {

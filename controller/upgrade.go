@@ -69,7 +69,7 @@ func (c *Controller) Upgrade(sc *host.Scope, level metadata.Level) error {
 	cmd.WallMs = c.h.Wall().UnixMilli()
 	p := c.newProposal(metadata.EncodeCommand(cmd), term)
 	p.roster = checked
-	r, err := c.submit(sc, p)
+	r, err := c.withFaults(sc, cmd, func(sc *host.Scope) (*metadatapb.Result, error) { return c.submit(sc, p) })
 	if err != nil {
 		return err
 	}

@@ -170,7 +170,9 @@ func (c *checker) takeEntry(where string, m *metadata.WAL, e *entry) {
 	}
 	r := s.byEpoch(e.epoch)
 	if r == nil {
-		if e.epoch > s.ranges[0].LeaderEpoch && !c.ofDroppedRange(s, e) {
+		if c.ofDroppedRange(s, e) {
+			c.noteDropped(where, s, e)
+		} else if e.epoch > s.ranges[0].LeaderEpoch {
 			c.stray(where, e, fmt.Sprintf("%s never had leader epoch %d", s.name(), e.epoch))
 		}
 		return
@@ -219,6 +221,20 @@ func (c *checker) ofDroppedRange(s *streamCheck, e *entry) bool {
 		}
 	}
 	return false
+}
+
+// noteDropped reports the records of a range that metadata has dropped as empty, as walkWAL does for any that lie beyond
+// their range's end. A fenced broker or an append that timed out leaves such records, so only their producer knows
+// whether they were acknowledged.
+func (c *checker) noteDropped(where string, s *streamCheck, e *entry) {
+	if e.kind != kindData {
+		return
+	}
+	c.note(Finding{
+		Kind: Beyond, Where: fmt.Sprintf("%s position %d", where, e.frame), Span: s.span(e.base, e.end()),
+		What: fmt.Sprintf("offsets %d to %d of %s were written in leader epoch %d, which was sealed without records",
+			e.base, e.end(), s.name(), e.epoch),
+	})
 }
 
 func (c *checker) stray(where string, e *entry, what string) {

@@ -328,6 +328,11 @@ func (b *rebuild) walFillsGapBefore(st *stream, p Piece, pieces []Piece) bool {
 // attach extends a stream by a piece. Brokers upload only durable records, so an object is valid whether or not its
 // commit was applied. A piece in a WAL adds no reference: it is noted in b.pending, for the WAL's recovery to upload.
 func (b *rebuild) attach(st *stream, p Piece) {
+	// A WAL only continues the committed end. Below that it may still have the offsets of a gap, as when a restore is
+	// repeated after an object was lost, and those must not make the whole piece a contradiction.
+	if known := st.containing(p.LeaderEpoch); known != nil && p.Object.IsZero() && p.End > known.committed {
+		p.Start = max(p.Start, known.committed)
+	}
 	r := b.rangeFor(st, p)
 	if r == nil {
 		return

@@ -92,6 +92,22 @@ func TestRebuildBeginsAnEpochInTheWALBelowAnOvertakingUpload(t *testing.T) {
 	require.Equal(t, wal, r.wal)
 }
 
+func TestARepeatedRestoreKeepsTheWALsRecordsAfterAGap(t *testing.T) {
+	w := newWorld(t)
+	w.broker(1, 1)
+	w.topic("a", 10, 1)
+	b := rebuild{State: w.s.Clone(), found: Salvage{Whole: true}, pending: map[*rng]int64{}}
+	st, wal := b.streams.get(b.sortedStreams()[0]), b.sortedWals()[0].id
+	r := st.last()
+	r.committed = 5 // in an object that is lost
+	for range 2 {
+		clear(b.pending)
+		b.rebuildStream(st, []Piece{{Stream: st.id, Coverage: Coverage{Start: 0, End: 8}, WAL: wal}})
+		require.Len(t, st.holes, 1)
+		require.Equal(t, []int64{5, 5, 8}, []int64{st.holes[0].to, r.committed, r.end})
+	}
+}
+
 func TestRebuildIgnoresWALEntriesPastTheEndOfTheirEpoch(t *testing.T) {
 	for _, closedInSnapshot := range []bool{true, false} {
 		w := newWorld(t)

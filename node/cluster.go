@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -50,7 +51,17 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 // clusterHost is the host for every rpc pool and server of the node.
 func (n *Node) clusterHost() host.Host {
 	network := host.WithNetwork(n.h, n.cfg.ClusterNetwork).Network()
-	return host.WithNetwork(n.h, &meteredNetwork{Network: network, rack: n.cfg.Rack, traffic: &n.peerTraffic})
+	h := host.WithNetwork(n.h, &meteredNetwork{Network: network, rack: n.cfg.Rack, traffic: &n.peerTraffic})
+	if timers, isSimulated := n.h.(longtimer.Simulator); isSimulated {
+		return hostWithTimers{h, timers}
+	}
+	return h
+}
+
+// hostWithTimers keeps the simulator's short timers, which host.WithNetwork hides.
+type hostWithTimers struct {
+	host.Host
+	longtimer.Simulator
 }
 
 // join opens the connections, the store and the controller, and stores the node's identity.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 )
@@ -31,7 +32,7 @@ func (n *Node) Leave(sc *host.Scope, drain time.Duration) error {
 // drain has the broker's partitions moved to other brokers and uploads what they owe, as far as that can be done in
 // time. It returns until when it had.
 func (n *Node) drain(sc *host.Scope) (until host.Time) {
-	began, length := n.h.Now(), cmp.Or(n.cfg.StopDrain, stopDrain)
+	began, length := n.h.Now(), longtimer.StopDrain.Start(n.h, cmp.Or(n.cfg.StopDrain, stopDrain))
 	until = began.Add(length)
 	if n.failed.Done() {
 		return until

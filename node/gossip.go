@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
 )
@@ -141,7 +142,7 @@ func (n *Node) introduce(sc *host.Scope, g gossip.Membership) {
 			return !m.Local && m.State == gossip.Alive && m.Roles&gossip.RoleController != 0
 		}) {
 			probe.Hit(probe.NodeGossips)
-			wait = gossipAgain
+			wait = longtimer.GossipRejoin.Start(n.h, gossipAgain)
 		}
 		if n.h.Sleep(sc, wait) != nil {
 			return

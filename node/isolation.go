@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/gossip"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -110,7 +111,7 @@ func (w *isolationWatch) faultIsShared(sc *host.Scope) bool {
 	// Every live broker must have responded or be known to be down, because a silent one may be serving.
 	accountedFor := count(live, func(p peerState) bool { return p.responds() || p.down }) == len(live)
 	return accountedFor && count(slices.Concat(live, others), peerState.serves) == 0 &&
-		w.n.h.Now().Sub(w.lapsedAt) < quorumLossTolerated
+		!longtimer.QuorumLoss.Passed(w.n.h, w.n.h.Now().Sub(w.lapsedAt), quorumLossTolerated)
 }
 
 // otherBrokers returns the addresses of the other brokers. live has those that were live when the node last heard from

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -175,7 +176,7 @@ func (l *link) await(sc *host.Scope) bool {
 func (l *link) retire(must bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !must && (len(l.queue) > 0 || l.h.Now() < l.used.Add(idleMax)) {
+	if !must && (len(l.queue) > 0 || !longtimer.LinkIdle.Passed(l.h, l.h.Now().Sub(l.used), idleMax)) {
 		return false
 	}
 	if !must {
@@ -270,7 +271,7 @@ func (l *link) take(sc *host.Scope, w *wire, pinged *host.Time) ([]outgoing, err
 		if len(l.batch) > 0 {
 			return l.batch, nil
 		}
-		if l.calls == 0 && now >= l.used.Add(idleMax) {
+		if l.calls == 0 && longtimer.LinkIdle.Passed(l.h, now.Sub(l.used), idleMax) {
 			return nil, errIdle
 		}
 		// An outcome other than nil shows in what the loop looks at.

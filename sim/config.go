@@ -56,6 +56,11 @@ type Config struct {
 	// AlwaysBuggify names the sites at which host.Buggify is always true. That is a setting, and counts as no fault.
 	AlwaysBuggify []string
 
+	// ShortTimers replaces the lengths of some of the server's long timers, by name, until World.Calm. OnTimer is called
+	// when a long timer fires. It must not block.
+	ShortTimers map[string]time.Duration
+	OnTimer     func(name string)
+
 	// Sites records, for each I/O call and each park, the function that made it. It costs about a
 	// microsecond a call; it does not change the run.
 	Sites bool

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 )
 
@@ -62,6 +63,9 @@ type incarnation struct {
 	dns   processDNS
 
 	failures *failing.Tracker // created on first use
+
+	shortTimers map[host.Time]longtimer.Timer // that were started, by their deadlines
+	vanishes    bool                          // its death resets no connection
 
 	streams   map[string]int // generators given out by stream
 	ends      []*endpoint    // open connections

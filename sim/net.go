@@ -339,12 +339,12 @@ func (inc *incarnation) crashNetwork() {
 	for _, l := range inc.listeners {
 		delete(w.network.listeners, l.addr)
 		for _, e := range l.backlog {
-			e.die(true)
+			e.die(!inc.vanishes)
 		}
 	}
 	inc.listeners = nil
 	for len(inc.ends) > 0 {
 		e := inc.ends[len(inc.ends)-1]
-		e.die(w.hit(&e.out.target, inc.m.rates, fault.HalfOpen) == nil)
+		e.die(!inc.vanishes && w.hit(&e.out.target, inc.m.rates, fault.HalfOpen) == nil)
 	}
 }

@@ -67,6 +67,7 @@ func (p *parker) park(sc *host.Scope, until host.Time, reason, on string) error 
 		p.permit = false
 		return nil
 	case p.woken == wokeTimer:
+		p.inc.timedOut(until)
 		return host.ErrTimeout
 	}
 	return sc.Err()

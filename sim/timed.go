@@ -260,6 +260,7 @@ func (m *Machine) beginDrift(ppm int64) (undo func()) {
 // Calm ends everything that goes wrong: rates are zero from now on, for every machine, what lasts is over, cuts are
 // healed, and what is left of the plan does not happen. Crashes that loop stop too.
 func (w *World) Calm() {
+	w.cfg.ShortTimers = nil
 	w.rates = rates{}
 	w.timed.missed = w.Unfired()
 	queue := w.timed.queue

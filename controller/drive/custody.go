@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -27,7 +28,8 @@ type RecoveryStalls interface {
 // nothing.
 type custodian struct {
 	leader      *custody.Leader
-	nextUploads host.Time // when the evidence of uploads is gathered again
+	timers      longtimer.Simulator // nil on a real host
+	nextUploads host.Time           // when the evidence of uploads is gathered again
 	// assigned has, for each WAL with a recoverer, the streams that waited for it when its generation was first seen.
 	assigned map[metadata.UUID]waitingAt
 }
@@ -42,7 +44,7 @@ func (p *planner) stepCustody(view *custody.View, moves []metadata.Move) {
 	c := &p.d.custodian
 	evidence := custody.Evidence{
 		Now: p.now, Room: p.d.cfg.Commands - len(p.plan.Commands), Resting: map[metadata.UUID]bool{},
-		Progress: p.progress(view), Moves: p.describeMoves(moves),
+		Progress: p.progress(view), Moves: p.describeMoves(moves), Timers: c.timers,
 	}
 	for x := range p.d.rests {
 		evidence.Resting[x.wal] = true

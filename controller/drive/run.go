@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -45,6 +46,7 @@ func Run(sc *host.Scope, h host.Host, c Leader, cfg Config) error {
 		if leads, term := c.Leads(); leads {
 			probe.Hit(probe.DriveLeads)
 			l := &leadership{h: h, c: c, term: term, cfg: cfg, decider: New(cfg, c)}
+			l.decider.custodian.timers, _ = h.(longtimer.Simulator)
 			if err := l.run(sc); err != nil {
 				return err
 			}

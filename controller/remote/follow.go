@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -111,7 +112,7 @@ func (c *Client) left() bool {
 // step asks once and takes the answer.
 func (f *follower) step(sc *host.Scope) error {
 	c := f.c
-	if now := c.h.Now(); f.fresh == 0 || now > f.fresh.Add(membersEvery) {
+	if now := c.h.Now(); f.fresh == 0 || longtimer.ControllerMembers.Passed(c.h, now.Sub(f.fresh), membersEvery) {
 		if err := c.refresh(sc, f.at); err != nil {
 			return err
 		}

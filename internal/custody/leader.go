@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -23,6 +24,16 @@ type Evidence struct {
 	Moves    []Move // all that are under way, oldest first
 	// Uploads is expensive to gather, so it may be nil in most steps.
 	Uploads *Uploads
+	// Timers shortens the deadlines in the simulator. It is nil on a real host.
+	Timers longtimer.Simulator
+}
+
+// passed reports whether elapsed has reached the length of a deadline.
+func (e *Evidence) passed(t longtimer.Timer, elapsed, length time.Duration) bool {
+	if e.Timers != nil {
+		return e.Timers.TimerPassed(t, elapsed, length)
+	}
+	return elapsed >= length
 }
 
 // Assignment makes a broker the recoverer of a WAL.

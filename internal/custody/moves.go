@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -47,7 +48,7 @@ func (s *step) suspectLateMovers() {
 		if m.InStore {
 			deadline += storeOutage
 		}
-		if !m.Recovering && s.Now >= since.Add(deadline) {
+		if !m.Recovering && s.passed(longtimer.Move, s.Now.Sub(since), deadline) {
 			s.suspect(owner, fmt.Sprintf("reassignment of stream %d did not finish in %v", m.Stream, deadline))
 		}
 	}

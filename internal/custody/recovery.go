@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -96,7 +97,8 @@ func (s *step) supervise(w *WAL, r *Recovery) {
 			deadline /= shortTurns
 		}
 	}
-	late := r.Waiting > 0 && s.Now >= r.Since.Add(deadline<<min(r.Replaced, maxDoublings)+scanTime(w))
+	spent := (s.Now.Sub(r.Since) - scanTime(w)) >> min(r.Replaced, maxDoublings) // each successor has twice as long
+	late := r.Waiting > 0 && s.passed(longtimer.Recovery, spent, deadline)
 	switch {
 	case r.Idle || late:
 		s.replace(w, r)

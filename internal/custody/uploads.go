@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -120,7 +121,7 @@ func (s *step) checkOwnUploads() {
 	for i := range s.view.WALs {
 		w := &s.view.WALs[i]
 		stall := s.Uploads.Stalls[w.Creator]
-		if w.Held && w.Holder.Broker == w.Creator && stall >= s.deadlines.Owed && s.mayBlame(w) {
+		if w.Held && w.Holder.Broker == w.Creator && s.passed(longtimer.Uploads, stall, s.deadlines.Owed) && s.mayBlame(w) {
 			s.blame(w, fmt.Sprintf("pending uploads made no progress in %v while other brokers uploaded", stall))
 		}
 	}
@@ -140,7 +141,7 @@ func (s *step) checkOwedRanges() {
 				x = standing{r.From, s.Now}
 			}
 			owed[key] = x
-			if s.Now >= x.since.Add(s.deadlines.Owed) && s.mayBlame(w) {
+			if s.passed(longtimer.Uploads, s.Now.Sub(x.since), s.deadlines.Owed) && s.mayBlame(w) {
 				s.blameForRange(w, r)
 			}
 		}

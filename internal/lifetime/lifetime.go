@@ -3,9 +3,11 @@ package lifetime
 import (
 	"container/list"
 	"fmt"
+	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -168,6 +170,16 @@ func (h simulatedHost) EnterWindow(name string) { window.Enter(h.Host, window.ID
 // InternalCall implements callsite.Injector.
 func (h simulatedHost) InternalCall(site callsite.Site) callsite.Fault {
 	return callsite.Begin(h.Host, site)
+}
+
+// StartTimer implements longtimer.Simulator.
+func (h simulatedHost) StartTimer(t longtimer.Timer, length time.Duration) time.Duration {
+	return t.Start(h.Host, length)
+}
+
+// TimerPassed implements longtimer.Simulator.
+func (h simulatedHost) TimerPassed(t longtimer.Timer, elapsed, length time.Duration) bool {
+	return t.Passed(h.Host, elapsed, length)
 }
 
 type disk struct {

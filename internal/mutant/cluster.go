@@ -18,7 +18,7 @@ var inCluster = []ID{
 	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 	ZonalNotFoundVotes, ZonalMarkerUnchecked, ZonalNotEvacuated,
-	HintRefusesAppended,
+	HintRefusesAppended, FenceNotRetried,
 }
 
 // InCluster tells whether it takes a world of several nodes to find the bug.

@@ -6,15 +6,33 @@ const (
 	MoveCutsOperations       ID = "move-cuts-operations"
 	FailoverTakesLonger      ID = "failover-takes-longer"
 	SilentControllerFollowed ID = "silent-controller-followed"
+	HintsWithheld            ID = "hints-withheld"
+	WakesInTurn              ID = "wakes-in-turn"
+	ZonalListedOnce          ID = "zonal-listed-once"
+	ZonalWritesUntested      ID = "zonal-writes-untested"
+	FenceNotRetried          ID = "fence-not-retried"
+)
+
+// The mutants of records with acks=0.
+const (
+	UnacknowledgedNotHeld ID = "acks0-not-held"
+	UnacknowledgedDropped ID = "acks0-dropped"
 )
 
 func service() []Bug {
-	const replica, rule = "broker/internal/replica", "service"
+	const replica, kafka, rule = "broker/internal/replica", "broker/internal/kafka", "service"
 	return []Bug{
 		{MoveTakesLonger, replica, rule, "each move refuses its clients for 200 ms more"},
 		{MoveCutsOperations, replica, rule, "a move does not wait for a dead letter that is half moved"},
 		{FailoverTakesLonger, "controller/lease", rule, "each failover begins a second late"},
 		{SilentControllerFollowed, "controller/remote", rule, "a broker goes on waiting for a silent controller's metadata"},
+		{HintsWithheld, kafka, rule, "nothing tells a client that its broker has vanished"},
+		{WakesInTurn, kafka, rule, "a connection's dormant partitions wake one after the other"},
+		{ZonalListedOnce, "internal/store/zonal", rule, "after one refused listing, a recoverer reads objects one by one"},
+		{ZonalWritesUntested, "internal/store/bucket", rule, "a zonal store that refuses writes stays in the lists"},
+		{FenceNotRetried, "controller", rule, "a fence whose proposal has failed is never proposed again"},
+		{UnacknowledgedNotHeld, kafka, "rule 117", "a batch with acks=0 is refused if its partition is dormant"},
+		{UnacknowledgedDropped, kafka, rule, "some batches with acks=0 are dropped, and their connection stays open"},
 	}
 }
 
@@ -34,6 +52,11 @@ var inSmallWorlds = map[ID]string{
 	DeadBrokerUnreachable:    "amqp/volume/crash-leader-and-controller",
 	RecovererOutOfZone:       "zonal/volume/late-restart-leader",
 	RelayNotResent:           "routing/volume/store-outage",
+	HintsWithheld:            "java/object/silence-leader",
+	WakesInTurn:              "idle-topics/object/nothing",
+	ZonalListedOnce:          "java/zonal-stores/lose-zone+listing-refused",
+	ZonalWritesUntested:      "kafka/zonal-stores/unwritable-stores+crash",
+	UnacknowledgedNotHeld:    "acks0/object/nothing",
 }
 
 // SmallWorlds returns the name of the small worlds that find the bug, or "" if seeds do.

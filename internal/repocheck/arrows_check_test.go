@@ -19,7 +19,7 @@ func withBrokerArrows(table map[string]arrow) map[string]arrow {
 // internal/backoff is listed too, as an extension of the host clock, and internal/observe/failing as one of its log.
 // internal/transfer extends its semaphore.
 var marks = []string{
-	"internal/transfer", "internal/callsite", "internal/callsite/commandsite",
+	"internal/transfer", "internal/callsite", "internal/callsite/commandsite", "internal/longtimer",
 	"internal/backoff", "internal/invariant", "internal/observe/failing", "internal/probe", "internal/window",
 }
 

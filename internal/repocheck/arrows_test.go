@@ -44,7 +44,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 
 	"internal/transfer": {level: 2, may: []string{"host"}},
 
-	"internal/window": {level: 2, may: []string{"host"}},
+	"internal/longtimer": {level: 2, may: []string{"host"}},
+	"internal/window":    {level: 2, may: []string{"host"}},
 
 	"internal/callsite":             {level: 2, may: []string{"host"}},
 	"internal/callsite/commandsite": {level: 12, may: []string{"host", "metadata", "metadata/metadatapb"}},

@@ -120,6 +120,7 @@ var allowances = []allowance{
 	{dir: "internal/invariant", ban: banGlobal, why: "counters that no decision reads"},
 	{dir: "check", ban: banSync, once: true, why: "three checkers judge one history side by side, after the run"},
 	{dir: "internal/callsite", ban: banGlobal, why: "the list of sites, which is complete after init"},
+	{dir: "internal/longtimer", ban: banGlobal, why: "the list of timers, which is complete after init"},
 	{dir: "internal/probe", ban: banGlobal, why: "counters that no decision reads; their list is complete after init"},
 	{dir: "sim", ban: banPull, once: true, why: "a simulated task is a coroutine"},
 	{dir: "sim", ban: banRecover, once: true, why: "unwinding a killed task, and naming the task that panicked"},

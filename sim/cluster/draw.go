@@ -60,6 +60,7 @@ func Draw(seed uint64) workload.Settings {
 	drawRouting(workload.Stream(seed, "routing", 0), &s)
 	drawRelayFaults(workload.Stream(seed, "relay faults", 0), &s)
 	drawTopicMoves(workload.Stream(seed, "import moves", 0), &s, s.DrawImport(seed))
+	s.DrawShortTimers(seed)
 	s.DrawOvertime()
 	strikes := s.Cluster.Strikes
 	slices.SortStableFunc(strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })

@@ -238,9 +238,13 @@ func (n *node) died() {
 		n.r.crowd.Count(fault.Backpressure)
 	}
 	n.countBalancerMoves()
+	wasKilled := n.killed != ""
 	n.up, n.zombie, n.writing, n.killed = nil, nil, false, ""
 	if n.r.closing {
 		return
+	}
+	if wasKilled {
+		n.countIfPending(WorkPendingKills)
 	}
 	n.r.kept()
 	if r := n.r; r.ledger.Audits() < auditsMax {

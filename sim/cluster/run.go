@@ -47,7 +47,8 @@ type run struct {
 	clusterID string     // of the first node that started
 	cutOff    bool       // the lasting cuts have begun
 	residents int        // applications that were served in spite of them
-	work      check.Work // of the checks of zones
+	work      check.Work // of the checks of zones, and the events that met pending records
+	ackedEnds ackedEnds
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -168,6 +169,7 @@ func (r *run) onFault(s fault.Step) {
 func (r *run) acked(op *check.Op) {
 	r.ledger.Acked(op)
 	r.holders.acked(op)
+	r.ackedEnds.note(op)
 }
 
 // onSynced is called with what a sync made durable.

@@ -60,10 +60,18 @@ func (r *run) strike(s *workload.Strike, n *node) {
 			n.killed = "after"
 		}
 		n.m.CrashAt(n.m.Calls()+1+s.Calls, when, sim.Seeded)
+	case workload.StrikeVanish:
+		n.countIfPending(WorkPendingLosses)
+		n.planned, n.back = true, s.Back
+		n.killed = ""
+		n.m.Vanish()
 	case workload.StrikeStop:
 		n.stop(s.Back)
 	case workload.StrikeNotice:
 		r.counts.Notices++
+		if n.up != nil && n.stopping != n.up {
+			n.countIfPending(WorkPendingNotices)
+		}
 		n.leave(s.Grace, s.Back)
 	case workload.StrikeZombie:
 		n.zombie, n.synced = s, false
@@ -186,15 +194,22 @@ func (r *run) move(n *node, topic string, partition int32) {
 		return
 	}
 	var cmd *metadatapb.Command
+	pending := false
 	asker.Metadata().Read(func(s *metadata.State) {
 		t, _ := s.TopicByName(topic)
 		if p, ok := s.Partition(t.ID, partition%int32(max(1, len(t.Streams)))); ok && p.Owned && p.Owner != n.ID {
 			cmd = &metadatapb.Command{Body: &metadatapb.Command_BeginMove{BeginMove: &metadatapb.BeginMove{
 				Stream: p.Stream, LeaderEpoch: p.LeaderEpoch, To: &n.ID,
 			}}}
+			pending = r.ackedEnds.pendingIn(s, func(stream uint64, _ metadata.WAL) bool { return stream == p.Stream })
 		}
 	})
-	r.propose(asker, cmd, func() { r.counts.Moves++ })
+	r.propose(asker, cmd, func() {
+		r.counts.Moves++
+		if pending {
+			r.work.Add(WorkPendingMoves, 1)
+		}
+	})
 }
 
 // drain asks the controllers to drain a broker, as an operator does.

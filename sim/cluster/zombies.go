@@ -165,4 +165,5 @@ func (n *node) pause(z *workload.Strike) {
 		n.r.counts.Still++
 	}
 	n.r.counts.Zombies++
+	n.countIfPending(WorkPendingPauses)
 }

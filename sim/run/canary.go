@@ -17,6 +17,8 @@ const (
 	// canarySeedsMax leaves a feature that one seed in thirty exercises a chance of less than one in 10,000 to be
 	// missed. The rarest is a tenant's bill that must be exact. The search ends once it has found every feature.
 	canarySeedsMax = 300
+	// workFalsified and the name of a falsification count in Result.Work how often the checkers have rejected that.
+	workFalsified = "histories rejected because "
 )
 
 // WithCanary returns what runs a seed and then lies: one acknowledged produce of its history is given another offset,
@@ -62,6 +64,34 @@ func WithEveryCanary(run Func) Func {
 				Err: fmt.Errorf("none of %d seeds had a history in which to falsify that %s", canarySeedsMax, pending[0].Name)}
 		}
 		return WithCanary(run)(o)
+	}
+}
+
+// WithFalsifications returns what runs a seed, and then has the checkers judge falsified copies of its history. The seed
+// fails if they accept one. indexes selects from check.Falsifications.
+func WithFalsifications(run Func, indexes []int) Func {
+	var wanted []check.Falsification
+	for i, f := range check.Falsifications() {
+		if slices.Contains(indexes, i) {
+			wanted = append(wanted, f)
+		}
+	}
+	return func(o workload.Options) *workload.Result {
+		r := run(o)
+		if r.Err != nil || r.Beyond {
+			return r
+		}
+		left, err := applyFalsifications(r.History, wanted)
+		if err != nil {
+			r.Oracle, r.Err = oracleCanary, err
+			return r
+		}
+		for _, f := range wanted {
+			if !slices.ContainsFunc(left, func(x check.Falsification) bool { return x.Name == f.Name }) {
+				r.Work.Add(workFalsified+f.Name, 1)
+			}
+		}
+		return r
 	}
 }
 

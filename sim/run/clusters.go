@@ -2,6 +2,7 @@ package run
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/sim/workload"
@@ -50,7 +51,7 @@ type happening struct {
 
 // idle is missed for a sweep that is long enough to be asked for it.
 func (s *Summary) idle() []string {
-	if s.Done() < someSeeds {
+	if s.Done() < someSeeds && !s.covering {
 		return nil
 	}
 	return s.missed()
@@ -66,7 +67,10 @@ func (s *Summary) missed() (list []string) {
 		{"records restored by recovery", s.Counts.Recovered},
 		{"committed transactions", s.Counts.TxnsCommitted}, {"aborted transactions", s.Counts.TxnsAborted},
 	}
-	had = append(had, s.featureWork()...)
+	if s.core {
+		return neverHad(append(had, s.pendingEvents()...))
+	}
+	had = slices.Concat(had, s.featureWork(), s.falsifications())
 	if c := s.Cluster; c != nil {
 		had = append(had, []happening{
 			{"moves", c.Moves}, {"takeovers", c.Takeovers}, {"zombies", c.Zombies}, {"splits", c.Splits},
@@ -82,6 +86,10 @@ func (s *Summary) missed() (list []string) {
 		had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt}, happening{"balancer moves", elastic.Balanced},
 			happening{"scale-ins", elastic.Terminated}, happening{"spot reclaims", elastic.Reclaimed})
 	}
+	return neverHad(had)
+}
+
+func neverHad(had []happening) (list []string) {
 	for _, x := range had {
 		if x.n == 0 {
 			list = append(list, x.what)

@@ -26,6 +26,8 @@ const (
 	BenchBuildJSON = "bench-build.json"
 	// ClustersDir is the folder, among the others, of a sweep over worlds of several nodes: its SweepJSON and SeedsJSON.
 	ClustersDir = "clusters"
+	// CoreDir has the same for core seeds.
+	CoreDir = "core"
 )
 
 // SweepFile is what a sweep came to, for the report and for comparing with another.

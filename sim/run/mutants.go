@@ -29,6 +29,11 @@ type Hunt struct {
 	// Kept, unless empty, is a directory with the plan that last killed each mutant. The hunt tries that plan before
 	// any seed, and replaces it when it has had to search. It is for a hunt with one start and no shrinking.
 	Kept string
+	// Caught, unless nil, has the seeds to try before those of the start. The hunt adds what it finds. It too is for a
+	// hunt with one start and no shrinking.
+	Caught *Catches
+	// Core searches core seeds, instead of the standalone or cluster seeds that are meant to find each bug.
+	Core bool
 }
 
 const (
@@ -47,7 +52,7 @@ func (h Hunt) Run(ctx context.Context) *MutantsFile {
 	var mu sync.Mutex
 	var workers sync.WaitGroup
 	next := make(chan int)
-	controls := &controlRuns{runs: map[controlKey]func() *Result{}}
+	controls := &controlRuns{runs: map[trial]func() *Result{}}
 	for range max(1, h.Jobs) {
 		workers.Go(func() {
 			for i := range next {
@@ -75,15 +80,12 @@ func (h Hunt) Run(ctx context.Context) *MutantsFile {
 
 // bug hunts one bug from every start.
 func (h Hunt) bug(ctx context.Context, b mutant.Bug, controls *controlRuns) MutantRow {
-	if b.InCluster() {
-		h.Program.Args = append(slices.Clone(h.Program.Args), "--cluster")
-	}
 	row := MutantRow{Mutant: string(b.ID), Package: b.Package, Rule: b.Rule, What: b.What, Found: true}
 	oracles, needed := map[string]int{}, []int(nil)
 	for _, first := range h.Starts {
 		f, err := h.find(ctx, b, first, controls)
 		if err != nil {
-			row.Error = "the plan was not kept: " + err.Error()
+			row.Error = "what caught it was not kept: " + err.Error()
 		}
 		row.Starts = append(row.Starts, f)
 		if !f.Found {
@@ -106,13 +108,30 @@ func (h Hunt) bug(ctx context.Context, b mutant.Bug, controls *controlRuns) Muta
 	return row
 }
 
+func (h Hunt) topologyOf(b mutant.Bug) topology {
+	switch {
+	case h.Core:
+		return coreSeeds
+	case b.InCluster():
+		return clusterSeeds
+	}
+	return standaloneSeeds
+}
+
 // from hunts from one start.
-func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64, controls *controlRuns) Find {
+func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64, controls *controlRuns) (Find, error) {
 	f := Find{First: first}
-	p := h.with(b.ID)
-	for seed := first; f.Tried < h.Most && ctx.Err() == nil; seed++ {
+	trials := h.Caught.likeliest(b, h.topologyOf(b))
+	for i := range uint64(h.Most) {
+		trials = append(trials, trial{h.topologyOf(b), first + i})
+	}
+	for i, t := range trials {
+		if slices.Contains(trials[:i], t) || ctx.Err() != nil {
+			continue
+		}
+		p, seed := h.with(b.ID).in(t.topology), t.seed
 		f.Tried++
-		control := controls.result(ctx, h, controlKey{b.InCluster(), seed})
+		control := controls.result(ctx, h, t)
 		if !control.OK() {
 			f.Guilty++ // it fails without the bug too: it tells nothing of the bug
 			continue
@@ -133,31 +152,26 @@ func (h Hunt) from(ctx context.Context, b mutant.Bug, first uint64, controls *co
 			f.TimedOut++
 		case Outside(r.Oracle):
 			f.Found, f.Seed, f.Oracle, f.Cause = true, seed, r.Oracle, r.Cause()
-			return f
+			return f, h.Caught.keep(b.ID, t)
 		default:
 			f.Inside++
 			f.Oracle, f.Cause = r.Oracle, r.Cause()
 		}
 	}
-	return f
+	return f, nil
 }
 
 // controlRuns runs each seed once without a mutant, and shares the result among all mutants.
 type controlRuns struct {
 	mu   sync.Mutex
-	runs map[controlKey]func() *Result
+	runs map[trial]func() *Result
 }
 
-type controlKey struct {
-	cluster bool
-	seed    uint64
-}
-
-func (c *controlRuns) result(ctx context.Context, h Hunt, key controlKey) *Result {
+func (c *controlRuns) result(ctx context.Context, h Hunt, key trial) *Result {
 	c.mu.Lock()
 	run := c.runs[key]
 	if run == nil {
-		run = sync.OnceValue(func() *Result { return h.Program.result(ctx, key.seed, sides[0], h.Timeout) })
+		run = sync.OnceValue(func() *Result { return h.Program.in(key.topology).result(ctx, key.seed, sides[0], h.Timeout) })
 		c.runs[key] = run
 	}
 	c.mu.Unlock()
@@ -173,6 +187,7 @@ func (h Hunt) with(id mutant.ID) Program {
 
 // shrink makes the plan of the first find small.
 func (h Hunt) shrink(ctx context.Context, b mutant.Bug, row *MutantRow) {
+	h.Program = h.Program.in(h.topologyOf(b))
 	s := Shrinker{Program: h.with(b.ID), Control: &h.Program, Jobs: 1, Budget: h.Shrink, Timeout: h.Timeout}
 	out, err := s.Seed(ctx, row.Starts[0].Seed)
 	if err != nil {

@@ -37,7 +37,7 @@ func (h Hunt) keep(ctx context.Context, b mutant.Bug, seed uint64) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	h.with(b.ID).result(ctx, seed, sides[0], h.Timeout, "--save", dir)
+	h.with(b.ID).in(h.topologyOf(b)).result(ctx, seed, sides[0], h.Timeout, "--save", dir)
 	return os.Rename(filepath.Join(dir, PlanFile), h.keptPlan(b))
 }
 
@@ -47,14 +47,14 @@ func (h Hunt) find(ctx context.Context, b mutant.Bug, first uint64, controls *co
 		return h.inSmallWorlds(ctx, b, first), nil
 	}
 	if h.Kept == "" || b.ID == mutant.MapRange { // one replay cannot show nondeterminism
-		return h.from(ctx, b, first, controls), nil
+		return h.from(ctx, b, first, controls)
 	}
 	if f := h.replayKept(ctx, b); f.Found {
 		return f, nil
 	}
-	f := h.from(ctx, b, first, controls)
-	if !f.Found {
-		return f, nil
+	f, err := h.from(ctx, b, first, controls)
+	if !f.Found || err != nil {
+		return f, err
 	}
 	return f, h.keep(ctx, b, f.Seed)
 }

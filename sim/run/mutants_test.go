@@ -24,7 +24,7 @@ func TestAHuntCountsAFailureButNoTimeout(t *testing.T) {
 		hunt := Hunt{Program: testProgram(t, tc.life), Most: 1, Timeout: tc.timeout}
 		t.Run("seed, "+tc.life, func(t *testing.T) {
 			// The run without the mutant is given as passed, because on a busy machine it could time out too.
-			controls := &controlRuns{runs: map[controlKey]func() *Result{
+			controls := &controlRuns{runs: map[trial]func() *Result{
 				{bug.InCluster(), 1}: func() *Result { return &Result{Seed: 1} },
 			}}
 			find := hunt.from(t.Context(), bug, 1, controls)

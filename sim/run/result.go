@@ -123,6 +123,8 @@ func (r *Result) load() string {
 	return r.Settings.Load
 }
 
+func (r *Result) isCore() bool { return r.Settings != nil && r.Settings.Core }
+
 // Replay is the command that runs the seed or the plan again.
 func (r *Result) Replay() string {
 	program := "weir"
@@ -135,6 +137,9 @@ func (r *Result) Replay() string {
 	world := r.World
 	if r.Settings != nil && r.Settings.Cluster != nil {
 		world = " --cluster"
+	}
+	if r.isCore() {
+		world = " --core"
 	}
 	if r.load() != "" {
 		world = " --load " + r.load()

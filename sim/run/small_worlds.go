@@ -23,6 +23,32 @@ type SmallWorlds struct {
 	// Every runs only each nth of those with an event, beginning at Offset. 0 runs all.
 	Every, Offset int
 	Log           io.Writer // for the nodes' logs; may be nil
+
+	// Gaps, unless nil, gets each setup's line for the table of gaps. The worlds are then not compared with that table.
+	Gaps func(line string)
+}
+
+// Setups lists the selected scenarios with their kinds of WAL: those of Kafka's protocol, and the others.
+func (s SmallWorlds) Setups() (kafka, others []string) {
+	for _, setup := range smallworld.Setups(s.Seed) {
+		switch {
+		case !s.selects(setup.Name()):
+		case setup.IsKafka():
+			kafka = append(kafka, setup.Name())
+		default:
+			others = append(others, setup.Name())
+		}
+	}
+	return kafka, others
+}
+
+func (s SmallWorlds) runWorld(w smallworld.World, gaps smallworld.Gaps) (hash uint64, _ error) {
+	if s.Gaps == nil {
+		return w.Run(s.Log)
+	}
+	hash, gap, err := w.Measure(s.Log)
+	gaps.Add(w, gap)
+	return hash, err
 }
 
 // Run runs the worlds one after the other, in this process. It passes each failure to failed, and stops if that returns
@@ -47,14 +73,18 @@ func (s SmallWorlds) Run(failed func(error) (proceed bool)) (*Result, error) {
 		if err != nil && !note(0, err) {
 			return r, nil
 		}
+		gaps := smallworld.Gaps{}
 		for _, w := range worlds {
 			if !s.selects(setup.Name() + "/" + w.Name) {
 				continue
 			}
 			nth++
-			if (w.IsCalm() || nth%max(1, s.Every) == 0) && !note(w.Run(s.Log)) {
+			if (w.IsCalm() || nth%max(1, s.Every) == 0) && !note(s.runWorld(w, gaps)) {
 				return r, nil
 			}
+		}
+		if s.Gaps != nil {
+			s.Gaps(gaps.Line(setup))
 		}
 	}
 	if r.Ops == 0 {

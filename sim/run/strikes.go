@@ -34,6 +34,8 @@ func describeStrike(s *workload.Strike) string {
 		text += fmt.Sprintf(" %s its I/O call %d from now", when, s.Calls+1)
 	case workload.StrikeNotice:
 		text += ": its machine terminates in " + inShort(s.Grace)
+	case workload.StrikeVanish:
+		text += ": its machine dies without resetting a connection"
 	case workload.StrikeMove:
 		text += fmt.Sprintf(": partition %d is reassigned to it", s.Partition)
 	case workload.StrikeDrain:

@@ -53,6 +53,8 @@ type Summary struct {
 	RequireCoverage bool
 
 	doubleEvery uint64 // see Sweep.DoubleEvery
+	covering    bool   // Sweep.Cover chose the seeds from the range
+	core        bool   // they are core seeds
 
 	faults faultTable
 	probes probeTable
@@ -85,6 +87,7 @@ func (s *Summary) Add(r *Result) {
 		s.Failed = append(s.Failed, r)
 	}
 	s.chart(r)
+	s.core = s.core || r.isCore()
 	s.addCluster(r.Cluster)
 	s.faults.add(r)
 	s.probes.add(r)
@@ -148,7 +151,7 @@ func (s *Summary) chart(r *Result) {
 
 // Unmet lists the demands on the faults of a sweep that it did not meet.
 func (s *Summary) Unmet() []string {
-	if s.Load != "" {
+	if s.Load != "" || s.core {
 		return nil
 	}
 	rows := s.faults.list()
@@ -208,6 +211,7 @@ func (s *Summary) writeDetails(b *strings.Builder, sites bool) {
 	writeCluster(b, s.Cluster)
 	s.writeWork(b)
 	s.writeInternalCalls(b, true)
+	s.writeTimers(b)
 	writeFaults(b, s.Fired)
 	if s.Table {
 		s.writeTable(b)

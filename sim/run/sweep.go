@@ -30,13 +30,7 @@ const childTimeout = 120 * time.Second
 
 // Run runs every seed and sums them up. When ctx ends it kills the children and sums up what is done.
 func (s Sweep) Run(ctx context.Context) *Summary {
-	if s.Jobs <= 0 {
-		s.Jobs = runtime.GOMAXPROCS(0)
-	}
-	if s.Timeout <= 0 {
-		s.Timeout = childTimeout
-	}
-	s.slots = make(slots, s.Jobs)
+	s.prepare()
 	begin := time.Now()
 	seeds := make(chan uint64)
 	results := make(chan *Result)
@@ -46,7 +40,7 @@ func (s Sweep) Run(ctx context.Context) *Summary {
 	for range min(s.Jobs, s.Range.Len()) {
 		workers.Go(func() {
 			for seed := range seeds {
-				results <- s.one(ctx, seed)
+				results <- s.one(ctx, seed, seed-s.Range.First)
 			}
 		})
 	}
@@ -57,6 +51,24 @@ func (s Sweep) Run(ctx context.Context) *Summary {
 	sum := s.collect(ctx, results)
 	sum.Range = <-started
 	sum.Elapsed = time.Since(begin)
+	return sum
+}
+
+func (s *Sweep) prepare() {
+	if s.Jobs <= 0 {
+		s.Jobs = runtime.GOMAXPROCS(0)
+	}
+	if s.Timeout <= 0 {
+		s.Timeout = childTimeout
+	}
+	s.slots = make(slots, s.Jobs)
+}
+
+func (s Sweep) newSummary() *Summary {
+	sum := NewSummary(s.Range, s.Double && s.DoubleEvery <= 1)
+	if s.Double {
+		sum.doubleEvery = s.DoubleEvery
+	}
 	return sum
 }
 
@@ -83,9 +95,10 @@ func (s Sweep) hand(ctx context.Context, seeds chan<- uint64) Range {
 	return s.Range
 }
 
-func (s Sweep) one(ctx context.Context, seed uint64) *Result {
+// one runs a seed, which is the nth of its sweep.
+func (s Sweep) one(ctx context.Context, seed, nth uint64) *Result {
 	var r *Result
-	if s.Double && (seed-s.Range.First)%max(s.DoubleEvery, 1) == 0 {
+	if s.Double && nth%max(s.DoubleEvery, 1) == 0 {
 		r = s.Program.double(ctx, seed, s.Timeout, s.slots)
 	} else {
 		s.slots.with(func() { r = s.Program.result(ctx, seed, sides[0], s.Timeout) })
@@ -97,10 +110,7 @@ func (s Sweep) one(ctx context.Context, seed uint64) *Result {
 
 // collect adds the results to the summary in the order of their seeds: the combined hash depends on it.
 func (s Sweep) collect(ctx context.Context, results <-chan *Result) *Summary {
-	sum := NewSummary(s.Range, s.Double && s.DoubleEvery <= 1)
-	if s.Double {
-		sum.doubleEvery = s.DoubleEvery
-	}
+	sum := s.newSummary()
 	early := map[uint64]*Result{}
 	next := s.Range.First
 	for r := range results {

@@ -36,7 +36,7 @@ func (s *Summary) verdict() string {
 // problem returns what fails the sweep besides failed seeds, or "".
 func (s *Summary) problem() string {
 	switch {
-	case s.Done() < s.Range.Len():
+	case s.Done() < s.Range.Len() && !s.covering:
 		return fmt.Sprintf("interrupted after %d seeds", s.Done())
 	case s.Canary != nil && !s.Canary.Failed:
 		return "the canary did not fail as it must"
@@ -68,12 +68,17 @@ func (s *Summary) writeTotals(b *strings.Builder, sites bool) {
 	fmt.Fprintf(b, "checked %d operations under %d faults and %d crashes (--details prints coverage)\n",
 		s.Ops, faults, s.Crashes)
 	s.writeAimed(b)
+	s.writePending(b)
 	s.writeInternalCalls(b, false)
+	s.writeTimers(b)
 	writeTime(b, s.Load, s.Virtual, s.Elapsed, s.Events, s.Ops)
 }
 
 func (s *Summary) seedCounts() string {
 	text := fmt.Sprintf("seeds %s: %d passed, %d failed", s.Range, s.Passed, len(s.Failed))
+	if s.covering {
+		text = "chosen from " + text
+	}
 	if s.Double {
 		text += ", each in two processes"
 	} else if s.doubleEvery > 1 {
@@ -87,7 +92,7 @@ const missedShown = 3
 
 // writeProblems prints what fails the sweep besides failed seeds, and the coverage that it missed.
 func (s *Summary) writeProblems(b *strings.Builder, details bool) {
-	if missing := s.Range.Len() - s.Done(); missing > 0 {
+	if missing := s.Range.Len() - s.Done(); missing > 0 && !s.covering {
 		fmt.Fprintf(b, "interrupted: %d seeds have no result\n", missing)
 	}
 	if c := s.Canary; c != nil && !c.Failed {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -88,5 +89,31 @@ func (s *Summary) writeInternalCalls(b *strings.Builder, details bool) {
 	}
 	if len(uncalled) > 0 {
 		writeList(b, "never called", uncalled)
+	}
+}
+
+// pendingEvents counts the events of brokers and partitions that met records pending upload.
+func (s *Summary) pendingEvents() (list []happening) {
+	for _, name := range []string{
+		cluster.WorkPendingKills, cluster.WorkPendingLosses, cluster.WorkPendingNotices, cluster.WorkPendingPauses,
+		cluster.WorkPendingMoves,
+	} {
+		list = append(list, happening{name, s.Work[name]})
+	}
+	return list
+}
+
+func (s *Summary) writePending(b *strings.Builder) {
+	if w := s.Work; s.Cluster != nil {
+		fmt.Fprintf(b, "with records pending upload: %d kills, %d silent losses, %d notices, %d pauses, %d moves\n",
+			w[cluster.WorkPendingKills], w[cluster.WorkPendingLosses], w[cluster.WorkPendingNotices],
+			w[cluster.WorkPendingPauses], w[cluster.WorkPendingMoves])
+	}
+}
+
+// writeTimers names the server's long timers that no seed made fire.
+func (s *Summary) writeTimers(b *strings.Builder) {
+	if names := workload.UnfiredTimers(s.Work); len(names) > 0 && len(s.Work) > 0 {
+		fmt.Fprintf(b, "long timers that never fired: %s\n", strings.Join(names, ", "))
 	}
 }

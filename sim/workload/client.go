@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 )
 
@@ -52,6 +53,8 @@ type line struct {
 	conn        host.Conn
 	correlation int32 // of the last request sent
 	answered    int32 // of the last response received
+
+	unacknowledged []check.Op // the batches with acks=0 that no later acknowledgement of this connection has followed
 }
 
 // owed tells whether a response is still to come.
@@ -290,5 +293,6 @@ func (l *line) hangUp() {
 	if l.conn != nil {
 		l.conn.Close()
 		l.conn = nil
+		l.unacknowledged = nil
 	}
 }

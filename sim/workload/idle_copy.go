@@ -13,7 +13,7 @@ import (
 
 const (
 	copiedTopic = "copied"
-	idleTime    = 2 * time.Second // before the copy is taken
+	idleTime    = 2 * time.Second // without a write to the WAL, before the copy is taken
 	// markerTime is how long the original runs on after a write, if the copy is a snapshot of its volumes. Only the
 	// bucket can expose that, after a few metadata syncs and store requests.
 	markerTime = 15 * time.Second
@@ -23,7 +23,8 @@ const (
 type idleCopy struct {
 	c        *Crowd
 	original Server
-	acked    int64 // the highest offset
+	acked    int64      // the highest offset
+	server   *node.Node // the last that was started
 }
 
 // copyIdleServer requires that the copy is refused or reuses no offset, and that a refusal leaves the original intact.
@@ -63,9 +64,22 @@ func (x *idleCopy) startCopy(snapshot, killed bool) error {
 	return x.startAndProduce(x.original.Machine)
 }
 
+// awaitIdle waits until the server has stopped writing. After its start it has work of its own, such as ending the
+// sessions and transactions of the run's clients.
+func (x *idleCopy) awaitIdle() error {
+	w, log := x.c.w, x.server.Broker().Log()
+	for until := w.Now() + settleTime; w.Now() < until; {
+		durable := log.Durable()
+		if err := w.RunUntil(w.Now().Add(idleTime)); err != nil || log.End() == durable {
+			return err
+		}
+	}
+	return blame(oracleLiveness, "the server still writes to its WAL %v after its last client has left", settleTime.Sub(0))
+}
+
 func (x *idleCopy) copyAndProduce(snapshot bool) (volumes []*sim.Volume, err error) {
 	w, m := x.c.w, x.original.Machine
-	if err := w.RunUntil(w.Now().Add(idleTime)); err != nil {
+	if err := x.awaitIdle(); err != nil {
 		return nil, err
 	}
 	volumes = copyData(m)
@@ -89,7 +103,7 @@ func (x *idleCopy) startAndProduce(m *sim.Machine) error {
 	m.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := x.original.Config(h)
 		cfg.Listen, cfg.UploadAge = kafkaAddr(m), time.Hour
-		_, startErr = node.Start(sc, h, cfg)
+		x.server, startErr = node.Start(sc, h, cfg)
 		started = true
 	})
 	until := x.c.w.Now() + settleTime

@@ -78,6 +78,9 @@ func workOvertime(c *Crowd) error {
 // operationsOf returns how many operations the clients have done, and how many are enough. Only a focused seed counts
 // those of its features.
 func operationsOf(c *Crowd) (done, least int) {
+	if c.settings.Core { // it would learn little from the operations that are left when its faults end
+		return c.ops, 0
+	}
 	if c.settings.SmallWorld != nil {
 		return c.ops, min(opsLeast, len(c.plan.Ops)*9/10)
 	}
@@ -96,7 +99,7 @@ func overdue(c *Crowd) bool {
 // broker is down.
 func produceOn(sc *host.Scope, a *actor) {
 	c := a.c
-	mayRunOut := c.settings.SmallWorld != nil || c.settings.Outage.Length > 0
+	mayRunOut := c.settings.SmallWorld != nil || c.settings.Core || c.settings.Outage.Length > 0
 	if a.role != RoleProducer || len(a.ops) == 0 || !mayRunOut || c.plan.isShort() {
 		return
 	}

@@ -49,7 +49,7 @@ func (s *Settings) validate() error {
 	if err := errors.Join(s.Outage.validate(s), s.Node.WALStore.validate(), s.Zonal.Validate(), budgetErr); err != nil {
 		return err
 	}
-	if err := s.CallFaults.validate(); err != nil {
+	if err := errors.Join(s.CallFaults.validate(), validateShortTimers(s.ShortTimers)); err != nil {
 		return err
 	}
 	for _, aim := range s.Aims {

@@ -82,7 +82,10 @@ func (a *actor) odd(sc *host.Scope, op *Op, s *sending) {
 			a.end(s, check.Failed)
 			return
 		}
-		a.wire.line.answered++ // there is none
+		a.wire.line.answered++               // there is none
+		if l := a.wire.line; l.conn != nil { // the write has succeeded
+			l.unacknowledged = append(l.unacknowledged, s.Op)
+		}
 		a.end(s, check.Unknown)
 		return
 	}
@@ -378,6 +381,7 @@ func (a *actor) judgeProduce(s *sending, p *kmsg.ProduceResponseTopicPartition, 
 		s.Offset = p.BaseOffset
 		a.c.answerer = a.wire.line.broker()
 		a.c.acked(&s.Op)
+		a.requireEarlierUnacknowledged(s.Partition)
 		a.end(s, check.OK)
 		if s.Idempotent {
 			a.sequence[s.Index] = max(a.sequence[s.Index], s.next)

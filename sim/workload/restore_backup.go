@@ -30,8 +30,9 @@ const manifestMagic = "weir.man"
 // judged by nothing else.
 type backup struct {
 	at      host.Time
-	stopped bool // every node had stopped cleanly
-	damaged bool // it has lost a manifest or a snapshot
+	stopped bool   // every node had stopped cleanly
+	damaged bool   // it has lost a manifest, a snapshot or a data object
+	lost    []byte // that data object
 	objects map[string][]byte
 	zonal   zonalstores.Backup
 	acked   []ackedBatch
@@ -65,10 +66,10 @@ func isSnapshot(key string, _ []byte) bool {
 	return strings.Contains(key, "/snapshots/0") && !strings.HasPrefix(key, journal.Prefix)
 }
 
-// damage may do two things that docs/operate/recovery.md says a restore survives: corrupt the newest of several
-// snapshots, and remove a manifest.
+// damage may do three things that docs/operate/recovery.md says a restore survives: corrupt the newest of several
+// snapshots, remove a manifest, and remove a data object.
 func (b *backup) damage(rng *rand.Rand) {
-	if keys := matchingKeys(b.objects, isSnapshot); rng.IntN(3) == 0 && len(keys) > 1 {
+	if keys := matchingKeys(b.objects, isSnapshot); rng.IntN(3) == 0 && len(keys) > 1 && b.zonal.AllMarked() {
 		b.corrupt(keys[len(keys)-1])
 	}
 	isManifest := func(_ string, data []byte) bool { return bytes.HasPrefix(data, []byte(manifestMagic)) }
@@ -76,13 +77,24 @@ func (b *backup) damage(rng *rand.Rand) {
 		delete(b.objects, pick(rng, keys...))
 		b.damaged = true
 	}
+	if keys := matchingKeys(b.objects, hasUploadedRecords); rng.IntN(3) == 0 && len(keys) > 0 {
+		key := pick(rng, keys...)
+		b.lost = b.objects[key]
+		b.damaged = true
+		delete(b.objects, key)
+	}
+}
+
+func hasUploadedRecords(key string, data []byte) bool {
+	_, _, err := metadata.ParseKey(key)
+	return err == nil && len(slices.Collect(tokens(data))) > 0
 }
 
 // fallBackTo adds the snapshots of an earlier backup, as if their deletion had been lost, and corrupts the newer ones.
 // The restore must then find all uploads, merges and deletions since by itself.
 func (b *backup) fallBackTo(earlier *backup) {
 	old := matchingKeys(earlier.objects, isSnapshot)
-	if len(old) == 0 {
+	if len(old) == 0 || !b.zonal.AllMarked() {
 		return
 	}
 	for _, key := range matchingKeys(b.objects, isSnapshot) {
@@ -175,18 +187,25 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		} else if _, _, err := metadata.ParseKey(key); err != nil {
 			continue
 		}
-		for v := range tokens(data) {
-			found.values[v] = true
-		}
-		// In docs/format/group-log.md, a topic id is followed by the partition and the offset.
-		for _, rest := range bytes.Split(data, topicID[:])[1:] {
-			if _, n := binary.Varint(rest); n > 0 {
-				offset, _ := binary.Varint(rest[n:])
-				found.commits[offset] = true
-			}
+		found.mark(data, topicID, true)
+	}
+	// Another copy of what was lost may await its deletion, but nothing leads a restore there.
+	found.mark(b.lost, topicID, false)
+	return found
+}
+
+// mark says of the records and commits in an object whether they are restorable.
+func (c contents) mark(object []byte, topicID [16]byte, restorable bool) {
+	for v := range tokens(object) {
+		c.values[v] = restorable
+	}
+	// In docs/format/group-log.md, a topic id is followed by the partition and the offset.
+	for _, rest := range bytes.Split(object, topicID[:])[1:] {
+		if _, n := binary.Varint(rest); n > 0 {
+			offset, _ := binary.Varint(rest[n:])
+			c.commits[offset] = restorable
 		}
 	}
-	return found
 }
 
 // isTombstone reads the flag of a WAL object, docs/format/objectwal.md.

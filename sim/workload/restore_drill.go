@@ -27,6 +27,7 @@ const (
 	WorkPartialTxns     = "partial transactions listed by a restore"
 	WorkRestoredRecords = "restored records verified"
 	WorkRestoredOffsets = "restored group offsets verified"
+	workLossyRestores   = "restores without a data object"
 )
 
 const (
@@ -92,6 +93,9 @@ func (d *restoreDrill) run() (err error) {
 		d.c.exercised.Add(WorkCleanRestores, 1)
 	} else {
 		d.c.exercised.Add(WorkCrashRestores, 1)
+	}
+	if d.lost != nil {
+		d.c.exercised.Add(workLossyRestores, 1)
 	}
 	if d.roles != nil {
 		d.c.exercised.Add(WorkClusterRestores, 1)

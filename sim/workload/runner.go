@@ -70,6 +70,8 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if c.plan.Seed/4%2 == 1 { // otherwise no object is large enough to be freed in steps
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "filestore.reclaim.small")
 	}
+	cfg.ShortTimers = s.ShortTimers
+	cfg.OnTimer = func(name string) { c.exercised.Add(workTimer+name, 1) }
 	c.recordFaults(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}

@@ -22,6 +22,8 @@ type Settings struct {
 	Overtime time.Duration `json:"overtime_ns,omitempty"`
 	// SmallWorld names the features of a run that has few other clients.
 	SmallWorld []string `json:"small_world,omitempty"`
+	// Core marks the settings of a core seed, which cluster.DrawCore draws.
+	Core bool `json:"core,omitempty"`
 
 	Node    NodeSettings    `json:"node"`
 	Disk    sim.DiskConfig  `json:"disk"`
@@ -38,6 +40,8 @@ type Settings struct {
 	HungPuts int `json:"hung_puts,omitempty"` // one in so many PUTs of an object WAL hangs, in a run that is no replay
 
 	CallFaults CallFaults `json:"call_faults,omitzero"`
+
+	ShortTimers map[string]time.Duration `json:"short_timers_ns,omitempty"` // see sim.Config
 
 	Zonal zonalstores.Settings `json:"zonal,omitzero"` // the stores in front of the bucket of the object WALs
 

@@ -112,6 +112,7 @@ const (
 	StrikeRemove StrikeKind = "remove" // the node stops for ever, and its controller leaves the quorum
 	StrikeBlank  StrikeKind = "blank"  // the machine dies, and another comes with its name and none of its own disks
 	StrikeRot    StrikeKind = "rot"    // the machine dies, and a frame that only its WAL has is damaged
+	StrikeVanish StrikeKind = "vanish" // the machine dies, and none of its connections is reset
 	StrikeZombie StrikeKind = "zombie" // the machine is paused for Grace in the middle of its next commit to its WAL
 )
 
@@ -153,7 +154,7 @@ type Strike struct {
 
 // ForEver tells whether the strike takes its nodes away for ever.
 func (s *Strike) ForEver() bool {
-	return s.Back == 0 && (s.Kind == StrikeKill || s.Kind == StrikeNotice || s.Kind == StrikeRemove)
+	return s.Back == 0 && (s.Kind == StrikeKill || s.Kind == StrikeNotice || s.Kind == StrikeRemove || s.Kind == StrikeVanish)
 }
 
 // Struck is a strike that was carried out.

@@ -155,7 +155,7 @@ func (s *Settings) aimAtFeatures(rng *rand.Rand) {
 
 // isShort reports whether the plan has fewer operations than a seed draws.
 func (p *Plan) isShort() bool {
-	if p.Settings.SmallWorld != nil {
+	if p.Settings.SmallWorld != nil || p.Settings.Core {
 		return len(p.Ops) < 2*smallWorldKafkaOps
 	}
 	return len(p.Ops) < opsLeast

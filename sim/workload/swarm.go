@@ -66,6 +66,7 @@ func Draw(seed uint64) Settings {
 	s.DrawWALStore(seed)
 	s.DrawZonalStores(seed)
 	s.DrawImport(seed)
+	s.DrawShortTimers(seed)
 	s.DrawOvertime()
 	if put := &s.Node.StorePut; *put > 0 { // or a store that is only slow fails every put for ever
 		*put = max(*put, 20*max(s.Store.Latency.Max, 15*time.Millisecond))

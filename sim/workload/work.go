@@ -25,7 +25,7 @@ const (
 func RequiredWork(cluster bool) []string {
 	names := []string{WorkDeleteRecords, WorkExpired, WorkMerged, WorkManifests, check.WorkTxnReads,
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
-		WorkSeparateWALs, workSlabsBorrowed, workSlabsRepaid}
+		WorkSeparateWALs, workSlabsBorrowed, workSlabsRepaid, workUnacknowledged, workLossyRestores}
 	if cluster {
 		names = append(names, WorkUpgrades, resident.WorkServed)
 		names = append(names, zoneWork()...)

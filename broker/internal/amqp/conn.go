@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/transfer"
 )
 
@@ -155,7 +156,7 @@ func (c *conn) setReadDeadline(at host.Time) {
 
 // extendWriteDeadline gives the writing task another stallTimeout. c.mu is held.
 func (c *conn) extendWriteDeadline() {
-	c.writeDeadline = c.s.h.Now().Add(stallTimeout)
+	c.writeDeadline = longtimer.AMQPWrite.Deadline(c.s.h, stallTimeout)
 	c.SetDeadlines(c.readDeadline, c.writeDeadline)
 }
 

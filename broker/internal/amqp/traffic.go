@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
@@ -210,7 +211,7 @@ func (t *traffic) read(subjects []subject) []reading {
 }
 
 func (t *traffic) run(sc *host.Scope) {
-	for t.s.h.Sleep(sc, sweepInterval) == nil {
+	for t.s.h.Sleep(sc, longtimer.AMQPTrafficSweep.Start(t.s.h, sweepInterval)) == nil {
 		if !t.sweep(t.findDeleted()) {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -209,7 +210,7 @@ func (p *statePartition) update(sc *host.Scope, c *Command) ([]Result, error) {
 }
 
 func (s *Service) maintain(sc *host.Scope) {
-	for s.h.Sleep(sc, maintenanceInterval) == nil {
+	for s.h.Sleep(sc, longtimer.DeliveryMaintenance.Start(s.h, maintenanceInterval)) == nil {
 		s.router.Trim(sc, s.h)
 		for _, p := range s.router.Open() {
 			p.forgetDeletedTopics(sc)

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/longtimer"
 )
 
 const (
@@ -159,7 +160,7 @@ func (p *publisher) enqueue(pub *Publication) {
 	now := h.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sweep(now)
+	p.sweep(h, now)
 	o := p.outboxes[pub.To]
 	if o == nil {
 		o = &outbox{p: p, to: pub.To}
@@ -181,14 +182,14 @@ func (p *publisher) enqueue(pub *Publication) {
 }
 
 // sweep drops idle outboxes. p.mu is held.
-func (p *publisher) sweep(now host.Time) {
+func (p *publisher) sweep(h host.Clock, now host.Time) {
 	if now < p.sweepAt {
 		return
 	}
-	p.sweepAt = now.Add(outboxIdle)
+	p.sweepAt = longtimer.OutboxIdle.Deadline(h, outboxIdle)
 	before := len(p.outboxes)
 	for to, o := range p.outboxes {
-		if !o.running && now.Sub(o.usedAt) >= outboxIdle {
+		if !o.running && longtimer.OutboxIdle.Passed(h, now.Sub(o.usedAt), outboxIdle) {
 			delete(p.outboxes, to)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/longtimer"
 )
 
 // A small request can ask for a response as large as the broker's state. Its handler reserves outbound memory (the
@@ -46,7 +47,7 @@ func (c *call) reserve(bytes int) error {
 	// The request keeps its request memory meanwhile, as one that waits for a rebalance does.
 	conn.client.Pipeline.JoiningSince.Store(int64(conn.srv.h.Now()))
 	defer conn.client.Pipeline.JoiningSince.Store(0)
-	if c.copyHold().Resize(conn.sc, conn.srv.h.Now().Add(reserveWaitMax), conn.reserved, total) == nil {
+	if c.copyHold().Resize(conn.sc, longtimer.ResponseMemory.Deadline(conn.srv.h, reserveWaitMax), conn.reserved, total) == nil {
 		return nil
 	}
 	if err := conn.sc.Err(); err != nil {

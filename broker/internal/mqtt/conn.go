@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/transfer"
 )
 
@@ -268,7 +269,7 @@ func (c *conn) awaitRoom() error {
 			return c.reason
 		}
 		if until == 0 {
-			until = c.s.h.Now().Add(stallTimeout)
+			until = longtimer.MQTTStall.Deadline(c.s.h, stallTimeout)
 		}
 		if err := c.changed.Wait(c.Scope, until); err != nil {
 			return errStalled
@@ -288,7 +289,8 @@ func (c *conn) readBody(h mqttproto.Header, limit int) (body []byte, charge int6
 		hold := c.RequestHold(c.client, c.NewPeer(transfer.Patience))
 		defer hold.Release()
 		body, err = hold.Read(c.Scope, t.packets, transfer.Body{
-			Size: h.Length, Credit: t.credit, SetDeadline: func() { t.limit = c.s.h.Now().Add(bodyTimeout) },
+			Size: h.Length, Credit: t.credit,
+			SetDeadline: func() { t.limit = longtimer.MQTTBody.Deadline(c.s.h, bodyTimeout) },
 		})
 		t.limit = 0
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
@@ -168,7 +169,7 @@ func (*owner) NewShadow(at int64, state []byte) (stream.Shadow, error) {
 func (*owner) ForgetTopic(*host.Scope, ...*replica.Topic) error { return nil }
 
 func (o *owner) maintain(sc *host.Scope) {
-	for o.s.h.Sleep(sc, maintenanceInterval) == nil {
+	for o.s.h.Sleep(sc, longtimer.MQTTMaintenance.Start(o.s.h, maintenanceInterval)) == nil {
 		o.router.Trim(sc, o.s.h)
 		now := o.s.h.Now()
 		for _, p := range o.router.Open() {

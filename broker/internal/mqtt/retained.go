@@ -17,6 +17,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/mqtt/routing"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
 )
@@ -155,7 +156,7 @@ func (r *retainedStore) follow(sc *host.Scope) {
 		}
 		next = max(next, got.Next)
 		r.apply(got.Records, next)
-		if s.h.Now().Sub(sweptAt) >= retainedSweepInterval {
+		if longtimer.MQTTRetainedSweep.Passed(s.h, s.h.Now().Sub(sweptAt), retainedSweepInterval) {
 			sweptAt = s.h.Now()
 			r.expire(s.h.Wall().Unix())
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/mqtt/mqttsession"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/window"
@@ -167,7 +168,7 @@ func (sv *saver) saveProgress(now host.Time) {
 	}
 	if sv.dirty {
 		sv.next(0)
-	} else if now.Sub(sv.savedAt) >= idleSaveInterval {
+	} else if longtimer.MQTTIdleSave.Passed(sv.c.s.h, now.Sub(sv.savedAt), idleSaveInterval) {
 		sv.savedAt = now
 		if sum(c.feed.progress().Next) != sv.savedSum {
 			sv.next(0)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -77,7 +78,7 @@ func (c *loadingCache[K, V]) get(key K, consumer *Consumer) (value V, err error)
 }
 
 func (c *loadingCache[K, V]) fill(root *host.Scope, key K, e *cached[V]) {
-	sc, cancel := root.Child(c.ps.h.Now().Add(cacheLoadTimeout))
+	sc, cancel := root.Child(longtimer.CacheLoad.Deadline(c.ps.h, cacheLoadTimeout))
 	defer cancel()
 	value, err := c.load(sc, key)
 	if err != nil && root.Err() == nil {

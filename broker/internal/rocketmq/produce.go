@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/internal/longtimer"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
@@ -41,7 +42,7 @@ func (k *call) sendMessage(r *pb.SendMessageRequest) (proto.Message, error) {
 	k.nc.Flow.Published()
 	defer k.nc.Flow.Acknowledged(1)
 	// Not the call's scope: the messages are in memory until they are stored, even if their client has given up.
-	sc, cancel := k.gateway.Supervisor.Root.Child(k.h.Now().Add(callMax))
+	sc, cancel := k.gateway.Supervisor.Root.Child(longtimer.RocketMQCall.Deadline(k.h, callMax))
 	defer cancel()
 	if slices.ContainsFunc(r.Messages, isTransactional) {
 		if len(messages) > 1 {

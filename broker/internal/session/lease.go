@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 )
 
@@ -54,7 +55,7 @@ func (m *Member) yield(err error) {
 	probe.Hit(probe.BrokerYields)
 	m.h.Log().Warn("startup failed; the broker will exit after failover", "error", err)
 	m.unfit.Store(true)
-	_ = m.sup.AwaitFailure(m.sup.Root, m.h.Now().Add(yieldMax)) // fenced, or the process ends anyway
+	_ = m.sup.AwaitFailure(m.sup.Root, longtimer.Yield.Deadline(m.h, yieldMax)) // fenced, or the process ends anyway
 }
 
 // LeaseCheck returns the function that the WAL calls before each acknowledgement. That function blocks until the lease

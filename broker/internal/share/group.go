@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/window"
 )
@@ -237,7 +238,8 @@ func (g *group) sweep() bool {
 		if current && p.isOpen() {
 			g.modify(p, func(*queue.Queue) {}) // modify expires the locks
 		}
-		if p.pending || current && p.isOpen() && (p.queue.Deadline() != 0 || now.Sub(p.usedAt) < partitionIdleMax) {
+		isIdle := longtimer.SharePartitionIdle.Passed(s.h, now.Sub(p.usedAt), partitionIdleMax)
+		if p.pending || current && p.isOpen() && (p.queue.Deadline() != 0 || !isIdle) {
 			return false
 		}
 		g.drop(p)

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/transfer"
 	"github.com/weirmq/weir/internal/usage"
 )
@@ -69,7 +70,7 @@ func (k *call) run() (*httpwire.Response, error) {
 	if err := k.holdFor(copies*len(k.body) + headBytes); err != nil {
 		return nil, err
 	}
-	sc, cancel := k.nc.Scope.Child(k.h.Now().Add(callMax))
+	sc, cancel := k.nc.Scope.Child(longtimer.SQSCall.Deadline(k.h, callMax))
 	defer cancel()
 	k.sc, k.queues = sc, k.bus.For(k.client)
 	return k.proto.handle(k)

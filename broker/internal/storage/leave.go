@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -162,7 +163,7 @@ func (own *Storage) DeleteLateVolume(sc *host.Scope) {
 	if !released {
 		return
 	}
-	sc, cancel := sc.Child(vs.h.Now().Add(lateDeleteTimeout))
+	sc, cancel := sc.Child(longtimer.VolumeDelete.Deadline(vs.h, lateDeleteTimeout))
 	defer cancel()
 	if err := vs.removeBeforeExit(sc, *vs.created); err != nil {
 		vs.h.Log().Warn("failed to delete the unused volume of a released WAL; delete it by hand",

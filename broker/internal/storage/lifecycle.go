@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -68,7 +69,7 @@ func (own *Storage) walDied(err error) {
 			own.sup.Fail(err)
 			return
 		}
-		sc, cancel := sc.Child(own.h.Now().Add(rescueMax))
+		sc, cancel := sc.Child(longtimer.Rescue.Deadline(own.h, rescueMax))
 		defer cancel()
 		e := own.Engine.Rescue(sc)
 		if e == nil || errors.Is(e, stream.ErrRefused) { // then all others are uploaded

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -77,7 +78,7 @@ const cleanEvery = time.Minute
 
 // clean expires idle ids and trims the log, until sc ends.
 func (c *Coordinator) clean(sc *host.Scope) error {
-	for c.h.Sleep(sc, cleanEvery) == nil {
+	for c.h.Sleep(sc, longtimer.TxnCleanup.Start(c.h, cleanEvery)) == nil {
 		expiration := c.Topics.Settings().Duration(clustersettings.TransactionalIDExpiration)
 		for _, p := range c.router.Open() {
 			p.update(func() { p.machine.ExpireIdle(c.now(), expiration) })

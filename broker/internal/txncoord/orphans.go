@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -41,7 +42,7 @@ type orphanSweep struct {
 
 // sighting is what the sweep remembers of an open transaction from one pass to the next.
 type sighting struct {
-	askAt    host.Time // when the next routine question is due
+	askedAt  host.Time // when it was first seen, or a coordinator last claimed it
 	failedAt host.Time // since when the questions have gone unanswered; 0 if the last one was answered
 	pending  bool      // a coordinator had it when it last answered
 }
@@ -90,12 +91,13 @@ func (o *orphanSweep) findSuspects() (suspects []markerWrite) {
 			w := markerWrite{txn.Partition{Topic: r.TopicID(), Index: r.Index}, open.Abort}
 			s, known := o.seen[w]
 			if !known {
-				s = sighting{askAt: now.Add(askEvery)}
+				s = sighting{askedAt: now}
 			}
 			seen[w] = s
 			// Ask when the routine question is due. Unless a coordinator has claimed the transaction, ask earlier if the
 			// partition has it in doubt, or if it has been open for a whole pass after a known loss.
-			if now >= s.askAt || !s.pending && (open.InDoubt || known && o.followsLoss(w)) {
+			isDue := longtimer.TxnOrphans.Passed(o.c.h, now.Sub(s.askedAt), askEvery)
+			if isDue || !s.pending && (open.InDoubt || known && o.followsLoss(w)) {
 				suspects = append(suspects, w)
 			}
 		}
@@ -154,7 +156,7 @@ func (o *orphanSweep) ask(sc *host.Scope, suspects []markerWrite) (fates []txn.F
 func (o *orphanSweep) settle(sc *host.Scope, w markerWrite, fate txn.Fate) {
 	c := o.c
 	if fate == txn.Pending {
-		o.seen[w] = sighting{askAt: c.h.Now().Add(askEvery), pending: true}
+		o.seen[w] = sighting{askedAt: c.h.Now(), pending: true}
 		return
 	}
 	p := participantOf(c.Topics.ByID(w.target.Topic), w.target.Index)

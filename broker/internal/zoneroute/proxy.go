@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/zone"
 )
 
@@ -97,7 +98,7 @@ func (p *proxied) load(data []byte) int64 {
 // awaitFirstByte waits until the client has sent something. That completes any TLS handshake, so the name in the
 // client's certificate is known before the tunnel opens.
 func (p *proxied) awaitFirstByte(requests *bufio.Reader) error {
-	until := p.h.Now().Add(firstRequestMax)
+	until := longtimer.RouteFirstRequest.Deadline(p.h, firstRequestMax)
 	if p.client.Listener.Security.RequiresLogin() {
 		until = p.h.Now().Add(access.LoginTimeout)
 	}
@@ -159,7 +160,7 @@ func (p *proxied) copyResponses(stream *tunnel.Stream) {
 		if err != nil {
 			return
 		}
-		p.setDeadlines(0, p.h.Now().Add(writeStallMax))
+		p.setDeadlines(0, longtimer.RouteWrite.Deadline(p.h, writeStallMax))
 		n, err := p.client.Conn.Write(data)
 		p.counters.EntryBytesOut.Add(p.load(data[:n]))
 		if err != nil {

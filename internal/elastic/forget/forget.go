@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
@@ -82,7 +83,7 @@ func Run(sc *host.Scope, h host.Host, leader Leader, cfg Config) error {
 }
 
 func (j *job) poll(sc *host.Scope) {
-	sc, cancel := sc.Child(j.h.Now().Add(callTimeout))
+	sc, cancel := sc.Child(longtimer.ForgetCall.Deadline(j.h, callTimeout))
 	defer cancel()
 	members := j.leader.Members()
 	var brokers []epoch

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/fleet"
 	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/window"
@@ -156,7 +157,7 @@ func (s *Scaler) leads(term uint64) bool {
 // round makes one plan, carries it out and reports the outcome. It fails only if the provider describes no pool at all.
 func (s *Scaler) round(sc *host.Scope, term uint64) error {
 	task := failing.Autoscaler.Every(s.cfg.Lead / 2)
-	describing, cancel := sc.Child(s.h.Now().Add(callTimeout))
+	describing, cancel := sc.Child(longtimer.FleetCall.Deadline(s.h, callTimeout))
 	pools, err := s.cfg.Provider.Describe(describing)
 	cancel()
 	if err != nil {
@@ -228,7 +229,7 @@ func (s *Scaler) decide(term uint64, pools []fleet.Pool) Plan {
 // perform takes one action, unless the leadership or the reason for it has ended. Errors are the provider's; a command
 // that fails is decided again by the next plan.
 func (s *Scaler) perform(sc *host.Scope, term uint64, a Action) (done bool, err error) {
-	sc, cancel := sc.Child(s.h.Now().Add(callTimeout))
+	sc, cancel := sc.Child(longtimer.FleetCall.Deadline(s.h, callTimeout))
 	defer cancel()
 	// The provider knows nothing of terms, so confirm the leadership before each call.
 	if _, err := s.leader.ReadIndex(sc); err != nil || !s.leads(term) {

@@ -366,22 +366,15 @@ func (s *SQS) checkDelivery(q *sqsQueue, op SQSOp, l *letter, count int, earlier
 	return nil
 }
 
-// mayEndAtColdRead reports whether a receive can have stopped waiting for the object store. A new leader has to load
-// the messages of its predecessor from there, and a receive that has leased a message waits only fillTimeout for more.
-func (s *SQS) mayEndAtColdRead(q *sqsQueue, batch []*letter) bool {
-	if len(batch) == 0 || s.Now()-s.began < fillTimeout {
-		return false
-	}
-	return slices.ContainsFunc(q.letters, func(l *letter) bool {
-		sinceSent := Handling{Holders: []string{q.Name}, From: l.sentAt, Until: s.Now()}
-		mayBeVisible := !l.gone && l.hiddenUntil <= s.Now()+s.Skew()
-		return mayBeVisible && !slices.Contains(batch, l) && s.Interrupted(sinceSent)
-	})
+// mayEndAtColdRead reports whether a receive can have stopped waiting for the object store. Any message may have left
+// the leader's memory, and a receive that has leased a message waits only fillTimeout for more.
+func (s *SQS) mayEndAtColdRead(batch []*letter) bool {
+	return len(batch) > 0 && s.Now()-s.began >= fillTimeout
 }
 
 // checkComplete requires that a response without faults holds back no message, and moves the dead letters.
 func (s *SQS) checkComplete(q *sqsQueue, op SQSOp, batch []*letter) error {
-	if len(batch) < op.Max && s.mayEndAtColdRead(q, batch) {
+	if len(batch) < op.Max && s.mayEndAtColdRead(batch) {
 		return nil
 	}
 	// A dead letter may take a place in the batch, and leave it empty.

@@ -1,6 +1,7 @@
 package resident
 
 import (
+	"encoding/binary"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -121,14 +122,18 @@ type record struct {
 	isMarker bool
 }
 
-// recordsIn reads uncompressed batches of one record each.
+// recordsIn reads uncompressed batches.
 func recordsIn(data []byte) (list []record) {
 	const lengthEnd = 12 // a batch's length does not count its first bytes
 	const controlFlag = 0x20
 	var b kmsg.RecordBatch
 	var r kmsg.Record
-	for b.ReadFrom(data) == nil && r.ReadFrom(b.Records) == nil {
-		list = append(list, record{b.FirstOffset, string(r.Value), b.Attributes&controlFlag != 0})
+	for b.ReadFrom(data) == nil {
+		for rest := b.Records; r.ReadFrom(rest) == nil; {
+			list = append(list, record{b.FirstOffset + int64(r.OffsetDelta), string(r.Value), b.Attributes&controlFlag != 0})
+			_, lengthBytes := binary.Varint(rest)
+			rest = rest[lengthBytes+int(r.Length):]
+		}
 		data = data[lengthEnd+b.Length:]
 	}
 	return list

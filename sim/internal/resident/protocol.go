@@ -30,6 +30,9 @@ type Protocol struct {
 // bodyPrefix begins each message. Its id follows.
 func (p Protocol) bodyPrefix() string { return p.Name + " message " }
 
+// IsKafka reports whether the application speaks Kafka's protocol.
+func (p Protocol) IsKafka() bool { return p.port == KafkaPort }
+
 // These need no feature level. The messages of Offsets are the commits of a Kafka group.
 var (
 	Kafka   = Protocol{"kafka", KafkaPort, produceKafka, consumeKafka}

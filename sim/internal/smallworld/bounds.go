@@ -28,6 +28,9 @@ const (
 	relayStall = 5 * time.Second
 	// routeReturn is how long after a broker has come back a route may move to it.
 	routeReturn = 22 * time.Second
+	// libraryBackoff is what Java and librdkafka may add to any of these: their longest backoff, and one fetch that
+	// was waiting without the partition.
+	libraryBackoff = 1500 * time.Millisecond
 )
 
 // routedReconnectsMax is how many messages of a routed client may meet a closed connection after an event is over. Its

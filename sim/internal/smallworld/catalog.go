@@ -3,7 +3,9 @@ package smallworld
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/host"
 )
@@ -39,6 +41,9 @@ func (s Setup) Name() string {
 	if s.zonal {
 		name = "zonal"
 	}
+	if s.load != nil {
+		name = s.load.name
+	}
 	if s.stores != "" {
 		return name + "/" + string(s.stores)
 	}
@@ -54,6 +59,9 @@ type step struct {
 	at   host.Time
 	what string
 	site string // of an internal call
+
+	machine   string // that takes it
+	usesStore bool
 }
 
 // World is a setup with one event at one step.
@@ -78,9 +86,18 @@ func (s Setup) Worlds() ([]World, error) {
 		if e.atCalls {
 			at = calls
 		}
-		for i := range at {
+		most := len(at)
+		if s.load != nil {
+			most = loadSteps
+			e = e.withBackoff()
+		}
+		if e.late {
+			most = 1
+		}
+		for _, i := range sample(len(at), max(1, most), s.Seed) {
 			list = append(list, World{fmt.Sprint(e.name, "/", i+1), s, e, at[i]})
 		}
+		list = append(list, pairsOf(list[len(list)-1])...)
 	}
 	return list, nil
 }
@@ -91,17 +108,36 @@ func (w World) IsCalm() bool { return w.event.name == nothing.name }
 // Run returns the hash of the world's trace, and the first promise that it breaks, with the command that replays it.
 // log may be nil.
 func (w World) Run(log io.Writer) (hash uint64, _ error) {
+	hash, gap, err := w.Measure(log)
+	if err != nil {
+		return hash, err
+	}
+	return hash, w.explain(w.checkGap(gapTable, gap))
+}
+
+// Measure is Run, but returns the application's longest round trip instead of comparing it with the table of gaps.
+func (w World) Measure(log io.Writer) (hash uint64, gap time.Duration, _ error) {
 	x := newWorld(w.setup, log)
 	if err := x.run(w.event, w.step); err != nil {
-		when := fmt.Sprintf("%s at %v, just before %s", w.event.name, w.step.at.Sub(0), w.step.what)
-		return x.w.Hash(), w.setup.explain(w.Name, when, err)
+		return x.w.Hash(), 0, w.explain(err)
 	}
-	return x.w.Hash(), nil
+	return x.w.Hash(), x.application.longestGap(), nil
+}
+
+func (w World) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	when := fmt.Sprintf("%s at %v, just before %s", w.event.name, w.step.at.Sub(0), w.step.what)
+	if then := w.event.then; then != nil {
+		when += fmt.Sprintf("; the second at %v, just before %s", then.step.at.Sub(0), then.step.what)
+	}
+	return w.setup.explain(w.Name, when, err)
 }
 
 func (s Setup) explain(world, when string, err error) error {
 	name := s.Name() + "/" + world
-	pattern := "^TestSmallWorlds$/^" + strings.ReplaceAll(name, "/", "$/^") + "$"
+	pattern := "^TestSmallWorlds$/^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
 	return fmt.Errorf("%s: %w\nThe event: %s\nReplay: go test ./sim/internal/smallworld -run '%s' -seed %d -log",
 		name, err, when, pattern, s.Seed)
 }

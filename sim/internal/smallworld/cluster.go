@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/metadata"
@@ -33,6 +34,8 @@ type member struct {
 	*sim.Machine
 	cfg node.Config
 	up  *node.Node // nil unless it serves
+
+	leaving bool // it has had a notice, so it exits if it is fenced
 }
 
 // cluster is the nodes of a world. The brokers come first, in the order of their parts.
@@ -41,6 +44,8 @@ type cluster struct {
 	members     []*member
 	cloud       *sim.Cloud          // nil if every broker can reach every volume
 	zonalStores *zonalstores.Stores // nil without them
+	// interrupted says that a node has crashed or paused inside a move or a drain, which may therefore fail.
+	interrupted bool
 }
 
 func newCluster(w *sim.World, s Setup) *cluster {
@@ -55,6 +60,10 @@ func newCluster(w *sim.World, s Setup) *cluster {
 	for i := range brokerCount {
 		cfg := c.add(part(1<<i).String(), rpc.RoleBroker, controllers)
 		cfg.ObjectWAL = s.ObjectWAL
+		if s.load != nil { // as a real one does, the WAL must hold what arrives during an outage of the store
+			cfg.WALCapacity *= 4
+		}
+		cfg.Listeners.BootstrapBrokers = []int32{1} // the front broker, which the clients try first
 		resident.Listen(&cfg.Listeners, s.protocol)
 		if s.connects == front {
 			cfg.DrainDelay = drainDelay
@@ -108,7 +117,8 @@ func (c *cluster) boot(m *member) {
 			m.up = up
 			err = up.Failed(sc)
 		}
-		if err != nil && sc.Err() == nil {
+		isRetired := c.interrupted && m.leaving && errors.Is(err, broker.ErrFenced)
+		if err != nil && sc.Err() == nil && !isRetired {
 			c.w.Fail(fmt.Errorf("%s has exited: %w", m.Name(), err))
 		}
 	})
@@ -124,8 +134,9 @@ func (m *member) crash() {
 // leave does what a server does after a spot termination notice.
 func (c *cluster) leave(m *member) {
 	up := m.up
+	m.leaving = true
 	m.Host().Go(nil, "notice", func(sc *host.Scope) {
-		if err := up.Leave(sc, noticeDrain); err != nil {
+		if err := up.Leave(sc, noticeDrain); err != nil && !c.interrupted {
 			c.w.Fail(fmt.Errorf("%s did not leave cleanly: %w", m.Name(), err))
 		}
 		m.crash()
@@ -171,6 +182,8 @@ func partOf(topic string) part {
 	switch {
 	case topic == bystanderName:
 		return other
+	case topic == frontTopicName:
+		return front
 	case topic == "mqtt", strings.HasPrefix(topic, applicationName):
 		return leader
 	}
@@ -199,7 +212,7 @@ func (c *cluster) move(place func(topic string) part) {
 		at.Host().Go(nil, "operator", func(sc *host.Scope) {
 			result, err := at.up.Metadata().Propose(sc,
 				&metadatapb.Command{Body: &metadatapb.Command_BeginMove{BeginMove: move}})
-			if err != nil || result.GetRefusal() != 0 {
+			if (err != nil || result.GetRefusal() != 0) && !c.interrupted {
 				c.w.Fail(errors.Join(fmt.Errorf("the move %v did not begin: %v", move, result), err))
 			}
 		})

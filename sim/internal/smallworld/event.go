@@ -35,6 +35,8 @@ type event struct {
 	happen func(x *world, target *member)
 	// atCalls makes it happen at each internal call, instead of at each I/O step.
 	atCalls bool
+	// late says that its harm comes long after its step, so that one step stands for all.
+	late bool
 
 	// touches is the brokers whose clients may notice it.
 	touches part
@@ -50,10 +52,14 @@ type event struct {
 	keepsConnections bool
 	// silences says that a node or a link stops responding, which the others may report.
 	silences bool
+	// hints says that a library gets a failover hint although the event does not touch it.
+	hints bool
 	// returnsAfter, unless 0, is when a broker that was lost serves again.
 	returnsAfter time.Duration
 	// reported, unless empty, must show in the health of some node.
 	reported health.Cause
+	// then, unless nil, follows inside the move, the drain or the recovery that the event begins.
+	then *sequel
 }
 
 func (e event) duration() time.Duration { return max(e.lasts, e.stall, e.stallConnected) }
@@ -84,6 +90,9 @@ func eventsOf(s Setup) (list []event) {
 			name: "late-restart-leader", target: leader, touches: leader, happen: restartAfter(longPause),
 			harm: loss, stall: longPause + resumeStall,
 		}}
+	}
+	if s.load != nil {
+		return loadEvents(s)
 	}
 	if s.stores != "" {
 		return zonalEvents(s)
@@ -226,14 +235,13 @@ func linkEvent(a, b part) event {
 	}
 }
 
-// storeEvents make the store fail the application's brokers. With volume WALs, only relay objects depend on it.
+// storeEvents make the store fail the application's brokers. With volume WALs, only relay objects and dormant
+// partitions depend on it.
 func storeEvents(s Setup) []event {
 	failing := func(faults sim.Faults, lasts time.Duration) func(*world, *member) {
 		return func(x *world, _ *member) {
 			for _, p := range []part{front, leader, coordinator} {
-				m := x.playing(p)
-				m.SetFaults(&faults)
-				x.w.After(host.Time(lasts), func() { m.SetFaults(nil) })
+				x.failStore(x.playing(p), faults, lasts)
 			}
 		}
 	}
@@ -242,7 +250,8 @@ func storeEvents(s Setup) []event {
 		name: "store-outage", happen: failing(refusing, storeOutage), harm: failures,
 		stall: storeOutage + outageStall, lasts: storeOutage + outageStall,
 	}
-	if !s.ObjectWAL {
+	wakes := s.load != nil && s.load.idleTopics > 0
+	if !s.ObjectWAL && !wakes {
 		outage.stall = relayStall
 	}
 	list := []event{
@@ -259,11 +268,16 @@ func storeEvents(s Setup) []event {
 	}
 	for i := range list {
 		list[i].target = leader
-		if s.ObjectWAL || s.routed {
+		if s.ObjectWAL || s.routed || wakes {
 			list[i].touches = applicationBrokers
 		}
 	}
 	return list
+}
+
+func (x *world) failStore(m *member, faults sim.Faults, lasts time.Duration) {
+	m.SetFaults(&faults)
+	x.w.After(host.Time(lasts), func() { m.SetFaults(nil) })
 }
 
 // callEvents make one internal call fail, and then also tell its caller that it has no time to repeat the call.

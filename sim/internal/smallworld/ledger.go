@@ -3,6 +3,7 @@ package smallworld
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -25,6 +26,9 @@ const (
 
 // message is what the clients of an application saw of one message. A time of 0 is yet to come.
 type message struct {
+	topic int // its index among those of a load
+	rank  int // how many deliveries of any message preceded its first
+
 	sentAt, confirmedAt, acknowledgedAt host.Time
 	deliveries                          []delivery
 	unsureSends                         int // attempts that may have stored it, besides the confirmed one
@@ -67,7 +71,8 @@ func (m *message) isDone() bool { return m.confirmedAt != 0 && m.acknowledgedAt 
 
 func (m *message) doneAt() host.Time { return max(m.confirmedAt, m.acknowledgedAt) }
 
-// ledger is the flow of an application in a small world. It sends one message at a time, and records what happens.
+// ledger is the flow of an application in a small world. It sends one message at a time unless it has a load, and
+// records what happens.
 type ledger struct {
 	Scenario
 	name string
@@ -84,12 +89,20 @@ type ledger struct {
 	stopsAt int
 	// consumerTroubled says that the consumer has had trouble since its last delivery.
 	consumerTroubled bool
+	delivered        int
+
+	// These are for a load.
+	schedule  schedule
+	reconnect func()
 }
 
 func (l *ledger) last() *message { return l.messages[len(l.messages)-1] }
 
 // dueAt returns when the next message is to be sent, or false if it has to wait for the last.
 func (l *ledger) dueAt() (host.Time, bool) {
+	if l.load != nil {
+		return l.loadDueAt()
+	}
 	if len(l.messages) == 0 {
 		return 0, true
 	}
@@ -111,7 +124,7 @@ func (l *ledger) Next(sc *host.Scope) (int64, error) {
 	for {
 		due, known := l.dueAt()
 		if known && due <= l.w.Now() {
-			l.messages = append(l.messages, &message{sentAt: l.w.Now()})
+			l.messages = append(l.messages, &message{topic: l.takeTopic(), sentAt: l.w.Now()})
 			return int64(len(l.messages)), nil
 		}
 		var until host.Time // on the machine's clock
@@ -137,6 +150,10 @@ func (l *ledger) Received(id int64, addr string) {
 		return
 	}
 	m := l.messages[id-1]
+	if len(m.deliveries) == 0 {
+		m.rank = l.delivered
+	}
+	l.delivered++
 	m.deliveries = append(m.deliveries, delivery{l.w.Now(), m.acknowledgedAt != 0, l.consumerTroubled})
 	l.consumerTroubled = false
 }
@@ -168,11 +185,16 @@ func (l *ledger) noteEvent() {
 
 // stopAfter makes the producer send n more messages, at the pace of a world without an event.
 func (l *ledger) stopAfter(n int) {
-	l.stopsAt = len(l.messages) + n
+	l.stopsAt = len(l.messages) + len(l.schedule.burst) + n
 	l.wake.Unpark()
 }
 
-func (l *ledger) hasStopped() bool { return len(l.messages) == l.stopsAt && l.last().isDone() }
+func (l *ledger) hasStopped() bool { return len(l.messages) == l.stopsAt && l.allDone() }
+
+// allDone reports whether every message since the warm-up has made its round trip.
+func (l *ledger) allDone() bool {
+	return !slices.ContainsFunc(l.messages[l.judgedFrom:], func(m *message) bool { return !m.isDone() })
+}
 
 // doneSince counts the messages that were sent after a time and have made their round trip.
 func (l *ledger) doneSince(since host.Time) (n int) {

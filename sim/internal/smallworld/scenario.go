@@ -49,6 +49,10 @@ type Scenario struct {
 	routed bool
 	// zonal puts each broker in a zone of its own, with a cloud volume that no other zone can attach.
 	zonal bool
+	// load, unless nil, replaces the one message at a time.
+	load *load
+	// paired adds worlds with a second event inside a move, a drain or a recovery.
+	paired bool
 }
 
 const (
@@ -65,10 +69,10 @@ var bystander = Scenario{protocol: resident.Idempotent, uses: other, connects: o
 
 func scenarios() []Scenario {
 	const both, all = leader | coordinator, applicationBrokers
-	return []Scenario{
-		{protocol: resident.Kafka, uses: leader, connects: leader, writes: 1},
-		{protocol: resident.Transactions, uses: both, connects: both, writes: 8, exactlyOnce: true},
-		{protocol: resident.ClassicGroup, uses: both, connects: both, writes: 4, exactlyOnce: true},
+	return append([]Scenario{
+		{protocol: resident.Kafka, uses: leader, connects: leader, writes: 1, paired: true},
+		{protocol: resident.Transactions, uses: both, connects: both, writes: 8, exactlyOnce: true, paired: true},
+		{protocol: resident.ClassicGroup, uses: both, connects: both, writes: 4, exactlyOnce: true, paired: true},
 		{protocol: resident.ConsumerGroup, uses: both, connects: both, writes: 3, exactlyOnce: true},
 		{protocol: resident.ShareGroup, uses: both, connects: both, writes: 3, exactlyOnce: true},
 		{
@@ -106,5 +110,39 @@ func scenarios() []Scenario {
 		{protocol: resident.RocketMQTransactions, uses: all, connects: front, writes: 6, leases: true,
 			forgets: holdsStored},
 		{protocol: resident.Remoting, uses: all, connects: front, writes: 2},
-	}
+	}, loadedScenarios()...)
 }
+
+func loadedScenarios() []Scenario {
+	const (
+		linger = 5 * time.Millisecond
+		// wake is the reading of the states of all idle topics, side by side.
+		wake       = 3 * storeRequest
+		busy, calm = 20 * time.Millisecond, 100 * time.Millisecond
+	)
+	list := []Scenario{
+		{load: &load{name: "java", library: resident.Java, interval: busy}, writes: 1, paired: true},
+		{load: &load{name: "librdkafka", library: resident.Librdkafka, interval: busy}, writes: 1, paired: true},
+		{load: &load{name: "burst", library: resident.Java, interval: calm, burst: 320}, writes: 5},
+		{
+			load:   &load{name: "idle-topics", library: resident.Librdkafka, interval: calm, idleTopics: 40},
+			writes: 2, waits: wake,
+		},
+		{
+			load:   &load{name: "acks0", library: resident.Unacknowledged, interval: calm, burst: 320, idleTopics: 40},
+			writes: 2, waits: wake,
+		},
+	}
+	for i := range list {
+		s := &list[i]
+		s.protocol = s.load.library.Protocol
+		s.uses = leader | front
+		s.connects = s.uses
+		s.waits += linger
+		s.exactlyOnce = s.protocol.Name == resident.Java.Name
+	}
+	return list
+}
+
+// IsKafka reports whether the application speaks Kafka's protocol.
+func (s Scenario) IsKafka() bool { return s.protocol.IsKafka() }

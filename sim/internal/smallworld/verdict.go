@@ -17,6 +17,8 @@ type allowance struct {
 
 func (e event) allowanceOf(s Scenario) allowance {
 	switch {
+	case s.uses&e.touches == 0 && e.hints:
+		return allowance{redirects, libraryBackoff}
 	case s.uses&e.touches == 0:
 		return allowance{}
 	case s.connects&e.target != 0:
@@ -30,6 +32,9 @@ func judge(s Setup, e event, l *ledger) error {
 	reconnects := 0 // of a routed client, after the event
 	for i := l.judgedFrom; i < len(l.messages); i++ {
 		j := judgement{Setup: s, event: e, l: l, m: l.messages[i], allowed: e.allowanceOf(l.Scenario)}
+		if j.m.topic == frontTopic && e.touches&front == 0 { // only a failover hint or a busy connection delays it
+			j.allowed.stall = min(j.allowed.stall, libraryBackoff)
+		}
 		// The first message after the event is over may still find a closed connection. Routes take longer to settle.
 		isOver := i > 0 && l.messages[i-1].sentAt > l.eventAt.Add(e.duration())
 		if isOver && !l.routed || i+1 == l.stopsAt {
@@ -44,6 +49,21 @@ func judge(s Setup, e event, l *ledger) error {
 		if err := errors.Join(j.checkTroubles(), j.checkTime(), j.checkDeliveries(), j.checkZones()); err != nil {
 			return fmt.Errorf("message %d of the %s: %w\nIt was %s", i+1, l.name, err, j.m)
 		}
+	}
+	return checkOrder(l)
+}
+
+// checkOrder requires that each topic delivers the messages of an idempotent producer in the order of their sending.
+func checkOrder(l *ledger) error {
+	ranks := map[int]int{} // by topic
+	for i, m := range l.messages {
+		if !l.exactlyOnce || i < l.judgedFrom || len(m.deliveries) == 0 {
+			continue
+		}
+		if m.rank < ranks[m.topic] {
+			return fmt.Errorf("message %d of the %s has overtaken an earlier one\nIt was %s", i+1, l.name, m)
+		}
+		ranks[m.topic] = m.rank
 	}
 	return nil
 }

@@ -48,11 +48,13 @@ type world struct {
 	step      step
 	target    *member     // of the event, once it has happened
 	callFault *fault.Step // that awaits the internal call of the step
+	judgedAt  host.Time   // when the warm-up ended
 	checkedAt host.Time   // when the nodes were last asked for their health
 	reported  bool        // one of them has reported the event
 
 	// The steps and the internal calls between the warm-up and the event.
 	steps, calls []step
+	procedure    *procedure // nil unless the steps after the event are wanted
 }
 
 func newWorld(s Setup, log io.Writer) *world {
@@ -61,6 +63,9 @@ func newWorld(s Setup, log io.Writer) *world {
 	cfg.Store.Latency = sim.Latency{Min: storeRequest / 3, Max: storeRequest / 2} // each way
 	if s.routed {
 		cfg.OnSend = x.noteCrossing
+	}
+	if s.load != nil && s.load.idleTopics > 0 { // as on a broker with more partitions than it keeps open
+		cfg.AlwaysBuggify = []string{"broker.dormant.all"}
 	}
 	cfg.OnPut = func(key string, b []byte) { x.zonalStores.Stored(key, b) }
 	x.cluster = newCluster(sim.New(cfg), s)
@@ -78,7 +83,8 @@ func findSteps(s Setup) (steps, calls []step, _ error) {
 		return nil, nil, err
 	}
 	round := x.application.messages[x.application.judgedFrom:]
-	isOutside := func(s step) bool { return s.at < round[0].sentAt || s.at >= round[1].sentAt }
+	end := max(round[1].sentAt, round[0].doneAt())
+	isOutside := func(s step) bool { return s.at <= x.judgedAt || s.at < round[0].sentAt || s.at >= end }
 	return slices.DeleteFunc(x.steps, isOutside), slices.DeleteFunc(x.calls, isOutside), nil
 }
 
@@ -111,11 +117,17 @@ func (x *world) warmUp() error {
 	}
 	x.application = x.start(applicationName, x.Scenario, 0)
 	x.bystander = x.start(bystanderName, bystander, 1)
+	if err := x.fillTopics(); err != nil {
+		return err
+	}
 	if err := x.awaitMessages(1, 0); err != nil {
 		return err
 	}
 	x.move(partOf)
 	if err := x.await("the first moves", func() bool { return len(x.misplaced(partOf)) == 0 }); err != nil {
+		return err
+	}
+	if err := x.startLoad(); err != nil {
 		return err
 	}
 	if err := x.awaitZonalCommits(); err != nil {
@@ -129,6 +141,8 @@ func (x *world) warmUp() error {
 	}
 	x.application.judgedFrom = len(x.application.messages)
 	x.bystander.judgedFrom = len(x.bystander.messages)
+	x.judgedAt = x.w.Now()
+	x.application.sendBurst(leaderTopic)
 	return nil
 }
 
@@ -137,7 +151,11 @@ func (x *world) start(name string, s Scenario, broker int) *ledger {
 	m := x.w.Machine(name)
 	m.Boot(nil)
 	l := &ledger{Scenario: s, name: name, w: x.w, h: m.Host(), wake: m.Host().Parker()}
-	resident.Run(m.Host(), nil, x.clientsOf(name, s, broker), l)
+	if s.load != nil {
+		l.reconnect = s.load.library.Run(m.Host(), x.clientsOf(name, s, broker), l)
+	} else {
+		resident.Run(m.Host(), nil, x.clientsOf(name, s, broker), l)
+	}
 	return l
 }
 
@@ -164,14 +182,18 @@ func (x *world) play(e event, at step) error {
 	x.application.noteEvent()
 	x.bystander.noteEvent()
 	e.happen(x, x.target)
-	if err := x.awaitMessages(1, x.w.Now().Add(e.duration())); err != nil {
+	over := x.w.Now().Add(e.duration())
+	if err := x.playSequel(); err != nil {
+		return err
+	}
+	if err := x.awaitMessages(1, over); err != nil {
 		return err
 	}
 	if e.reported != "" && !x.reported {
 		return fmt.Errorf("no node has reported %s", e.reported)
 	}
 	if x.callFault != nil {
-		return fmt.Errorf("the call %s has not come again, so the world does not replay", at.site)
+		return fmt.Errorf("the call %s has not come again, so the world does not replay", x.step.site)
 	}
 	if x.routed && e.returnsAfter > 0 { // a route that moves back closes its connections
 		if err := x.awaitMessages(1, at.at.Add(e.returnsAfter+routeReturn)); err != nil {
@@ -181,6 +203,7 @@ func (x *world) play(e event, at step) error {
 	if err := x.awaitLocal(); err != nil {
 		return err
 	}
+	x.application.sendBurst()
 	x.application.stopAfter(1)
 	x.bystander.stopAfter(1)
 	err := x.await("the last messages", func() bool { return x.application.hasStopped() && x.bystander.hasStopped() })
@@ -245,6 +268,7 @@ func isAside(name string) bool {
 }
 
 func (x *world) noteStep(call sim.Call) {
+	x.procedure.noteIO(call)
 	counts := call.Op == sim.OpSend || call.Op == sim.OpSync || call.Op == sim.OpStorePut
 	if !counts || !x.isJudged() || x.target != nil || isAside(call.Machine) || isAside(call.Target) {
 		return
@@ -257,11 +281,14 @@ func (x *world) noteStep(call sim.Call) {
 
 // noteCall records an internal call, or makes it fail if it is the event's.
 func (x *world) noteCall(m *sim.Machine, site string) {
+	call := step{at: x.w.Now(), what: m.Name() + " calls " + site, site: site, machine: m.Name()}
 	switch {
-	case !x.isJudged() || isAside(m.Name()):
+	case x.target == nil && x.isJudged() && !isAside(m.Name()):
+		x.calls = append(x.calls, call)
 	case x.target == nil:
-		x.calls = append(x.calls, step{x.w.Now(), fmt.Sprintf("%s calls %s", m.Name(), site), site})
-	case x.callFault != nil && site == x.step.site:
+	case x.callFault == nil:
+		x.procedure.note(call)
+	case site == x.step.site && m.Name() == x.step.machine:
 		f := *x.callFault
 		f.At = x.w.Now()
 		f.Nth = 1

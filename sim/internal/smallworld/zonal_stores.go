@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
@@ -20,11 +21,17 @@ const (
 	storeZones = 3
 	// zonalRequest is the longest that a zonal store takes for a request.
 	zonalRequest = 6 * time.Millisecond
+	// unwritableTime is how soon a store that refuses writes has left the lists of the WALs.
+	unwritableTime = 45 * time.Second
 )
 
-// zonalStoresOf gives zonal stores to two scenarios: one whose clients follow the leader, and one whose clients stay.
+// zonalStoresOf gives zonal stores to three scenarios: one whose clients follow the leader, one whose clients stay,
+// and one whose load leaves much to recover.
 func zonalStoresOf(s Scenario) []zonalStores {
 	name := s.protocol.Name
+	if s.load != nil && s.load.name == resident.Java.Name {
+		return []zonalStores{threeStores}
+	}
 	if s.routed || s.zonal || name != resident.Kafka.Name && name != resident.AMQP.Name {
 		return nil
 	}
@@ -60,14 +67,32 @@ func zonalEvents(s Setup) []event {
 	if s.stores == oneStoreDead {
 		return list
 	}
+	return append(list, zoneEvents()...)
+}
+
+func zoneEvents() []event {
 	loseStore := func(x *world, m *member) { x.zonalStores.LoseZone(m.cfg.Rack) }
-	return append(list,
-		event{name: "lose-store", target: leader, happen: loseStore, lasts: longPause},
-		event{
-			name: "lose-zone", target: leader, touches: leader, harm: loss, stall: failoverStall,
+	loseZone := func(x *world, m *member) {
+		loseStore(x, m)
+		m.crash()
+	}
+	return []event{
+		{name: "lose-store", target: leader, happen: loseStore, lasts: longPause},
+		{name: "lose-zone", target: leader, touches: leader, harm: loss, stall: failoverStall, happen: loseZone},
+		{
+			name: "lose-zone+listing-refused", target: leader, touches: leader, harm: loss, stall: failoverStall + retryStall,
 			happen: func(x *world, m *member) {
-				loseStore(x, m)
-				m.crash()
+				loseZone(x, m)
+				x.zonalStores.RefuseNextListings()
 			},
-		})
+		},
+		{
+			name: "unwritable-stores+crash", target: leader, touches: applicationBrokers | other, harm: loss,
+			stall: failoverStall, lasts: unwritableTime + failoverStall, late: true,
+			happen: func(x *world, m *member) {
+				x.zonalStores.RefuseWrites(zoneOfPart(front), zoneOfPart(leader))
+				x.w.After(host.Time(unwritableTime), m.crash)
+			},
+		},
+	}
 }

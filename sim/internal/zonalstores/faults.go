@@ -87,6 +87,20 @@ func (z *Stores) LoseZone(zone string) {
 	}
 }
 
+// RefuseWrites makes the stores of some zones read-only for good.
+func (z *Stores) RefuseWrites(zones ...string) {
+	for _, s := range z.zone {
+		s.refusesWrites = slices.Contains(zones, Zone(s.zone))
+	}
+}
+
+// RefuseNextListings makes each store refuse one listing of a WAL.
+func (z *Stores) RefuseNextListings() {
+	for _, s := range z.zone {
+		s.refusesListing = true
+	}
+}
+
 func (z *Stores) destroy(s *store) {
 	s.dead = true
 	z.erase(s)
@@ -137,6 +151,9 @@ func (z *Stores) LoseTail(id wal.UUID, from wal.Position) {
 	}
 }
 
+// hiddenBesideEmptied outlasts the retries of a recoverer's listings, so that the store is still hidden at the vote.
+const hiddenBesideEmptied = 4500 * time.Millisecond
+
 // blindness hides some stores from one recoverer of one WAL.
 type blindness struct {
 	zones []int
@@ -156,7 +173,7 @@ func (z *Stores) meetRecovery() (blind blindness) {
 			z.inject(Fault{Kind: kind})
 			if kind == Empty { // with another store hidden, the emptied one's vote would decide
 				blind.zones = []int{(z.set.Victim + 1) % z.set.Stores}
-				blind.until = max(blind.until, z.w.Now().Add(2*time.Second))
+				blind.until = max(blind.until, z.w.Now().Add(hiddenBesideEmptied))
 			}
 		}
 	}

@@ -50,6 +50,8 @@ type Backup struct {
 	all    []store
 	zone   []int             // indexes of all
 	copies map[string][]byte // the intact WAL objects in the configured stores, by their key in the bucket
+
+	unmarked int // configured stores that nobody has used yet, or that have lost their markers
 }
 
 // Backup returns the present state.
@@ -63,6 +65,9 @@ func (z *Stores) Backup() Backup {
 	}
 	for _, s := range z.zone {
 		b.zone = append(b.zone, s.index)
+		if s.marker == "" {
+			b.unmarked++
+		}
 		for _, o := range z.walObjects(s) {
 			if !o.tombstone && !s.dead && !z.corrupted[o.key] {
 				b.copies[objectwal.Key(o.wal, o.sequence)], _ = z.w.Object(o.key)
@@ -71,6 +76,10 @@ func (z *Stores) Backup() Backup {
 	}
 	return b
 }
+
+// AllMarked reports whether every configured store has its marker. Without the newest snapshot, a restore cannot tell a
+// store that was never used from one that was emptied, and may rightly refuse to go on.
+func (b Backup) AllMarked() bool { return b.unmarked == 0 }
 
 // AsOneBucket returns what a restore can find: the bucket's objects, and the zonal ones at the keys that it lacks.
 func (b Backup) AsOneBucket(objects map[string][]byte) map[string][]byte {

@@ -105,6 +105,13 @@ func (v *view) reach(sc *host.Scope, key string) error {
 	return nil
 }
 
+func (v *view) reachToWrite(sc *host.Scope, key string) error {
+	if v.store.refusesWrites {
+		return v.failAfter(sc, time.Millisecond, sim.ErrUnavailable)
+	}
+	return v.reach(sc, key)
+}
+
 func (v *view) failAfter(sc *host.Scope, d time.Duration, cause error) error {
 	if err := v.p.h.Sleep(sc, d); err != nil {
 		return err
@@ -115,7 +122,7 @@ func (v *view) failAfter(sc *host.Scope, d time.Duration, cause error) error {
 func (v *view) Name() string { return fmt.Sprint("simulated zonal store ", v.store.index) }
 
 func (v *view) Put(sc *host.Scope, key string, body objectstore.Body) error {
-	if err := v.reach(sc, key); err != nil {
+	if err := v.reachToWrite(sc, key); err != nil {
 		return err
 	}
 	return v.objects.Put(sc, key, body)
@@ -124,7 +131,7 @@ func (v *view) Put(sc *host.Scope, key string, body objectstore.Body) error {
 func (v *view) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	v.p.sends(key, body.Size(), v.p.z.set.commitTokens()+tokensPerMiB*float64(body.Size())/(1<<20))
 	v.p.checkList(key, false)
-	if err := v.reach(sc, key); err != nil {
+	if err := v.reachToWrite(sc, key); err != nil {
 		return err
 	}
 	return v.objects.PutIfAbsent(sc, key, body)
@@ -157,6 +164,10 @@ func (v *view) List(sc *host.Scope, prefix, after string, limit int) ([]objectst
 	dir := path.Dir(prefix)
 	if _, begun := v.p.recoveries[dir]; !begun && strings.HasPrefix(dir, "wal/") {
 		v.p.recoveries[dir] = v.p.z.meetRecovery()
+	}
+	if v.store.refusesListing && strings.HasPrefix(dir, "wal/") {
+		v.store.refusesListing = false
+		return nil, v.failAfter(sc, time.Millisecond, sim.ErrUnavailable)
 	}
 	if err := v.reach(sc, prefix); err != nil {
 		return nil, err

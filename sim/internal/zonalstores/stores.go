@@ -65,6 +65,9 @@ type store struct {
 	dead      bool
 	awayUntil host.Time
 	slowUntil host.Time
+
+	refusesWrites  bool
+	refusesListing bool // the next one of a WAL
 }
 
 func (s *store) prefix() string { return fmt.Sprint(prefix, s.index, "/") }

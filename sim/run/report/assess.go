@@ -49,6 +49,7 @@ func assess(e *Evidence) []assessment {
 		}
 		a.addSweep(e.Sweep, e.Seeds)
 		a.addSweep(e.Clusters, e.ClusterSeeds)
+		a.addSweep(e.Core, e.CoreSeeds)
 		slices.SortFunc(a.FaultKinds, func(x, y run.FaultRow) int { return cmp.Compare(x.Fault, y.Fault) })
 		for _, class := range c.faults {
 			if slices.ContainsFunc(a.FaultKinds, func(f run.FaultRow) bool { return class.has(f.Fault) }) {
@@ -147,7 +148,7 @@ func (c faultClass) has(id string) bool {
 // failedSeeds lists every seed that failed without a mutant.
 func failedSeeds(e *Evidence) []run.Brief {
 	var list []run.Brief
-	for _, s := range []*run.SweepFile{e.Sweep, e.Clusters} {
+	for _, s := range []*run.SweepFile{e.Sweep, e.Clusters, e.Core} {
 		if s != nil {
 			list = append(list, s.Failed...)
 		}

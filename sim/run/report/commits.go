@@ -24,6 +24,9 @@ func parts(e *Evidence) []part {
 	if e.Sweep != nil {
 		add("standalone runs", &e.Sweep.Build)
 	}
+	if e.Core != nil {
+		add("core runs", &e.Core.Build)
+	}
 	if e.Clusters != nil {
 		add("cluster runs", &e.Clusters.Build)
 	}

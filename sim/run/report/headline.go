@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/run"
 )
 
@@ -26,9 +28,9 @@ func seedsLine(e *Evidence) string {
 	if len(ranges) == 0 {
 		return ""
 	}
-	line := "The seeds were " + strings.Join(ranges, " and ") + "."
+	line := "The seeds were " + enumerate(ranges) + "."
 	if isFresh(e) {
-		line = "This run drew fresh seeds: " + strings.Join(ranges, " and ") + "."
+		line = "This run drew fresh seeds: " + enumerate(ranges) + "."
 	}
 	if isQuick(e) {
 		line += " `" + e.Sweep.Command + "` repeats them on the same build."
@@ -39,7 +41,7 @@ func seedsLine(e *Evidence) string {
 // linearizedLine says how much Porcupine ordered, and through what; "" if it ordered nothing.
 func linearizedLine(e *Evidence) string {
 	var ops, seeds, crashes, releases, moves int
-	for _, r := range slices.Concat(trusted(e.Sweep, e.Seeds), trusted(e.Clusters, e.ClusterSeeds)) {
+	for _, r := range trustedSeeds(e) {
 		if !r.OK() || r.Beyond || r.Counts.Linearized == 0 {
 			continue
 		}
@@ -59,6 +61,28 @@ func linearizedLine(e *Evidence) string {
 		count(ops), count(seeds), plural(seeds, "seed"), count(crashes), count(releases), count(moves))
 }
 
+// pendingLine counts the events that could have lost a record; "" if there were none.
+func pendingLine(e *Evidence) string {
+	var w check.Work
+	for _, r := range trustedSeeds(e) {
+		if r.OK() && !r.Beyond {
+			w.Merge(r.Work)
+		}
+	}
+	kills, losses, notices := w[cluster.WorkPendingKills], w[cluster.WorkPendingLosses], w[cluster.WorkPendingNotices]
+	pauses, moves := w[cluster.WorkPendingPauses], w[cluster.WorkPendingMoves]
+	if kills+losses+notices+pauses+moves == 0 {
+		return ""
+	}
+	return fmt.Sprintf("**With records pending upload.** These events of clusters met acknowledged records that were "+
+		"only in a WAL (kills: %s, silent losses: %s, spot notices: %s, pauses: %s, reassignments: %s).",
+		count(kills), count(losses), count(notices), count(pauses), count(moves))
+}
+
+func trustedSeeds(e *Evidence) []run.Result {
+	return slices.Concat(trusted(e.Sweep, e.Seeds), trusted(e.Clusters, e.ClusterSeeds), trusted(e.Core, e.CoreSeeds))
+}
+
 // trusted returns the seeds of a sweep, or none if its canary was not rejected.
 func trusted(s *run.SweepFile, seeds []run.Result) []run.Result {
 	if s == nil || s.Canary != nil && !s.Canary.Failed {
@@ -70,8 +94,11 @@ func trusted(s *run.SweepFile, seeds []run.Result) []run.Result {
 func firstRunLine(e *Evidence, r *recorded) string {
 	now := "This report's seeds may have been run before, so they do not count."
 	if isFresh(e) {
-		now = fmt.Sprintf("In this run, %s of %s fresh seeds failed.",
-			count(len(e.Sweep.Failed)+len(e.Clusters.Failed)), count(e.Sweep.Count+e.Clusters.Count))
+		seeds := 0
+		for _, s := range ranSweeps(e) {
+			seeds += s.Count
+		}
+		now = fmt.Sprintf("In this run, %s of %s fresh seeds failed.", count(len(failedSeeds(e))), count(seeds))
 	}
 	f := r.Latest()
 	causes := ""
@@ -92,7 +119,8 @@ func plantedLine(r *recorded) string {
 // headlines are the paragraphs below the table of groups.
 func headlines(e *Evidence, r *recorded) []string {
 	lines := []string{
-		linearizedLine(e), firstRunLine(e, r), plantedLine(r), "**Not covered.** " + strings.Join(r.NotCovered, " "),
+		linearizedLine(e), pendingLine(e), firstRunLine(e, r), plantedLine(r),
+		"**Not covered.** " + strings.Join(r.NotCovered, " "),
 	}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }

@@ -18,6 +18,7 @@ import (
 type Evidence struct {
 	Sweep    *run.SweepFile
 	Clusters *run.SweepFile // of worlds of several nodes
+	Core     *run.SweepFile // of core seeds; a report needs none
 	Mutants  *run.MutantsFile
 	Worked   *run.Worked
 	Real     *run.RealFile
@@ -29,6 +30,7 @@ type Evidence struct {
 	SpotLoss *run.SpotLoss
 
 	Seeds, ClusterSeeds []run.Result // of Sweep and Clusters
+	CoreSeeds           []run.Result
 
 	FuzzBuild, BenchBuild *run.Build // what Fuzz and Bench ran on
 
@@ -67,6 +69,8 @@ func Load(dir, docs string) (*Evidence, error) {
 		load(dir, run.CheckJSON, &e.Check), load(dir, run.SpotLossJSON, &e.SpotLoss),
 		lines(dir, run.SeedsJSON, func(seeds []run.Result) { e.Seeds = seeds }),
 		lines(filepath.Join(dir, run.ClustersDir), run.SeedsJSON, func(seeds []run.Result) { e.ClusterSeeds = seeds }),
+		load(filepath.Join(dir, run.CoreDir), run.SweepJSON, &e.Core),
+		lines(filepath.Join(dir, run.CoreDir), run.SeedsJSON, func(seeds []run.Result) { e.CoreSeeds = seeds }),
 		load(dir, run.ModelsJSON, &e.Models), load(dir, run.JepsenJSON, &e.Jepsen),
 		load(dir, run.FuzzBuildJSON, &e.FuzzBuild), load(dir, run.BenchBuildJSON, &e.BenchBuild),
 		lines(dir, run.FuzzJSON, func(events []testEvent) { e.Fuzz = fuzzResults(events) }),

@@ -35,10 +35,8 @@ func judge(e *Evidence) verdict {
 		return verdict{statusPass, quickReasons(e)}
 	}
 	return verdict{statusPass, []string{fmt.Sprintf(
-		"All %d claims held in %s standalone and %s cluster runs (%s operations). "+
-			"The checkers caught %d of %d mutants.",
-		len(claims), count(e.Sweep.Count), count(e.Clusters.Count), count(e.Sweep.Ops+e.Clusters.Ops),
-		e.Mutants.Found, len(e.Mutants.Mutants))}}
+		"All %d claims held in %s. The checkers caught %d of %d mutants.",
+		len(claims), runsOf(e), e.Mutants.Found, len(e.Mutants.Mutants))}}
 }
 
 // quickReasons says what a quick report that passed has shown, and what it has not.
@@ -47,23 +45,45 @@ func quickReasons(e *Evidence) []string {
 	for _, g := range assessGroups(e) {
 		idle += g.count(statusIncomplete)
 	}
-	reasons := []string{fmt.Sprintf("%d of %d claims held under faults in %s standalone and %s cluster runs "+
-		"(%s operations).", len(claims)-idle, len(claims), count(e.Sweep.Count), count(e.Clusters.Count),
-		count(e.Sweep.Ops+e.Clusters.Ops))}
+	reasons := []string{fmt.Sprintf("%d of %d claims held under faults in %s.", len(claims)-idle, len(claims), runsOf(e))}
 	if idle > 0 {
 		reasons = append(reasons, fmt.Sprintf("The seeds did not exercise the other %d.", idle))
 	}
 	return reasons
 }
 
-// namedSweep is one of the two sweeps; the file is nil if it was not run.
+// runsOf counts the seeds of each sweep, and their operations.
+func runsOf(e *Evidence) string {
+	var runs []string
+	ops := 0
+	for _, s := range ranSweeps(e) {
+		runs = append(runs, count(s.Count)+" "+s.Name)
+		ops += s.Ops
+	}
+	return fmt.Sprintf("%s runs (%s operations)", enumerate(runs), count(ops))
+}
+
+// enumerate returns "a, b and c".
+func enumerate(items []string) string {
+	last := len(items) - 1
+	if last < 1 {
+		return strings.Join(items, "")
+	}
+	return strings.Join(items[:last], ", ") + " and " + items[last]
+}
+
+// namedSweep is one of the sweeps; the file is nil if it was not run.
 type namedSweep struct {
 	Name string
 	*run.SweepFile
 }
 
 func sweeps(e *Evidence) []namedSweep {
-	return []namedSweep{{"standalone", e.Sweep}, {"cluster", e.Clusters}}
+	list := []namedSweep{{"standalone", e.Sweep}, {"cluster", e.Clusters}}
+	if e.Core != nil {
+		list = append(list, namedSweep{"core", e.Core})
+	}
+	return list
 }
 
 // findings lists what went wrong.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -152,7 +153,7 @@ func (g *Getter) attempt(sc *host.Scope, r Range, receive Receive, finish func(f
 func (g *Getter) cost(r Range) int64 { return min(max(r.Length, g.minCost), g.maxCost) }
 
 func (g *Getter) acquire(sc *host.Scope, s *host.Semaphore, cost int64) error {
-	queued, cancel := sc.Child(g.h.Now().Add(queueTimeout))
+	queued, cancel := sc.Child(longtimer.ReadQueue.Deadline(g.h, queueTimeout))
 	defer cancel()
 	if err := s.Acquire(queued, cost); err != nil {
 		return fmt.Errorf("wait for earlier GETs to finish: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -167,7 +168,7 @@ func (r *Router) sweep(sc *host.Scope) {
 		now := r.h.Now()
 		r.mu.Lock()
 		for _, id := range slices.Sorted(maps.Keys(r.interests)) {
-			if s := r.interests[id]; now.Sub(s.usedAt) >= interestIdle {
+			if s := r.interests[id]; longtimer.MQTTInterestIdle.Passed(r.h, now.Sub(s.usedAt), interestIdle) {
 				delete(r.interests, id)
 				r.deps.Memory.Add(-s.bytes())
 			}

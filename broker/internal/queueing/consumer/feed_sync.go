@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/queueing/queuerpc"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/window"
 )
@@ -114,7 +115,8 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 	hold.Flush = f.flushTo > f.holdings.Stored()
 	unused := len(f.members)+hold.Gets+hold.Demand.Credit == 0 && f.holdings.Held() == 0
 	// An unused feed closes at once if the broker drains, and otherwise after feedLinger, with all settlements stored.
-	f.closed = f.closed || unused && (draining || !f.holdings.Unstored() && now.Sub(f.usedAt) >= feedLinger)
+	isIdle := unused && longtimer.FeedIdle.Passed(f.cluster.Host, now.Sub(f.usedAt), feedLinger)
+	f.closed = f.closed || unused && (draining || !f.holdings.Unstored() && isIdle)
 	hold.Leave = f.closed
 	f.expectsMessages = hold.Demand.Credit > 0
 	// A sync is needed to ask for messages, to take back room that the leader knows of, to answer a wakeup, to flush, to

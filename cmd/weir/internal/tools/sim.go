@@ -58,6 +58,7 @@ type simFlags struct {
 	child       bool
 	canary      bool
 	everyCanary bool
+	falsify     []int
 	world       worldFlags
 	first, last uint64
 	until       uint64
@@ -113,10 +114,11 @@ func (f *simFlags) addTo(cmd *cobra.Command) {
 	flags.BoolVar(&f.child, "json", false, "print the result as one line of JSON")
 	flags.BoolVar(&f.canary, "canary", false, "falsify one response; the run must then fail")
 	flags.BoolVar(&f.everyCanary, "every-canary", false, "as --canary, after falsifying a history for each checker")
+	flags.IntSliceVar(&f.falsify, "falsify", nil, "also require that these falsifications of the history are rejected")
 	flags.Uint64Var(&f.until, "until", 0, "stop after this event and print the simulation state")
 	flags.Uint64Var(&f.first, "first", 0, "with --trace: first event to print")
 	flags.Uint64Var(&f.last, "last", 0, "with --trace: last event to print; the run still completes")
-	for _, name := range []string{"json", "canary", "every-canary"} { // for the children of a sweep
+	for _, name := range []string{"json", "canary", "every-canary", "falsify"} { // for the children of a sweep
 		_ = flags.MarkHidden(name) // it exists
 	}
 }
@@ -133,6 +135,9 @@ func said(ok bool, err error) error {
 func (f *simFlags) run(execute run.Func) (bool, error) {
 	if f.last > 0 && f.last < f.first {
 		return false, fmt.Errorf("--first %d --last %d: --last must not be less than --first", f.first, f.last)
+	}
+	if len(f.falsify) > 0 {
+		execute = run.WithFalsifications(execute, f.falsify)
 	}
 	if f.everyCanary {
 		execute = run.WithEveryCanary(execute)

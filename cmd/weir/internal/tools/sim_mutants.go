@@ -22,6 +22,7 @@ type mutantFlags struct {
 	out    string
 	worked string
 	tell   string
+	caught string
 }
 
 // startsApart is how far apart first seeds are.
@@ -72,6 +73,8 @@ fails if any mutant survives.
 	flags.IntVar(&h.Shrink, "shrink", 0, "shrink each plan with at most this many attempts")
 	flags.StringVar(&f.out, "out", "", "write mutants.json and plans to this directory")
 	flags.StringVar(&h.Kept, "kept", "", "keep the plan that kills each mutant in this directory, and try it before seeds")
+	flags.StringVar(&f.caught, "caught", "", "try the seed that this file has for each mutant first, and update the file")
+	flags.BoolVar(&h.Core, "core", false, "search core seeds instead of standalone and cluster seeds")
 	flags.StringVar(&f.worked, "worked", string(mutant.FetchPastHighWatermark),
 		"with --out and --shrink: mutant to describe in worked.json")
 	flags.StringVar(&f.tell, "tell", "", "")
@@ -105,6 +108,14 @@ func simMutants(cmd *cobra.Command, h run.Hunt, f mutantFlags) (bool, error) {
 	}
 	if h.Kept != "" && (f.starts > 1 || h.Shrink > 0) {
 		return false, errors.New("--kept skips the search for seeds, which --starts and --shrink need; leave one out")
+	}
+	if f.caught != "" {
+		if f.starts > 1 || h.Shrink > 0 || h.Kept != "" {
+			return false, errors.New("--caught cannot be used with --starts, --shrink or --kept; leave one out")
+		}
+		if h.Caught, err = run.LoadCatches(f.caught); err != nil {
+			return false, fmt.Errorf("--caught: %w", err)
+		}
 	}
 	for i := range f.starts {
 		h.Starts = append(h.Starts, f.first+uint64(i)*startsApart)

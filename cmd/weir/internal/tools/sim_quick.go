@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,17 +19,19 @@ import (
 	"github.com/weirmq/weir/sim/run/report"
 )
 
-// The shares of the time budget after which no more seeds start. Cluster seeds get most of it, because they cost more
-// and only they have spot releases and moves. The rest is for the last seeds to end, and for the canary.
+// The shares of the time budget after which no more seeds start. Core seeds get half of it, because they test the main
+// claim. The rest is for the last seeds to end, and for the canary.
 const (
-	quickStandaloneEnds = 0.3
-	quickClusterEnds    = 0.9
+	quickStandaloneEnds = 0.17
+	quickClusterEnds    = 0.42
+	quickCoreEnds       = 0.97
 )
 
 // quickFlags are those of weir sim report quick.
 type quickFlags struct {
 	budget              time.Duration
 	seeds, clusterSeeds string
+	coreSeeds           string
 	jobs                int
 	out                 string
 }
@@ -49,26 +52,32 @@ func simQuickCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quick",
 		Short: "Run fresh seeds for a few minutes and write the report",
-		Long: `Run one spot loss, then standalone and cluster seeds from a random first seed, each once, and write
-report.html and report.md. It needs only this program, and runs no mutants.
+		Long: `Run one spot loss, then standalone, cluster and core seeds from a random first seed, each once, and
+write report.html and report.md. It needs only this program, and runs no mutants.
 
 It prints the seeds and the command that repeats them. A claim that no seed exercised under faults says so,
 and figures from earlier runs are labelled as recorded. It fails unless the report's verdict is PASS.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			standalone, cluster, err := f.sweeps(cmd, time.Now())
+			now := time.Now()
+			standalone, cluster, err := f.sweeps(cmd, now)
+			if err != nil {
+				return err
+			}
+			core, err := f.coreSweep(cmd, now, cluster)
 			if err != nil {
 				return err
 			}
 			if err := os.MkdirAll(f.out, 0o755); err != nil {
 				return fmt.Errorf("--out: %w", err)
 			}
-			return said(f.run(cmd, standalone, cluster))
+			return said(f.run(cmd, standalone, cluster, core))
 		},
 	}
 	cmd.Flags().DurationVar(&f.budget, "for", 3*time.Minute, "approximate total time; a seed that has started finishes")
 	cmd.Flags().StringVar(&f.seeds, "seeds", "", "run these standalone seeds, as A..B, instead of fresh ones")
 	cmd.Flags().StringVar(&f.clusterSeeds, "cluster-seeds", "", "run these cluster seeds, as A..B, instead of fresh ones")
+	cmd.Flags().StringVar(&f.coreSeeds, "core-seeds", "", "with --seeds: also run these core seeds, as A..B")
 	cmd.Flags().IntVar(&f.jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
 	cmd.Flags().StringVar(&f.out, "out", "bin/report-quick", "directory for the results, report.html and report.md")
 	return cmd
@@ -106,8 +115,26 @@ func (f *quickFlags) sweeps(cmd *cobra.Command, now time.Time) (standalone, clus
 	return standalone, cluster, nil
 }
 
+// coreSweep chooses the core seeds. It returns nil for a report that is repeated without any.
+func (f *quickFlags) coreSweep(cmd *cobra.Command, now time.Time, cluster *quickSweep) (core *quickSweep, err error) {
+	core = &quickSweep{name: "core", world: worldFlags{core: true}, seeds: cluster.seeds}
+	switch fresh, given := !cluster.until.IsZero(), cmd.Flags().Changed("core-seeds"); {
+	case fresh && given:
+		return nil, errors.New("--core-seeds repeats a report, and needs --seeds and --cluster-seeds too")
+	case fresh:
+		core.until = now.Add(time.Duration(quickCoreEnds * float64(f.budget)))
+	case !given:
+		return nil, nil
+	default:
+		if core.seeds, err = run.ParseRange(f.coreSeeds); err != nil {
+			return nil, fmt.Errorf("--core-seeds: %w", err)
+		}
+	}
+	return core, nil
+}
+
 // run writes the report and returns whether its verdict is PASS.
-func (f *quickFlags) run(cmd *cobra.Command, standalone, cluster *quickSweep) (bool, error) {
+func (f *quickFlags) run(cmd *cobra.Command, standalone, cluster, core *quickSweep) (bool, error) {
 	program, err := selfProgram()
 	if err != nil {
 		return false, err
@@ -119,7 +146,8 @@ func (f *quickFlags) run(cmd *cobra.Command, standalone, cluster *quickSweep) (b
 	if err != nil {
 		return false, err
 	}
-	for _, q := range []*quickSweep{standalone, cluster} {
+	sweeps := slices.DeleteFunc([]*quickSweep{standalone, cluster, core}, func(q *quickSweep) bool { return q == nil })
+	for _, q := range sweeps {
 		cmd.PrintErrf("running %s seeds from %d\n", q.name, q.seeds.First)
 		q.run(ctx, program, f.jobs)
 		if ctx.Err() != nil {
@@ -127,22 +155,33 @@ func (f *quickFlags) run(cmd *cobra.Command, standalone, cluster *quickSweep) (b
 		}
 	}
 	repeat := fmt.Sprintf("weir sim report quick --seeds %s --cluster-seeds %s", standalone.seeds, cluster.seeds)
-	standalone.file.Command = repeat
-	cluster.file.Command = repeat
 	// The evidence is not loaded from the directory, which may hold the results of other runs.
 	e := &report.Evidence{
 		Sweep: standalone.file, Seeds: standalone.results,
 		Clusters: cluster.file, ClusterSeeds: cluster.results, SpotLoss: loss,
 	}
+	if core != nil {
+		repeat += " --core-seeds " + core.seeds.String()
+		e.Core = core.file
+		e.CoreSeeds = core.results
+	}
+	totals := ""
+	for _, q := range sweeps {
+		q.file.Command = repeat
+		totals += q.String()
+	}
 	verdict, passed := e.Verdict()
 	out := cmd.OutOrStdout()
-	if _, err := fmt.Fprintf(out, "\n%s%srepeat: %s\n%s\n", standalone, cluster, repeat, verdict); err != nil {
+	if _, err := fmt.Fprintf(out, "\n%srepeat: %s\n%s\n", totals, repeat, verdict); err != nil {
 		return false, err
 	}
 	page := filepath.Join(f.out, "report.html")
 	text := filepath.Join(f.out, "report.md")
 	err = errors.Join(writeReport(page, e), writeMarkdownReport(text, e), saveSpotLoss(f.out, loss),
 		standalone.save(f.out), cluster.save(filepath.Join(f.out, run.ClustersDir)))
+	if core != nil {
+		err = errors.Join(err, core.save(filepath.Join(f.out, run.CoreDir)))
+	}
 	if err != nil {
 		return false, fmt.Errorf("--out: %w", err)
 	}

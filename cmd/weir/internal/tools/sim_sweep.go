@@ -30,6 +30,7 @@ type sweepFlags struct {
 	out     string
 
 	requireCoverage bool
+	cover           bool
 }
 
 const (
@@ -41,13 +42,7 @@ const (
 	freshSeedsMax = 100_000_000
 )
 
-func simSweepCommand() *cobra.Command {
-	var f sweepFlags
-	s := run.Sweep{}
-	cmd := &cobra.Command{
-		Use:   "sweep",
-		Short: "Run a range of seeds in separate processes",
-		Long: `Run each seed twice, in two processes with different Go runtime settings, and compare the trace hashes.
+const sweepHelp = `Run each seed twice, in two processes with different Go runtime settings, and compare the trace hashes.
 A mismatch means nondeterminism, such as map iteration order; the first differing event is reported.
 The last line is the verdict, PASS or FAIL. Each failed seed is printed with the command that replays it.
 
@@ -60,15 +55,28 @@ seeds must include a produce with unknown outcome, a fenced commit, a record res
 work of every feature; 200 or more, a fault in every protocol window; 1,000 or more, every fault kind
 often enough, including between an effect and its acknowledgement.
 
-One extra seed, the canary, runs with a falsified history; from 40 seeds on, each checker gets one. The
-sweep fails if a canary passes.
+One extra seed, the canary, runs with a falsified history; from 40 standalone seeds on, each checker gets
+one. The sweep fails if a canary passes.
+
+--cover reaches the coverage of 40 seeds with as few as it can. It chooses the seeds whose settings can do
+the most of what is still missing, and stops when nothing is:
+
+  weir sim sweep --cover --seeds 1..1000
 
 To measure simulation speed, run load S, which uses one simulation per CPU:
 
   weir sim sweep --load S --double=false
 
---out writes sweep.json for weir sim report, and seeds.jsonl with one line per seed.`,
-		Args: cobra.NoArgs,
+--out writes sweep.json for weir sim report, and seeds.jsonl with one line per seed.`
+
+func simSweepCommand() *cobra.Command {
+	var f sweepFlags
+	s := run.Sweep{}
+	cmd := &cobra.Command{
+		Use:   "sweep",
+		Short: "Run a range of seeds in separate processes",
+		Long:  sweepHelp,
+		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
 			if s.Range, err = run.ParseRange(f.seeds); err != nil {
@@ -94,6 +102,7 @@ To measure simulation speed, run load S, which uses one simulation per CPU:
 	cmd.Flags().StringVar(&f.seeds, "seeds", "1..20", "seed range, as A..B")
 	cmd.Flags().DurationVar(&s.For, "for", 0, "start no seed after this time; without --seeds, begin at a random seed")
 	cmd.Flags().BoolVar(&f.requireCoverage, "require-coverage", false, "fail if the seeds miss a rare situation")
+	cmd.Flags().BoolVar(&f.cover, "cover", false, "run only the seeds of the range that required coverage needs")
 	f.world.addTo(cmd)
 	cmd.Flags().IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "processes to run in parallel")
 	cmd.Flags().BoolVar(&s.Double, "double", true, "run each seed in two processes and compare their hashes")
@@ -114,6 +123,8 @@ func (f *sweepFlags) checkLength(cmd *cobra.Command, s run.Sweep) error {
 		return fmt.Errorf("--for %v: must be positive, such as 10m", s.For)
 	case s.DoubleEvery == 0 || s.DoubleEvery > 1 && !s.Double:
 		return fmt.Errorf("--double-every %d: must be at least 1, and cannot be used with --double=false", s.DoubleEvery)
+	case f.cover && (s.For > 0 || f.world.load != "" || f.world.core || f.out != "" || s.Range.Len() < coverageSeedsMin):
+		return errors.New("--cover needs --seeds to choose from, such as 1..1000, and none of --for, --load, --core and --out")
 	case f.requireCoverage && (s.For > 0 || f.world.load != "" || s.Range.Len() < coverageSeedsMin):
 		return fmt.Errorf("--require-coverage needs --seeds with at least %d seeds, and neither --for nor --load",
 			coverageSeedsMin)
@@ -168,18 +179,26 @@ func simSweep(cmd *cobra.Command, s run.Sweep, f sweepFlags) (passed bool, err e
 		s.Each = func(r *run.Result) { _ = enc.Encode(r) } // sweep.json says how many there should be
 	}
 	total := s.Range.Len()
-	if s.For > 0 {
+	if s.For > 0 || f.cover {
 		total = 0
 	}
 	progress := run.NewProgress(os.Stderr, total)
 	s.Done = progress.Done
-	sum := s.Run(ctx)
+	var sum *run.Summary
+	if f.cover {
+		sum = s.Cover(ctx, f.world.draw)
+	} else {
+		sum = s.Run(ctx)
+	}
 	progress.End()
 	s.Range = sum.Range // the number of canaries depends on it
+	if f.cover || f.world.cluster || f.world.core {
+		s.Range.Last = s.Range.First // the other canaries use standalone seeds, and --cover has sent them already
+	}
 	if f.canary && ctx.Err() == nil {
 		sum.Canary = s.SendCanary(ctx)
 	}
-	sum.Table, sum.Load, sum.RequireCoverage = f.table, f.world.load, f.requireCoverage
+	sum.Table, sum.Load, sum.RequireCoverage = f.table, f.world.load, f.requireCoverage || f.cover
 	if f.out != "" {
 		if err := run.WriteJSON(f.out, run.SweepJSON, sum.File(commandLine())); err != nil {
 			return false, err

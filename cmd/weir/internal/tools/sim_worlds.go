@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +14,7 @@ import (
 
 func simWorldsCommand() *cobra.Command {
 	var worlds run.SmallWorlds
-	var log, child bool
+	var log, child, list, gaps bool
 	cmd := &cobra.Command{
 		Use:   "worlds [NAME]",
 		Short: "Check service in small worlds, with one fault at each step",
@@ -38,6 +39,12 @@ tens of thousands, and several run in a second.
 			if log {
 				worlds.Log = cmd.ErrOrStderr()
 			}
+			if list {
+				return listSetups(cmd.OutOrStdout(), worlds)
+			}
+			if gaps {
+				worlds.Gaps = func(line string) { _, _ = fmt.Fprintln(cmd.OutOrStdout(), "gaps:", line) }
+			}
 			if child {
 				return said(reportFirstFailure(cmd.OutOrStdout(), worlds))
 			}
@@ -50,7 +57,26 @@ tens of thousands, and several run in a second.
 	flags.IntVar(&worlds.Offset, "offset", 0, "shift the sample of --every, so that several processes share the worlds")
 	flags.BoolVar(&log, "log", false, "print the logs of the nodes")
 	flags.BoolVar(&child, "json", false, "stop at the first failure, and print the result as JSON")
+	flags.BoolVar(&list, "list", false, "list each SCENARIO/WAL after its protocol, kafka or other, and run nothing")
+	flags.BoolVar(&gaps, "gaps", false, "print the longest round trips in ms, instead of comparing them with the table")
+	cmd.MarkFlagsMutuallyExclusive("list", "gaps", "json")
 	return cmd
+}
+
+func listSetups(out io.Writer, worlds run.SmallWorlds) error {
+	kafka, others := worlds.Setups()
+	var lines []string
+	for _, name := range kafka {
+		lines = append(lines, "kafka "+name)
+	}
+	for _, name := range others {
+		lines = append(lines, "other "+name)
+	}
+	if len(lines) == 0 {
+		return fmt.Errorf("%q selects no scenario; leave the name out to list all", worlds.Name)
+	}
+	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))
+	return err
 }
 
 func reportFailures(out io.Writer, worlds run.SmallWorlds) (passed bool, _ error) {

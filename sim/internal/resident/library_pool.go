@@ -1,0 +1,182 @@
+package resident
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/host"
+)
+
+const noBroker = -1
+
+// pool is the connections and the metadata of one client of a library.
+type pool struct {
+	library
+	h       host.Host
+	cfg     Config
+	role    Role
+	traffic Traffic
+	topics  []string
+
+	wake   host.Parker
+	wakeAt host.Time // the earliest time that the current pass has found not to be due yet; 0 if none
+
+	links   []*link
+	leaders []leadership // by topic
+
+	stale, refreshing bool
+	refreshAt         host.Time
+	fruitless         int // the refreshes in a row that brought no new leader
+}
+
+type leadership struct{ broker, epoch int32 }
+
+func newPool(h host.Host, cfg Config, defaults library, role Role, traffic Traffic) *pool {
+	p := &pool{library: defaults, h: h, cfg: cfg, role: role, traffic: traffic, topics: traffic.Topics(), wake: h.Parker()}
+	p.rebootstrap()
+	return p
+}
+
+// rebootstrap forgets all brokers, and returns to the bootstrap addresses.
+func (p *pool) rebootstrap() {
+	for _, l := range p.links {
+		l.disconnect()
+	}
+	p.links = nil
+	for _, name := range p.cfg.Brokers {
+		p.links = append(p.links, &link{pool: p, broker: noBroker, addr: name + ":" + KafkaPort, listed: true})
+	}
+	p.leaders = slices.Repeat([]leadership{{noBroker, -1}}, len(p.topics))
+	p.stale = true
+}
+
+// run makes a pass whenever something has happened or is due. work sends the requests of a producer or a consumer.
+func (p *pool) run(sc *host.Scope, work func(to *link)) {
+	for sc.Err() == nil {
+		p.wakeAt = 0
+		p.refresh()
+		for _, l := range slices.Clone(p.links) {
+			if l.broker != noBroker {
+				work(l)
+			}
+			l.expire()
+		}
+		_ = p.wake.Park(sc, p.wakeAt) // whatever ends the wait, the next pass looks at everything
+	}
+}
+
+// isDue reports whether a time has come, and otherwise arranges a pass for then.
+func (p *pool) isDue(at host.Time) bool {
+	if at <= p.h.Now() {
+		return true
+	}
+	if p.wakeAt == 0 || at < p.wakeAt {
+		p.wakeAt = at
+	}
+	return false
+}
+
+// leastLoaded returns the connected broker with the fewest requests under way. Without one it dials, and returns nil.
+func (p *pool) leastLoaded() (best *link) {
+	listed := slices.DeleteFunc(slices.Clone(p.links), func(l *link) bool { return !l.listed })
+	for _, l := range listed {
+		if l.ready && l.canSend() && (best == nil || len(l.pending) < len(best.pending)) {
+			best = l
+		}
+	}
+	isDialing := func(l *link) bool { return l.attempt != nil && !l.ready }
+	for _, l := range listed {
+		if best == nil && !slices.ContainsFunc(listed, isDialing) {
+			l.canSend()
+		}
+	}
+	return best
+}
+
+func (p *pool) refresh() {
+	if !p.stale || p.refreshing || !p.isDue(p.refreshAt) {
+		return
+	}
+	from := p.leastLoaded()
+	if from == nil {
+		return
+	}
+	req := &kmsg.MetadataRequest{Version: 13, AllowAutoTopicCreation: true}
+	for _, name := range p.topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	p.refreshing = true
+	from.send(req, func(resp kmsg.Response) {
+		p.refreshing = false
+		if resp != nil {
+			p.learn(resp.(*kmsg.MetadataResponse))
+		}
+		p.refreshAt = p.h.Now().Add(doubled(firstRetry, lastRetry, p.fruitless))
+		p.fruitless++
+	})
+}
+
+func (p *pool) learn(resp *kmsg.MetadataResponse) {
+	if resp.ErrorCode == kerr.RebootstrapRequired.Code {
+		p.rebootstrap()
+		return
+	}
+	for _, l := range p.links {
+		l.listed = false
+	}
+	for _, b := range resp.Brokers {
+		p.locate(b.NodeID, b.Host, b.Port).listed = true
+	}
+	for _, l := range p.links {
+		if !l.listed && (p.dropsUnlisted || l.broker == noBroker) {
+			l.disconnect()
+		}
+	}
+	for _, t := range resp.Topics {
+		if len(t.Partitions) > 0 {
+			p.follow(slices.Index(p.topics, *t.Topic), leadership{t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch})
+		}
+	}
+	p.stale = slices.ContainsFunc(p.leaders, func(l leadership) bool { return l.broker == noBroker })
+}
+
+// locate returns the link to a broker. A change of its address closes the connection.
+func (p *pool) locate(broker int32, hostname string, port int32) *link {
+	addr := fmt.Sprint(hostname, ":", port)
+	i := slices.IndexFunc(p.links, func(l *link) bool { return l.broker == broker })
+	if i < 0 {
+		i = len(p.links)
+		p.links = append(p.links, &link{pool: p, broker: broker, addr: addr})
+	}
+	l := p.links[i]
+	if l.addr != addr {
+		l.close(errors.New("the broker's address has changed"))
+		l.addr = addr
+	}
+	return l
+}
+
+// follow takes note of a topic's leader, unless a later one is known.
+func (p *pool) follow(topic int, l leadership) {
+	if l.epoch > p.leaders[topic].epoch {
+		p.fruitless = 0
+	}
+	if l.epoch >= p.leaders[topic].epoch {
+		p.leaders[topic] = l
+	}
+}
+
+// redirect handles a partition's error. named is the leader that the response names (KIP-951).
+func (p *pool) redirect(from *link, topic int, failure error, named leadership) {
+	p.traffic.Troubled(p.role, from.addr, failure)
+	if errors.Is(failure, ErrRedirected) {
+		p.stale = true
+	}
+	if named.broker != noBroker {
+		p.follow(topic, named)
+	}
+}
