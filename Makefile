@@ -45,9 +45,10 @@ SIMULATED = broker collector controller controller/drive controller/remote node 
 	$(addprefix broker/internal/,admin kafka replica session storage)
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
 	grep -vE '^$(MODULE)(/internal/repocheck|/sim|/bench|/check|/fsck|/metadata|/internal/harness/reference|/internal/elastic/scale)'))
-# The gate selects single tests from these directories. It omits the packages that link the cloud SDKs, which would
-# nearly double its build.
-RACE_GATE = $(filter-out ./cmd/weir $(CLOUD_ADAPTERS),$(RACE_PKGS:$(MODULE)%=.%)) $(addprefix ./,$(SIMULATED))
+# The gate selects single tests from the server's own packages. It leaves the commands, the test tools and the cloud SDKs
+# to verify-race, because compiling and running those a second time would take longer than all the rest.
+RACE_LATER = ./cmd/% ./weirtest ./localcluster ./internal/harness/% ./internal/observe/console/% $(CLOUD_ADAPTERS)
+RACE_GATE = $(filter-out $(RACE_LATER),$(RACE_PKGS:$(MODULE)%=.%)) $(addprefix ./,$(SIMULATED))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
@@ -80,14 +81,17 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestDeleteAllSendsBatchesThroughTheWrappers \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
-# The small worlds take hours, so they run in parts, and an interrupted `make verify` repeats only one.
-WORLD_PARTS = $(addprefix verify-worlds-,1 2 3 4 5 6 7 8)
-VERIFY = verify-test $(WORLD_PARTS) timed mutants verify-race verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
+# The packages whose tests do less under -short. The gate has run all others whole.
+SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=clients --exclude-dir=examples \
+	'testtier\.|testing\.Short\(' .)))
+
+VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed mutants verify-race \
+	verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
 	verify-delivery verify-model verify-stock-clients verify-zones verify-failover verify-crash verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: test-cloud fresh-seeds image vulncheck actionlint
+.PHONY: core gaps catches test-cloud fresh-seeds image vulncheck actionlint
 .PHONY: stock targets stock-tools
 .PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify verify-worlds $(VERIFY)
 
@@ -132,9 +136,13 @@ sweep: build ## simulate a single node, running each seed twice: make sweep SEED
 clusters: build ## simulate clusters, running each seed twice: make clusters SEEDS=1..40
 	bin/weir sim sweep --cluster --seeds $(SEEDS) $(SWEEPFLAGS)
 
+core: build ## simulate constant moves and losses of brokers, running each seed twice: make core SEEDS=1..40
+	bin/weir sim sweep --core --seeds $(SEEDS) $(SWEEPFLAGS)
+
 fresh-seeds: build ## run seeds that nobody has run, for FRESH_TIME in each topology
 	bin/weir sim sweep --for $(FRESH_TIME) --double-every 10
 	bin/weir sim sweep --for $(FRESH_TIME) --double-every 10 --cluster
+	bin/weir sim sweep --for $(FRESH_TIME) --double-every 10 --core
 
 coverage: SEEDS = 1..80
 coverage: CLUSTERS = 1..85
@@ -151,14 +159,19 @@ overlay: ## apply the mutant edits to copies of the source in bin/overlay
 bin/weir-mutants: overlay
 	$(GO) build -buildvcs=auto $(WITH_MUTANTS) -o $@ ./cmd/weir
 
-# The rarest mutants show in about one seed of 50, and every change to the broker reshuffles which seeds those are.
-# Each is therefore tried first on the plan that last killed it. With an empty KEPT_PLANS, only seeds are searched.
-KEPT_PLANS ?= $(dir $(TOOLS))mutant-plans
-mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with its last plan or within 200 seeds
-	bin/weir-mutants sim mutants --jobs 2 --starts 1 --most 200 --kept "$(KEPT_PLANS)" --out bin/mutants
+# The rarest mutants show in about one seed of 100, so each is tried first on the seed that last caught it. The search
+# updates a copy, because `make verify` must not change the source that it verifies.
+CAUGHT = internal/mutant/caught.txt
+mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with its last seed or within 200 others
+	mkdir -p bin/mutants && cp $(CAUGHT) bin/mutants/caught.txt
+	bin/weir-mutants sim mutants --jobs 2 --most 200 --caught bin/mutants/caught.txt --out bin/mutants
+	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group ./broker/internal/mqtt ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
+
+catches: ## keep the seeds that the last make mutants had to search for
+	cp bin/mutants/caught.txt $(CAUGHT)
 
 mutation: ## measure the kill rate of sampled mechanical mutations; resumable: make mutation SEED=1 [ONLY="7 12"]
 	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) -seed $(SEED) build
@@ -215,16 +228,34 @@ smoke: build bin/python bin/python-rocketmq bin/java bin/versitygw ## run the ex
 verify: ## run or resume the long and timed checks (needs an idle machine, root, micromamba and .ci/packages verify); some: ONLY="timed mutants"
 	@.ci/verify bin/verify $(or $(ONLY),$(VERIFY))
 
-verify-test: build ## verify: the tests with their exhaustive loops, and each of the gate's seeds in two processes
-	$(GO) test -count=1 -vet=off -timeout 60m -skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) ./...
-	DOUBLE_EVERY=1 .ci/run sweep clusters
+verify-test: ## verify: the tests whose exhaustive loops the gate only samples
+	$(GO) test -count=1 -vet=off -timeout 60m -skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) $(SAMPLED_PKGS)
 
-verify-worlds: $(WORLD_PARTS) ## verify: every small world, which takes an hour or two; other latencies: SEED=2
+verify-seeds: build ## verify: seeds of each topology that the gate does not run, one in four in two processes
+	bin/weir sim sweep --seeds 1001..1080 --double-every 4 --canary=false
+	bin/weir sim sweep --seeds 1001..1085 --double-every 4 --canary=false --cluster
+	bin/weir sim sweep --seeds 1001..1100 --double-every 4 --canary=false --core
 
-# A process runs one world at a time, so each part has two.
-$(WORLD_PARTS): verify-worlds-%: build
-	seq $$((2 * $* - 2)) $$((2 * $* - 1)) | \
-		xargs -P2 -n1 bin/weir sim worlds --seed $(SEED) --every $$((2 * $(words $(WORLD_PARTS)))) --offset
+# A process runs one world at a time, so two processes share the setups whose protocol matches a pattern.
+setups = bin/weir sim worlds --list | awk '$$1 ~ /$(1)/ { print $$2 }'
+EACH_SETUP = GOMAXPROCS=1 xargs -P2 -n1 bin/weir sim worlds
+GAPS = sim/internal/smallworld/gaps.txt
+
+verify-worlds: build ## run every small world, which takes most of an hour; other latencies: SEED=2
+	$(call setups,.) | $(EACH_SETUP) --seed $(SEED)
+
+verify-kafka-worlds: build ## verify: every small world of the Kafka scenarios
+	$(call setups,kafka) | $(EACH_SETUP) --seed $(SEED)
+
+# Any sixteen commits in a row run all of them.
+verify-other-worlds: build ## verify: a sixteenth of the other small worlds, which changes with each commit
+	$(call setups,other) | $(EACH_SETUP) --seed $(SEED) --every 16 --offset $$(git rev-list --count HEAD)
+
+# sort keeps the first line of each setup, which is the new one.
+gaps: build ## run small worlds and rewrite their lines in the table of longest gaps: make gaps [SETUPS="kafka/object sqs"]
+	@! grep -q '/[^ ]*/' <<<'$(SETUPS)' || { echo "SETUPS takes SCENARIO or SCENARIO/WAL: a line needs all events"; exit 1; }
+	set -o pipefail; $(if $(SETUPS),echo '$(SETUPS)',$(call setups,.)) | $(EACH_SETUP) --gaps | tee bin/gaps.log
+	sed -n 's/^gaps: //p' bin/gaps.log | LC_ALL=C sort -s -u -k1,1 -o $(GAPS) - $(GAPS)
 
 timed: bin/python bin/java ## verify: unit and client tests that depend on wall-clock time
 	$(GO) test -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))
@@ -385,8 +416,7 @@ clients: bin/versitygw bin/python bin/python-rocketmq bin/java ## test every cli
 
 tools: bin/python bin/python-rocketmq bin/java bin/versitygw $(GOLANGCI_BIN) $(APIDIFF_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
-lint: vet golangci apidiff overlay ## run gofmt, vet, golangci-lint and apidiff; compile the mutants
-	$(GO) build $(WITH_MUTANTS) $(sort $(shell sed -n 's|^package |./|p' internal/mutant/edits/*.diff))
+lint: vet golangci apidiff ## run gofmt, vet, golangci-lint and apidiff
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
 	cd clients && $(GO) vet -tags integration,kafka,sqspeers,simulated ./...
 

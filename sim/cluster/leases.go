@@ -16,7 +16,11 @@ func (r *run) watchLeases(call sim.Call) {
 		return
 	}
 	n := r.named(call.Machine)
-	if n == nil || !n.Controller || n.up == nil {
+	if n == nil || n.up == nil {
+		return
+	}
+	if !n.Controller { // a controller already serves while its own broker starts, and cannot be watched then
+		n.up.Metadata().Read(func(s *metadata.State) { r.faultLog.Observe(s, r.w.Now(), r.machineOf) })
 		return
 	}
 	n.up.Controller().Read(func(s *metadata.State) {

@@ -97,16 +97,12 @@ func (c candidate) gain(worth map[string]int) (sum int) {
 // runBatch runs seeds side by side, and adds their results in the order given.
 func (s Sweep) runBatch(ctx context.Context, sum *Summary, seeds []uint64) {
 	world := s.Program.world()
-	s.Program.Args = slices.Clone(s.Program.Args)
-	for i, f := range sum.falsifications() {
-		if f.n == 0 {
-			s.Program.Args = append(s.Program.Args, "--falsify", strconv.Itoa(i))
-		}
-	}
 	results := make([]*Result, len(seeds))
 	var workers sync.WaitGroup
 	for i, seed := range seeds {
-		workers.Go(func() { results[i] = s.one(ctx, seed, uint64(sum.Done()+i)) })
+		own := s
+		own.Program.Args = slices.Concat(s.Program.Args, falsifyFlags(sum, i))
+		workers.Go(func() { results[i] = own.one(ctx, seed, uint64(sum.Done()+i)) })
 	}
 	workers.Wait()
 	for _, r := range results {
@@ -119,6 +115,17 @@ func (s Sweep) runBatch(ctx context.Context, sum *Summary, seeds []uint64) {
 		}
 		s.add(sum, r)
 	}
+}
+
+// falsifyFlags names the falsifications for the nth seed of a batch. Each costs a check of the whole history, so the
+// first batch shares them out: most apply to any of its seeds.
+func falsifyFlags(sum *Summary, nth int) (flags []string) {
+	for i, f := range sum.falsifications() {
+		if f.n == 0 && (sum.Done() > 0 || i%coverBatch == nth) {
+			flags = append(flags, "--falsify", strconv.Itoa(i))
+		}
+	}
+	return flags
 }
 
 // falsifications says how often each of check.Falsifications was rejected, if the sweep requires them.

@@ -252,20 +252,17 @@ func TestAnSQSBatchEndsEarlyOnlyAtAColdRead(t *testing.T) {
 	first := []Received{{1, 1}}
 	for _, row := range []struct {
 		name, want string
-		movedAfter time.Duration // from the sends until "work" gets a new leader
 		took       time.Duration
 		got        []Received
 	}{
-		{"a slow receive after a move", "", time.Second, fillTimeout, first},
-		{"a quick receive", heldBack, time.Second, fillTimeout - 1, first},
-		{"an empty response", heldBack, time.Second, fillTimeout, nil},
-		{"messages that the leader has stored itself", heldBack, -time.Second, fillTimeout, first},
+		{"a slow receive", "", fillTimeout, first},
+		{"a quick receive", heldBack, fillTimeout - 1, first},
+		{"an empty response", heldBack, fillTimeout, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			c := newSQSCase(false)
 			c.send(1)
 			c.do(SQSOp{Kind: Publish, ID: 2, Large: true}, "work")
-			c.lost["work"] = c.now + row.movedAfter
 			c.now += time.Minute
 			receive := SQSOp{Kind: Receive, Queue: SQSQueue{Name: "work"}, Max: sqsBatchMax, Lease: longLease}
 			c.Begin(receive)
@@ -273,21 +270,6 @@ func TestAnSQSBatchEndsEarlyOnlyAtAColdRead(t *testing.T) {
 			requireVerdict(t, row.want, c.End(receive, row.got))
 		})
 	}
-}
-
-func TestALeasedMessageExcusesNoShortSQSBatch(t *testing.T) {
-	c := newSQSCase(false)
-	c.send(1)
-	c.get("work", Received{1, 1})
-	c.lost["work"] = c.now + time.Millisecond
-	c.now += time.Second
-	c.send(2)
-	c.send(3)
-	c.now += 2 * lateness
-	receive := SQSOp{Kind: Receive, Queue: SQSQueue{Name: "work"}, Max: sqsBatchMax, Lease: longLease}
-	c.Begin(receive)
-	c.now += fillTimeout
-	requireVerdict(t, "held back message 3", c.End(receive, []Received{{2, 1}}))
 }
 
 func TestAnExactProgramTellsWhatASlowServerExplains(t *testing.T) {

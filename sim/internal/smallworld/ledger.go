@@ -185,7 +185,7 @@ func (l *ledger) noteEvent() {
 
 // stopAfter makes the producer send n more messages, at the pace of a world without an event.
 func (l *ledger) stopAfter(n int) {
-	l.stopsAt = len(l.messages) + len(l.schedule.burst) + n
+	l.stopsAt = len(l.messages) + n
 	l.wake.Unpark()
 }
 

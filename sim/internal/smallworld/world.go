@@ -183,6 +183,10 @@ func (x *world) play(e event, at step) error {
 	x.bystander.noteEvent()
 	e.happen(x, x.target)
 	over := x.w.Now().Add(e.duration())
+	// By then weir must be ready, but the clients may not know the new leaders of their idle topics.
+	if x.load != nil && x.load.burst+x.load.idleTopics > 0 {
+		x.w.After(host.Time(e.duration()-libraryBackoff), func() { x.application.sendBurst() })
+	}
 	if err := x.playSequel(); err != nil {
 		return err
 	}
@@ -203,7 +207,6 @@ func (x *world) play(e event, at step) error {
 	if err := x.awaitLocal(); err != nil {
 		return err
 	}
-	x.application.sendBurst()
 	x.application.stopAfter(1)
 	x.bystander.stopAfter(1)
 	err := x.await("the last messages", func() bool { return x.application.hasStopped() && x.bystander.hasStopped() })
