@@ -234,10 +234,10 @@ verify-test: ## verify: the tests whose exhaustive loops the gate only samples
 verify-seeds: build ## verify: seeds of each topology that the gate does not run, one in four in two processes
 	bin/weir sim sweep --seeds 1001..1080 --double-every 4 --canary=false
 	bin/weir sim sweep --seeds 1001..1085 --double-every 4 --canary=false --cluster
-	bin/weir sim sweep --seeds 1001..1100 --double-every 4 --canary=false --core
+	bin/weir sim sweep --seeds 1001..1100 --double-every 4 --canary=false --core --require-coverage
 
 # A process runs one world at a time, so two processes share the setups whose protocol matches a pattern.
-setups = bin/weir sim worlds --list | awk '$$1 ~ /$(1)/ { print $$2 }'
+setups = set -o pipefail; bin/weir sim worlds --list | awk '$$1 ~ /$(1)/ { print $$2 }'
 EACH_SETUP = GOMAXPROCS=1 xargs -P2 -n1 bin/weir sim worlds
 GAPS = sim/internal/smallworld/gaps.txt
 
@@ -247,7 +247,6 @@ verify-worlds: build ## run every small world, which takes most of an hour; othe
 verify-kafka-worlds: build ## verify: every small world of the Kafka scenarios
 	$(call setups,kafka) | $(EACH_SETUP) --seed $(SEED)
 
-# Any sixteen commits in a row run all of them.
 verify-other-worlds: build ## verify: a sixteenth of the other small worlds, which changes with each commit
 	$(call setups,other) | $(EACH_SETUP) --seed $(SEED) --every 16 --offset $$(git rev-list --count HEAD)
 

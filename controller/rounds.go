@@ -290,8 +290,8 @@ func (c *Controller) due() {
 	}
 }
 
-// postpones reports whether the simulator keeps a fence from being proposed now. Raft drops a proposal during a transfer
-// of leadership, but seldom just this one. The raft task cannot wait, so a slow call is a later attempt too.
+// postpones reports whether the simulator keeps a fence from being proposed now. Raft drops a proposal during a
+// transfer of leadership, but seldom just this one. The raft task cannot wait, so a slow call is a later attempt too.
 func (c *Controller) postpones(f *fencing, now host.Time) bool {
 	if now < f.retryAt {
 		return true

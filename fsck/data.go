@@ -223,9 +223,9 @@ func (c *checker) ofDroppedRange(s *streamCheck, e *entry) bool {
 	return false
 }
 
-// noteDropped reports the records of a range that metadata has dropped as empty, as walkWAL does for any that lie beyond
-// their range's end. A fenced broker or an append that timed out leaves such records, so only their producer knows
-// whether they were acknowledged.
+// noteDropped reports the records of a range that metadata has dropped as empty, as walkWAL does for any that lie
+// beyond their range's end. A fenced broker or an append that timed out leaves such records, so only their producer
+// knows whether they were acknowledged.
 func (c *checker) noteDropped(where string, s *streamCheck, e *entry) {
 	if e.kind != kindData {
 		return

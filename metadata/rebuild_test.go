@@ -99,6 +99,7 @@ func TestARepeatedRestoreKeepsTheWALsRecordsAfterAGap(t *testing.T) {
 	b := rebuild{State: w.s.Clone(), found: Salvage{Whole: true}, pending: map[*rng]int64{}}
 	st, wal := b.streams.get(b.sortedStreams()[0]), b.sortedWals()[0].id
 	r := st.last()
+	b.found.Intact = func(ObjectID) bool { return false }
 	r.committed = 5 // in an object that is lost
 	for range 2 {
 		clear(b.pending)

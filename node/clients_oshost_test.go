@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,20 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/node"
 )
 
-// realCrowd starts three nodes over real sockets and returns where clients reach them, by id.
-func realCrowd(t *testing.T) map[int32]string {
+// realCrowd starts three nodes over real sockets and returns them by id.
+func realCrowd(t *testing.T) map[int32]*node.Node {
 	t.Helper()
 	volumes, store := t.TempDir(), t.TempDir()
 	var addrs []string
 	for range 3 {
 		addrs = append(addrs, freeAddr(t))
 	}
-	at := map[int32]string{}
+	at := map[int32]*node.Node{}
 	for i, addr := range addrs {
 		id := int32(i + 1)
-		at[id] = startReal(t, t.TempDir(), volumes, store, realConfig(id, addr, addrs)).n.Advertised()
+		at[id] = startReal(t, t.TempDir(), volumes, store, realConfig(id, addr, addrs)).n
 	}
 	return at
 }
@@ -35,7 +38,7 @@ func TestClientsAndAdminToolsFindTheirWayWhilePartitionsMove(t *testing.T) {
 	at := realCrowd(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at[2]), kgo.DefaultProduceTopic(testTopic),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(at[2].Advertised()), kgo.DefaultProduceTopic(testTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond))
 	require.NoError(t, err)
 	defer cl.Close()
@@ -50,12 +53,12 @@ func TestClientsAndAdminToolsFindTheirWayWhilePartitionsMove(t *testing.T) {
 	stop, ended := make(chan struct{}), make(chan int)
 	go func() { ended <- produceUntil(ctx, t, cl, partitions, stop) }()
 	for range rounds {
-		moveOn(ctx, t, adm, partitions)
+		moveOn(ctx, t, adm, partitions, at)
 	}
 	close(stop)
 	produced := <-ended
 	require.Greater(t, produced, partitions) // how many depends on the machine
-	consumeAll(ctx, t, at[3], produced, partitions)
+	consumeAll(ctx, t, at[3].Advertised(), produced, partitions)
 
 	elected, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{testTopic: {0: {}}})
 	require.NoError(t, err)
@@ -84,8 +87,16 @@ func produceUntil(ctx context.Context, t *testing.T, cl *kgo.Client, partitions 
 	}
 }
 
+func terms(nodes map[int32]*node.Node) (list []uint64) {
+	for _, n := range nodes {
+		_, term := n.Controller().Leads()
+		list = append(list, term)
+	}
+	return list
+}
+
 // moveOn gives each partition to the broker after its leader, and waits until all are there.
-func moveOn(ctx context.Context, t *testing.T, adm *kadm.Client, partitions int) {
+func moveOn(ctx context.Context, t *testing.T, adm *kadm.Client, partitions int, nodes map[int32]*node.Node) {
 	t.Helper()
 	details, err := adm.ListTopics(ctx, testTopic)
 	require.NoError(t, err)
@@ -95,11 +106,14 @@ func moveOn(ctx context.Context, t *testing.T, adm *kadm.Client, partitions int)
 		want[p] = details[testTopic].Partitions[p].Leader%3 + 1
 		req.Assign(testTopic, p, []int32{want[p]})
 	}
+	term := slices.Min(terms(nodes))
 	begun, err := adm.AlterPartitionAssignments(ctx, req)
-	// An election among the controllers leaves the outcome unknown. Repeating a reassignment is harmless.
+	// On a busy disk, one sync can outlast these nodes' election timeout of 200 ms. That leaves the outcome unknown, as
+	// TestAReassignmentTimesOutIfItsSyncOutlastsAnElectionTimeout shows. Nothing else may.
 	if errors.Is(begun.Error(), kerr.RequestTimedOut) {
 		t.Logf("repeating the reassignment after %+v", begun)
 		begun, err = adm.AlterPartitionAssignments(ctx, req)
+		require.Greater(t, slices.Max(terms(nodes)), term, "the reassignment timed out without an election")
 	}
 	require.NoError(t, err)
 	require.NoError(t, begun.Error())

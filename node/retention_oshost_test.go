@@ -13,7 +13,7 @@ import (
 func TestKadmDeletesRecordsAndChangesRetention(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(realCrowd(t)[2]), kgo.ProducerLinger(0),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(realCrowd(t)[2].Advertised()), kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(20*time.Millisecond))
 	require.NoError(t, err)
 	defer cl.Close()

@@ -3,7 +3,7 @@
 // timer keeps its length, and costs one type assertion.
 //
 // A timer belongs here if weir is correct at any length of it. One that a protocol promises to clients does not, nor
-// one whose expiry gives up data or ends the process.
+// one whose expiry declares data lost or stops a process that is otherwise healthy.
 //
 // Concurrency: everything may be called from anywhere, also under a mutex.
 package longtimer

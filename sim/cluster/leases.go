@@ -19,7 +19,8 @@ func (r *run) watchLeases(call sim.Call) {
 	if n == nil || n.up == nil {
 		return
 	}
-	if !n.Controller { // a controller already serves while its own broker starts, and cannot be watched then
+	// Brokers are asked too, because a controller already assigns partitions while its own node is not up yet.
+	if !n.Controller {
 		n.up.Metadata().Read(func(s *metadata.State) { r.faultLog.Observe(s, r.w.Now(), r.machineOf) })
 		return
 	}

@@ -238,7 +238,7 @@ func (n *node) died() {
 		n.r.crowd.Count(fault.Backpressure)
 	}
 	n.countBalancerMoves()
-	wasKilled := n.killed != ""
+	wasKilled := n.killed != "" && n.up != nil
 	n.up, n.zombie, n.writing, n.killed = nil, nil, false, ""
 	if n.r.closing {
 		return

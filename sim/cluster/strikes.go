@@ -61,7 +61,9 @@ func (r *run) strike(s *workload.Strike, n *node) {
 		}
 		n.m.CrashAt(n.m.Calls()+1+s.Calls, when, sim.Seeded)
 	case workload.StrikeVanish:
-		n.countIfPending(WorkPendingLosses)
+		if n.up != nil {
+			n.countIfPending(WorkPendingLosses)
+		}
 		n.planned, n.back = true, s.Back
 		n.killed = ""
 		n.m.Vanish()
@@ -206,7 +208,7 @@ func (r *run) move(n *node, topic string, partition int32) {
 	})
 	r.propose(asker, cmd, func() {
 		r.counts.Moves++
-		if pending {
+		if pending && !r.calm {
 			r.work.Add(WorkPendingMoves, 1)
 		}
 	})

@@ -67,8 +67,8 @@ func WithEveryCanary(run Func) Func {
 	}
 }
 
-// WithFalsifications returns what runs a seed, and then has the checkers judge falsified copies of its history. The seed
-// fails if they accept one. indexes selects from check.Falsifications.
+// WithFalsifications returns what runs a seed, and then has the checkers judge falsified copies of its history. The
+// seed fails if they accept one. indexes selects from check.Falsifications.
 func WithFalsifications(run Func, indexes []int) Func {
 	var wanted []check.Falsification
 	for i, f := range check.Falsifications() {

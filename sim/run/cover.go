@@ -54,6 +54,7 @@ func (s Sweep) Cover(ctx context.Context, draw func(seed uint64) workload.Settin
 		}
 		s.runBatch(ctx, sum, seeds)
 	}
+	sum.interrupted = ctx.Err() != nil
 	sum.Elapsed = time.Since(begin)
 	return sum
 }

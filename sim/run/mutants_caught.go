@@ -94,7 +94,7 @@ func (c *Catches) likeliest(b mutant.Bug, t topology) (trials []trial) {
 		}
 	}
 	slices.SortStableFunc(trials, func(x, y trial) int { return catches[y] - catches[x] })
-	if own, known := c.last[b.ID]; known {
+	if own, known := c.last[b.ID]; known && (t != coreSeeds || own.topology == t) {
 		trials = slices.Insert(trials, 0, own)
 	}
 	return trials

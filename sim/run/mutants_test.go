@@ -25,9 +25,10 @@ func TestAHuntCountsAFailureButNoTimeout(t *testing.T) {
 		t.Run("seed, "+tc.life, func(t *testing.T) {
 			// The run without the mutant is given as passed, because on a busy machine it could time out too.
 			controls := &controlRuns{runs: map[trial]func() *Result{
-				{bug.InCluster(), 1}: func() *Result { return &Result{Seed: 1} },
+				{standaloneSeeds, 1}: func() *Result { return &Result{Seed: 1} },
 			}}
-			find := hunt.from(t.Context(), bug, 1, controls)
+			find, err := hunt.from(t.Context(), bug, 1, controls)
+			require.NoError(t, err)
 			require.Equal(t, tc.found, find.Found, "%+v", find)
 			require.Equal(t, tc.timedOut, find.TimedOut)
 		})

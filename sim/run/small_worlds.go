@@ -25,7 +25,7 @@ type SmallWorlds struct {
 	Log           io.Writer // for the nodes' logs; may be nil
 
 	// Gaps, unless nil, gets each setup's line for the table of gaps. The worlds are then not compared with that table.
-	Gaps func(line string)
+	Gaps io.Writer
 }
 
 // Setups lists the selected scenarios with their kinds of WAL: those of Kafka's protocol, and the others.
@@ -84,7 +84,9 @@ func (s SmallWorlds) Run(failed func(error) (proceed bool)) (*Result, error) {
 			}
 		}
 		if s.Gaps != nil {
-			s.Gaps(gaps.Line(setup))
+			if _, err := fmt.Fprintln(s.Gaps, "gaps:", gaps.Line(setup)); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if r.Ops == 0 {

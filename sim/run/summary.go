@@ -54,6 +54,7 @@ type Summary struct {
 
 	doubleEvery uint64 // see Sweep.DoubleEvery
 	covering    bool   // Sweep.Cover chose the seeds from the range
+	interrupted bool   // and its context has ended
 	core        bool   // they are core seeds
 
 	faults faultTable

@@ -36,7 +36,7 @@ func (s *Summary) verdict() string {
 // problem returns what fails the sweep besides failed seeds, or "".
 func (s *Summary) problem() string {
 	switch {
-	case s.Done() < s.Range.Len() && !s.covering:
+	case s.Done() < s.Range.Len() && !s.covering, s.interrupted:
 		return fmt.Sprintf("interrupted after %d seeds", s.Done())
 	case s.Canary != nil && !s.Canary.Failed:
 		return "the canary did not fail as it must"

@@ -77,7 +77,7 @@ func (b *backup) damage(rng *rand.Rand) {
 		delete(b.objects, pick(rng, keys...))
 		b.damaged = true
 	}
-	if keys := matchingKeys(b.objects, hasUploadedRecords); rng.IntN(3) == 0 && len(keys) > 0 {
+	if keys := b.onlyUploads(); rng.IntN(3) == 0 && len(keys) > 0 {
 		key := pick(rng, keys...)
 		b.lost = b.objects[key]
 		b.damaged = true
@@ -85,9 +85,25 @@ func (b *backup) damage(rng *rand.Rand) {
 	}
 }
 
-func hasUploadedRecords(key string, data []byte) bool {
-	_, _, err := metadata.ParseKey(key)
-	return err == nil && len(slices.Collect(tokens(data))) > 0
+// onlyUploads returns the keys of the data objects whose records are in no other. So none is a merge's leftover.
+func (b *backup) onlyUploads() []string {
+	keys := matchingKeys(b.objects, func(key string, _ []byte) bool {
+		_, _, err := metadata.ParseKey(key)
+		return err == nil
+	})
+	in := map[check.Value]string{}
+	hasRecords, isCopied := map[string]bool{}, map[string]bool{}
+	for _, key := range keys {
+		for v := range tokens(b.objects[key]) {
+			if other := in[v]; other != "" && other != key {
+				isCopied[other] = true
+				isCopied[key] = true
+			}
+			in[v] = key
+			hasRecords[key] = true
+		}
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return !hasRecords[key] || isCopied[key] })
 }
 
 // fallBackTo adds the snapshots of an earlier backup, as if their deletion had been lost, and corrupts the newer ones.
@@ -189,7 +205,7 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		}
 		found.mark(data, topicID, true)
 	}
-	// Another copy of what was lost may await its deletion, but nothing leads a restore there.
+	// An object WAL may still have what was lost, but a restore reads it only from the last upload on.
 	found.mark(b.lost, topicID, false)
 	return found
 }

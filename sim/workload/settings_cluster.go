@@ -154,7 +154,8 @@ type Strike struct {
 
 // ForEver tells whether the strike takes its nodes away for ever.
 func (s *Strike) ForEver() bool {
-	return s.Back == 0 && (s.Kind == StrikeKill || s.Kind == StrikeNotice || s.Kind == StrikeRemove || s.Kind == StrikeVanish)
+	return s.Back == 0 &&
+		(s.Kind == StrikeKill || s.Kind == StrikeNotice || s.Kind == StrikeRemove || s.Kind == StrikeVanish)
 }
 
 // Struck is a strike that was carried out.

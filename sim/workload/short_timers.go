@@ -13,7 +13,8 @@ import (
 // workTimer and the name of a timer count in Result.Work how often that has fired.
 const workTimer = "expiries of the timer "
 
-// quickWaits bound something that seldom takes a tenth of a second in a seed.
+// quickWaits bound something that is over within a network hop or a store request, so they fire only if they are
+// drawn shorter still.
 var quickWaits = []longtimer.Timer{
 	longtimer.SnapshotTransfer, longtimer.Yield, longtimer.VolumeDelete, longtimer.ReadQueue, longtimer.CacheLoad,
 	longtimer.ResponseMemory, longtimer.RouteFirstRequest, longtimer.RouteWrite, longtimer.MQTTBody, longtimer.MQTTStall,

@@ -47,7 +47,8 @@ func (c *call) reserve(bytes int) error {
 	// The request keeps its request memory meanwhile, as one that waits for a rebalance does.
 	conn.client.Pipeline.JoiningSince.Store(int64(conn.srv.h.Now()))
 	defer conn.client.Pipeline.JoiningSince.Store(0)
-	if c.copyHold().Resize(conn.sc, longtimer.ResponseMemory.Deadline(conn.srv.h, reserveWaitMax), conn.reserved, total) == nil {
+	until := longtimer.ResponseMemory.Deadline(conn.srv.h, reserveWaitMax)
+	if c.copyHold().Resize(conn.sc, until, conn.reserved, total) == nil {
 		return nil
 	}
 	if err := conn.sc.Err(); err != nil {

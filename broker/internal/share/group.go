@@ -238,8 +238,9 @@ func (g *group) sweep() bool {
 		if current && p.isOpen() {
 			g.modify(p, func(*queue.Queue) {}) // modify expires the locks
 		}
-		isIdle := longtimer.SharePartitionIdle.Passed(s.h, now.Sub(p.usedAt), partitionIdleMax)
-		if p.pending || current && p.isOpen() && (p.queue.Deadline() != 0 || !isIdle) {
+		isUnused := !p.pending && current && p.isOpen() && p.queue.Deadline() == 0
+		isIdle := isUnused && longtimer.SharePartitionIdle.Passed(s.h, now.Sub(p.usedAt), partitionIdleMax)
+		if p.pending || current && p.isOpen() && !isIdle {
 			return false
 		}
 		g.drop(p)

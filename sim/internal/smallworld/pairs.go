@@ -23,8 +23,8 @@ var procedureStarts = map[string]string{
 	"move-leader": "propose.begin-move", "notice-leader": "propose.drain", "crash-leader": "propose.fence",
 }
 
-// secondEvents hit the node that is about to take a step of a procedure: the old leader, its successor, the recoverer or
-// the controller.
+// secondEvents hit the node that is about to take a step of a procedure: the old leader, its successor, the recoverer
+// or the controller.
 func secondEvents() []event {
 	failCall := func(step fault.Step) func(*world, *member) {
 		return func(x *world, _ *member) { x.callFault = &step }

@@ -23,7 +23,7 @@ var (
 // gateStride is a prime above the steps of any setup, so that the sample meets other events and steps in each.
 const gateStride = 211
 
-// TestSmallWorlds runs every world, which takes hours, or a sample with -short.
+// TestSmallWorlds runs every world, which takes over an hour, or a sample with -short.
 func TestSmallWorlds(t *testing.T) {
 	var log io.Writer
 	if *logNodes {
@@ -111,6 +111,7 @@ func TestTheManualStatesTheBounds(t *testing.T) {
 		"all nodes | " + s(failoverStall) + ", and " + s(isolationStall),
 		"except " + s(relayStall) + " for [routed]",
 		"the failure plus " + ms(retryStall) + ", or plus " + s(outageStall),
+		"can add up to " + s(libraryBackoff),
 		"times out | " + s(callStall),
 	} {
 		require.True(t, strings.Contains(string(manual), text), "the manual does not say %q", text)

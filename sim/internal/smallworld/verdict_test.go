@@ -61,3 +61,12 @@ func TestTheVerdictOnOneMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAMessageOfAnotherTopicMayOvertake(t *testing.T) {
+	delivered := []delivery{{}}
+	l := &ledger{Scenario: Scenario{exactlyOnce: true}}
+	l.messages = []*message{{rank: 1, deliveries: delivered}, {rank: 0, deliveries: delivered}}
+	require.ErrorContains(t, checkOrder(l), "message 2")
+	l.messages[1].topic = frontTopic
+	require.NoError(t, checkOrder(l))
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/run"
 )
 
@@ -114,4 +115,18 @@ func TestTextFromResultsStaysTextInMarkdown(t *testing.T) {
 	e := quickRun()
 	e.Sweep.Failed = []run.Brief{{Cause: "a|b\n<i>[x](y)"}}
 	require.Contains(t, renderMarkdown(t, e), `| a\|b \<i\>\[x\]\(y\) |`)
+}
+
+func TestCoreSeedsCountInTheReport(t *testing.T) {
+	e := quickRun()
+	e.Core = new(*e.Clusters)
+	work := check.Work{cluster.WorkPendingKills: 7, cluster.WorkPendingMoves: 30}
+	e.CoreSeeds = []run.Result{{Work: work}, {Work: work, Failure: "lost"}}
+	text := renderMarkdown(t, e)
+	require.Contains(t, text, "1 cluster and 1 core runs")
+	require.Contains(t, text, "kills: 7, silent losses: 0, spot notices: 0, pauses: 0, reassignments: 30")
+
+	e.Core.Failed = []run.Brief{{Seed: 2, Oracle: "history:Lost"}}
+	_, passed := e.Verdict()
+	require.False(t, passed)
 }

@@ -115,8 +115,8 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 	hold.Flush = f.flushTo > f.holdings.Stored()
 	unused := len(f.members)+hold.Gets+hold.Demand.Credit == 0 && f.holdings.Held() == 0
 	// An unused feed closes at once if the broker drains, and otherwise after feedLinger, with all settlements stored.
-	isIdle := unused && longtimer.FeedIdle.Passed(f.cluster.Host, now.Sub(f.usedAt), feedLinger)
-	f.closed = f.closed || unused && (draining || !f.holdings.Unstored() && isIdle)
+	isIdle := unused && !f.holdings.Unstored() && longtimer.FeedIdle.Passed(f.cluster.Host, now.Sub(f.usedAt), feedLinger)
+	f.closed = f.closed || unused && draining || isIdle
 	hold.Leave = f.closed
 	f.expectsMessages = hold.Demand.Credit > 0
 	// A sync is needed to ask for messages, to take back room that the leader knows of, to answer a wakeup, to flush, to

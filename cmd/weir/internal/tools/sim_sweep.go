@@ -42,8 +42,9 @@ const (
 	freshSeedsMax = 100_000_000
 )
 
-const sweepHelp = `Run each seed twice, in two processes with different Go runtime settings, and compare the trace hashes.
-A mismatch means nondeterminism, such as map iteration order; the first differing event is reported.
+const sweepHelp = `Run each seed twice, in two processes with different Go runtime settings, and compare
+the trace hashes. A mismatch means nondeterminism, such as map iteration order; the first differing event
+is reported.
 The last line is the verdict, PASS or FAIL. Each failed seed is printed with the command that replays it.
 
 --for runs fresh seeds for a time, from a random seed that it prints; --double=false runs each only once:
@@ -124,7 +125,8 @@ func (f *sweepFlags) checkLength(cmd *cobra.Command, s run.Sweep) error {
 	case s.DoubleEvery == 0 || s.DoubleEvery > 1 && !s.Double:
 		return fmt.Errorf("--double-every %d: must be at least 1, and cannot be used with --double=false", s.DoubleEvery)
 	case f.cover && (s.For > 0 || f.world.load != "" || f.world.core || f.out != "" || s.Range.Len() < coverageSeedsMin):
-		return errors.New("--cover needs --seeds to choose from, such as 1..1000, and none of --for, --load, --core and --out")
+		return errors.New("--cover needs --seeds to choose from, such as 1..1000, " +
+			"and none of --for, --load, --core and --out")
 	case f.requireCoverage && (s.For > 0 || f.world.load != "" || s.Range.Len() < coverageSeedsMin):
 		return fmt.Errorf("--require-coverage needs --seeds with at least %d seeds, and neither --for nor --load",
 			coverageSeedsMin)

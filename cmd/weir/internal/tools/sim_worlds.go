@@ -43,7 +43,7 @@ tens of thousands, and several run in a second.
 				return listSetups(cmd.OutOrStdout(), worlds)
 			}
 			if gaps {
-				worlds.Gaps = func(line string) { _, _ = fmt.Fprintln(cmd.OutOrStdout(), "gaps:", line) }
+				worlds.Gaps = cmd.OutOrStdout()
 			}
 			if child {
 				return said(reportFirstFailure(cmd.OutOrStdout(), worlds))
