@@ -193,9 +193,11 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 	found := contents{map[check.Value]bool{}, map[int64]bool{}}
 	fenced := map[wal.UUID]bool{} // nothing behind a tombstone was acknowledged
 	objects := b.zonal.AsOneBucket(b.objects)
+	whole := b.hasWholeWALs(snapshot)
 	for _, key := range slices.Sorted(maps.Keys(objects)) {
 		data := objects[key]
-		if id, _, isWAL := objectwal.ParseKey(key); isWAL {
+		id, _, isWAL := objectwal.ParseKey(key)
+		if isWAL {
 			fenced[id] = fenced[id] || isTombstone(data)
 			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 || fenced[id] {
 				continue
@@ -203,18 +205,25 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		} else if _, _, err := metadata.ParseKey(key); err != nil {
 			continue
 		}
-		found.mark(data, topicID, true)
+		found.markValues(data, true)
+		// In a WAL, the state with which a coordinator opened has commits too, whose own records may be lost.
+		if !isWAL || whole {
+			found.markCommits(data, topicID, true)
+		}
 	}
 	// An object WAL may still have what was lost, but a restore reads it only from the last upload on.
-	found.mark(b.lost, topicID, false)
+	found.markValues(b.lost, false)
+	found.markCommits(b.lost, topicID, false)
 	return found
 }
 
-// mark says of the records and commits in an object whether they are restorable.
-func (c contents) mark(object []byte, topicID [16]byte, restorable bool) {
+func (c contents) markValues(object []byte, restorable bool) {
 	for v := range tokens(object) {
 		c.values[v] = restorable
 	}
+}
+
+func (c contents) markCommits(object []byte, topicID [16]byte, restorable bool) {
 	// In docs/format/group-log.md, a topic id is followed by the partition and the offset.
 	for _, rest := range bytes.Split(object, topicID[:])[1:] {
 		if _, n := binary.Varint(rest); n > 0 {
