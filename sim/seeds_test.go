@@ -14,17 +14,16 @@ import (
 )
 
 var (
-	oneSeed      = flag.String("seed", "", "run this seed in TestSeeds")
-	manySeeds    = flag.String("seeds", "1..3", "run these seeds in TestSeeds, as A..B")
-	coreSeeds    = flag.Bool("core", false, "run core seeds in TestSeeds")
-	clusterSeeds = flag.Bool("cluster", false, "run cluster seeds in TestSeeds")
+	oneSeed   = flag.String("seed", "", "run this seed in TestSeeds")
+	manySeeds = flag.String("seeds", "1..3", "run these seeds in TestSeeds, as A..B")
+	coreSeeds = flag.Bool("core", false, "run core seeds in TestSeeds")
 )
 
 // TestMain runs nothing but TestSeeds if a seed is given: go test ./sim -seed 7 -v does what weir sim run --seed 7
 // does.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if *oneSeed != "" || *coreSeeds || *clusterSeeds {
+	if *oneSeed != "" || *coreSeeds {
 		_ = flag.Set("test.run", "^TestSeeds$") // the testing package has it
 	}
 	os.Exit(m.Run())
@@ -41,9 +40,13 @@ func TestSeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	runSeed := workload.Run
+	if *coreSeeds {
+		runSeed = cluster.RunCore
+	}
 	sum, begin := run.NewSummary(seeds, false), time.Now()
 	for i := range seeds.Len() {
-		r := run.Seed(topology(t), run.SeedOptions{Seed: seeds.First + uint64(i), Stuck: stuck})
+		r := run.Seed(runSeed, run.SeedOptions{Seed: seeds.First + uint64(i), Stuck: stuck})
 		sum.Add(r)
 		var report strings.Builder
 		must(t, r.Write(&report))
@@ -59,18 +62,6 @@ func TestSeeds(t *testing.T) {
 	}
 	sum.Elapsed = time.Since(begin)
 	must(t, sum.Write(os.Stdout, false))
-}
-
-func topology(t *testing.T) run.Func {
-	switch {
-	case *coreSeeds && *clusterSeeds:
-		t.Fatal("give either -core or -cluster")
-	case *coreSeeds:
-		return cluster.RunCore
-	case *clusterSeeds:
-		return cluster.Run
-	}
-	return workload.Run
 }
 
 // stuck ends the process: a task that hangs cannot be stopped.

@@ -58,6 +58,9 @@ func (r *Result) writeReplay(b *strings.Builder) {
 	if r.Cluster != nil {
 		world = "./sim/cluster"
 	}
+	if r.isCore() {
+		world = "./sim -core"
+	}
 	fmt.Fprintf(b, "    or: go test %s -run TestSeeds -seed %d\n", world, r.Seed)
 }
 

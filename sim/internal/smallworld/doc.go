@@ -10,5 +10,8 @@
 // application that the event does not touch must notice nothing. The others must be served within the bound that
 // docs/guarantees.md gives for the event.
 //
+// Some Kafka scenarios have a load instead (load.go), and some get a second event (pairs.go). A table of the longest
+// round trips shows the slowdowns that stay within the bounds (gaps.go).
+//
 // Concurrency: one world at a time in a process, as package sim requires.
 package smallworld

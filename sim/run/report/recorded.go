@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/weirmq/weir/sim/run"
 )
@@ -27,11 +26,12 @@ type firstRun struct {
 	Commit      string `json:"commit"`
 	Standalone  string `json:"standalone"` // a range of seeds; "" = none
 	Cluster     string `json:"cluster"`
+	Core        string `json:"core"`
 	Failed      int    `json:"failed"`
 	ProductBugs int    `json:"product_bugs"`
 	FalseAlarms int    `json:"false_alarms"` // errors of a checker or of the simulator
 
-	Count int `json:"-"` // of the seeds in both ranges
+	Count int `json:"-"` // of the seeds in all ranges
 }
 
 // plantedScore is how many of a set of deliberate bugs were found.
@@ -86,7 +86,7 @@ func parseRecorded(text []byte) (*recorded, error) {
 
 // countSeeds sets Count, and checks the row's figures against it.
 func (f *firstRun) countSeeds() error {
-	for _, seeds := range []string{f.Standalone, f.Cluster} {
+	for _, seeds := range []string{f.Standalone, f.Cluster, f.Core} {
 		if seeds == "" {
 			continue
 		}
@@ -114,7 +114,10 @@ func (f firstRun) Seeds() string {
 	if f.Cluster != "" {
 		ranges = append(ranges, "cluster "+f.Cluster)
 	}
-	return strings.Join(ranges, " and ")
+	if f.Core != "" {
+		ranges = append(ranges, "core "+f.Core)
+	}
+	return enumerate(ranges)
 }
 
 // Rate is the share of the seeds that failed, for people.

@@ -21,6 +21,8 @@ func simWorldsCommand() *cobra.Command {
 		Long: `Run a short scenario of each protocol without faults, and then again with one event at each of its steps: a
 crash, a pause, a cut, a spot notice, a move, a store error or a failed internal call. Clients that the event
 does not touch must notice nothing, and the others must be served within the documented bound.
+Kafka also runs under load, and with a second event inside a move, a drain or a recovery. With the default
+seed, no round trip may take over 100 ms longer than the longest that is on record for its kind of event.
 
 A world's name is SCENARIO/WAL/EVENT/STEP. Give its start to select several, and * for any one part. There are
 tens of thousands, and several run in a second.
