@@ -48,6 +48,16 @@ func (c *client) readAMQP() (m wire.Method, body string, err error) {
 	return m, string(frame.Payload), err
 }
 
+// closesAMQP reports whether unread bytes begin with the broker's Connection.Close.
+func closesAMQP(unread []byte) bool {
+	if len(unread) < wire.PrefixBytes || int(wire.FrameSize(unread)) > len(unread) {
+		return false
+	}
+	var m wire.Method
+	frame, err := wire.DecodeFrame(unread[:wire.FrameSize(unread)])
+	return err == nil && m.Decode(frame.Payload) == nil && m.ID == wire.ConnectionClose
+}
+
 // open opens a channel, declares the application's queues, and then sends last.
 func (a amqpClient) open(c *client, last ...wire.Method) error {
 	encode := func(channel uint16, m wire.Method) []byte { return m.Append(nil, channel) }
@@ -121,7 +131,7 @@ func (a amqpClient) consume(c *client) error {
 			err = c.writeAMQP(wire.Method{ID: wire.BasicReject, Tag: m.Tag})
 		default:
 			err = c.receive(body)
-			if err == nil {
+			if err == nil && !closesAMQP(c.unread) { // after a Close, a real client fails the acknowledgement too
 				err = c.acknowledge(c.writeAMQP(wire.Method{ID: wire.BasicAck, Tag: m.Tag}))
 			}
 		}
