@@ -61,7 +61,8 @@ func drawCoreClients(rng *rand.Rand, s *workload.Settings) {
 		c.Think = 400 * time.Millisecond
 		if c.Role == workload.RoleProducer || c.Role == workload.RoleExactly {
 			c.Think = 100 * time.Millisecond
-			c.Hasty = 3 // a producer that waits for a lost broker writes to no other
+			c.Hasty = 3                                                     // a producer that waits for a lost broker writes to no other
+			c.Restless = c.Role == workload.RoleExactly && rng.IntN(2) == 0 // no leader knows a new producer's sequence
 		}
 	}
 	s.DrawTransactions(rng)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"path"
 	"strconv"
 	"strings"
 
@@ -17,7 +18,7 @@ const oracleService = "service"
 
 // SmallWorlds selects the worlds in which one event meets a short scenario; see docs/simulation.md.
 type SmallWorlds struct {
-	// Name is the start of their names, such as "amqp/object/crash-leader", with * for any one part. "" is all.
+	// Name is the start of their names, such as "amqp/object/crash-leader", with * for any text in a part. "" is all.
 	Name string
 	Seed uint64
 	// Every runs only each nth of those with an event, beginning at Offset. 0 runs all.
@@ -95,14 +96,14 @@ func (s SmallWorlds) Run(failed func(error) (proceed bool)) (*Result, error) {
 	return r, nil
 }
 
-// selects reports whether the parts that a name and s.Name both have are the same.
+// selects reports whether the parts that a name and s.Name both have match.
 func (s SmallWorlds) selects(name string) bool {
 	if s.Name == "" {
 		return true
 	}
 	wanted, parts := strings.Split(s.Name, "/"), strings.Split(name, "/")
 	for i := range min(len(wanted), len(parts)) {
-		if wanted[i] != "*" && wanted[i] != parts[i] {
+		if matches, _ := path.Match(wanted[i], parts[i]); !matches { // a malformed pattern selects nothing
 			return false
 		}
 	}

@@ -62,6 +62,7 @@ type step struct {
 
 	machine   string // that takes it
 	usesStore bool
+	reads     string // the lost broker's volume, if it is a recoverer's read of that
 }
 
 // World is a setup with one event at one step.

@@ -14,7 +14,7 @@ import (
 const (
 	// procedureTime outlasts a move, a drain or a recovery of a small world, from its first proposal on.
 	procedureTime = 600 * time.Millisecond
-	// pairSteps is how many steps of such a procedure get each second event. The seed chooses them.
+	// pairSteps is how many steps of such a procedure get a crash and a pause. The seed chooses them.
 	pairSteps = 5
 )
 
@@ -34,6 +34,9 @@ func secondEvents() []event {
 		{name: "pause", happen: pauseFor(longPause), harm: loss, silences: true, stall: longPause + resumeStall},
 		{name: "store-error", stall: storeBlip + retryStall, happen: func(x *world, m *member) {
 			x.failStore(m, sim.Faults{StoreError: sim.Always}, storeBlip)
+		}},
+		{name: "read-error", stall: retryStall, happen: func(x *world, _ *member) {
+			x.w.Inject(fault.Step{At: x.w.Now(), Nth: 1, Target: x.step.reads, Kind: fault.ReadError})
 		}},
 		{name: "call-lost", atCalls: true, stall: callStall, happen: failCall(fault.Step{Kind: fault.CallFailed, Arg: 1})},
 		{name: "response-lost", atCalls: true, stall: callStall,
@@ -82,7 +85,11 @@ func pairsOf(w World) (list []World) {
 	_ = x.run(first, at) // w reports its own failure
 	for n, second := range secondEvents() {
 		steps := x.procedure.stepsFor(second)
-		for _, i := range sample(len(steps), pairSteps, s.Seed+uint64(n)) {
+		most := pairSteps
+		if second.harm == 0 { // each failed request has a retry of its own, which no other step would test
+			most = max(1, len(steps))
+		}
+		for _, i := range sample(len(steps), most, s.Seed+uint64(n)) {
 			pair := first.followedBy(second, steps[i])
 			list = append(list, World{fmt.Sprint(pair.name, "/", i+1), s, pair, at})
 		}
@@ -121,6 +128,10 @@ func (p *procedure) note(s step) {
 }
 
 func (p *procedure) noteIO(call sim.Call) {
+	if p != nil && call.Op == sim.OpRead && strings.Contains(call.Task, "recover") {
+		volume, _, _ := strings.Cut(call.Target, ":")
+		p.note(step{at: call.At, what: call.Machine + " reads " + call.Target, machine: call.Machine, reads: volume})
+	}
 	if p != nil && (call.Op == sim.OpSync || call.Op >= sim.OpStorePut) {
 		role := strings.TrimRight(call.Machine, "123") // of the controllers, their leader syncs first
 		what := fmt.Sprintf("the task %s of %s makes a %s", call.Task, role, call.Op)
@@ -133,6 +144,9 @@ func (p *procedure) stepsFor(e event) []step {
 	return slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool {
 		if s.site != "" && !strings.HasPrefix(s.site, "propose.") {
 			return true // a client's request has caused it
+		}
+		if isRead := s.reads != ""; isRead != (e.name == "read-error") {
+			return true
 		}
 		return e.atCalls && s.site == "" || e.name == "store-error" && !s.usesStore
 	})

@@ -24,8 +24,8 @@ does not touch must notice nothing, and the others must be served within the doc
 Kafka also runs under load, and with a second event inside a move, a drain or a recovery. With the default
 seed, no round trip may take over 100 ms longer than the longest that is on record for its kind of event.
 
-A world's name is SCENARIO/WAL/EVENT/STEP. Give its start to select several, and * for any one part. There are
-tens of thousands, and several run in a second.
+A world's name is SCENARIO/WAL/EVENT/STEP. Give its start to select several, and * for any text in a part.
+There are tens of thousands, and several run in a second.
 
   weir sim worlds --every 100                     a sample of all
   weir sim worlds amqp/object/crash-leader        each step of one event
