@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 )
 
@@ -62,7 +63,10 @@ type step struct {
 
 	machine   string // that takes it
 	usesStore bool
-	reads     string // the lost broker's volume, if it is a recoverer's read of that
+
+	// For a recoverer's call to the lost broker's volume: that volume, and how the call fails.
+	volume    string
+	diskFault fault.Kind
 }
 
 // World is a setup with one event at one step.

@@ -16,6 +16,8 @@ const (
 	procedureTime = 600 * time.Millisecond
 	// pairSteps is how many steps of such a procedure get a crash and a pause. The seed chooses them.
 	pairSteps = 5
+	// briefOutage outlasts the retries of a request that is only a hint, such as a listing, so that its fallback runs.
+	briefOutage = 2 * time.Second
 )
 
 // procedureStarts has the proposal that begins the move, the drain or the recovery after an event.
@@ -35,8 +37,11 @@ func secondEvents() []event {
 		{name: "store-error", stall: storeBlip + retryStall, happen: func(x *world, m *member) {
 			x.failStore(m, sim.Faults{StoreError: sim.Always}, storeBlip)
 		}},
-		{name: "read-error", stall: retryStall, happen: func(x *world, _ *member) {
-			x.w.Inject(fault.Step{At: x.w.Now(), Nth: 1, Target: x.step.reads, Kind: fault.ReadError})
+		{name: "store-outage", stall: briefOutage + outageStall, happen: func(x *world, m *member) {
+			x.failStore(m, sim.Faults{StoreError: sim.Always}, briefOutage)
+		}},
+		{name: "disk-error", stall: retryStall, happen: func(x *world, _ *member) {
+			x.w.Inject(fault.Step{At: x.w.Now(), Nth: 1, Target: x.step.volume, Kind: x.step.diskFault})
 		}},
 		{name: "call-lost", atCalls: true, stall: callStall, happen: failCall(fault.Step{Kind: fault.CallFailed, Arg: 1})},
 		{name: "response-lost", atCalls: true, stall: callStall,
@@ -127,10 +132,15 @@ func (p *procedure) note(s step) {
 	}
 }
 
+var diskFaults = map[sim.Op]fault.Kind{
+	sim.OpRead: fault.ReadError, sim.OpWrite: fault.WriteError, sim.OpSync: fault.SyncError,
+}
+
 func (p *procedure) noteIO(call sim.Call) {
-	if p != nil && call.Op == sim.OpRead && strings.Contains(call.Task, "recover") {
+	if kind, canFail := diskFaults[call.Op]; p != nil && canFail && strings.Contains(call.Task, "recover") {
 		volume, _, _ := strings.Cut(call.Target, ":")
-		p.note(step{at: call.At, what: call.Machine + " reads " + call.Target, machine: call.Machine, reads: volume})
+		what := fmt.Sprintf("%s makes a %s of %s", call.Machine, call.Op, call.Target)
+		p.note(step{at: call.At, what: what, machine: call.Machine, volume: volume, diskFault: kind})
 	}
 	if p != nil && (call.Op == sim.OpSync || call.Op >= sim.OpStorePut) {
 		role := strings.TrimRight(call.Machine, "123") // of the controllers, their leader syncs first
@@ -145,10 +155,10 @@ func (p *procedure) stepsFor(e event) []step {
 		if s.site != "" && !strings.HasPrefix(s.site, "propose.") {
 			return true // a client's request has caused it
 		}
-		if isRead := s.reads != ""; isRead != (e.name == "read-error") {
+		if onDisk := s.volume != ""; onDisk != (e.name == "disk-error") {
 			return true
 		}
-		return e.atCalls && s.site == "" || e.name == "store-error" && !s.usesStore
+		return e.atCalls && s.site == "" || strings.HasPrefix(e.name, "store-") && !s.usesStore
 	})
 }
 
