@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
 )
 
 // Setup is what all worlds of one scenario and one kind of WAL have in common.
@@ -61,12 +61,9 @@ type step struct {
 	what string
 	site string // of an internal call
 
-	machine   string // that takes it
-	usesStore bool
-
-	// For a recoverer's call to the lost broker's volume: that volume, and how the call fails.
-	volume    string
-	diskFault fault.Kind
+	machine string // that takes it
+	op      sim.Op // of an I/O call inside a procedure
+	volume  string // the lost broker's, if that call is a recoverer's and goes there
 }
 
 // World is a setup with one event at one step.

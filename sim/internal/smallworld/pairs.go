@@ -41,7 +41,10 @@ func secondEvents() []event {
 			x.failStore(m, sim.Faults{StoreError: sim.Always}, briefOutage)
 		}},
 		{name: "disk-error", stall: retryStall, happen: func(x *world, _ *member) {
-			x.w.Inject(fault.Step{At: x.w.Now(), Nth: 1, Target: x.step.volume, Kind: x.step.diskFault})
+			x.w.Inject(fault.Step{At: x.w.Now(), Nth: 1, Target: x.step.volume, Kind: diskFaults[x.step.op]})
+		}},
+		{name: "stale-listing", stall: retryStall, happen: func(x *world, _ *member) {
+			x.w.Inject(fault.Step{At: x.w.Now(), Nth: 1, Target: sim.StoreNode, Kind: fault.StaleList, For: time.Minute})
 		}},
 		{name: "call-lost", atCalls: true, stall: callStall, happen: failCall(fault.Step{Kind: fault.CallFailed, Arg: 1})},
 		{name: "response-lost", atCalls: true, stall: callStall,
@@ -137,29 +140,37 @@ var diskFaults = map[sim.Op]fault.Kind{
 }
 
 func (p *procedure) noteIO(call sim.Call) {
-	if kind, canFail := diskFaults[call.Op]; p != nil && canFail && strings.Contains(call.Task, "recover") {
+	if _, canFail := diskFaults[call.Op]; p != nil && canFail && strings.Contains(call.Task, "recover") {
 		volume, _, _ := strings.Cut(call.Target, ":")
 		what := fmt.Sprintf("%s makes a %s of %s", call.Machine, call.Op, call.Target)
-		p.note(step{at: call.At, what: what, machine: call.Machine, volume: volume, diskFault: kind})
+		p.note(step{at: call.At, what: what, machine: call.Machine, op: call.Op, volume: call.Machine + ":" + volume})
 	}
 	if p != nil && (call.Op == sim.OpSync || call.Op >= sim.OpStorePut) {
 		role := strings.TrimRight(call.Machine, "123") // of the controllers, their leader syncs first
 		what := fmt.Sprintf("the task %s of %s makes a %s", call.Task, role, call.Op)
-		p.note(step{at: call.At, what: what, machine: call.Machine, usesStore: call.Op != sim.OpSync})
+		p.note(step{at: call.At, what: what, machine: call.Machine, op: call.Op})
 	}
 }
 
 // stepsFor returns the steps at which an event has an effect on the procedure.
 func (p *procedure) stepsFor(e event) []step {
-	return slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool {
-		if s.site != "" && !strings.HasPrefix(s.site, "propose.") {
-			return true // a client's request has caused it
-		}
-		if onDisk := s.volume != ""; onDisk != (e.name == "disk-error") {
-			return true
-		}
-		return e.atCalls && s.site == "" || strings.HasPrefix(e.name, "store-") && !s.usesStore
-	})
+	return slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool { return !s.suits(e) })
+}
+
+func (s step) suits(second event) bool {
+	switch {
+	case s.site != "" && !strings.HasPrefix(s.site, "propose."):
+		return false // a client's request has caused it
+	case second.atCalls:
+		return s.site != ""
+	case second.name == "disk-error":
+		return s.volume != ""
+	case second.name == "stale-listing":
+		return s.op == sim.OpStoreList
+	case strings.HasPrefix(second.name, "store-"):
+		return s.op >= sim.OpStorePut
+	}
+	return s.volume == ""
 }
 
 // playSequel lets the second event happen, if the world has one.

@@ -199,6 +199,9 @@ func (x *world) play(e event, at step) error {
 	if x.callFault != nil {
 		return fmt.Errorf("the call %s has not come again, so the world does not replay", x.step.site)
 	}
+	if unfired := x.w.Unfired(); e.then != nil && len(unfired) > 0 {
+		return fmt.Errorf("the fault %v has struck nothing, so the world tests nothing", unfired[0])
+	}
 	if x.routed && e.returnsAfter > 0 { // a route that moves back closes its connections
 		if err := x.awaitMessages(1, at.at.Add(e.returnsAfter+routeReturn)); err != nil {
 			return err
