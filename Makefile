@@ -241,7 +241,7 @@ setups = set -o pipefail; bin/weir sim worlds --list | awk '$$1 ~ /$(1)/ { print
 EACH_SETUP = GOMAXPROCS=1 xargs -P2 -n1 bin/weir sim worlds
 GAPS = sim/internal/smallworld/gaps.txt
 
-verify-worlds: build ## run every small world, which takes most of an hour; other latencies: SEED=2
+verify-worlds: build ## run every small world, which takes about 45 minutes on two cores; other latencies: SEED=2
 	$(call setups,.) | $(EACH_SETUP) --seed $(SEED)
 
 verify-kafka-worlds: build ## verify: every small world of the Kafka scenarios
