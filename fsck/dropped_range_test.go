@@ -12,10 +12,12 @@ import (
 func TestTheRecordsOfADroppedRangeAreReported(t *testing.T) {
 	state := metadata.NewState()
 	for i, cmd := range []*metadatapb.Command{
-		metadata.NewCommand(&metadatapb.InitCluster{ClusterId: []byte("0123456789abcdef")}),
+		metadata.NewCommand(&metadatapb.InitCluster{ClusterId: []byte("0123456789abcdef"), Format: 1}),
 		metadata.NewCommand(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelSafeguards)}),
 	} {
 		cmd.Term = 1
+		cmd, err := metadata.DecodeCommand(metadata.EncodeCommand(cmd))
+		require.NoError(t, err)
 		require.Empty(t, state.Apply(uint64(i+1), 1, cmd).GetDetail())
 	}
 	// Leader epochs 0 and 2 were dropped.

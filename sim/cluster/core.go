@@ -61,8 +61,9 @@ func drawCoreClients(rng *rand.Rand, s *workload.Settings) {
 		c.Think = 400 * time.Millisecond
 		if c.Role == workload.RoleProducer || c.Role == workload.RoleExactly {
 			c.Think = 100 * time.Millisecond
-			c.Hasty = 3                                                     // a producer that waits for a lost broker writes to no other
-			c.Restless = c.Role == workload.RoleExactly && rng.IntN(2) == 0 // no leader knows a new producer's sequence
+			c.Hasty = 3 // a producer that waits for a lost broker writes to no other
+			// No leader knows the sequence of a new producer, so its first batches are the easiest to reorder.
+			c.Restless = c.Role == workload.RoleExactly && rng.IntN(2) == 0
 		}
 	}
 	s.DrawTransactions(rng)
