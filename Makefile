@@ -168,7 +168,7 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group ./broker/internal/mqtt ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group ./broker/internal/messaging/mqtt ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"

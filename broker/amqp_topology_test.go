@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/metadata"

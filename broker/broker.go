@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/amqp"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
@@ -17,11 +16,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/importer"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/manager"
-	"github.com/weirmq/weir/broker/internal/mqtt"
-	"github.com/weirmq/weir/broker/internal/queueing"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging"
 	"github.com/weirmq/weir/broker/internal/reconcile"
-	"github.com/weirmq/weir/broker/internal/remoting"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -141,14 +137,10 @@ type Broker struct {
 	replicas   *replica.Manager
 	transfers  frontend.Transfers
 	forwarder  *forward.Forwarder
-	queues     *queueing.Service
 	topics     *replica.Topics
-	bus        *bus.Bus
 	meter      *metering.Meter
 	gateway    *frontend.Gateway
-	mqtt       *mqtt.Server
-	remoting   *remoting.Server
-	amqp       *amqp.Server
+	messaging  *messaging.Service
 	manager    *manager.Manager
 	importer   *importer.Service
 	router     *zoneroute.Router // nil without zone routing
@@ -234,7 +226,7 @@ func (b *Broker) Start(sc *host.Scope) error {
 	}
 	b.replicas.Start()
 	b.txns.Start()
-	b.queues.Start()
+	b.messaging.StartQueues()
 	b.meter.Start()
 	for _, f := range b.frontends {
 		f.Start()
@@ -291,7 +283,7 @@ func (b *Broker) Stop(sc *host.Scope) error {
 	if b.router != nil {
 		b.router.Stop(sc)
 	}
-	b.queues.Stop(sc)
+	b.messaging.Stop(sc)
 	b.meter.Stop(sc)
 	b.replicas.Close(sc)
 	err := b.storage.Close(sc)
@@ -329,12 +321,9 @@ func (b *Broker) Register(s *rpc.Server) {
 	b.delivery.Register(s)
 	b.shares.Register(s)
 	b.forwarder.Register(s)
-	b.mqtt.Register(s)
-	b.remoting.Register(s)
-	b.queues.Register(s)
+	b.messaging.Register(s)
 	b.manager.Register(s)
 	b.importer.Register(s)
-	b.amqp.Register(s)
 	if b.router != nil {
 		b.router.Register(s)
 	}

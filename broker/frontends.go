@@ -3,21 +3,14 @@ package broker
 import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/amqp"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
 	"github.com/weirmq/weir/broker/internal/importer"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/manager"
-	"github.com/weirmq/weir/broker/internal/mqtt"
-	"github.com/weirmq/weir/broker/internal/queueing"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/remoting"
-	"github.com/weirmq/weir/broker/internal/remoting/roster"
+	"github.com/weirmq/weir/broker/internal/messaging"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/rocketmq"
-	"github.com/weirmq/weir/broker/internal/sqs"
 	"github.com/weirmq/weir/broker/internal/zoneroute"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
@@ -29,18 +22,6 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 	control := access.New(
 		access.Deps{Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Counters: &b.counters},
 		access.Config{Authorization: cfg.Authorization, SASL: cfg.Listeners.SASL, ClientMemory: b.clients})
-	const checksPerSweep = 4 // each sweep may write metadata and search logs by time
-	b.queues = queueing.New(queueing.Deps{
-		Supervisor: b.sup, Member: b.member, Storage: b.storage, Topics: topics, Partitions: b.partitions, Admin: admins,
-		Forwarder: b.forwarder, State: b.delivery.Queues(), SweepEvery: checksPerSweep * cfg.Collect.Every,
-		Memory:   b.clients.Share(clientmem.Queues, cfg.ClientMemory.Size(cfg.Slabs)/2),
-		Counters: &b.counters.Queues, MayWrite: bus.MayWrite(control), TakesDeadLetters: sqs.TakesDeadLetters,
-		RedriveAs:      bus.RedriveAs(control),
-		AdmitConsumers: b.admitGRPCGroup,
-		Reconciler:     b.reconciler,
-	})
-	control.ACLs.ResolveNamesWith(b.queues.NamesOf)
-	b.bus = bus.New(b.queues)
 	b.meter = metering.New(metering.Deps{
 		Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Forwarder: b.forwarder,
 		Tenants: &control.Tenants, Every: cfg.UsageEvery,
@@ -53,58 +34,45 @@ func (b *Broker) addFrontends(topics *replica.Topics, admins *admin.Admin) {
 		control, topics, &b.counters)
 	control.Tenants.OnChange(b.gateway.AbortRevoked)
 	b.router = b.newRouter()
-	b.remoting = b.newRemoting(topics, admins)
+	b.messaging = b.newMessaging(topics, admins)
 	b.importer = importer.New(b.h, b.member, b.storage, topics)
 	b.server = kafka.NewServer(b.gateway, kafka.Config{
 		Listen: cfg.Listen, Slabs: cfg.Slabs, ClientMemory: b.clients, Listeners: cfg.Listeners, Telemetry: cfg.Telemetry,
 	}, kafka.Backend{
 		Member: b.member, Topics: topics, Partitions: b.partitions, Groups: b.groups, Router: b.router,
-		Admin: admins, Transactions: b.txns, Shares: b.shares, ResetQueueGroup: b.queues.Groups.Reset,
-		PrepareReset: b.remoting.Roster.PrepareReset,
-		Import:       b.importer.Serve,
-		Manage:       func(sc *host.Scope, c *access.Client, r []byte) []byte { return b.manager.Serve(sc, c, r) },
+		Admin: admins, Transactions: b.txns, Shares: b.shares, Resetter: b.messaging,
+		Import: b.importer.Serve,
+		Manage: func(sc *host.Scope, c *access.Client, r []byte) []byte { return b.manager.Serve(sc, c, r) },
 	}, &b.counters)
-	b.mqtt = mqtt.NewServer(mqtt.Deps{
-		Gateway: b.gateway, Member: b.member, Storage: b.storage, Topics: topics, Admin: admins, Forwarder: b.forwarder,
-		Partitions: b.partitions, Bus: b.bus, ClientMemory: b.clients, Coordinators: b.groups.Memory(),
-	}, cfg.Listeners.MQTT)
 	b.manager = manager.New(manager.Deps{
-		Gateway: b.gateway, Member: b.member, Topics: topics, Groups: b.groups, Bus: b.bus, Sessions: b.mqtt.Sessions(),
-		Forwarder: b.forwarder, QueueGroups: b.queues.Groups, RemotingMembers: b.remoting.Roster.LocalMembers,
+		Gateway: b.gateway, Member: b.member, Topics: topics, Groups: b.groups, Forwarder: b.forwarder,
+		Bus: b.messaging.Bus, Sessions: b.messaging.MQTTSessions(), QueueGroups: b.messaging.Queues.Groups,
+		RemotingMembers: b.messaging.RemotingMembers,
 	})
-	b.frontends = append(b.frontends, b.server, b.mqtt)
-	b.amqp = amqp.NewServer(amqp.Deps{
-		Gateway: b.gateway, Member: b.member, Forwarder: b.forwarder, Bus: b.bus, ClientMemory: b.clients,
-		Serving: b.storage.CanServeReads, HasTopic: func(id [16]byte) bool { return topics.ByID(id) != nil },
-	}, cfg.Listeners)
-	b.frontends = append(b.frontends, b.amqp)
-	b.frontends = append(b.frontends, sqs.NewServer(b.gateway, cfg.Listeners, topics, b.bus))
-	b.frontends = append(b.frontends,
-		rocketmq.NewServer(b.gateway, cfg.Listeners, topics, b.bus, b.clients, b.remoting.RefusePausedGroup))
-	b.frontends = append(b.frontends, b.remoting)
+	b.frontends = append(b.frontends, b.server, b.messaging)
 	if b.router != nil {
 		b.frontends = append(b.frontends, b.router)
 	}
 }
 
-func (b *Broker) newRemoting(topics *replica.Topics, admins *admin.Admin) *remoting.Server {
-	groups := roster.New(roster.Deps{
-		Supervisor: b.sup, Member: b.member, Topics: topics, Admin: admins, Forwarder: b.forwarder, Groups: b.groups,
-		Memory: b.clients.Share(clientmem.Subscriptions, 0),
-		WithinLimit: func(group string, create func() error) error {
-			owner := b.gateway.Access.Tenants.Table().Find(tenant.Of(group).Name())
-			return kafka.WithinGroupLimit(b.server, owner, group, create)
-		},
+func (b *Broker) newMessaging(topics *replica.Topics, admins *admin.Admin) *messaging.Service {
+	const checksPerSweep = 4 // each sweep may write metadata and search logs by time
+	cfg := &b.cfg
+	return messaging.New(messaging.Deps{
+		Supervisor: b.sup, Reconciler: b.reconciler, Member: b.member, Storage: b.storage, Topics: topics,
+		Partitions: b.partitions, Admin: admins, Forwarder: b.forwarder, Groups: b.groups, QueueState: b.delivery.Queues(),
+		Gateway: b.gateway, Memory: b.clients, Counters: &b.counters.Queues, WithinGroupLimit: b.withinGroupLimit,
+	}, messaging.Config{
+		Listeners:   cfg.Listeners,
+		QueueMemory: cfg.ClientMemory.Size(cfg.Slabs) / 2,
+		SweepEvery:  checksPerSweep * cfg.Collect.Every,
 	})
-	return remoting.NewServer(remoting.Deps{
-		Gateway: b.gateway, Member: b.member, Topics: topics, Partitions: b.partitions, Admin: admins,
-		Forwarder: b.forwarder, Bus: b.bus, QueueGroups: b.queues.Groups, Roster: groups, Memory: b.clients,
-	}, b.cfg.Listeners.Remoting)
 }
 
-// admitGRPCGroup lets the queues refer to the remoting server, which is created after them.
-func (b *Broker) admitGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
-	return b.remoting.RefuseGRPCGroup(sc, names, group, topic)
+// withinGroupLimit counts RocketMQ's consumer groups against the same limit as Kafka's.
+func (b *Broker) withinGroupLimit(group string, create func() error) error {
+	owner := b.gateway.Access.Tenants.Table().Find(tenant.Of(group).Name())
+	return kafka.WithinGroupLimit(b.server, owner, group, create)
 }
 
 // newRouter returns nil without zone routing.

@@ -24,7 +24,7 @@ func (b *Broker) HealthFacts() health.Facts {
 	}
 	stuck := b.txns.Stuck()
 	f.StuckTransactions, f.StuckExample = stuck.Count, stuck.Example
-	f.QueueStall = b.queues.Stall()
+	f.QueueStall = b.messaging.Queues.Stall()
 	if b.router != nil {
 		f.ZoneRouting = b.router.Problem()
 	}

@@ -100,7 +100,7 @@ func (b *Broker) groupPositions() (list []groupPositions) {
 			}
 		}
 	}
-	for _, q := range b.queues.Positions() {
+	for _, q := range b.messaging.Queues.Positions() {
 		for _, p := range q.Partitions {
 			add(GroupLag{Group: q.Queue, Type: "queue", Topic: q.Topic}, p)
 		}

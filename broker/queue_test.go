@@ -11,8 +11,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/queueing/queuedef"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 )
 

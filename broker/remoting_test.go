@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/host"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 	"github.com/weirmq/weir/metadata"

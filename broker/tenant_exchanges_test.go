@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/host"
 )
 

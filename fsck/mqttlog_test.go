@@ -14,7 +14,7 @@ import (
 func goldenMQTTFrames(t testing.TB) (frames [][]byte) {
 	var text []byte
 	for _, name := range []string{"frames-v1.hex", "frames-v2.hex", "frames-v3.hex"} {
-		file, err := os.ReadFile("../broker/internal/mqtt/mqttsession/testdata/" + name)
+		file, err := os.ReadFile("../broker/internal/messaging/mqtt/mqttsession/testdata/" + name)
 		require.NoError(t, err)
 		text = append(text, file...)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-const halfFile = "../broker/internal/queueing/leader/testdata/half-v1.hex"
+const halfFile = "../broker/internal/messaging/queueing/leader/testdata/half-v1.hex"
 
 func TestHalfMessagesAreDecoded(t *testing.T) {
 	topic := metadata.Topic{Name: "__half-of-shop"}

@@ -19,7 +19,7 @@ func TestGoldenBindingsAndVirtualHostsPassUntilTheyAreDamaged(t *testing.T) {
 		Name    string
 		Configs []metadata.Config
 	}
-	text, err := os.ReadFile("../broker/internal/queueing/exchange/testdata/topology-v7.json")
+	text, err := os.ReadFile("../broker/internal/messaging/queueing/exchange/testdata/topology-v7.json")
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &golden))
 	for _, e := range golden {

@@ -38,7 +38,7 @@ const (
 )
 
 const (
-	inAMQP   = "broker/internal/amqp"
+	inAMQP   = "broker/internal/messaging/amqp"
 	inPolicy = "broker/internal/config/policy"
 )
 

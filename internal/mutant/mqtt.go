@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	inMQTT        = "broker/internal/mqtt"
+	inMQTT        = "broker/internal/messaging/mqtt"
 	inMQTTSession = inMQTT + "/mqttsession"
 	inMQTTRouting = inMQTT + "/routing"
 )

@@ -37,7 +37,7 @@ const (
 const (
 	inForward  = "broker/internal/forward"
 	inQueue    = "broker/internal/delivery/queue"
-	inQueueing = "broker/internal/queueing"
+	inQueueing = "broker/internal/messaging/queueing"
 	inConsumer = inQueueing + "/consumer"
 	inExchange = inQueueing + "/exchange"
 	inLeader   = inQueueing + "/leader"
@@ -90,7 +90,7 @@ func coveredQueues() []Guarded {
 		{Bug{QueueAlteredByKafka, "broker/internal/config/topicconfig", "rule 81",
 			"AlterConfigs replaces a queue's settings"},
 			"broker", "TestKafkaCannotChangeAQueue"},
-		{Bug{QueueTargetUnchecked, "broker/internal/queueing/bus", "rule 81",
+		{Bug{QueueTargetUnchecked, "broker/internal/messaging/queueing/bus", "rule 81",
 			"a dead-letter queue needs no Write permission"},
 			"broker", "TestQueueCallsNeedTheirACLs"},
 	}

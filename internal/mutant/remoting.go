@@ -15,7 +15,7 @@ const (
 )
 
 func remoting() []Bug {
-	const inRemoting, inRoster = "broker/internal/remoting", "broker/internal/remoting/roster"
+	const inRemoting, inRoster = "broker/internal/messaging/remoting", "broker/internal/messaging/remoting/roster"
 	return []Bug{
 		{RemotingPullSkips, inRemoting, "rule 83", "a full pull response skips the rest of what was read"},
 		{RemotingRetryMisread, inRemoting, "rule 83", "a retry that fails again is looked up in its original topic"},

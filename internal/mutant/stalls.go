@@ -23,17 +23,18 @@ const (
 
 func stalls() []Bug {
 	return []Bug{
-		{MQTTShedNotWoken, "broker/internal/mqtt", "rule 73", "an acknowledgement does not resume a slow subscriber"},
-		{MQTTWillOvertaken, "broker/internal/mqtt", "rule 74", "CONNACK does not wait for the previous will"},
+		{MQTTShedNotWoken, "broker/internal/messaging/mqtt",
+			"rule 73", "an acknowledgement does not resume a slow subscriber"},
+		{MQTTWillOvertaken, "broker/internal/messaging/mqtt", "rule 74", "CONNACK does not wait for the previous will"},
 		{GroupStaysAssigning, "broker/group", "Kafka groups", "a rebalance during a stored assignment blocks all later ones"},
 		{QueueLeaseRevived, inQueue, "rule 78", "a lease that has ended can be extended"},
-		{SQSAttemptChecksLast, "broker/internal/sqs", "rule 78", "a repeated receive returns a deleted message"},
+		{SQSAttemptChecksLast, "broker/internal/messaging/sqs", "rule 78", "a repeated receive returns a deleted message"},
 		{QueueWaiterNotWoken, inQueueing, "rule 77", "a long poll ends only at its timeout"},
 		{QueueIdleLeaseStays, inLeader, "rule 77", "a lease ends only with the queue's next write"},
 		{QueueKeysPartlyLoaded, inQueue, "rule 77", "a new leader blocks only the first FIFO group of a leased batch"},
 		{LeaderDisowns, "broker/internal/kafka", "Kafka errors", "a leader refuses some produces with NOT_LEADER"},
 		{ProducerFencedEarly, "broker/internal/txncoord/txn", "Kafka errors", "some commits are refused before any timeout"},
 		{MemberEvictedEarly, "broker/group", "Kafka groups", "a member that keeps its heartbeats is told that it is unknown"},
-		{MQTTDeliversTwice, "broker/internal/mqtt", "rule 73", "a connection gets every message of QoS 0 twice"},
+		{MQTTDeliversTwice, "broker/internal/messaging/mqtt", "rule 73", "a connection gets every message of QoS 0 twice"},
 	}
 }

@@ -13,6 +13,7 @@ func tenants() []Bug {
 		{TenantNotConfined, "broker", "rule 85", "the authorizer lets a tenant's user describe topics of other namespaces"},
 		{TenantPrefixInMessage, "broker", "rule 85", "an error message shows a tenant its stored name"},
 		{TenantLimitRacy, "broker", "rule 85", "only brokers check the partition limit, so concurrent topics exceed it"},
-		{MQTTTenantsShareHub, "broker/internal/mqtt", "rule 85", "a tenant's MQTT clients use the topics of another tenant"},
+		{MQTTTenantsShareHub, "broker/internal/messaging/mqtt",
+			"rule 85", "a tenant's MQTT clients use the topics of another tenant"},
 	}
 }

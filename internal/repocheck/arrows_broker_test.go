@@ -5,8 +5,6 @@ package repocheck
 var brokerArrows = map[string]arrow{
 	"broker/internal/groupcoord/assignor": {level: 10},
 
-	"broker/internal/sqlfilter": {level: 10},
-
 	"broker/internal/streamsgroup": {level: 19, may: []string{
 		"internal/fieldcodec",
 		"broker/internal/groupcoord/assignor", "host", "internal/invariant",
@@ -177,138 +175,14 @@ var brokerArrows = map[string]arrow{
 		"metadata/metadatapb", "objectstore", "rpc",
 	}},
 
-	"broker/internal/rocketmq": {level: 54, may: []string{
-		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/clientmem",
-		"broker/internal/frontend", "broker/internal/frontend/metering", "broker/internal/queueing/bus",
-		"broker/internal/replica", "broker/internal/stats", "host", "internal/config/clustersettings",
-		"internal/grpcwire", "internal/rocketmqpb", "internal/usage", "broker/internal/sqlfilter",
-	}},
-
-	"broker/internal/sqs": {level: 54, may: []string{
-		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/frontend",
-		"broker/internal/queueing/bus", "broker/internal/replica", "host", "internal/config/clustersettings",
-		"internal/httpwire", "internal/usage",
-	}},
-
-	"broker/internal/amqp/permission": {level: 48, may: []string{
-		"broker/internal/access/acl", "broker/internal/queueing/queuedef", "internal/shell", "internal/tenant",
-	}},
-	"broker/internal/amqp": {level: 54, may: []string{
-		"broker/internal/config/policy", "broker/internal/config/policy/pattern",
-		"broker/internal/access/acl", "broker/internal/amqp/permission", "internal/tenant", "rpc",
-		"broker/batch", "broker/internal/access", "broker/internal/access/quota", "broker/internal/access/sasl",
-		"broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend", "broker/internal/queueing/bus",
-		"broker/internal/queueing/queuedef", "broker/internal/session", "broker/internal/stats", "host",
-		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire", "internal/usage", "metadata",
-	}},
-
-	"broker/internal/remoting/remotingwire": {level: 40},
-	"broker/internal/remoting/roster": {level: 48, may: []string{
-		"broker/group", "broker/internal/access", "broker/internal/admin", "broker/internal/clientmem",
-		"broker/internal/forward", "broker/internal/groupcoord", "broker/internal/replica", "broker/internal/session",
-		"broker/internal/supervisor", "host", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
-	}},
-
-	"broker/internal/remoting": {level: 54, may: []string{
-		"broker/internal/config/groupconfig", "internal/fanout", "metadata/metadatapb",
-		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/forward", "broker/internal/frontend",
-		"broker/internal/queueing", "broker/internal/queueing/bus", "broker/internal/queueing/queuedef",
-		"broker/internal/remoting/remotingwire", "broker/internal/remoting/roster", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/sqlfilter", "broker/internal/stats", "host",
-		"internal/config/clustersettings", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
-	}},
-
-	"broker/internal/mqtt/mqttproto": {level: 40},
-	"broker/internal/mqtt/mqttsession": {level: 41, may: []string{
-		"broker/batch", "broker/internal/mqtt/mqttproto", "internal/fieldcodec", "internal/tenant", "metadata",
-	}},
-	"broker/internal/mqtt/routing": {level: 52, may: []string{
-		"broker/batch", "broker/internal/clientmem", "broker/internal/forward", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/storage", "broker/internal/supervisor", "broker/partition", "host",
-		"internal/fieldcodec", "metadata", "rpc",
-	}},
-	"broker/internal/mqtt": {level: 54, may: []string{
-		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/access/sasl", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
-		"broker/internal/forward", "broker/internal/frontend", "broker/internal/mqtt/mqttproto",
-		"broker/internal/mqtt/mqttsession", "broker/internal/mqtt/routing", "broker/internal/queueing/bus",
-		"broker/internal/queueing/queuedef", "broker/internal/replica", "broker/internal/session", "broker/internal/stats",
-		"broker/internal/storage", "broker/partition", "host", "internal/backoff", "internal/fanout", "internal/manage",
-		"internal/tenant", "metadata", "rpc", "stream",
-	}},
-
-	"broker/internal/queueing/queuedef": {level: 47, may: []string{
-		"broker/internal/config/policy",
-		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/config/topicconfig",
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica", "host", "internal/amqpwire",
-		"internal/tenant", "metadata",
-	}},
-
-	"broker/internal/queueing/queuerpc": {level: 48, may: []string{
-		"broker/batch", "broker/internal/delivery/queue", "broker/internal/queueing/queuedef", "broker/internal/replica",
-		"internal/fieldcodec", "metadata", "rpc",
-	}},
-
-	"broker/internal/queueing/cluster": {level: 49, may: []string{
-		"broker/internal/reconcile",
-		"broker/batch", "broker/internal/admin", "broker/internal/config/groupconfig", "broker/internal/config/topicconfig",
-		"broker/internal/delivery", "broker/internal/delivery/queue", "broker/internal/forward",
-		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "host",
-		"internal/tenant", "metadata", "rpc",
-	}},
-
-	"broker/internal/queueing/consumer": {level: 50, may: []string{
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
-		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica", "host",
-		"metadata",
-	}},
-
-	"broker/internal/queueing/exchange": {level: 50, may: []string{
-		"broker/internal/config/policy",
-		"broker/internal/reconcile",
-		"broker/batch", "broker/internal/admin", "broker/internal/config/topicconfig", "broker/internal/delivery/queue",
-		"broker/internal/forward", "broker/internal/queueing/cluster", "broker/internal/queueing/queuedef",
-		"broker/internal/queueing/queuerpc", "broker/internal/replica", "host", "internal/amqpwire", "internal/fanout",
-		"internal/tenant", "metadata", "metadata/metadatapb",
-	}},
-
-	"broker/internal/queueing/leader": {level: 51, may: []string{
-		"broker/batch", "broker/internal/clientmem", "broker/internal/config/topicconfig", "broker/internal/delivery",
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
-		"broker/internal/queueing/consumer", "broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc",
-		"broker/internal/replica", "host", "internal/fanout", "internal/fieldcodec", "internal/tenant", "metadata", "rpc",
-	}},
-
-	"broker/internal/queueing": {level: 52, may: []string{
-		"broker/internal/config/policy", "metadata/metadatapb",
-		"broker/internal/reconcile",
-		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/clientmem",
-		"broker/internal/config/topicconfig", "broker/internal/coordinator", "broker/internal/delivery",
-		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/queueing/cluster",
-		"broker/internal/queueing/consumer", "broker/internal/queueing/exchange", "broker/internal/queueing/leader",
-		"broker/internal/queueing/queuedef", "broker/internal/queueing/queuerpc", "broker/internal/replica",
-		"broker/internal/session", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "host",
-		"internal/fanout", "internal/tenant", "metadata", "rpc",
-	}},
-
-	"broker/internal/queueing/bus": {level: 53, may: []string{
-		"broker/internal/config/policy", "metadata/metadatapb",
-		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/admin", "broker/internal/forward", "broker/internal/queueing", "broker/internal/queueing/consumer",
-		"broker/internal/queueing/exchange", "broker/internal/queueing/leader", "broker/internal/queueing/queuedef",
-		"broker/internal/replica", "host", "internal/tenant",
-	}},
-
 	"internal/importwire": {level: 3, may: []string{"internal/manage"}},
 
 	"internal/manage": {level: 2},
 	"broker/internal/manager": {level: 55, may: []string{
-		"broker/internal/access", "broker/internal/access/acl", "broker/internal/frontend", "broker/internal/groupcoord",
-		"broker/internal/mqtt", "broker/internal/queueing/bus", "broker/internal/replica", "broker/internal/session",
-		"host", "internal/fanout", "internal/manage", "internal/tenant", "internal/usage", "metadata", "rpc",
-		"broker/internal/forward", "broker/internal/queueing",
+		"broker/internal/access", "broker/internal/access/acl", "broker/internal/forward", "broker/internal/frontend",
+		"broker/internal/groupcoord", "broker/internal/messaging/mqtt", "broker/internal/messaging/queueing",
+		"broker/internal/messaging/queueing/bus", "broker/internal/replica", "broker/internal/session", "host",
+		"internal/fanout", "internal/manage", "internal/tenant", "internal/usage", "metadata", "rpc",
 	}},
 
 	"broker/internal/importer": {level: 55, may: []string{
@@ -334,22 +208,22 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
-		"controller/api",
+		"controller/api", "broker/internal/messaging",
 		"broker/internal/importer",
 		"broker/internal/reconcile",
 		"broker/group", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/sasl",
-		"broker/internal/admin", "broker/internal/amqp", "broker/internal/clientmem", "broker/internal/coordinator",
+		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/delivery", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/frontend/metering", "broker/internal/groupcoord", "broker/internal/kafka",
-		"broker/internal/manager", "broker/internal/mqtt", "broker/internal/queueing", "broker/internal/queueing/bus",
-		"broker/internal/replica", "broker/internal/rocketmq", "broker/internal/session", "broker/internal/share",
-		"broker/internal/sqs", "broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
+		"broker/internal/manager",
+		"broker/internal/replica", "broker/internal/session", "broker/internal/share",
+		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor",
 		"broker/internal/txncoord", "broker/internal/txncoord/txnrestore", "collector", "host",
 		"internal/config/clustersettings", "internal/elastic/load", "internal/fanout", "internal/observe/console",
 		"internal/observe/health", "internal/store/bandwidth", "internal/store/bucket", "internal/store/merge",
 		"internal/store/zonal",
 		"internal/store/restore", "internal/zone", "metadata", "objectstore", "rpc", "stream", "wal",
 		"broker/internal/zoneroute",
-		"broker/internal/remoting", "broker/internal/remoting/roster", "internal/tenant",
+		"internal/tenant",
 	}},
 }

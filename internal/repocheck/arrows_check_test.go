@@ -11,6 +11,7 @@ import (
 
 func withBrokerArrows(table map[string]arrow) map[string]arrow {
 	maps.Copy(table, brokerArrows)
+	maps.Copy(table, messagingArrows)
 	maps.Copy(table, importArrows)
 	return table
 }
@@ -27,24 +28,27 @@ var marks = []string{
 // else may: a library has one home, and leaves it through our own types.
 var libraries = map[string][]string{
 	"github.com/anishathalye/porcupine": {"check"},
-	"github.com/klauspost/compress":     {"broker/batch", "broker/internal/remoting/remotingwire", "sim/workload"},
-	"github.com/pierrec/lz4/v4":         {"broker/batch", "broker/internal/remoting/remotingwire"},
-	"github.com/minio/minio-go/v7":      {"objectstore/s3store"},
-	"github.com/hashicorp/memberlist":   {"gossip/listgossip"},
+	"github.com/klauspost/compress": {
+		"broker/batch", "broker/internal/messaging/remoting/remotingwire", "sim/workload",
+	},
+	"github.com/pierrec/lz4/v4":       {"broker/batch", "broker/internal/messaging/remoting/remotingwire"},
+	"github.com/minio/minio-go/v7":    {"objectstore/s3store"},
+	"github.com/hashicorp/memberlist": {"gossip/listgossip"},
 	"google.golang.org/protobuf": {
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
-		"internal/rocketmqpb", "broker/internal/rocketmq", "sim/internal/queueclient", "sim/internal/resident",
+		"internal/rocketmqpb", "broker/internal/messaging/rocketmq", "sim/internal/queueclient", "sim/internal/resident",
 		"sim/internal/interop",
 	},
 	"github.com/stretchr/testify": {"cmd/weir/internal/clitest"},
 	"go.etcd.io/raft/v3":          {"controller"},
 
 	"github.com/google/btree": {
-		"broker/group", "broker/internal/mqtt", "broker/internal/mqtt/mqttsession", "broker/internal/queueing/exchange",
+		"broker/group", "broker/internal/messaging/mqtt", "broker/internal/messaging/mqtt/mqttsession",
+		"broker/internal/messaging/queueing/exchange",
 	},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
-		"internal/importer", "internal/importer/kafkaio",
+		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio",
 		"internal/importwire",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
@@ -53,21 +57,21 @@ var libraries = map[string][]string{
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
-		"internal/config/clientprops", "internal/importer/kafkaio", "cmd/weir/internal/migrate",
+		"cmd/weir/internal/migrate/clientprops", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server", "cmd/weir/internal/tools",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
-		"internal/importer/kafkaio",
+		"cmd/weir/internal/migrate/copier/kafkaio",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {
-		"internal/importer", "internal/importer/kafkaio", "cmd/weir/internal/migrate",
+		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
@@ -101,18 +105,18 @@ var libraries = map[string][]string{
 	"github.com/aliyun/aliyun-oss-go-sdk":   {"internal/store/thanosstore"},
 	"cloud.google.com/go/storage":           {"internal/store/thanosstore"},
 	"google.golang.org/api":                 {"internal/store/thanosstore"},
-	"golang.org/x/oauth2":                   {"internal/store/thanosstore", "internal/config/clientprops"},
+	"golang.org/x/oauth2":                   {"internal/store/thanosstore", "cmd/weir/internal/migrate/clientprops"},
 
 	"github.com/HdrHistogram/hdrhistogram-go": {"internal/harness/loadgen"},
 
-	"github.com/pavlo-v-chernykh/keystore-go/v4": {"internal/config/clientprops"},
-	"github.com/youmark/pkcs8":                   {"internal/config/clientprops"},
-	"software.sslmate.com/src/go-pkcs12":         {"internal/config/clientprops"},
-	"golang.org/x/text":                          {"internal/config/clientprops"},
-	"golang.org/x/sync":                          {"internal/importer"},
+	"github.com/pavlo-v-chernykh/keystore-go/v4": {"cmd/weir/internal/migrate/clientprops"},
+	"github.com/youmark/pkcs8":                   {"cmd/weir/internal/migrate/clientprops"},
+	"software.sslmate.com/src/go-pkcs12":         {"cmd/weir/internal/migrate/clientprops"},
+	"golang.org/x/text":                          {"cmd/weir/internal/migrate/clientprops"},
+	"golang.org/x/sync":                          {"cmd/weir/internal/migrate/copier"},
 
 	"github.com/twmb/franz-go/pkg/sasl": {
-		"internal/config/clientprops",
+		"cmd/weir/internal/migrate/clientprops",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin",
 	},
 	"github.com/xdg-go/scram":       {"broker/internal/access/sasl"},
@@ -127,7 +131,7 @@ var testLibraries = map[string][]string{
 	"pgregory.net/rapid":            {"*"},
 	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
 	"github.com/twmb/franz-go/pkg/kmsg": {
-		"broker", "node", "broker/batch", "broker/internal/mqtt", "crashtest", "fsck", "jepsen", "cmd/weir",
+		"broker", "node", "broker/batch", "broker/internal/messaging/mqtt", "crashtest", "fsck", "jepsen", "cmd/weir",
 		"cmd/weir/internal/migrate",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
@@ -142,7 +146,7 @@ var testLibraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir"},
 	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker", "cmd/weir"},
 	"github.com/go-jose/go-jose/v4":     {"node"},
-	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/sqs"},
+	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/messaging/sqs"},
 	"github.com/spf13/pflag":            {"cmd/weir"},
 
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},
@@ -186,6 +190,9 @@ func judgeOurs(dir, target string, test bool) string {
 	from, to := arrows[dir], arrows[target]
 	if test {
 		return "" // tests look at a package from above: the simulator, suites, the package itself
+	}
+	if within(target, messagingRoot) && !within(dir, messagingRoot) && !slices.Contains(messagingUsers, dir) {
+		return "only broker and manager may import messaging; pass what is needed in through an interface of your own"
 	}
 	if to.level >= from.level {
 		return fmt.Sprintf("arrows point down: level %d may not know level %d; "+
@@ -253,6 +260,9 @@ func TestImportsAgainstTheArrowsAreRefused(t *testing.T) {
 		{"broker/internal/kafka", "github.com/twmb/franz-go/pkg/kmsg", false, false},
 		{"broker/internal/replica", "github.com/twmb/franz-go/pkg/kmsg", false, true},
 		{"broker/internal/replica", modulePath + "/broker", false, true},
+		{"broker/internal/kafka", modulePath + "/" + messagingRoot + "/queueing", false, true},
+		{"cmd/weir", modulePath + "/" + messagingRoot, false, true}, // its row allows everything below it
+		{"broker", modulePath + "/" + messagingRoot, false, false},
 		{"wal", "github.com/twmb/franz-go/pkg/kmsg", false, true},
 		{"broker/group", "github.com/stretchr/testify/require", false, true},
 		{"broker/group", "github.com/stretchr/testify/require", true, false},

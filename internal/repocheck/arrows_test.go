@@ -223,7 +223,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"internal/config/clustersettings", "internal/config/profile", "internal/config/yamlfile",
 		"internal/store/storefile", "internal/zone", "objectstore",
 	}},
-	"internal/config/profile":         {level: 68, may: []string{"internal/config/yamlfile", "internal/store/storefile"}},
+	"internal/config/profile": {level: 68, may: []string{
+		"internal/config/yamlfile", "internal/store/storefile",
+	}},
 	"internal/config/workloadfile":    {level: 21, may: []string{"internal/config/yamlfile"}},
 	"internal/config/yamlfile":        {level: 20, may: []string{"internal/units"}},
 	"internal/elastic/fleet/simfleet": {level: 61, may: []string{"host", "internal/elastic/fleet", "sim"}},

@@ -94,7 +94,6 @@ var exempt = []string{
 	"bench", "bench/", "cmd/", "crashtest", "gossip/listgossip", "host/oshost", "internal/config/yamlfile",
 	"internal/config/zonalfile",
 	"internal/config/clusterinit", "internal/config/profile",
-	"internal/config/clientprops", "internal/importer", "internal/importer/",
 	"internal/elastic/cost/costfile", "internal/elastic/fleet/awsfleet", "internal/elastic/fleet/kubefleet",
 	"internal/harness/launch", "internal/harness/omb", "internal/harness/reference/page", "internal/mutant/",
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",

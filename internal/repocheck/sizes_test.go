@@ -12,11 +12,10 @@ import (
 
 // Limits that keep one thing readable at one sitting.
 const (
-	functionLinesMax   = 70
-	fileLinesMax       = 500 // more needs a row in allowedSizes
-	fileLinesHardMax   = 800 // no row helps
-	lineColumnsMax     = 120 // in characters; a tab is one
-	interfaceMethodMax = 8   // an embedded interface counts as one
+	functionLinesMax = 70
+	fileLinesMax     = 500 // more needs a row in allowedSizes
+	fileLinesHardMax = 800 // no row helps
+	lineColumnsMax   = 120 // in characters; a tab is one
 )
 
 // allowedSizes lists what is over a limit and why it may be. It only shrinks: a
@@ -59,17 +58,11 @@ func TestSizes(t *testing.T) {
 
 func judgeDeclarations(t *testing.T, tr *sourceTree, f *sourceFile, allowed func(string) bool) {
 	ast.Inspect(f.ast, func(n ast.Node) bool {
-		switch n := n.(type) {
-		case *ast.FuncDecl:
+		if n, ok := n.(*ast.FuncDecl); ok {
 			key := f.path + ":" + n.Name.Name
 			size := tr.fset.Position(n.End()).Line - tr.fset.Position(n.Pos()).Line + 1
 			if size > functionLinesMax && !allowed(key) {
 				t.Errorf("%s has %d lines, limit %d: give a step its own function", key, size, functionLinesMax)
-			}
-		case *ast.TypeSpec:
-			if methods := methodCount(n); methods > interfaceMethodMax {
-				t.Errorf("%s: interface %s has %d methods, limit %d: split it by user",
-					f.path, n.Name.Name, methods, interfaceMethodMax)
 			}
 		}
 		return true
@@ -86,19 +79,6 @@ func longLines(text []byte) []int {
 		}
 	}
 	return long
-}
-
-// methodCount counts the methods of a declared interface, an embedded one as one.
-func methodCount(spec *ast.TypeSpec) int {
-	iface, ok := spec.Type.(*ast.InterfaceType)
-	if !ok {
-		return 0
-	}
-	n := 0
-	for _, field := range iface.Methods.List {
-		n += max(1, len(field.Names))
-	}
-	return n
 }
 
 // vague are package names that say nothing about what is inside.

@@ -81,7 +81,7 @@ func takeResets(offsets []group.Offset) (indexes []int) {
 func (s *Server) refuseReset(
 	sc *host.Scope, id string, offsets []group.Offset, asked []*kmsg.OffsetCommitResponseTopicPartition,
 ) bool {
-	kind, err := s.PrepareReset(sc, id, offsets)
+	kind, err := s.Resetter.PrepareReset(sc, id, offsets)
 	code := cmp.Or(codeOf(err), groupCode(kind))
 	for _, p := range asked {
 		p.ErrorCode = int16(code)
@@ -90,7 +90,7 @@ func (s *Server) refuseReset(
 }
 
 func (s *Server) resetQueueGroup(sc *host.Scope, id string, o group.Offset) Code {
-	switch err := s.ResetQueueGroup(sc, id, o.Topic, o.Partition, o.Offset); {
+	switch err := s.Resetter.ResetQueueGroup(sc, id, o.Topic, o.Partition, o.Offset); {
 	case err == nil:
 		return codeNone
 	case errors.Is(err, errors.ErrUnsupported):

@@ -28,6 +28,14 @@ type Config struct {
 	ClientMemory *clientmem.Pool // nil = no limit
 }
 
+// OffsetResetter applies an operator's reset of a group's offsets to the group's consumers in other protocols.
+type OffsetResetter interface {
+	// PrepareReset precedes the commit. It refuses a group with members, which would overwrite the offsets.
+	PrepareReset(sc *host.Scope, id string, offsets []group.Offset) (group.Kind, error)
+	// ResetQueueGroup moves a group that consumes the partition as a queue, if there is one.
+	ResetQueueGroup(sc *host.Scope, id, topic string, partition int32, offset int64) error
+}
+
 // Backend holds the services that handlers call.
 type Backend struct {
 	Member       *session.Member
@@ -38,10 +46,7 @@ type Backend struct {
 	Transactions *txncoord.Coordinator
 	Shares       *share.Service
 	Router       *zoneroute.Router // nil without zone routing
-	// PrepareReset is roster.Service.PrepareReset.
-	PrepareReset func(sc *host.Scope, id string, offsets []group.Offset) (group.Kind, error)
-	// ResetQueueGroup is queueing.Groups.Reset.
-	ResetQueueGroup func(sc *host.Scope, group, topic string, partition int32, offset int64) error
+	Resetter     OffsetResetter
 	// Manage is manager.Manager.Serve.
 	Manage func(sc *host.Scope, client *access.Client, request []byte) []byte
 	// Import is importer.Service.Serve.

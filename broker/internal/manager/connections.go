@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"

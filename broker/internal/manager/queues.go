@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/manage"

@@ -3,7 +3,7 @@ package manager
 import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/mqtt"
+	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"

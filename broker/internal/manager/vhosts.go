@@ -1,7 +1,7 @@
 package manager
 
 import (
-	"github.com/weirmq/weir/broker/internal/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
 )

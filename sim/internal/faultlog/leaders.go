@@ -10,7 +10,6 @@ type leaders struct {
 	index      uint64       // of the newest metadata that was observed
 	partitions []*partition // in the order of their creation, including those of deleted topics
 	byStream   map[uint64]*partition
-	changedAt  host.Time
 }
 
 type partition struct {
@@ -65,13 +64,8 @@ func (l *leaders) lead(p *partition, next term) {
 			return
 		}
 		current.until = next.from
-		l.changedAt = next.from
 	}
 	if next.machine != "" {
 		p.terms = append(p.terms, next)
-		l.changedAt = next.from
 	}
 }
-
-// LeaderChangedAt returns when a partition last lost its leader or got one.
-func (l *leaders) LeaderChangedAt() host.Time { return l.changedAt }

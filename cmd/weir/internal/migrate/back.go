@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 const backLong = `Copy to Kafka the records that weir has accepted since the promotion, and the offsets of the groups
@@ -19,7 +19,7 @@ weir keeps the records that have not gone back from retention and compaction, al
 When you no longer need the way back, end that with --release.`
 
 func backCommand(o *options) *cobra.Command {
-	var back importer.BackOptions
+	var back copier.BackOptions
 	cmd := &cobra.Command{Use: "back [TOPIC...]", Short: "Copy newer records and group offsets to Kafka", Long: backLong}
 	o.requireChoice(cmd)
 	paceFlags(cmd, &back.Pace)
@@ -33,14 +33,14 @@ func backCommand(o *options) *cobra.Command {
 			return o.withWeir(cmd, topics, releaseHolds(cmd))
 		}
 		back.Report = reporter(cmd, backLines)
-		return o.withBoth(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+		return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 			status, err := im.Back(ctx, back)
 			if err != nil {
 				return errors.Join(err, failure("the last problems were", status.Problems))
 			}
 			findings := backAlarms(status)
 			for _, g := range status.Groups {
-				if back.Once && g.State == importer.GroupBehind && !g.Active {
+				if back.Once && g.State == copier.GroupBehind && !g.Active {
 					findings = append(findings, fmt.Sprintf("group %q has offsets that were not copied", g.Group))
 				}
 			}
@@ -51,7 +51,7 @@ func backCommand(o *options) *cobra.Command {
 }
 
 func releaseHolds(cmd *cobra.Command) action {
-	return func(ctx context.Context, im *importer.Importer) error {
+	return func(ctx context.Context, im *copier.Importer) error {
 		names, err := im.Release(ctx)
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ func releaseHolds(cmd *cobra.Command) action {
 	}
 }
 
-func backLines(s importer.BackStatus) []string {
+func backLines(s copier.BackStatus) []string {
 	var lag int64
 	var states, groups []string
 	for _, t := range s.Topics {
@@ -80,7 +80,7 @@ func backLines(s importer.BackStatus) []string {
 		}
 	}
 	for _, g := range s.Groups {
-		if g.State == importer.GroupMoved {
+		if g.State == copier.GroupMoved {
 			groups = append(groups, fmt.Sprintf("group %q has members or later offsets on Kafka, which stay", g.Group))
 		}
 	}
@@ -88,7 +88,7 @@ func backLines(s importer.BackStatus) []string {
 	return slices.Concat([]string{line}, backAlarms(s), groups, prefixed("retrying: ", s.Problems))
 }
 
-func backAlarms(s importer.BackStatus) []string {
+func backAlarms(s copier.BackStatus) []string {
 	var lines []string
 	for _, t := range s.Topics {
 		if t.Reason != "" {

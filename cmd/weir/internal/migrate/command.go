@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/config/clientprops"
-	"github.com/weirmq/weir/internal/importer"
-	"github.com/weirmq/weir/internal/importer/kafkaio"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/clientprops"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 )
 
 const long = `Copy topics and consumer groups from a running Kafka cluster to weir, at the same offsets.
@@ -37,7 +37,7 @@ const example = `  weir import plan    --source kafka-1:9092
 type options struct {
 	weir                 cli.ClientOptions
 	source, sourceConfig string
-	topics, groups       importer.Selection
+	topics, groups       copier.Selection
 	all                  bool
 }
 
@@ -101,7 +101,7 @@ func (o *options) requireChoice(cmd *cobra.Command) {
 }
 
 // action is the work of a subcommand.
-type action func(context.Context, *importer.Importer) error
+type action func(context.Context, *copier.Importer) error
 
 // withWeir runs an action that does not use the source.
 func (o *options) withWeir(cmd *cobra.Command, topics []string, act action) error {
@@ -116,7 +116,7 @@ func (o *options) withWeir(cmd *cobra.Command, topics []string, act action) erro
 		o.topics.Names = append(o.topics.Names, strings.Split(list, ",")...)
 	}
 	weir := kafkaio.Writer{Reader: kafkaio.NewReader("weir", client)}
-	return act(ctx, &importer.Importer{Weir: weir, Topics: o.topics, Groups: o.groups})
+	return act(ctx, &copier.Importer{Weir: weir, Topics: o.topics, Groups: o.groups})
 }
 
 // withBoth runs an action that uses both clusters.
@@ -135,7 +135,7 @@ func (o *options) withBoth(cmd *cobra.Command, topics []string, act action) erro
 	if err != nil {
 		return err
 	}
-	return o.withWeir(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+	return o.withWeir(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 		client, err := dialSource(ctx, seeds, properties)
 		if err != nil {
 			return err

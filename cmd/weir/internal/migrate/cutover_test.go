@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/importer"
-	"github.com/weirmq/weir/internal/importer/kafkaio"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 )
 
 func TestPromotionRefusesAGroupThatWentOnOnKafka(t *testing.T) {
@@ -51,8 +51,8 @@ func TestPromotionUndoesTheCommitOfASlowCopier(t *testing.T) {
 		assert.NoError(t, weir.CommitCopy(t.Context(), layout, "g", stale))
 	})
 	source := clitest.NewClient(t, []string{r.kafka.addr}, kgo.WithHooks(slowCopier))
-	im := importer.Importer{Source: kafkaio.NewReader("the source", source), Weir: weir}
-	result, err := im.Promote(t.Context(), importer.PromoteOptions{Notice: func(string) {}})
+	im := copier.Importer{Source: kafkaio.NewReader("the source", source), Weir: weir}
+	result, err := im.Promote(t.Context(), copier.PromoteOptions{Notice: func(string) {}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"t"}, result.Promoted)
 	require.EqualValues(t, 3, r.weir.committed("g", "t"))
@@ -64,16 +64,16 @@ func TestAWatchingCopierLeavesADeletedTopicDeleted(t *testing.T) {
 	r.Run(promote)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	options := importer.RunOptions{Pace: importer.Pace{Interval: 50 * time.Millisecond}, Notice: func(string) {}}
-	options.Report = func(status importer.Status) {
-		if status.Topics[0].State != importer.Promoted {
+	options := copier.RunOptions{Pace: copier.Pace{Interval: 50 * time.Millisecond}, Notice: func(string) {}}
+	options.Report = func(status copier.Status) {
+		if status.Topics[0].State != copier.Promoted {
 			cancel()
 			return
 		}
 		_, err := r.weir.DeleteTopics(ctx, "t")
 		require.NoError(t, err)
 	}
-	im := importer.Importer{Source: r.kafka.writer().Reader, Weir: r.weir.writer()}
+	im := copier.Importer{Source: r.kafka.writer().Reader, Weir: r.weir.writer()}
 	status, err := im.Run(ctx, options)
 	require.NoError(t, err)
 	require.Contains(t, status.Topics[0].Reason, "deleted on weir after its promotion")
@@ -121,10 +121,10 @@ func TestBackTellsAnotherRunFromAStrayWriter(t *testing.T) {
 		<-turn
 	})
 	source := clitest.NewClient(t, []string{r.kafka.addr}, kgo.WithHooks(pause))
-	im := importer.Importer{Source: kafkaio.NewReader("the source", source), Weir: r.weir.writer()}
-	options := importer.BackOptions{
-		Pace:   importer.Pace{Interval: 50 * time.Millisecond, Once: true, Timeout: patience},
-		Report: func(status importer.BackStatus) { assert.Empty(t, status.Topics[0].Reason) },
+	im := copier.Importer{Source: kafkaio.NewReader("the source", source), Weir: r.weir.writer()}
+	options := copier.BackOptions{
+		Pace:   copier.Pace{Interval: 50 * time.Millisecond, Once: true, Timeout: patience},
+		Report: func(status copier.BackStatus) { assert.Empty(t, status.Topics[0].Reason) },
 	}
 	done := make(chan error, 1)
 	go func() {

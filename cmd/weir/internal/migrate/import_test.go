@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/importer"
-	"github.com/weirmq/weir/internal/importer/kafkaio"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 )
 
 func TestCutover(t *testing.T) {
@@ -39,7 +39,7 @@ func TestCutover(t *testing.T) {
 	require.NotNil(t, status.SecondsUntilOvertaken)
 	r.weir.commit("slow", "t", 3)
 	r.Run(runOnce)
-	require.Equal(t, []importer.GroupStatus{{Group: "fast", State: "copied"}, {Group: "slow", State: "moved"}},
+	require.Equal(t, []copier.GroupStatus{{Group: "fast", State: "copied"}, {Group: "slow", State: "moved"}},
 		r.status().Groups)
 	require.Regexp(t, `t +equal +3 +0 +0`, r.Run("import verify"))
 

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 // row is a row of a table.
@@ -59,7 +59,7 @@ const repeatTime = time.Minute
 
 // reporter returns a function that prints each status of a running copy: as a line of JSON, or as those of its lines
 // that are new. A failure to print does not end the copy.
-func reporter[S importer.Status | importer.BackStatus](cmd *cobra.Command, describe func(S) []string) func(S) {
+func reporter[S copier.Status | copier.BackStatus](cmd *cobra.Command, describe func(S) []string) func(S) {
 	if wanted, _ := cmd.Flags().GetBool("json"); wanted {
 		return func(status S) { _ = json.NewEncoder(cmd.OutOrStdout()).Encode(status) }
 	}
@@ -136,11 +136,11 @@ func tally[S ~string](states []S) string {
 }
 
 // groupSummary returns the end of a progress line.
-func groupSummary(groups []importer.GroupStatus) string {
+func groupSummary(groups []copier.GroupStatus) string {
 	if len(groups) == 0 {
 		return ""
 	}
-	var states []importer.GroupState
+	var states []copier.GroupState
 	for _, g := range groups {
 		states = append(states, g.State)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 func planCommand(o *options) *cobra.Command {
@@ -20,7 +20,7 @@ func planCommand(o *options) *cobra.Command {
 		if *price < 0 || math.IsNaN(*price) || math.IsInf(*price, 0) {
 			return errors.New("--transfer-price must be a number from 0")
 		}
-		return o.withBoth(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+		return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 			plan, err := im.Plan(ctx, *price)
 			if err != nil {
 				return err
@@ -38,7 +38,7 @@ func planCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-func planPage(plan importer.Plan, price float64) *page {
+func planPage(plan copier.Plan, price float64) *page {
 	var topics, groups []row
 	var notes []string
 	for _, t := range plan.Topics {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 const promoteLong = `End the import of some topics, and make them writable on weir, all at once. This cannot be undone.
@@ -20,7 +20,7 @@ const forceWarning = "warning: --force does not look at Kafka. Records and group
 	"missing on weir, and a transaction may be torn: weir may have only some of its records."
 
 func promoteCommand(o *options) *cobra.Command {
-	var promote importer.PromoteOptions
+	var promote copier.PromoteOptions
 	cmd := &cobra.Command{Use: "promote [TOPIC...]", Short: "Make imported topics writable on weir", Long: promoteLong}
 	o.requireChoice(cmd)
 	f := cmd.Flags()
@@ -30,7 +30,7 @@ func promoteCommand(o *options) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
 		promote.Notice = notifier(cmd)
 		if !*force {
-			return o.withBoth(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+			return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 				result, err := im.Promote(ctx, promote)
 				if err != nil {
 					return err
@@ -41,7 +41,7 @@ func promoteCommand(o *options) *cobra.Command {
 		if promote.Hold || f.Changed("quiet-period") {
 			return errors.New("--force does without Kafka, so it takes neither --hold nor --quiet-period")
 		}
-		return o.withWeir(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+		return o.withWeir(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 			result, err := im.ForcePromotion(ctx)
 			if err != nil {
 				return err
@@ -53,7 +53,7 @@ func promoteCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-func printPromotion(cmd *cobra.Command, result importer.Promotion) error {
+func printPromotion(cmd *cobra.Command, result copier.Promotion) error {
 	p := &page{}
 	p.lines(prefixed("promoted ", result.Promoted)...)
 	return errors.Join(cli.PrintResult(cmd, result, p.print), failure("nothing was promoted", result.Obstacles))

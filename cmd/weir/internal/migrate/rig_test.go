@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/importer"
-	"github.com/weirmq/weir/internal/importer/kafkaio"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/node"
 )
@@ -183,8 +183,8 @@ func (r rig) background(line string) func() error {
 	return stop
 }
 
-func (r rig) status() importer.Status {
-	var status importer.Status
+func (r rig) status() copier.Status {
+	var status copier.Status
 	require.NoError(r.t, json.Unmarshal([]byte(r.Run("import status --json --sample 0")), &status))
 	return status
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 // paceFlags adds the flags of a copy in either direction.
-func paceFlags(cmd *cobra.Command, pace *importer.Pace) {
+func paceFlags(cmd *cobra.Command, pace *copier.Pace) {
 	f := cmd.Flags()
 	f.BoolVar(&pace.Once, "once", false, "exit when the records that exist now, and the group offsets, are copied")
 	f.DurationVar(&pace.Interval, "interval", 5*time.Second, "how often to look for changes and print the progress")
@@ -31,7 +31,7 @@ func paceFlags(cmd *cobra.Command, pace *importer.Pace) {
 }
 
 func runCommand(o *options) *cobra.Command {
-	var run importer.RunOptions
+	var run copier.RunOptions
 	cmd := &cobra.Command{Use: "run [TOPIC...]", Short: "Copy records, topic settings and group offsets until interrupted"}
 	paceFlags(cmd, &run.Pace)
 	f := cmd.Flags()
@@ -41,7 +41,7 @@ func runCommand(o *options) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
 		run.Notice = notifier(cmd)
 		run.Report = reporter(cmd, progressLines)
-		return o.withBoth(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+		return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 			if *acls {
 				if err := im.CopyACLs(ctx, run.Notice); err != nil {
 					return fmt.Errorf("--acls: %w", err)
@@ -62,8 +62,8 @@ func runCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-func progressLines(s importer.Status) []string {
-	var states []importer.State
+func progressLines(s copier.Status) []string {
+	var states []copier.State
 	for _, t := range s.Topics {
 		states = append(states, t.State)
 	}
@@ -79,7 +79,7 @@ func progressLines(s importer.Status) []string {
 		}
 	case len(s.Problems) > 0:
 		line += "; lag unknown"
-	case slices.Contains(states, importer.Importing):
+	case slices.Contains(states, copier.Importing):
 		line += "; caught up"
 	}
 	line += groupSummary(s.Groups)
@@ -87,7 +87,7 @@ func progressLines(s importer.Status) []string {
 }
 
 // percent rounds down, so that 100% means that nothing is left.
-func percent(p importer.Progress) string {
+func percent(p copier.Progress) string {
 	if p.Lag == 0 {
 		return "100%"
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 const needsAttention = "the import needs attention"
@@ -18,7 +18,7 @@ func statusCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "status [TOPIC...]", Short: "Show the lag and the time left of each topic, and the groups"}
 	sample := cmd.Flags().Duration("sample", 2*time.Second, "how long to measure the rates; 0 leaves out the time left")
 	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
-		return o.withBoth(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+		return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 			status, err := im.Status(ctx, *sample)
 			if err != nil {
 				return err
@@ -30,7 +30,7 @@ func statusCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-func statusPage(s importer.Status) *page {
+func statusPage(s copier.Status) *page {
 	var topics, groups []row
 	for _, t := range s.Topics {
 		state := string(t.State)
@@ -38,7 +38,7 @@ func statusPage(s importer.Status) *page {
 			state += ", held"
 		}
 		copied, lag := percent(t.Progress), cli.Decimal(t.Lag)
-		if t.State == importer.Stopped || len(t.Partitions) == 0 {
+		if t.State == copier.Stopped || len(t.Partitions) == 0 {
 			copied, lag = "-", "-"
 		}
 		topics = append(topics,
@@ -55,10 +55,10 @@ func statusPage(s importer.Status) *page {
 }
 
 // alarms returns a line for each topic that is stopped or has stray writes.
-func alarms(s importer.Status) []string {
+func alarms(s copier.Status) []string {
 	var lines []string
 	for _, t := range s.Topics {
-		if t.State == importer.Stopped {
+		if t.State == copier.Stopped {
 			lines = append(lines, t.Topic+" is stopped: "+t.Reason)
 		}
 		if t.StrayOffsets > 0 {
@@ -70,10 +70,10 @@ func alarms(s importer.Status) []string {
 }
 
 // remarks returns the reasons that are no alarms.
-func remarks(s importer.Status) []string {
+func remarks(s copier.Status) []string {
 	var lines []string
 	for _, t := range s.Topics {
-		if t.State != importer.Stopped && t.Reason != "" {
+		if t.State != copier.Stopped && t.Reason != "" {
 			lines = append(lines, t.Topic+": "+t.Reason)
 		}
 	}

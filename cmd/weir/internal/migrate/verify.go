@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/importer"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 )
 
 func verifyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "verify [TOPIC...]", Short: "Read every copied record from both clusters, and compare them"}
 	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
-		return o.withBoth(cmd, topics, func(ctx context.Context, im *importer.Importer) error {
+		return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
 			result, err := im.Verify(ctx, verifyProgress(notifier(cmd)))
 			if err != nil {
 				return err
@@ -43,7 +43,7 @@ func verifyProgress(notice func(string)) func(offsets, total int64) {
 	}
 }
 
-func printVerification(cmd *cobra.Command, result importer.Verification) error {
+func printVerification(cmd *cobra.Command, result copier.Verification) error {
 	const shownPerTopic = 10
 	var rows []row
 	var findings []string

@@ -119,11 +119,6 @@ func (f *Fleet) Desired(market fleet.Market) (n int) {
 	return n
 }
 
-// DesiredIn returns a pool's desired size.
-func (f *Fleet) DesiredIn(zone string, market fleet.Market) int {
-	return f.desired[fleet.Key{Zone: zone, Market: market}]
-}
-
 // SetDesired sets a market's desired size at once, as an operator might. It evens out the pools.
 func (f *Fleet) SetDesired(market fleet.Market, desired int) {
 	for f.Desired(market) < desired {

@@ -1,0 +1,245 @@
+package remoting
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
+	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/metadata"
+)
+
+// groupQueue is a queue that a consumer uses.
+type groupQueue struct {
+	group       *consumer
+	topic       string // the topic's stored name
+	clientTopic string
+	partition   forward.Partition
+	pulledTo    int64 // the highest offset at which a pull has ended
+	position    int64 // where the latest pull has ended
+	pulled      meter
+	reset       resetState
+	unmixed     atomic.Bool // refuseMix has found no gRPC clients, and need not ask again
+	cursor      *cursor     // nil while a pull uses it
+}
+
+func (q *groupQueue) name() queueName { return queueName{q.group.name, q.topic, q.partition.Index} }
+
+func comparePartitions(a, b forward.Partition) int {
+	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
+}
+
+// openQueue sets k.queue to the queue that the request names, after checking the rights to the group and the topic.
+func (k *call) openQueue() error {
+	group, err := k.group(k.request.Fields.Get("consumerGroup"))
+	if err != nil {
+		return err
+	}
+	t, p, err := k.namedQueue(acl.Read)
+	if err != nil {
+		return err
+	}
+	if err := refuseQueue(t); err != nil {
+		return err
+	}
+	k.c.mu.Lock()
+	defer k.c.mu.Unlock()
+	g, err := k.c.consumerOf(group)
+	if err != nil {
+		return err
+	}
+	if g.queues[p] == nil {
+		if !k.c.state.grow(entryBytes) {
+			return errBusy
+		}
+		g.queues[p] = &groupQueue{group: g, topic: t.Name, clientTopic: k.request.Fields.Get("topic"), partition: p}
+	}
+	k.queue = g.queues[p]
+	return nil
+}
+
+func refuseQueue(t *replica.Topic) error {
+	if t.Config().Queue.Declared() {
+		return refuse(codeInvalid, "%s is a queue, which deletes what its own consumers accept; groups need a topic", t.Name)
+	}
+	return nil
+}
+
+// refuseMix fails if gRPC clients read the topic in the same group. Their progress is kept as leases and not as
+// offsets, so each kind of client would get every message.
+func (k *call) refuseMix() error {
+	q := k.queue
+	if q.unmixed.Load() {
+		return nil
+	}
+	mixed, err := k.s.QueueGroups.HasConsumers(k.sc, q.group.name, q.topic, q.partition.Index)
+	if mixed {
+		return refuse(codeInvalid, "gRPC clients read %[2]s in the group %[1]s; choose another group, or run "+
+			"weir group delete %[1]s --rocketmq-topic %[2]s", q.group.name, q.topic)
+	}
+	q.unmixed.Store(err == nil)
+	return err
+}
+
+// RefuseGRPCGroup fails if remoting clients read the topic in the group, which is the reverse of refuseMix. It takes
+// stored names. A group without a retry topic has never committed, so its coordinator is not asked, and gRPC clients do
+// not depend on that coordinator.
+func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
+	t := s.Topics.Live(queuedef.TopicName(topic))
+	retries := queuedef.TopicName(names.Add(weirName(retryPrefix) + names.Strip(group)))
+	if t == nil || s.Topics.Live(retries) == nil || !s.Member.HasLevel(metadata.LevelDelivery) {
+		return nil
+	}
+	mixed, err := s.Roster.Reads(sc, group, t)
+	if mixed {
+		return replica.Explain(bus.ErrInvalid, fmt.Sprintf("remoting clients read %[2]s in the group %[1]s; "+
+			"choose another group, or run weir group delete %[1]s", group, topic))
+	}
+	return err
+}
+
+func (k *call) respondWithOffset(offset int64, err error) error {
+	k.response.Fields = wire.Fields{{Name: "offset", Value: decimal(offset)}}
+	return err
+}
+
+// committedOffset responds with the group's stored offset. It does not call refuseMix, because its errors get no
+// response. The pull that follows does, and can tell the client why.
+func (k *call) committedOffset() error {
+	if err := k.openQueue(); err != nil {
+		return err
+	}
+	stored, err := k.storedProgress()
+	if stored.Reset {
+		k.c.tellReset(k.queue, stored.Offset)
+	}
+	offset := stored.Offset
+	if err == nil && offset < 0 && isTrue(cmp.Or(k.request.Fields.Get("setZeroIfNotFound"), "true")) {
+		offset, err = k.s.initialOffset(k.sc, k.queue.partition)
+	}
+	if offset < 0 {
+		k.response.Code = codeNoOffset
+	}
+	return k.respondWithOffset(offset, err)
+}
+
+// storedProgress returns what the group has stored about the call's queue, after the connection's unwritten commits.
+func (k *call) storedProgress() (roster.Progress, error) {
+	group := k.queue.group.name
+	if err := k.c.flush(k.sc, group); err != nil {
+		return roster.Progress{}, err
+	}
+	stored, err := k.s.Roster.Progress(k.sc, group, k.queue.partition)
+	if err == nil {
+		k.c.takeOver(k.queue.name(), stored)
+	}
+	return stored, err
+}
+
+// youngMessagesMax stands in for RocketMQ's test of a young queue: that its first message is still in the page cache.
+const youngMessagesMax = 1_000_000
+
+// initialOffset returns where a group without an offset starts. That is 0 if the queue is young and still has its first
+// message. Otherwise it is -1, and the client's setting decides.
+func (s *Server) initialOffset(sc *host.Scope, p forward.Partition) (int64, error) {
+	start, messages, err := s.Forwarder.Offsets(sc, p)
+	for _, gap := range s.Topics.Gaps(p.Topic, p.Index) {
+		messages -= gap.To - gap.From
+	}
+	if start > 0 || messages > youngMessagesMax {
+		return -1, err
+	}
+	return 0, err
+}
+
+func (k *call) startOffset() error { return k.findOffset(replica.Earliest) }
+
+func (k *call) endOffset() error { return k.findOffset(replica.Latest) }
+
+func (k *call) offsetAtTime() error {
+	if strings.EqualFold(k.request.Fields.Get("boundaryType"), "upper") {
+		return refuse(codeUnsupported, "weir finds only the first offset at or after a time")
+	}
+	return k.findOffset(k.number("timestamp"))
+}
+
+// search asks a partition's leader for an offset. The response is the same search with that offset in target.
+type search struct {
+	of     forward.Partition
+	target int64 // as in replica.OffsetQuery
+}
+
+var errMalformedSearch = errors.New("malformed search for an offset")
+
+func (q *search) code(c *fieldcodec.Coder) *fieldcodec.Coder {
+	c.Fixed(q.of.Topic[:])
+	fieldcodec.Number(c, &q.of.Index)
+	fieldcodec.Number(c, &q.target)
+	return c
+}
+
+func (k *call) findOffset(target int64) error {
+	_, p, err := k.namedQueue(acl.Describe)
+	if err := cmp.Or(err, k.badField); err != nil {
+		return err
+	}
+	return k.respondWithOffset(k.s.search(k.sc, p, target))
+}
+
+// search returns the offset for a time, for replica.Earliest or for replica.Latest.
+func (s *Server) search(sc *host.Scope, p forward.Partition, target int64) (int64, error) {
+	q := search{p, target}
+	body, err := s.Forwarder.Call(sc, forward.Request{
+		Site: callsite.RemotingSearch,
+		To:   p, Endpoint: s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
+	})
+	if err == nil && !q.code(fieldcodec.NewDecoder(body)).Complete() {
+		err = errMalformedSearch
+	}
+	if err != nil {
+		probe.Hit(probe.RemotingSearchFailed)
+	}
+	return q.target, err
+}
+
+// serveSearch answers a search at the partition's leader. For a time after the last record it returns the end offset.
+// It reads the end before it searches, so that a record which arrives in between is not skipped.
+func (s *Server) serveSearch(sc *host.Scope, request []byte) ([]byte, error) {
+	var q search
+	if !q.code(fieldcodec.NewDecoder(request)).Complete() {
+		return nil, errMalformedSearch
+	}
+	t := s.Topics.ByID(q.of.Topic)
+	if t == nil || !t.Has(q.of.Index) {
+		return nil, replica.ErrNotLeader // this broker's metadata lags, or the caller's does
+	}
+	targets := []int64{q.target}
+	if q.target >= 0 {
+		targets = []int64{replica.Latest, q.target}
+	}
+	for _, target := range targets {
+		queries := []replica.OffsetQuery{{Topic: t, Partition: q.of.Index, LeaderEpoch: -1, Target: target, Committed: true}}
+		err := s.Partitions.FindOffsets(sc, s.h.Now().Add(replica.ArrivalWait), queries)
+		if err := cmp.Or(err, queries[0].Err); err != nil {
+			return nil, err
+		}
+		if found := queries[0].Found.Offset; found >= 0 {
+			q.target = found
+		}
+	}
+	return q.code(fieldcodec.NewEncoder(nil)).Encoded(), nil
+}

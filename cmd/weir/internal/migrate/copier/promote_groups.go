@@ -1,0 +1,90 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
+)
+
+const leaveOut = ", or leave it out with --exclude-groups"
+
+var errHasMembers = errors.New("it has members on the source; stop them" + leaveOut)
+
+// finishGroups copies the final group offsets, and returns the groups. Those that are not ready become obstacles.
+func (im *Importer) finishGroups(ctx context.Context, s *survey, obstacles problems) []group {
+	groups := im.readGroups(ctx, s, true, obstacles)
+	offsets := groupCopier{im: im}
+	offsets.copy(ctx, s, groups, obstacles)
+	// A group that commits no offsets would otherwise stay behind unnoticed, on a topic that gets no more records.
+	subscriptions, err := im.Source.Subscriptions(ctx, im.Groups.has)
+	if err != nil {
+		obstacles.add("", fmt.Errorf("%w; if unrelated groups cause this, choose yours with --groups", err))
+	}
+	for _, g := range groups {
+		obstacles.add(groupName(g.name), g.obstacle(s))
+		if g.source.Active {
+			delete(subscriptions, g.name)
+		}
+	}
+	for name, topics := range subscriptions {
+		if slices.ContainsFunc(topics, s.unpromoted) {
+			obstacles.add(groupName(name), errHasMembers)
+		}
+	}
+	return groups
+}
+
+// obstacle returns why the offsets that g has on weir may not be its final ones.
+func (g group) obstacle(s *survey) error {
+	if g.source.Active {
+		return errHasMembers
+	}
+	for id, commit := range g.source.Commits {
+		p := s.partition(id)
+		switch copied, present := g.weir.Commits[id]; {
+		case p == nil, present && copied == commit:
+		case g.weir.InUse && !present:
+			return fmt.Errorf("it came into use on weir before its offset %d in %s was copied; set that with weir group "+
+				"reset%s", commit.Offset, partitionName(id), leaveOut)
+		case g.weir.InUse && copied.Offset < commit.Offset:
+			return fmt.Errorf("it has been in use on weir, where its offset in %s is %d, but has reached %d on the source; "+
+				"to take the source's offsets, delete the group on weir%s",
+				partitionName(id), copied.Offset, commit.Offset, leaveOut)
+		case g.weir.InUse:
+		case commit.Offset > p.source.End:
+			return fmt.Errorf("its offset %d in %s is past the end; reset it on the source%s",
+				commit.Offset, partitionName(id), leaveOut)
+		default:
+			return errors.New("its final offsets are missing on weir")
+		}
+	}
+	return nil
+}
+
+// restoreGroups follows the promotion of s. A slow copier may have replaced the final offsets with ones that it read
+// earlier. weir refuses copies from the promotion on, so only now can that be undone for good, by an ordinary commit.
+func (im *Importer) restoreGroups(ctx context.Context, s *survey, groups []group) error {
+	if len(groups) == 0 {
+		return nil
+	}
+	current, listErr := im.Weir.Groups(ctx, kafkaio.GroupQuery{Group: im.Groups.has, Topic: s.unpromoted})
+	errs := inParallel(changesAtOnce, groups, func(g group) error {
+		switch now := current[g.name]; {
+		case now == nil:
+			return listErr
+		case now.Err != nil, now.InUse, maps.Equal(now.Commits, g.weir.Commits):
+			return now.Err
+		}
+		return im.Weir.Commit(ctx, s.weir, g.name, g.source.Commits)
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return fmt.Errorf("the topics are promoted, but the last check of their groups failed: %w; compare the offsets "+
+			"of weir group describe with Kafka's before you start the consumers", err)
+	}
+	return nil
+}
