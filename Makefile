@@ -1,4 +1,4 @@
-# `make help` lists the targets. .ci/run is the gate for every change; `make verify` runs the long and timed checks.
+# `make help` lists the main targets. .ci/run is the gate for every change; `make verify` runs the long and timed checks.
 
 SHELL      := /bin/bash
 GO         ?= go
@@ -91,12 +91,25 @@ VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed 
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
-.PHONY: core gaps catches test-cloud fresh-seeds image vulncheck actionlint
+.PHONY: help-all test-core core gaps catches test-cloud fresh-seeds image vulncheck actionlint
 .PHONY: stock targets stock-tools
 .PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify verify-worlds $(VERIFY)
 
-help: ## list these targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-19s %s\n", $$1, $$2}'
+MAIN_TARGETS = build test-core test sim lint jepsen report-quick figures verify help-all
+DESCRIBE = awk -F':.*\#\# ' '{printf "  %-21s %s\n", $$1, $$2}'
+ALL_TARGETS = grep -hE '^[a-z-]+:.*\#\#' $(MAKEFILE_LIST)
+MEASUREMENTS = '^(bench|figures|compare|stock|targets)'
+
+help: ## list the main targets
+	@for target in $(MAIN_TARGETS); do $(ALL_TARGETS) | grep "^$$target:"; done | $(DESCRIBE)
+
+help-all: ## list all targets
+	@echo "Building, testing and simulating:"
+	@$(ALL_TARGETS) | grep -vE -e '## verify: ' -e $(MEASUREMENTS) | $(DESCRIBE)
+	@echo "The parts of make verify:"
+	@$(ALL_TARGETS) | sed -n 's/## verify: /## /p' | $(DESCRIBE)
+	@echo "Measurements:"
+	@$(ALL_TARGETS) | grep -E $(MEASUREMENTS) | $(DESCRIBE)
 
 # Stamped with the commit whatever GOFLAGS say: reports name it.
 build: ## build bin/weir

@@ -33,13 +33,14 @@ const (
 
 	AMQPPolicyLingers        ID = "amqp-policy-lingers"
 	AMQPPolicySkipsExisting  ID = "amqp-policy-skips-existing"
+	AMQPPolicySkipsNew       ID = "amqp-policy-skips-new"
 	AMQPPolicyCrossesHosts   ID = "amqp-policy-crosses-hosts"
 	AMQPPolicyConfirmedEarly ID = "amqp-policy-confirmed-early"
 )
 
 const (
 	inAMQP   = "broker/internal/messaging/amqp"
-	inPolicy = "broker/internal/config/policy"
+	inPolicy = "broker/internal/messaging/policy"
 )
 
 func amqp() []Bug {
@@ -62,6 +63,7 @@ func amqp() []Bug {
 		{AMQPParkedUnrouted, inLeader, "rule 79", "a dead letter that must arrive at least once is dropped unrouted"},
 		{AMQPPolicyLingers, inPolicy, "rule 104", "a queue keeps the settings of a policy that was deleted"},
 		{AMQPPolicySkipsExisting, inPolicy, "rule 79", "a new policy passes the existing queues by"},
+		{AMQPPolicySkipsNew, inPolicy, "rule 104", "a new or reopened queue serves before its policies apply"},
 		{AMQPPolicyCrossesHosts, inPolicy, "rule 104", "a queue gets the policies of another virtual host"},
 		{AMQPTimeoutAccepts, inAMQP, "rule 87", "a consumer that times out has its messages accepted"},
 		{AMQPTimeoutEarly, inAMQP, "rule 87", "a consumer times out at the first check"},

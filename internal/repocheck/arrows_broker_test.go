@@ -34,13 +34,6 @@ var brokerArrows = map[string]arrow{
 		"broker/batch", "internal/config/clustersettings", "metadata",
 	}},
 
-	"broker/internal/config/policy/pattern": {level: 39},
-
-	"broker/internal/config/policy": {level: 40, may: []string{
-		"broker/internal/config/policy/pattern", "broker/internal/config/topicconfig", "internal/tenant", "metadata",
-		"metadata/metadatapb",
-	}},
-
 	"broker/internal/replica/compaction": {level: 40, may: []string{
 		"broker/batch", "broker/internal/config/topicconfig", "metadata",
 	}},
@@ -78,7 +71,6 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker/internal/replica": {level: 44, may: []string{
-		"broker/internal/config/policy",
 		"broker/batch", "broker/internal/clientmem", "broker/internal/config/topicconfig",
 		"broker/internal/replica/compaction", "broker/internal/replica/retention", "broker/internal/session",
 		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "broker/partition",

@@ -8,6 +8,13 @@ var messagingUsers = []string{"broker", "broker/internal/manager"}
 
 // messagingArrows are the rows of the queues, and of all protocols but Kafka.
 var messagingArrows = map[string]arrow{
+	"broker/internal/messaging/policy/pattern": {level: 39},
+
+	"broker/internal/messaging/policy": {level: 40, may: []string{
+		"broker/internal/messaging/policy/pattern", "broker/internal/config/topicconfig", "internal/tenant", "metadata",
+		"metadata/metadatapb",
+	}},
+
 	"broker/internal/messaging/sqlfilter": {level: 10},
 
 	"broker/internal/messaging/rocketmq": {level: 54, may: []string{
@@ -29,8 +36,8 @@ var messagingArrows = map[string]arrow{
 
 	"broker/internal/messaging/amqp": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/access/sasl", "broker/internal/clientmem", "broker/internal/config/policy",
-		"broker/internal/config/policy/pattern", "broker/internal/forward", "broker/internal/frontend",
+		"broker/internal/access/sasl", "broker/internal/clientmem", "broker/internal/messaging/policy",
+		"broker/internal/messaging/policy/pattern", "broker/internal/forward", "broker/internal/frontend",
 		"broker/internal/messaging/amqp/permission", "broker/internal/messaging/queueing/bus",
 		"broker/internal/messaging/queueing/queuedef", "broker/internal/session", "broker/internal/stats", "host",
 		"internal/amqpwire", "internal/backoff", "internal/fanout", "internal/httpwire", "internal/tenant",
@@ -80,7 +87,7 @@ var messagingArrows = map[string]arrow{
 	}},
 
 	"broker/internal/messaging/queueing/queuedef": {level: 47, may: []string{
-		"broker/internal/config/policy",
+		"broker/internal/messaging/policy",
 		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/config/topicconfig",
 		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/replica", "host", "internal/amqpwire",
 		"internal/tenant", "metadata",
@@ -92,6 +99,7 @@ var messagingArrows = map[string]arrow{
 	}},
 
 	"broker/internal/messaging/queueing/cluster": {level: 49, may: []string{
+		"broker/internal/messaging/policy",
 		"broker/batch", "broker/internal/admin", "broker/internal/config/groupconfig",
 		"broker/internal/config/topicconfig", "broker/internal/delivery", "broker/internal/delivery/queue",
 		"broker/internal/forward", "broker/internal/messaging/queueing/queuedef",
@@ -107,7 +115,7 @@ var messagingArrows = map[string]arrow{
 	}},
 
 	"broker/internal/messaging/queueing/exchange": {level: 50, may: []string{
-		"broker/batch", "broker/internal/admin", "broker/internal/config/policy", "broker/internal/config/topicconfig",
+		"broker/batch", "broker/internal/admin", "broker/internal/messaging/policy", "broker/internal/config/topicconfig",
 		"broker/internal/delivery/queue", "broker/internal/forward", "broker/internal/messaging/queueing/cluster",
 		"broker/internal/messaging/queueing/queuedef", "broker/internal/messaging/queueing/queuerpc",
 		"broker/internal/reconcile", "broker/internal/replica", "host", "internal/amqpwire", "internal/fanout",
@@ -124,7 +132,7 @@ var messagingArrows = map[string]arrow{
 
 	"broker/internal/messaging/queueing": {level: 52, may: []string{
 		"broker/batch", "broker/internal/access/acl", "broker/internal/admin", "broker/internal/clientmem",
-		"broker/internal/config/policy", "broker/internal/config/topicconfig", "broker/internal/coordinator",
+		"broker/internal/messaging/policy", "broker/internal/config/topicconfig", "broker/internal/coordinator",
 		"broker/internal/delivery", "broker/internal/delivery/queue", "broker/internal/forward",
 		"broker/internal/messaging/queueing/cluster", "broker/internal/messaging/queueing/consumer",
 		"broker/internal/messaging/queueing/exchange", "broker/internal/messaging/queueing/leader",
@@ -136,7 +144,7 @@ var messagingArrows = map[string]arrow{
 
 	"broker/internal/messaging/queueing/bus": {level: 53, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
-		"broker/internal/admin", "broker/internal/config/policy", "broker/internal/forward",
+		"broker/internal/admin", "broker/internal/messaging/policy", "broker/internal/forward",
 		"broker/internal/messaging/queueing", "broker/internal/messaging/queueing/consumer",
 		"broker/internal/messaging/queueing/exchange", "broker/internal/messaging/queueing/leader",
 		"broker/internal/messaging/queueing/queuedef", "broker/internal/replica", "host", "internal/tenant",

@@ -42,29 +42,30 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	var moved []seenPartition
 	var absent []metadata.UUID
 	var all, reconfigured bool
-	var policies *seenPolicies
 	leaving := mgr.topics.leavingTopics()
 	shape := mgr.shape
+	entities := mgr.topics.EntitiesVersion()
 	mgr.meta.Read(func(s *metadata.State) {
 		index, _ = s.Index()
 		mgr.topics.entities.Store(s.Entities().Version())
 		mgr.topics.noteRacks(s)
 		shape = s.Shape()
-		policies = mgr.topics.seePolicies(s)
-		reconfigured = mgr.adoptSettings(s) || policies != nil
+		reconfigured = mgr.adoptSettings(s)
 		if reconfigured {
 			changed, all = seeTopics(s), true
 		} else if shape > mgr.shape {
 			changed, moved, absent, all = look(s, mgr.shape)
 		}
 	})
+	if mgr.topics.overlays != nil && entities != mgr.topics.EntitiesVersion() {
+		mgr.topics.overlays.EntitiesChanged()
+	}
 	if shape == mgr.shape && !reconfigured && len(leaving) == 0 {
 		mgr.sup.MarkStarted()
 		mgr.topics.advance(index)
 		return nil
 	}
 	mgr.sup.InjectDelay(sc, "broker.follow.late")
-	mgr.topics.adoptPolicies(policies)
 	counters := mgr.topics.counters
 	c := &change{index: index, awake: int(counters.Partitions.Load() - counters.DormantPartitions.Load())}
 	for i := range changed {
@@ -184,7 +185,7 @@ func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 		Partitions: make([]Assignment, len(seen.parts)), requested: seen.Replicas,
 	}
 	before := mgr.topics.ByID(seen.ID)
-	t.config = mgr.topics.withPolicies(seen.Name, mgr.configs.of(&seen.Topic, before), before)
+	t.config = mgr.topics.withOverlay(&seen.Topic, mgr.configs.of(&seen.Topic, before), before)
 	t.Configs = t.config.overrides
 	for i := range seen.parts {
 		mgr.assign(t, before, &seen.parts[i], c)

@@ -61,7 +61,7 @@ type Partition struct {
 func (p *Partition) setConfig(c *topicConfig) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	changed := p.config.version != c.version || p.config.policies != c.policies
+	changed := p.config.version != c.version
 	p.config = c
 	if changed {
 		p.reviewQueueLocked()

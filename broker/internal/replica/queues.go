@@ -65,7 +65,7 @@ func (p *Partition) visitQueueLocked(deadline int64) {
 
 // reviewQueueLocked schedules a visit of a queue that has opened, or whose settings have changed.
 func (p *Partition) reviewQueueLocked() {
-	q := p.config.Queue
+	q := p.config.scheduledQueue()
 	if q.Temporary() || q.ActiveMove() != nil || q != nil && p.log != nil && p.log.LogStart() < p.log.LogEnd() {
 		now := p.ps.h.Wall().UnixMilli()
 		// If the wall clock has stepped past a scheduled visit, AwaitQueues still sleeps. The new deadline is the later one
@@ -79,7 +79,7 @@ func (p *Partition) reviewQueueLocked() {
 
 // noteQueueAppendLocked schedules a visit for when the records that were just appended may expire.
 func (p *Partition) noteQueueAppendLocked() {
-	switch q := p.config.Queue; {
+	switch q := p.config.scheduledQueue(); {
 	case q == nil:
 	case q.ReadsArrivals(), q.DeadRoute.Enabled: // each message may have a TTL of its own
 		p.visitQueueLocked(p.ps.h.Wall().UnixMilli() + queueVisitDelayMs)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
@@ -251,8 +250,8 @@ type topicConfig struct {
 	overrides topicconfig.Overrides // of the topic
 	imported  *metadatapb.Import    // see metadata.Topic.Import
 
-	policies policy.Selection
-	declared *topicConfig // the settings without policies; nil if it has none
+	overlay QueueOverlay // nil for most topics
+	shared  *topicConfig // the same settings without the overlay; nil if there is none
 }
 
 // configCache remembers recent settings, so that the many topics that were created alike share one topicConfig.
@@ -271,7 +270,7 @@ func newConfigCache(cluster *clustersettings.Effective) configCache {
 func (c *configCache) of(t *metadata.Topic, before *Topic) *topicConfig {
 	if before != nil && before.config.version == t.ConfigVersion && before.config.cluster == c.cluster &&
 		before.config.imported == t.Import {
-		return before.config.withoutPolicies()
+		return before.config.withoutOverlay()
 	}
 	for _, known := range &c.recent {
 		if known != nil && known.version == t.ConfigVersion && slices.Equal(known.overrides, t.Configs) &&

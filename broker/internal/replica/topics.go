@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -29,11 +28,11 @@ type Topics struct {
 	counters  *stats.Counters
 	entities  atomic.Uint64 // version of the entity table
 	cluster   atomic.Pointer[clustersettings.Effective]
-	policies  atomic.Pointer[policy.Table]
 	racks     atomic.Pointer[[]string] // see Racks
 	opening   atomic.Int64             // published replicas whose opening is under way
 	activity  activity
 	reserved  []InternalTopic // constant once the broker starts
+	overlays  QueueOverlays   // likewise; may be nil
 
 	mu       host.Mutex // guards the fields below
 	index    topicIndex
@@ -56,7 +55,6 @@ func NewTopics(
 		coming: map[stream.ID]arrival{},
 	}
 	ts.cluster.Store(clustersettings.Derive(clustersettings.Defaults(), nil))
-	ts.policies.Store(&policy.Table{})
 	ts.mu.Init(h)
 	ts.comingMu.Init(h)
 	ts.activity.mu.Init(h)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
+	"github.com/weirmq/weir/broker/internal/messaging/policy"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 )
 

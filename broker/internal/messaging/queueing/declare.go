@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -34,7 +35,7 @@ func describe(topic string, id metadata.UUID, configs topicconfig.Overrides) que
 
 func describeWithPolicies(t *replica.Topic) queuedef.Info {
 	info := describe(t.Name, t.ID, t.Configs)
-	info.Policies = t.Policies()
+	info.Policies = queuedef.EffectiveOf(t).Policies
 	return info
 }
 
@@ -115,7 +116,7 @@ func checkNewQueue(s *Service, name string, set *queuedef.Settings) error {
 func (s *Service) reachesDeadLetters(name, deadLetters string) bool {
 	source := s.cluster.Topics.Live(queuedef.TopicName(name))
 	target := s.cluster.Topics.Live(queuedef.TopicName(deadLetters))
-	return source == nil || target == nil || slices.Equal(queuedef.QueueOf(source).DeadLetterID, target.ID[:])
+	return source == nil || target == nil || slices.Equal(queuedef.DeclaredOf(source).DeadLetterID, target.ID[:])
 }
 
 // reconnectDeadLetters stores the new topic id of a dead-letter queue that was deleted and created anew. It records by
@@ -212,7 +213,11 @@ func (s *Service) List(sc *host.Scope, prefix string) (list []queuedef.Info) {
 	_ = s.cluster.CatchUp(sc) // without the controllers, nothing has changed
 	for _, t := range s.cluster.Topics.All() {
 		q := t.Config().Queue
-		if q.Declared() && !t.Internal && !t.Deleting && strings.HasPrefix(cmp.Or(q.Name, t.Name), prefix) {
+		switch {
+		case !q.Declared() || t.Internal || t.Deleting || !strings.HasPrefix(cmp.Or(q.Name, t.Name), prefix):
+		case tenant.Of(t.Name) != tenant.Of(prefix): // a user outside the tenant must not wait for its patterns
+			list = append(list, queuedef.DescribeWithoutMatching(t))
+		default:
 			list = append(list, queuedef.DescribeTopic(t))
 		}
 	}

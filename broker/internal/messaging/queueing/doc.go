@@ -22,7 +22,7 @@
 // sameSettings compares. An argument that is stored as an attribute is decoded in queuedef.PolicyOf instead. If it
 // changes deliveries, searchPolicyFor in package leader passes it to the queue.Dispatcher. If older brokers would not
 // understand it, it needs a cluster.Feature that refuses it below its level. If a policy can set it, package
-// config/policy needs its key.
+// policy needs its key.
 //
 // # Concurrency
 //

@@ -199,7 +199,7 @@ func stateError(err error) error {
 func (g Groups) DeadLetterTopics() (list []queuedef.Info) {
 	for _, t := range g.s.cluster.Topics.All() {
 		if queuedef.IsGroupTopic(t) && !t.Deleting {
-			list = append(list, queuedef.InfoOf(t.Name, t.ID, queuedef.QueueOf(t)))
+			list = append(list, queuedef.InfoOf(t.Name, t.ID, queuedef.DeclaredOf(t)))
 		}
 	}
 	return list

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/messaging/policy"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuerpc"
@@ -19,29 +19,29 @@ import (
 // policyRemovalsMax keeps a command that removes policies small.
 const policyRemovalsMax = 512
 
-// Policies stores RabbitMQ's policies. Package replica applies them to queues, and package exchange to exchanges.
+// Policies stores RabbitMQ's policies. Package cluster applies them to queues, and package exchange to exchanges.
 type Policies struct{ cluster *cluster.Client }
 
 // Policies returns the part of s that stores policies.
 func (s *Service) Policies() Policies { return Policies{s.cluster} }
 
 // Table returns the policies that this broker knows.
-func (ps Policies) Table() *policy.Table { return ps.cluster.Topics.Policies() }
+func (ps Policies) Table() *policy.Table { return ps.cluster.PolicyTable() }
 
-// OfQueue returns the policies of a queue under the current Table, which its topic reflects only a moment later.
+// OfQueue returns the policies of a queue under the current Table.
 func (ps Policies) OfQueue(id metadata.UUID) policy.Selection {
 	t := ps.cluster.Topics.ByID(id)
 	if t == nil {
 		return policy.Selection{}
 	}
-	return ps.Table().ForQueue(t.Name, t.DeclaredQueue(), nil)
+	return queuedef.EffectiveOf(t).Policies
 }
 
 // MatchingQueues returns the stored names of the queues for which a policy is a candidate.
 func (ps Policies) MatchingQueues(p *policy.Policy) (names []string) {
 	for _, t := range ps.cluster.Topics.All() {
-		stored := cmp.Or(queuedef.QueueOf(t).Name, t.Name)
-		if scope, name := policy.Locate(stored); scope == p.Scope && p.Matches(policy.KindOf(t.DeclaredQueue()), name) {
+		stored := cmp.Or(queuedef.DeclaredOf(t).Name, t.Name)
+		if scope, name := policy.Locate(stored); scope == p.Scope && p.Matches(policy.KindOf(t.Config().Queue), name) {
 			names = append(names, stored)
 		}
 	}
@@ -122,7 +122,7 @@ func (ps Policies) AwaitLeaders(sc *host.Scope, scope policy.Scope) error {
 	defer cancel()
 	informed := map[int32]bool{c.Member.NodeID: true}
 	for _, t := range c.Topics.All() {
-		q := queuedef.QueueOf(t)
+		q := queuedef.DeclaredOf(t)
 		if in, _ := policy.Locate(cmp.Or(q.Name, t.Name)); in != scope || policy.KindOf(q) == 0 || t.Deleting {
 			continue
 		}

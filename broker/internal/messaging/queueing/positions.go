@@ -25,7 +25,7 @@ func (s *Service) Positions() (list []Position) {
 		if t == nil || t.Deleting || t.Internal {
 			continue
 		}
-		name := cmp.Or(queuedef.QueueOf(t).Name, t.Name)
+		name := cmp.Or(queuedef.DeclaredOf(t).Name, t.Name)
 		if id.Name != "" { // groups of one name may differ in their filters
 			hash := id.Name[:min(queuedef.GroupHashBytes, len(id.Name))]
 			name = fmt.Sprintf("%s#%.4x", strings.ToValidUTF8(id.Name[len(hash):], "?"), hash)
@@ -35,7 +35,7 @@ func (s *Service) Positions() (list []Position) {
 	}
 	// A queue that has no stored state yet is reported at offset 0, by the broker that would store its state.
 	for _, t := range s.cluster.Topics.All() {
-		q := queuedef.QueueOf(t)
+		q := queuedef.DeclaredOf(t)
 		if q.Declared() && !t.Deleting && !t.Internal && !stored[t.ID] && s.cluster.State.Reports(t, "") {
 			list = append(list, Position{cmp.Or(q.Name, t.Name), t.Name, []delivery.Position{{Key: delivery.Key{Topic: t.ID}}}})
 		}

@@ -27,7 +27,7 @@ func (s *Service) NamesOf(resource string) acl.Names {
 	topic := queuedef.TopicName(resource)
 	if topic == resource && endsInHash(topic, topicHashDigits) {
 		if t := s.cluster.Topics.ByName(topic); t != nil {
-			resource = queuedef.Resource(cmp.Or(queuedef.QueueOf(t).Name, topic))
+			resource = queuedef.Resource(cmp.Or(queuedef.DeclaredOf(t).Name, topic))
 		}
 	}
 	names := s.namesInHost(resource, queuedef.WithoutNamespace(resource))

@@ -105,7 +105,7 @@ func (k *call) isImmediateSend() bool {
 		return false
 	}
 	t := k.live(topic)
-	return t != nil && !queuedef.QueueOf(t).FIFO && k.optional("queueId", -1) < int64(len(t.Partitions))
+	return t != nil && !queuedef.DeclaredOf(t).FIFO && k.optional("queueId", -1) < int64(len(t.Partitions))
 }
 
 func (k *call) send() error {

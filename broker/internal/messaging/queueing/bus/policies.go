@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
+	"github.com/weirmq/weir/broker/internal/messaging/policy"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/host"

@@ -49,6 +49,7 @@ type Client struct {
 	local         LocalLeader
 	operate, poll *forward.Endpoint
 	stalls        stalls
+	policies      policyFollower
 	leveled       atomic.Bool  // the cluster's feature level allows queues
 	reached       atomic.Int64 // a feature level that the cluster has had
 	rotation      atomic.Uint64
@@ -71,6 +72,7 @@ type LocalLeader interface {
 func New(deps Deps) *Client {
 	c := &Client{Deps: deps, Host: deps.Supervisor.Host}
 	c.Wakeups.init(c)
+	c.policies.init(c)
 	return c
 }
 
@@ -82,6 +84,7 @@ func (c *Client) Connect(local LocalLeader) {
 	c.operate = c.Forwarder.NewEndpoint(queuerpc.MethodOperate, "broker.queue.operate", local.Serve, own...)
 	c.poll = c.Forwarder.NewEndpoint(queuerpc.MethodAwait, "broker.queue.await", local.Serve, own...)
 	c.Topics.Reserve(delayTopicSpec())
+	c.Topics.SetQueueOverlays(&c.policies)
 }
 
 // Register makes a server respond to other brokers.

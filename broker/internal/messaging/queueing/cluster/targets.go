@@ -42,7 +42,7 @@ func (c *Client) ResolveTarget(name string, storedID []byte, by queuedef.Grantor
 	switch t := c.Topics.Live(queuedef.TopicName(name)); {
 	case t == nil || t.ID == id || c.Exists(id):
 	case !t.Internal && !t.Config().Compact && c.MayWrite(by, t.Name) &&
-		(source == "" || c.TakesDeadLetters(queuedef.QueueOf(t).Attributes, source)):
+		(source == "" || c.TakesDeadLetters(queuedef.DeclaredOf(t).Attributes, source)):
 		return t.ID
 	default:
 		c.NoteStall(name, "was created anew, and its redrive policy or subscription may not write to it; set that again")

@@ -106,7 +106,7 @@ func (c *Client) Rewrite(sc *host.Scope, t *replica.Topic, change func(*topiccon
 // the leader that creates one for dead letters does not know it. The caller does not wait, so that it works without the
 // controllers. After a failure, the next use of the name tries again.
 func (c *Client) recordName(t *replica.Topic, name string) {
-	if t == nil || t.Name == name || queuedef.QueueOf(t).Name != "" || queuedef.CheckName("topic", name) != nil {
+	if t == nil || t.Name == name || queuedef.DeclaredOf(t).Name != "" || queuedef.CheckName("topic", name) != nil {
 		return
 	}
 	if !c.naming.CompareAndSwap(false, true) {
@@ -161,7 +161,7 @@ func (c *Client) HasLostBroker(owner queuedef.Owner) bool {
 
 // BodyLimit returns the size of the largest body that may be routed to a topic.
 func (c *Client) BodyLimit(t *replica.Topic) int {
-	q := queuedef.QueueOf(t)
+	q := queuedef.DeclaredOf(t)
 	if !q.Declared() {
 		return t.Config().MaxBatchBytes
 	}

@@ -96,7 +96,7 @@ func (r *Routes) Bind(sc *host.Scope, e Edge) (isNew bool, _ error) {
 		return false, err
 	}
 	switch {
-	case b.queue != nil && queuedef.QueueOf(b.queue).FIFO:
+	case b.queue != nil && queuedef.DeclaredOf(b.queue).FIFO:
 		return false, errRoutedToFIFO
 	case b.isListed():
 		return false, nil

@@ -56,7 +56,7 @@ func (x *bindingIndex) update(topics []*replica.Topic) {
 
 // set adds or removes the bindings of a topic.
 func (x *bindingIndex) set(t *replica.Topic, present bool) {
-	for _, b := range queuedef.QueueOf(t).Bindings {
+	for _, b := range queuedef.DeclaredOf(t).Bindings {
 		if x.exchanges == nil {
 			x.exchanges = map[string]*boundQueues{}
 		}

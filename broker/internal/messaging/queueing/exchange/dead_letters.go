@@ -28,7 +28,7 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 		err = nil
 	}
 	inCycle := func(t *replica.Topic) bool {
-		return queuedef.ClosesCycle(route.Deaths, route.Names.Strip(cmp.Or(queuedef.QueueOf(t).Name, t.Name)))
+		return queuedef.ClosesCycle(route.Deaths, route.Names.Strip(cmp.Or(queuedef.DeclaredOf(t).Name, t.Name)))
 	}
 	// A dead letter does not return to a queue that it has left, unless a consumer has rejected it since.
 	w.now = slices.DeleteFunc(w.now, inCycle)

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
+	"github.com/weirmq/weir/broker/internal/messaging/policy"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -30,7 +30,7 @@ type DryRun struct {
 // NewDryRun returns a DryRun without creations. It needs feature level 7, because bindings have other limits below it.
 func (r *Routes) NewDryRun() (*DryRun, error) {
 	d := &DryRun{r: r, hosts: map[string]string{}, partitions: map[tenant.Namespace]int32{}}
-	d.PolicyRoom = r.cluster.Topics.Policies().Room()
+	d.PolicyRoom = r.cluster.PolicyTable().Room()
 	names, rows := r.exchanges.stored("")
 	for i, name := range names {
 		d.exchangeBytes += exchangeSize(name, len(rows[i][0].Value))
@@ -96,7 +96,7 @@ func (d *DryRun) Bind(e Edge) (err error) {
 	switch {
 	case e.ToExchange:
 		entry.exchange = e.Destination
-	case queue != nil && queuedef.QueueOf(queue).FIFO:
+	case queue != nil && queuedef.DeclaredOf(queue).FIFO:
 		return errRoutedToFIFO
 	}
 	b, missingEnd := d.r.resolveKnown(e, func(string) (*replica.Topic, error) {

@@ -35,7 +35,7 @@ func (b *resolvedEdge) isListed() bool {
 	if b.queue == nil {
 		return slices.Contains(b.from.Links, b.listEntry())
 	}
-	return slices.Contains(queuedef.QueueOf(b.queue).Bindings, b.listEntry())
+	return slices.Contains(queuedef.DeclaredOf(b.queue).Bindings, b.listEntry())
 }
 
 func (r *Routes) addToList(sc *host.Scope, b *resolvedEdge) error {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/messaging/policy"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -91,7 +91,7 @@ func (r *Routes) Exchanges() Exchanges { return Exchanges{cluster: r.cluster, ro
 
 // ForgetQueue removes the bindings of a deleted queue, and the exchanges that existed only for it.
 func (r *Routes) ForgetQueue(sc *host.Scope, t *replica.Topic) {
-	r.deleteAbandoned(sc, queuedef.QueueOf(t).Bindings)
+	r.deleteAbandoned(sc, queuedef.DeclaredOf(t).Bindings)
 	r.unbindAll(sc, hex.EncodeToString(t.ID[:]))
 }
 
@@ -213,7 +213,7 @@ func (r *Routes) current(b topicconfig.Binding) *storedExchange {
 func (r *Routes) cached(name string) (*storedExchange, error) {
 	version := r.cluster.Topics.EntitiesVersion()
 	r.mu.Lock()
-	policies := r.cluster.Topics.Policies() // they change a moment after the version
+	policies := r.cluster.PolicyTable() // they change a moment after the version
 	if version > r.version || policies != r.policies {
 		r.version = max(r.version, version)
 		r.policies = policies

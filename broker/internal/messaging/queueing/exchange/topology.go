@@ -51,14 +51,14 @@ func (r *Routes) Walk(sc *host.Scope, prefix string, exchange func(name string, 
 	for _, e := range r.entries(prefix) {
 		edge := Edge{Exchange: e.sourceName, Destination: e.exchange, ToExchange: e.exchange != "", Key: e.key, Args: e.args}
 		if t := r.cluster.Topics.ByID(e.topicID()); t != nil {
-			edge.Destination = cmp.Or(queuedef.QueueOf(t).Name, t.Name)
+			edge.Destination = cmp.Or(queuedef.DeclaredOf(t).Name, t.Name)
 		}
 		if edge.Destination != "" && hasBothEnds(e) {
 			binding(edge)
 		}
 	}
 	for _, t := range r.cluster.Topics.All() {
-		q := queuedef.QueueOf(t)
+		q := queuedef.DeclaredOf(t)
 		for _, b := range q.Bindings {
 			if !t.Deleting && ids[b.Exchange] == b.ExchangeID {
 				binding(Edge{Exchange: b.Exchange, Destination: cmp.Or(q.Name, t.Name), Key: b.Key})

@@ -47,6 +47,10 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *queuedef.Mess
 	if err := w.run(names, exchange); err != nil {
 		return Targets{}, err
 	}
+	// The forwarder's tasks send the later copies, and must not be the first to match a tenant's patterns.
+	for _, t := range w.now {
+		queuedef.EffectiveOf(t)
+	}
 	if err := r.cluster.AwaitPriorities(append(slices.Clip(w.now), w.later...), m.Headers); err != nil {
 		return Targets{}, err
 	}
@@ -137,7 +141,7 @@ func (w *traversal) addNamed(names tenant.Namespace) error {
 				return errQueuePending
 			}
 		case t.Internal:
-		case queuedef.QueueOf(t).FIFO && w.byClient:
+		case queuedef.DeclaredOf(t).FIFO && w.byClient:
 			return errRoutedToFIFO
 		default:
 			w.now = append(w.now, t)

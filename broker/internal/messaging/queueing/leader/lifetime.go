@@ -122,17 +122,18 @@ func (u *usage) endsAt(life queuedef.Lifetime, now host.Time) host.Time {
 
 // withUsage calls do under the leader's mutex.
 func (l *Leader) withUsage(t *replica.Topic, p *replica.Partition, do func(u *usage, now host.Time)) {
+	effective := queuedef.EffectiveOf(t) // before the mutex, which all tenants need
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.cluster.Now()
 	if l.usages[p] == nil {
-		l.usages[p] = newUsage(queuedef.QueueOf(t), now)
+		l.usages[p] = newUsage(effective.Settings, now)
 		if p.Epoch > 0 {
 			l.usages[p].inheritedUntil = now.Add(queuedef.RenewedLease)
 		}
 		l.startSweeping()
 	}
-	l.usages[p].adopt(t.Policies(), now)
+	l.usages[p].adopt(effective.Policies, now)
 	do(l.usages[p], now)
 }
 
@@ -207,6 +208,9 @@ func (l *Leader) sweepUsages() {
 	for _, p := range partitions {
 		_, _, closed := p.Bounds()
 		temporary := p.Config().Queue.Temporary()
+		if overlay := p.QueueOverlay(); overlay != nil {
+			temporary = overlay.LastSettings().Temporary()
+		}
 		l.mu.Lock()
 		u := l.usages[p]
 		u.expire(l.cluster.Now())

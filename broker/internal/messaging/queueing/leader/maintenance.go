@@ -96,7 +96,12 @@ func (l *Leader) visit(sc *host.Scope, p *replica.Partition) error {
 	if t == nil || !p.IsOpen() || t.Config() != p.Config() {
 		return errSlow
 	}
-	if t.Config().Queue.Temporary() {
+	// All tenants share the workers, so they leave the matching of patterns to the tenant's own task.
+	if queuedef.AwaitsPolicies(t) {
+		p.VisitQueueBy(l.cluster.Wall() + promptVisitMs)
+		return nil
+	}
+	if queuedef.QueueOf(t).Temporary() {
 		if deleted, err := l.reviewLifetime(sc, t, p); deleted || err != nil {
 			return err
 		}
@@ -243,7 +248,7 @@ func (l *Leader) sweepPartitionQueues(sc *host.Scope) {
 			l.forget(pq)
 			continue
 		}
-		q := queuedef.QueueOf(t)
+		q := queuedef.DeclaredOf(t)
 		switch r := pq.review(start, q.Declared() && pq.group == ""); {
 		case r.ended:
 			l.forget(pq)

@@ -91,14 +91,14 @@ func (m *MoveTasks) Start(sc *host.Scope, name string, task MoveTask, guard Redr
 // source.
 func (m *MoveTasks) checkQueues(from, to *replica.Topic) error {
 	feeds := func(t *replica.Topic) bool {
-		return !t.Deleting && queuedef.TopicName(queuedef.QueueOf(t).DeadLetter) == from.Name
+		return !t.Deleting && queuedef.TopicName(queuedef.DeclaredOf(t).DeadLetter) == from.Name
 	}
 	switch {
 	case !slices.ContainsFunc(m.cluster.Topics.All(), feeds):
 		return queuedef.Invalid("%s is not the dead-letter queue of any queue; use weir queue redrive", from.Name)
 	case len(from.Partitions) > 1:
 		return queuedef.Invalid("%s has several partitions; use weir queue redrive", from.Name)
-	case to != nil && queuedef.QueueOf(to).FIFO != queuedef.QueueOf(from).FIFO:
+	case to != nil && queuedef.DeclaredOf(to).FIFO != queuedef.DeclaredOf(from).FIFO:
 		return queuedef.Invalid("the source and the destination must both be FIFO, or neither")
 	}
 	return nil
@@ -118,7 +118,7 @@ func (m *MoveTasks) List(sc *host.Scope, name string) ([]MoveTask, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Clone(queuedef.QueueOf(t).Moves), nil
+	return slices.Clone(queuedef.DeclaredOf(t).Moves), nil
 }
 
 // Cancel has a task stop after its current step, and returns how many messages it has reported as moved.
@@ -173,7 +173,7 @@ func (m *MoveTasks) run(sc *host.Scope, p *replica.Partition, task *MoveTask) {
 		if t == nil || t.Deleting || !p.IsOpen() {
 			return
 		}
-		stored := queuedef.QueueOf(t).ActiveMove()
+		stored := queuedef.DeclaredOf(t).ActiveMove()
 		pause = time.Second
 		switch {
 		case stored == nil || stored.ID != task.ID:
@@ -205,7 +205,7 @@ func (m *MoveTasks) step(sc *host.Scope, t *replica.Topic, p *replica.Partition,
 		return false
 	}
 	want := Redrive{
-		Queue: cmp.Or(queuedef.QueueOf(t).Name, t.Name), ID: t.ID, To: task.To, Max: task.Rate, Ends: []int64{task.End},
+		Queue: cmp.Or(queuedef.DeclaredOf(t).Name, t.Name), ID: t.ID, To: task.To, Max: task.Rate, Ends: []int64{task.End},
 	}
 	done, err := m.leader.redriveAs(sc, task.Grantor, want)
 	m.steps.Release(1)

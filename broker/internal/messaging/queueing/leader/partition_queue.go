@@ -317,6 +317,6 @@ func (pq *partitionQueue) awaitMoves(sc *host.Scope, until host.Time) (waited bo
 
 func (pq *partitionQueue) noteStall(why string) {
 	if t := pq.cluster.Topics.ByID(pq.partition.TopicID()); t != nil {
-		pq.cluster.NoteStall(cmp.Or(queuedef.QueueOf(t).Name, t.Name), why)
+		pq.cluster.NoteStall(cmp.Or(queuedef.DeclaredOf(t).Name, t.Name), why)
 	}
 }

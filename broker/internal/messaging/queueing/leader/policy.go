@@ -36,13 +36,14 @@ type policy struct {
 // searchPolicyFor derives the policy of a queue from its settings and the current metadata. A named group ignores the
 // topic's queue settings.
 func (l *Leader) searchPolicyFor(t *replica.Topic, group string) *policy {
-	q := queuedef.QueueOf(t)
+	effective := queuedef.EffectiveOf(t)
+	q := effective.Settings
 	if group != "" {
 		q = queuedef.PlainQueue
 	}
 	p := &policy{settings: q, attributes: queuedef.PolicyOf(q), name: cmp.Or(q.Name, t.Name), relay: t.Internal}
 	p.names = l.cluster.Namespace(p.name)
-	p.policies = t.Policies()
+	p.policies = effective.Policies
 	p.FIFO = q.FIFO
 	p.MoveExpired = p.relay // in the delay topic, a record expires when it must move on
 	p.applyDiscipline()

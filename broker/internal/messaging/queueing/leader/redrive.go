@@ -193,7 +193,7 @@ func (r *redrive) moveBatch(sc *host.Scope, p int32) error {
 	if err == nil && (len(letters) == 0 || len(r.passed) > redrivePassedMax) {
 		r.done.Ends[p] = 0
 	}
-	if r.newer > redrivePassedMax && r.room() > 0 && r.done.Refusal == nil && queuedef.QueueOf(r.from).HasPriorities() {
+	if r.newer > redrivePassedMax && r.room() > 0 && r.done.Refusal == nil && queuedef.DeclaredOf(r.from).HasPriorities() {
 		r.done.Refusal = queuedef.Invalid("over %d newer messages come first, so older ones may remain; begin again",
 			redrivePassedMax)
 	}
@@ -264,7 +264,7 @@ func (r *redrive) copy(sc *host.Scope, letters []queuedef.Delivery) (failure err
 		}
 		r.cluster.ExpectPriority(record.Headers, t)
 		index := forward.PartitionOf(record.Key, len(t.Partitions))
-		to := destination{forward.Partition{Topic: t.ID, Index: index}, queuedef.QueueOf(t).FIFO}
+		to := destination{forward.Partition{Topic: t.ID, Index: index}, queuedef.DeclaredOf(t).FIFO}
 		if batches[to] == nil {
 			batches[to] = &cluster.Outgoing{}
 			order = append(order, to)

@@ -125,7 +125,7 @@ func (c *leaderCall) perform(sc *host.Scope, operation queuerpc.Operation) (queu
 // however much later it comes, would otherwise wait for that read.
 func (c *leaderCall) partitionQueueOf(p *replica.Partition) *partitionQueue {
 	pq := c.leader.partitionQueue(p, c.target.Group, true)
-	if queuedef.QueueOf(c.t).FIFO && !pq.hasHadClient.Swap(true) {
+	if queuedef.DeclaredOf(c.t).FIFO && !pq.hasHadClient.Swap(true) {
 		c.leader.dedupTable(c.t, p)
 	}
 	return pq

@@ -40,7 +40,7 @@ func (pq *partitionQueue) scan(sc *host.Scope, s *search) error {
 	defer pq.endScan(s, scan)
 	for {
 		// A search can wait long for a load or a read, and must drop nothing under a policy that has changed meanwhile.
-		if s.policies != pq.partition.Policies() {
+		if s.policies != queuedef.PoliciesOf(pq.partition) {
 			return errSlow
 		}
 		missing, err := pq.advance(s, scan, start)

@@ -156,7 +156,7 @@ func (x *Transactions) recordOf(sc *host.Scope, m *Half) (batch.Record, error) {
 	}
 	h := halfHeader{m.Topic, t.ID[:], m.Partition, m.Group, m.ID, m.CheckAfter.Milliseconds()}
 	switch {
-	case queuedef.QueueOf(t).FIFO || m.Partition < 0 && m.Key != nil:
+	case queuedef.DeclaredOf(t).FIFO || m.Partition < 0 && m.Key != nil:
 		h.Partition = forward.PartitionOf(m.Key, len(t.Partitions))
 	case m.Partition < 0:
 		h.Partition = int32(x.cluster.Pick(len(t.Partitions)))

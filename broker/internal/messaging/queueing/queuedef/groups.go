@@ -57,5 +57,5 @@ func DeadLetterName(namespace tenant.Namespace, group string) string {
 
 // IsGroupTopic reports whether a topic has the dead letters of a consumer group.
 func IsGroupTopic(t *replica.Topic) bool {
-	return strings.HasPrefix(WithoutNamespace(t.Name), deadLetterTopic("", "")) && !QueueOf(t).Declared()
+	return strings.HasPrefix(WithoutNamespace(t.Name), deadLetterTopic("", "")) && !DeclaredOf(t).Declared()
 }

@@ -7,9 +7,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/weirmq/weir/broker/internal/config/policy"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/broker/internal/messaging/policy"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -85,21 +84,11 @@ func (info *Info) Effective() *Settings {
 	return new(InfoOf(info.Name, info.ID, q).Settings)
 }
 
-// DescribeTopic is InfoOf for a topic as this broker knows it.
-func DescribeTopic(t *replica.Topic) Info {
-	info := InfoOf(t.Name, t.ID, cmp.Or(t.DeclaredQueue(), PlainQueue))
-	info.Policies = t.Policies()
-	return info
-}
-
 // TTLMax keeps every expiry far from an overflow.
 const TTLMax = 100 * 365 * 24 * time.Hour
 
 // PlainQueue is the settings of a topic that has none.
 var PlainQueue = ConfigOf(DefaultSettings())
-
-// QueueOf returns the queue settings of a topic, with its policies applied.
-func QueueOf(t *replica.Topic) *topicconfig.Queue { return cmp.Or(t.Config().Queue, PlainQueue) }
 
 // ConfigOf returns settings in the form in which their topic stores them.
 func ConfigOf(set Settings) *topicconfig.Queue {

@@ -3,15 +3,12 @@ package policy
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 )
@@ -103,33 +100,15 @@ func TestPrecedence(t *testing.T) {
 		{"classic", `"deadRoute":{"enabled":true,"exchange":"a"}`, `"dead-letter-exchange":"b","dead-letter-routing-key":"k"`,
 			``, `"deadRoute":{"enabled":true,"exchange":"a","replaceKey":true,"key":"k"}`},
 	} {
-		table := new(Table).Next(1, []Row{row("/policy/p", "", 0, c.policy), row("/operator/p", "", 0, c.operator)})
+		table := newTable(row("/policy/p", "", 0, c.policy), row("/operator/p", "", 0, c.operator))
 		declared := queueWith(t, c.kind, c.declared)
-		assert.Equal(t, queueWith(t, c.kind, c.want), table.ForQueue("q", declared, nil).Apply(declared), "%+v", c)
+		served := declared
+		if q := NewQueue(table, "q", declared); q != nil {
+			served = q.Resolve().Settings
+		}
+		assert.Equal(t, queueWith(t, c.kind, c.want), served, "%+v", c)
 		assert.Equal(t, queueWith(t, c.kind, c.declared), declared)
 	}
-}
-
-func TestThePreviousSelectionChangesNoResult(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		q := queueWith(t, "classic", "")
-		table := &Table{}
-		rows := map[string]Row{}
-		var selected Selection
-		for version := range uint64(30) {
-			entity := rapid.StringMatching(`/(policy|operator)/[a-d]`).Draw(t, "entity")
-			pattern := rapid.SampledFrom([]string{"q", "other", "deleted"}).Draw(t, "pattern")
-			rows[entity] = row(entity, pattern, rapid.IntRange(0, 2).Draw(t, "priority"), `"max-length":1`)
-			if pattern == "deleted" {
-				delete(rows, entity)
-			}
-			if rapid.Bool().Draw(t, "the broker looks") {
-				table = table.Next(version, slices.Collect(maps.Values(rows)))
-				selected = table.ForQueue("q", q, &selected)
-				require.True(t, selected == table.ForQueue("q", q, nil))
-			}
-		}
-	})
 }
 
 func TestATenantLeavesRoomForOthers(t *testing.T) {
@@ -144,23 +123,4 @@ func TestATenantLeavesRoomForOthers(t *testing.T) {
 	}
 	assert.InDelta(t, 750, fill("ns.red./policy/p"), 250)
 	assert.InDelta(t, 5000, fill("/policy/p"), 1000)
-}
-
-// Each iteration chooses among 100 policies for 10,000 queues, as a broker does at its start or after one change.
-func BenchmarkForQueue(b *testing.B) {
-	var rows []Row
-	for i := range 100 {
-		rows = append(rows, row(fmt.Sprint("/policy/", i), fmt.Sprintf(`^(?!amq\.).*team%d\.`, i), 0, `"max-length":1`))
-	}
-	table := new(Table).Next(1, rows[1:]).Next(2, rows)
-	q := queueWith(b, "classic", "")
-	for name, previous := range map[string]*Selection{"start": nil, "change": {}} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				for range 10_000 {
-					table.ForQueue("billing.invoices.retry.1234", q, previous)
-				}
-			}
-		})
-	}
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weirmq/weir/broker/internal/config/policy/pattern"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/broker/internal/messaging/policy/pattern"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
