@@ -9,12 +9,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/forward"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/rpc"
 )
 
 const (
@@ -26,36 +33,47 @@ const (
 	rowBytes = 1 << 10
 )
 
-// administration returns the operation of an administrator's request.
-func administration(serve func(*call) error, body bodyKind) operation {
+// administration serves the requests of administrators, such as those of mqadmin. A Server has one, and its fields
+// never change. Its methods use a call for what belongs to one request: the fields, the response, the memory, and the
+// client's names and rights.
+type administration struct {
+	h           host.Host
+	member      *session.Member
+	topics      *replica.Topics
+	admin       *admin.Admin
+	forwarder   *forward.Forwarder
+	offsets     *offsetFinder
+	roster      *roster.Service // has the progress of remoting clients
+	queueGroups queueing.Groups // has the progress of gRPC clients
+	surveys     rpc.Endpoint
+}
+
+// adminOperation returns the operation of an administrator's request.
+func adminOperation(serve func(*administration, *call) error, body bodyKind) operation {
 	run := func(k *call) error {
+		a := k.s.administration
 		// A script's previous command may have gone to another broker.
-		if err := k.s.Topics.CatchUp(k.sc); err != nil {
+		if err := a.topics.CatchUp(k.sc); err != nil {
 			return err
 		}
-		if !k.s.Member.HasLevel(metadata.LevelSafeguards) {
-			return refuse(codeUnsupported, "%s", session.NeedsLevel("RocketMQ's administration", metadata.LevelSafeguards))
+		if !a.member.HasLevel(metadata.LevelSafeguards) {
+			return refuse(wire.RequestCodeNotSupported, "%s",
+				session.NeedsLevel("RocketMQ's administration", metadata.LevelSafeguards))
 		}
-		return serve(k)
+		return serve(a, k)
 	}
 	return operation{run: run, body: body, administers: true}
 }
 
 // holdRows takes the memory for a response with so many rows.
-func (k *call) holdRows(rows int) error { return k.hold(rows*rowBytes, waitMax) }
+func holdRows(k *call, rows int) error { return k.hold(rows*rowBytes, waitMax) }
 
 // each calls fn for 0 to n-1, concurrently.
-func (k *call) each(n int, fn func(sc *host.Scope, i int) error) error {
-	return fanout.Each(k.sc, k.s.h, n, callsAtOnce, fn)
+func (a *administration) each(sc *host.Scope, n int, fn func(sc *host.Scope, i int) error) error {
+	return fanout.Each(sc, a.h, n, callsAtOnce, fn)
 }
 
-// brokerData describes the one broker that clients see.
-func (c *conn) brokerData() object {
-	const master = "0"
-	return object{"brokerName": brokerName, "cluster": clusterName, "brokerAddrs": object{master: c.address}}
-}
-
-func (k *call) describeCluster() error {
+func (a *administration) describeCluster(k *call) error {
 	return k.respondWith(object{
 		"brokerAddrTable":  object{brokerName: k.c.brokerData()},
 		"clusterAddrTable": object{clusterName: []string{brokerName}},
@@ -63,11 +81,11 @@ func (k *call) describeCluster() error {
 }
 
 // brokerStatus responds with the traffic of remoting clients at all brokers.
-func (k *call) brokerStatus() error {
+func (a *administration) brokerStatus(k *call) error {
 	if err := k.client.Authorize(requestName, acl.Describe, acl.Cluster, acl.ClusterName); err != nil {
 		return err
 	}
-	found, err := k.survey(question{Kind: askTraffic})
+	found, err := a.survey(k, question{Kind: askTraffic})
 	if err != nil {
 		return err
 	}
@@ -78,7 +96,7 @@ func (k *call) brokerStatus() error {
 		"putTps":            fmt.Sprintf("%.2f", perSecond(found.Sent, time.Minute)),
 		"getTransferredTps": pulled,
 		"getTransferedTps":  pulled, // as RocketMQ 4 spells it
-		"weirBrokers":       strconv.Itoa(len(k.s.Member.Brokers())),
+		"weirBrokers":       strconv.Itoa(len(a.member.Brokers())),
 	}
 	// weir has no such pools and no such lock. mqadmin would print "null" for a missing entry.
 	table["pageCacheLockTimeMills"] = "-"
@@ -117,41 +135,34 @@ func respondWithQueues[V any](k *call, rows []queueRow[V], rates map[string]floa
 	return k.respondWithBody(append(body, '}'))
 }
 
-// shown returns the client's name of a stored topic or group.
-func (k *call) shown(stored string) string { return clientName(k.client.Namespace.Strip(stored)) }
-
-func (k *call) queueOf(t *replica.Topic, index int32) messageQueue {
-	return messageQueue{Topic: k.shown(t.Name), BrokerName: brokerName, QueueID: int64(index)}
+// shownName returns the client's name of a stored topic or group.
+func shownName(client *access.Client, stored string) string {
+	return clientName(client.Namespace.Strip(stored))
 }
 
-// describedTopic returns a topic that the client may describe. Unlike topic, it never creates one.
-func (k *call) describedTopic(name string) (*replica.Topic, error) {
+func queueOf(client *access.Client, t *replica.Topic, index int32) messageQueue {
+	return messageQueue{Topic: shownName(client, t.Name), BrokerName: brokerName, QueueID: int64(index)}
+}
+
+// describedTopic returns a topic that the client may describe. Unlike call.topic, it never creates one.
+func describedTopic(k *call, name string) (*replica.Topic, error) {
 	if err := k.authorizeAdmin(name, acl.Describe); err != nil {
 		return nil, err
 	}
 	return k.find(name)
 }
 
-// authorizeAdmin is authorize for an administrator, who needs op on the group of a retry topic, instead of Read.
-func (k *call) authorizeAdmin(topic string, op acl.Operation) error {
-	if group, isRetry := strings.CutPrefix(topic, retryPrefix); isRetry {
-		_, err := k.groupFor(op, group)
-		return err
-	}
-	return k.authorize(topic, op)
-}
-
 // maySee reports whether a topic belongs in the client's listings.
-func (k *call) maySee(t *replica.Topic) bool {
-	if t == nil || t.Internal || t.Deleting || !k.client.Namespace.Owns(t.Name) {
+func maySee(client *access.Client, t *replica.Topic) bool {
+	if t == nil || t.Internal || t.Deleting || !client.Namespace.Owns(t.Name) {
 		return false
 	}
-	if group, isRetry := strings.CutPrefix(k.shown(t.Name), retryPrefix); isRetry {
-		return k.maySeeGroup(k.stored(group))
+	if group, isRetry := strings.CutPrefix(shownName(client, t.Name), retryPrefix); isRetry {
+		return maySeeGroup(client, client.Namespace.Add(weirName(group)))
 	}
-	return k.client.Permissions().May(acl.Describe, acl.Topic, t.Name)
+	return client.Permissions().May(acl.Describe, acl.Topic, t.Name)
 }
 
-func (k *call) maySeeGroup(stored string) bool {
-	return k.client.Permissions().May(acl.Describe, acl.Group, stored)
+func maySeeGroup(client *access.Client, stored string) bool {
+	return client.Permissions().May(acl.Describe, acl.Group, stored)
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
-	"github.com/weirmq/weir/broker/internal/replica"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -73,76 +72,48 @@ func (c *groupConfig) settings() groupconfig.RocketMQ {
 func (c *groupConfig) check() error {
 	switch {
 	case c.Retries < groupconfig.RetriesMin || c.Retries > groupconfig.RetriesMax:
-		return refuse(codeInvalid, "retryMaxTimes is %d; expected %d to %d, or set the consumer's maxReconsumeTimes",
+		return refuse(wire.InvalidParameter,
+			"retryMaxTimes is %d; expected %d to %d, or set the consumer's maxReconsumeTimes",
 			c.Retries, groupconfig.RetriesMin, groupconfig.RetriesMax)
 	case c.RetryQueues != 1:
-		return refuse(codeInvalid, "retryQueueNums is %d, and weir supports only 1", c.RetryQueues)
+		return refuse(wire.InvalidParameter, "retryQueueNums is %d, and weir supports only 1", c.RetryQueues)
 	case c.RetryPolicy != retryPolicy{Type: usualRetryPolicy}:
-		return refuse(codeInvalid, "weir supports only the default groupRetryPolicy; "+
+		return refuse(wire.InvalidParameter, "weir supports only the default groupRetryPolicy; "+
 			"the group setting share.record.lock.duration.ms gives gRPC consumers a fixed delay")
 	case c.Broker != 0 || c.BrokerWhenSlow != 1:
-		return refuse(codeInvalid, "weir has no replicas to read from; leave out brokerId and whichBrokerWhenConsumeSlowly")
+		return refuse(wire.InvalidParameter,
+			"weir has no replicas to read from; leave out brokerId and whichBrokerWhenConsumeSlowly")
 	case !c.Notify:
-		return refuse(codeInvalid, "notifyConsumerIdsChangedEnable is false, but weir always notifies a group's members")
+		return refuse(wire.InvalidParameter,
+			"notifyConsumerIdsChangedEnable is false, but weir always notifies a group's members")
 	case c.TimeoutMinutes != usualTimeoutMinutes:
-		return refuse(codeInvalid, "consumeTimeoutMinute is %d, and weir supports only %d",
+		return refuse(wire.InvalidParameter, "consumeTimeoutMinute is %d, and weir supports only %d",
 			c.TimeoutMinutes, usualTimeoutMinutes)
 	case c.SystemFlags != 0 || len(c.Subscriptions) > 0 || len(c.Attributes) > 0:
-		return refuse(codeInvalid, "weir does not support groupSysFlag, subscriptionDataSet and attributes; leave them out")
+		return refuse(wire.InvalidParameter,
+			"weir does not support groupSysFlag, subscriptionDataSet and attributes; leave them out")
 	}
 	return nil
 }
 
-// settingsOf takes the stored name of a group.
-func (s *Server) settingsOf(group string) (settings groupconfig.RocketMQ) {
-	s.Member.Meta.Read(func(state *metadata.State) { settings = groupconfig.LookupRocketMQ(state, group) })
-	return settings
-}
-
-// RefusePausedGroup fails if an administrator has stopped deliveries to a group. It takes the stored name.
-func (s *Server) RefusePausedGroup(group string) error {
-	if s.settingsOf(group).Consume {
-		return nil
-	}
-	return replica.Explain(bus.ErrDenied, "the group's consumeEnable is false; mqadmin updateSubGroup -s true sets it")
-}
-
-// checkGroupSettings fails if the group's settings forbid a pull.
-func (k *call) checkGroupSettings() error {
-	g := k.queue.group
-	k.c.mu.Lock()
-	broadcasts := g.profile.Broadcasts
-	k.c.mu.Unlock()
-	if broadcasts && !k.s.settingsOf(g.name).Broadcast {
-		return refuse(codeDenied, "the group's consumeBroadcastEnable is false; mqadmin updateSubGroup -d true sets it")
-	}
-	return k.s.RefusePausedGroup(g.name)
-}
-
-// retryLimit returns how often a message is retried. As in RocketMQ, the client's limit overrides the group's.
-func (k *call) retryLimit(group string) int64 {
-	settings := k.s.settingsOf(k.c.nc.Client().Namespace.Add(weirName(group)))
-	return k.optional("maxReconsumeTimes", int64(settings.Retries))
-}
-
-func (k *call) updateGroup() error {
+func (a *administration) updateGroup(k *call) error {
 	var want groupConfig
 	if err := k.decodeBody(&want); err != nil {
 		return err
 	}
-	return k.putGroups([]groupConfig{want})
+	return a.putGroups(k, []groupConfig{want})
 }
 
-func (k *call) updateGroups() error {
+func (a *administration) updateGroups(k *call) error {
 	var body struct{ GroupConfigList []groupConfig }
 	if err := k.decodeBody(&body); err != nil {
 		return err
 	}
-	return k.putGroups(body.GroupConfigList)
+	return a.putGroups(k, body.GroupConfigList)
 }
 
 // putGroups creates groups or replaces their settings. It checks them all before it changes any.
-func (k *call) putGroups(list []groupConfig) error {
+func (a *administration) putGroups(k *call, list []groupConfig) error {
 	for _, want := range list {
 		_, err := k.groupFor(acl.AlterConfigs, want.Name)
 		if err := cmp.Or(err, want.check()); err != nil {
@@ -150,7 +121,7 @@ func (k *call) putGroups(list []groupConfig) error {
 		}
 	}
 	// The topics come first, so that a tenant's limit on partitions also bounds its groups with settings.
-	err := k.each(len(list), func(_ *host.Scope, i int) error {
+	err := a.each(k.sc, len(list), func(_ *host.Scope, i int) error {
 		_, err := k.groupTopic(retryPrefix + list[i].Name)
 		return about("group", list[i].Name, err)
 	})
@@ -159,7 +130,7 @@ func (k *call) putGroups(list []groupConfig) error {
 	}
 	const groupsPerCommand = 128 // keeps a command of the metadata small
 	for part := range slices.Chunk(list, groupsPerCommand) {
-		if err := k.storeSettings(part); err != nil {
+		if err := a.storeSettings(k, part); err != nil {
 			return err
 		}
 	}
@@ -167,9 +138,9 @@ func (k *call) putGroups(list []groupConfig) error {
 }
 
 // storeSettings stores, in one command, the settings that differ from the current ones.
-func (k *call) storeSettings(list []groupConfig) error {
+func (a *administration) storeSettings(k *call, list []groupConfig) error {
 	var changes []access.Change
-	err := k.s.Admin.AlterEntities(k.sc, func(table *metadata.Entities) (rows []*metadatapb.Entity, _ error) {
+	err := a.admin.AlterEntities(k.sc, func(table *metadata.Entities) (rows []*metadatapb.Entity, _ error) {
 		changes = nil
 		for _, want := range list {
 			name := k.stored(want.Name)
@@ -193,47 +164,47 @@ func (k *call) storeSettings(list []groupConfig) error {
 
 // deleteGroup deletes a group's settings, and its progress if the request says so. As in RocketMQ, it leaves the topics
 // with failed messages alone: mqadmin deletes them with further requests.
-func (k *call) deleteGroup() error {
+func (a *administration) deleteGroup(k *call) error {
 	name := k.request.Fields.Get("groupName")
 	group, err := k.groupFor(acl.Delete, name)
 	if err != nil {
 		return err
 	}
-	found, err := k.survey(question{Kind: askGroup, Group: group})
+	found, err := a.survey(k, question{Kind: askGroup, Group: group})
 	if err != nil {
 		return err
 	}
 	if len(found.Consumers) > 0 { // they would create it again at once
-		return refuse(codeInvalid, "the group %s has consumers; stop them before you delete it", name)
+		return refuse(wire.InvalidParameter, "the group %s has consumers; stop them before you delete it", name)
 	}
 	if isTrue(k.request.Fields.Get("cleanOffset")) {
-		err := k.deleteProgress(group, found.Finished)
+		err := a.deleteProgress(k, group, found.Finished)
 		k.client.LogChange(access.Change{Action: "DeleteGroup", Name: group}, err)
 		if err != nil {
 			return err
 		}
 	}
-	if err := k.storeSettings([]groupConfig{newGroupConfig(name, groupconfig.RocketMQDefaults())}); err != nil {
+	if err := a.storeSettings(k, []groupConfig{newGroupConfig(name, groupconfig.RocketMQDefaults())}); err != nil {
 		return err
 	}
 	// The offsets may have passed a message whose retry is not due yet, and so not in the retry topic.
-	offsets, err := k.s.Roster.Offsets(k.sc, group)
+	offsets, err := a.roster.Offsets(k.sc, group)
 	if err != nil || len(offsets) > 0 {
 		return err
 	}
-	return k.removeIfUnused(k.live(retryPrefix + name))
+	return a.removeIfUnused(k, k.live(retryPrefix+name))
 }
 
-func (k *call) deleteProgress(group string, ofGRPC []queueProgress) error {
-	if err := k.s.Roster.Delete(k.sc, group); err != nil {
+func (a *administration) deleteProgress(k *call, group string, ofGRPC []queueProgress) error {
+	if err := a.roster.Delete(k.sc, group); err != nil {
 		return err
 	}
 	for _, p := range ofGRPC {
-		t := k.s.Topics.ByID(p.Topic)
+		t := a.topics.ByID(p.Topic)
 		if t == nil || p.Partition > 0 { // one deletion covers the whole topic
 			continue
 		}
-		if err := k.s.QueueGroups.Delete(k.sc, queuedef.Queue{Name: t.Name, Group: group, Consumer: true}); err != nil {
+		if err := a.queueGroups.Delete(k.sc, queuedef.Queue{Name: t.Name, Group: group, Consumer: true}); err != nil {
 			return err
 		}
 	}
@@ -241,73 +212,73 @@ func (k *call) deleteProgress(group string, ofGRPC []queueProgress) error {
 }
 
 // visibleGroups returns the client's names of those stored groups that it may describe, sorted and each once.
-func (k *call) visibleGroups(stored []string) []string {
+func visibleGroups(client *access.Client, stored []string) []string {
 	names := []string{}
 	for _, group := range stored {
-		if k.maySeeGroup(group) {
-			names = append(names, k.shown(group))
+		if maySeeGroup(client, group) {
+			names = append(names, shownName(client, group))
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-func (k *call) listGroups() error {
-	found, err := k.survey(question{Kind: askGRPCGroups, Namespace: k.client.Namespace})
+func (a *administration) listGroups(k *call) error {
+	found, err := a.survey(k, question{Kind: askGRPCGroups, Namespace: k.client.Namespace})
 	if err != nil {
 		return err
 	}
-	names := k.visibleGroups(found.Groups)
-	for _, t := range k.s.Topics.All() {
-		if name, isRetry := strings.CutPrefix(k.shown(t.Name), retryPrefix); isRetry && k.maySee(t) {
+	names := visibleGroups(k.client, found.Groups)
+	for _, t := range a.topics.All() {
+		if name, isRetry := strings.CutPrefix(shownName(k.client, t.Name), retryPrefix); isRetry && maySee(k.client, t) {
 			names = append(names, name)
 		}
 	}
-	if err := k.holdRows(len(names)); err != nil {
+	if err := holdRows(k, len(names)); err != nil {
 		return err
 	}
 	table := make(map[string]groupConfig, len(names))
 	for _, name := range names {
-		table[name] = newGroupConfig(name, k.s.settingsOf(k.stored(name)))
+		table[name] = newGroupConfig(name, settingsOf(a.member, k.stored(name)))
 	}
 	return k.respondWith(object{"subscriptionGroupTable": table})
 }
 
 // describeGroup responds with the defaults for an unknown group, as RocketMQ does.
-func (k *call) describeGroup() error {
+func (a *administration) describeGroup(k *call) error {
 	name := k.request.Fields.Get("group")
 	group, err := k.groupFor(acl.Describe, name)
 	if err != nil {
 		return err
 	}
-	return k.respondWith(newGroupConfig(name, k.s.settingsOf(group)))
+	return k.respondWith(newGroupConfig(name, settingsOf(a.member, group)))
 }
 
 // listReaders responds with the groups that subscribe to a topic or have progress in it.
-func (k *call) listReaders() error {
-	t, err := k.describedTopic(k.request.Fields.Get("topic"))
+func (a *administration) listReaders(k *call) error {
+	t, err := describedTopic(k, k.request.Fields.Get("topic"))
 	if err != nil {
 		return err
 	}
-	found, err := k.survey(question{Kind: askReaders, Topic: t.Name})
+	found, err := a.survey(k, question{Kind: askReaders, Topic: t.Name})
 	if err != nil {
 		return err
 	}
-	return k.respondWith(object{"groupList": k.visibleGroups(found.Groups)})
+	return k.respondWith(object{"groupList": visibleGroups(k.client, found.Groups)})
 }
 
 // listConsumers responds with a group's remoting clients at all brokers.
-func (k *call) listConsumers() error {
+func (a *administration) listConsumers(k *call) error {
 	group, err := k.groupFor(acl.Describe, k.request.Fields.Get("consumerGroup"))
 	if err != nil {
 		return err
 	}
-	found, err := k.survey(question{Kind: askGroup, Group: group})
+	found, err := a.survey(k, question{Kind: askGroup, Group: group})
 	if err != nil {
 		return err
 	}
 	if len(found.Consumers) == 0 {
-		return refuse(codeNotOnline, "no remoting consumer of the group %s is online", k.shown(group))
+		return refuse(wire.ConsumerNotOnline, "no remoting consumer of the group %s is online", shownName(k.client, group))
 	}
 	var connections []object
 	for _, c := range found.Consumers {
@@ -316,8 +287,8 @@ func (k *call) listConsumers() error {
 	}
 	subscriptions := object{}
 	for _, sub := range found.Subscriptions {
-		if k.maySee(k.s.Topics.Live(sub.Topic)) {
-			subscriptions[k.shown(sub.Topic)] = sub.describe(k.shown(sub.Topic))
+		if maySee(k.client, a.topics.Live(sub.Topic)) {
+			subscriptions[shownName(k.client, sub.Topic)] = sub.describe(shownName(k.client, sub.Topic))
 		}
 	}
 	first := found.Consumers[0]

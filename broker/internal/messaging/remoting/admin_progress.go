@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/forward"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 )
@@ -21,29 +22,29 @@ type queueStatus struct {
 	UpdatedAt int64 `json:"lastUpdateTimestamp"`
 }
 
-func (k *call) topicStatus() error {
-	t, err := k.describedTopic(k.request.Fields.Get("topic"))
+func (a *administration) topicStatus(k *call) error {
+	t, err := describedTopic(k, k.request.Fields.Get("topic"))
 	if err != nil {
 		return err
 	}
-	if err := k.holdRows(len(t.Partitions)); err != nil {
+	if err := holdRows(k, len(t.Partitions)); err != nil {
 		return err
 	}
 	rows := make([]queueRow[queueStatus], len(t.Partitions))
-	err = k.each(len(rows), func(sc *host.Scope, i int) (err error) {
+	err = a.each(k.sc, len(rows), func(sc *host.Scope, i int) (err error) {
 		p := forward.Partition{Topic: t.ID, Index: int32(i)}
-		rows[i].queue = k.queueOf(t, p.Index)
+		rows[i].queue = queueOf(k.client, t, p.Index)
 		status := &rows[i].value
-		status.Start, status.End, err = k.s.Forwarder.Offsets(sc, p)
+		status.Start, status.End, err = a.forwarder.Offsets(sc, p)
 		if err == nil && status.End > status.Start {
-			status.UpdatedAt, err = k.timeOf(sc, p, status.End-1)
+			status.UpdatedAt, err = a.timeOf(sc, k, p, status.End-1)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	sent, err := k.countRecent(t, time.Minute)
+	sent, err := a.countRecent(k, t, time.Minute)
 	if err != nil {
 		return err
 	}
@@ -51,10 +52,10 @@ func (k *call) topicStatus() error {
 }
 
 // timeOf returns the timestamp of the record at an offset, or 0 if the log has none there.
-func (k *call) timeOf(sc *host.Scope, p forward.Partition, offset int64) (int64, error) {
-	memory := forward.Admission{Hold: k.c.nc.ResponseHold(k.client, nil), Until: k.c.h.Now().Add(waitMax)}
+func (a *administration) timeOf(sc *host.Scope, k *call, p forward.Partition, offset int64) (int64, error) {
+	memory := forward.Admission{Hold: k.c.nc.ResponseHold(k.client, nil), Until: a.h.Now().Add(waitMax)}
 	defer memory.Hold.Release()
-	got, err := k.s.Forwarder.NewReader().ReadAdmitted(sc, memory, p, offset, 1, 0)
+	got, err := a.forwarder.NewReader().ReadAdmitted(sc, memory, p, offset, 1, 0)
 	if err != nil || len(got.Records) == 0 || got.Records[0].Offset != offset {
 		return 0, err
 	}
@@ -63,18 +64,18 @@ func (k *call) timeOf(sc *host.Scope, p forward.Partition, offset int64) (int64,
 
 // countRecent returns how many of a topic's records are younger than age. It asks the log, so it counts the records of
 // every protocol and broker.
-func (k *call) countRecent(t *replica.Topic, age time.Duration) (int64, error) {
-	since := max(k.c.h.Wall().Add(-age).UnixMilli(), 0)
+func (a *administration) countRecent(k *call, t *replica.Topic, age time.Duration) (int64, error) {
+	since := max(a.h.Wall().Add(-age).UnixMilli(), 0)
 	var count atomic.Int64
-	err := k.each(len(t.Partitions), func(sc *host.Scope, i int) error {
+	err := a.each(k.sc, len(t.Partitions), func(sc *host.Scope, i int) error {
 		p := forward.Partition{Topic: t.ID, Index: int32(i)}
-		from, err := k.s.search(sc, p, since)
+		from, err := a.offsets.search(sc, p, since)
 		if err != nil {
 			return err
 		}
-		_, end, err := k.s.Forwarder.Offsets(sc, p)
+		_, end, err := a.forwarder.Offsets(sc, p)
 		count.Add(end - from)
-		for _, gap := range k.s.Topics.Gaps(p.Topic, p.Index) {
+		for _, gap := range a.topics.Gaps(p.Topic, p.Index) {
 			count.Add(-max(min(gap.To, end)-max(gap.From, from), 0))
 		}
 		return err
@@ -93,12 +94,12 @@ func (g *groupProgress) isOnlyGRPC() bool {
 	return len(g.Finished) > 0 && len(g.committed) <= len(g.Finished) && len(g.Consumers) == 0
 }
 
-func (k *call) progressOf(group string) (*groupProgress, error) {
-	found, err := k.survey(question{Kind: askGroup, Group: group})
+func (a *administration) progressOf(k *call, group string) (*groupProgress, error) {
+	found, err := a.survey(k, question{Kind: askGroup, Group: group})
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := k.s.Roster.Offsets(k.sc, group)
+	offsets, err := a.roster.Offsets(k.sc, group)
 	if err != nil {
 		return nil, err
 	}
@@ -109,16 +110,16 @@ func (k *call) progressOf(group string) (*groupProgress, error) {
 	for _, p := range found.Finished { // weir group reset leaves offsets behind that gRPC clients do not advance
 		g.committed[p.queue()] = p.Offset
 	}
-	return g, k.holdRows(len(offsets))
+	return g, holdRows(k, len(offsets))
 }
 
 // askedTopics returns the topics that a request for progress names, or else those in which the group has any.
-func (k *call) askedTopics(g *groupProgress) (topics []*replica.Topic, _ error) {
+func (a *administration) askedTopics(k *call, g *groupProgress) (topics []*replica.Topic, _ error) {
 	list := cmp.Or(k.request.Fields.Get("topicList"), k.request.Fields.Get("topic"))
 	if list == "" {
 		queues := slices.SortedFunc(maps.Keys(g.committed), comparePartitions)
-		for _, p := range slices.CompactFunc(queues, func(a, b forward.Partition) bool { return a.Topic == b.Topic }) {
-			if t := k.s.Topics.ByID(p.Topic); k.maySee(t) {
+		for _, p := range slices.CompactFunc(queues, func(p, q forward.Partition) bool { return p.Topic == q.Topic }) {
+			if t := a.topics.ByID(p.Topic); maySee(k.client, t) {
 				topics = append(topics, t)
 			}
 		}
@@ -126,7 +127,7 @@ func (k *call) askedTopics(g *groupProgress) (topics []*replica.Topic, _ error) 
 	}
 	names := slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == ';' }))
 	for _, name := range slices.Compact(names) {
-		t, err := k.describedTopic(name)
+		t, err := describedTopic(k, name)
 		if err != nil {
 			return nil, err
 		}
@@ -143,20 +144,20 @@ type queueLag struct {
 	ConsumedAt int64 `json:"lastTimestamp"` // of the last message that the group has finished
 }
 
-func (k *call) consumerProgress() error {
+func (a *administration) consumerProgress(k *call) error {
 	group, err := k.groupFor(acl.Describe, k.request.Fields.Get("consumerGroup"))
 	if err != nil {
 		return err
 	}
-	g, err := k.progressOf(group)
+	g, err := a.progressOf(k, group)
 	if err != nil {
 		return err
 	}
-	topics, err := k.askedTopics(g)
+	topics, err := a.askedTopics(k, g)
 	if err != nil {
 		return err
 	}
-	if err := k.holdQueues(topics); err != nil {
+	if err := holdQueues(k, topics); err != nil {
 		return err
 	}
 	pulled := map[forward.Partition]int64{}
@@ -171,10 +172,13 @@ func (k *call) consumerProgress() error {
 		for i := range int32(len(t.Partitions)) {
 			p := forward.Partition{Topic: t.ID, Index: i}
 			queues = append(queues, p)
-			rows = append(rows, queueRow[queueLag]{k.queueOf(t, i), queueLag{Committed: g.committed[p], Pulled: pulled[p]}})
+			lag := queueLag{Committed: g.committed[p], Pulled: pulled[p]}
+			rows = append(rows, queueRow[queueLag]{queueOf(k.client, t, i), lag})
 		}
 	}
-	err = k.each(len(rows), func(sc *host.Scope, i int) error { return k.completeLag(sc, queues[i], &rows[i].value) })
+	err = a.each(k.sc, len(rows), func(sc *host.Scope, i int) error {
+		return a.completeLag(sc, k, queues[i], &rows[i].value)
+	})
 	if err != nil {
 		return err
 	}
@@ -182,21 +186,21 @@ func (k *call) consumerProgress() error {
 }
 
 // holdQueues takes the memory for all queues at once, because that of a small topic alone would be free.
-func (k *call) holdQueues(topics []*replica.Topic) error {
+func holdQueues(k *call, topics []*replica.Topic) error {
 	queues := 0
 	for _, t := range topics {
 		queues += len(t.Partitions)
 	}
-	return k.holdRows(queues)
+	return holdRows(k, queues)
 }
 
 // completeLag adds what the log knows.
-func (k *call) completeLag(sc *host.Scope, p forward.Partition, lag *queueLag) error {
-	start, end, err := k.s.Forwarder.Offsets(sc, p)
+func (a *administration) completeLag(sc *host.Scope, k *call, p forward.Partition, lag *queueLag) error {
+	start, end, err := a.forwarder.Offsets(sc, p)
 	lag.End = end
 	lag.Pulled = max(lag.Pulled, lag.Committed)
 	if err == nil && lag.Committed > start && lag.Committed <= end {
-		lag.ConsumedAt, err = k.timeOf(sc, p, lag.Committed-1)
+		lag.ConsumedAt, err = a.timeOf(sc, k, p, lag.Committed-1)
 	}
 	return err
 }
@@ -212,26 +216,27 @@ func trafficOf(messages int64, period time.Duration) traffic {
 }
 
 // statistics serves the two statistics that statsAll shows.
-func (k *call) statistics() error {
+func (a *administration) statistics(k *call) error {
 	topic, group, _ := strings.Cut(k.request.Fields.Get("statsKey"), "@")
 	switch name := k.request.Fields.Get("statsName"); name {
 	case "TOPIC_PUT_NUMS":
-		return k.topicTraffic(topic)
+		return a.topicTraffic(k, topic)
 	case "GROUP_GET_NUMS":
-		return k.groupTraffic(topic, group)
+		return a.groupTraffic(k, topic, group)
 	default:
-		return refuse(codeUnsupported, "weir has the statistics TOPIC_PUT_NUMS and GROUP_GET_NUMS, and not %.40q", name)
+		return refuse(wire.RequestCodeNotSupported,
+			"weir has the statistics TOPIC_PUT_NUMS and GROUP_GET_NUMS, and not %.40q", name)
 	}
 }
 
-func (k *call) topicTraffic(topic string) error {
-	t, err := k.describedTopic(topic)
+func (a *administration) topicTraffic(k *call, topic string) error {
+	t, err := describedTopic(k, topic)
 	if err != nil {
 		return err
 	}
 	var sent []traffic
 	for _, period := range []time.Duration{time.Minute, time.Hour, 24 * time.Hour} {
-		count, err := k.countRecent(t, period)
+		count, err := a.countRecent(k, t, period)
 		if err != nil {
 			return err
 		}
@@ -241,8 +246,8 @@ func (k *call) topicTraffic(topic string) error {
 }
 
 // groupTraffic has only the last minute. The longer periods are empty, as in a RocketMQ broker that has just started.
-func (k *call) groupTraffic(topic, name string) error {
-	t, err := k.describedTopic(topic)
+func (a *administration) groupTraffic(k *call, topic, name string) error {
+	t, err := describedTopic(k, topic)
 	if err != nil {
 		return err
 	}
@@ -250,7 +255,7 @@ func (k *call) groupTraffic(topic, name string) error {
 	if err != nil {
 		return err
 	}
-	found, err := k.survey(question{Kind: askGroup, Group: group})
+	found, err := a.survey(k, question{Kind: askGroup, Group: group})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/forward"
@@ -49,37 +50,39 @@ type topicConfig struct {
 func (c *topicConfig) check() error {
 	switch {
 	case c.Name == templateTopic:
-		return refuse(codeInvalid, "the name is reserved; auto.create.topics.enable lets clients create topics")
+		return refuse(wire.InvalidParameter, "the name is reserved; auto.create.topics.enable lets clients create topics")
 	case c.ReadQueues != c.WriteQueues:
-		return refuse(codeInvalid, "readQueueNums is %d and writeQueueNums is %d; weir reads and writes every queue, "+
-			"so give both the same number", c.ReadQueues, c.WriteQueues)
+		return refuse(wire.InvalidParameter,
+			"readQueueNums is %d and writeQueueNums is %d; weir reads and writes every queue, "+
+				"so give both the same number", c.ReadQueues, c.WriteQueues)
 	case c.WriteQueues < 1 || c.WriteQueues > metadata.MaxPartitions:
-		return refuse(codeInvalid, "writeQueueNums is %d; expected 1 to %d", c.WriteQueues, metadata.MaxPartitions)
+		return refuse(wire.InvalidParameter, "writeQueueNums is %d; expected 1 to %d", c.WriteQueues, metadata.MaxPartitions)
 	case strings.HasPrefix(c.Name, retryPrefix) && c.WriteQueues != 1:
-		return refuse(codeInvalid, "writeQueueNums is %d, but a retry topic has one queue", c.WriteQueues)
+		return refuse(wire.InvalidParameter, "writeQueueNums is %d, but a retry topic has one queue", c.WriteQueues)
 	case c.Permission != readAndWrite:
-		return refuse(codeInvalid, "perm is %d, and weir supports only 6; weir acl create denies reading or writing",
+		return refuse(wire.InvalidParameter,
+			"perm is %d, and weir supports only 6; weir acl create denies reading or writing",
 			c.Permission)
 	case c.SystemFlags != 0:
-		return refuse(codeInvalid, "topicSysFlag is %d; expected 0, because weir has no units", c.SystemFlags)
+		return refuse(wire.InvalidParameter, "topicSysFlag is %d; expected 0, because weir has no units", c.SystemFlags)
 	case c.FilterType != "" && c.FilterType != singleTag:
-		return refuse(codeInvalid, "topicFilterType is %.40q; expected %s", c.FilterType, singleTag)
+		return refuse(wire.InvalidParameter, "topicFilterType is %.40q; expected %s", c.FilterType, singleTag)
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Attributes)) {
 		name := strings.TrimLeft(key, "+-")
 		values, known := topicAttributes[name]
 		if !known {
-			return refuse(codeInvalid, "weir does not support the attribute %.60q; leave it out", name)
+			return refuse(wire.InvalidParameter, "weir does not support the attribute %.60q; leave it out", name)
 		}
 		if !strings.HasPrefix(key, "-") && !slices.Contains(values, c.Attributes[key]) {
-			return refuse(codeInvalid, "the attribute %s is %.40q, and weir supports only %s",
+			return refuse(wire.InvalidParameter, "the attribute %s is %.40q, and weir supports only %s",
 				name, c.Attributes[key], strings.Join(values, ", "))
 		}
 	}
 	return nil
 }
 
-func (k *call) updateTopic() error {
+func (a *administration) updateTopic(k *call) error {
 	fields := k.request.Fields
 	want := topicConfig{
 		Name: fields.Get("topic"), ReadQueues: k.number("readQueueNums"), WriteQueues: k.number("writeQueueNums"),
@@ -93,26 +96,26 @@ func (k *call) updateTopic() error {
 		name, value, _ := strings.Cut(attribute, "=")
 		want.Attributes[name] = value
 	}
-	return k.putTopics([]topicConfig{want})
+	return a.putTopics(k, []topicConfig{want})
 }
 
-func (k *call) updateTopics() error {
+func (a *administration) updateTopics(k *call) error {
 	var body struct{ TopicConfigList []topicConfig }
 	if err := k.decodeBody(&body); err != nil {
 		return err
 	}
-	return k.putTopics(body.TopicConfigList)
+	return a.putTopics(k, body.TopicConfigList)
 }
 
 // putTopics creates or grows topics. It checks them all before it changes any.
-func (k *call) putTopics(list []topicConfig) error {
+func (a *administration) putTopics(k *call, list []topicConfig) error {
 	for i := range list {
-		if err := k.admitTopic(&list[i]); err != nil {
+		if err := admitTopic(k, &list[i]); err != nil {
 			return about("topic", list[i].Name, err)
 		}
 	}
-	return k.each(len(list), func(_ *host.Scope, i int) error {
-		return about("topic", list[i].Name, k.putTopic(&list[i]))
+	return a.each(k.sc, len(list), func(_ *host.Scope, i int) error {
+		return about("topic", list[i].Name, putTopic(k, &list[i]))
 	})
 }
 
@@ -124,18 +127,18 @@ func about(kind, name string, err error) error {
 	return fmt.Errorf("%s %.270q: %w", kind, name, err)
 }
 
-func (k *call) admitTopic(want *topicConfig) error {
+func admitTopic(k *call, want *topicConfig) error {
 	if err := cmp.Or(checkTopicName(want.Name), want.check()); err != nil {
 		return err
 	}
 	t := k.live(want.Name)
 	if t != nil {
-		return k.admitQueues(t, want)
+		return admitQueues(k, t, want)
 	}
-	return k.authorizeCreation(want.Name)
+	return authorizeCreation(k, want.Name)
 }
 
-func (k *call) authorizeCreation(name string) error {
+func authorizeCreation(k *call, name string) error {
 	if k.client.Permissions().May(acl.Create, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
@@ -144,28 +147,28 @@ func (k *call) authorizeCreation(name string) error {
 
 // admitQueues checks a request for a topic that exists. Applications repeat theirs at every start, so one that changes
 // nothing needs no right to alter the topic.
-func (k *call) admitQueues(t *replica.Topic, want *topicConfig) error {
+func admitQueues(k *call, t *replica.Topic, want *topicConfig) error {
 	queues := int64(len(t.Partitions))
 	if want.WriteQueues > queues {
 		return k.authorize(want.Name, acl.Alter)
 	}
-	if !k.maySee(t) {
-		if err := k.authorizeCreation(want.Name); err != nil {
+	if !maySee(k.client, t) {
+		if err := authorizeCreation(k, want.Name); err != nil {
 			return err
 		}
 	}
 	if want.WriteQueues < queues {
-		return refuse(codeInvalid, "it has %d queues, and weir cannot reduce them to %d; ask for at least %[1]d, "+
+		return refuse(wire.InvalidParameter, "it has %d queues, and weir cannot reduce them to %d; ask for at least %[1]d, "+
 			"or delete the topic first", queues, want.WriteQueues)
 	}
 	return nil
 }
 
-func (k *call) putTopic(want *topicConfig) (err error) {
+func putTopic(k *call, want *topicConfig) (err error) {
 	queues := int32(want.WriteQueues)
 	t := k.live(want.Name)
 	if t == nil {
-		if err := k.authorizeCreation(want.Name); err != nil {
+		if err := authorizeCreation(k, want.Name); err != nil {
 			return err
 		}
 		t, err = k.create(want.Name, queues)
@@ -173,24 +176,24 @@ func (k *call) putTopic(want *topicConfig) (err error) {
 	if err != nil || len(t.Partitions) == int(queues) {
 		return err
 	}
-	if err := k.admitQueues(t, want); err != nil { // another client may have just created it
+	if err := admitQueues(k, t, want); err != nil { // another client may have just created it
 		return err
 	}
 	return k.client.Admin().AddPartitions(k.sc, admin.Growth{Topic: t.Name, Count: queues}, false)
 }
 
 // deleteTopic succeeds for a missing topic, as in RocketMQ.
-func (k *call) deleteTopic() error {
+func (a *administration) deleteTopic(k *call) error {
 	name := k.request.Fields.Get("topic")
 	if err := k.authorizeAdmin(name, acl.Delete); err != nil {
 		return err
 	}
-	return k.remove(k.live(name))
+	return a.remove(k, k.live(name))
 }
 
 // deleteRoute is the second half of a deletion, which goes to the name server and deletes no messages. The Go client
 // asks for the topic's route between the two halves, and that may have created the topic again.
-func (k *call) deleteRoute() error {
+func (a *administration) deleteRoute(k *call) error {
 	name := k.request.Fields.Get("topic")
 	if err := k.authorizeAdmin(name, acl.Delete); err != nil {
 		return err
@@ -199,39 +202,39 @@ func (k *call) deleteRoute() error {
 	if err := checkCluster(k.request.Fields.Get("clusterName")); err != nil {
 		return err
 	}
-	return k.removeIfUnused(k.live(name))
+	return a.removeIfUnused(k, k.live(name))
 }
 
 func checkCluster(name string) error {
 	if name != "" && name != clusterName {
-		return refuse(codeInvalid, "there is no cluster %.60q; weir's is named %s", name, clusterName)
+		return refuse(wire.InvalidParameter, "there is no cluster %.60q; weir's is named %s", name, clusterName)
 	}
 	return nil
 }
 
 // remove deletes a topic, which may be nil.
-func (k *call) remove(t *replica.Topic) error {
+func (a *administration) remove(k *call, t *replica.Topic) error {
 	if t == nil {
 		return nil
 	}
 	if t.Config().Queue.Declared() {
-		return refuse(codeInvalid, "%s is a queue of another protocol; delete it through that protocol", t.Name)
+		return refuse(wire.InvalidParameter, "%s is a queue of another protocol; delete it through that protocol", t.Name)
 	}
 	mark, err := k.client.Admin().MarkDeleting(k.sc, t.Name, t.ID)
 	if err != nil {
 		return err
 	}
-	return k.s.Admin.AwaitDeleted(k.sc, t.ID, mark)
+	return a.admin.AwaitDeleted(k.sc, t.ID, mark)
 }
 
 // removeIfUnused deletes a topic that has never had a message. It may be nil.
-func (k *call) removeIfUnused(t *replica.Topic) error {
+func (a *administration) removeIfUnused(k *call, t *replica.Topic) error {
 	if t == nil {
 		return nil
 	}
 	var used atomic.Bool
-	err := k.each(len(t.Partitions), func(sc *host.Scope, i int) error {
-		_, end, err := k.s.Forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(i)})
+	err := a.each(k.sc, len(t.Partitions), func(sc *host.Scope, i int) error {
+		_, end, err := a.forwarder.Offsets(sc, forward.Partition{Topic: t.ID, Index: int32(i)})
 		if end > 0 {
 			used.Store(true)
 		}
@@ -240,86 +243,89 @@ func (k *call) removeIfUnused(t *replica.Topic) error {
 	if err != nil || used.Load() {
 		return err
 	}
-	return k.remove(t)
+	return a.remove(k, t)
 }
 
 // visibleTopics returns the topics of the client's listings, and holds memory for them. The queues of other protocols
 // are left out, because no group can read them.
-func (k *call) visibleTopics() (list []*replica.Topic, _ error) {
-	for _, t := range k.s.Topics.All() {
-		if k.maySee(t) && !t.Config().Queue.Declared() {
+func (a *administration) visibleTopics(k *call) (list []*replica.Topic, _ error) {
+	for _, t := range a.topics.All() {
+		if maySee(k.client, t) && !t.Config().Queue.Declared() {
 			list = append(list, t)
 		}
 	}
-	return list, k.holdRows(len(list))
+	return list, holdRows(k, len(list))
 }
 
-func (k *call) listTopics() error {
-	topics, err := k.visibleTopics()
+func (a *administration) listTopics(k *call) error {
+	topics, err := a.visibleTopics(k)
 	if err := cmp.Or(err, checkCluster(k.request.Fields.Get("cluster"))); err != nil {
 		return err
 	}
 	names := make([]string, len(topics))
 	for i, t := range topics {
-		names[i] = k.shown(t.Name)
+		names[i] = shownName(k.client, t.Name)
 	}
 	return k.respondWith(object{"topicList": names})
 }
 
 // listSystemTopics tells tools which topics to leave out of a listing. weir's listings have no internal topics.
-func (k *call) listSystemTopics() error { return k.respondWith(object{"topicList": []string{}}) }
+func (a *administration) listSystemTopics(k *call) error {
+	return k.respondWith(object{"topicList": []string{}})
+}
 
-func (k *call) configOf(t *replica.Topic) topicConfig {
+func configOf(client *access.Client, t *replica.Topic) topicConfig {
 	queues := int64(len(t.Partitions))
 	return topicConfig{
-		Name: k.shown(t.Name), ReadQueues: queues, WriteQueues: queues, Permission: readAndWrite, FilterType: singleTag,
-		Attributes: map[string]string{},
+		Name: shownName(client, t.Name), ReadQueues: queues, WriteQueues: queues, Permission: readAndWrite,
+		FilterType: singleTag, Attributes: map[string]string{},
 	}
 }
 
-func (k *call) describeTopic() error {
-	t, err := k.describedTopic(k.request.Fields.Get("topic"))
+func (a *administration) describeTopic(k *call) error {
+	t, err := describedTopic(k, k.request.Fields.Get("topic"))
 	if err != nil {
 		return err
 	}
-	return k.respondWith(k.configOf(t))
+	return k.respondWith(configOf(k.client, t))
 }
 
-func (k *call) describeTopics() error {
-	topics, err := k.visibleTopics()
+func (a *administration) describeTopics(k *call) error {
+	topics, err := a.visibleTopics(k)
 	if err != nil {
 		return err
 	}
 	table := make(map[string]topicConfig, len(topics))
 	for _, t := range topics {
-		table[k.shown(t.Name)] = k.configOf(t)
+		table[shownName(k.client, t.Name)] = configOf(k.client, t)
 	}
 	return k.respondWith(object{"topicConfigTable": table})
 }
 
 // checkKeyNamespace refuses a name server's key-value settings, except the queues of ordered topics. It is all that the
 // deletion of such a key has to do, because those queues end with their topic.
-func (k *call) checkKeyNamespace() error {
+func (a *administration) checkKeyNamespace(k *call) error {
 	if k.request.Fields.Get("namespace") != orderNamespace {
-		return refuse(codeUnsupported, "weir has no key-value settings besides %s", orderNamespace)
+		return refuse(wire.RequestCodeNotSupported, "weir has no key-value settings besides %s", orderNamespace)
 	}
 	return nil
 }
 
 // orderedQueues serves both reading and writing the fixed queues of an ordered topic, which follow "updateTopic -o
 // true". Those queues are always all of the topic's, so a write can only confirm them.
-func (k *call) orderedQueues() error {
+func (a *administration) orderedQueues(k *call) error {
 	fields := k.request.Fields
-	if err := k.checkKeyNamespace(); err != nil {
+	if err := a.checkKeyNamespace(k); err != nil {
 		return err
 	}
-	t, err := k.describedTopic(fields.Get("key"))
+	t, err := describedTopic(k, fields.Get("key"))
 	if err != nil {
 		return err
 	}
 	queues := fmt.Sprintf("%s:%d", brokerName, len(t.Partitions))
 	if value := fields.Get("value"); fields.Has("value") && value != queues {
-		return refuse(codeInvalid, "the queues of %s are %s, not %.60q; updateTopic adds queues", t.Name, queues, value)
+		return refuse(wire.InvalidParameter,
+			"the queues of %s are %s, not %.60q; updateTopic adds queues", t.Name, queues, value)
 	}
 	k.response.Fields = wire.Fields{{Name: "value", Value: queues}}
 	return nil

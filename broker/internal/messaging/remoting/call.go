@@ -30,35 +30,6 @@ const (
 	callMax = 35 * time.Second
 )
 
-// The codes of requests that are named outside of operations.
-const (
-	requestCheck   = 39 // from the broker
-	requestChanged = 40 // from the broker
-	requestBatch   = 320
-)
-
-// The codes of responses. All producers retry codeError, codeDenied and codeNoTopic. Those of RocketMQ 4 and of the Go
-// client do not retry codeBusy, so a send never gets it.
-const (
-	codeOK              = 0
-	codeError           = 1
-	codeBusy            = 2
-	codeUnsupported     = 3
-	codeIllegal         = 13
-	codeDenied          = 16
-	codeNoTopic         = 17
-	codeNoMessage       = 19
-	codePullAgain       = 20
-	codeOffsetMoved     = 21
-	codeNoOffset        = 22
-	codeBadFilter       = 23
-	codeNoSubscription  = 24
-	codeOldSubscription = 25
-	codeNoGroup         = 26
-	codeInvalid         = 29
-	codeNotOnline       = 206
-)
-
 // bodyKind limits the body of a request. Serving one takes up to growth times its size.
 type bodyKind struct{ bytesMax, growth int }
 
@@ -98,51 +69,51 @@ var sendBackOperation = operation{
 
 // operations has the supported requests, by RocketMQ's request code.
 var operations = map[int16]operation{
-	10:           sendOperation,
-	11:           {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
-	14:           {run: (*call).committedOffset, failsSilently: true},
-	15:           {inOrder: (*call).prepareCommit, run: (*call).commit},
-	29:           {run: (*call).offsetAtTime},
-	30:           {run: (*call).endOffset},
-	31:           {run: (*call).startOffset},
-	34:           {run: (*call).heartbeat, body: jsonBody},
-	35:           {run: (*call).unregister},
-	36:           sendBackOperation,
-	37:           {run: (*call).endTransaction},
-	38:           {run: (*call).members},
-	41:           {run: (*call).lock, body: jsonBody},
-	42:           {run: (*call).unlock, body: jsonBody},
-	46:           {run: (*call).checkFilter, body: jsonBody},
-	105:          {run: (*call).route},
-	310:          sendOperation,
-	requestBatch: sendOperation,
-	361:          {inOrder: (*call).preparePull, run: (*call).pull, polls: true}, // of a lite pull consumer
+	wire.SendMessage:             sendOperation,
+	wire.PullMessage:             {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
+	wire.QueryConsumerOffset:     {run: (*call).committedOffset, failsSilently: true},
+	wire.UpdateConsumerOffset:    {inOrder: (*call).prepareCommit, run: (*call).commit},
+	wire.SearchOffsetByTimestamp: {run: (*call).offsetAtTime},
+	wire.GetMaxOffset:            {run: (*call).endOffset},
+	wire.GetMinOffset:            {run: (*call).startOffset},
+	wire.Heartbeat:               {run: (*call).heartbeat, body: jsonBody},
+	wire.UnregisterClient:        {run: (*call).unregister},
+	wire.ConsumerSendMsgBack:     sendBackOperation,
+	wire.EndTransaction:          {run: (*call).endTransaction},
+	wire.GetConsumerListByGroup:  {run: (*call).members},
+	wire.LockBatchMQ:             {run: (*call).lock, body: jsonBody},
+	wire.UnlockBatchMQ:           {run: (*call).unlock, body: jsonBody},
+	wire.CheckClientConfig:       {run: (*call).checkFilter, body: jsonBody},
+	wire.GetRouteInfoByTopic:     {run: (*call).route},
+	wire.SendMessageV2:           sendOperation,
+	wire.SendBatchMessage:        sendOperation,
+	wire.LitePullMessage:         {inOrder: (*call).preparePull, run: (*call).pull, polls: true},
 
-	17:  administration((*call).updateTopic, noBody),
-	18:  administration((*call).updateTopics, jsonBody),
-	21:  administration((*call).describeTopics, noBody),
-	28:  administration((*call).brokerStatus, noBody),
-	100: administration((*call).orderedQueues, noBody),
-	101: administration((*call).orderedQueues, noBody),
-	102: administration((*call).checkKeyNamespace, noBody),
-	106: administration((*call).describeCluster, noBody),
-	200: administration((*call).updateGroup, jsonBody),
-	201: administration((*call).listGroups, noBody),
-	202: administration((*call).topicStatus, noBody),
-	203: administration((*call).listConsumers, noBody),
-	206: administration((*call).listTopics, noBody),
-	207: administration((*call).deleteGroup, noBody),
-	208: administration((*call).consumerProgress, noBody),
-	215: administration((*call).deleteTopic, noBody),
-	216: administration((*call).deleteRoute, noBody),
-	222: administration((*call).resetOffsets, noBody),
-	224: administration((*call).listTopics, noBody),
-	225: administration((*call).updateGroups, jsonBody),
-	300: administration((*call).listReaders, noBody),
-	305: administration((*call).listSystemTopics, noBody),
-	315: administration((*call).statistics, noBody),
-	351: administration((*call).describeTopic, noBody),
-	352: administration((*call).describeGroup, noBody),
+	wire.UpdateAndCreateTopic:                 adminOperation((*administration).updateTopic, noBody),
+	wire.UpdateAndCreateTopicList:             adminOperation((*administration).updateTopics, jsonBody),
+	wire.GetAllTopicConfig:                    adminOperation((*administration).describeTopics, noBody),
+	wire.GetBrokerRuntimeInfo:                 adminOperation((*administration).brokerStatus, noBody),
+	wire.PutKVConfig:                          adminOperation((*administration).orderedQueues, noBody),
+	wire.GetKVConfig:                          adminOperation((*administration).orderedQueues, noBody),
+	wire.DeleteKVConfig:                       adminOperation((*administration).checkKeyNamespace, noBody),
+	wire.GetBrokerClusterInfo:                 adminOperation((*administration).describeCluster, noBody),
+	wire.UpdateAndCreateSubscriptionGroup:     adminOperation((*administration).updateGroup, jsonBody),
+	wire.GetAllSubscriptionGroupConfig:        adminOperation((*administration).listGroups, noBody),
+	wire.GetTopicStatsInfo:                    adminOperation((*administration).topicStatus, noBody),
+	wire.GetConsumerConnectionList:            adminOperation((*administration).listConsumers, noBody),
+	wire.GetAllTopicListFromNameServer:        adminOperation((*administration).listTopics, noBody),
+	wire.DeleteSubscriptionGroup:              adminOperation((*administration).deleteGroup, noBody),
+	wire.GetConsumeStats:                      adminOperation((*administration).consumerProgress, noBody),
+	wire.DeleteTopicInBroker:                  adminOperation((*administration).deleteTopic, noBody),
+	wire.DeleteTopicInNameSrv:                 adminOperation((*administration).deleteRoute, noBody),
+	wire.InvokeBrokerToResetOffset:            adminOperation((*administration).resetOffsets, noBody),
+	wire.GetTopicsByCluster:                   adminOperation((*administration).listTopics, noBody),
+	wire.UpdateAndCreateSubscriptionGroupList: adminOperation((*administration).updateGroups, jsonBody),
+	wire.QueryTopicConsumeByWho:               adminOperation((*administration).listReaders, noBody),
+	wire.GetSystemTopicListFromBroker:         adminOperation((*administration).listSystemTopics, noBody),
+	wire.ViewBrokerStatsData:                  adminOperation((*administration).statistics, noBody),
+	wire.GetTopicConfig:                       adminOperation((*administration).describeTopic, noBody),
+	wire.GetSubscriptionGroupConfig:           adminOperation((*administration).describeGroup, noBody),
 }
 
 // call is one request.
@@ -233,9 +204,10 @@ func (k *call) release() {
 func (k *call) failure(err error) *wire.Frame {
 	k.c.nc.Counters.Errors.Add(1)
 	f := &wire.Frame{Code: codeOf(err), Remark: err.Error()}
-	isBusy := f.Code == codeBusy
+	isBusy := f.Code == wire.SystemBusy
 	if isBusy && k.op.body == messageBody {
-		f.Code = codeError
+		// The producers of RocketMQ 4 and of the Go client retry SystemError, but not SystemBusy.
+		f.Code = wire.SystemError
 	}
 	if k.client == nil {
 		return f
@@ -244,8 +216,9 @@ func (k *call) failure(err error) *wire.Frame {
 	if k.op.body == messageBody && !isBusy {
 		k.client.ChargeRequest(0) // the bus charges sends to the quota, but most that fail do not get that far
 	}
-	isUnseen := k.request.Flags&wire.IsOneWay != 0 || k.op.failsSilently || k.op.administers && f.Code != codeNotOnline
-	if isUnseen || f.Code == codeInvalid || f.Code == codeBadFilter {
+	isUnseen := k.request.Flags&wire.IsOneWay != 0 || k.op.failsSilently ||
+		k.op.administers && f.Code != wire.ConsumerNotOnline
+	if isUnseen || f.Code == wire.InvalidParameter || f.Code == wire.SubscriptionParseFailed {
 		k.c.warn("a remoting request has failed", fmt.Errorf("request code %d: %w", k.request.Code, err))
 	}
 	return f
@@ -255,7 +228,8 @@ func (k *call) failure(err error) *wire.Frame {
 func (k *call) number(name string) int64 {
 	n := k.optional(name, -1)
 	if n < 0 {
-		k.badField = refuse(codeInvalid, "the field %s is %.40q; expected 0 or more", name, k.request.Fields.Get(name))
+		k.badField = refuse(wire.InvalidParameter,
+			"the field %s is %.40q; expected 0 or more", name, k.request.Fields.Get(name))
 	}
 	return n
 }
@@ -268,7 +242,7 @@ func (k *call) optional(name string, absent int64) int64 {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		k.badField = refuse(codeInvalid, "the field %s is %.40q; expected an integer", name, text)
+		k.badField = refuse(wire.InvalidParameter, "the field %s is %.40q; expected an integer", name, text)
 		return absent
 	}
 	return n
@@ -278,7 +252,7 @@ func decimal[N int32 | int64](n N) string { return strconv.FormatInt(int64(n), 1
 
 func (k *call) decodeBody(into any) error {
 	if err := json.Unmarshal(k.request.Body, into); err != nil {
-		return refuse(codeInvalid, "malformed body: %.200s", err)
+		return refuse(wire.InvalidParameter, "malformed body: %.200s", err)
 	}
 	return nil
 }
@@ -297,7 +271,8 @@ func (k *call) respondWith(body any) error {
 
 func (k *call) respondWithBody(body []byte) error {
 	if len(body) > deliverableMax {
-		return refuse(codeInvalid, "the response exceeds the 16 MiB that clients take; use weir topic or weir group")
+		return refuse(wire.InvalidParameter,
+			"the response exceeds the 16 MiB that clients take; use weir topic or weir group")
 	}
 	k.response.Body = body
 	return nil
@@ -363,20 +338,30 @@ func answered(err error) error {
 	return answeredError{err}
 }
 
-var errBusy = refuse(codeBusy, "the broker's memory for clients is in use; retry, or raise --memory")
+var errBusy = refuse(wire.SystemBusy, "the broker's memory for clients is in use; retry, or raise --memory")
 
 // codes translate the errors of other packages. The first match counts.
 var codes = []struct {
 	err  error
 	code int16
 }{
-	{bus.ErrUnknownOutcome, codeError}, {bus.ErrThrottled, codeBusy},
-	{bus.ErrNotFound, codeNoTopic}, {replica.ErrUnknownPartition, codeNoTopic},
-	{bus.ErrInvalid, codeIllegal}, {bus.ErrTooLarge, codeIllegal},
-	{admin.ErrTopicName, codeInvalid}, {admin.ErrReservedName, codeInvalid}, {roster.ErrRefused, codeInvalid},
-	{bus.ErrDenied, codeDenied}, {bus.ErrLimit, codeDenied}, {access.ErrTenantLimit, codeDenied},
-	{replica.ErrPolicy, codeDenied}, {bus.ErrReceipt, codeInvalid},
-	{admin.ErrPartitions, codeInvalid}, {admin.ErrDeletionDisabled, codeDenied}, {replica.ErrInternalTopic, codeInvalid},
+	{bus.ErrUnknownOutcome, wire.SystemError},
+	{bus.ErrThrottled, wire.SystemBusy},
+	{bus.ErrNotFound, wire.TopicNotExist},
+	{replica.ErrUnknownPartition, wire.TopicNotExist},
+	{bus.ErrInvalid, wire.MessageIllegal},
+	{bus.ErrTooLarge, wire.MessageIllegal},
+	{admin.ErrTopicName, wire.InvalidParameter},
+	{admin.ErrReservedName, wire.InvalidParameter},
+	{roster.ErrRefused, wire.InvalidParameter},
+	{bus.ErrDenied, wire.NoPermission},
+	{bus.ErrLimit, wire.NoPermission},
+	{access.ErrTenantLimit, wire.NoPermission},
+	{replica.ErrPolicy, wire.NoPermission},
+	{bus.ErrReceipt, wire.InvalidParameter},
+	{admin.ErrPartitions, wire.InvalidParameter},
+	{admin.ErrDeletionDisabled, wire.NoPermission},
+	{replica.ErrInternalTopic, wire.InvalidParameter},
 }
 
 func codeOf(err error) int16 {
@@ -388,5 +373,5 @@ func codeOf(err error) int16 {
 			return c.code
 		}
 	}
-	return codeError
+	return wire.SystemError
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/forward"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -22,8 +23,9 @@ const listAttemptsMax = 4
 const commitAgeMax = 5 * time.Second
 
 var (
-	errListContended = refuse(codeBusy, "other consumers keep changing the group's failed retries; try again")
-	errOvertaken     = refuse(codeError, "the commit is late and the group has a higher offset; repeat it to move back")
+	errListContended = refuse(wire.SystemBusy, "other consumers keep changing the group's failed retries; try again")
+	errOvertaken     = refuse(wire.SystemError,
+		"the commit is late and the group has a higher offset; repeat it to move back")
 )
 
 // commits are the offsets that one connection has received for one group and that are stored in one write. The reading
@@ -77,8 +79,9 @@ func (k *call) commit() error {
 		return errOvertaken
 	}
 	if offset, held := k.commits.held[k.queue.partition]; held && k.commits.err == nil {
-		return refuse(codeInvalid, "the group %s stays at offset %d of queue %d of %s, because the retry of that message "+
-			"is not stored yet; a later commit moves on", k.queue.group.name, offset, k.queue.partition.Index, k.queue.topic)
+		return refuse(wire.InvalidParameter,
+			"the group %s stays at offset %d of queue %d of %s, because the retry of that message "+
+				"is not stored yet; a later commit moves on", k.queue.group.name, offset, k.queue.partition.Index, k.queue.topic)
 	}
 	return k.commits.err
 }

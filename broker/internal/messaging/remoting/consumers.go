@@ -82,7 +82,7 @@ func (d *subscriptionData) compile() (sub subscription) {
 	sub.version, _ = d.SubVersion.Int64() // 0 is the oldest
 	sub.matches, sub.err = compileFilter(d.ExpressionType, d.SubString)
 	if d.ClassFilterMode {
-		sub.err = refuse(codeBadFilter, "weir does not support class filters; use tags or SQL")
+		sub.err = refuse(wire.SubscriptionParseFailed, "weir does not support class filters; use tags or SQL")
 	}
 	return sub
 }
@@ -97,7 +97,7 @@ func (k *call) checkFilter() error {
 
 func checkClientID(id string) error {
 	if id == "" || len(id) > clientIDBytesMax {
-		return refuse(codeInvalid, "the client id must have 1 to %d bytes", clientIDBytesMax)
+		return refuse(wire.InvalidParameter, "the client id must have 1 to %d bytes", clientIDBytesMax)
 	}
 	return nil
 }
@@ -152,14 +152,14 @@ func (k *call) register(client string, data *consumerData) error {
 	case g.profile.Broadcasts:
 	case g.member == nil:
 		changed := &wire.Frame{
-			Encoding: k.request.Encoding, Code: requestChanged, Flags: wire.IsOneWay,
+			Encoding: k.request.Encoding, Code: wire.NotifyConsumerIDsChanged, Flags: wire.IsOneWay,
 			Fields: wire.Fields{{Name: "consumerGroup", Value: data.GroupName}},
 		}
 		g.member = &roster.Member{Group: group, Client: client, Changed: func() { c.send(changed) }}
 		k.s.Roster.Join(g.member)
 		c.watchMember(g)
 	case g.member.Client != client:
-		return refuse(codeInvalid, "the connection is in the group %s under another client id", data.GroupName)
+		return refuse(wire.InvalidParameter, "the connection is in the group %s under another client id", data.GroupName)
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (k *call) members() error {
 		return err
 	}
 	if len(members) == 0 {
-		return refuse(codeError, "the group has no members; waiting for the client's heartbeat")
+		return refuse(wire.SystemError, "the group has no members; waiting for the client's heartbeat")
 	}
 	return k.respondWith(object{"consumerIdList": members})
 }

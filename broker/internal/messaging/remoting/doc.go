@@ -18,13 +18,16 @@
 //	retry_record.go   storing that list as soon as a send-back has failed
 //	pull.go           reading
 //	consumers.go      heartbeats, members and locks
+//	group_settings.go the settings of a group that restrict its pulls and retries
 //	offsets.go        queries for the offsets of groups and of queues
+//	offset_finder.go  asking a partition's leader for an offset
 //	commit.go         storing the offsets of groups
-//	reset.go          resetting them, also while consumers run
-//	admin.go          what the requests of administrators share, and those about the cluster
+//	reset.go          moving a running consumer after those offsets were reset
+//	admin.go          the type that serves administrators, and their requests about the cluster
 //	admin_topics.go   creating, listing and deleting topics
 //	admin_groups.go   the same for groups, with their settings and consumers
 //	admin_progress.go the ranges of queues, the lag of groups, and rates
+//	admin_reset.go    resetting the offsets of a group
 //	survey.go         asking all brokers about consumers and progress
 //	conns.go          the connections that a survey visits
 //	meter.go          counting the messages of the last minute

@@ -155,9 +155,9 @@ func (k admission) admit(in *bufio.Reader, headerBytes int) error {
 	case !k.hasLevel():
 		return errors.New(session.NeedsLevel("the remoting protocol", metadata.LevelDelivery))
 	case k.op.run == nil || k.request.Flags&wire.IsResponse != 0:
-		return refuse(codeUnsupported, "weir does not support request code %d", k.request.Code)
+		return refuse(wire.RequestCodeNotSupported, "weir does not support request code %d", k.request.Code)
 	case k.unread > k.op.body.bytesMax:
-		return refuse(codeIllegal, "the request's body has %d bytes; the limit is %d", k.unread, k.op.body.bytesMax)
+		return refuse(wire.MessageIllegal, "the request's body has %d bytes; the limit is %d", k.unread, k.op.body.bytesMax)
 	}
 	k.memory = k.s.Gateway.Memory.For(client)
 	if err := k.readBody(in, client); err != nil {
@@ -216,7 +216,7 @@ func (k admission) claimedClient() (_ *access.Client, secret string, _ error) {
 }
 
 func (k admission) failLogin(format string, args ...any) error {
-	err := refuse(codeDenied, format, args...)
+	err := refuse(wire.NoPermission, format, args...)
 	k.c.nc.LogLoginFailure(err)
 	return err
 }

@@ -80,12 +80,13 @@ func recordOf(m wire.Message) (bus.Message, error) {
 	const usualHeaders = 5 // the id, the tag, a key, and the time and host of its birth
 	out := bus.Message{Body: m.Body, Headers: make([]batch.Header, 0, usualHeaders)}
 	if len(m.Properties) > propertyBytesMax {
-		return out, refuse(codeIllegal, "the properties take %d bytes; the limit is %d", len(m.Properties), propertyBytesMax)
+		return out, refuse(wire.MessageIllegal,
+			"the properties take %d bytes; the limit is %d", len(m.Properties), propertyBytesMax)
 	}
 	for name, value := range m.Properties.All {
 		switch {
 		case strings.HasPrefix(name, reservedPrefix):
-			return out, refuse(codeIllegal, "the property %.100q must not begin with %s", name, reservedPrefix)
+			return out, refuse(wire.MessageIllegal, "the property %.100q must not begin with %s", name, reservedPrefix)
 		case name == "WAIT": // asks to wait for the flush, which weir always does
 		case name == propertyGroup:
 			out.Key = []byte(value)
@@ -156,17 +157,17 @@ type filter func(wire.Properties) bool
 func compileFilter(kind, expression string) (filter, error) {
 	switch {
 	case len(expression) > sqlfilter.BytesMax:
-		return nil, refuse(codeBadFilter, "a filter has at most %d bytes", sqlfilter.BytesMax)
+		return nil, refuse(wire.SubscriptionParseFailed, "a filter has at most %d bytes", sqlfilter.BytesMax)
 	case kind == "SQL92":
 		return compileSQL(expression)
 	case kind != "" && kind != "TAG":
-		return nil, refuse(codeBadFilter, "unknown type of filter %.40q; expected TAG or SQL92", kind)
+		return nil, refuse(wire.SubscriptionParseFailed, "unknown type of filter %.40q; expected TAG or SQL92", kind)
 	case expression == "" || expression == "*":
 		return func(wire.Properties) bool { return true }, nil
 	}
 	tags := tagsOf(expression)
 	if len(tags) == 0 {
-		return nil, refuse(codeBadFilter, "invalid filter %.100q: it names no tag", expression)
+		return nil, refuse(wire.SubscriptionParseFailed, "invalid filter %.100q: it names no tag", expression)
 	}
 	return func(p wire.Properties) bool { return slices.Contains(tags, p.Get(propertyTag)) }, nil
 }
@@ -183,7 +184,7 @@ func tagsOf(expression string) (tags []string) {
 func compileSQL(expression string) (filter, error) {
 	compiled, err := sqlfilter.Compile(expression)
 	if err != nil {
-		return nil, refuse(codeBadFilter, "invalid filter %.100q: %s", expression, err)
+		return nil, refuse(wire.SubscriptionParseFailed, "invalid filter %.100q: %s", expression, err)
 	}
 	return func(p wire.Properties) bool {
 		values := maps.Collect(p.All)

@@ -3,7 +3,6 @@ package remoting
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -16,9 +15,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/internal/fieldcodec"
-	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
@@ -74,7 +70,8 @@ func (k *call) openQueue() error {
 
 func refuseQueue(t *replica.Topic) error {
 	if t.Config().Queue.Declared() {
-		return refuse(codeInvalid, "%s is a queue, which deletes what its own consumers accept; groups need a topic", t.Name)
+		return refuse(wire.InvalidParameter,
+			"%s is a queue, which deletes what its own consumers accept; groups need a topic", t.Name)
 	}
 	return nil
 }
@@ -88,7 +85,7 @@ func (k *call) refuseMix() error {
 	}
 	mixed, err := k.s.QueueGroups.HasConsumers(k.sc, q.group.name, q.topic, q.partition.Index)
 	if mixed {
-		return refuse(codeInvalid, "gRPC clients read %[2]s in the group %[1]s; choose another group, or run "+
+		return refuse(wire.InvalidParameter, "gRPC clients read %[2]s in the group %[1]s; choose another group, or run "+
 			"weir group delete %[1]s --rocketmq-topic %[2]s", q.group.name, q.topic)
 	}
 	q.unmixed.Store(err == nil)
@@ -129,10 +126,10 @@ func (k *call) committedOffset() error {
 	}
 	offset := stored.Offset
 	if err == nil && offset < 0 && isTrue(cmp.Or(k.request.Fields.Get("setZeroIfNotFound"), "true")) {
-		offset, err = k.s.initialOffset(k.sc, k.queue.partition)
+		offset, err = k.s.offsets.initialOffset(k.sc, k.queue.partition)
 	}
 	if offset < 0 {
-		k.response.Code = codeNoOffset
+		k.response.Code = wire.QueryNotFound
 	}
 	return k.respondWithOffset(offset, err)
 }
@@ -150,46 +147,15 @@ func (k *call) storedProgress() (roster.Progress, error) {
 	return stored, err
 }
 
-// youngMessagesMax stands in for RocketMQ's test of a young queue: that its first message is still in the page cache.
-const youngMessagesMax = 1_000_000
-
-// initialOffset returns where a group without an offset starts. That is 0 if the queue is young and still has its first
-// message. Otherwise it is -1, and the client's setting decides.
-func (s *Server) initialOffset(sc *host.Scope, p forward.Partition) (int64, error) {
-	start, messages, err := s.Forwarder.Offsets(sc, p)
-	for _, gap := range s.Topics.Gaps(p.Topic, p.Index) {
-		messages -= gap.To - gap.From
-	}
-	if start > 0 || messages > youngMessagesMax {
-		return -1, err
-	}
-	return 0, err
-}
-
 func (k *call) startOffset() error { return k.findOffset(replica.Earliest) }
 
 func (k *call) endOffset() error { return k.findOffset(replica.Latest) }
 
 func (k *call) offsetAtTime() error {
 	if strings.EqualFold(k.request.Fields.Get("boundaryType"), "upper") {
-		return refuse(codeUnsupported, "weir finds only the first offset at or after a time")
+		return refuse(wire.RequestCodeNotSupported, "weir finds only the first offset at or after a time")
 	}
 	return k.findOffset(k.number("timestamp"))
-}
-
-// search asks a partition's leader for an offset. The response is the same search with that offset in target.
-type search struct {
-	of     forward.Partition
-	target int64 // as in replica.OffsetQuery
-}
-
-var errMalformedSearch = errors.New("malformed search for an offset")
-
-func (q *search) code(c *fieldcodec.Coder) *fieldcodec.Coder {
-	c.Fixed(q.of.Topic[:])
-	fieldcodec.Number(c, &q.of.Index)
-	fieldcodec.Number(c, &q.target)
-	return c
 }
 
 func (k *call) findOffset(target int64) error {
@@ -197,49 +163,5 @@ func (k *call) findOffset(target int64) error {
 	if err := cmp.Or(err, k.badField); err != nil {
 		return err
 	}
-	return k.respondWithOffset(k.s.search(k.sc, p, target))
-}
-
-// search returns the offset for a time, for replica.Earliest or for replica.Latest.
-func (s *Server) search(sc *host.Scope, p forward.Partition, target int64) (int64, error) {
-	q := search{p, target}
-	body, err := s.Forwarder.Call(sc, forward.Request{
-		Site: callsite.RemotingSearch,
-		To:   p, Endpoint: s.searches, Body: q.code(fieldcodec.NewEncoder(nil)).Encoded(), Idempotent: true,
-	})
-	if err == nil && !q.code(fieldcodec.NewDecoder(body)).Complete() {
-		err = errMalformedSearch
-	}
-	if err != nil {
-		probe.Hit(probe.RemotingSearchFailed)
-	}
-	return q.target, err
-}
-
-// serveSearch answers a search at the partition's leader. For a time after the last record it returns the end offset.
-// It reads the end before it searches, so that a record which arrives in between is not skipped.
-func (s *Server) serveSearch(sc *host.Scope, request []byte) ([]byte, error) {
-	var q search
-	if !q.code(fieldcodec.NewDecoder(request)).Complete() {
-		return nil, errMalformedSearch
-	}
-	t := s.Topics.ByID(q.of.Topic)
-	if t == nil || !t.Has(q.of.Index) {
-		return nil, replica.ErrNotLeader // this broker's metadata lags, or the caller's does
-	}
-	targets := []int64{q.target}
-	if q.target >= 0 {
-		targets = []int64{replica.Latest, q.target}
-	}
-	for _, target := range targets {
-		queries := []replica.OffsetQuery{{Topic: t, Partition: q.of.Index, LeaderEpoch: -1, Target: target, Committed: true}}
-		err := s.Partitions.FindOffsets(sc, s.h.Now().Add(replica.ArrivalWait), queries)
-		if err := cmp.Or(err, queries[0].Err); err != nil {
-			return nil, err
-		}
-		if found := queries[0].Found.Offset; found >= 0 {
-			q.target = found
-		}
-	}
-	return q.code(fieldcodec.NewEncoder(nil)).Encoded(), nil
+	return k.respondWithOffset(k.s.offsets.search(k.sc, p, target))
 }

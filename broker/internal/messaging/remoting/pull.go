@@ -49,7 +49,7 @@ func (k *call) preparePull() error {
 
 func (k *call) pull() error {
 	if k.request.Fields.Get("queueOffset") == "" {
-		return refuse(codeInvalid, "the field queueOffset is absent")
+		return refuse(wire.InvalidParameter, "the field queueOffset is absent")
 	}
 	flags := k.optional("sysFlag", 0)
 	offset := k.optional("queueOffset", 0)
@@ -70,7 +70,7 @@ func (k *call) pull() error {
 	if err != nil {
 		return err
 	}
-	if code == codeOK {
+	if code == wire.Success {
 		matches, err := k.pullFilter(flags) // a heartbeat may have changed it during the wait
 		if err != nil {
 			return err
@@ -79,8 +79,8 @@ func (k *call) pull() error {
 			return err
 		}
 	}
-	if code == codeOK && len(k.response.Body) == 0 {
-		code = codePullAgain
+	if code == wire.Success && len(k.response.Body) == 0 {
+		code = wire.PullRetryImmediately
 	}
 	k.response.Code, k.response.Fields = code, wire.Fields{
 		{Name: "nextBeginOffset", Value: decimal(at.offset)},
@@ -88,7 +88,7 @@ func (k *call) pull() error {
 		{Name: "maxOffset", Value: decimal(at.rest.End)},
 		{Name: "suggestWhichBrokerId", Value: "0"},
 	}
-	if code != codeOffsetMoved { // the pull after a move must count as reading anew
+	if code != wire.PullOffsetMoved { // the pull after a move must count as reading anew
 		k.keepCursor(at)
 	}
 	return nil
@@ -108,27 +108,27 @@ func (k *call) admitPull() error {
 func (k *call) advance(at *cursor, until host.Time) (int16, error) {
 	from := at.offset
 	if from < 0 {
-		return codeOffsetMoved, k.moveToCommitted(at)
+		return wire.PullOffsetMoved, k.moveToCommitted(at)
 	}
 	to, err := k.followReset(from)
 	if err != nil {
 		return 0, err
 	}
 	if to >= 0 {
-		return codeOffsetMoved, k.move(at, to)
+		return wire.PullOffsetMoved, k.move(at, to)
 	}
 	if k.awaitQuota(quota.Fetch) != nil { // an error would reach the application of a pull consumer
-		return codePullAgain, k.move(at, from)
+		return wire.PullRetryImmediately, k.move(at, from)
 	}
 	code, err := k.fill(at, until)
-	if err != nil || code != codeOK {
+	if err != nil || code != wire.Success {
 		return code, err
 	}
 	to, err = k.followReset(from) // one may have come during the wait
 	if err == nil && to >= 0 {
-		return codeOffsetMoved, k.move(at, to)
+		return wire.PullOffsetMoved, k.move(at, to)
 	}
-	return codeOK, err
+	return wire.Success, err
 }
 
 // move empties the cursor, and puts it at an offset.
@@ -169,9 +169,9 @@ func (k *call) pullFilter(flags int64) (filter, error) {
 			return sub.matches, sub.err
 		case c.subscribed.Wait(c.polls, until) == nil: // a heartbeat has arrived in time, so look again
 		case known:
-			return nil, refuse(codeOldSubscription, "the subscription has changed; waiting for the client's heartbeat")
+			return nil, refuse(wire.SubscriptionNotLatest, "the subscription has changed; waiting for the client's heartbeat")
 		default:
-			return nil, refuse(codeNoSubscription, "the subscription is unknown; waiting for the client's heartbeat")
+			return nil, refuse(wire.SubscriptionNotExist, "the subscription is unknown; waiting for the client's heartbeat")
 		}
 	}
 }
@@ -217,7 +217,7 @@ func (k *call) keepCursor(at *cursor) {
 	}
 }
 
-// fill reads until the cursor can advance, and then returns codeOK. Any other code is the response to the pull: no
+// fill reads until the cursor can advance, and then returns Success. Any other code is the response to the pull: no
 // message has come in time, memory is short, or the offset is out of range.
 func (k *call) fill(at *cursor, until host.Time) (int16, error) {
 	k.outbound = k.c.nc.ResponseHold(k.client, k.c.receiver)
@@ -230,23 +230,23 @@ func (k *call) fill(at *cursor, until host.Time) (int16, error) {
 		}
 		got, err := at.reader.ReadAdmitted(k.c.polls, memory, k.queue.partition, at.offset, pullBytesMax, wait)
 		if k.c.polls.Err() != nil {
-			return codeNoMessage, nil
+			return wire.PullNotFound, nil
 		}
 		if errors.Is(err, transfer.ErrNoRoom) {
 			at.rest = got
-			return codePullAgain, nil
+			return wire.PullRetryImmediately, nil
 		}
 		if err != nil {
 			return 0, err
 		}
 		at.rest, at.bytes = got, forward.SizeOf(got.Records)
 		if at.offset < got.Start || at.offset > got.End {
-			// codeOffsetMoved makes the client move for good, so the range must come from the current leader (rule 28). This
+			// PullOffsetMoved makes the client move for good, so the range must come from the current leader (rule 28). This
 			// range includes open transactions.
 			start, end, err := k.s.Forwarder.Offsets(k.c.polls, k.queue.partition)
 			if err != nil || at.offset < start || at.offset > end {
 				at.offset, at.rest = min(max(at.offset, start), end), forward.Fetched{Start: start, End: end}
-				return codeOffsetMoved, err
+				return wire.PullOffsetMoved, err
 			}
 			at.rest.End = end
 		}
@@ -254,13 +254,13 @@ func (k *call) fill(at *cursor, until host.Time) (int16, error) {
 			break
 		}
 		if k.c.h.Now() >= until {
-			return codeNoMessage, nil
+			return wire.PullNotFound, nil
 		}
 	}
 	if k.s.Forwarder.Admit(k.c.polls, memory, at.bytes) != nil { // the records may be left from the previous pull
-		return codePullAgain, nil
+		return wire.PullRetryImmediately, nil
 	}
-	return codeOK, nil
+	return wire.Success, nil
 }
 
 // deliver moves the cursor past the messages of the response, and past what the filter rejects or the log lacks.
@@ -282,7 +282,7 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 		if header(records[0].Headers, headerGzip) != "" {
 			if plain, err := k.decompress(wire.Gzip, m.Body); err == nil {
 				m.Body = plain
-			} else if codeOf(err) != codeIllegal { // a body that cannot be decompressed is delivered as it is
+			} else if codeOf(err) != wire.MessageIllegal { // a body that cannot be decompressed is delivered as it is
 				return err
 			}
 		}
@@ -296,8 +296,9 @@ func (k *call) deliver(at *cursor, matches filter, most int64, bytesMax int) err
 		body = m.Append(body)
 		count++
 		if len(body) > deliverableMax {
-			return refuse(codeInvalid, "the record at offset %d of queue %d of %s exceeds the 16 MiB that clients take; "+
-				"weir group reset moves past it", m.Offset, m.Queue, m.Topic)
+			return refuse(wire.InvalidParameter,
+				"the record at offset %d of queue %d of %s exceeds the 16 MiB that clients take; "+
+					"weir group reset moves past it", m.Offset, m.Queue, m.Topic)
 		}
 	}
 	scanned := forward.SizeOf(at.rest.Records[:len(at.rest.Records)-len(records)])

@@ -11,13 +11,14 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 )
 
 // firstRetryLevel is the delay level of a message's first retry. Each further retry waits one level longer.
 const firstRetryLevel = 3
 
 // errNotInLog means that no later attempt could store a retry.
-var errNotInLog = refuse(codeInvalid, "the log does not have the message")
+var errNotInLog = refuse(wire.InvalidParameter, "the log does not have the message")
 
 // attempt stores the copy of a running retry, and tells the pending retries the outcome.
 func (k *call) attempt(group string, r *retry) error {
@@ -84,7 +85,7 @@ func (k *call) reread(asked *retry) (id string, _ *batch.Record, _ error) {
 		return "", nil, err
 	}
 	from, err := k.partition(t, int64(asked.queue.partition))
-	if codeOf(err) == codeInvalid {
+	if codeOf(err) == wire.InvalidParameter {
 		return "", nil, answered(errNotInLog)
 	}
 	if err != nil {
@@ -161,7 +162,7 @@ func (k *call) sendRetry(group string, messages []bus.Message) (err error) {
 	case k.badField != nil:
 		return k.badField
 	case len(messages) > 1:
-		return refuse(codeIllegal, "a retry topic takes no batches")
+		return refuse(wire.MessageIllegal, "a retry topic takes no batches")
 	case orderly || exhausted:
 		err = k.storeDeadLetter(group, messages[0])
 	default:

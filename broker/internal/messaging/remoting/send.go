@@ -73,7 +73,8 @@ func delayOf(p wire.Properties, now int64) (time.Duration, error) {
 			ms -= now
 		}
 		if err != nil || ms > queuedef.DelayMax.Milliseconds() {
-			return 0, refuse(codeIllegal, "the property %s is %.40q; expected an integer, at most 7 days ahead", name, text)
+			return 0, refuse(wire.MessageIllegal,
+				"the property %s is %.40q; expected an integer, at most 7 days ahead", name, text)
 		}
 		return time.Duration(max(ms, 0)) * time.Millisecond, nil
 	}
@@ -87,7 +88,7 @@ func (k *call) prepareSend() error {
 }
 
 func (k *call) isBatch() bool {
-	return k.request.Code == requestBatch || isTrue(k.request.Fields.Get("batch"))
+	return k.request.Code == wire.SendBatchMessage || isTrue(k.request.Fields.Get("batch"))
 }
 
 // isImmediateSend reports whether send can hand the message to the forwarder without waiting for memory, metadata, a
@@ -180,7 +181,7 @@ func (k *call) sentMessages() ([]bus.Message, error) {
 		sent, err = wire.DecodeBatch(body, batchMax)
 	}
 	if err != nil {
-		return nil, refuse(codeIllegal, "%s", err)
+		return nil, refuse(wire.MessageIllegal, "%s", err)
 	}
 	bytes := 0
 	for _, m := range sent {
@@ -196,7 +197,7 @@ func (k *call) sentMessages() ([]bus.Message, error) {
 			return nil, err
 		}
 		if batched && (messages[i].Delay != nil || isTrue(m.Properties.Get(propertyHalf))) {
-			return nil, refuse(codeIllegal, "the messages of a batch cannot be delayed or transactional")
+			return nil, refuse(wire.MessageIllegal, "the messages of a batch cannot be delayed or transactional")
 		}
 	}
 	return messages, nil
@@ -248,7 +249,7 @@ func (k *call) decompressInTurn(codec wire.Codec, body []byte) ([]byte, error) {
 	defer k.s.decompressions.Release(1)
 	plain, err := codec.Decompress(body, bus.TopicBodyMax)
 	if err != nil {
-		return nil, refuse(codeIllegal, "cannot decompress the body: %s", err)
+		return nil, refuse(wire.MessageIllegal, "cannot decompress the body: %s", err)
 	}
 	return plain, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 )
 
 // idBytesMax bounds what a pending retry keeps of a message's id. Those of RocketMQ's clients have up to 56 bytes.
@@ -190,7 +191,8 @@ func (k *call) namedRetries() ([]*retry, error) {
 		p, _ := k.s.partitionOfStream(inStream.stream) // an unknown stream gives no topic, which is refused below
 		t := k.s.Topics.ByID(p.Topic)
 		if t == nil || t.Internal || !k.client.Namespace.Owns(t.Name) {
-			return nil, answered(refuse(codeInvalid, "the field offset is %d, which names a message of no topic", b.position))
+			return nil, answered(refuse(wire.InvalidParameter,
+				"the field offset is %d, which names a message of no topic", b.position))
 		}
 		at.partition = p.Index
 		if queuedef.TopicName(k.stored(topic)) != t.Name {

@@ -30,9 +30,10 @@ func isTrue(text string) bool { return strings.EqualFold(text, "true") }
 func checkSendFlags(flags int64, half bool) error {
 	switch {
 	case flags&sendInnerBatch != 0:
-		return refuse(codeUnsupported, "weir does not support inner batches (sysFlag %d); send an ordinary batch", flags)
+		return refuse(wire.RequestCodeNotSupported,
+			"weir does not support inner batches (sysFlag %d); send an ordinary batch", flags)
 	case flags&sendWithheld != 0 && !half:
-		return refuse(codeIllegal, "sysFlag %d marks a transaction, which needs the property %s", flags, propertyHalf)
+		return refuse(wire.MessageIllegal, "sysFlag %d marks a transaction, which needs the property %s", flags, propertyHalf)
 	}
 	return nil
 }
@@ -40,7 +41,7 @@ func checkSendFlags(flags int64, half bool) error {
 func checkProperties(p wire.Properties) error {
 	for name := range p.All {
 		if feature := unsupportedProperties[name]; feature != "" {
-			return refuse(codeUnsupported, "weir does not support %s; leave out the property %s", feature, name)
+			return refuse(wire.RequestCodeNotSupported, "weir does not support %s; leave out the property %s", feature, name)
 		}
 	}
 	return nil

@@ -51,7 +51,8 @@ type Server struct {
 	Deps
 	h              host.Host
 	listeners      []frontend.Listener
-	searches       *forward.Endpoint
+	offsets        *offsetFinder
+	administration *administration
 	surveys        rpc.Endpoint
 	conns          *connSet
 	sent, pulled   meter
@@ -73,13 +74,17 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 		RequestMax: rpc.Bulk.PayloadMax(),
 	}
 	s.decompressions.Init(s.h, decompressionsMax)
-	s.searches = deps.Forwarder.NewEndpoint(methodSearch, "broker.remoting.search", s.serveSearch)
+	s.offsets = newOffsetFinder(s.h, deps)
+	s.administration = &administration{
+		h: s.h, member: deps.Member, topics: deps.Topics, admin: deps.Admin, forwarder: deps.Forwarder,
+		offsets: s.offsets, roster: deps.Roster, queueGroups: deps.QueueGroups, surveys: s.surveys,
+	}
 	return s
 }
 
 // Register makes a server respond to other brokers.
 func (s *Server) Register(server *rpc.Server) {
-	s.searches.Register(server)
+	s.offsets.searches.Register(server)
 	server.Handle(s.surveys)
 	s.Roster.Register(server)
 }

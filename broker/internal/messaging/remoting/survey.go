@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/forward"
+	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
@@ -106,14 +107,14 @@ func (f *findings) pulledFrom(t *replica.Topic) (messages int64) {
 }
 
 // survey asks every live broker. It fails if one does not answer, because a partial result would pass for the whole.
-func (k *call) survey(q question) (all findings, _ error) {
+func (a *administration) survey(k *call, q question) (all findings, _ error) {
 	request, _ := json.Marshal(q) // it has only strings and integers
-	brokers := k.s.Member.Brokers()
+	brokers := a.member.Brokers()
 	bodies := make([][]byte, len(brokers))
 	failures := make([]error, len(brokers))
-	until := k.s.h.Now().Add(surveyTimeout)
-	err := k.each(len(brokers), func(sc *host.Scope, i int) error {
-		bodies[i], failures[i] = k.s.Member.Call(sc, callsite.ManageGather, until, brokers[i].ID, k.s.surveys, request)
+	until := a.h.Now().Add(surveyTimeout)
+	err := a.each(k.sc, len(brokers), func(sc *host.Scope, i int) error {
+		bodies[i], failures[i] = a.member.Call(sc, callsite.ManageGather, until, brokers[i].ID, a.surveys, request)
 		return nil // the other brokers still need the news of a reset
 	})
 	if err != nil {
@@ -126,7 +127,7 @@ func (k *call) survey(q question) (all findings, _ error) {
 		}
 		var part findings
 		if failures[i] != nil || json.Unmarshal(body, &part) != nil { // the failure names addresses within the cluster
-			return all, refuse(codeError, "broker %d did not respond; try again", brokers[i].ID)
+			return all, refuse(wire.SystemError, "broker %d did not respond; try again", brokers[i].ID)
 		}
 		all.merge(part)
 	}

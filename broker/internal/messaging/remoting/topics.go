@@ -48,7 +48,8 @@ func isIllegalInName(r rune) bool {
 
 func checkName(kind, name string, bytesMax int) error {
 	if name == "" || len(name) > bytesMax || strings.ContainsFunc(name, isIllegalInName) {
-		return refuse(codeInvalid, "the %s %.270q must have 1 to %d letters, digits, _, -, %% and |", kind, name, bytesMax)
+		return refuse(wire.InvalidParameter,
+			"the %s %.270q must have 1 to %d letters, digits, _, -, %% and |", kind, name, bytesMax)
 	}
 	return nil
 }
@@ -99,6 +100,15 @@ func (k *call) authorize(name string, op acl.Operation) error {
 	return k.client.Authorize(requestName, op, acl.Topic, k.stored(name))
 }
 
+// authorizeAdmin is authorize for an administrator, who needs op on the group of a retry topic, instead of Read.
+func (k *call) authorizeAdmin(topic string, op acl.Operation) error {
+	if group, isRetry := strings.CutPrefix(topic, retryPrefix); isRetry {
+		_, err := k.groupFor(op, group)
+		return err
+	}
+	return k.authorize(topic, op)
+}
+
 // live returns a topic as this broker knows it now, or nil.
 func (k *call) live(name string) *replica.Topic {
 	return k.s.Topics.Live(queuedef.TopicName(k.stored(name)))
@@ -122,7 +132,8 @@ func (k *call) groupTopic(name string) (*replica.Topic, error) {
 		return k.create(name, 1)
 	}
 	if err == nil && t.Config().Compact {
-		return nil, refuse(codeInvalid, "the topic %s is compacted, so it cannot keep a group's failed messages", t.Name)
+		return nil, refuse(wire.InvalidParameter,
+			"the topic %s is compacted, so it cannot keep a group's failed messages", t.Name)
 	}
 	return t, err
 }
@@ -155,7 +166,8 @@ func (k *call) partition(t *replica.Topic, id int64) (forward.Partition, error) 
 		}
 	}
 	if id < 0 || id >= int64(count) {
-		return forward.Partition{}, refuse(codeInvalid, "the topic %s has %d queues, and none with id %d", t.Name, count, id)
+		return forward.Partition{}, refuse(wire.InvalidParameter,
+			"the topic %s has %d queues, and none with id %d", t.Name, count, id)
 	}
 	return forward.Partition{Topic: t.ID, Index: int32(id)}, nil
 }
@@ -163,7 +175,7 @@ func (k *call) partition(t *replica.Topic, id int64) (forward.Partition, error) 
 // namedQueue returns the queue in the request's fields.
 func (k *call) namedQueue(op acl.Operation) (*replica.Topic, forward.Partition, error) {
 	if k.request.Fields.Get("liteTopic") != "" {
-		return nil, forward.Partition{}, refuse(codeUnsupported, "weir does not support lite topics (liteTopic)")
+		return nil, forward.Partition{}, refuse(wire.RequestCodeNotSupported, "weir does not support lite topics (liteTopic)")
 	}
 	t, err := k.topic(k.request.Fields.Get("topic"), op)
 	if err != nil {
@@ -186,7 +198,7 @@ func (k *call) route() error {
 	switch {
 	case name == templateTopic && k.request.Language != wire.Java:
 		// Other clients would keep the empty route below for their own topic. They ask often, so it counts as no error.
-		k.response.Code = codeNoTopic
+		k.response.Code = wire.TopicNotExist
 		return nil
 	case name == templateTopic, name == clusterName && k.live(name) == nil:
 		return k.respondWithRoute(0) // the Java client's createTopic and mqadmin find the brokers by these names
@@ -228,4 +240,10 @@ func (k *call) respondWithRoute(queues int) error {
 		}},
 		"filterServerTable": object{},
 	})
+}
+
+// brokerData describes the one broker that clients see.
+func (c *conn) brokerData() object {
+	const master = "0"
+	return object{"brokerName": brokerName, "cluster": clusterName, "brokerAddrs": object{master: c.address}}
 }

@@ -28,7 +28,7 @@ const (
 func (k *call) prepare(topic string, partition int32, m bus.Message) error {
 	checkAfter, err := strconv.ParseInt(cmp.Or(header(m.Headers, propertyCheckAfter), "0"), 10, 32)
 	if err != nil {
-		return refuse(codeIllegal, "the property %s must be an integer of 32 bits", propertyCheckAfter)
+		return refuse(wire.MessageIllegal, "the property %s must be an integer of 32 bits", propertyCheckAfter)
 	}
 	if header(m.Headers, headerID) == "" {
 		addHeader(&m, headerID, fmt.Sprintf("%X", k.s.Member.NewID()))
@@ -41,7 +41,7 @@ func (k *call) prepare(topic string, partition int32, m bus.Message) error {
 	}
 	half.Headers = slices.DeleteFunc(m.Headers, func(h batch.Header) bool { return h.Key == propertyHalf })
 	if m.Delay != nil {
-		return refuse(codeIllegal, "a transactional message cannot be delayed")
+		return refuse(wire.MessageIllegal, "a transactional message cannot be delayed")
 	}
 	if err := k.listen(half.Group); err != nil { // the client's first heartbeat may come after the first check
 		return err
@@ -66,7 +66,7 @@ func (k *call) endTransaction() error {
 	case k.badField != nil, outcome == outcomeUnknown:
 		return k.badField
 	case outcome != outcomeCommit && outcome != outcomeRollback:
-		return refuse(codeInvalid, "the field commitOrRollback is %d; expected 0, 8 or 12", outcome)
+		return refuse(wire.InvalidParameter, "the field commitOrRollback is %d; expected 0, 8 or 12", outcome)
 	}
 	id := cmp.Or(k.request.Fields.Get("transactionId"), k.request.Fields.Get("msgId"))
 	return bus.Transactions(k.s.Bus.For(k.client)).End(k.sc, at, id, outcome == outcomeCommit)
@@ -123,7 +123,7 @@ func (c *conn) sendCheck(encoding wire.Encoding, check *bus.Check) bool {
 	m := c.messageOf(clientName(check.Topic), forward.Partition{Index: max(check.Partition, 0)}, r)
 	m.Position = check.Position
 	c.send(&wire.Frame{
-		Encoding: encoding, Code: requestCheck, Flags: wire.IsOneWay, Body: m.Append(nil),
+		Encoding: encoding, Code: wire.CheckTransactionState, Flags: wire.IsOneWay, Body: m.Append(nil),
 		Fields: wire.Fields{
 			{Name: "topic", Value: m.Topic},
 			{Name: "commitLogOffset", Value: decimal(m.Position)},

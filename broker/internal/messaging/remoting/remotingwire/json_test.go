@@ -52,7 +52,7 @@ func FuzzScanJSON(f *testing.F) {
 }
 
 func TestTheJSONOfAResponse(t *testing.T) {
-	f := Frame{Code: 13, ID: -7, Flags: IsResponse}
+	f := Frame{Code: MessageIllegal, ID: -7, Flags: IsResponse}
 	const start = `{"code":13,"language":"JAVA","version":409,"opaque":-7,"flag":1,`
 	require.Equal(t, start+`"extFields":{}}`, string(f.Head()[PrefixBytes:]))
 	f.Remark = `no "x"`

@@ -18,7 +18,9 @@ const (
 
 func TestBothEncodingsOfAHeader(t *testing.T) {
 	for encoding, header := range []string{JSON: jsonRoute, Binary: binaryRoute} {
-		want := &Frame{Encoding: Encoding(encoding), Code: 105, ID: 7, Flags: IsOneWay, Fields: Fields{{"topic", "12"}}}
+		want := &Frame{
+			Encoding: Encoding(encoding), Code: GetRouteInfoByTopic, ID: 7, Flags: IsOneWay, Fields: Fields{{"topic", "12"}},
+		}
 		want.Language = languageNamed("CPP")
 		want.Version = 409
 		got, err := DecodeHeader(want.Encoding, []byte(header))
