@@ -39,11 +39,11 @@ func (s *server) call(code int, body string, more ...string) *remoting.Frame {
 
 // prepare sends a half message, and returns what ends its transaction.
 func (s *server) prepare(id string) func(outcome string) {
-	sent := s.call(10, id, "properties", "TRAN_MSG\x01true\x02PGROUP\x01shop\x02UNIQ_KEY\x01"+id)
+	sent := s.call(remoting.SendMessage, id, "properties", "TRAN_MSG\x01true\x02PGROUP\x01shop\x02UNIQ_KEY\x01"+id)
 	position, err := strconv.ParseInt(sent.Fields["msgId"][16:], 16, 64)
 	check(s.t, err)
 	return func(outcome string) {
-		s.call(37, "", "commitLogOffset", fmt.Sprint(position), "msgId", id, "commitOrRollback", outcome)
+		s.call(remoting.EndTransaction, "", "commitLogOffset", fmt.Sprint(position), "msgId", id, "commitOrRollback", outcome)
 	}
 }
 
@@ -62,13 +62,13 @@ func TestARestoreKeepsRemotingGroupsAndTransactions(t *testing.T) {
 	check(t, os.WriteFile(store, fmt.Appendf(nil, "type: FILESYSTEM\nconfig: {directory: %q}", t.TempDir()), 0o600))
 	s := &server{t: t}
 	s.Server = standalone.Start(t, program, "--remoting-listen", "127.0.0.1:0", "--objstore-config", store)
-	s.call(105, "")
+	s.call(remoting.GetRouteInfoByTopic, "")
 	kept, dropped, open := s.prepare("kept"), s.prepare("dropped"), s.prepare("open")
 	kept(commit)
 	dropped(rollback)
-	s.call(41, lock)
-	s.call(15, "", "commitOffset", "1")
-	s.call(36, "", "group", "g", "originTopic", "orders", "offset", "0", "delayLevel", "1")
+	s.call(remoting.LockBatchMQ, lock)
+	s.call(remoting.UpdateConsumerOffset, "", "commitOffset", "1")
+	s.call(remoting.ConsumerSendMsgBack, "", "group", "g", "originTopic", "orders", "offset", "0", "delayLevel", "1")
 	check(t, s.Stop(patience))
 
 	standalone.Run(t, "", program, "fsck", "--data", s.Data, "--objstore-config", store)
@@ -76,7 +76,7 @@ func TestARestoreKeepsRemotingGroupsAndTransactions(t *testing.T) {
 	standalone.Run(t, "", program, "restore", "--data", s.Data, "--objstore-config", store)
 	s.StartAgain()
 
-	requireMatch(t, "^1$", s.call(14, "").Fields["offset"])
+	requireMatch(t, "^1$", s.call(remoting.QueryConsumerOffset, "").Fields["offset"])
 	offsets, err := kadm.NewClient(s.client()).FetchOffsets(t.Context(), "g")
 	check(t, err)
 	requireMatch(t, "^weir.remoting:owner$", offsets["orders"][0].Metadata)
@@ -89,7 +89,7 @@ func TestARestoreKeepsRemotingGroupsAndTransactions(t *testing.T) {
 }
 
 func (s *server) pull(topic, offset string) [][]byte {
-	return s.call(11, "", "topic", topic, "queueOffset", offset, "maxMsgNums", "32", "sysFlag", "6",
+	return s.call(remoting.PullMessage, "", "topic", topic, "queueOffset", offset, "maxMsgNums", "32", "sysFlag", "6",
 		"suspendTimeoutMillis", "20000").Bodies()
 }
 
@@ -98,10 +98,10 @@ func TestMetricsCountRemoting(t *testing.T) {
 	addr, err := launch.FreeAddr()
 	check(t, err)
 	s := &server{t: t, Server: standalone.Start(t, program, "--remoting-listen", "127.0.0.1:0", "--http", addr)}
-	s.call(105, "")
-	s.call(10, "one")
+	s.call(remoting.GetRouteInfoByTopic, "")
+	s.call(remoting.SendMessage, "one")
 	s.pull("orders", "0")
-	s.call(10, "two")
+	s.call(remoting.SendMessage, "two")
 	response, err := http.Get("http://" + addr + "/metrics")
 	check(t, err)
 	metrics, err := io.ReadAll(response.Body)

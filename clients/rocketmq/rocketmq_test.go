@@ -137,7 +137,8 @@ func TestARemotingClientIsToldWhy(t *testing.T) {
 	s := startServer(t, false)
 	conn, err := net.Dial("tcp", s.Addr("rocketmq"))
 	check(t, err)
-	_, err = conn.Write([]byte("\x00\x00\x00\x1b\x00\x00\x00\x17" + `{"code":105,"opaque":7}`))
+	const routeRequest = "\x00\x00\x00\x1b\x00\x00\x00\x17" + `{"code":105,"opaque":7}`
+	_, err = conn.Write([]byte(routeRequest))
 	check(t, err)
 	response, err := bufio.NewReader(conn).ReadBytes('}')
 	check(t, err)

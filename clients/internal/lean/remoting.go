@@ -11,13 +11,6 @@ import (
 // RemotingQueues is the number of queues that the senders use.
 const RemotingQueues = 4
 
-// The codes of remoting's requests and responses.
-const (
-	requestPull, requestCommit, requestMaxOffset, requestRoute, requestSend = 11, 15, 30, 105, 310
-
-	responseBusy, responseNoMessage, responsePullAgain = 2, 19, 20
-)
-
 // Remoting returns a driver whose senders share one connection, and whose consumers share another. If the server is its
 // own name server, as weir is, the driver first asks for the topic's route, which creates the topic.
 func Remoting(l Load, isNameServer bool) loadgen.Driver {
@@ -27,7 +20,7 @@ func Remoting(l Load, isNameServer bool) loadgen.Driver {
 			return nil, err
 		}
 		if isNameServer {
-			if _, err := producer.Call(requestRoute, remoting.Fields{"topic": RocketMQName}, nil); err != nil {
+			if _, err := producer.Call(remoting.GetRouteInfoByTopic, remoting.Fields{"topic": RocketMQName}, nil); err != nil {
 				return nil, err
 			}
 		}
@@ -51,8 +44,8 @@ func send(producer *remoting.Client, queue string, m loadgen.Message) error {
 		"g": fmt.Sprint(time.Now().UnixMilli()), "i": fmt.Sprintf("UNIQ_KEY\x01%032X\x02WAIT\x01true", messageIDs.Add(1)),
 	}
 	for {
-		response, err := producer.Call(requestSend, fields, m.Body(), responseBusy)
-		if err != nil || response.Code != responseBusy {
+		response, err := producer.Call(remoting.SendMessageV2, fields, m.Body(), remoting.SystemBusy)
+		if err != nil || response.Code != remoting.SystemBusy {
 			return err
 		}
 	}
@@ -66,7 +59,7 @@ func startPulling(c *loadgen.Clients, addr string) error {
 	}
 	for i := range RemotingQueues {
 		queue := fmt.Sprint(i)
-		end, err := consumer.Call(requestMaxOffset, remoting.Fields{"topic": RocketMQName, "queueId": queue}, nil)
+		end, err := consumer.Call(remoting.GetMaxOffset, remoting.Fields{"topic": RocketMQName, "queueId": queue}, nil)
 		if err != nil {
 			return err
 		}
@@ -85,7 +78,8 @@ func puller(rec *loadgen.Recorder, consumer *remoting.Client, queue, from string
 	}
 	committedAt := time.Now()
 	return func() error {
-		response, err := consumer.Call(requestPull, fields, nil, responseNoMessage, responsePullAgain)
+		response, err := consumer.Call(remoting.PullMessage, fields, nil,
+			remoting.PullNotFound, remoting.PullRetryImmediately)
 		if err != nil {
 			return err
 		}
@@ -98,7 +92,7 @@ func puller(rec *loadgen.Recorder, consumer *remoting.Client, queue, from string
 			return nil
 		}
 		committedAt = time.Now()
-		_, err = consumer.Call(requestCommit, fields, nil)
+		_, err = consumer.Call(remoting.UpdateConsumerOffset, fields, nil)
 		return err
 	}
 }

@@ -13,6 +13,25 @@ import (
 	"sync/atomic"
 )
 
+// The codes of remoting requests and responses, by RocketMQ's names.
+const (
+	SendMessage          = 10
+	PullMessage          = 11
+	QueryConsumerOffset  = 14
+	UpdateConsumerOffset = 15
+	GetMaxOffset         = 30
+	ConsumerSendMsgBack  = 36
+	EndTransaction       = 37
+	LockBatchMQ          = 41
+	GetRouteInfoByTopic  = 105
+	SendMessageV2        = 310
+
+	Success              = 0
+	SystemBusy           = 2
+	PullNotFound         = 19
+	PullRetryImmediately = 20
+)
+
 // Fields are those of a frame's header.
 type Fields = map[string]string
 
@@ -71,7 +90,7 @@ func (c *Client) readAll() error {
 	}
 }
 
-// Call fails unless the code of the response is 0 or allowed.
+// Call fails unless the code of the response is Success or allowed.
 func (c *Client) Call(code int, fields Fields, body []byte, allowed ...int) (*Frame, error) {
 	id, response := c.lastID.Add(1), make(chan *Frame, 1)
 	c.waiting.Store(id, response)
@@ -86,7 +105,7 @@ func (c *Client) Call(code int, fields Fields, body []byte, allowed ...int) (*Fr
 	case <-c.ctx.Done():
 		return nil, context.Cause(c.ctx)
 	case f := <-response:
-		if f.Code != 0 && !slices.Contains(allowed, f.Code) {
+		if f.Code != Success && !slices.Contains(allowed, f.Code) {
 			return nil, fmt.Errorf("request %d: code %d: %s", code, f.Code, f.Remark)
 		}
 		return f, nil

@@ -26,8 +26,31 @@ const (
 	WorkLocksRefused  = "queue locks refused to a second remoting consumer"
 )
 
-// The codes of refusals.
-const remotingNoTopic, remotingInvalid = "17", "29"
+// The codes of remoting requests and responses, by RocketMQ's names.
+const (
+	remotingPullMessage               = 11
+	remotingQueryConsumerOffset       = 14
+	remotingUpdateConsumerOffset      = 15
+	remotingGetMaxOffset              = 30
+	remotingHeartbeat                 = 34
+	remotingConsumerSendMsgBack       = 36
+	remotingGetConsumerListByGroup    = 38
+	remotingLockBatchMQ               = 41
+	remotingUnlockBatchMQ             = 42
+	remotingInvokeBrokerToResetOffset = 222
+	remotingSendMessageV2             = 310
+	remotingSendBatchMessage          = 320
+
+	remotingSuccess         = 0
+	remotingPullOffsetMoved = 21
+)
+
+// The codes of refusals, as a queueclient.Reply has them.
+const (
+	remotingTopicNotExist        = "17"
+	remotingSubscriptionNotExist = "24"
+	remotingInvalidParameter     = "29"
+)
 
 // puller is a Client that speaks RocketMQ's remoting protocol.
 type puller struct{ *Client }
@@ -86,7 +109,9 @@ func number(f queueclient.RemotingFrame, field string) int64 {
 // send makes one attempt with a message, which may be delayed, or with a batch.
 func (c puller) send() {
 	queue, messages := c.Rand.IntN(retryQueue), make([]*pullMessage, pick(c.Rand, 1, 1, 4))
-	code, body, properties := 320, []byte(nil), ""
+	code := remotingSendBatchMessage
+	var body []byte
+	var properties string
 	for i := range messages {
 		tag := pick(c.Rand, selectedTag, selectedTag, "other")
 		m := &pullMessage{
@@ -100,7 +125,8 @@ func (c puller) send() {
 		body = append(body, properties...)
 	}
 	if len(messages) == 1 {
-		code, body = 310, []byte(messages[0].body)
+		code = remotingSendMessageV2
+		body = []byte(messages[0].body)
 	}
 	if messages[0].delayed {
 		properties += "\x02DELAY\x011"
@@ -144,7 +170,7 @@ func (c puller) lockBody(queue int) []byte {
 
 func (c puller) lock(queue int) bool {
 	askedAt := c.w.Now()
-	f, ok := c.ask(41, c.lockBody(queue))
+	f, ok := c.ask(remotingLockBatchMQ, c.lockBody(queue))
 	if !ok {
 		return false
 	}
@@ -162,7 +188,7 @@ func (c puller) unlock(queue int) {
 	if c.pulls.locks[queue].client == c.clientID() {
 		c.pulls.locks[queue] = pullLock{}
 	}
-	if _, ok := c.ask(42, c.lockBody(queue)); !ok {
+	if _, ok := c.ask(remotingUnlockBatchMQ, c.lockBody(queue)); !ok {
 		c.lostUnlocks++
 		c.as.remoting.Close()
 	}
@@ -171,7 +197,7 @@ func (c puller) unlock(queue int) {
 func (c puller) heartbeat(queue int) bool {
 	const form = `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"subscriptionDataSet":[{"topic":%q,"subString":%q}]}]}`
 	topic, _ := topicOfQueue(queue)
-	_, ok := c.ask(34, fmt.Appendf(nil, form, c.clientID(), pullName, topic, selectedTag+" || unused"))
+	_, ok := c.ask(remotingHeartbeat, fmt.Appendf(nil, form, c.clientID(), pullName, topic, selectedTag+" || unused"))
 	return ok
 }
 
@@ -179,12 +205,12 @@ func (c puller) heartbeat(queue int) bool {
 func (c puller) consume(queue int) {
 	topic, id := topicOfQueue(queue)
 	in, askedAt := []any{"consumerGroup", pullName, "topic", topic, "queueId", id}, c.w.Now()
-	f, ok := c.ask(14, nil, in...)
+	f, ok := c.ask(remotingQueryConsumerOffset, nil, in...)
 	if !ok {
 		return
 	}
 	offset := number(f, "offset")
-	if f.Code != 0 || !c.pulls.mayBeCommitted(queue, offset, askedAt) {
+	if f.Code != remotingSuccess || !c.pulls.mayBeCommitted(queue, offset, askedAt) {
 		c.w.Violated("queue %d of the remoting group has offset %d, which is not its latest commit", queue, offset)
 	}
 	ok = c.heartbeat(queue)
@@ -197,11 +223,11 @@ func (c puller) consume(queue int) {
 func (c puller) commit(queue int, offset int64, in []any) bool {
 	commit := &pullCommit{offset, c.w.Now(), check.NoReturn}
 	c.pulls.commits[queue] = append(c.pulls.commits[queue], commit)
-	_, reply := c.as.remoting.Remoting(15, nil, 0, append(in, "commitOffset", offset)...)
+	_, reply := c.as.remoting.Remoting(remotingUpdateConsumerOffset, nil, 0, append(in, "commitOffset", offset)...)
 	c.w.Note(c.id, fmt.Sprintf("commits offset %d of queue %d: %+v", offset, queue, reply))
 	var allowed []string
 	if len(c.pulls.stops(queue, commit)) > 0 {
-		allowed = []string{remotingInvalid}
+		allowed = []string{remotingInvalidParameter}
 	}
 	if !c.expect("a remoting commit", reply, allowed...) {
 		return false
@@ -213,9 +239,10 @@ func (c puller) commit(queue int, offset int64, in []any) bool {
 // pull returns the offset to commit, if it has handled or sent back every message.
 func (c puller) pull(queue int, from int64, in []any) (next int64, ok bool) {
 	wait := pick(c.Rand, 0, 0, 300*time.Millisecond)
-	f, reply := c.as.remoting.Remoting(11, nil, wait, append(in, "queueOffset", from, "maxMsgNums", pick(c.Rand, 1, 2, 32),
-		"sysFlag", 2, "suspendTimeoutMillis", wait.Milliseconds())...)
-	if !c.expect("a pull", reply, "24") { // the client may have connected anew since its heartbeat
+	f, reply := c.as.remoting.Remoting(remotingPullMessage, nil, wait, append(in, "queueOffset", from,
+		"maxMsgNums", pick(c.Rand, 1, 2, 32), "sysFlag", 2, "suspendTimeoutMillis", wait.Milliseconds())...)
+	// The client may have connected anew since its heartbeat.
+	if !c.expect("a pull", reply, remotingSubscriptionNotExist) {
 		return 0, false
 	}
 	next, got := number(f, "nextBeginOffset"), f.Messages()
@@ -251,17 +278,17 @@ func (c puller) sendBack(queue int, d queueclient.RemotingMessage) bool {
 	var allowed []string
 	if c.oneIn(3) {
 		level = "malformed"
-		allowed = []string{remotingInvalid}
+		allowed = []string{remotingInvalidParameter}
 	}
 	back := &pullSendBack{offset: d.Offset, ended: check.NoReturn}
 	c.pulls.sendBacks[queue] = append(c.pulls.sendBacks[queue], back)
-	f, reply := c.as.remoting.Remoting(36, nil, 0, append(fields, "delayLevel", level)...)
+	f, reply := c.as.remoting.Remoting(remotingConsumerSendMsgBack, nil, 0, append(fields, "delayLevel", level)...)
 	c.w.Note(c.id, fmt.Sprintf("sends back %s with %v: %+v", d.Body, fields, reply))
 	switch {
 	case c.expect("a send-back", reply, allowed...):
 		back.ended = c.w.Now()
 		c.w.Count(WorkPullRetries)
-	case reply.Code == remotingInvalid:
+	case reply.Code == remotingInvalidParameter:
 		c.w.Count(WorkFailedRetries)
 	default:
 		return f.IsResponse()
@@ -275,8 +302,8 @@ func (c puller) sendBack(queue int, d queueclient.RemotingMessage) bool {
 // hasDeadLetters asks whether their topic exists, which a send-back that was never confirmed may have created.
 func (c puller) hasDeadLetters() bool {
 	topic, id := topicOfQueue(deadQueue)
-	_, reply := c.as.remoting.Remoting(30, nil, 0, "topic", topic, "queueId", id)
-	return c.expect("a query of the dead letters", reply, remotingNoTopic)
+	_, reply := c.as.remoting.Remoting(remotingGetMaxOffset, nil, 0, "topic", topic, "queueId", id)
+	return c.expect("a query of the dead letters", reply, remotingTopicNotExist)
 }
 
 // DrainRemoting consumes until every message is handled or dead, and compares the members at two brokers.
@@ -310,7 +337,7 @@ func (c puller) compareMembers() error {
 			return fmt.Errorf("join the remoting group: %w", errRequest)
 		}
 		joined = append(joined, p.clientID())
-		f, _ := p.ask(38, nil, "consumerGroup", pullName)
+		f, _ := p.ask(remotingGetConsumerListByGroup, nil, "consumerGroup", pullName)
 		for _, id := range joined {
 			if !bytes.Contains(f.Body, []byte(id)) {
 				return fmt.Errorf("the members %s lack %s", f.Body, id)

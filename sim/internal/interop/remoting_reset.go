@@ -8,13 +8,6 @@ const WorkResets = "resets of a running remoting consumer"
 // resetGroupsMax bounds the groups that a run resets, because each gets a retry topic.
 const resetGroupsMax = 3
 
-// The codes of requests and responses.
-const (
-	remotingPull, remotingQuery, remotingCommit, remotingEnd, remotingReset = 11, 14, 15, 30, 222
-
-	remotingOffsetMoved = 21
-)
-
 // resetGroup is a group that one client uses once. The client stops at the first request that fails, so it always knows
 // the group's offset.
 type resetGroup struct {
@@ -26,23 +19,23 @@ type resetGroup struct {
 func (c puller) resetWhileConsuming() {
 	g := resetGroup{c, fmt.Sprint(pullName, "-reset-", c.pulls.resetGroups)}
 	c.pulls.resetGroups++
-	f, ok := c.ask(remotingEnd, nil, g.fields()...)
+	f, ok := c.ask(remotingGetMaxOffset, nil, g.fields()...)
 	old := number(f, "offset") + 1 // above 0, even in an empty queue
-	if !ok || !g.does(remotingCommit, "commitOffset", old) {
+	if !ok || !g.does(remotingUpdateConsumerOffset, "commitOffset", old) {
 		return
 	}
 	c.as.remoting.Roam()
-	if !g.does(remotingReset, "group", g.name, "offset", 0) {
+	if !g.does(remotingInvokeBrokerToResetOffset, "group", g.name, "offset", 0) {
 		return
 	}
 	c.as.remoting.Move()
-	if !g.does(remotingCommit, "commitOffset", old) || !g.isAt(0) {
+	if !g.does(remotingUpdateConsumerOffset, "commitOffset", old) || !g.isAt(0) {
 		return
 	}
 	if !g.pullsFrom(old, true) || !g.pullsFrom(0, false) {
 		return
 	}
-	if g.does(remotingCommit, "commitOffset", old) && g.isAt(old) {
+	if g.does(remotingUpdateConsumerOffset, "commitOffset", old) && g.isAt(old) {
 		c.w.Count(WorkResets)
 	}
 }
@@ -57,7 +50,7 @@ func (g resetGroup) does(code int, fields ...any) bool {
 }
 
 func (g resetGroup) isAt(want int64) bool {
-	f, ok := g.ask(remotingQuery, nil, g.fields()...)
+	f, ok := g.ask(remotingQueryConsumerOffset, nil, g.fields()...)
 	if ok && number(f, "offset") != want {
 		g.w.Violated("after its reset, the remoting group %s has %v instead of offset %d", g.name, f.Fields, want)
 	}
@@ -70,8 +63,8 @@ func (g resetGroup) pullsFrom(from int64, wantMoved bool) bool {
 		return false
 	}
 	const ownFilter = 4
-	f, ok := g.ask(remotingPull, nil, g.fields("queueOffset", from, "maxMsgNums", 1, "sysFlag", ownFilter)...)
-	moved := f.Code == remotingOffsetMoved && number(f, "nextBeginOffset") == 0
+	f, ok := g.ask(remotingPullMessage, nil, g.fields("queueOffset", from, "maxMsgNums", 1, "sysFlag", ownFilter)...)
+	moved := f.Code == remotingPullOffsetMoved && number(f, "nextBeginOffset") == 0
 	if ok && moved != wantMoved {
 		g.w.Violated("after a reset of %s to 0, a pull from %d has code %d and %v", g.name, from, f.Code, f.Fields)
 	}

@@ -18,6 +18,21 @@ import (
 // RemotingPort is where brokers serve RocketMQ's remoting protocol.
 const RemotingPort = "9876"
 
+// The codes of remoting requests and responses, by RocketMQ's names.
+const (
+	remotingHeartbeat             = 34
+	remotingUnregisterClient      = 35
+	remotingEndTransaction        = 37
+	remotingCheckTransactionState = 39
+	remotingSendMessageV2         = 310
+
+	remotingSuccess       = 0
+	remotingSystemError   = 1
+	remotingSystemBusy    = 2
+	remotingPullNotFound  = 19
+	remotingQueryNotFound = 22
+)
+
 // RemotingFrame is a request or a response. This client shares no code with the broker.
 type RemotingFrame struct {
 	Code   int               `json:"code"`
@@ -29,7 +44,8 @@ type RemotingFrame struct {
 	checks []RemotingFrame // of transactions; they came before this response
 }
 
-// Remoting sends a request whose fields are names and values in turn. The codes from 19 to 22 count as success.
+// Remoting sends a request whose fields are names and values in turn. The codes from remotingPullNotFound to
+// remotingQueryNotFound count as success, because they are ordinary outcomes of a pull or a query.
 func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...any) (RemotingFrame, Reply) {
 	if !c.KeepsRemoting() {
 		c.Close()
@@ -45,17 +61,17 @@ func (c *Client) Remoting(code int, body []byte, wait time.Duration, fields ...a
 	var checks []RemotingFrame
 	for err == nil && f.Flag&1 == 0 { // the broker's own requests need no response
 		f, err = readRemoting(c.conn)
-		if err == nil && f.Flag&1 == 0 && f.Code == 39 {
+		if err == nil && f.Flag&1 == 0 && f.Code == remotingCheckTransactionState {
 			checks = append(checks, f)
 		}
 	}
 	f.checks = checks
 	switch {
 	case err != nil:
-	case (f.Code == 1 || f.Code == 2) && strings.Contains(f.Remark, "quota"):
+	case (f.Code == remotingSystemError || f.Code == remotingSystemBusy) && strings.Contains(f.Remark, "quota"):
 		return f, c.reply(result{check.Failed, "TOO_MANY_REQUESTS", f.Remark})
-	case f.Code == 1 || f.Code == 2: // the broker is unavailable
-	case f.Code == 0 || f.Code >= 19 && f.Code <= 22:
+	case f.Code == remotingSystemError || f.Code == remotingSystemBusy: // the broker is unavailable
+	case f.Code == remotingSuccess || f.Code >= remotingPullNotFound && f.Code <= remotingQueryNotFound:
 		return f, c.reply(succeeded)
 	default:
 		return f, c.reply(result{check.Failed, fmt.Sprint(f.Code), f.Remark})

@@ -76,7 +76,8 @@ func (c remotingProducer) ask(code int, body string, fields ...any) (RemotingFra
 func (c remotingProducer) prepare(t *transaction) bool {
 	defer c.Close() // or it would get checks that nobody reads
 	topic := c.transactions.to.Name
-	f, ok := c.ask(310, t.name, "b", topic, "e", 0, "i", "TRAN_MSG\x01true\x02PGROUP\x01"+topic+"\x02UNIQ_KEY\x01"+t.name)
+	f, ok := c.ask(remotingSendMessageV2, t.name, "b", topic, "e", 0,
+		"i", "TRAN_MSG\x01true\x02PGROUP\x01"+topic+"\x02UNIQ_KEY\x01"+t.name)
 	if !ok {
 		return false
 	}
@@ -95,7 +96,7 @@ func (c remotingProducer) end(t *transaction, commit bool) bool {
 	if commit {
 		outcome = 8
 	}
-	_, ok := c.ask(37, "", "commitLogOffset", t.id, "msgId", t.name, "commitOrRollback", outcome)
+	_, ok := c.ask(remotingEndTransaction, "", "commitLogOffset", t.id, "msgId", t.name, "commitOrRollback", outcome)
 	if ok {
 		c.w.Count(WorkRemotingEnds)
 	}
@@ -105,11 +106,11 @@ func (c remotingProducer) end(t *transaction, commit bool) bool {
 func (c remotingProducer) awaitChecks(open time.Duration) (checks []halfCheck, _ bool) {
 	defer c.Close()
 	group := c.transactions.to.Name
-	joined, ok := c.ask(34, fmt.Sprintf(`{"clientID":"sim","producerDataSet":[{"groupName":%q}]}`, group))
+	joined, ok := c.ask(remotingHeartbeat, fmt.Sprintf(`{"clientID":"sim","producerDataSet":[{"groupName":%q}]}`, group))
 	if !ok || c.Host.Sleep(c.Scope, open) != nil {
 		return nil, false
 	}
-	left, ok := c.ask(35, "", "producerGroup", group)
+	left, ok := c.ask(remotingUnregisterClient, "", "producerGroup", group)
 	for _, f := range append(joined.checks, left.checks...) {
 		checks = append(checks, halfCheck{f.Messages()[0].Body, f.Fields["commitLogOffset"]})
 		c.w.Count(WorkRemotingChecks)
