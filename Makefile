@@ -127,6 +127,16 @@ image: ## add the container image to dist, as a file for docker load (needs Dock
 test: ## run the unit and simulation tests and the repository rules (needs only Go)
 	@$(GO) test -short -tags nocloud -vet=off $(UNTIMED) $(TESTFLAGS) $(TEST_PKGS)
 
+# The tests in these files of package broker drive its storage, replicas and Kafka server together.
+CORE_BROKER_TESTS = $(call tests,$(wildcard $(addprefix broker/,api_0*_test.go move_test.go recover_test.go)))
+CORE_PKGS = ./stream/... ./controller/... ./wal/... ./metadata ./internal/custody ./broker/partition \
+	$(addprefix ./broker/internal/,storage/... replica/... kafka/...)
+
+test-core: ## the quick check: test the log, the controller and the Kafka server, and run three core seeds (needs only Go)
+	@$(GO) test -short -tags nocloud -vet=off $(UNTIMED) $(TESTFLAGS) $(CORE_PKGS)
+	@$(GO) test -short -tags nocloud -vet=off -run $(CORE_BROKER_TESTS) $(TESTFLAGS) ./broker
+	@$(GO) test -tags nocloud -vet=off $(TESTFLAGS) ./sim -core -seeds 1..3
+
 test-cloud: ## run the unit tests of the GCS, Azure, OSS and EC2 adapters, on mocks
 	@$(GO) test -short -vet=off $(UNTIMED) $(TESTFLAGS) $(CLOUD_ADAPTERS)
 	@$(GO) test -vet=off -run $(call tests,cmd/weir/cloud_test.go) $(TESTFLAGS) ./cmd/weir

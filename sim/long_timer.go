@@ -9,6 +9,9 @@ import (
 
 var _ longtimer.Simulator = (*simHost)(nil)
 
+// waitsPerExpiry spaces the injected expiries of one timer in one process, so that clients still make progress.
+const waitsPerExpiry = 50
+
 // StartTimer implements longtimer.Simulator. A shortened timer counts as fired if some wait ends at its deadline.
 func (h *simHost) StartTimer(t longtimer.Timer, length time.Duration) time.Duration {
 	short := h.inc.w.cfg.ShortTimers[string(t)]
@@ -28,6 +31,23 @@ func (h *simHost) TimerPassed(t longtimer.Timer, elapsed, length time.Duration) 
 		length = min(length, short)
 	}
 	if elapsed < length {
+		return false
+	}
+	h.inc.w.timerFired(t)
+	return true
+}
+
+// InjectExpiry implements longtimer.Simulator.
+func (h *simHost) InjectExpiry(t longtimer.Timer) bool {
+	short := h.inc.w.cfg.ShortTimers[string(t)]
+	if short == 0 {
+		return false
+	}
+	if h.inc.timerWaits == nil {
+		h.inc.timerWaits = map[longtimer.Timer]int64{}
+	}
+	h.inc.timerWaits[t]++
+	if h.inc.timerWaits[t]%waitsPerExpiry != 0 {
 		return false
 	}
 	h.inc.w.timerFired(t)

@@ -65,6 +65,7 @@ type incarnation struct {
 	failures *failing.Tracker // created on first use
 
 	shortTimers map[host.Time]longtimer.Timer // that were started, by their deadlines
+	timerWaits  map[longtimer.Timer]int64     // the calls of InjectExpiry
 	vanishes    bool                          // its death resets no connection
 
 	streams   map[string]int // generators given out by stream

@@ -13,6 +13,7 @@ type Timer string
 type Simulator interface {
 	StartTimer(t Timer, length time.Duration) time.Duration
 	TimerPassed(t Timer, elapsed, length time.Duration) bool
+	InjectExpiry(t Timer) bool
 }
 
 // Start returns how long a wait lasts that begins now, and that has the given length on a real host.
@@ -34,4 +35,20 @@ func (t Timer) Passed(h host.Clock, elapsed, length time.Duration) bool {
 		return s.TimerPassed(t, elapsed, length)
 	}
 	return elapsed >= length
+}
+
+// InjectExpiry reports whether the caller is to act as if its wait had run out. That is so only in simulation, now and
+// then, in the runs that shorten the timer. It is for a wait for memory or buffer space, which no length can make
+// fire because the small loads of seeds hardly ever wait.
+func (t Timer) InjectExpiry(h host.Clock) bool {
+	s, ok := h.(Simulator)
+	return ok && s.InjectExpiry(t)
+}
+
+// WriteDeadline is Deadline for a write to a connection. After InjectExpiry it has passed, so the write times out.
+func (t Timer) WriteDeadline(h host.Clock, length time.Duration) host.Time {
+	if t.InjectExpiry(h) {
+		return h.Now()
+	}
+	return t.Deadline(h, length)
 }

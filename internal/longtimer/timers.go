@@ -13,6 +13,7 @@ var (
 	QuorumLoss        = define("node.quorum-loss")
 	GossipRejoin      = define("node.gossip-rejoin")
 	LinkIdle          = define("rpc.link-idle")
+	LongStart         = define("broker.long-start")
 	Yield             = define("broker.yield")
 	Rescue            = define("storage.rescue")
 	VolumeDelete      = define("storage.volume-delete")

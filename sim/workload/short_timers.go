@@ -18,7 +18,7 @@ const workTimer = "expiries of the timer "
 var quickWaits = []longtimer.Timer{
 	longtimer.SnapshotTransfer, longtimer.Yield, longtimer.VolumeDelete, longtimer.ReadQueue, longtimer.CacheLoad,
 	longtimer.ResponseMemory, longtimer.RouteFirstRequest, longtimer.RouteWrite, longtimer.MQTTBody, longtimer.MQTTStall,
-	longtimer.AMQPWrite,
+	longtimer.AMQPWrite, longtimer.LongStart,
 }
 
 // DrawShortTimers shortens a third of the server's long timers in half of the runs, until the faults are healed. It

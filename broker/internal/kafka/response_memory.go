@@ -37,7 +37,8 @@ func (c *call) reserve(bytes int) error {
 	conn := c.conn
 	isGrowing := conn.reserved > 0
 	conn.reserved += bytes
-	if conn.reserved <= unchargedMax {
+	expired := longtimer.ResponseMemory.InjectExpiry(conn.srv.h)
+	if conn.reserved <= unchargedMax && !expired {
 		return nil
 	}
 	total := conn.reserved
@@ -48,7 +49,7 @@ func (c *call) reserve(bytes int) error {
 	conn.client.Pipeline.JoiningSince.Store(int64(conn.srv.h.Now()))
 	defer conn.client.Pipeline.JoiningSince.Store(0)
 	until := longtimer.ResponseMemory.Deadline(conn.srv.h, reserveWaitMax)
-	if c.copyHold().Resize(conn.sc, until, conn.reserved, total) == nil {
+	if !expired && c.copyHold().Resize(conn.sc, until, conn.reserved, total) == nil {
 		return nil
 	}
 	if err := conn.sc.Err(); err != nil {

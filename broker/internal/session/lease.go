@@ -43,7 +43,7 @@ func (m *Member) StopLease() { m.lease.Stop() }
 
 // StartFailed delays the exit of a broker whose slow start has failed until its partitions have failed over.
 func (m *Member) StartFailed(began host.Time, err error) {
-	if m.lease != (noLease{}) && m.h.Now().Sub(began) > longStart {
+	if m.lease != (noLease{}) && longtimer.LongStart.Passed(m.h, m.h.Now().Sub(began), longStart) {
 		m.yield(err)
 	}
 }

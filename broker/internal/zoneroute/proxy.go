@@ -160,7 +160,7 @@ func (p *proxied) copyResponses(stream *tunnel.Stream) {
 		if err != nil {
 			return
 		}
-		p.setDeadlines(0, longtimer.RouteWrite.Deadline(p.h, writeStallMax))
+		p.setDeadlines(0, longtimer.RouteWrite.WriteDeadline(p.h, writeStallMax))
 		n, err := p.client.Conn.Write(data)
 		p.counters.EntryBytesOut.Add(p.load(data[:n]))
 		if err != nil {

@@ -153,6 +153,9 @@ func (g *Getter) attempt(sc *host.Scope, r Range, receive Receive, finish func(f
 func (g *Getter) cost(r Range) int64 { return min(max(r.Length, g.minCost), g.maxCost) }
 
 func (g *Getter) acquire(sc *host.Scope, s *host.Semaphore, cost int64) error {
+	if longtimer.ReadQueue.InjectExpiry(g.h) {
+		return fmt.Errorf("wait for earlier GETs to finish: %w", host.ErrTimeout)
+	}
 	queued, cancel := sc.Child(longtimer.ReadQueue.Deadline(g.h, queueTimeout))
 	defer cancel()
 	if err := s.Acquire(queued, cost); err != nil {

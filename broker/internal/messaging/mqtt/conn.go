@@ -263,6 +263,9 @@ func (c *conn) read() error {
 func (c *conn) awaitRoom() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if longtimer.MQTTStall.InjectExpiry(c.s.h) {
+		return errStalled
+	}
 	var until host.Time
 	for c.in.full() || c.steps.full() || c.out.full() {
 		if c.reason != nil {
@@ -285,6 +288,9 @@ func (c *conn) readBody(h mqttproto.Header, limit int) (body []byte, charge int6
 	}
 	memory, t := c.requests, &c.transport
 	charge = memory.Charge(int64(inboundBytes + h.Length))
+	if longtimer.MQTTBody.InjectExpiry(c.s.h) {
+		return nil, 0, host.ErrTimeout
+	}
 	if h.Length > readBufferMax {
 		hold := c.RequestHold(c.client, c.NewPeer(transfer.Patience))
 		defer hold.Release()
