@@ -22,6 +22,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/mutant/sample":     {level: 1, may: []string{"internal/mutant/schema"}},
 
 	"internal/harness/kafkawire": {level: 0},
+	"internal/harness/mqttconn":  {level: 0},
+	"internal/harness/amqpconn":  {level: 2, may: []string{"internal/amqpwire"}},
 
 	"internal/fieldcodec": {level: 0},
 	"internal/repocheck":  {level: 0},
