@@ -3,6 +3,7 @@
 package jepsen
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -30,7 +31,8 @@ func stayConnected(ctx context.Context, addr string, id int, use func(net.Conn))
 			continue
 		}
 		stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-		_, _ = fmt.Fprintf(conn, "\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04%04d", id) // use meets any error too
+		connect := mqttconn.Connect{ClientID: fmt.Sprintf("%04d", id), Clean: true}
+		_, _ = conn.Write(connect.Encode(mqttconn.V311)) // use meets any error too
 		use(conn)
 		stop()
 		_ = conn.Close()
@@ -78,7 +80,7 @@ func TestScaleUnderFanOut(t *testing.T) {
 	for id := range subscribers {
 		go stayConnected(t.Context(), first.MQTT, id, func(conn net.Conn) {
 			connects.Add(1)
-			_, _ = io.WriteString(conn, "\x82\x06\x00\x01\x00\x01t\x00")
+			_, _ = conn.Write(mqttconn.Subscribe{ID: 1, Filter: "t"}.Encode(mqttconn.V311))
 			_, _ = io.Copy(io.Discard, conn) // until the connection ends, in whatever way
 		})
 	}
@@ -86,9 +88,10 @@ func TestScaleUnderFanOut(t *testing.T) {
 
 	publishing, stop := context.WithCancel(t.Context())
 	defer stop()
+	publish := mqttconn.Publish{Topic: "t", Payload: bytes.Repeat([]byte("x"), 997)}.Encode(mqttconn.V311)
 	go stayConnected(publishing, first.MQTT, subscribers, func(conn net.Conn) {
 		for range time.Tick(100 * time.Millisecond) {
-			if _, err := io.WriteString(conn, "\x30\xe8\x07\x00\x01t"+strings.Repeat("x", 997)); err != nil {
+			if _, err := conn.Write(publish); err != nil {
 				return
 			}
 		}

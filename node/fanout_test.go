@@ -1,10 +1,10 @@
 package node_test
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/internal/elastic/fleet"
 	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
 	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 )
@@ -62,7 +63,8 @@ func (f *fanOut) stayConnected(id int, use func(*host.Scope, host.Conn)) {
 	h.Go(nil, "test.mqtt", func(sc *host.Scope) {
 		for to := f.list[0]; h.Sleep(sc, 100*time.Millisecond) == nil; {
 			if conn, err := h.Network().Dial(sc, to.m.Name()+":1883"); err == nil {
-				_, _ = fmt.Fprintf(conn, "\x10\x10\x00\x04MQTT\x04\x02\x00\x00\x00\x04%04d", id) // use meets any error too
+				connect := mqttconn.Connect{ClientID: fmt.Sprintf("%04d", id), Clean: true}
+				_, _ = conn.Write(connect.Encode(mqttconn.V311)) // use meets any error too
 				use(sc, conn)
 				_ = conn.Close()
 				f.drops = append(f.drops, f.w.Now())
@@ -84,17 +86,18 @@ func (f *fanOut) start() {
 	f.form()
 	for id := range fanSubscribers {
 		f.stayConnected(id, func(_ *host.Scope, conn host.Conn) {
-			_, _ = io.WriteString(conn, "\x82\x06\x00\x01\x00\x01t\x00")
+			_, _ = conn.Write(mqttconn.Subscribe{ID: 1, Filter: "t"}.Encode(mqttconn.V311))
 			_, _ = io.Copy(f, conn) // until the connection ends, in whatever way
 		})
 	}
-	publish := "\x30\xe8\x07\x00\x01t" + strings.Repeat("x", fanPacket-6)
+	const overhead = 6 // the fixed header and the topic
+	publish := mqttconn.Publish{Topic: "t", Payload: bytes.Repeat([]byte("x"), fanPacket-overhead)}.Encode(mqttconn.V311)
 	f.stayConnected(fanSubscribers, func(sc *host.Scope, conn host.Conn) {
 		for f.clients.Host().Sleep(sc, time.Second/2) == nil {
 			if f.silent {
 				continue
 			}
-			if _, err := io.WriteString(conn, publish); err != nil {
+			if _, err := conn.Write(publish); err != nil {
 				return
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -49,10 +50,12 @@ func (c *crowd) connectDevices(p *peer, n int) []*device {
 		h.Go(nil, "test.device", func(sc *host.Scope) {
 			conn, err := h.Network().Dial(sc, p.m.Name()+":1883")
 			if err == nil {
-				_, err = conn.Write([]byte("\x10\x18\x00\x04MQTT\x04\x02\x00\x00\x00\x0c" + id))
+				_, err = conn.Write(mqttconn.Connect{ClientID: id, Clean: true}.Encode(mqttconn.V311))
 			}
-			for packet := make([]byte, 4); err == nil; {
-				if _, err = conn.Read(packet); err == nil && string(packet) == "\x20\x02\x00\x00" {
+			for err == nil {
+				var packet mqttconn.Packet
+				packet, err = mqttconn.V311.Read(conn)
+				if err == nil && packet.Type == mqttconn.TypeConnack && !packet.Refuses() && !packet.SessionPresent {
 					d.acceptedAt = c.w.Now()
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 // rawConn fails its test on any error, and counts its traffic as billing does if each write is one request.
@@ -33,11 +34,16 @@ func (c *rawConn) write(p []byte) {
 	c.used.BytesIn += len(p)
 }
 
-func (c *rawConn) read(n int) []byte {
-	p := make([]byte, n)
-	_, err := io.ReadFull(c.conn, p)
-	require.NoError(c.t, err)
+func (c *rawConn) Read(p []byte) (int, error) {
+	n, err := c.conn.Read(p)
 	c.used.BytesOut += n
+	return n, err
+}
+
+func (c *rawConn) take(n int) []byte {
+	p := make([]byte, n)
+	_, err := io.ReadFull(c, p)
+	require.NoError(c.t, err)
 	return p
 }
 
@@ -48,13 +54,13 @@ func (c protocolClient) dialAMQP() amqpConn { return c.dialVirtualHost("/") }
 
 func (c protocolClient) dialVirtualHost(name string) amqpConn {
 	k := amqpConn{c.dial(amqpListener)}
-	k.write([]byte(amqpwire.ProtocolHeader))
-	k.await(amqpwire.ConnectionStart)
-	k.send(amqpwire.Method{ID: amqpwire.ConnectionStartOK, Text: "PLAIN", Data: []byte("\x00guest\x00guest")})
-	k.await(amqpwire.ConnectionTune)
-	k.send(amqpwire.Method{ID: amqpwire.ConnectionTuneOK})
-	k.call(amqpwire.Method{ID: amqpwire.ConnectionOpen, Text: name})
-	k.call(amqpwire.Method{ID: amqpwire.ChannelOpen})
+	handshake := amqpconn.Handshake{Credentials: amqpconn.Plain("guest", "guest"), VirtualHost: name}
+	for _, step := range handshake.Steps() {
+		k.write(step.Request)
+		if step.Response != 0 {
+			k.await(step.Response)
+		}
+	}
 	k.call(amqpwire.Method{ID: amqpwire.ConfirmSelect})
 	return k
 }
@@ -64,13 +70,7 @@ func (k amqpConn) close() {
 	require.NoError(k.t, k.conn.Close())
 }
 
-func (k amqpConn) send(m amqpwire.Method) {
-	var channel uint16
-	if m.ID >= amqpwire.ChannelOpen {
-		channel = 1
-	}
-	k.write(m.Append(nil, channel))
-}
+func (k amqpConn) send(m amqpwire.Method) { k.write(amqpconn.Encode(m)) }
 
 // call waits for the response, which has the next id.
 func (k amqpConn) call(m amqpwire.Method) {
@@ -78,17 +78,10 @@ func (k amqpConn) call(m amqpwire.Method) {
 	k.await(m.ID + 1)
 }
 
-func (k amqpConn) frame() amqpwire.Frame {
-	prefix := k.read(amqpwire.PrefixBytes)
-	rest := k.read(int(amqpwire.FrameSize(prefix) - amqpwire.PrefixBytes))
-	f, err := amqpwire.DecodeFrame(append(prefix, rest...))
-	require.NoError(k.t, err)
-	return f
-}
-
 // await requires the next method to be one of ids.
-func (k amqpConn) await(ids ...amqpwire.MethodID) (m amqpwire.Method) {
-	require.NoError(k.t, m.Decode(k.frame().Payload))
+func (k amqpConn) await(ids ...amqpwire.MethodID) *amqpconn.Message {
+	m, err := amqpconn.Read(k)
+	require.NoError(k.t, err)
 	require.Contains(k.t, ids, m.ID, m.Text)
 	return m
 }
@@ -99,7 +92,7 @@ func (k amqpConn) publish(exchange, key, body string) {
 
 func (k amqpConn) publishWith(properties amqpwire.Properties, exchange, key, body string) {
 	m := amqpwire.Method{ID: amqpwire.BasicPublish, Exchange: exchange, Key: key}
-	k.write(amqpwire.AppendContent(m.Append(nil, 1), 1, &properties, []byte(body), amqpwire.FrameMin))
+	k.write(amqpconn.EncodeContent(m, properties, []byte(body)))
 	k.await(amqpwire.BasicAck)
 }
 
@@ -111,8 +104,7 @@ func (k amqpConn) drain(queue string) (messages []string) {
 		if m.ID == amqpwire.BasicGetEmpty {
 			return messages
 		}
-		k.frame() // the content header
-		messages = append(messages, m.Exchange+" "+m.Key+" "+string(k.frame().Payload))
+		messages = append(messages, m.Exchange+" "+m.Key+" "+string(m.Body))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 	"github.com/weirmq/weir/metadata"
 )
@@ -133,7 +134,9 @@ func (c protocolClient) requireHalfMessages(round string, ids map[string]string)
 // requireWildcardACL checks that the user's grant still has its wildcard and its variable, and allows nothing more.
 func (c protocolClient) requireWildcardACL(round string) {
 	user := round + "-sensor"
-	k := c.dialMQTT(tenantListener, mqttCleanSession|mqttLogin, user, user, round+"-password")
+	k := c.dialMQTT(tenantListener, mqttconn.Connect{
+		ClientID: user, Clean: true, User: user, Password: round + "-password",
+	})
 	k.subscribe("devices/#")
 	own := mqttMessage{topic: "devices/" + user + "/config", payload: "own"}
 	c.publishMQTT(mqttMessage{topic: "devices/other/config", payload: "secret"}, own)

@@ -1,33 +1,17 @@
 package main
 
 import (
-	"encoding/binary"
 	"io"
-	"slices"
 
 	"github.com/stretchr/testify/require"
-)
 
-// The first bytes of MQTT 3.1.1 packets, and their flags.
-const (
-	mqttConnect    = 0x10
-	mqttConnAck    = 0x20
-	mqttPublish    = 0x30
-	mqttPubAck     = 0x40
-	mqttSubscribe  = 0x82
-	mqttSubAck     = 0x90
-	mqttDisconnect = 0xe0
-
-	mqttRetain = 0x01
-	mqttQoS1   = 0x02
-
-	mqttCleanSession = 0x02
-	mqttLogin        = 0xc0
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
 // mqttConn publishes and subscribes with QoS 1.
 type mqttConn struct {
 	*rawConn
+	version mqttconn.Version
 	resumed bool
 }
 
@@ -36,45 +20,30 @@ type mqttMessage struct {
 	retained       bool
 }
 
-func mqttString(s string) []byte {
-	return append(binary.BigEndian.AppendUint16(nil, uint16(len(s))), s...)
+func (c protocolClient) dialMQTT(listener string, connect mqttconn.Connect) mqttConn {
+	return c.dialMQTTVersion(listener, mqttconn.V311, connect)
 }
 
-// dialMQTT takes the fields of the CONNECT payload: a client id and, with mqttLogin, a user and a password.
-func (c protocolClient) dialMQTT(listener string, flags byte, fields ...string) mqttConn {
-	k := mqttConn{rawConn: c.dial(listener)}
-	const version = 4
-	body := append(mqttString("MQTT"), version, flags, 0, 0) // no keep-alive
-	for _, field := range fields {
-		body = append(body, mqttString(field)...)
-	}
-	k.send(mqttConnect, body)
-	ack := k.await(mqttConnAck)
-	require.Zero(c.t, ack[1], "the return code for %v", fields)
-	k.resumed = ack[0] == 1
+func (c protocolClient) dialMQTTVersion(listener string, version mqttconn.Version, connect mqttconn.Connect) mqttConn {
+	k := mqttConn{rawConn: c.dial(listener), version: version}
+	k.write(connect.Encode(version))
+	connack := k.await(mqttconn.TypeConnack)
+	require.Zero(c.t, connack.Code, "the return code for %+v", connect)
+	k.resumed = connack.SessionPresent
 	return k
 }
 
-func (k mqttConn) send(first byte, parts ...[]byte) {
-	body := slices.Concat(parts...)
-	k.write(append(binary.AppendUvarint([]byte{first}, uint64(len(body))), body...))
-}
-
-func (k mqttConn) next() (first byte, body []byte) {
-	header := k.read(2)
-	require.Less(k.t, header[1], byte(0x80), "the length must fit one byte")
-	return header[0], k.read(int(header[1]))
-}
-
-func (k mqttConn) await(want byte) []byte {
-	first, body := k.next()
-	require.Equal(k.t, want, first, "%q", body)
-	return body
+// await requires the type of the next packet.
+func (k mqttConn) await(want mqttconn.Type) mqttconn.Packet {
+	p, err := k.version.Read(k)
+	require.NoError(k.t, err)
+	require.Equal(k.t, want, p.Type, "%q", p.Body)
+	return p
 }
 
 // disconnect requires that the broker sends nothing more.
 func (k mqttConn) disconnect() {
-	k.send(mqttDisconnect)
+	k.write(mqttconn.Disconnect())
 	rest, err := io.ReadAll(k.conn)
 	require.NoError(k.t, err)
 	require.Empty(k.t, rest)
@@ -82,39 +51,39 @@ func (k mqttConn) disconnect() {
 }
 
 func (k mqttConn) publish(m mqttMessage) {
-	first := byte(mqttPublish | mqttQoS1)
-	if m.retained {
-		first |= mqttRetain
-	}
-	k.send(first, mqttString(m.topic), []byte{0, 1}, []byte(m.payload))
-	k.await(mqttPubAck)
+	publish := mqttconn.Publish{ID: 1, Topic: m.topic, Payload: []byte(m.payload), QoS: 1, Retain: m.retained}
+	k.write(publish.Encode(k.version))
+	k.await(mqttconn.TypePuback)
 }
 
 func (k mqttConn) subscribe(filter string) {
-	k.send(mqttSubscribe, []byte{0, 1}, mqttString(filter), []byte{1})
-	require.Equal(k.t, []byte{0, 1, 1}, k.await(mqttSubAck))
+	subscribe := mqttconn.Subscribe{ID: 1, Filter: filter, QoS: 1}
+	k.write(subscribe.Encode(k.version))
+	suback := k.await(mqttconn.TypeSuback)
+	require.Equal(k.t, subscribe.ID, suback.ID)
+	require.Equal(k.t, subscribe.QoS, suback.Code)
+	require.Len(k.t, suback.Body, 3, "a packet id and one return code")
 }
 
 // receive returns the next message and its packet id, without acknowledging it.
-func (k mqttConn) receive() (mqttMessage, []byte) {
-	first, body := k.next()
-	require.Equal(k.t, byte(mqttPublish|mqttQoS1), first&0xf6, "%q", body) // without DUP and RETAIN
-	end := 2 + binary.BigEndian.Uint16(body)
-	return mqttMessage{string(body[2:end]), string(body[end+2:]), first&mqttRetain != 0}, body[end : end+2]
+func (k mqttConn) receive() (mqttMessage, uint16) {
+	p := k.await(mqttconn.TypePublish)
+	require.EqualValues(k.t, 1, p.QoS, "%q", p.Body)
+	return mqttMessage{p.Topic, string(p.Payload), p.Retain}, p.ID
 }
 
 // accept receives and acknowledges a number of messages.
 func (k mqttConn) accept(count int) (messages []mqttMessage) {
 	for range count {
 		m, id := k.receive()
-		k.send(mqttPubAck, id)
+		k.write(mqttconn.Ack(mqttconn.TypePuback, id))
 		messages = append(messages, m)
 	}
 	return messages
 }
 
 func (c protocolClient) publishMQTT(messages ...mqttMessage) {
-	k := c.dialMQTT(mqttListener, mqttCleanSession, "publisher")
+	k := c.dialMQTT(mqttListener, mqttconn.Connect{ClientID: "publisher", Clean: true})
 	for _, m := range messages {
 		k.publish(m)
 	}
@@ -132,7 +101,7 @@ func retainedMessage(round, name, payload string) mqttMessage {
 // requireMQTTSession resumes a session, which must have its subscription and all that it has not acknowledged.
 func (c protocolClient) requireMQTTSession(round string) {
 	c.publishMQTT(sessionMessage(round, "new"))
-	k := c.dialMQTT(mqttListener, 0, round+"-device")
+	k := c.dialMQTT(mqttListener, mqttconn.Connect{ClientID: round + "-device"})
 	require.True(c.t, k.resumed)
 	for _, payload := range []string{"unacknowledged", "offline 1", "offline 2", "new"} {
 		require.Equal(c.t, sessionMessage(round, payload), k.accept(1)[0])
@@ -141,7 +110,7 @@ func (c protocolClient) requireMQTTSession(round string) {
 }
 
 func (c protocolClient) requireRetained(round string) {
-	k := c.dialMQTT(mqttListener, mqttCleanSession, "reader")
+	k := c.dialMQTT(mqttListener, mqttconn.Connect{ClientID: "reader", Clean: true})
 	k.subscribe(round + "/retained/#")
 	want := []mqttMessage{retainedMessage(round, "kept", "only"), retainedMessage(round, "replaced", "second")}
 	require.ElementsMatch(c.t, want, k.accept(len(want)))

@@ -54,7 +54,7 @@ func (c protocolClient) remoting(round string, code int, fields remotingFields, 
 	prefix = binary.BigEndian.AppendUint32(prefix, uint32(len(header)))
 	k := c.dial(remotingListener)
 	k.write(slices.Concat(prefix, header, []byte(body)))
-	frame := k.read(int(binary.BigEndian.Uint32(k.read(lengthBytes))))
+	frame := k.take(int(binary.BigEndian.Uint32(k.take(lengthBytes))))
 	require.NoError(c.t, k.conn.Close())
 	bodyAt := lengthBytes + binary.BigEndian.Uint32(frame)
 	require.NoError(c.t, json.Unmarshal(frame[lengthBytes:bodyAt], &response))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -48,11 +49,11 @@ func willOf(user string) mqttMessage { return mqttMessage{topic: "wills/" + user
 func (c protocolClient) requireWills(round string) {
 	kept, revoked := round+"-kept", round+"-revoked"
 	c.weir("user", "delete", revoked)
-	reader := c.dialMQTT(mqttListener, mqttCleanSession, "reader")
+	reader := c.dialMQTT(mqttListener, mqttconn.Connect{ClientID: "reader", Clean: true})
 	reader.subscribe("wills/#")
 	for user, wills := range map[string][]mqttMessage{kept: {willOf(kept)}, revoked: nil} {
 		back := mqttMessage{topic: willOf(user).topic, payload: "back"}
-		k := c.dialMQTT(mqttListener, mqttCleanSession, user)
+		k := c.dialMQTT(mqttListener, mqttconn.Connect{ClientID: user, Clean: true})
 		k.publish(back)
 		k.disconnect()
 		for _, want := range append(wills, back) {

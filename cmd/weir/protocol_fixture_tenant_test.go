@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
 // tenantUsage has the field names of weir bill --json.
@@ -38,7 +40,9 @@ func (c protocolClient) billed(tenant string, at time.Time) tenantUsage {
 
 // dialAsTenant logs in the user of the tenant that is named after the round.
 func (c protocolClient) dialAsTenant(round string) mqttConn {
-	return c.dialMQTT(tenantListener, mqttCleanSession|mqttLogin, "device", round+"-user", round+"-password")
+	return c.dialMQTT(tenantListener, mqttconn.Connect{
+		ClientID: "device", Clean: true, User: round + "-user", Password: round + "-password",
+	})
 }
 
 // tenantMessage has the topic of a message that is retained outside the tenant too.

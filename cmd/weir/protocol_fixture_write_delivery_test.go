@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
@@ -51,13 +52,12 @@ func (c protocolClient) writeVirtualHost(round string) {
 	for _, name := range plainQueues {
 		k.publish("", name, name)
 	}
-	var last amqpwire.Method
+	var last *amqpconn.Message
 	for _, body := range []string{"unacknowledged", "acknowledged"} {
 		k.publish("", "held", body)
 		k.send(amqpwire.Method{ID: amqpwire.BasicGet, Queue: "held"})
 		last = k.await(amqpwire.BasicGetOK)
-		k.frame() // the content header
-		require.Equal(c.t, body, string(k.frame().Payload))
+		require.Equal(c.t, body, string(last.Body))
 	}
 	k.send(amqpwire.Method{ID: amqpwire.BasicAck, Tag: last.Tag})
 	k.call(amqpwire.Method{ID: amqpwire.ChannelFlow, Active: true}) // waits until the acknowledgement is durable

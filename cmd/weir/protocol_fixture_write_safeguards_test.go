@@ -3,7 +3,6 @@
 package main
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
 // writeSafeguards stores the protocols' formats of feature level 8.
@@ -28,8 +28,6 @@ func (c protocolClient) writeSafeguards(round string) {
 
 // writeWill leaves an offline MQTT 5 session of a new user, with a will whose delay outlasts any test.
 func (c protocolClient) writeWill(user string) {
-	const version, hasWill, willQoS1, disconnectWithWill = 5, 0x04, 0x08, 0x04
-	const sessionExpiry, willDelay = 0x11, 0x18
 	const password = "will-password"
 	will := willOf(user)
 	credentials := []kadm.UpsertSCRAM{
@@ -39,17 +37,12 @@ func (c protocolClient) writeWill(user string) {
 	c.weir("acl", "create", "--principal", "User:"+user, "--operation", "read", "--group", "mqtt:"+user)
 	c.weir("acl", "create", "--principal", "User:"+user, "--operation", "write", "--topic", "mqtt:"+will.topic)
 
-	onlyProperty := func(id byte) []byte {
-		const length = 5
-		return binary.BigEndian.AppendUint32([]byte{length, id}, uint32(10*shortLease.Seconds()))
-	}
-	k := mqttConn{rawConn: c.dial(tenantListener)}
-	k.send(mqttConnect, mqttString("MQTT"), []byte{version, mqttLogin | hasWill | willQoS1, 0, 0},
-		onlyProperty(sessionExpiry), mqttString(user),
-		onlyProperty(willDelay), mqttString(will.topic), mqttString(will.payload),
-		mqttString(user), mqttString(password))
-	require.Zero(c.t, k.await(mqttConnAck)[1])
-	k.send(mqttDisconnect, []byte{disconnectWithWill})
+	delay := uint32(10 * shortLease.Seconds())
+	k := c.dialMQTTVersion(tenantListener, mqttconn.V5, mqttconn.Connect{
+		ClientID: user, User: user, Password: password, SessionExpiry: delay,
+		Will: &mqttconn.Will{Topic: will.topic, Payload: []byte(will.payload), QoS: 1, Delay: delay},
+	})
+	k.write(mqttconn.DisconnectWithWill())
 	_, _ = io.ReadAll(k.conn) // until the broker closes or resets the connection
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
@@ -188,7 +189,7 @@ func (c protocolClient) writeExchanges(round string) {
 }
 
 func (c protocolClient) writeMQTTSession(round string) {
-	k := c.dialMQTT(mqttListener, 0, round+"-device")
+	k := c.dialMQTT(mqttListener, mqttconn.Connect{ClientID: round + "-device"})
 	k.subscribe(round + "/session/+")
 	c.publishMQTT(sessionMessage(round, "acknowledged"), sessionMessage(round, "unacknowledged"))
 	k.accept(1)

@@ -251,16 +251,17 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"sim": {level: 59, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
 	"sim/internal/queueclient": {level: 59, may: []string{
 		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
-		"internal/amqpwire", "internal/tenant", "sim/internal/faultlog",
+		"internal/amqpwire", "internal/harness/amqpconn", "internal/tenant", "sim/internal/faultlog",
 	}},
 	// The reference model takes nothing from the system that it judges.
 	"sim/internal/model": {level: 0},
 	"sim/internal/modelclient": {level: 60, may: []string{
-		"internal/harness/kafkawire",
+		"internal/harness/amqpconn", "internal/harness/kafkawire", "internal/harness/mqttconn",
 		"host", "internal/amqpwire", "internal/httpwire", "internal/httpwire/simhttp", "internal/manage",
-		"internal/tenant", "sim/internal/model", "sim/internal/mqttclient", "sim/internal/queueclient",
+		"internal/tenant", "sim/internal/model", "sim/internal/queueclient",
 	}},
 	"sim/internal/interop": {level: 60, may: []string{
+		"internal/harness/amqpconn", "internal/harness/mqttconn",
 		"broker/batch", "check", "host", "internal/amqpwire", "internal/httpwire", "internal/rocketmqpb", "internal/tenant",
 		"sim/internal/faultlog", "sim/internal/mqttclient", "sim/internal/queueclient",
 	}},
@@ -283,14 +284,14 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 
 	"sim/internal/resident": {level: 60, may: []string{
-		"internal/harness/kafkawire",
+		"internal/harness/amqpconn", "internal/harness/kafkawire", "internal/harness/mqttconn",
 		"broker", "broker/batch", "host", "internal/amqpwire", "internal/grpcwire/simgrpc", "internal/httpwire",
 		"internal/httpwire/simhttp", "internal/rocketmqpb", "sim/internal/queueclient",
 	}},
 	"sim/internal/smallworld": {level: 62, below: true},
 	"sim/internal/story":      {level: 60, may: []string{"check", "host"}},
 	"sim/internal/backlog":    {level: 60, may: []string{"fsck", "host"}},
-	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host"}},
+	"sim/internal/mqttclient": {level: 59, may: []string{"check", "host", "internal/harness/mqttconn"}},
 	"sim/internal/faultlog":   {level: 58, may: []string{"check", "fault", "host", "metadata"}},
 
 	// localcluster runs real processes; it knows of weir what a configuration file and a socket say.

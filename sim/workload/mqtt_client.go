@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/sim/internal/mqttclient"
 )
 
@@ -41,7 +42,7 @@ type mqttClient struct {
 func newMQTTClient(r *mqttRun, client *Client, shares bool) *mqttClient {
 	rng := client.choices()
 	p := mqttclient.Profile{
-		ID: fmt.Sprint("device-", client.ID), Version: pick(rng, mqttclient.V311, mqttclient.V5),
+		ID: fmt.Sprint("device-", client.ID), Version: pick(rng, mqttconn.V311, mqttconn.V5),
 		Expiry: longSessionExpiry, Window: pick[uint16](rng, 0, 0, 2),
 	}
 	k := &mqttClient{mqttRun: r, client: client}
@@ -52,17 +53,17 @@ func newMQTTClient(r *mqttRun, client *Client, shares bool) *mqttClient {
 		p.User, p.Password, p.Denied = auditorUser, passwordText(stablePassword), deniedPath
 		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
 	case client.ID%3 == 0:
-		p.Version = mqttclient.V311
+		p.Version = mqttconn.V311
 		p.Filters = []mqttclient.Filter{{Pattern: "plant/#", QoS: 2}, {Pattern: "state/+", QoS: 1}}
 	case client.ID%3 == 1:
-		p.Version = mqttclient.V5
+		p.Version = mqttconn.V5
 		p.Filters = []mqttclient.Filter{{Pattern: "+/a/#", QoS: 2}, {Pattern: "plant/+/heat", QoS: 1},
 			{Pattern: "will/+", QoS: pick[byte](rng, 1, 2)}}
 	default:
 		k.restless, shares = true, false
 		p.Expiry = pick[uint32](rng, 0, longSessionExpiry)
 		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
-		if p.Version == mqttclient.V5 && rng.IntN(2) == 0 {
+		if p.Version == mqttconn.V5 && rng.IntN(2) == 0 {
 			p.Expiry = 2
 		}
 	}
@@ -114,10 +115,10 @@ func (k *mqttClient) connect() bool {
 	} else if !k.oneIn(3) {
 		will = &mqttclient.Will{Message: mqttMessage(k.a, "will/"+d.ID, byte(k.rng.IntN(3)), 0)}
 	}
-	if will != nil && d.Version == mqttclient.V5 {
+	if will != nil && d.Version == mqttconn.V5 {
 		will.Delay = pick[uint32](k.rng, 0, 0, 1, longWillDelay)
 	}
-	clean := k.restless && d.Version == mqttclient.V5 && k.oneIn(5)
+	clean := k.restless && d.Version == mqttconn.V5 && k.oneIn(5)
 	refusals := d.Refusals
 	connected := d.Connect(k.a.h, k.sc, k.anyBroker(k.rng)+":"+port, clean, will)
 	if cluster := k.c.settings.Cluster; servesOnlyKafka(k.c) {

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim/internal/mqttclient"
 )
@@ -200,7 +201,7 @@ func (r *mqttRun) settle() error {
 func (r *mqttRun) newBystander(filters ...mqttclient.Filter) *mqttclient.Device {
 	r.bystanders++
 	return mqttclient.New(
-		mqttclient.Profile{ID: fmt.Sprint("bystander-", r.bystanders), Version: mqttclient.V5, Filters: filters}, r)
+		mqttclient.Profile{ID: fmt.Sprint("bystander-", r.bystanders), Version: mqttconn.V5, Filters: filters}, r)
 }
 
 // visitShare joins and leaves the shared subscription while its members are offline, who are still owed its messages.

@@ -88,7 +88,8 @@ func (v Version) decodeBody(frame Frame) (Packet, error) {
 	default:
 		return p, ErrMalformed
 	}
-	if f.short || p.QoS > 2 {
+	wrongFlags := p.Type != TypePublish && p.Flags != flagIf(p.Type == TypePubrel, reservedFlags)
+	if f.short || p.QoS > 2 || wrongFlags {
 		return p, ErrMalformed
 	}
 	return p, nil

@@ -96,6 +96,7 @@ func TestMalformedPacketsAreRefused(t *testing.T) {
 	for name, encoded := range map[string]string{
 		"a length of five bytes":  "\x30\xff\xff\xff\xff\x01",
 		"a client's packet":       string(Pingreq()),
+		"PUBREL without its flag": "\x60\x02\x00\x07",
 		"a short CONNACK":         "\x20\x01\x00",
 		"a topic beyond the body": "\x30\x03\x00\x09t",
 		"QoS 3":                   string(Publish{ID: 1, Topic: "t", QoS: 3}.Encode(V5)),

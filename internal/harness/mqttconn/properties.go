@@ -52,7 +52,7 @@ func (p *Properties) encode() (encoded []byte) {
 	return encoded
 }
 
-// DecodeProperties refuses topic aliases and subscription identifiers, because no [Connect] or [Subscribe] asks for them.
+// DecodeProperties refuses topic aliases and subscription identifiers, because this package never asks for them.
 func DecodeProperties(encoded []byte) (p Properties, _ error) {
 	f := fields{rest: encoded}
 	text := func() string { return string(f.take(uint64(f.uint16()))) }

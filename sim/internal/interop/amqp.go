@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
@@ -30,7 +31,7 @@ var amqpTexts = []struct {
 }
 
 // awaitAMQP returns the next of some methods. After nil the client has hung up.
-func (c *Client) awaitAMQP(ids ...wire.MethodID) (*queueclient.AMQPMessage, queueclient.Reply) {
+func (c *Client) awaitAMQP(ids ...wire.MethodID) (*amqpconn.Message, queueclient.Reply) {
 	m := c.as.amqp.Await(append(ids, wire.ChannelClose)...)
 	switch {
 	case m == nil:
@@ -43,8 +44,8 @@ func (c *Client) awaitAMQP(ids ...wire.MethodID) (*queueclient.AMQPMessage, queu
 }
 
 // callAMQP returns the response to a method, or nil.
-func (c *Client) callAMQP(m wire.Method) *queueclient.AMQPMessage {
-	if !c.as.amqp.Send(&queueclient.AMQPMessage{Method: m}) {
+func (c *Client) callAMQP(m wire.Method) *amqpconn.Message {
+	if !c.as.amqp.Send(&amqpconn.Message{Method: m}) {
 		return nil
 	}
 	response, reply := c.awaitAMQP(m.ID + 1)
@@ -79,13 +80,13 @@ func (c *Client) writeAMQP(messages []*message) {
 }
 
 // publishOf gives a message its route and its properties.
-func (c *Client) publishOf(m *message) *queueclient.AMQPMessage {
+func (c *Client) publishOf(m *message) *amqpconn.Message {
 	if m.key == "" {
 		m.key = c.as.topic
 	} else {
 		m.set(amqpExchange, sharedExchange)
 	}
-	out := &queueclient.AMQPMessage{
+	out := &amqpconn.Message{
 		Method: wire.Method{ID: wire.BasicPublish, Exchange: m.properties[amqpExchange], Key: m.key, Mandatory: true},
 		Body:   []byte(m.body),
 	}
@@ -131,10 +132,10 @@ func (c *Client) readAMQP() {
 	if c.releases() {
 		verdict.ID, verdict.Requeue = wire.BasicNack, true
 	}
-	c.as.amqp.Send(&queueclient.AMQPMessage{Method: verdict})
+	c.as.amqp.Send(&amqpconn.Message{Method: verdict})
 }
 
-func contentOfDelivery(d *queueclient.AMQPMessage) content {
+func contentOfDelivery(d *amqpconn.Message) content {
 	got := newContent(string(d.Body), d.Key)
 	got.set(amqpExchange, d.Exchange)
 	for _, p := range amqpTexts {

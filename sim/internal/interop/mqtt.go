@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/sim/internal/mqttclient"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
@@ -29,7 +30,7 @@ const (
 // device returns the client's device with a profile, or nil if it cannot connect. by gets its deliveries.
 func (c *Client) device(p mqttclient.Profile, by audience) *mqttclient.Device {
 	s, port := c.as, MQTTPort
-	p.Version = mqttclient.V5
+	p.Version = mqttconn.V5
 	if s.login != nil {
 		p.User, p.Password, port = s.login.User, s.login.Password, queueclient.LoginPort(port)
 	}
@@ -112,14 +113,14 @@ func (c *Client) writeMQTT(messages []*message) {
 	}
 	for _, m := range messages {
 		c.drawProperties(m, mqttContentType, mqttResponseTopic, mqttCorrelation)
-		p := mqttclient.Properties{
+		p := mqttconn.Properties{
 			ContentType: m.properties[mqttContentType], ResponseTopic: m.properties[mqttResponseTopic],
 			Correlation: m.properties[mqttCorrelation], UTF8: utf8.ValidString(m.body) && c.oneIn(2),
 			Expiry: pick[uint32](c.Rand, 0, messageExpiry), Alias: pick[uint16](c.Rand, 0, 1),
 		}
 		setFlags(&m.content, &p)
 		for _, name := range m.headerNames() {
-			p.User = append(p.User, mqttclient.UserProperty{Name: name, Value: m.headers[name]})
+			p.User = append(p.User, mqttconn.UserProperty{Name: name, Value: m.headers[name]})
 		}
 		c.note(check.Unknown, m)
 		d.Publish(mqttclient.Message{
@@ -132,7 +133,7 @@ func (c *Client) writeMQTT(messages []*message) {
 	}
 }
 
-func setFlags(m *content, p *mqttclient.Properties) {
+func setFlags(m *content, p *mqttconn.Properties) {
 	if p.UTF8 {
 		m.set(mqttUTF8, "true")
 	}

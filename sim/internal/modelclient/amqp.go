@@ -102,7 +102,7 @@ func (d *amqpDriver) publish(c *amqpConn, messages []model.Message) (result mode
 			return result, err
 		}
 		if m.ID == wire.BasicReturn {
-			id, _ := d.identify(string(m.body)) // the model finds a wrong one
+			id, _ := d.identify(string(m.Body)) // the model finds a wrong one
 			result.Returned = append(result.Returned, id)
 			continue
 		}
@@ -181,7 +181,7 @@ func (c *amqpConn) settle(op *model.AMQPOp) error {
 func (d *amqpDriver) takeInbox(client int) (list []model.Delivery, _ error) {
 	c := d.conns[client]
 	for _, m := range c.inbox {
-		id, err := d.identify(string(m.body))
+		id, err := d.identify(string(m.Body))
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package modelclient
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,10 +8,10 @@ import (
 
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 const (
-	amqpChannel = 1
 	// amqpHeartbeat, in seconds, ends a connection that its client has lost under faults, and so frees its messages.
 	amqpHeartbeat = 4
 	// amqpFrameMax is the least that RabbitMQ accepts.
@@ -22,8 +21,7 @@ const (
 // amqpConn is a connection with one channel, which has confirms.
 type amqpConn struct {
 	*link
-	partial   amqpMessage // whose content is arriving
-	bodySize  int
+	assembler amqpconn.Assembler
 	inbox     []amqpMessage // deliveries that the model has not seen
 	tags      []uint64      // of the unacknowledged ones that it has
 	published uint64
@@ -31,10 +29,8 @@ type amqpConn struct {
 
 // amqpMessage is a method, with its content if it has any.
 type amqpMessage struct {
-	wire.Method
-	properties wire.Properties
-	body       []byte
-	queue      string // of a delivery
+	amqpconn.Message
+	queue string // of a delivery
 }
 
 func (p *Program) dialAMQP() (*amqpConn, error) {
@@ -43,27 +39,23 @@ func (p *Program) dialAMQP() (*amqpConn, error) {
 		return nil, err
 	}
 	c := &amqpConn{link: l}
-	start := wire.Method{ID: wire.ConnectionStartOK, Text: "PLAIN", Data: []byte("\x00guest\x00guest")}
+	handshake := amqpconn.Handshake{
+		Credentials: amqpconn.Plain("guest", "guest"), VirtualHost: p.VHost,
+		ChannelMax: amqpconn.Channel, FrameMax: amqpFrameMax, Pipelined: true,
+	}
 	if p.Login != nil {
-		start.Data = []byte("\x00" + p.Login.User + "\x00" + p.Login.Password)
+		handshake.Credentials = amqpconn.Plain(p.Login.User, p.Login.Password)
 	}
-	tune := wire.Method{ID: wire.ConnectionTuneOK, ChannelMax: amqpChannel, FrameMax: amqpFrameMax}
 	if p.rules.Faults {
-		tune.Heartbeat = amqpHeartbeat
+		handshake.Heartbeat = amqpHeartbeat
 	}
-	open := wire.Method{ID: wire.ConnectionOpen, Text: cmp.Or(p.VHost, "/")}
-	for _, step := range []struct {
-		request  []byte
-		response wire.MethodID
-	}{
-		{[]byte(wire.ProtocolHeader), wire.ConnectionStart},
-		{start.Append(nil, 0), wire.ConnectionTune},
-		{open.Append(tune.Append(nil, 0), 0), wire.ConnectionOpenOK},
-		{(&wire.Method{ID: wire.ChannelOpen}).Append(nil, amqpChannel), wire.ChannelOpenOK},
-		{(&wire.Method{ID: wire.ConfirmSelect}).Append(nil, amqpChannel), wire.ConfirmSelectOK},
-	} {
-		if err = c.send(step.request); err == nil {
-			_, err = c.await(c.deadline(), step.response)
+	confirms := amqpconn.Step{
+		Request: amqpconn.Encode(wire.Method{ID: wire.ConfirmSelect}), Response: wire.ConfirmSelectOK,
+	}
+	for _, step := range append(handshake.Steps(), confirms) {
+		err = c.send(step.Request)
+		if err == nil {
+			_, err = c.await(c.deadline(), step.Response)
 		}
 		if err != nil {
 			c.close()
@@ -73,12 +65,7 @@ func (p *Program) dialAMQP() (*amqpConn, error) {
 	return c, nil
 }
 
-func (c *amqpConn) post(m wire.Method) error {
-	if m.ID < wire.ChannelOpen {
-		return c.send(m.Append(nil, 0))
-	}
-	return c.send(m.Append(nil, amqpChannel))
-}
+func (c *amqpConn) post(m wire.Method) error { return c.send(amqpconn.Encode(m)) }
 
 // call sends a request and returns its response, which has the next id unless others are given.
 func (c *amqpConn) call(m wire.Method, responses ...wire.MethodID) (*amqpMessage, error) {
@@ -126,43 +113,29 @@ func (c *amqpConn) poll() error {
 // read returns the next method with its content.
 func (c *amqpConn) read(until host.Time) (*amqpMessage, error) {
 	for {
-		if len(c.received) < wire.PrefixBytes || int64(len(c.received)) < wire.FrameSize(c.received) {
+		size := amqpconn.FrameSize(c.received)
+		if size == 0 {
 			if err := c.fill(until); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		size := wire.FrameSize(c.received)
-		complete, err := c.assemble(c.received[:size])
+		m, err := c.assemble(c.received[:size])
 		c.received = c.received[size:]
 		if err != nil {
 			return nil, fmt.Errorf("%s sent a malformed frame: %w", c.addr, err)
 		}
-		if complete {
-			return new(c.partial), nil
+		if m != nil {
+			return &amqpMessage{Message: *m}, nil
 		}
 	}
 }
 
-// assemble adds a frame to partial, and reports whether that is complete.
-func (c *amqpConn) assemble(encoded []byte) (complete bool, _ error) {
-	f, err := wire.DecodeFrame(encoded)
+// assemble returns the message that a frame completes, or nil.
+func (c *amqpConn) assemble(encoded []byte) (*amqpconn.Message, error) {
+	frame, err := wire.DecodeFrame(encoded)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	switch m := &c.partial; f.Type {
-	case wire.FrameMethod:
-		*m = amqpMessage{}
-		err = m.Decode(f.Payload)
-		return !slices.Contains([]wire.MethodID{wire.BasicDeliver, wire.BasicGetOK, wire.BasicReturn}, m.ID), err
-	case wire.FrameHeader:
-		size, properties, err := wire.DecodeHeader(f.Payload)
-		c.bodySize = int(size)
-		return size == 0, cmp.Or(err, m.properties.Decode(properties))
-	case wire.FrameBody:
-		m.body = append(m.body, f.Payload...)
-		return len(m.body) >= c.bodySize, nil
-	default:
-		return false, nil
-	}
+	return c.assembler.Add(frame)
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 	"github.com/weirmq/weir/sim/internal/model"
 )
 
@@ -130,13 +131,13 @@ func (d *amqpDriver) appendPublish(frames []byte, m *model.Message) []byte {
 	}
 	// A delayed message has no queue yet, and so would always be returned.
 	publish := wire.Method{ID: wire.BasicPublish, Exchange: m.Exchange, Key: m.Key, Mandatory: !m.Delayed}
-	frames = publish.Append(frames, amqpChannel)
-	return wire.AppendContent(frames, amqpChannel, &properties, []byte(d.body(m.ID, bodyBytes)), amqpFrameMax)
+	frames = publish.Append(frames, amqpconn.Channel)
+	return wire.AppendContent(frames, amqpconn.Channel, &properties, []byte(d.body(m.ID, bodyBytes)), amqpFrameMax)
 }
 
 // lastDeath returns the queue and the reason of the first entry in x-death, or "".
 func (m *amqpMessage) lastDeath() string {
-	for entry := range wire.Table(m.properties[wire.Headers]).Get("x-death").Elements {
+	for entry := range wire.Table(m.Properties[wire.Headers]).Get("x-death").Elements {
 		death := wire.Table(entry.Data)
 		return string(death.Get("queue").Data) + " " + string(death.Get("reason").Data)
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/sim/internal/model"
-	mqtt "github.com/weirmq/weir/sim/internal/mqttclient"
 )
 
 // mqttWait is the length of a Wait, after which some sessions and messages have expired.
@@ -26,9 +26,9 @@ type mqttDriver struct {
 type device struct {
 	conn       *link  // nil while it is offline
 	broker     string // the address of its latest connection
-	version    mqtt.Version
-	inbox      []mqtt.Message // that the model has not seen
-	unreleased []uint16       // packet identifiers of the QoS 2 messages that its session has got
+	version    mqttconn.Version
+	inbox      []mqttconn.Packet // messages that the model has not seen
+	unreleased []uint16          // packet identifiers of the QoS 2 messages that its session has got
 }
 
 func (d *mqttDriver) hangUp(vanish bool) {
@@ -103,14 +103,15 @@ func (d *mqttDriver) judge(op model.MQTTOp) error {
 // perform returns the flag of a CONNACK.
 func (d *mqttDriver) perform(v *device, op *model.MQTTOp) (present bool, err error) {
 	d.packets++
-	filter := mqtt.Filter{Pattern: op.Topic, QoS: byte(op.QoS)}
 	switch op.Kind {
 	case model.Connect:
 		return d.connect(v, op)
 	case model.Subscribe:
-		_, err = v.call(v.version.EncodeSubscription(filter, d.packets, false), mqtt.Suback)
+		request := mqttconn.Subscribe{ID: d.packets, Filter: op.Topic, QoS: byte(op.QoS)}
+		_, err = v.call(request.Encode(v.version), mqttconn.TypeSuback)
 	case model.Unsubscribe:
-		_, err = v.call(v.version.EncodeSubscription(filter, d.packets, true), mqtt.Unsuback)
+		request := mqttconn.Unsubscribe{ID: d.packets, Filter: op.Topic}
+		_, err = v.call(request.Encode(v.version), mqttconn.TypeUnsuback)
 	case model.Publish:
 		err = d.publish(v, op)
 	case model.Disconnect:
@@ -122,10 +123,10 @@ func (d *mqttDriver) perform(v *device, op *model.MQTTOp) (present bool, err err
 // disconnect pings first, because no response to a DISCONNECT shows that the server has read the acknowledgements.
 func (v *device) disconnect() error {
 	defer v.drop()
-	if _, err := v.call(mqtt.EncodeEmpty(mqtt.Pingreq), mqtt.Pingresp); err != nil {
+	if _, err := v.call(mqttconn.Pingreq(), mqttconn.TypePingresp); err != nil {
 		return err
 	}
-	if err := v.conn.send(mqtt.EncodeEmpty(mqtt.Disconnect)); err != nil {
+	if err := v.conn.send(mqttconn.Disconnect()); err != nil {
 		return err
 	}
 	if err := v.conn.fill(v.conn.deadline()); errors.Is(err, errSilent) { // any other error is the server's hang-up
@@ -135,51 +136,52 @@ func (v *device) disconnect() error {
 }
 
 func (d *mqttDriver) connect(v *device, op *model.MQTTOp) (present bool, _ error) {
-	v.version = mqtt.V311
+	v.version = mqttconn.V311
 	if op.V5 {
-		v.version = mqtt.V5
+		v.version = mqttconn.V5
 	}
-	profile := mqtt.Profile{ID: op.ClientID, Version: v.version, Expiry: uint32(op.Expiry)}
+	request := mqttconn.Connect{ClientID: op.ClientID, Clean: op.Clean, SessionExpiry: uint32(op.Expiry)}
 	if d.Login != nil {
-		profile.User = d.Login.User
-		profile.Password = d.Login.Password
+		request.User = d.Login.User
+		request.Password = d.Login.Password
 	}
-	connack, err := v.call(profile.EncodeConnect(op.Clean), mqtt.Connack)
-	if err == nil && !connack.Present {
+	connack, err := v.call(request.Encode(v.version), mqttconn.TypeConnack)
+	if err == nil && !connack.SessionPresent {
 		v.unreleased = nil
 	}
-	return connack.Present, err
+	return connack.SessionPresent, err
 }
 
 func (d *mqttDriver) publish(v *device, op *model.MQTTOp) (err error) {
-	m := &mqtt.Message{Topic: op.Topic, QoS: byte(op.QoS), Retain: op.Retain}
-	m.Expiry = uint32(op.Expiry)
+	m := mqttconn.Publish{ID: d.packets, Topic: op.Topic, QoS: byte(op.QoS), Retain: op.Retain}
+	m.Properties.Expiry = uint32(op.Expiry)
 	if op.ID != 0 {
 		m.Payload = []byte(d.body(op.ID, bodyBytes))
 	}
-	packet := v.version.EncodePublish(m, d.packets)
+	packet := m.Encode(v.version)
 	switch op.QoS {
 	case 0:
-		_, err = v.call(append(packet, mqtt.EncodeEmpty(mqtt.Pingreq)...), mqtt.Pingresp)
+		_, err = v.call(append(packet, mqttconn.Pingreq()...), mqttconn.TypePingresp)
 	case 1:
-		_, err = v.call(packet, mqtt.Puback)
+		_, err = v.call(packet, mqttconn.TypePuback)
 	default:
-		if _, err = v.call(packet, mqtt.Pubrec); err == nil {
-			_, err = v.call(mqtt.EncodeAck(mqtt.Pubrel, d.packets), mqtt.Pubcomp)
+		_, err = v.call(packet, mqttconn.TypePubrec)
+		if err == nil {
+			_, err = v.call(mqttconn.Ack(mqttconn.TypePubrel, d.packets), mqttconn.TypePubcomp)
 		}
 	}
 	return err
 }
 
-func (v *device) call(request []byte, response byte) (mqtt.Packet, error) {
+func (v *device) call(request []byte, response mqttconn.Type) (mqttconn.Packet, error) {
 	if err := v.conn.send(request); err != nil {
-		return mqtt.Packet{}, err
+		return mqttconn.Packet{}, err
 	}
 	return v.await(v.conn.deadline(), response)
 }
 
 // await returns the next packet of a type. It puts the messages that it passes into the inbox.
-func (v *device) await(until host.Time, response byte) (mqtt.Packet, error) {
+func (v *device) await(until host.Time, response mqttconn.Type) (mqttconn.Packet, error) {
 	for {
 		p, size, err := v.version.Decode(v.conn.received)
 		v.conn.received = v.conn.received[size:]
@@ -187,7 +189,7 @@ func (v *device) await(until host.Time, response byte) (mqtt.Packet, error) {
 		case err != nil:
 		case size == 0:
 			err = v.conn.fill(until)
-		case p.Refuses() || p.Type == mqtt.Disconnect:
+		case p.Refuses() || p.Type == mqttconn.TypeDisconnect:
 			err = unserved("%s sent the reason code %#x in a packet of type %d", v.conn.addr, p.Code, p.Type)
 		case p.Type == response:
 			return p, nil
@@ -200,23 +202,23 @@ func (v *device) await(until host.Time, response byte) (mqtt.Packet, error) {
 	}
 }
 
-func (v *device) acknowledge(p *mqtt.Packet) error {
+func (v *device) acknowledge(p *mqttconn.Packet) error {
 	switch {
-	case p.Type == mqtt.Pubrel:
+	case p.Type == mqttconn.TypePubrel:
 		v.unreleased = slices.DeleteFunc(v.unreleased, func(id uint16) bool { return id == p.ID })
-		return v.conn.send(mqtt.EncodeAck(mqtt.Pubcomp, p.ID))
-	case p.Type != mqtt.Publish:
+		return v.conn.send(mqttconn.Ack(mqttconn.TypePubcomp, p.ID))
+	case p.Type != mqttconn.TypePublish:
 		return fmt.Errorf("%s sent an unexpected packet of type %d", v.conn.addr, p.Type)
-	case p.Message.QoS == 2:
+	case p.QoS == 2:
 		if !slices.Contains(v.unreleased, p.ID) {
 			v.unreleased = append(v.unreleased, p.ID)
-			v.inbox = append(v.inbox, p.Message)
+			v.inbox = append(v.inbox, *p)
 		}
-		return v.conn.send(mqtt.EncodeAck(mqtt.Pubrec, p.ID))
+		return v.conn.send(mqttconn.Ack(mqttconn.TypePubrec, p.ID))
 	}
-	v.inbox = append(v.inbox, p.Message)
-	if p.Message.QoS == 1 {
-		return v.conn.send(mqtt.EncodeAck(mqtt.Puback, p.ID))
+	v.inbox = append(v.inbox, *p)
+	if p.QoS == 1 {
+		return v.conn.send(mqttconn.Ack(mqttconn.TypePuback, p.ID))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
 const (
@@ -34,7 +35,7 @@ type Observer interface {
 // Profile is what a device is configured with.
 type Profile struct {
 	ID      string
-	Version Version
+	Version mqttconn.Version
 	// Expiry is in seconds; with 0 the session ends with the connection. For V311 it is what the broker documents.
 	Expiry         uint32
 	Window         uint16 // the Receive Maximum of V5; 0 is the default
@@ -56,7 +57,7 @@ type Message struct {
 	Retain  bool
 	Value   check.Value
 	Payload []byte
-	Properties
+	mqttconn.Properties
 }
 
 // Will is a message that is not retained, with the delay of V5 in seconds.
@@ -145,8 +146,19 @@ func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will
 		p := &history.Publishes[l.record(&will.Message)]
 		p.Will, p.Delay = true, seconds(will.Delay)
 	}
-	l.write(d.encodeConnect(clean, will, keepAliveSeconds))
+	l.write(d.encodeConnect(clean, will))
 	return l
+}
+
+func (d *Device) encodeConnect(clean bool, will *Will) []byte {
+	connect := mqttconn.Connect{
+		ClientID: d.ID, Clean: clean, KeepAlive: keepAliveSeconds, User: d.User, Password: d.Password,
+		SessionExpiry: d.Expiry, ReceiveMaximum: d.Window,
+	}
+	if will != nil {
+		connect.Will = &mqttconn.Will{Topic: will.Topic, Payload: will.Payload, QoS: will.QoS, Delay: will.Delay}
+	}
+	return connect.Encode(d.Version)
 }
 
 func seconds(n uint32) int64 { return int64(n) * int64(time.Second) }
@@ -161,12 +173,12 @@ func (d *Device) resume(l *link, present bool) {
 	}
 	for _, m := range d.unfinished {
 		if m.released {
-			l.write(encodeAck(typePubrel, m.id))
+			l.write(mqttconn.Ack(mqttconn.TypePubrel, m.id))
 			continue
 		}
 		p := &d.observer.History().Publishes[m.index]
 		p.Connections = append(p.Connections, l.index)
-		l.write(d.Version.encodePublish(&m.Message, m.id, true))
+		l.write(d.encodePublish(m, true))
 	}
 	for _, f := range d.Filters {
 		if !slices.Contains(d.subscribed, f.Pattern) {
@@ -188,7 +200,14 @@ func (d *Device) Publish(m Message) {
 	if m.QoS > 0 {
 		d.unfinished = append(d.unfinished, out)
 	}
-	d.link.write(d.Version.encodePublish(&m, out.id, false))
+	d.link.write(d.encodePublish(out, false))
+}
+
+func (d *Device) encodePublish(m *outbound, duplicate bool) []byte {
+	return mqttconn.Publish{
+		ID: m.id, Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, Duplicate: duplicate,
+		Properties: m.Properties,
+	}.Encode(d.Version)
 }
 
 func (d *Device) find(id uint16) int {
@@ -231,11 +250,11 @@ func (d *Device) Disconnect(keepWill bool) (closed bool) {
 	}
 	l := d.link
 	defer l.close()
-	if keepWill && d.Version == V5 {
-		l.write(frame(typeDisconnect, 0, []byte{codeKeepWill}))
+	if keepWill && d.Version == mqttconn.V5 {
+		l.write(mqttconn.DisconnectWithWill())
 	} else {
 		d.observer.History().Connections[l.index].Disconnected = true
-		l.write(frame(typeDisconnect, 0, nil))
+		l.write(mqttconn.Disconnect())
 	}
 	l.silent = true
 	l.poll(Patience/3, nil)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
 // link is one connection of a device.
@@ -67,7 +68,11 @@ func (l *link) subscribe(f Filter, remove bool) {
 	history.Subscriptions = append(history.Subscriptions, check.MQTTSubscription{
 		Connection: l.index, Filter: f.Pattern, QoS: f.QoS, Remove: remove, Call: o.Stamp(),
 	})
-	l.write(l.device.Version.encodeSubscription(f, id, remove))
+	if remove {
+		l.write(mqttconn.Unsubscribe{ID: id, Filter: f.Pattern}.Encode(l.device.Version))
+		return
+	}
+	l.write(mqttconn.Subscribe{ID: id, Filter: f.Pattern, QoS: f.QoS}.Encode(l.device.Version))
 }
 
 // keepAlive pings while the connection is quiet or a response is due, and closes it if the broker stays silent.
@@ -82,7 +87,7 @@ func (l *link) keepAlive() {
 		l.close()
 	case l.pingedAt == 0 && (now.Sub(l.wroteAt) > time.Second || len(l.device.unfinished) > unfinishedMax/2):
 		l.pingedAt = now
-		l.write(frame(typePingreq, 0, nil))
+		l.write(mqttconn.Pingreq())
 	}
 }
 
@@ -110,7 +115,7 @@ func (l *link) poll(wait time.Duration, done func() bool) {
 
 func (l *link) serveUnread() {
 	for !l.closed {
-		p, size, err := l.device.Version.decode(l.unread)
+		p, size, err := l.device.Version.Decode(l.unread)
 		if err != nil {
 			l.misbehaved(err.Error(), &p)
 		}
@@ -122,41 +127,41 @@ func (l *link) serveUnread() {
 	}
 }
 
-func (l *link) misbehaved(what string, p *packet) {
+func (l *link) misbehaved(what string, p *mqttconn.Packet) {
 	l.device.observer.Misbehaved("MQTT client %s, connection %d: %s: %+v", l.device.ID, l.index, what, *p)
 	l.close()
 }
 
-func (l *link) serve(p *packet) {
+func (l *link) serve(p *mqttconn.Packet) {
 	switch {
-	case l.accepted == (p.kind == typeConnack):
+	case l.accepted == (p.Type == mqttconn.TypeConnack):
 		l.misbehaved("the first packet, and no other, must be CONNACK", p)
-	case p.kind == typeConnack:
+	case p.Type == mqttconn.TypeConnack:
 		l.connected(p)
-	case p.kind == typeSuback, p.kind == typeUnsuback:
+	case p.Type == mqttconn.TypeSuback, p.Type == mqttconn.TypeUnsuback:
 		l.subscribed(p)
-	case p.kind == typeDisconnect:
+	case p.Type == mqttconn.TypeDisconnect:
 		l.close()
 	case l.replaced:
-	case p.kind == typePingresp:
+	case p.Type == mqttconn.TypePingresp:
 		l.pingedAt = 0
-	case p.kind == typePublish:
+	case p.Type == mqttconn.TypePublish:
 		l.deliver(p)
-	case p.kind == typePubrel:
-		l.device.received = slices.DeleteFunc(l.device.received, func(id uint16) bool { return id == p.id })
-		l.acks = append(l.acks, encodeAck(typePubcomp, p.id)...)
+	case p.Type == mqttconn.TypePubrel:
+		l.device.received = slices.DeleteFunc(l.device.received, func(id uint16) bool { return id == p.ID })
+		l.acks = append(l.acks, mqttconn.Ack(mqttconn.TypePubcomp, p.ID)...)
 	default:
 		l.acknowledged(p)
 	}
 }
 
-func (l *link) connected(p *packet) {
+func (l *link) connected(p *mqttconn.Packet) {
 	d := l.device
 	switch {
-	case p.code == 0:
+	case p.Code == 0:
 		l.accepted = true
-		d.resume(l, p.present)
-	case p.code == codeUnavailable311 && d.Version == V311, p.code == codeUnavailable:
+		d.resume(l, p.SessionPresent)
+	case p.Code == mqttconn.CodeUnavailable311 && d.Version == mqttconn.V311, p.Code == mqttconn.CodeUnavailable:
 		d.Refusals++
 		l.close()
 	default: // its user and its ACLs may not exist yet
@@ -164,88 +169,88 @@ func (l *link) connected(p *packet) {
 	}
 }
 
-func (l *link) subscribed(p *packet) {
+func (l *link) subscribed(p *mqttconn.Packet) {
 	d := l.device
-	index, known := l.requests[p.id]
+	index, known := l.requests[p.ID]
 	if !known {
 		l.misbehaved("a response without a request", p)
 		return
 	}
-	delete(l.requests, p.id)
+	delete(l.requests, p.ID)
 	sub := &d.observer.History().Subscriptions[index]
 	switch {
-	case p.code >= codeFailure: // ACLs may deny it, or the broker be unavailable
+	case p.Code >= mqttconn.CodeFailure: // ACLs may deny it, or the broker be unavailable
 	case sub.Remove:
 		sub.Return = d.observer.Stamp()
 	default:
-		sub.Return, sub.QoS = d.observer.Stamp(), min(sub.QoS, p.code)
+		sub.Return, sub.QoS = d.observer.Stamp(), min(sub.QoS, p.Code)
 		d.subscribed = append(d.subscribed, sub.Filter)
 	}
 }
 
 // deliver hands a message to the application, unless its identifier shows that it is a repetition at QoS 2.
-func (l *link) deliver(p *packet) {
+func (l *link) deliver(p *mqttconn.Packet) {
 	d := l.device
-	value, known := d.observer.Identify(p.payload)
-	if !known && len(p.payload) > 0 {
+	value, known := d.observer.Identify(p.Payload)
+	if !known && len(p.Payload) > 0 {
 		l.misbehaved("a payload that nobody sent", p)
 		return
 	}
-	switch p.qos {
+	switch p.QoS {
 	case 1:
-		l.acks = append(l.acks, encodeAck(typePuback, p.id)...)
+		l.acks = append(l.acks, mqttconn.Ack(mqttconn.TypePuback, p.ID)...)
 	case 2:
-		l.acks = append(l.acks, encodeAck(typePubrec, p.id)...)
-		if slices.Contains(d.received, p.id) {
+		l.acks = append(l.acks, mqttconn.Ack(mqttconn.TypePubrec, p.ID)...)
+		if slices.Contains(d.received, p.ID) {
 			return
 		}
-		d.received = append(d.received, p.id)
+		d.received = append(d.received, p.ID)
 	}
-	properties, err := decodeProperties(p.encoded)
+	properties, err := mqttconn.DecodeProperties(p.EncodedProperties)
 	if err != nil {
 		l.misbehaved(err.Error(), p)
 		return
 	}
 	if d.OnMessage != nil {
-		d.OnMessage(&Message{Topic: p.topic, QoS: p.qos, Value: value, Payload: p.payload, Properties: properties})
+		d.OnMessage(&Message{Topic: p.Topic, QoS: p.QoS, Value: value, Payload: p.Payload, Properties: properties})
 	}
 	history := d.observer.History()
 	history.Deliveries = append(history.Deliveries, check.MQTTDelivery{
-		Connection: l.index, Value: value, Topic: p.topic, QoS: p.qos, Retained: p.retain, At: d.observer.Stamp(),
+		Connection: l.index, Value: value, Topic: p.Topic, QoS: p.QoS, Retained: p.Retain, At: d.observer.Stamp(),
 	})
 }
 
 // acknowledged serves PUBACK, PUBREC and PUBCOMP.
-func (l *link) acknowledged(p *packet) {
+func (l *link) acknowledged(p *mqttconn.Packet) {
 	d := l.device
-	i := d.find(p.id)
-	if i < 0 || p.kind != d.unfinished[i].awaited() {
+	i := d.find(p.ID)
+	if i < 0 || p.Type != d.unfinished[i].awaited() {
 		l.misbehaved("an acknowledgement that fits no message", p)
 		return
 	}
 	m := d.unfinished[i]
-	if p.kind != typePubcomp {
-		if p.code >= codeFailure {
+	if p.Type != mqttconn.TypePubcomp {
+		if p.Code >= mqttconn.CodeFailure {
 			l.misbehaved("a valid message was refused", p)
 			return
 		}
 		d.observer.History().Publishes[m.index].Return = d.observer.Stamp()
 		d.observer.Acknowledged(&m.Message)
 	}
-	if p.kind == typePubrec {
+	if p.Type == mqttconn.TypePubrec {
 		m.released = true
-		l.write(encodeAck(typePubrel, m.id))
+		l.write(mqttconn.Ack(mqttconn.TypePubrel, m.id))
 		return
 	}
 	d.unfinished = slices.Delete(d.unfinished, i, i+1)
 }
 
-func (m *outbound) awaited() byte {
+func (m *outbound) awaited() mqttconn.Type {
 	switch {
 	case m.QoS == 1:
-		return typePuback
+		return mqttconn.TypePuback
 	case m.released:
-		return typePubcomp
+		return mqttconn.TypePubcomp
 	}
-	return typePubrec
+	return mqttconn.TypePubrec
 }

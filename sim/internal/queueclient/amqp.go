@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 // The queues of the AMQP clients, each in the topic of its name.
@@ -97,9 +98,8 @@ func (c *AMQPClient) leave() {
 func (c *AMQPClient) appendPublish(frames []byte, exchange, key string, v check.Value) []byte {
 	c.published++
 	publish := wire.Method{ID: wire.BasicPublish, Exchange: exchange, Key: key, Mandatory: true}
-	frames = publish.Append(frames, amqpChannel)
 	body := c.Body(v, pick(c.Rand, 0, 100, 100, wire.FrameMin))
-	return wire.AppendContent(frames, amqpChannel, &wire.Properties{}, []byte(body), wire.FrameMin)
+	return append(frames, amqpconn.EncodeContent(publish, wire.Properties{}, []byte(body))...)
 }
 
 // Publish sends some messages at once, each to one queue or to two, and waits for their confirms.
@@ -200,9 +200,9 @@ func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list 
 	}
 	c.requests++
 	for _, m := range messages {
-		v, known := c.ValueIn(m.body)
+		v, known := c.ValueIn(m.Body)
 		if !known {
-			c.w.Fail("%s delivered %q, which nobody sent", queue, m.body)
+			c.w.Fail("%s delivered %q, which nobody sent", queue, m.Body)
 		}
 		d := len(c.history.Deliveries)
 		list = append(list, held{m.Tag, d})

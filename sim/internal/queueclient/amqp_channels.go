@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 // The work of PublishUnconfirmed.
@@ -124,10 +125,10 @@ func (u *unconfirmed) verify(reader *AMQPClient, clean bool) bool {
 
 // readNumbers holds the messages of a queue, and reports whether it has reached the end.
 func (c *AMQPClient) readNumbers(queue string) (numbers []int, whole bool) {
-	add := func(m *amqpMessage) {
-		n, err := strconv.Atoi(string(m.body))
+	add := func(m *amqpconn.Message) {
+		n, err := strconv.Atoi(string(m.Body))
 		if err != nil {
-			c.w.Fail("%s delivered %q, which nobody sent", queue, m.body)
+			c.w.Fail("%s delivered %q, which nobody sent", queue, m.Body)
 		}
 		numbers = append(numbers, n)
 	}

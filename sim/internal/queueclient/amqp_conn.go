@@ -1,20 +1,20 @@
 package queueclient
 
 import (
-	"io"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 // AMQPPort is the port on which every broker listens.
 const AMQPPort = "5672"
 
 const (
-	amqpChannel = 1
 	// amqpHeartbeat, in seconds, ends the connections of clients that have vanished. The clients send no heartbeats, so
 	// it also ends those that they leave idle.
 	amqpHeartbeat = 4
@@ -26,19 +26,11 @@ const (
 // failure it hangs up.
 type AMQPClient struct {
 	*Client
-	user      string        // that it names without a login
-	open      bool          // the channel is
-	tx        bool          // it has transactions
-	published uint64        // on it
-	inbox     []amqpMessage // that arrived while the client waited for something else
-
-}
-
-// amqpMessage is a method, with its body if it has one.
-type amqpMessage struct {
-	wire.Method
-	properties wire.Properties
-	body       []byte
+	user      string             // that it names without a login
+	open      bool               // the channel is
+	tx        bool               // it has transactions
+	published uint64             // on it
+	inbox     []amqpconn.Message // that arrived while the client waited for something else
 }
 
 // NewAMQPClient returns a client that begins at the n-th broker. The caller sets its Task.
@@ -65,25 +57,39 @@ func (c *AMQPClient) dial() bool {
 	if !c.connect(AMQPPort) {
 		return false
 	}
-	tune := wire.Method{ID: wire.ConnectionTuneOK, FrameMax: wire.FrameMin, Heartbeat: amqpHeartbeat}
-	start := c.Login.startOK()
-	if c.user != "" {
-		start = (&Login{User: c.user}).startOK()
-		tune.Heartbeat = crowdHeartbeat
-	}
 	mode := wire.Method{ID: wire.ConfirmSelect}
 	if c.tx {
 		mode.ID = wire.TxSelect
 	}
-	c.open = c.write([]byte(wire.ProtocolHeader)) && c.await(wire.ConnectionStart) != nil &&
-		c.post(start) && c.await(wire.ConnectionTune) != nil &&
-		c.post(tune) && c.call(wire.Method{ID: wire.ConnectionOpen, Text: "/"}) != nil &&
-		c.call(wire.Method{ID: wire.ChannelOpen}) != nil && c.call(mode) != nil
+	c.open = c.shakeHands() && c.call(mode) != nil
 	if c.open {
 		c.w.Responded(200, nil)
 		c.Login.accepted(c.addr)
 	}
 	return c.open
+}
+
+func (c *AMQPClient) shakeHands() bool {
+	handshake := amqpconn.Handshake{FrameMax: wire.FrameMin, Heartbeat: amqpHeartbeat}
+	login := c.Login
+	if c.user != "" {
+		login = &Login{User: c.user}
+		handshake.Heartbeat = crowdHeartbeat
+	}
+	if login != nil {
+		capabilities := wire.Table{}.With("authentication_failure_close", wire.True())
+		handshake.ClientProperties = wire.Table{}.With("capabilities", capabilities.Value())
+		handshake.Credentials = amqpconn.Plain(login.User, login.Password)
+	}
+	for _, step := range handshake.Steps() {
+		if !c.write(step.Request) {
+			return false
+		}
+		if step.Response != 0 && c.await(step.Response) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *AMQPClient) write(frames []byte) bool {
@@ -99,15 +105,10 @@ func (c *AMQPClient) write(frames []byte) bool {
 }
 
 // post sends a method without waiting.
-func (c *AMQPClient) post(m wire.Method) bool {
-	if m.ID < wire.ChannelOpen {
-		return c.write(m.Append(nil, 0))
-	}
-	return c.write(m.Append(nil, amqpChannel))
-}
+func (c *AMQPClient) post(m wire.Method) bool { return c.write(amqpconn.Encode(m)) }
 
 // call returns the response to a request, which has the next id, or nil.
-func (c *AMQPClient) call(m wire.Method) *amqpMessage {
+func (c *AMQPClient) call(m wire.Method) *amqpconn.Message {
 	if !c.post(m) {
 		return nil
 	}
@@ -115,7 +116,7 @@ func (c *AMQPClient) call(m wire.Method) *amqpMessage {
 }
 
 // await returns the next of some methods, or nil. It keeps the deliveries that it passes.
-func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
+func (c *AMQPClient) await(ids ...wire.MethodID) *amqpconn.Message {
 	for until := c.Host.Now().Add(c.Patience); ; {
 		m := c.read(until)
 		switch {
@@ -139,54 +140,13 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpMessage {
 }
 
 // read returns the next method with its body, or nil.
-func (c *AMQPClient) read(until host.Time) *amqpMessage {
-	var m amqpMessage
+func (c *AMQPClient) read(until host.Time) *amqpconn.Message {
 	c.conn.SetDeadlines(until, until)
-	for missing := -1; missing != 0; { // bytes of the body; -1 until that is known
-		f, err := c.readFrame()
-		if err != nil {
-			return nil
-		}
-		switch f.Type {
-		case wire.FrameMethod:
-			err = m.Decode(f.Payload)
-			if !slices.Contains([]wire.MethodID{wire.BasicDeliver, wire.BasicGetOK, wire.BasicReturn}, m.ID) {
-				missing = 0
-			}
-		case wire.FrameHeader:
-			var size uint64
-			size, err = m.decodeHeader(f.Payload)
-			missing = int(size)
-		case wire.FrameBody:
-			m.body = append(m.body, f.Payload...)
-			missing -= len(f.Payload)
-		}
-		if err != nil {
-			c.w.Fail("%s sent a malformed AMQP frame: %w", c.addr, err)
-			return nil
-		}
+	m, err := amqpconn.Read(c.conn)
+	if _, malformed := errors.AsType[*wire.Error](err); malformed {
+		c.w.Fail("%s sent a malformed AMQP frame: %w", c.addr, err)
 	}
-	return &m
-}
-
-func (m *amqpMessage) decodeHeader(payload []byte) (bodySize uint64, _ error) {
-	bodySize, encoded, err := wire.DecodeHeader(payload)
-	if err != nil {
-		return 0, err
-	}
-	return bodySize, m.properties.Decode(encoded)
-}
-
-func (c *AMQPClient) readFrame() (wire.Frame, error) {
-	p := make([]byte, wire.PrefixBytes)
-	if _, err := io.ReadFull(c.conn, p); err != nil {
-		return wire.Frame{}, err
-	}
-	p = append(p, make([]byte, wire.FrameSize(p)-wire.PrefixBytes)...)
-	if _, err := io.ReadFull(c.conn, p[wire.PrefixBytes:]); err != nil {
-		return wire.Frame{}, err
-	}
-	return wire.DecodeFrame(p)
+	return m
 }
 
 // sync reports whether the channel is open, and has stored all that was sent on it.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 // WorkAMQPCrowded counts the light clients that were served beside one that the broker had no memory for.
@@ -73,7 +74,7 @@ func (c *AMQPClient) openChannels(count int) (admitted bool, _ error) {
 		var frames []byte
 		opens := min(opensAtOnce, count-first)
 		for i := range opens {
-			frames = open.Append(frames, amqpChannel+1+uint16(first+i))
+			frames = open.Append(frames, amqpconn.Channel+1+uint16(first+i))
 		}
 		if !c.write(frames) {
 			return false, errCrowdingFailed

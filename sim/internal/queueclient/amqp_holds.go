@@ -7,6 +7,7 @@ import (
 	"time"
 
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 )
 
 // The queues of a Keeper. Nobody acknowledges their messages, whose bodies are their numbers.
@@ -57,8 +58,8 @@ func (c *AMQPClient) publishNumbers(queue string, first, n int) bool {
 	var frames []byte
 	for i := range n {
 		c.published++
-		frames = (&wire.Method{ID: wire.BasicPublish, Key: queue}).Append(frames, amqpChannel)
-		frames = wire.AppendContent(frames, amqpChannel, &wire.Properties{}, fmt.Append(nil, first+i), wire.FrameMin)
+		publish := wire.Method{ID: wire.BasicPublish, Key: queue}
+		frames = append(frames, amqpconn.EncodeContent(publish, wire.Properties{}, fmt.Append(nil, first+i))...)
 	}
 	confirmed := 0
 	if c.write(frames) {
@@ -68,7 +69,7 @@ func (c *AMQPClient) publishNumbers(queue string, first, n int) bool {
 }
 
 // get returns the response, or nil.
-func (c *AMQPClient) get(queue string) *amqpMessage {
+func (c *AMQPClient) get(queue string) *amqpconn.Message {
 	if !c.post(wire.Method{ID: wire.BasicGet, Queue: queue}) {
 		return nil
 	}
@@ -143,15 +144,15 @@ func (k *Keeper) checkInbox() {
 	k.inbox = nil
 }
 
-func (k *Keeper) checkDelivery(queue string, m *amqpMessage) {
-	name := fmt.Sprintf("%s#%s", queue, m.body)
+func (k *Keeper) checkDelivery(queue string, m *amqpconn.Message) {
+	name := fmt.Sprintf("%s#%s", queue, m.Body)
 	switch {
 	case k.holds[name]:
 		k.w.Fail("%s delivered %s again to the channel that holds it", k.addr, name)
 	case k.seen[name] && !m.Redelivered:
 		k.w.Fail("%s delivered %s again, without the flag redelivered", k.addr, name)
 	case queue == AMQPOrdered && k.sole:
-		number, _ := strconv.Atoi(string(m.body))
+		number, _ := strconv.Atoi(string(m.Body))
 		for _, earlier := range k.confirmed {
 			if earlier < number && !k.holds[fmt.Sprint(queue, "#", earlier)] {
 				k.w.Fail("%s delivered %s before message %d, whose holder is gone", k.addr, name, earlier)
@@ -177,8 +178,8 @@ func (k *Keeper) meetRival() {
 	case got == nil:
 	case got.ID == wire.BasicGetEmpty:
 		k.w.Count(WorkAMQPKept)
-	case k.holds[fmt.Sprintf("%s#%s", AMQPKept, got.body)] && k.get(AMQPKept) != nil:
-		k.w.Fail("%s delivered %s#%s, which an open channel at %s holds", rival.addr, AMQPKept, got.body, k.addr)
+	case k.holds[fmt.Sprintf("%s#%s", AMQPKept, got.Body)] && k.get(AMQPKept) != nil:
+		k.w.Fail("%s delivered %s#%s, which an open channel at %s holds", rival.addr, AMQPKept, got.Body, k.addr)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/httpwire"
 )
 
@@ -48,15 +47,6 @@ func (l *Login) port(open string) string {
 		return open
 	}
 	return LoginPort(open)
-}
-
-func (l *Login) startOK() wire.Method {
-	m := wire.Method{ID: wire.ConnectionStartOK, Text: "PLAIN"}
-	if l != nil {
-		m.Args = m.Args.With("capabilities", wire.Table{}.With("authentication_failure_close", wire.True()).Value())
-		m.Data = []byte("\x00" + l.User + "\x00" + l.Password)
-	}
-	return m
 }
 
 // grpcHeader identifies a RocketMQ client, and signs its call if it has a login.

@@ -76,7 +76,7 @@ func (c *Client) KeepsRemoting() bool {
 func (f *RemotingFrame) IsResponse() bool { return f.Flag&1 != 0 }
 
 func (c *Client) encodeRemoting(code int, body []byte, fields []any) []byte {
-	f := RemotingFrame{Code: code, Fields: map[string]string{}}
+	f := RemotingFrame{Code: code, Fields: map[string]string{}, Body: body}
 	for pair := range slices.Chunk(fields, 2) {
 		f.Fields[fmt.Sprint(pair[0])] = fmt.Sprint(pair[1])
 	}
@@ -88,23 +88,40 @@ func (c *Client) encodeRemoting(code int, body []byte, fields []any) []byte {
 		}
 		f.Fields["Signature"] = base64.StdEncoding.EncodeToString([]byte(mac(sha1.New, c.Login.Secret, signed+string(body))))
 	}
-	header, _ := json.Marshal(f) // it has only integers and strings
-	prefix := binary.BigEndian.AppendUint32(nil, uint32(4+len(header)+len(body)))
-	return slices.Concat(binary.BigEndian.AppendUint32(prefix, uint32(len(header))), header, body)
+	return f.Encode()
 }
 
-func readRemoting(in io.Reader) (f RemotingFrame, _ error) {
-	var prefix [8]byte
-	if _, err := io.ReadFull(in, prefix[:]); err != nil {
-		return f, err
-	}
-	rest, headerBytes := make([]byte, binary.BigEndian.Uint32(prefix[:])-4), binary.BigEndian.Uint32(prefix[4:])
-	if _, err := io.ReadFull(in, rest); err != nil {
-		return f, err
-	}
-	f.Body = rest[headerBytes:]
-	err := json.Unmarshal(rest[:headerBytes], &f)
+// remotingLengthBytes is the size of each of the two lengths that begin a frame: that of the rest of the frame, and
+// that of its JSON header.
+const remotingLengthBytes = 4
+
+// Encode returns the frame's bytes.
+func (f *RemotingFrame) Encode() []byte {
+	header, _ := json.Marshal(f) // it has only integers and strings
+	prefix := binary.BigEndian.AppendUint32(nil, uint32(remotingLengthBytes+len(header)+len(f.Body)))
+	prefix = binary.BigEndian.AppendUint32(prefix, uint32(len(header)))
+	return slices.Concat(prefix, header, f.Body)
+}
+
+// DecodeRemoting decodes what follows the first length of a frame.
+func DecodeRemoting(frame []byte) (RemotingFrame, error) {
+	bodyAt := remotingLengthBytes + binary.BigEndian.Uint32(frame)
+	f := RemotingFrame{Body: frame[bodyAt:]}
+	err := json.Unmarshal(frame[remotingLengthBytes:bodyAt], &f)
 	return f, err
+}
+
+func readRemoting(in io.Reader) (RemotingFrame, error) {
+	var lengths [2 * remotingLengthBytes]byte
+	if _, err := io.ReadFull(in, lengths[:]); err != nil {
+		return RemotingFrame{}, err
+	}
+	frame := make([]byte, binary.BigEndian.Uint32(lengths[:]))
+	copy(frame, lengths[remotingLengthBytes:])
+	if _, err := io.ReadFull(in, frame[remotingLengthBytes:]); err != nil {
+		return RemotingFrame{}, err
+	}
+	return DecodeRemoting(frame)
 }
 
 // RemotingMessage is one of those that a pull returns.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/amqpconn"
 	"github.com/weirmq/weir/internal/httpwire"
 )
 
@@ -69,39 +70,24 @@ func (c *Client) RocketMQ(method string, request proto.Message, wait time.Durati
 	return messages, c.reply(res)
 }
 
-// AMQPMessage is a method, with its content if it has any.
-type AMQPMessage struct {
-	wire.Method
-	Properties wire.Properties
-	Body       []byte
-}
-
-func (m *amqpMessage) export() *AMQPMessage {
-	if m == nil {
-		return nil
-	}
-	return &AMQPMessage{m.Method, m.properties, m.body}
-}
-
 // Send connects if it must, sends a method on a channel with confirms, and reports whether it has.
-func (c *AMQPClient) Send(m *AMQPMessage) bool {
+func (c *AMQPClient) Send(m *amqpconn.Message) bool {
 	if !c.dial() {
 		return false
 	}
-	frames := m.Append(nil, amqpChannel)
 	if m.ID == wire.BasicPublish {
-		frames = wire.AppendContent(frames, amqpChannel, &m.Properties, m.Body, wire.FrameMin)
+		return c.write(amqpconn.EncodeContent(m.Method, m.Properties, m.Body))
 	}
-	return c.write(frames)
+	return c.post(m.Method)
 }
 
 // Await returns the next of some methods, or nil if the connection has ended.
-func (c *AMQPClient) Await(ids ...wire.MethodID) *AMQPMessage { return c.await(ids...).export() }
+func (c *AMQPClient) Await(ids ...wire.MethodID) *amqpconn.Message { return c.await(ids...) }
 
 // Deliveries returns those that Await has passed since the last call.
-func (c *AMQPClient) Deliveries() (list []*AMQPMessage) {
+func (c *AMQPClient) Deliveries() (list []*amqpconn.Message) {
 	for i := range c.inbox {
-		list = append(list, c.inbox[i].export())
+		list = append(list, &c.inbox[i])
 	}
 	c.inbox = nil
 	return list

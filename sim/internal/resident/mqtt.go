@@ -1,28 +1,9 @@
 package resident
 
 import (
-	"encoding/binary"
 	"fmt"
-)
 
-// The types of MQTT 3.1.1 packets, as the upper half of their first byte.
-const (
-	mqttConnect   = 0x10
-	mqttConnack   = 0x20
-	mqttPublish   = 0x30
-	mqttPuback    = 0x40
-	mqttPubrec    = 0x50
-	mqttPubrel    = 0x60
-	mqttPubcomp   = 0x70
-	mqttSubscribe = 0x80
-	mqttSuback    = 0x90
-
-	mqttTypeMask = 0xf0
-	// mqttReserved is the flag that PUBREL and SUBSCRIBE must have.
-	mqttReserved = 0x02
-
-	mqttCleanSession = 0x02
-	mqttWillAtQoS1   = 0x0c
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
 // mqttClient speaks MQTT 3.1.1 without a keep-alive, so it leaves only when the broker ends the connection.
@@ -35,58 +16,55 @@ type mqttClient struct {
 
 func (m mqttClient) protocol() Protocol { return Protocol{m.name, mqttPort, m.produce, m.consume} }
 
-// writeMQTT sends a packet of less than 128 bytes, as all of an application's are.
-func (c *client) writeMQTT(first byte, body string) error {
-	return c.write(append([]byte{first, byte(len(body))}, body...))
-}
-
-func mqttString(s string) string { return string([]byte{0, byte(len(s))}) + s }
-
-func (c *client) readMQTT() (packetType byte, body string, _ error) {
-	const headerBytes = 2
-	packet, err := c.readFrame(0, func(p []byte) int {
-		if len(p) < headerBytes {
-			return 0
+// readMQTT waits for the next packet without a deadline.
+func (c *client) readMQTT() (mqttconn.Packet, error) {
+	c.conn.SetDeadlines(0, 0)
+	for {
+		p, size, err := mqttconn.V311.Decode(c.unread)
+		c.unread = c.unread[size:]
+		if size > 0 || err != nil {
+			return p, err
 		}
-		return headerBytes + int(p[1])
-	})
-	if err != nil {
-		return 0, "", err
+		if err := c.readMore(); err != nil {
+			return mqttconn.Packet{}, err
+		}
 	}
-	return packet[0] & mqttTypeMask, string(packet[headerBytes:]), nil
 }
 
-// callMQTT sends a packet and returns the body of its response, which must come next.
-func (c *client) callMQTT(first byte, body string, responseType byte) (string, error) {
-	if err := c.writeMQTT(first, body); err != nil {
-		return "", err
+// callMQTT sends a packet and returns its response, which must come next.
+func (c *client) callMQTT(request []byte, responseType mqttconn.Type) (mqttconn.Packet, error) {
+	if err := c.write(request); err != nil {
+		return mqttconn.Packet{}, err
 	}
-	packetType, response, err := c.readMQTT()
-	if err == nil && packetType != responseType {
-		return "", fmt.Errorf("the broker answered the MQTT packet %#x with %#x", first, packetType)
+	response, err := c.readMQTT()
+	if err == nil && response.Type != responseType {
+		return response, fmt.Errorf("the broker sent the MQTT packet %v instead of %v", response.Type, responseType)
 	}
 	return response, err
 }
 
-// connectMQTT reports whether the broker has resumed a session. will is the end of the packet.
-func (c *client) connectMQTT(flags byte, will string) (resumed bool, _ error) {
-	header := mqttString("MQTT") + string([]byte{4, flags, 0, 0})
-	connack, err := c.callMQTT(mqttConnect, header+mqttString(c.Name+"-"+string(c.role))+will, mqttConnack)
+// connectMQTT sends a CONNECT with the client's id, and reports whether the broker has resumed a session.
+func (c *client) connectMQTT(connect mqttconn.Connect) (resumed bool, _ error) {
+	connect.ClientID = c.Name + "-" + string(c.role)
+	connack, err := c.callMQTT(connect.Encode(mqttconn.V311), mqttconn.TypeConnack)
 	if err != nil {
 		return false, err
 	}
-	if connack[1] != 0 {
-		return false, fmt.Errorf("the broker sent CONNACK %d", connack[1])
+	if connack.Refuses() {
+		return false, fmt.Errorf("the broker sent CONNACK %d", connack.Code)
 	}
-	return connack[0] != 0, nil
+	return connack.SessionPresent, nil
 }
+
+// mqttReceipt is the receipt of a QoS 2 exchange that has come as far as its PUBREC.
+func mqttReceipt(packetID uint16) string { return fmt.Sprint(packetID) }
 
 func (m mqttClient) connect(c *client) error {
 	if !m.persistent {
-		_, err := c.connectMQTT(mqttCleanSession, "")
+		_, err := c.connectMQTT(mqttconn.Connect{Clean: true})
 		return err
 	}
-	resumed, err := c.connectMQTT(0, "")
+	resumed, err := c.connectMQTT(mqttconn.Connect{})
 	if err == nil && c.started && !resumed {
 		c.started = false
 		return fmt.Errorf("%w: the broker has no session", ErrEvicted)
@@ -99,19 +77,20 @@ func (m mqttClient) produce(c *client) error {
 		return err
 	}
 	c.started = true
-	return c.produce(func(body string) (err error) {
-		id := string(binary.BigEndian.AppendUint16(nil, uint16(1+c.sending%1000)))
-		publish := mqttString(c.Name) + id + body
+	return c.produce(func(body string) error {
+		id := uint16(1 + c.sending%1000)
+		publish := mqttconn.Publish{ID: id, Topic: c.Name, Payload: []byte(body), QoS: m.qos}.Encode(mqttconn.V311)
 		if m.qos == 1 {
-			_, err = c.callMQTT(mqttPublish|1<<1, publish, mqttPuback)
+			_, err := c.callMQTT(publish, mqttconn.TypePuback)
 			return err
 		}
 		if c.receipt == "" { // or else an earlier connection has had the PUBREC
-			c.receipt, err = c.callMQTT(mqttPublish|2<<1, publish, mqttPubrec)
+			if _, err := c.callMQTT(publish, mqttconn.TypePubrec); err != nil {
+				return err
+			}
+			c.receipt = mqttReceipt(id)
 		}
-		if err == nil {
-			_, err = c.callMQTT(mqttPubrel|mqttReserved, id, mqttPubcomp)
-		}
+		_, err := c.callMQTT(mqttconn.Ack(mqttconn.TypePubrel, id), mqttconn.TypePubcomp)
 		return err
 	})
 }
@@ -124,7 +103,8 @@ func leaveWills(c *client) error {
 			return err
 		}
 		defer c.hangUp()
-		_, err := c.connectMQTT(mqttCleanSession|mqttWillAtQoS1, mqttString(c.Name)+mqttString(body))
+		will := &mqttconn.Will{Topic: c.Name, Payload: []byte(body), QoS: 1}
+		_, err := c.connectMQTT(mqttconn.Connect{Clean: true, Will: will})
 		return err
 	})
 }
@@ -137,7 +117,7 @@ func (m mqttClient) consume(c *client) error {
 	}
 	isSubscribed := m.persistent && c.started
 	if err == nil && !isSubscribed {
-		err = c.writeMQTT(mqttSubscribe|mqttReserved, "\x00\x01"+mqttString(filter)+string([]byte{m.qos}))
+		err = c.write(mqttconn.Subscribe{ID: 1, Filter: filter, QoS: m.qos}.Encode(mqttconn.V311))
 	}
 	for err == nil {
 		err = m.handlePacket(c)
@@ -146,34 +126,32 @@ func (m mqttClient) consume(c *client) error {
 }
 
 func (m mqttClient) handlePacket(c *client) error {
-	packetType, body, err := c.readMQTT()
+	p, err := c.readMQTT()
 	switch {
 	case err != nil:
 		return err
-	case packetType == mqttSuback && body[2] != m.qos:
-		return fmt.Errorf("the broker sent SUBACK %#x", body[2])
-	case packetType == mqttSuback:
+	case p.Type == mqttconn.TypeSuback && p.Code != m.qos:
+		return fmt.Errorf("the broker sent SUBACK %#x", p.Code)
+	case p.Type == mqttconn.TypeSuback:
 		c.started = true
 		return nil
-	case packetType == mqttPubrel:
+	case p.Type == mqttconn.TypePubrel:
 		c.receipt = ""
-		return c.acknowledge(c.writeMQTT(mqttPubcomp, body))
-	case packetType != mqttPublish:
-		return fmt.Errorf("the broker sent the MQTT packet %#x", packetType)
+		return c.acknowledge(c.write(mqttconn.Ack(mqttconn.TypePubcomp, p.ID)))
+	case p.Type != mqttconn.TypePublish:
+		return fmt.Errorf("the broker sent the MQTT packet %v", p.Type)
 	}
-	body = body[len(mqttString(c.Name)):]
-	id, payload := body[:2], body[2:]
 	if m.qos == 1 {
-		if err := c.receive(payload); err != nil {
+		if err := c.receive(string(p.Payload)); err != nil {
 			return err
 		}
-		return c.acknowledge(c.writeMQTT(mqttPuback, id))
+		return c.acknowledge(c.write(mqttconn.Ack(mqttconn.TypePuback, p.ID)))
 	}
-	if c.receipt != id { // or else the broker repeats what it has not released
-		c.receipt = id
-		if err := c.receive(payload); err != nil {
+	if c.receipt != mqttReceipt(p.ID) { // or else the broker repeats what it has not released
+		c.receipt = mqttReceipt(p.ID)
+		if err := c.receive(string(p.Payload)); err != nil {
 			return err
 		}
 	}
-	return c.writeMQTT(mqttPubrec, id)
+	return c.write(mqttconn.Ack(mqttconn.TypePubrec, p.ID))
 }

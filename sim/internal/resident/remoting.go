@@ -1,10 +1,7 @@
 package resident
 
 import (
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/weirmq/weir/sim/internal/queueclient"
@@ -22,14 +19,9 @@ const (
 
 // callRemoting makes one attempt with a request.
 func (c *client) callRemoting(code int, body string, fields map[string]string) (f queueclient.RemotingFrame, _ error) {
-	const lengthBytes, pullFoundNothing, pullAgain = 4, 19, 20
-	header, err := json.Marshal(queueclient.RemotingFrame{Code: code, Fields: fields})
-	if err != nil {
-		return f, err
-	}
-	prefix := binary.BigEndian.AppendUint32(nil, uint32(lengthBytes+len(header)+len(body)))
-	prefix = binary.BigEndian.AppendUint32(prefix, uint32(len(header)))
-	if err := c.write(slices.Concat(prefix, header, []byte(body))); err != nil {
+	const pullFoundNothing, pullAgain = 19, 20
+	request := queueclient.RemotingFrame{Code: code, Fields: fields, Body: []byte(body)}
+	if err := c.write(request.Encode()); err != nil {
 		return f, err
 	}
 	for until := c.startRequest(); !f.IsResponse(); { // the broker's own requests need no response
@@ -37,9 +29,8 @@ func (c *client) callRemoting(code int, body string, fields map[string]string) (
 		if err != nil {
 			return f, err
 		}
-		bodyAt := lengthBytes + binary.BigEndian.Uint32(frame)
-		f = queueclient.RemotingFrame{Body: frame[bodyAt:]}
-		if err := json.Unmarshal(frame[lengthBytes:bodyAt], &f); err != nil {
+		f, err = queueclient.DecodeRemoting(frame)
+		if err != nil {
 			return f, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
-	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttproto"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/node"
 )
 
@@ -132,7 +132,7 @@ func TestAConnectionKeepsReadingWhileWritesArePending(t *testing.T) {
 			c.publish(retain, 0, fmt.Sprint("state/", i), "x")
 			c.requestSubscription(fmt.Sprint("set/", i), 1)
 		}
-		c.send(0xc0, "")
+		c.write(mqttconn.Pingreq())
 		c.expect("PINGRESP")
 		c.expect(slices.Repeat([]string{"SUBACK 01"}, 200)...)
 		assert.Less(t, u.h.Now().Sub(began), 2*time.Second, "of virtual time")
@@ -143,7 +143,7 @@ func TestAConnectionKeepsReadingWhileWritesArePending(t *testing.T) {
 			sensor.publish(retain, 0, "sensor/status", "up")
 			sensor.requestSubscription("sensor/status", 0)
 			sensor.publish(0, 0, "sensor/reading", "1")
-			sensor.send(0xe0, "")
+			sensor.write(mqttconn.Disconnect())
 		}
 		c.expect(slices.Repeat([]string{"sensor/status=up q0 #0", "sensor/reading=1 q0 #0"}, 3)...)
 		c.expect("nothing")
@@ -174,7 +174,7 @@ func TestAStoredValueDoesNotOvertakeItsPublishersMessages(t *testing.T) {
 			for packet := sub.next(); strings.HasPrefix(packet, "a="); packet = sub.next() {
 				got += packet[2:3]
 				id, _ := strconv.Atoi(strings.Fields(packet)[2][1:])
-				sub.ack(mqttproto.TypePuback, id)
+				sub.ack(mqttconn.TypePuback, id)
 			}
 			assert.Contains(t, []string{"op12", "12op2"}, got)
 		}
@@ -205,7 +205,7 @@ func TestPipelinedPacketsTakeEffectInOrder(t *testing.T) {
 			c.requestSubscription(fmt.Sprint("$share/g/", i), 1)
 		}
 		c.publish(qos2, 7, "a", "one")
-		c.ack(mqttproto.TypePubrel, 7)
+		c.ack(mqttconn.TypePubrel, 7)
 		c.requestSubscription("b", 0)
 		c.publish(retain, 0, "b", "1")
 		c.publish(retain, 0, "b", "2")
@@ -314,24 +314,26 @@ func TestABegunDeliveryIsCompletedAfterAnUnsubscribe(t *testing.T) {
 		sub.store(retain, "a", "x")
 		sub.subscribe("a", 1)
 		sub.expect("a=x q1 #1 retained")
-		sub.send(0xa2, number(2)+"\x00"+text("a"))
+		sub.write(mqttconn.Unsubscribe{ID: 2, Filter: "a"}.Encode(sub.version))
 		sub.expect("UNSUBACK 00")
 		u.resume(reader).expect("a=x q1 #1 retained dup")
 	})
 }
 
 func TestABridgeGetsRetainFlagsAndNotItsOwnMessages(t *testing.T) {
-	for _, protocol := range []string{text("MQTT") + "\x84", text("MQIsdp") + "\x83"} {
+	for _, version := range []mqttconn.Version{mqttconn.V311, mqttconn.V31} {
 		newRig(t, nil).do(func(u *user) {
 			const state = "$SYS/broker/connection/edge/state"
 			other, bridge := u.connect(hello{}), u.dial(openAddr)
 			other.subscribe(state, 0)
-			bridge.send(0x10, protocol+"\x2c\x00\x00"+text("edge")+text(state)+text("0"))
-			bridge.send(0x82, number(1)+text("#")+"\x00")
+			bridge.version = version
+			will := &mqttconn.Will{Topic: state, Payload: []byte("0"), QoS: 1, Retain: true}
+			bridge.write(mqttconn.Connect{ClientID: "edge", Bridge: true, Will: will}.Encode(version))
+			bridge.requestSubscription("#", 0)
 			bridge.expect("CONNACK 00 00", "SUBACK 00")
 			bridge.store(0, "$SYS/forbidden", "x")
 			bridge.store(0, "up", "x")
-			other.store(retain, "down", "\x00x") // the client reads the first byte as MQTT 5's properties
+			other.store(retain, "down", "x")
 			bridge.expect("down=x q0 #0 retained")
 			bridge.hangUp()
 			other.expect(state + "=0 q0 #0")

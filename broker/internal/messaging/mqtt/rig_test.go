@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttproto"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
@@ -127,7 +127,7 @@ func (u *user) kafka(req kmsg.Request) kmsg.Response {
 	c := u.dial(kafkaAddr)
 	defer c.hangUp()
 	var wire kafkawire.Client
-	c.write(string(wire.Frame(req)))
+	c.write(wire.Frame(req))
 	response := req.ResponseKind()
 	assert.NoError(u.t, wire.Receive(c.r, 1, response))
 	return response
@@ -135,14 +135,15 @@ func (u *user) kafka(req kmsg.Request) kmsg.Response {
 
 type client struct {
 	*user
-	conn host.Conn
-	r    *bufio.Reader
+	conn    host.Conn
+	r       *bufio.Reader
+	version mqttconn.Version
 }
 
 func (u *user) dial(addr string) *client {
 	conn, err := u.h.Network().Dial(u.sc, addr)
 	assert.NoError(u.t, err)
-	return &client{user: u, conn: conn, r: bufio.NewReader(conn)}
+	return &client{user: u, conn: conn, r: bufio.NewReader(conn), version: mqttconn.V5}
 }
 
 // hello is a CONNECT.
@@ -152,28 +153,20 @@ type hello struct {
 	expiry, window  int
 }
 
-func number(n int) string  { return string(binary.BigEndian.AppendUint16(nil, uint16(n))) }
-func text(s string) string { return number(len(s)) + s }
-
 // open sends a CONNECT, and leaves the response to the caller.
 func (u *user) open(p hello) *client {
-	addr, flags, tail := openAddr, byte(0), text(p.id)
-	properties := "\x11\x00\x00" + number(p.expiry)
-	if p.window > 0 {
-		properties += "\x21" + number(p.window)
-	}
-	if p.clean {
-		flags |= 0x02
+	connect := mqttconn.Connect{
+		ClientID: p.id, Clean: p.clean, Password: p.token, SessionExpiry: uint32(p.expiry), ReceiveMaximum: uint16(p.window),
 	}
 	if p.will != "" {
-		flags |= 0x2c // retained, with QoS 1
-		tail += "\x00" + text(p.will) + text("gone")
+		connect.Will = &mqttconn.Will{Topic: p.will, Payload: []byte("gone"), QoS: 1, Retain: true}
 	}
+	addr := openAddr
 	if p.token != "" {
-		addr, flags, tail = loginAddr, flags|0x40, tail+text(p.token)
+		addr = loginAddr
 	}
 	c := u.dial(addr)
-	c.send(0x10, text("MQTT")+string([]byte{5, flags, 0, 0, byte(len(properties))})+properties+tail)
+	c.write(connect.Encode(c.version))
 	return c
 }
 
@@ -191,19 +184,23 @@ func (u *user) resume(p hello) *client {
 	return c
 }
 
-func (c *client) write(data string) {
-	_, _ = c.conn.Write([]byte(data)) // the next read shows that the server has closed
+func (c *client) write(data []byte) {
+	_, _ = c.conn.Write(data) // the next read shows that the server has closed
 }
 
+// send writes a packet whose exact bytes are under test. number and text encode the fields of its body.
 func (c *client) send(first byte, body string) {
-	c.write(string(binary.AppendUvarint([]byte{first}, uint64(len(body)))) + body)
+	c.write(mqttconn.Frame{Type: mqttconn.Type(first >> 4), Flags: first & 0x0f, Body: []byte(body)}.Encode())
 }
+
+func number(n int) string  { return string(binary.BigEndian.AppendUint16(nil, uint16(n))) }
+func text(s string) string { return number(len(s)) + s }
 
 func (c *client) hangUp() { assert.NoError(c.t, c.conn.Close()) }
 
 func (c *client) disconnect() {
 	c.t.Helper()
-	c.send(0xe0, "")
+	c.write(mqttconn.Disconnect())
 	c.expect("closed")
 }
 
@@ -216,11 +213,10 @@ const (
 )
 
 func (c *client) publish(flags byte, id int, topic, payload string) {
-	head := text(topic)
-	if id > 0 {
-		head += number(id)
-	}
-	c.send(0x30|flags, head+"\x00"+payload)
+	c.write(mqttconn.Publish{
+		ID: uint16(id), Topic: topic, Payload: []byte(payload),
+		QoS: (flags & (qos1 | qos2)) >> 1, Retain: flags&retain != 0, Duplicate: flags&dup != 0,
+	}.Encode(c.version))
 }
 
 // store publishes with QoS 1, and waits for the acknowledgement.
@@ -230,9 +226,7 @@ func (c *client) store(flags byte, topic, payload string) {
 	c.expect("PUBACK 1")
 }
 
-func (c *client) ack(t mqttproto.Type, id int) {
-	c.write(string(mqttproto.Encoder{}.AppendAck(nil, mqttproto.Ack{Type: t, ID: uint16(id)})))
-}
+func (c *client) ack(t mqttconn.Type, id int) { c.write(mqttconn.Ack(t, uint16(id))) }
 
 func (c *client) subscribe(filter string, qos byte) {
 	c.t.Helper()
@@ -241,38 +235,40 @@ func (c *client) subscribe(filter string, qos byte) {
 }
 
 func (c *client) requestSubscription(filter string, qos byte) {
-	c.send(0x82, number(1)+"\x00"+text(filter)+string([]byte{qos}))
+	c.write(mqttconn.Subscribe{ID: 1, Filter: filter, QoS: qos}.Encode(c.version))
 }
 
 // next describes the next packet, or returns "closed" or "nothing". Spaces that pad a payload are left out.
 func (c *client) next() string {
 	c.conn.SetDeadlines(c.h.Now().Add(quiet), 0)
-	h, err := mqttproto.ReadHeader(c.r)
-	if errors.Is(err, host.ErrTimeout) {
+	if _, err := c.r.Peek(1); errors.Is(err, host.ErrTimeout) {
 		return "nothing"
 	}
-	body := make([]byte, h.Length)
-	if _, bodyErr := io.ReadFull(c.r, body); err != nil || bodyErr != nil {
+	p, err := c.version.Read(c.r)
+	if err != nil {
+		assert.NotErrorIs(c.t, err, mqttconn.ErrMalformed)
 		return "closed"
 	}
-	const names = "- - CONNACK PUBLISH PUBACK PUBREC PUBREL PUBCOMP - SUBACK - UNSUBACK - PINGRESP DISCONNECT"
-	name := strings.Fields(names)[h.Type]
-	switch h.Type {
-	case mqttproto.TypeConnack:
-		return fmt.Sprintf("%s % x", name, body[:2])
-	case mqttproto.TypePublish:
-		p, err := mqttproto.DecodePublish(mqttproto.V5, h.Flags, body)
-		assert.NoError(c.t, err)
+	switch p.Type {
+	case mqttconn.TypeConnack:
+		return fmt.Sprintf("%v % x", p.Type, p.Body[:2])
+	case mqttconn.TypePublish:
+		_, err := mqttproto.DecodePublish(mqttproto.Version(c.version), p.Flags, p.Body)
+		assert.NoError(c.t, err, "the topic and the properties must be valid")
 		flags := map[bool]string{true: " retained"}[p.Retain] + map[bool]string{true: " dup"}[p.Duplicate]
 		return fmt.Sprintf("%s=%s q%d #%d%s", p.Topic, strings.TrimSpace(string(p.Payload)), p.QoS, p.ID, flags)
-	case mqttproto.TypeSuback, mqttproto.TypeUnsuback:
-		return fmt.Sprintf("%s %02x", name, body[len(body)-1])
-	case mqttproto.TypeDisconnect:
-		return fmt.Sprintf("%s %02x", name, body[0])
-	case mqttproto.TypePingresp:
-		return name
+	case mqttconn.TypeSuback, mqttconn.TypeUnsuback:
+		return fmt.Sprintf("%v %02x", p.Type, p.Body[len(p.Body)-1])
+	case mqttconn.TypeDisconnect:
+		return fmt.Sprintf("%v %02x", p.Type, p.Code)
+	case mqttconn.TypePingresp:
+		return p.Type.String()
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s %d %x", name, binary.BigEndian.Uint16(body), body[2:min(3, len(body))]))
+	const idBytes = 2
+	if len(p.Body) == idBytes { // an acknowledgement without a reason code
+		return fmt.Sprintf("%v %d", p.Type, p.ID)
+	}
+	return fmt.Sprintf("%v %d %02x", p.Type, p.ID, p.Code)
 }
 
 // expect reports whether the next packets are those.

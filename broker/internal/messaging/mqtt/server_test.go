@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
-	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttproto"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
@@ -31,10 +31,10 @@ func TestQoS2IsExactAcrossCrashes(t *testing.T) {
 		pub.publish(qos2, 7, "a/1", "x")
 		pub.publish(qos2, 8, "a/2", "y")
 		pub.expect("PUBREC 7", "PUBREC 8")
-		pub.ack(mqttproto.TypePubrel, 8)
+		pub.ack(mqttconn.TypePubrel, 8)
 		pub.expect("PUBCOMP 8")
 		sub.expect("a/1=x q2 #1", "a/2=y q2 #2")
-		sub.ack(mqttproto.TypePubrec, 1)
+		sub.ack(mqttconn.TypePubrec, 1)
 		sub.expect("PUBREL 1")
 	})
 	r.crash()
@@ -55,14 +55,14 @@ func TestResumedSessionGetsWhatItMissed(t *testing.T) {
 		pub.store(0, "a", "1")
 		pub.store(0, "a", "2")
 		sub.expect("a=1 q1 #1", "a=2 q1 #2")
-		sub.ack(mqttproto.TypePuback, 1)
+		sub.ack(mqttconn.TypePuback, 1)
 		sub.disconnect()
 		pub.publish(0, 0, "a", "QoS 0")
 		pub.store(0, "b", "another topic")
 		pub.store(0, "a", "3")
 		sub = u.resume(hello{id: reader.id, expiry: 5, window: 1})
 		sub.expect("a=2 q1 #2 dup", "nothing")
-		sub.ack(mqttproto.TypePuback, 2)
+		sub.ack(mqttconn.TypePuback, 2)
 		sub.expect("a=3 q1 #3")
 		sub.hangUp()
 		u.sleep(6 * time.Second)
@@ -82,7 +82,7 @@ func TestSlowSubscriberLosesNothing(t *testing.T) {
 		}
 		u.sleep(10 * time.Second) // its queue is dropped
 		for i := 0; i < messages && slow.expect(fmt.Sprintf("a=%d q1 #%d", i, i+1)); i++ {
-			slow.ack(mqttproto.TypePuback, i+1)
+			slow.ack(mqttconn.TypePuback, i+1)
 		}
 		pub.store(0, "a", "live")
 		slow.expect(fmt.Sprintf("a=live q1 #%d", messages+1), "nothing")
@@ -183,7 +183,7 @@ func TestWills(t *testing.T) {
 		old.expect("DISCONNECT 8e", "closed")
 		sub.expect("will/twice=gone q1 #3", "will/twice=back q1 #4")
 		for id := range 4 {
-			sub.ack(mqttproto.TypePuback, id+1)
+			sub.ack(mqttconn.TypePuback, id+1)
 		}
 		u.sleep(2 * time.Second) // for the acknowledgements to be saved
 	})
@@ -212,7 +212,7 @@ func TestBadInputEndsOnlyItsConnection(t *testing.T) {
 			"\x10\x0d\x00\x04MQTT\x05\x02\x00\x00\x00\x00\x00": "DISCONNECT 82",
 		} {
 			c := u.connect(hello{})
-			c.write(packet)
+			c.write([]byte(packet))
 			c.expect(want, "closed")
 		}
 		u.open(hello{id: strings.Repeat("x", 1025)}).expect("CONNACK 00 85", "closed")
@@ -289,7 +289,7 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 			{Key: "weir.mqtt", Value: []byte{0xff}}, {Key: "binary", Value: []byte{0}},
 		}})
 		sub.expect("a=Kafka q1 #1")
-		sub.ack(mqttproto.TypePuback, 1)
+		sub.ack(mqttconn.TypePuback, 1)
 
 		u.kafka(&kmsg.CreatePartitionsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{
 			{Topic: mqtt.MessageTopic, Count: 3},
@@ -335,11 +335,11 @@ func TestSharedSubscriptionDeliversEachMessageToOneMember(t *testing.T) {
 		second.subscribe(filter, 1)
 		pub.store(0, "jobs/2", "b")
 		second.expect("jobs/2=b q1 #1")
-		second.ack(mqttproto.TypePuback, 1)
+		second.ack(mqttconn.TypePuback, 1)
 		second.expect("nothing", "nothing", "nothing") // the first member's lease is renewed
 		first.hangUp()
 		second.expect("jobs/1=a q1 #2")
-		second.ack(mqttproto.TypePuback, 2)
+		second.ack(mqttconn.TypePuback, 2)
 		second.disconnect()
 		u.sleep(10 * time.Minute)
 		pub.store(0, "jobs/3", "offline")

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/manage"
 )
 
@@ -20,18 +21,12 @@ func (r *rig) device(user, id string) (_ net.Conn, resumed bool) {
 	require.NoError(r.t, err)
 	r.t.Cleanup(func() { _ = conn.Close() })
 	require.NoError(r.t, conn.SetDeadline(time.Now().Add(patience)))
-	packet := []byte("\x10\x00\x00\x04MQTT\x04\xc0\x00\x00")
-	for _, text := range []string{id, user, passwordOf(user)} {
-		packet = append(append(packet, 0, byte(len(text))), text...)
-	}
-	packet[1] = byte(len(packet) - 2)
-	_, err = conn.Write(packet)
+	_, err = conn.Write(mqttconn.Connect{ClientID: id, User: user, Password: passwordOf(user)}.Encode(mqttconn.V311))
 	require.NoError(r.t, err)
-	var ack [4]byte
-	_, err = io.ReadFull(conn, ack[:])
+	connack, err := mqttconn.V311.Read(conn)
 	require.NoError(r.t, err)
-	require.Zero(r.t, ack[3])
-	return conn, ack[2] == 1
+	require.Zero(r.t, connack.Code)
+	return conn, connack.SessionPresent
 }
 
 func awaitEnd(t *testing.T, conn net.Conn) {
