@@ -1,4 +1,4 @@
-package mqttclient
+package mqttconn
 
 import (
 	"encoding/binary"
@@ -52,8 +52,8 @@ func (p *Properties) encode() (encoded []byte) {
 	return encoded
 }
 
-// decodeProperties refuses topic aliases and subscription identifiers, because no device asks for them.
-func decodeProperties(encoded []byte) (p Properties, _ error) {
+// DecodeProperties refuses topic aliases and subscription identifiers, because this package never asks for them.
+func DecodeProperties(encoded []byte) (p Properties, _ error) {
 	f := fields{rest: encoded}
 	text := func() string { return string(f.take(uint64(f.uint16()))) }
 	for len(f.rest) > 0 {
@@ -75,7 +75,7 @@ func decodeProperties(encoded []byte) (p Properties, _ error) {
 		}
 	}
 	if f.short {
-		return p, errMalformed
+		return p, ErrMalformed
 	}
 	return p, nil
 }
