@@ -42,7 +42,8 @@ TEST_PKGS = $(filter-out $(CLOUD_ADAPTERS),$(patsubst $(MODULE)%,.%,$(shell $(GO
 # only read source. Of the packages that are tested in simulated worlds it runs the tests on the real host. All run
 # under `make test`.
 SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal \
-	$(addprefix broker/internal/,admin kafka replica session storage)
+	$(addprefix broker/internal/,admin kafka replica session storage) \
+	$(addprefix broker/internal/messaging/,amqp queueing remoting rocketmq sqs)
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
 	grep -vE '^$(MODULE)(/internal/repocheck|/sim|/bench|/check|/fsck|/metadata|/internal/harness/reference|/internal/elastic/scale)'))
 # The gate selects single tests from the server's own packages. It leaves the commands, the test tools and the cloud SDKs
@@ -168,7 +169,7 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group ./broker/internal/messaging/mqtt ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)

@@ -3,7 +3,6 @@ package broker_test
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,13 +13,11 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
-
-// enforcing makes the clients of the plaintext listener super users.
-var enforcing = broker.Authorization{Enabled: true, SuperUsers: "User:ANONYMOUS"}
 
 // aclCluster has a broker for each setting. Any user can log in on their second listener.
 func aclCluster(t *testing.T, settings ...broker.Authorization) *cluster {
@@ -28,7 +25,7 @@ func aclCluster(t *testing.T, settings ...broker.Authorization) *cluster {
 	for _, authorization := range settings {
 		m := r.add()
 		m.shape = func(h host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
-			c.Authorization, c.AutoCreate, c.Listeners.SASL.Tokens = authorization, true, minuteTokens{h}
+			c.Authorization, c.AutoCreate, c.Listeners.SASL.Tokens = authorization, true, testrig.MinuteTokens{Host: h}
 			c.Listeners.More = []broker.Listener{{
 				Listen:   fmt.Sprintf("b%d:9094", m.id),
 				Security: broker.Security{Mechanisms: []broker.Mechanism{broker.OAuthBearer}},
@@ -50,50 +47,13 @@ func (c *wire) as(user string) *wire {
 	return conn
 }
 
-// allowing takes ACLs in the form "USER OPERATION TYPE NAME".
-func allowing(list ...string) *kmsg.CreateACLsRequest {
-	req := &kmsg.CreateACLsRequest{Version: 3}
-	for _, text := range list {
-		words := strings.Fields(text)
-		op, _ := kmsg.ParseACLOperation(words[1]) // a typo is UNKNOWN, which the broker refuses
-		kind, _ := kmsg.ParseACLResourceType(words[2])
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			Principal: "User:" + words[0], Operation: op, ResourceType: kind, ResourceName: words[3], Host: "*",
-			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, PermissionType: kmsg.ACLPermissionTypeAllow,
-		})
-	}
-	return req
-}
-
 func (c *wire) allow(list ...string) {
-	assert.Empty(c.t, errorCodesOf(ask[kmsg.Response](c, allowing(list...))))
+	c.rigClient().Allow(list...)
 }
 
 // revoke deletes the ACLs of a resource name, or all for nil.
 func (c *wire) revoke(name *string) kmsg.DeleteACLsResponseResult {
-	return ask[*kmsg.DeleteACLsResponse](c, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{
-		{ResourceType: 1, ResourceName: name, ResourcePatternType: 1, Operation: 1, PermissionType: 1},
-	}}).Results[0]
-}
-
-// errorCodesOf returns the distinct error codes anywhere in a response.
-func errorCodesOf(resp kmsg.Response) (codes []int) {
-	var walk func(v reflect.Value)
-	walk = func(v reflect.Value) {
-		for i := range v.NumField() {
-			switch f := v.Field(i); {
-			case strings.HasSuffix(v.Type().Field(i).Name, "ErrorCode") && f.Int() != 0:
-				codes = append(codes, int(f.Int()))
-			case f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct:
-				for j := range f.Len() {
-					walk(f.Index(j))
-				}
-			}
-		}
-	}
-	walk(reflect.ValueOf(resp).Elem())
-	slices.Sort(codes)
-	return slices.Compact(codes)
+	return c.rigClient().Revoke(name)
 }
 
 // requestNaming returns a request of any API whose lists have one element, and whose every text is name.
@@ -137,7 +97,7 @@ func requestNaming(key, version int16, name string, topic [16]byte) kmsg.Request
 // untilNoError repeats a request while coordinators load.
 func untilNoError[R kmsg.Response](c *wire, req kmsg.Request) (resp R) {
 	for range 100 {
-		if resp = ask[R](c, req); len(errorCodesOf(resp)) == 0 {
+		if resp = ask[R](c, req); len(testrig.ErrorCodesOf(resp)) == 0 {
 			return resp
 		}
 		c.must(c.h.Sleep(c.sc, 100*time.Millisecond))

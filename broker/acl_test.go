@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 )
 
 const topicDenied, groupDenied, clusterDenied, transactionalIDDenied = 29, 30, 31, 53
@@ -24,7 +25,7 @@ var withoutDenial = []kmsg.Key{
 }
 
 func TestEveryAPIDeniesAPrincipalWithoutACLs(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		id, c := admin.topic("exists", 1), admin.as("mallory")
 		for _, api := range ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{}).ApiKeys {
@@ -35,12 +36,12 @@ func TestEveryAPIDeniesAPrincipalWithoutACLs(t *testing.T) {
 				if api.ApiKey == kmsg.DescribeLogDirs.Int16() && v < 3 {
 					continue // it has no error code yet
 				}
-				codes := errorCodesOf(ask[kmsg.Response](c, requestNaming(api.ApiKey, v, "exists", id)))
+				codes := testrig.ErrorCodesOf(ask[kmsg.Response](c, requestNaming(api.ApiKey, v, "exists", id)))
 				if assert.Len(t, codes, 1, "%s v%d", kmsg.NameForKey(api.ApiKey), v) {
 					assert.Contains(t, []int{topicDenied, groupDenied, clusterDenied, transactionalIDDenied}, codes[0],
 						"%s v%d", kmsg.NameForKey(api.ApiKey), v)
 				}
-				assert.Equal(t, codes, errorCodesOf(ask[kmsg.Response](c, requestNaming(api.ApiKey, v, "absent", id))),
+				assert.Equal(t, codes, testrig.ErrorCodesOf(ask[kmsg.Response](c, requestNaming(api.ApiKey, v, "absent", id))),
 					"%s v%d discloses whether a name exists", kmsg.NameForKey(api.ApiKey), v)
 			}
 		}
@@ -50,7 +51,7 @@ func TestEveryAPIDeniesAPrincipalWithoutACLs(t *testing.T) {
 }
 
 func TestResponsesOmitWhatThePrincipalMayNotDescribe(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		id := admin.topic("secret", 1)
 		admin.startGroupCoordinator()
@@ -80,18 +81,18 @@ func TestResponsesOmitWhatThePrincipalMayNotDescribe(t *testing.T) {
 }
 
 func TestAutoCreationNeedsCreate(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		admin.allow("alice write topic new")
 		alice, req := admin.as("alice"), requestNaming(kmsg.Metadata.Int16(), 3, "new", [16]byte{})
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, req)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, req)))
 		admin.allow("alice create topic new")
 		assert.Len(t, untilNoError[*kmsg.MetadataResponse](alice, req).Topics[0].Partitions, 1)
 	})
 }
 
 func TestFetchSessionsBelongToAPrincipalAndFollowRevocation(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		admin.topic(wireTopic, 1)
 		admin.allow("alice read topic orders", "bob read topic orders")
@@ -111,42 +112,43 @@ func TestFetchSessionsBelongToAPrincipalAndFollowRevocation(t *testing.T) {
 		admin.values("after the revocation")
 		resp, err := alice.receive()
 		alice.must(err)
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(resp))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(resp))
 		assert.NotContains(t, string(resp.AppendTo(nil)), "revocation")
 	})
 }
 
 func TestShareSessionsBelongToAPrincipalAndFollowRevocation(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		id := admin.topic(wireTopic, 1)
 		admin.startGroupCoordinator()
 		admin.values("job")
 		untilNoError[kmsg.Response](admin, &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g"}) // creates the group
-		assert.Zero(t, admin.altered(alterOfGroup("g", setting("share.auto.offset.reset", "earliest"))).ErrorCode)
+		assert.Zero(t, admin.altered(testrig.AlterOfGroup("g",
+			testrig.Setting("share.auto.offset.reset", "earliest"))).ErrorCode)
 		admin.allow("alice read topic orders", "* read group g")
 		alice, bob := admin.as("alice"), admin.as("bob")
 		req := requestNaming(kmsg.ShareFetch.Int16(), 1, "g", id).(*kmsg.ShareFetchRequest)
 		req.MaxWaitMillis, req.MaxRecords, req.MaxBytes = 20_000, 10, 1<<20
 		req.Topics[0].Partitions[0].AcknowledgementBatches = nil
 		assert.Contains(t, string(ask[kmsg.Response](alice, req).AppendTo(nil)), "job")
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](bob, req)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](bob, req)))
 
 		req.Topics, req.ShareSessionEpoch = nil, 1
-		assert.Equal(t, []int{122}, errorCodesOf(ask[kmsg.Response](admin, req)))
+		assert.Equal(t, []int{122}, testrig.ErrorCodesOf(ask[kmsg.Response](admin, req)))
 		admin.revoke(new(wireTopic))
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, req)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, req)))
 		ack := requestNaming(kmsg.ShareAcknowledge.Int16(), 1, "g", id).(*kmsg.ShareAcknowledgeRequest)
 		ack.ShareSessionEpoch = 2
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, ack)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, ack)))
 		admin.allow("alice read topic orders")
 		ack.ShareSessionEpoch = 3
-		assert.Empty(t, errorCodesOf(ask[kmsg.Response](alice, ack)))
+		assert.Empty(t, testrig.ErrorCodesOf(ask[kmsg.Response](alice, ack)))
 	})
 }
 
 func TestAPatternMatchesOnlyTopicsThatItsMemberMayDescribe(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		a, b := admin.topic("a", 1), admin.topic("b", 1)
 		admin.startGroupCoordinator()
@@ -168,17 +170,17 @@ func TestAPatternMatchesOnlyTopicsThatItsMemberMayDescribe(t *testing.T) {
 		assert.ElementsMatch(t, [][16]byte{a, b}, assigned())
 		admin.revoke(new("a"))
 		describe := &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, describe)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, describe)))
 		assert.Equal(t, [][16]byte{b}, assigned())
 	})
 }
 
 func TestATransactionalBatchNeedsItsTransactionalID(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		admin.topic(wireTopic, 1)
 		alice := admin.as("alice")
-		assert.Equal(t, []int{clusterDenied}, errorCodesOf(ask[kmsg.Response](alice, &kmsg.InitProducerIDRequest{})))
+		assert.Equal(t, []int{clusterDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, &kmsg.InitProducerIDRequest{})))
 		admin.allow("alice write topic orders")
 		untilNoError[kmsg.Response](alice, &kmsg.InitProducerIDRequest{})
 		alice.values("plain")
@@ -189,16 +191,16 @@ func TestATransactionalBatchNeedsItsTransactionalID(t *testing.T) {
 }
 
 func TestABrokerWithoutTheFlagEnforcesStoredACLs(t *testing.T) {
-	r := aclCluster(t, enforcing, broker.Authorization{}, broker.Authorization{IgnoreStored: true})
+	r := aclCluster(t, testrig.Enforcing, broker.Authorization{}, broker.Authorization{IgnoreStored: true})
 	codesAt := func(id int32) (codes []int) {
 		r.do(r.broker(id), func(c *wire) {
-			codes = errorCodesOf(ask[kmsg.Response](c.as("bob"), &kmsg.DescribeLogDirsRequest{Version: 4}))
+			codes = testrig.ErrorCodesOf(ask[kmsg.Response](c.as("bob"), &kmsg.DescribeLogDirsRequest{Version: 4}))
 		})
 		return codes
 	}
 	assert.Empty(t, codesAt(2))
 	r.do(r.broker(2), func(c *wire) {
-		assert.Equal(t, []int{54}, errorCodesOf(ask[kmsg.Response](c, allowing("alice read topic t"))))
+		assert.Equal(t, []int{54}, testrig.ErrorCodesOf(ask[kmsg.Response](c, testrig.Allowing("alice read topic t"))))
 	})
 	r.do(r.broker(1), func(admin *wire) {
 		admin.allow("alice read topic t")
@@ -213,20 +215,20 @@ func TestABrokerWithoutTheFlagEnforcesStoredACLs(t *testing.T) {
 }
 
 func TestACLChangesAreBounded(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		list := make([]string, 10_001)
 		for i := range list {
 			list[i] = fmt.Sprint("alice read topic t", i)
 		}
-		assert.Equal(t, []int{44}, errorCodesOf(ask[kmsg.Response](admin, allowing(list...))))
+		assert.Equal(t, []int{44}, testrig.ErrorCodesOf(ask[kmsg.Response](admin, testrig.Allowing(list...))))
 		admin.allow(list[0], list[0])
 		assert.Len(t, admin.revoke(nil).MatchingACLs, 1)
 	})
 }
 
 func TestLeaderHintsUseTheClientsListenerAndNeedAuthorization(t *testing.T) {
-	r := aclCluster(t, enforcing, enforcing)
+	r := aclCluster(t, testrig.Enforcing, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) { admin.topic(wireTopic, 1) })
 	r.do(r.other(r.owner()), func(admin *wire) {
 		alice, req := admin.as("alice"), produceOf(batchOf(batch.Plain(), "x"))

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -65,7 +66,7 @@ func (c *wire) administerBulk(configs bool) {
 		grow.Topics = append(grow.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: 2})
 		alter.Resources = append(alter.Resources, kmsg.IncrementalAlterConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			Configs: []configChange{setting("retention.ms", "99999")},
+			Configs: []testrig.ConfigChange{testrig.Setting("retention.ms", "99999")},
 		})
 	}
 	askBulk(c, grow, func(r *kmsg.CreatePartitionsResponse) []int16 {

@@ -2,7 +2,6 @@ package broker_test
 
 import (
 	"encoding/base64"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/manage"
@@ -18,34 +19,21 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// assertLogged takes "REQUEST NAME" for each change since the last call, all of which ann has made at one listener.
-func (s scene) assertLogged(listener string, want ...string) {
-	s.t.Helper()
-	var got []string
-	for _, change := range s.g.changes {
-		got = append(got, strings.TrimSpace(change["request"]+" "+change["name"]))
-		assert.Subset(s.t, change,
-			map[string]string{"principal": "User:ann", "client": "clients", "listener": listener, "confirmed": "true"})
-	}
-	assert.Equal(s.t, want, got)
-	s.g.changes = nil
-}
-
 func TestChangesOfQueuesAreLoggedInEveryProtocol(t *testing.T) {
-	g := newGuardedTopic(t)
-	g.changes = nil
-	g.play(func(s scene) {
-		k := s.annOnAMQP()
+	g := newACLClusterWithTopic(t)
+	g.Changes = nil
+	g.WithClients(func(s testrig.ACLClients) {
+		k := s.AnnOnAMQP()
 		for range 2 { // a repetition changes nothing
-			k.call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "q:1", Durable: true})
-			k.call(amqpwire.Method{ID: amqpwire.ExchangeDeclare, Exchange: "x", Text: "direct"})
-			k.call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "q:1", Exchange: "x"})
+			k.Call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "q:1", Durable: true})
+			k.Call(amqpwire.Method{ID: amqpwire.ExchangeDeclare, Exchange: "x", Text: "direct"})
+			k.Call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "q:1", Exchange: "x"})
 		}
-		k.publish("x", "")
-		k.call(amqpwire.Method{ID: amqpwire.QueuePurge, Queue: "q:1"})
-		k.call(amqpwire.Method{ID: amqpwire.QueueUnbind, Queue: "q:1", Exchange: "x"})
-		k.call(amqpwire.Method{ID: amqpwire.ExchangeDelete, Exchange: "x"})
-		s.assertLogged("AMQP",
+		k.Publish("x", "")
+		k.Call(amqpwire.Method{ID: amqpwire.QueuePurge, Queue: "q:1"})
+		k.Call(amqpwire.Method{ID: amqpwire.QueueUnbind, Queue: "q:1", Exchange: "x"})
+		k.Call(amqpwire.Method{ID: amqpwire.ExchangeDelete, Exchange: "x"})
+		s.AssertLogged("AMQP",
 			"CreateQueue q:1", "CreateExchange x", "Bind x", "PurgeQueue q:1", "Unbind x", "DeleteExchange x")
 
 		login := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("ann:pw")) + "\r\n"
@@ -53,105 +41,105 @@ func TestChangesOfQueuesAreLoggedInEveryProtocol(t *testing.T) {
 			"PUT /api/vhosts/v", "PUT /api/queues/v/q", "DELETE /api/queues/v/q/contents", "DELETE /api/vhosts/v",
 			"DELETE /api/vhosts/missing",
 		} {
-			w := s.web(guardedManagementPort)
-			w.write(w.head(line, login, 0))
-			w.response()
+			w := s.HTTP(testrig.ManagementPort)
+			w.Write(w.Head(line, login, 0))
+			w.Response()
 		}
-		s.assertLogged("API", "PutVirtualHost v", "CreateQueue vhost-v--q", "PurgeQueue vhost-v--q",
+		s.AssertLogged("API", "PutVirtualHost v", "CreateQueue vhost-v--q", "PurgeQueue vhost-v--q",
 			"DeleteQueue vhost-v--q", "DeleteVirtualHost v")
 
 		for _, line := range []string{"PUT /queues/m", "PUT /queues/m?metaoverride=true", "PUT /topics/t"} {
-			s.web(signedPort).signed(g.key, line)
+			s.HTTP(testrig.SignedMNSPort).Signed(g.Key, line)
 		}
-		assert.Equal(t, g.key.id, g.changes[0]["access_key"])
-		s.assertLogged("MNS", "CreateQueue m", "AlterQueue m", "CreateExchange t")
+		assert.Equal(t, g.Key.ID, g.Changes[0]["access_key"])
+		s.AssertLogged("MNS", "CreateQueue m", "AlterQueue m", "CreateExchange t")
 
-		s.annOnRemoting().call(105, 0, "", "topic=r")
-		s.assertLogged("SIGNED", "CreateTopic r")
-		grpc := s.annOnGRPC()
-		grpc.topic.Name = "g"
-		grpc.route()
-		s.assertLogged("GRPC", "CreateTopic g")
+		s.AnnOnRemoting().Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "", "topic=r")
+		s.AssertLogged("SIGNED", "CreateTopic r")
+		grpc := s.AnnOnGRPC()
+		grpc.Topic.Name = "g"
+		grpc.Route()
+		s.AssertLogged("GRPC", "CreateTopic g")
 
 		command := kmsg.NewPtrDescribeClusterRequest()
 		command.UnknownTags.Set(manage.Tag, (&manage.Request{Op: manage.Purge, Name: "q:1"}).Encode())
-		ask[kmsg.Response](s.annOnKafka(), command)
-		s.assertLogged("USERS", "PurgeQueue q:1")
+		testrig.Ask[kmsg.Response](s.AnnOnKafka(), command)
+		s.AssertLogged("USERS", "PurgeQueue q:1")
 	})
 }
 
 func TestChangesOverKafkaAreLogged(t *testing.T) {
-	g := newGuardedTopic(t)
-	g.play(func(s scene) {
-		s.rule("allow ann CLUSTER kafka-cluster")
-		s.sendSecret()
-		g.changes = nil
-		k := s.annOnKafka()
-		k.topic("t", 1)
-		ask[kmsg.Response](k, metadataOf(12, true, "automatic"))
-		ask[kmsg.Response](k, &kmsg.CreatePartitionsRequest{
+	g := newACLClusterWithTopic(t)
+	g.WithClients(func(s testrig.ACLClients) {
+		s.Rule("allow ann CLUSTER kafka-cluster")
+		sendSecret(s)
+		g.Changes = nil
+		k := s.AnnOnKafka()
+		k.CreateTopic("t", 1)
+		testrig.Ask[kmsg.Response](k, metadataOf(12, true, "automatic"))
+		testrig.Ask[kmsg.Response](k, &kmsg.CreatePartitionsRequest{
 			Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}},
 		})
-		ask[kmsg.Response](k, &kmsg.DeleteTopicsRequest{Version: 1, TopicNames: []string{"t", "missing"}})
-		k.deleteTo(wireTopic, 1)
-		s.assertLogged("USERS",
+		testrig.Ask[kmsg.Response](k, &kmsg.DeleteTopicsRequest{Version: 1, TopicNames: []string{"t", "missing"}})
+		wireOf(k).deleteTo(wireTopic, 1)
+		s.AssertLogged("USERS",
 			"CreateTopic t", "CreateTopic automatic", "CreatePartitions t", "DeleteTopic t", "DeleteRecords orders")
 
-		trial := alterOf(setting("retention.ms", "1"))
+		trial := testrig.AlterOf(testrig.Setting("retention.ms", "1"))
 		trial.ValidateOnly = true
-		k.altered(trial)
-		k.setConfig("retention.ms", "60000")
-		assert.Equal(t, "retention.ms=60000", g.changes[0]["detail"])
-		k.altered(alterOfGroup("g", setting("share.auto.offset.reset", "earliest")))
-		k.setDefault("log.retention.ms", "60000")
-		s.assertLogged("USERS", "AlterTopic orders", "AlterGroup g", "AlterBrokers")
+		k.Alter(trial)
+		wireOf(k).setConfig("retention.ms", "60000")
+		assert.Equal(t, "retention.ms=60000", g.Changes[0]["detail"])
+		k.Alter(testrig.AlterOfGroup("g", testrig.Setting("share.auto.offset.reset", "earliest")))
+		k.SetDefault("log.retention.ms", "60000")
+		s.AssertLogged("USERS", "AlterTopic orders", "AlterGroup g", "AlterBrokers")
 
-		key, _ := k.createKey("bob")
-		assert.Equal(t, "set SCRAM-SHA-256, set access-key:"+key.id, g.changes[0]["detail"])
-		k.allow("bob READ TOPIC t")
-		k.revoke(new("t"))
-		k.changePayer("a", tenant.Create)
-		s.assertLogged("USERS", "AlterUser bob", "CreateACL t", "DeleteACL t", "AlterTenant a")
+		key, _ := k.CreateKey("bob")
+		assert.Equal(t, "set SCRAM-SHA-256, set access-key:"+key.ID, g.Changes[0]["detail"])
+		k.Allow("bob READ TOPIC t")
+		k.Revoke(new("t"))
+		k.ChangeTenant("a", tenant.Create)
+		s.AssertLogged("USERS", "AlterUser bob", "CreateACL t", "DeleteACL t", "AlterTenant a")
 
-		k = s.groupCoordinator().annOnKafka()
-		untilNoError[kmsg.Response](k, commitOf(8, "g", "", -1, 1, ""))
-		k.committed(commitOf(8, "g", "", -1, 0, broker.ResetMetadata))
-		ask[kmsg.Response](k, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})
-		s.assertLogged("USERS", "ResetOffset g", "DeleteGroup g")
+		k = groupCoordinator(s).AnnOnKafka()
+		untilNoError[kmsg.Response](wireOf(k), commitOf(8, "g", "", -1, 1, ""))
+		k.Commit(commitOf(8, "g", "", -1, 0, broker.ResetMetadata))
+		testrig.Ask[kmsg.Response](k, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})
+		s.AssertLogged("USERS", "ResetOffset g", "DeleteGroup g")
 	})
 }
 
 func TestAdoptingADeadLetterStrategyIsLogged(t *testing.T) {
-	g := newGuardedTopic(t)
-	g.declareAsEarlierRelease("old")
-	g.changes = nil
-	g.play(func(s scene) {
-		k := rabbit{s.annOnAMQP()}
-		k.declare("old", parksForDLX)
-		k.declare("old", parksForDLX)
-		s.assertLogged("AMQP", "AlterQueue old")
+	g := newACLClusterWithTopic(t)
+	g.DeclareAsEarlierRelease("old")
+	g.Changes = nil
+	g.WithClients(func(s testrig.ACLClients) {
+		k := s.AnnOnAMQP()
+		k.Declare("old", testrig.ParksForDLX)
+		k.Declare("old", testrig.ParksForDLX)
+		s.AssertLogged("AMQP", "AlterQueue old")
 	})
 }
 
 func TestReconnectingADeadLetterQueueIsLogged(t *testing.T) {
-	g := newGuarded(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
 	withDeadLetters := func(s *bus.Settings) { s.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1} }
-	g.declare("dead", nil)
-	g.declare(wireTopic, withDeadLetters)
-	g.remove("dead")
-	g.declare("dead", nil)
-	g.do(g.via, func(c *wire) { c.rule("allow ann TOPIC *") })
-	g.user = "ann"
-	g.changes = nil
+	g.Declare("dead", nil)
+	g.Declare(wireTopic, withDeadLetters)
+	g.Remove("dead")
+	g.Declare("dead", nil)
+	g.Do(g.Via, func(c *testrig.Client) { c.Rule("allow ann TOPIC *") })
+	g.User = "ann"
+	g.Changes = nil
 	for range 2 { // a repetition changes nothing
-		require.False(t, get(g.queues, func(c bus.Client, sc *host.Scope) (bool, error) {
+		require.False(t, testrig.Get(g.QueueCluster, func(c bus.Client, sc *host.Scope) (bool, error) {
 			settings := bus.DefaultSettings()
 			withDeadLetters(&settings)
 			_, created, err := c.Declare(sc, wireTopic, settings)
 			return created, err
 		}))
 	}
-	if assert.Len(t, g.changes, 1) {
-		assert.Subset(t, g.changes[0], map[string]string{"request": "AlterQueue", "name": wireTopic})
+	if assert.Len(t, g.Changes, 1) {
+		assert.Subset(t, g.Changes[0], map[string]string{"request": "AlterQueue", "name": wireTopic})
 	}
 }

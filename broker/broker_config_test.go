@@ -12,19 +12,13 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
-func alterOfBrokers(changes ...configChange) *alterRequest {
-	req := alterOf(changes...)
-	req.Resources[0].ResourceType, req.Resources[0].ResourceName = kmsg.ConfigResourceTypeBroker, ""
-	return req
-}
-
 func (c *wire) setDefault(name, value string) {
-	got := c.altered(alterOfBrokers(setting(name, value)))
-	c.expect(got.ErrorCode == 0, "%s is set: %+v", name, got)
+	c.rigClient().SetDefault(name, value)
 }
 
 // brokerSynonyms describes every setting of a broker resource that has one of the names.
@@ -67,7 +61,7 @@ func TestAnHourLongTransactionCommitsOnceTheLimitIsRaised(t *testing.T) {
 func TestTopicDefaultsReachOpenPartitionsOnOtherBrokers(t *testing.T) {
 	r := upgradedCluster(t, 2)
 	r.do(r.owner(), func(c *wire) {
-		got := c.altered(alterOfBrokers(setting("message.max.bytes", "70")))
+		got := c.altered(testrig.AlterOfBrokers(testrig.Setting("message.max.bytes", "70")))
 		assert.EqualValues(t, 35, got.ErrorCode)
 		assert.Contains(t, *got.ErrorMessage, "weir cluster upgrade")
 	})
@@ -124,7 +118,7 @@ func TestBrokerSettingsHaveKafkasSourcesAndSynonyms(t *testing.T) {
 		assert.Equal(t, []string{
 			"compression.type=lz4 DYNAMIC_DEFAULT_BROKER_CONFIG", "compression.type=producer DEFAULT_CONFIG",
 		}, c.synonyms(wireTopic, "compression.type"))
-		assert.Equal(t, "9", *c.configsOf(groupResource, "g", "share.delivery.count.limit").Configs[0].Value)
+		assert.Equal(t, "9", *c.configsOf(testrig.GroupResource, "g", "share.delivery.count.limit").Configs[0].Value)
 	})
 }
 
@@ -142,15 +136,21 @@ func TestNewTopicsGetTheDefaultPartitionsAndReplicas(t *testing.T) {
 
 func TestARefusedOrValidatedBrokerAlterChangesNothing(t *testing.T) {
 	newWorld(t).do(func(c *wire) {
-		for want, edit := range map[string]func(*alterRequest, *configChange){
-			"":                          func(r *alterRequest, _ *configChange) { r.ValidateOnly = true },
-			"--entity-default":          func(r *alterRequest, _ *configChange) { r.Resources[0].ResourceName = "1" },
-			"is no broker id":           func(r *alterRequest, _ *configChange) { r.Resources[0].ResourceName = "x" },
-			"expected an integer from":  func(_ *alterRequest, s *configChange) { *s.Value = "many" },
-			"not a broker setting that": func(_ *alterRequest, s *configChange) { s.Name = "listeners" },
-			"change both":               func(_ *alterRequest, s *configChange) { s.Name = "group.max.session.timeout.ms" },
+		for want, edit := range map[string]func(*testrig.AlterRequest, *testrig.ConfigChange){
+			"": func(r *testrig.AlterRequest, _ *testrig.ConfigChange) { r.ValidateOnly = true },
+			"--entity-default": func(r *testrig.AlterRequest, _ *testrig.ConfigChange) {
+				r.Resources[0].ResourceName = "1"
+			},
+			"is no broker id": func(r *testrig.AlterRequest, _ *testrig.ConfigChange) {
+				r.Resources[0].ResourceName = "x"
+			},
+			"expected an integer from":  func(_ *testrig.AlterRequest, s *testrig.ConfigChange) { *s.Value = "many" },
+			"not a broker setting that": func(_ *testrig.AlterRequest, s *testrig.ConfigChange) { s.Name = "listeners" },
+			"change both": func(_ *testrig.AlterRequest, s *testrig.ConfigChange) {
+				s.Name = "group.max.session.timeout.ms"
+			},
 		} {
-			req := alterOfBrokers(setting("log.retention.ms", "1"), setting("num.partitions", "3"))
+			req := testrig.AlterOfBrokers(testrig.Setting("log.retention.ms", "1"), testrig.Setting("num.partitions", "3"))
 			edit(req, &req.Resources[0].Configs[1])
 			if got := c.altered(req); want == "" {
 				assert.Zero(t, got.ErrorCode)
@@ -169,7 +169,8 @@ func TestBrokerSettingsNeedAlterConfigsOnTheCluster(t *testing.T) {
 	}))
 	r.do(r.broker(1), func(c *wire) {
 		c.allow("bob DESCRIBE_CONFIGS CLUSTER kafka-cluster", "ann ALTER_CONFIGS CLUSTER kafka-cluster")
-		assert.EqualValues(t, 31, c.as("bob").altered(alterOfBrokers(setting("num.partitions", "3"))).ErrorCode)
+		assert.EqualValues(t, 31,
+			c.as("bob").altered(testrig.AlterOfBrokers(testrig.Setting("num.partitions", "3"))).ErrorCode)
 		assert.Empty(t, c.brokerSynonyms(""))
 		c.as("ann").setDefault("num.partitions", "3")
 		assert.Len(t, c.as("bob").brokerSynonyms(""), 1)
@@ -240,7 +241,7 @@ func TestTopicDeletionCanBeDisabled(t *testing.T) {
 				Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}, {Topic: new("absent")}},
 			})
 			assert.Len(t, resp.Topics, 2)
-			assert.Equal(t, []int{int(want)}, errorCodesOf(resp), "v%d", version)
+			assert.Equal(t, []int{int(want)}, testrig.ErrorCodesOf(resp), "v%d", version)
 		}
 		c.setDefault("delete.topic.enable", "true")
 		c.delete(wireTopic)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -69,11 +70,11 @@ func appendAndTrim(r *cluster) error {
 
 func TestOnlyBrokersChangeAnInternalTopicOfRecords(t *testing.T) {
 	const invalidTopic, invalidRequest = 17, 42
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	reserveWireTopic(r, metadata.LevelTransactions)
 	r.do(r.broker(1), func(c *wire) { // a super user
-		assert.Equal(t, []int{invalidRequest}, errorCodesOf(ask[kmsg.Response](c, createWireTopic())))
-		assert.Equal(t, []int{invalidTopic}, errorCodesOf(ask[kmsg.Response](c, metadataOf(12, true, wireTopic))))
+		assert.Equal(t, []int{invalidRequest}, testrig.ErrorCodesOf(ask[kmsg.Response](c, createWireTopic())))
+		assert.Equal(t, []int{invalidTopic}, testrig.ErrorCodesOf(ask[kmsg.Response](c, metadataOf(12, true, wireTopic))))
 	})
 	require.NoError(t, ensureWireTopic(r))
 	require.NoError(t, appendAndTrim(r))
@@ -83,13 +84,13 @@ func TestOnlyBrokersChangeAnInternalTopicOfRecords(t *testing.T) {
 		assert.Len(t, listed.Partitions, 2)
 		assert.EqualValues(t, invalidTopic, c.grown())
 		assert.EqualValues(t, invalidTopic, c.deleted())
-		assert.EqualValues(t, invalidTopic, c.altered(alterOf(setting("retention.ms", "1"))).ErrorCode)
+		assert.EqualValues(t, invalidTopic, c.altered(testrig.AlterOf(testrig.Setting("retention.ms", "1"))).ErrorCode)
 		for _, api := range []struct {
 			key     kmsg.Key
 			version int16
 		}{{kmsg.Produce, 9}, {kmsg.Produce, 13}, {kmsg.DeleteRecords, 2}, {kmsg.WriteTxnMarkers, 1}} {
 			req := requestNaming(api.key.Int16(), api.version, wireTopic, listed.TopicID)
-			assert.Equal(t, []int{invalidTopic}, errorCodesOf(ask[kmsg.Response](c, req)), "%+v", api)
+			assert.Equal(t, []int{invalidTopic}, testrig.ErrorCodesOf(ask[kmsg.Response](c, req)), "%+v", api)
 		}
 		got := c.fetched(fetchOf(1))
 		assert.Equal(t, [2]int64{1, 2}, [2]int64{got.LogStartOffset, got.HighWatermark})
@@ -113,7 +114,7 @@ func assignedToPattern(c *wire, group string) (ids [][16]byte) {
 
 func TestReadingAnInternalTopicOfRecordsNeedsClusterAction(t *testing.T) {
 	const topicAuthorizationFailed = 29
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	reserveWireTopic(r, metadata.LevelTransactions)
 	require.NoError(t, ensureWireTopic(r))
 	require.NoError(t, appendAndTrim(r))
@@ -134,7 +135,7 @@ func TestReadingAnInternalTopicOfRecordsNeedsClusterAction(t *testing.T) {
 
 func TestAnOrdinaryTopicKeepsANameThatIsReservedLater(t *testing.T) {
 	const topicExists = 36
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
 	reserveWireTopic(r, metadata.LevelTransactions)
 	err := ensureWireTopic(r)
@@ -142,7 +143,7 @@ func TestAnOrdinaryTopicKeepsANameThatIsReservedLater(t *testing.T) {
 	require.ErrorContains(t, err, "copy its records elsewhere")
 	r.do(r.broker(1), func(c *wire) {
 		assert.False(t, c.metadataOf(wireTopic).Topics[0].IsInternal)
-		assert.Equal(t, []int{topicExists}, errorCodesOf(ask[kmsg.Response](c, createWireTopic())))
+		assert.Equal(t, []int{topicExists}, testrig.ErrorCodesOf(ask[kmsg.Response](c, createWireTopic())))
 		c.values("a")
 		c.setConfig("retention.ms", "1000")
 		assert.Zero(t, c.grown())
@@ -152,7 +153,7 @@ func TestAnOrdinaryTopicKeepsANameThatIsReservedLater(t *testing.T) {
 }
 
 func TestAnInternalTopicWaitsForItsFeatureLevel(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	reserveWireTopic(r, metadata.LevelRecovery)
 	err := ensureWireTopic(r)
 	require.ErrorIs(t, err, admin.ErrUnusable)
@@ -161,7 +162,7 @@ func TestAnInternalTopicWaitsForItsFeatureLevel(t *testing.T) {
 
 // A front end that calls admin directly gets the rules that Kafka's clients get.
 func TestAdminAppliesItsRulesWithoutAFrontEnd(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
 		return r.up.Upgrade(sc, metadata.LevelRecovery)
 	}))

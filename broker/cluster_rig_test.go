@@ -35,17 +35,14 @@ var clusterID = metadata.UUID{0xc1}
 
 // cluster is a world with one controller and some brokers.
 type cluster struct {
-	limit host.Time // see sim.Config.Limit
-
-	t             *testing.T
-	w             *sim.World
-	control       *sim.Machine
-	up            *controller.Controller // nil while it is down
-	members       []*member
-	clients       *sim.Machine
-	metadataScale int            // multiplies the sizes of the controller's log; 0 is 1
-	onCall        func(sim.Call) // may be nil
-	cloud         *sim.Cloud     // whose volumes the brokers use; nil: every machine has every volume
+	t       *testing.T
+	w       *sim.World
+	control *sim.Machine
+	up      *controller.Controller // nil while it is down
+	members []*member
+	clients *sim.Machine
+	onCall  func(sim.Call) // may be nil
+	cloud   *sim.Cloud     // whose volumes the brokers use; nil: every machine has every volume
 }
 
 // member is one broker's machine and what runs there.
@@ -81,13 +78,8 @@ func newClusterUnder(t *testing.T, n int, seed uint64, plan fault.Plan) *cluster
 // newClusterOn boots one whose volumes are of a cloud, unless that is nil.
 func newClusterOn(t *testing.T, n int, seed uint64, plan fault.Plan, cloud *sim.CloudConfig) *cluster {
 	t.Helper()
-	return (&cluster{t: t}).boot(n, seed, plan, cloud)
-}
-
-func (r *cluster) boot(n int, seed uint64, plan fault.Plan, cloud *sim.CloudConfig) *cluster {
-	t := r.t
-	t.Helper()
-	w := sim.New(sim.Config{Seed: seed, Plan: plan, Limit: r.limit, Net: sim.NetConfig{DialWait: time.Second},
+	r := &cluster{t: t}
+	w := sim.New(sim.Config{Seed: seed, Plan: plan, Net: sim.NetConfig{DialWait: time.Second},
 		Hooks: sim.Hooks{OnCall: func(c sim.Call) {
 			if r.onCall != nil {
 				r.onCall(c)
@@ -140,10 +132,8 @@ func (r *cluster) controls(h host.Host, sc *host.Scope) error {
 	pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
 	var dead host.Future[struct{}]
 	dead.Init(h)
-	scale := max(1, r.metadataScale)
 	c, err := controller.Open(sc, h, controller.Config{
-		LogBytes: int64(scale) << 20, SnapshotBytes: int64(scale) * 96 << 10, SlabBytes: 64 << 10,
-		Cluster: clusterID, Pool: pool,
+		LogBytes: 1 << 20, SnapshotBytes: 96 << 10, SlabBytes: 64 << 10, Cluster: clusterID, Pool: pool,
 		Node: self.Node, Addr: controlAddr, Lease: clusterLeases(), Tick: 50 * time.Millisecond,
 		Dead: func(err error) { dead.Complete(struct{}{}, err) },
 	})

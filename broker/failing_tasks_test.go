@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/observe/failing"
@@ -16,68 +17,68 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// awaitFailing waits until q.via reports that a task keeps failing, or no longer does. It gives up before a report
+// awaitFailing waits until q.Via reports that a task keeps failing, or no longer does. It gives up before a report
 // would end by itself.
-func (q *queues) awaitFailing(task failing.Task, want bool) {
-	q.t.Helper()
-	for limit := q.w.Now().Add(100 * time.Second); ; q.pass(time.Second) {
+func awaitFailing(q *testrig.QueueCluster, task failing.Task, want bool) {
+	q.T.Helper()
+	for limit := q.World.Now().Add(100 * time.Second); ; q.Pass(time.Second) {
 		var tasks []failing.Task
-		require.NoError(q.t, q.w.Do(q.via.m, func(h host.Host, _ *host.Scope) error {
+		require.NoError(q.T, q.World.Do(q.Via.Machine, func(h host.Host, _ *host.Scope) error {
 			tasks = failing.Of(h.Log()).Failing()
 			return nil
 		}))
 		if slices.Contains(tasks, task) == want {
 			return
 		}
-		require.Less(q.t, q.w.Now(), limit, "%s should be failing: %v", task.Name, want)
+		require.Less(q.T, q.World.Now(), limit, "%s should be failing: %v", task.Name, want)
 	}
 }
 
 func TestAShareGroupWithoutItsStateIsReported(t *testing.T) {
-	q := newQueues(t, 1)
-	q.via.onPropose = func(cmd *metadatapb.Command) error {
+	q := testrig.NewQueueCluster(t, 1)
+	q.Via.OnPropose = func(cmd *metadatapb.Command) error {
 		if cmd.GetCreateTopic().GetName() == delivery.StateTopic {
 			return host.ErrTimeout
 		}
 		return nil
 	}
-	q.do(q.via, func(c *wire) {
-		id := c.topic(wireTopic, 1)
-		c.startGroupCoordinator()
-		ask[kmsg.Response](c, &kmsg.ShareFetchRequest{
+	q.Do(q.Via, func(c *testrig.Client) {
+		id := c.CreateTopic(wireTopic, 1)
+		wireOf(c).startGroupCoordinator()
+		testrig.Ask[kmsg.Response](c, &kmsg.ShareFetchRequest{
 			Version: 1, GroupID: new("g"), MemberID: new("m"), MaxWaitMillis: 500, MaxBytes: 1 << 20, MaxRecords: 1,
 			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 		})
 	})
-	q.awaitFailing(failing.ShareState, true)
-	q.via.onPropose = nil
-	q.awaitFailing(failing.ShareState, false)
+	awaitFailing(q, failing.ShareState, true)
+	q.Via.OnPropose = nil
+	awaitFailing(q, failing.ShareState, false)
 }
 
 func TestAnMQTTDisconnectThatCannotBeStoredIsReported(t *testing.T) {
-	g := newGuarded(t, metadata.LevelNewest)
-	g.play(func(s scene) {
-		var devices []mqttDevice
-		for _, id := range numbered(8) { // the other broker stores some of their sessions
-			devices = append(devices, s.device(mqttPort, id, ""))
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g.WithClients(func(s testrig.ACLClients) {
+		var devices []testrig.MQTTClient
+		for _, id := range testrig.Numbered(8) { // the other broker stores some of their sessions
+			devices = append(devices, s.Device(testrig.MQTTPort, id, nil))
 		}
-		s.wait(time.Second)
-		g.w.Partition([]string{g.via.m.Name()}, []string{g.other(g.via).m.Name()})
+		s.Wait(time.Second)
+		g.World.Partition([]string{g.Via.Machine.Name()}, []string{g.Other(g.Via).Machine.Name()})
 		for _, d := range devices {
-			d.close()
+			d.Close()
 		}
 	})
-	g.awaitFailing(failing.MQTTSessions, true)
-	g.w.Heal()
-	g.awaitFailing(failing.MQTTSessions, false)
+	awaitFailing(g.QueueCluster, failing.MQTTSessions, true)
+	g.World.Heal()
+	awaitFailing(g.QueueCluster, failing.MQTTSessions, false)
 }
 
 func TestAnExclusiveQueueThatCannotBeDeletedIsReported(t *testing.T) {
 	for name, late := range map[string]bool{"created in time": false, "created after its connection": true} {
 		t.Run(name, func(t *testing.T) {
-			q := newAMQP(t, 1)
+			q := testrig.NewAMQP(t, 1)
 			var delayed *metadatapb.CreateTopic
-			q.via.onPropose = func(cmd *metadatapb.Command) error {
+			q.Via.OnPropose = func(cmd *metadatapb.Command) error {
 				if late && cmd.GetCreateTopic().GetName() == "mine" {
 					delayed = cmd.GetCreateTopic()
 					return host.ErrTimeout
@@ -87,20 +88,20 @@ func TestAnExclusiveQueueThatCannotBeDeletedIsReported(t *testing.T) {
 				}
 				return nil
 			}
-			q.do(q.via, func(c *wire) {
-				k := c.amqp()
-				k.post(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "mine", Exclusive: true})
-				k.next()
-				k.close()
+			q.Do(q.Via, func(c *testrig.Client) {
+				k := c.AMQP()
+				k.Post(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "mine", Exclusive: true})
+				k.Next()
+				k.Close()
 			})
 			if late {
-				q.pass(time.Minute)
+				q.Pass(time.Minute)
 				late = false
-				require.Zero(t, q.propose(q.via, delayed).GetRefusal())
+				require.Zero(t, q.Propose(q.Via, delayed).GetRefusal())
 			}
-			q.awaitFailing(failing.ExclusiveQueue, true)
-			q.via.onPropose = nil
-			q.awaitFailing(failing.ExclusiveQueue, false)
+			awaitFailing(q, failing.ExclusiveQueue, true)
+			q.Via.OnPropose = nil
+			awaitFailing(q, failing.ExclusiveQueue, false)
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -210,4 +211,47 @@ func TestAForwardedReadWaitsAcrossAMove(t *testing.T) {
 	require.Len(t, got.Records, 2)
 	require.Equal(t, "b", string(got.Records[1].Value))
 	require.EqualValues(t, 2, got.Next)
+}
+
+func TestAProducersFirstBatchIsNotOvertaken(t *testing.T) {
+	f := newForwarding(t, 1, "cleanup.policy", "compact")
+	var results []forward.Published
+	f.owner().m.Pause(time.Second)
+	for _, values := range [][]string{{"k=a", "no key"}, {"k=b"}, {"k=c"}} {
+		f.publish(nil, &results, values...)
+		require.NoError(t, f.w.RunUntil(f.w.Now().Add(100*time.Millisecond)))
+	}
+	f.await(&results, 4)
+	require.Equal(t, []string{"a", "b", "c"}, f.stored())
+}
+
+func TestIdleReadersKeepNoAppendWaiting(t *testing.T) {
+	f := newForwarding(t, 1)
+	require.NoError(t, f.w.Do(f.via.m, func(h host.Host, _ *host.Scope) error {
+		for range forward.CallsMax {
+			h.Go(nil, "reader", func(sc *host.Scope) {
+				_, _ = f.via.b.Forwarder().NewReader().Read(sc, f.to, 0, 1<<10, 10*time.Second) // only its wait matters
+			})
+		}
+		return nil
+	}))
+	require.NoError(t, f.w.RunUntil(f.w.Now().Add(time.Second)))
+	var results []forward.Published
+	f.publish(nil, &results, "a")
+	f.until(time.Second, "the record is stored", func() bool { return len(results) > 0 })
+	require.NoError(t, results[0].Err)
+}
+
+func TestAReadEndsWithItsScope(t *testing.T) {
+	f := newForwarding(t, 1)
+	leader := f.owner()
+	require.NoError(t, f.w.Do(leader.m, func(h host.Host, sc *host.Scope) error {
+		until := h.Now().Add(time.Second)
+		sc, cancel := sc.Child(until)
+		defer cancel()
+		_, err := leader.b.Forwarder().NewReader().Read(sc, f.to, 0, 1<<10, 10*time.Second)
+		assert.ErrorIs(t, err, forward.ErrUnavailable)
+		assert.Equal(t, until, h.Now())
+		return nil
+	}))
 }

@@ -7,26 +7,21 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
-const groupResource kmsg.ConfigResourceType = 32
-
-func alterOfGroup(group string, changes ...configChange) *alterRequest {
-	req := alterOf(changes...)
-	req.Resources[0].ResourceType, req.Resources[0].ResourceName = groupResource, group
-	return req
-}
-
 func TestConcurrentChangesOfGroupSettingsAreAllKept(t *testing.T) {
 	const group = "a group \xff"
-	want := []configChange{
-		setting("share.auto.offset.reset", "earliest"), setting("share.delivery.count.limit", "3"),
-		setting("consumer.session.timeout.ms", "9000"),
+	want := []testrig.ConfigChange{
+		testrig.Setting("share.auto.offset.reset", "earliest"), testrig.Setting("share.delivery.count.limit", "3"),
+		testrig.Setting("consumer.session.timeout.ms", "9000"),
 	}
 	r := upgradedCluster(t, 3)
-	r.do(r.broker(1), func(c *wire) { assert.EqualValues(t, 35, c.altered(alterOfGroup(group, want...)).ErrorCode) })
+	r.do(r.broker(1), func(c *wire) {
+		assert.EqualValues(t, 35, c.altered(testrig.AlterOfGroup(group, want...)).ErrorCode)
+	})
 	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
 		return r.up.Upgrade(sc, metadata.LevelTransactions)
 	}))
@@ -35,27 +30,28 @@ func TestConcurrentChangesOfGroupSettingsAreAllKept(t *testing.T) {
 		for i, change := range want {
 			conns = append(conns, c.to(r.members[i]))
 			conns[i].connect()
-			conns[i].send(alterOfGroup(group, change))
+			conns[i].send(testrig.AlterOfGroup(group, change))
 		}
 		for _, conn := range conns {
 			resp, err := conn.receive()
 			c.must(err)
 			assert.Zero(t, resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 		}
-		assert.EqualValues(t, 40, c.altered(alterOfGroup(group, setting("consumer.heartbeat.interval.ms", "9000"))).ErrorCode)
-		assert.EqualValues(t, 42, c.altered(alterOfGroup("", want...)).ErrorCode)
+		assert.EqualValues(t, 40,
+			c.altered(testrig.AlterOfGroup(group, testrig.Setting("consumer.heartbeat.interval.ms", "9000"))).ErrorCode)
+		assert.EqualValues(t, 42, c.altered(testrig.AlterOfGroup("", want...)).ErrorCode)
 		for _, change := range want {
-			got := c.configsOf(groupResource, group, change.Name).Configs[0]
+			got := c.configsOf(testrig.GroupResource, group, change.Name).Configs[0]
 			assert.Equal(t, change.Value, got.Value)
 			assert.EqualValues(t, 8, got.Source)
 		}
 
-		list := &kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{int8(groupResource)}}
+		list := &kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{int8(testrig.GroupResource)}}
 		assert.Equal(t, group, ask[*kmsg.ListConfigResourcesResponse](c, list).ConfigResources[0].Name)
 		ask[*kmsg.AlterConfigsResponse](c, &kmsg.AlterConfigsRequest{
-			Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: groupResource, ResourceName: group}},
+			Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: testrig.GroupResource, ResourceName: group}},
 		})
 		assert.Empty(t, ask[*kmsg.ListConfigResourcesResponse](c, list).ConfigResources)
-		assert.Equal(t, "latest", *c.configsOf(groupResource, group, want[0].Name).Configs[0].Value)
+		assert.Equal(t, "latest", *c.configsOf(testrig.GroupResource, group, want[0].Name).Configs[0].Value)
 	})
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/manage"
 )
 
@@ -94,14 +97,14 @@ func TestAConnectionThatIsNotReadIsReportedMeanwhile(t *testing.T) {
 }
 
 func TestAnAMQPClientThatWaitsForRepliesIsNotUnread(t *testing.T) {
-	objectWALServer(t).do(func(c *wire) {
-		c.topic(wireTopic, 1)
-		k := rabbit{c.amqp()}
-		c.repeatUntilJudged(func() {
-			k.publishBody("", wireTopic, "body")
-			k.call(amqpMethod{ID: amqpwire.ChannelFlow, Active: true})
+	testrig.NewObjectWALServer(t).Do(func(c *testrig.Client) {
+		c.CreateTopic(wireTopic, 1)
+		k := c.AMQP()
+		wireOf(c).repeatUntilJudged(func() {
+			k.PublishBody("", wireTopic, "body")
+			k.Call(amqpwire.Method{ID: amqpwire.ChannelFlow, Active: true})
 		})
-		for _, row := range c.heldBack() {
+		for _, row := range wireOf(c).heldBack() {
 			assert.NotEqual(t, "unread", row.HeldBack)
 		}
 	})
@@ -110,61 +113,61 @@ func TestAnAMQPClientThatWaitsForRepliesIsNotUnread(t *testing.T) {
 func TestASynchronousPublisherOfEveryProtocolIsNamed(t *testing.T) {
 	for _, test := range []struct {
 		name, cure string
-		connect    func(*wire) (publish func())
+		connect    func(*testrig.Client) (publish func())
 	}{
-		{"MQTT", "in-flight limit", func(c *wire) func() {
-			w := c.web(mqttPort)
-			assert.Zero(c.t, w.mqttHello('a'))
+		{"MQTT", "in-flight limit", func(c *testrig.Client) func() {
+			w := c.MQTT(testrig.MQTTPort)
+			assert.Zero(c.T, w.StartClean("a"))
 			return func() {
-				w.write(mqttPublishes(1, 1, 1))
-				w.expectMQTT(mqttPuback, 1)
+				w.Write(mqttPublishes(1, 1, 1))
+				w.Await(mqttconn.TypePuback)
 			}
 		}},
-		{"AMQP confirms", "confirms asynchronously", func(c *wire) func() {
-			k := rabbit{c.amqp()}
-			k.call(amqpMethod{ID: amqpwire.ConfirmSelect})
+		{"AMQP confirms", "confirms asynchronously", func(c *testrig.Client) func() {
+			k := c.AMQP()
+			k.Call(amqpwire.Method{ID: amqpwire.ConfirmSelect})
 			return func() {
-				k.publishBody("", wireTopic, "body")
-				k.await(amqpwire.BasicAck)
+				k.PublishBody("", wireTopic, "body")
+				k.Await(amqpwire.BasicAck)
 			}
 		}},
-		{"AMQP transactions", "each commit", func(c *wire) func() {
-			k := rabbit{c.amqp()}
-			k.call(amqpMethod{ID: amqpwire.TxSelect})
+		{"AMQP transactions", "each commit", func(c *testrig.Client) func() {
+			k := c.AMQP()
+			k.Call(amqpwire.Method{ID: amqpwire.TxSelect})
 			return func() {
-				k.publishBody("", wireTopic, "body")
-				k.call(amqpMethod{ID: amqpwire.TxCommit})
+				k.PublishBody("", wireTopic, "body")
+				k.Call(amqpwire.Method{ID: amqpwire.TxCommit})
 			}
 		}},
-		{"SQS", "SendMessageBatch", func(c *wire) func() {
-			w := c.web(sqsPort)
-			return func() { w.ok("SendMessage", `{"QueueUrl":"`+wireTopic+`","MessageBody":"body"}`) }
+		{"SQS", "SendMessageBatch", func(c *testrig.Client) func() {
+			w := c.HTTP(testrig.SQSPort)
+			return func() { w.OK("SendMessage", `{"QueueUrl":"`+wireTopic+`","MessageBody":"body"}`) }
 		}},
-		{"RocketMQ", "sendAsync", func(c *wire) func() {
-			k := c.rocket(rocketPort)
-			return func() { k.sendAll("body") }
+		{"RocketMQ", "sendAsync", func(c *testrig.Client) func() {
+			k := c.GRPC(testrig.GRPCPort)
+			return func() { k.SendAll("body") }
 		}},
-		{"remoting", "callback", func(c *wire) func() {
-			k := &remoter{wire: c.rocket(remotingPort).wire}
-			return func() { k.call(10, 0, "body") }
+		{"remoting", "callback", func(c *testrig.Client) func() {
+			k := &testrig.RemotingClient{Client: c.At(testrig.RemotingPort)}
+			return func() { k.Call(remotingwire.SendMessage, remotingwire.Success, "body") }
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			objectWALServer(t).do(func(c *wire) {
-				c.topic(wireTopic, 1)
+			testrig.NewObjectWALServer(t).Do(func(c *testrig.Client) {
+				c.CreateTopic(wireTopic, 1)
 				publish := test.connect(c)
-				c.repeatUntilJudged(publish)
-				rows := c.heldBack()
+				wireOf(c).repeatUntilJudged(publish)
+				rows := wireOf(c).heldBack()
 				if assert.Len(t, rows, 1) {
 					assert.Equal(t, "budget", rows[0].HeldBack)
 					assert.Equal(t, 1, rows[0].Window)
 					assert.Contains(t, rows[0].Advice, test.cure)
 				}
-				c.repeatUntilJudged(func() {
+				wireOf(c).repeatUntilJudged(func() {
 					publish()
-					c.must(c.h.Sleep(c.sc, 200*time.Millisecond))
+					c.Must(c.Host.Sleep(c.Scope, 200*time.Millisecond))
 				})
-				assert.Empty(t, c.heldBack(), "it merely sends little now")
+				assert.Empty(t, wireOf(c).heldBack(), "it merely sends little now")
 			})
 		})
 	}

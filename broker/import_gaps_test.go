@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/internal/importwire"
 )
 
@@ -43,7 +44,7 @@ func TestImportedGapsCountTowardsTheProducerQuota(t *testing.T) {
 		req := produceOf(nil)
 		req.Topics[0].Partitions[0] = gap.Partition(0, nil)
 		resp := ask[*kmsg.ProduceResponse](c, req)
-		assert.Empty(t, errorCodesOf(resp))
+		assert.Empty(t, testrig.ErrorCodesOf(resp))
 		assert.Positive(t, resp.ThrottleMillis)
 	})
 }
@@ -62,7 +63,7 @@ func TestEachShortImportedGapCountsTowardsTheProducerQuota(t *testing.T) {
 			req := produceOf(nil)
 			req.Topics[0].Partitions[0] = copied.Partition(0, batches)
 			resp := ask[*kmsg.ProduceResponse](c, req)
-			assert.Empty(t, errorCodesOf(resp))
+			assert.Empty(t, testrig.ErrorCodesOf(resp))
 			assert.Equal(t, stride > 1, resp.ThrottleMillis > 0)
 		})
 	}

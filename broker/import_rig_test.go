@@ -1,41 +1,20 @@
 package broker_test
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
 )
 
 // importStart is the first offset of wireTopic on its source.
 const importStart = 1 << 33
 
-// imports sends a request, and returns its topics or the code of its refusal.
-func (c *wire) imports(req importwire.Request) ([]importwire.Topic, manage.Code) {
-	topics, err := importwire.ResultOf(ask[*kmsg.DescribeClusterResponse](c, req.Kafka()))
-	if refusal, ok := errors.AsType[*manage.Error](err); ok {
-		return nil, refusal.Code
-	}
-	c.must(err)
-	return topics, ""
-}
-
-// importOf is a request about wireTopic, unless the change names another.
-func importOf(op importwire.Op, change importwire.Change) importwire.Request {
-	if change.Name == "" {
-		change.Name = wireTopic
-	}
-	return importwire.Request{Op: op, Topics: []importwire.Change{change}}
-}
-
 func (c *wire) changeImport(op importwire.Op, change importwire.Change) importwire.Topic {
-	topics, code := c.imports(importOf(op, change))
-	c.expect(code == "", "%s succeeds, not with %q", op, code)
-	return topics[0]
+	return c.rigClient().ChangeImport(op, change)
 }
 
 func (c *wire) beginImport(partitions int) [16]byte {
@@ -58,9 +37,9 @@ func copyOf(topic [16]byte, batches ...batch.Batch) *kmsg.ProduceRequest {
 	return req
 }
 
-func (c *wire) groupInUse(group string) bool {
+func groupInUse(c *testrig.Client, group string) bool {
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}}
 	req.Groups[0].UnknownTags.Set(importwire.Tag, []byte{1})
-	_, used := importwire.Field(&ask[*kmsg.OffsetFetchResponse](c, req).Groups[0].UnknownTags)
+	_, used := importwire.Field(&testrig.Ask[*kmsg.OffsetFetchResponse](c, req).Groups[0].UnknownTags)
 	return used
 }

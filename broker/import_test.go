@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/internal/manage"
@@ -20,48 +21,48 @@ import (
 )
 
 func TestAnImportNeedsFeatureLevel8(t *testing.T) {
-	q := queuesAt(newCluster(t, 1), metadata.LevelDelivery)
-	q.do(q.via, func(c *wire) {
-		_, code := c.imports(importOf(importwire.Create, importwire.Change{Starts: []int64{0}}))
+	q := testrig.QueuesAt(testrig.NewCluster(t, 1), metadata.LevelDelivery)
+	q.Do(q.Via, func(c *testrig.Client) {
+		_, code := c.Import(testrig.ImportOf(importwire.Create, importwire.Change{Starts: []int64{0}}))
 		assert.Equal(t, manage.NeedsUpgrade, code)
-		assert.EqualValues(t, importwire.CodeRefused, c.produced(copyOf(c.topic(wireTopic, 1))).ErrorCode)
+		assert.EqualValues(t, importwire.CodeRefused, c.Produce(copyOf(c.CreateTopic(wireTopic, 1))).ErrorCode)
 	})
 }
 
 func TestAnImportingTopicRefusesEveryOtherWrite(t *testing.T) {
-	q := newQueues(t, 2)
-	q.do(q.via, func(c *wire) {
-		c.beginImport(1)
-		c.idle(time.Second)
+	q := testrig.NewQueueCluster(t, 2)
+	q.Do(q.Via, func(c *testrig.Client) {
+		wireOf(c).beginImport(1)
+		c.Idle(time.Second)
 	})
-	q.via = q.other(q.owner())
+	q.Via = q.Other(q.Owner())
 	for _, delay := range []*time.Duration{nil, new(time.Minute)} {
-		sent := get(q, func(c bus.Client, sc *host.Scope) ([]bus.Sent, error) {
+		sent := testrig.Get(q, func(c bus.Client, sc *host.Scope) ([]bus.Sent, error) {
 			return c.Send(sc, wireTopic, []bus.Message{{Body: []byte("early"), Delay: delay}})
 		})
 		require.ErrorIs(t, sent[0].Err, bus.ErrLimit)
 		require.ErrorContains(t, sent[0].Err, "weir import promote")
 	}
-	q.do(q.owner(), func(c *wire) {
+	q.Do(q.Owner(), func(c *testrig.Client) {
 		write := produceOf(batchOf(batch.Plain(), "own"))
-		refused := c.produced(write)
+		refused := c.Produce(write)
 		assert.EqualValues(t, importwire.CodeRefused, refused.ErrorCode)
 		assert.Contains(t, *refused.ErrorMessage, "weir import promote")
 		grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: wireTopic, Count: 2}}}
-		assert.Equal(t, []int{importwire.CodeRefused}, errorCodesOf(ask[kmsg.Response](c, grow)))
+		assert.Equal(t, []int{importwire.CodeRefused}, testrig.ErrorCodesOf(testrig.Ask[kmsg.Response](c, grow)))
 
-		c.to(q.via).changeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
-		assert.EqualValues(t, importStart, c.produced(write).BaseOffset)
-		assert.Empty(t, errorCodesOf(ask[kmsg.Response](c, grow)))
+		c.To(q.Via).ChangeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
+		assert.EqualValues(t, importStart, c.Produce(write).BaseOffset)
+		assert.Empty(t, testrig.ErrorCodesOf(testrig.Ask[kmsg.Response](c, grow)))
 	})
 }
 
 func TestInvalidImportsAppendNothing(t *testing.T) {
 	const corruptMessage, invalidRecord = 2, 87
-	q := newQueues(t, 1)
-	q.do(q.via, func(c *wire) {
+	q := testrig.NewQueueCluster(t, 1)
+	q.Do(q.Via, func(c *testrig.Client) {
 		settings := map[string]string{"max.message.bytes": "100"}
-		id := c.changeImport(importwire.Create, importwire.Change{Starts: []int64{importStart}, Configs: settings}).ID
+		id := c.ChangeImport(importwire.Create, importwire.Change{Starts: []int64{importStart}, Configs: settings}).ID
 		first, flipped := sourceBatch(0, "a", "b"), sourceBatch(2, "c")
 		flipped[len(flipped)-2] ^= 1
 		marker := batchOf(batch.Options{Control: true, Transactional: true}, "m")
@@ -78,11 +79,11 @@ func TestInvalidImportsAppendNothing(t *testing.T) {
 			{"beyond the range", copyOf(id, first, sourceBatch(9, "c", "d")), invalidRecord},
 			{"another topic", copyOf([16]byte{1}, first), importwire.CodeRefused},
 		} {
-			assert.Equal(t, tc.want, c.produced(tc.req).ErrorCode, tc.name)
+			assert.Equal(t, tc.want, c.Produce(tc.req).ErrorCode, tc.name)
 		}
 		large := sourceBatch(4, strings.Repeat("x", 70<<10))
 		for _, want := range []int16{0, importwire.CodeOtherEnd} {
-			got := c.produced(copyOf(id, first, large))
+			got := c.Produce(copyOf(id, first, large))
 			assert.Equal(t, want, got.ErrorCode)
 			assert.EqualValues(t, importStart+10, got.BaseOffset)
 		}
@@ -117,15 +118,15 @@ func TestThePhasesOfAnImport(t *testing.T) {
 		{importwire.Resume, change{}, true, importwire.Conflict, importwire.Promoted},
 		{importwire.Record, change{CaughtUp: 3, Release: true}, false, "", importwire.Promoted},
 	}
-	q := newQueues(t, 2)
-	q.do(q.via, func(c *wire) {
-		c.topic("plain", 1)
+	q := testrig.NewQueueCluster(t, 2)
+	q.Do(q.Via, func(c *testrig.Client) {
+		c.CreateTopic("plain", 1)
 		var now importwire.Topic
 		for i, step := range steps {
-			req := importOf(step.op, step.change)
+			req := testrig.ImportOf(step.op, step.change)
 			req.Force = step.force
-			_, code := c.imports(req)
-			now = c.to(q.other(q.via)).changeImport(importwire.Describe, change{})
+			_, code := c.Import(req)
+			now = c.To(q.Other(q.Via)).ChangeImport(importwire.Describe, change{})
 			assert.Equal(t, step.code, code, "step %d", i)
 			assert.Equal(t, step.phase, now.Phase, "step %d", i)
 		}
@@ -149,100 +150,100 @@ func TestAThousandImportedPartitionsShareTheirWrites(t *testing.T) {
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, gap.Partition(p, nil))
 		}
 		began := c.h.Now()
-		assert.Empty(t, errorCodesOf(ask[kmsg.Response](c, req)))
+		assert.Empty(t, testrig.ErrorCodesOf(ask[kmsg.Response](c, req)))
 		c.changeImport(importwire.Promote, importwire.Change{Name: topic.Name, Ends: slices.Repeat([]int64{5}, partitions)})
 		assert.Less(t, c.h.Now().Sub(began), time.Second, "of simulated time")
 	})
 }
 
 func TestCopiedOffsetsLeaveAGroupInUseAlone(t *testing.T) {
-	q := newQueues(t, 1)
-	q.do(q.coordinator("g"), func(c *wire) {
-		c.beginImport(1)
+	q := testrig.NewQueueCluster(t, 1)
+	q.Do(q.Coordinator("g"), func(c *testrig.Client) {
+		wireOf(c).beginImport(1)
 		copyOffset := func(group string, offset int64) int {
 			req := commitOf(importwire.OffsetCommitVersionMin, group, "", -1, offset, "")
 			importwire.MarkCommit(req)
-			return int(c.committed(req))
+			return int(c.Commit(req))
 		}
 		for _, group := range []string{"idle", "idle", "left", "committed"} {
 			assert.Zero(t, copyOffset(group, 5))
-			assert.False(t, c.groupInUse(group))
+			assert.False(t, groupInUse(c, group))
 		}
-		member, _ := c.joined(5, "left")
-		ask[kmsg.Response](c, &kmsg.LeaveGroupRequest{Group: "left", MemberID: member})
-		assert.Zero(t, c.committed(commitOf(8, "committed", "", -1, 5, "")))
+		member, _ := wireOf(c).joined(5, "left")
+		testrig.Ask[kmsg.Response](c, &kmsg.LeaveGroupRequest{Group: "left", MemberID: member})
+		assert.Zero(t, c.Commit(commitOf(8, "committed", "", -1, 5, "")))
 		for _, group := range []string{"left", "committed"} {
 			assert.Equal(t, importwire.CodeGroupInUse, copyOffset(group, 6), group)
-			assert.True(t, c.groupInUse(group))
+			assert.True(t, groupInUse(c, group))
 		}
-		c.changeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
+		c.ChangeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
 		assert.Equal(t, importwire.CodeRefused, copyOffset("idle", 4))
 	})
 }
 
 func TestImportsAreAuthorizedAndLogged(t *testing.T) {
 	const topicAuthorizationFailed int16 = 29
-	g := newGuarded(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
 	var id [16]byte
-	g.play(func(s scene) {
-		id = s.beginImport(1)
-		s.changeImport(importwire.Create, importwire.Change{Name: "secret", Starts: []int64{0}})
-		s.allow("ann WRITE TOPIC "+wireTopic, "ann ALTER TOPIC new")
-		s.wait(time.Second)
+	g.WithClients(func(s testrig.ACLClients) {
+		id = wireOf(s.Client).beginImport(1)
+		s.ChangeImport(importwire.Create, importwire.Change{Name: "secret", Starts: []int64{0}})
+		s.Allow("ann WRITE TOPIC "+wireTopic, "ann ALTER TOPIC new")
+		s.Wait(time.Second)
 	})
-	g.via = g.owner()
-	g.play(func(s scene) {
-		ann := s.annOnKafka()
-		listed, _ := ann.imports(importwire.Request{Op: importwire.Describe})
+	g.Via = g.Owner()
+	g.WithClients(func(s testrig.ACLClients) {
+		ann := s.AnnOnKafka()
+		listed, _ := ann.Import(importwire.Request{Op: importwire.Describe})
 		assert.Len(t, listed, 1)
-		assert.Equal(t, topicAuthorizationFailed, ann.produced(copyOf(id)).ErrorCode)
-		_, code := ann.imports(importOf(importwire.Seal, importwire.Change{}))
+		assert.Equal(t, topicAuthorizationFailed, ann.Produce(copyOf(id)).ErrorCode)
+		_, code := ann.Import(testrig.ImportOf(importwire.Seal, importwire.Change{}))
 		assert.Equal(t, manage.Denied, code)
 		change := importwire.Change{Name: "new", Starts: []int64{0}, Ends: []int64{0}}
-		_, code = ann.imports(importOf(importwire.Create, change))
+		_, code = ann.Import(testrig.ImportOf(importwire.Create, change))
 		assert.Equal(t, manage.Denied, code)
 
-		s.allow("ann CREATE TOPIC new")
-		g.changes = nil
+		s.Allow("ann CREATE TOPIC new")
+		g.Changes = nil
 		for _, op := range []importwire.Op{importwire.Create, importwire.Record, importwire.Promote} {
-			ann.changeImport(op, change)
+			ann.ChangeImport(op, change)
 		}
-		s.assertLogged("USERS", "CreateTopic new", "BeginImport new", "SealImport new", "PromoteImport new")
+		s.AssertLogged("USERS", "CreateTopic new", "BeginImport new", "SealImport new", "PromoteImport new")
 	})
 }
 
 func TestATenantImportsIntoItsOwnNamespace(t *testing.T) {
 	const notLeaderOrFollower = 6
-	g := newGuarded(t, metadata.LevelNewest)
-	g.play(func(s scene) {
-		foreign := s.beginImport(1)
-		s.changePayer("a", tenant.Create,
-			setting(tenant.UserKeyPrefix+"ann", string(tenant.FullAccess)), setting("max_partitions", "1"))
-		s.wait(time.Second)
-		ann := s.annOnKafka()
-		own := ann.beginImport(1)
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g.WithClients(func(s testrig.ACLClients) {
+		foreign := wireOf(s.Client).beginImport(1)
+		s.ChangeTenant("a", tenant.Create,
+			testrig.Setting(tenant.UserKeyPrefix+"ann", string(tenant.FullAccess)), testrig.Setting("max_partitions", "1"))
+		s.Wait(time.Second)
+		ann := s.AnnOnKafka()
+		own := wireOf(ann).beginImport(1)
 		assert.NotEqual(t, foreign, own)
-		listed, _ := ann.imports(importwire.Request{Op: importwire.Describe})
+		listed, _ := ann.Import(importwire.Request{Op: importwire.Describe})
 		assert.Len(t, listed, 1)
 		assert.Equal(t, wireTopic, listed[0].Name)
-		_, code := ann.imports(importOf(importwire.Create, importwire.Change{Starts: []int64{0, 0}}))
+		_, code := ann.Import(testrig.ImportOf(importwire.Create, importwire.Change{Starts: []int64{0, 0}}))
 		assert.Equal(t, manage.Invalid, code)
-		s.wait(time.Second)
-		codes := []int16{ann.produced(copyOf(own)).ErrorCode, s.elsewhere().annOnKafka().produced(copyOf(own)).ErrorCode}
+		s.Wait(time.Second)
+		codes := []int16{ann.Produce(copyOf(own)).ErrorCode, s.Elsewhere().AnnOnKafka().Produce(copyOf(own)).ErrorCode}
 		assert.ElementsMatch(t, []int16{0, notLeaderOrFollower}, codes)
 	})
 }
 
 func TestASealedTopicRefusesWritesAtOnceWithoutTheControllers(t *testing.T) {
 	const partitions, notLeader = 4, 6
-	q := newQueues(t, 1)
-	q.do(q.via, func(c *wire) {
-		c.beginImport(partitions)
-		assert.Error(t, c.promoteCopy(false), "the copy is incomplete, so the topic stays sealed")
-		c.idle(time.Second)
-		q.w.Block(q.via.m.Name(), q.control.Name())
-		q.w.Block(q.control.Name(), q.via.m.Name())
-		c.idle(clusterLease)
+	q := testrig.NewQueueCluster(t, 1)
+	q.Do(q.Via, func(c *testrig.Client) {
+		wireOf(c).beginImport(partitions)
+		assert.Error(t, wireOf(c).promoteCopy(false), "the copy is incomplete, so the topic stays sealed")
+		c.Idle(time.Second)
+		q.World.Block(q.Via.Machine.Name(), q.Control.Name())
+		q.World.Block(q.Control.Name(), q.Via.Machine.Name())
+		c.Idle(clusterLease)
 
 		req := produceOf(nil)
 		req.Topics[0].Partitions = nil
@@ -250,10 +251,10 @@ func TestASealedTopicRefusesWritesAtOnceWithoutTheControllers(t *testing.T) {
 			part := kmsg.ProduceRequestTopicPartition{Partition: i, Records: batchOf(batch.Plain(), "early")}
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, part)
 		}
-		start := c.h.Now()
-		for _, p := range ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions {
+		start := c.Host.Now()
+		for _, p := range testrig.Ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions {
 			assert.EqualValues(t, notLeader, p.ErrorCode)
 		}
-		assert.Less(t, c.h.Now().Sub(start), time.Second)
+		assert.Less(t, c.Host.Now().Sub(start), time.Second)
 	})
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
+	"github.com/weirmq/weir/internal/harness/optiontable"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -79,27 +81,28 @@ func unusedFields(t *testing.T, requests []string) (unused []string) {
 }
 
 // unusedKafkaFields explains each field that no handler reads.
-var unusedKafkaFields = []optionRow{
-	disregards("They are for Kafka's followers and controllers. weir has no followers",
+var unusedKafkaFields = []optiontable.Row{
+	optiontable.Disregards("They are for Kafka's followers and controllers. weir has no followers",
 		`Fetch.ClusterID Fetch.ReplicaState.Epoch Fetch.Topics.Partitions.LastFetchedEpoch
 		Fetch.Topics.Partitions.LogStartOffset Fetch.Topics.Partitions.ReplicaDirectoryID
 		Fetch.Topics.Partitions.HighWatermark ListOffsets.ReplicaID OffsetForLeaderEpoch.ReplicaID`),
-	disregards("They exist only in versions that neither weir nor Kafka 4.4 serves",
+	optiontable.Disregards("They exist only in versions that neither weir nor Kafka 4.4 serves",
 		`ListOffsets.Topics.Partitions.MaxNumOffsets OffsetCommit.Topics.Partitions.Timestamp
 		ShareFetch.Topics.Partitions.PartitionMaxBytes`),
-	disregards("Kafka applies it only to tiered storage. The client's request timeout still applies",
+	optiontable.Disregards("Kafka applies it only to tiered storage. The client's request timeout still applies",
 		"ListOffsets.TimeoutMillis"),
-	disregards("No election takes place, so the response does not wait", "ElectLeaders.TimeoutMillis"),
-	disregards("Kafka only logs them", "JoinGroup.Reason LeaveGroup.Members.Reason"),
-	disregards("Only an operator's abort uses this request", "WriteTxnMarkers.Markers.TransactionVersion"),
-	disregards("The request changes nothing: it is refused unless each feature has that level already",
+	optiontable.Disregards("No election takes place, so the response does not wait", "ElectLeaders.TimeoutMillis"),
+	optiontable.Disregards("Kafka only logs them", "JoinGroup.Reason LeaveGroup.Members.Reason"),
+	optiontable.Disregards("Only an operator's abort uses this request", "WriteTxnMarkers.Markers.TransactionVersion"),
+	optiontable.Disregards("The request changes nothing: it is refused unless each feature has that level already",
 		"UpdateFeatures.FeatureUpdates.AllowDowngrade UpdateFeatures.FeatureUpdates.UpgradeType UpdateFeatures.ValidateOnly"),
-	disregards("A hint for how to group the acquired records. `MaxRecords` limits them", "ShareFetch.BatchSize"),
-	honours("They are converted to the form of version 4", namedOptions(
+	optiontable.Disregards("A hint for how to group the acquired records. `MaxRecords` limits them",
+		"ShareFetch.BatchSize"),
+	optiontable.Honours("They are converted to the form of version 4", optiontable.Named(
 		"AddPartitionsToTxn.Topics.Topic AddPartitionsToTxn.Topics.Partitions")),
-	refuses("A topology with patterns is refused", namedOptions(
+	optiontable.Refuses("A topology with patterns is refused", optiontable.Named(
 		"StreamsGroupHeartbeat.Topology.Subtopologies.CopartitionGroups.SourceTopicRegex")),
-	refuses("The whole request is refused", namedOptions(
+	optiontable.Refuses("The whole request is refused", optiontable.Named(
 		`CreateDelegationToken.Renewers CreateDelegationToken.MaxLifetimeMillis RenewDelegationToken.HMAC
 		RenewDelegationToken.RenewTimeMillis ExpireDelegationToken.HMAC ExpireDelegationToken.ExpiryPeriodMillis
 		DescribeDelegationToken.Owners AddRaftVoter.ClusterID AddRaftVoter.TimeoutMillis AddRaftVoter.VoterID
@@ -111,12 +114,12 @@ var unusedKafkaFields = []optionRow{
 // APIs and the comparison with Kafka check what the handlers do with the fields.
 func TestOptionTableOfKafkaFields(t *testing.T) {
 	var requests []string
-	r := httpCluster(t, metadata.LevelNewest, "root")
-	r.do(r.broker(1), func(c *wire) {
-		for _, api := range ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{}).ApiKeys {
+	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r.Do(r.Broker(1), func(c *testrig.Client) {
+		for _, api := range testrig.Ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{}).ApiKeys {
 			requests = append(requests, kmsg.NameForKey(api.ApiKey))
 		}
 	})
-	assertDocumented(t, "kafka-options.md", "fields", unusedKafkaFields)
-	require.ElementsMatch(t, optionNames(unusedKafkaFields...), unusedFields(t, requests))
+	optiontable.AssertDocumented(t, "kafka-options.md", "fields", unusedKafkaFields)
+	require.ElementsMatch(t, optiontable.Names(unusedKafkaFields...), unusedFields(t, requests))
 }

@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/binary"
@@ -18,26 +17,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
 const maxSession = time.Hour
-
-// minuteTokens accepts any token as the name of its user, for a minute. The token "down" cannot be verified.
-type minuteTokens struct{ h host.Host }
-
-type providerDown struct{ error }
-
-func (providerDown) Temporary() bool { return true }
-
-func (m minuteTokens) Verify(_ context.Context, token string) (string, time.Time, error) {
-	if token == "down" {
-		return "", time.Time{}, providerDown{io.EOF}
-	}
-	return token, m.h.Wall().Add(time.Minute), nil
-}
 
 // saslCluster has a plaintext first listener on every broker. Brokers 1 and 2 also have the SASL listener EXTERNAL.
 func saslCluster(t *testing.T, brokers int) *cluster {
@@ -46,7 +32,7 @@ func saslCluster(t *testing.T, brokers int) *cluster {
 		m := r.add()
 		m.shape = func(h host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
 			c.Listeners.SASL = broker.SASL{
-				BootstrapUser: "admin", BootstrapPassword: "secret", MaxSession: maxSession, Tokens: minuteTokens{h},
+				BootstrapUser: "admin", BootstrapPassword: "secret", MaxSession: maxSession, Tokens: testrig.MinuteTokens{Host: h},
 			}
 			if m.id <= 2 {
 				c.Listeners.More = []broker.Listener{{
@@ -67,20 +53,12 @@ func (c *wire) external() *wire {
 	return &wire{t: c.t, h: c.h, sc: c.sc, addr: strings.Replace(c.addr, "9092", "9094", 1)}
 }
 
-func saslHandshake(version int16, mechanism string) *kmsg.SASLHandshakeRequest {
-	return &kmsg.SASLHandshakeRequest{Version: version, Mechanism: mechanism}
-}
-
-func saslPlain(version int16, user, password string) *kmsg.SASLAuthenticateRequest {
-	return &kmsg.SASLAuthenticateRequest{Version: version, SASLAuthBytes: []byte("\x00" + user + "\x00" + password)}
-}
-
 func saslBearer(token string) *kmsg.SASLAuthenticateRequest {
 	return &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("n,,\x01auth=Bearer " + token + "\x01\x01")}
 }
 
 func (c *wire) logIn(mechanism string, req *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
-	assert.Zero(c.t, ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, mechanism)).ErrorCode)
+	assert.Zero(c.t, ask[*kmsg.SASLHandshakeResponse](c, testrig.SASLHandshake(1, mechanism)).ErrorCode)
 	return ask[*kmsg.SASLAuthenticateResponse](c, req)
 }
 
@@ -104,7 +82,7 @@ func TestResponsesNameTheBrokersOfTheRequestsListener(t *testing.T) {
 		plain.must(plain.h.Sleep(plain.sc, time.Second))
 		assert.Equal(t, []string{"b1:9092", "b2:9092", "b3:9092"}, plain.brokerAddresses())
 		c := plain.external()
-		c.logIn("PLAIN", saslPlain(2, "admin", "secret"))
+		c.logIn("PLAIN", testrig.SASLPlain(2, "admin", "secret"))
 		assert.Equal(t, []string{"public1:9094", "public2:9094"}, c.brokerAddresses())
 		described := ask[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()).Brokers
 		assert.Len(t, described, 2)
@@ -136,7 +114,7 @@ func TestLoginOfEveryVersion(t *testing.T) {
 		for version, lifetime := range []time.Duration{0, maxSession, maxSession} {
 			c := plain.external()
 			assert.Zero(t, ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest()).ErrorCode)
-			resp := c.logIn("PLAIN", saslPlain(int16(version), "admin", "secret"))
+			resp := c.logIn("PLAIN", testrig.SASLPlain(int16(version), "admin", "secret"))
 			assert.Zero(t, resp.ErrorCode)
 			assert.Equal(t, lifetime.Milliseconds(), resp.SessionLifetimeMillis)
 			c.must(c.h.Sleep(c.sc, time.Minute)) // past the login deadline
@@ -144,7 +122,7 @@ func TestLoginOfEveryVersion(t *testing.T) {
 		}
 		for _, password := range []string{"secret", "wrong"} {
 			c := plain.external()
-			ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(0, "PLAIN"))
+			ask[*kmsg.SASLHandshakeResponse](c, testrig.SASLHandshake(0, "PLAIN"))
 			c.sendRaw(append(make([]byte, 4), "\x00admin\x00"+password...))
 			if password == "wrong" {
 				assert.True(t, c.isDisconnected())
@@ -155,8 +133,9 @@ func TestLoginOfEveryVersion(t *testing.T) {
 			assert.Zero(t, size)
 			assert.Len(t, c.brokerAddresses(), 1)
 		}
-		assert.EqualValues(t, 34, ask[*kmsg.SASLHandshakeResponse](plain, saslHandshake(1, "PLAIN")).ErrorCode)
-		assert.EqualValues(t, 34, ask[*kmsg.SASLAuthenticateResponse](plain, saslPlain(2, "admin", "secret")).ErrorCode)
+		assert.EqualValues(t, 34, ask[*kmsg.SASLHandshakeResponse](plain, testrig.SASLHandshake(1, "PLAIN")).ErrorCode)
+		assert.EqualValues(t, 34,
+			ask[*kmsg.SASLAuthenticateResponse](plain, testrig.SASLPlain(2, "admin", "secret")).ErrorCode)
 	})
 }
 
@@ -167,23 +146,23 @@ func TestNothingIsServedWithoutALogin(t *testing.T) {
 		assert.True(t, plain.external().hangsUp(create))
 
 		c := plain.external()
-		ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "PLAIN"))
+		ask[*kmsg.SASLHandshakeResponse](c, testrig.SASLHandshake(1, "PLAIN"))
 		assert.True(t, c.hangsUp(create))
 
 		c = plain.external()
-		refused := ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "GSSAPI"))
+		refused := ask[*kmsg.SASLHandshakeResponse](c, testrig.SASLHandshake(1, "GSSAPI"))
 		assert.EqualValues(t, 33, refused.ErrorCode)
 		assert.Equal(t, []string{"PLAIN", "OAUTHBEARER"}, refused.SupportedMechanisms)
 		assert.True(t, c.isDisconnected())
 
 		c = plain.external()
-		assert.EqualValues(t, 34, ask[*kmsg.SASLAuthenticateResponse](c, saslPlain(2, "admin", "secret")).ErrorCode)
+		assert.EqualValues(t, 34, ask[*kmsg.SASLAuthenticateResponse](c, testrig.SASLPlain(2, "admin", "secret")).ErrorCode)
 		assert.True(t, c.isDisconnected())
 
 		var messages []string
 		for _, user := range []string{"admin", "nobody"} {
 			c = plain.external()
-			resp := c.logIn("PLAIN", saslPlain(2, user, "wrong"))
+			resp := c.logIn("PLAIN", testrig.SASLPlain(2, user, "wrong"))
 			assert.EqualValues(t, 58, resp.ErrorCode)
 			messages = append(messages, *resp.ErrorMessage)
 			assert.True(t, c.isDisconnected())
@@ -192,8 +171,8 @@ func TestNothingIsServedWithoutALogin(t *testing.T) {
 
 		for password, served := range map[string]bool{"wrong": false, "secret": true} {
 			c = plain.external()
-			c.send(saslHandshake(1, "PLAIN"))
-			c.send(saslPlain(2, "admin", password))
+			c.send(testrig.SASLHandshake(1, "PLAIN"))
+			c.send(testrig.SASLPlain(2, "admin", password))
 			c.send(metadataOf(12, true, password)) // pipelined; it creates a topic
 			for err := error(nil); err == nil && len(c.sent) > 0; {
 				_, err = c.receive()
@@ -203,7 +182,7 @@ func TestNothingIsServedWithoutALogin(t *testing.T) {
 		}
 
 		c = plain.external()
-		ask[*kmsg.SASLHandshakeResponse](c, saslHandshake(1, "OAUTHBEARER"))
+		ask[*kmsg.SASLHandshakeResponse](c, testrig.SASLHandshake(1, "OAUTHBEARER"))
 		assert.True(t, c.hangsUp(saslBearer("down")), "an error code would stop the client from retrying")
 
 		assert.NotZero(t, ask[*kmsg.MetadataResponse](plain, metadataOf(12, false, "forbidden")).Topics[0].ErrorCode)
@@ -266,7 +245,7 @@ func TestReauthenticationAndSessionExpiry(t *testing.T) {
 
 		assert.EqualValues(t, 58, renewed.logIn("OAUTHBEARER", saslBearer("bob")).ErrorCode)
 		assert.True(t, renewed.isDisconnected())
-		assert.EqualValues(t, 33, ask[*kmsg.SASLHandshakeResponse](loggedIn(), saslHandshake(1, "PLAIN")).ErrorCode)
+		assert.EqualValues(t, 33, ask[*kmsg.SASLHandshakeResponse](loggedIn(), testrig.SASLHandshake(1, "PLAIN")).ErrorCode)
 	})
 }
 
@@ -325,11 +304,11 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 		}, alter(ups, deletion{Name: "partial", Mechanism: 2}))
 		assert.Equal(t, []string{"alice 0 1/4096"}, describe())
 		assert.Equal(t, []string{"alice 92", "admin 91"}, describe("alice", "admin", "alice"))
-		assert.Zero(t, other.external().logIn("PLAIN", saslPlain(2, "alice", "pw")).ErrorCode)
+		assert.Zero(t, other.external().logIn("PLAIN", testrig.SASLPlain(2, "alice", "pw")).ErrorCode)
 
 		assert.Equal(t, map[string]int16{"alice": 0}, alter(nil, deletion{Name: "alice", Mechanism: 1}))
 		assert.Empty(t, describe())
-		assert.EqualValues(t, 58, other.external().logIn("PLAIN", saslPlain(2, "alice", "pw")).ErrorCode)
+		assert.EqualValues(t, 58, other.external().logIn("PLAIN", testrig.SASLPlain(2, "alice", "pw")).ErrorCode)
 
 		ups = slices.Repeat(ups[4:5], 1000) // more than one metadata command
 		for i := range ups {

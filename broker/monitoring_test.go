@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
@@ -221,7 +222,7 @@ func TestReplicasAreReportedReassignedAndReplaced(t *testing.T) {
 }
 
 func TestDelegationTokensAreListedAndRefused(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(admin *wire) {
 		versions := ask[*kmsg.ApiVersionsResponse](admin, &kmsg.ApiVersionsRequest{})
 		assert.Regexp(t, `v(3\.9|4\.)`, kversion.FromApiVersionsResponse(versions).VersionGuess())
@@ -229,7 +230,7 @@ func TestDelegationTokensAreListedAndRefused(t *testing.T) {
 		for key := kmsg.CreateDelegationToken; key <= kmsg.DescribeDelegationToken; key++ {
 			req := key.Request()
 			req.SetVersion(req.MaxVersion())
-			assert.Equal(t, []int{61}, errorCodesOf(ask[kmsg.Response](alice, req)), key.Name())
+			assert.Equal(t, []int{61}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, req)), key.Name())
 		}
 		assert.EqualValues(t, 65, ask[*kmsg.CreateDelegationTokenResponse](alice, &kmsg.CreateDelegationTokenRequest{
 			Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new("bob"),

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 )
 
@@ -125,7 +126,7 @@ func TestARefusedProduceDoesNotRefuseOtherRequests(t *testing.T) {
 func TestAShareFetchOnANewConnectionKeepsItsQuota(t *testing.T) {
 	newWorld(t).do(func(c *wire) {
 		id := c.topic(wireTopic, 1)
-		c.altered(alterOfGroup("g", setting("share.auto.offset.reset", "earliest")))
+		c.altered(testrig.AlterOfGroup("g", testrig.Setting("share.auto.offset.reset", "earliest")))
 		for range 3 {
 			c.produced(produceOf(quotaBatch))
 		}

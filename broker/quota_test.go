@@ -10,32 +10,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
-)
-
-type (
-	quotaEntity = kmsg.AlterClientQuotasRequestEntryEntity
-	quotaOp     = kmsg.AlterClientQuotasRequestEntryOp
 )
 
 // The rig's connections have the client id "t". A quotaBatch takes one second of quotaRate.
 const quotaRate = 100_000
 
 var (
-	rigClient  = []quotaEntity{{Type: "client-id", Name: new("t")}}
+	rigClient  = []testrig.QuotaEntity{{Type: "client-id", Name: new("t")}}
 	quotaBatch = batchOf(batch.Plain(), strings.Repeat("x", quotaRate-200))
 )
 
-func (c *wire) alterQuota(entity []quotaEntity, ops ...quotaOp) kmsg.AlterClientQuotasResponseEntry {
-	return ask[*kmsg.AlterClientQuotasResponse](c, &kmsg.AlterClientQuotasRequest{
-		Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{{Entity: entity, Ops: ops}},
-	}).Entries[0]
+func (c *wire) alterQuota(entity []testrig.QuotaEntity, ops ...testrig.QuotaOp) kmsg.AlterClientQuotasResponseEntry {
+	return c.rigClient().AlterQuota(entity, ops...)
 }
 
 func (c *wire) limit(key string, rate float64) {
-	assert.Zero(c.t, c.alterQuota(rigClient, quotaOp{Key: key, Value: rate, Remove: rate == 0}).ErrorCode)
+	assert.Zero(c.t, c.alterQuota(rigClient, testrig.QuotaOp{Key: key, Value: rate, Remove: rate == 0}).ErrorCode)
 }
 
 // secondsOf returns how long fn takes in simulated time.
@@ -149,7 +143,7 @@ func TestAConsumerOverQuotaIsToldAndMuted(t *testing.T) {
 func TestAShareConsumerOverQuotaIsToldAndMuted(t *testing.T) {
 	newWorld(t).do(func(c *wire) {
 		id := c.topic(wireTopic, 1)
-		c.altered(alterOfGroup("g", setting("share.auto.offset.reset", "earliest")))
+		c.altered(testrig.AlterOfGroup("g", testrig.Setting("share.auto.offset.reset", "earliest")))
 		for range 20 {
 			c.produced(produceOf(quotaBatch))
 		}
@@ -237,12 +231,14 @@ func TestAMutedConnectionEndsWithItsClientOrTheBroker(t *testing.T) {
 }
 
 func TestQuotasThatAreNotEnforcedAreRefused(t *testing.T) {
-	rate := quotaOp{Key: "producer_byte_rate", Value: 5}
+	rate := testrig.QuotaOp{Key: "producer_byte_rate", Value: 5}
 	newWorld(t).do(func(c *wire) {
 		for text, got := range map[string]kmsg.AlterClientQuotasResponseEntry{
-			"controller_mutation_rate": c.alterQuota(rigClient, rate, quotaOp{Key: "controller_mutation_rate", Value: 1}),
-			"IP addresses":             c.alterQuota([]quotaEntity{{Type: "ip"}}, quotaOp{Key: "connection_creation_rate"}),
-			"twice":                    c.alterQuota(rigClient, rate, rate),
+			"controller_mutation_rate": c.alterQuota(rigClient, rate,
+				testrig.QuotaOp{Key: "controller_mutation_rate", Value: 1}),
+			"IP addresses": c.alterQuota([]testrig.QuotaEntity{{Type: "ip"}},
+				testrig.QuotaOp{Key: "connection_creation_rate"}),
+			"twice": c.alterQuota(rigClient, rate, rate),
 		} {
 			assert.EqualValues(t, 42, got.ErrorCode)
 			assert.Contains(t, *got.ErrorMessage, text)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
@@ -198,9 +199,9 @@ func TestRetentionGoesOnWhileNewSettingsWaitForWALSpace(t *testing.T) {
 		c.idle(time.Minute)
 		r.fillLog(c)
 		first, settings, creator := c.another(), c.another(), c.another()
-		first.send(alterOfBrokers(setting("message.max.bytes", "100000")))
+		first.send(testrig.AlterOfBrokers(testrig.Setting("message.max.bytes", "100000")))
 		c.must(c.h.Sleep(c.sc, syncTime/2)) // the controller syncs that, and then applies the next two together
-		settings.send(alterOfBrokers(setting("message.max.bytes", "200000")))
+		settings.send(testrig.AlterOfBrokers(testrig.Setting("message.max.bytes", "200000")))
 		creator.send(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000,
 			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "waiting", NumPartitions: 3000, ReplicationFactor: 1}}})
 		counters := r.node.Broker().Counters()
@@ -231,7 +232,8 @@ func TestRetentionWaitsForTheFeatureLevel(t *testing.T) {
 				Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: kmsg.StringPtr("1")}}}},
 		}).Topics[0]
 		assert.Contains(t, *created.ErrorMessage, "weir cluster upgrade")
-		assert.Contains(t, *c.altered(alterOf(setting("retention.ms", "1"))).ErrorMessage, "weir cluster upgrade")
+		assert.Contains(t, *c.altered(testrig.AlterOf(testrig.Setting("retention.ms", "1"))).ErrorMessage,
+			"weir cluster upgrade")
 		assert.Equal(t, [2]int64{35, -1}, c.deleteTo(wireTopic, 1))
 		c.idle(retentionPass)
 		assert.Zero(t, c.offsetAt(-2))

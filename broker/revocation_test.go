@@ -13,40 +13,43 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
 )
 
 // revocations are the ways in which ann loses a right.
-var revocations = map[string]func(scene){
-	"nothing":  func(scene) {},
-	"topic":    func(s scene) { s.rule("deny ann TOPIC *") },
-	"group":    func(s scene) { s.rule("deny ann GROUP *") },
-	"share":    func(s scene) { s.rule("deny ann GROUP mqtt:$share/g") },
-	"subtopic": func(s scene) { s.rule("deny ann TOPIC mqtt:jobs/#") },
-	"grant": func(s scene) {
-		s.rule("allow ann GROUP mqtt:…", "allow ann TOPIC mqtt:dev/%u/#")
-		s.revoke(new("*"))
+var revocations = map[string]func(testrig.ACLClients){
+	"nothing":  func(testrig.ACLClients) {},
+	"topic":    func(s testrig.ACLClients) { s.Rule("deny ann TOPIC *") },
+	"group":    func(s testrig.ACLClients) { s.Rule("deny ann GROUP *") },
+	"share":    func(s testrig.ACLClients) { s.Rule("deny ann GROUP mqtt:$share/g") },
+	"subtopic": func(s testrig.ACLClients) { s.Rule("deny ann TOPIC mqtt:jobs/#") },
+	"grant": func(s testrig.ACLClients) {
+		s.Rule("allow ann GROUP mqtt:…", "allow ann TOPIC mqtt:dev/%u/#")
+		s.Revoke(new("*"))
 	},
-	"key": func(s scene) {
+	"key": func(s testrig.ACLClients) {
 		deletion := kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: "ann"}
-		deletion.UnknownTags.Set(broker.AccessKeyTag, []byte(s.g.key.id))
-		s.deleteCredential(deletion)
+		deletion.UnknownTags.Set(broker.AccessKeyTag, []byte(s.Cluster.Key.ID))
+		deleteCredential(s, deletion)
 	},
-	"user": func(s scene) {
-		s.deleteCredential(kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: "ann", Mechanism: 1})
+	"user": func(s testrig.ACLClients) {
+		deleteCredential(s, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: "ann", Mechanism: 1})
 	},
-	"tenant": func(s scene) {
-		s.changePayer("a", tenant.Create, setting(tenant.UserKeyPrefix+"ann", string(tenant.FullAccess)))
+	"tenant": func(s testrig.ACLClients) {
+		s.ChangeTenant("a", tenant.Create, testrig.Setting(tenant.UserKeyPrefix+"ann", string(tenant.FullAccess)))
 	},
 }
 
-func (s scene) deleteCredential(deletions ...kmsg.AlterUserSCRAMCredentialsRequestDeletion) {
+func deleteCredential(s testrig.ACLClients, deletions ...kmsg.AlterUserSCRAMCredentialsRequestDeletion) {
 	req := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: deletions}
-	assert.Empty(s.t, errorCodesOf(ask[kmsg.Response](s.wire, req)))
+	assert.Empty(s.T, testrig.ErrorCodesOf(testrig.Ask[kmsg.Response](s.Client, req)))
 }
 
 // lastingWork is everything that acts for a user after its request was authorized, by its row in the manual. begin
@@ -55,7 +58,7 @@ func (s scene) deleteCredential(deletions ...kmsg.AlterUserSCRAMCredentialsReque
 var lastingWork = []struct {
 	name             string
 	endedBy, outlast string // keys of revocations
-	begin            func(scene) (goesOn func() bool)
+	begin            func(testrig.ACLClients) (goesOn func() bool)
 }{
 	{"Console session", "user tenant", "nothing", beginConsoleSession},
 	{"Waiting Kafka fetch", "topic user tenant", "key", beginFetch},
@@ -85,10 +88,10 @@ func TestARevocationTakesEffectWithinTwoSeconds(t *testing.T) {
 		assert.True(t, strings.Contains(string(manual), "| "+work.name+" |"), "the manual lists %q", work.name)
 		for revoked := range strings.FieldsSeq(work.endedBy + " " + work.outlast) {
 			t.Run(work.name+"/"+revoked, func(t *testing.T) {
-				newGuardedTopic(t).play(func(s scene) {
+				newACLClusterWithTopic(t).WithClients(func(s testrig.ACLClients) {
 					goesOn := work.begin(s)
-					revocations[revoked](s.elsewhere())
-					s.wait(2 * time.Second)
+					revocations[revoked](s.Elsewhere())
+					s.Wait(2 * time.Second)
 					assert.Equal(t, slices.Contains(strings.Fields(work.outlast), revoked), goesOn())
 				})
 			})
@@ -96,274 +99,288 @@ func TestARevocationTakesEffectWithinTwoSeconds(t *testing.T) {
 	}
 }
 
-// newGuardedTopic gives ann every right, and plays at the leader of wireTopic.
-func newGuardedTopic(t *testing.T) *guarded {
-	g := newGuarded(t, metadata.LevelNewest)
-	g.play(func(s scene) {
-		s.rule("allow ann TOPIC *", "allow ann GROUP *")
-		s.topic(wireTopic, 1)
-		s.wait(100 * time.Millisecond)
+// newACLClusterWithTopic gives ann every right, and plays at the leader of wireTopic.
+func newACLClusterWithTopic(t *testing.T) *testrig.ACLCluster {
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g.WithClients(func(s testrig.ACLClients) {
+		s.Rule("allow ann TOPIC *", "allow ann GROUP *")
+		s.CreateTopic(wireTopic, 1)
+		s.Wait(100 * time.Millisecond)
 	})
-	g.via = g.owner()
+	g.Via = g.Owner()
 	return g
 }
 
-func (s scene) sendSecret() { s.rocket(rocketPort).sendAll("secret") }
+func sendSecret(s testrig.ACLClients) { s.GRPC(testrig.GRPCPort).SendAll("secret") }
 
-func (s scene) operatorOnRemoting() *remoter { return s.remoter(s.g.via, "operator") }
+func operatorOnRemoting(s testrig.ACLClients) *testrig.RemotingClient {
+	return s.Remoting(s.Cluster.Via, "operator")
+}
 
 // The console ends a session when the stamp of its account changes.
-func beginConsoleSession(s scene) func() bool {
+func beginConsoleSession(s testrig.ACLClients) func() bool {
 	stamp := func() (stamp string) {
-		m := s.g.via
-		m.on(0, func(sc *host.Scope) {
-			stamp = m.b.ConsoleCall(sc, &console.Call{Op: console.OpCheck, User: "ann"}).Account.Stamp
+		m := s.Cluster.Via
+		m.On(0, func(sc *host.Scope) {
+			stamp = m.Broker.ConsoleCall(sc, &console.Call{Op: console.OpCheck, User: "ann"}).Account.Stamp
 		})
-		s.wait(time.Millisecond)
+		s.Wait(time.Millisecond)
 		return stamp
 	}
 	atLogin := stamp()
 	return func() bool { return stamp() == atLogin }
 }
 
-func (s scene) getsSecret(c *wire) func() bool {
-	s.wait(time.Second)
+func getsSecret(s testrig.ACLClients, c *testrig.Client) func() bool {
+	s.Wait(time.Second)
 	return func() bool {
-		s.sendSecret()
-		return c.hears("secret", time.Second)
+		sendSecret(s)
+		return c.Hears("secret", time.Second)
 	}
 }
 
-func beginFetch(s scene) func() bool {
-	ann := s.annOnKafka()
+func beginFetch(s testrig.ACLClients) func() bool {
+	ann := s.AnnOnKafka()
 	req := fetchOf(0)
 	req.MaxWaitMillis = 20_000
-	ann.send(req)
-	return s.getsSecret(ann)
+	ann.Send(req)
+	return getsSecret(s, ann)
 }
 
-func (s scene) groupCoordinator() scene {
-	s.startGroupCoordinator()
-	return scene{s.to(s.g.broker(s.coordinatorFrom("g"))), s.g}
+func groupCoordinator(s testrig.ACLClients) testrig.ACLClients {
+	wireOf(s.Client).startGroupCoordinator()
+	return testrig.ACLClients{Client: s.To(s.Cluster.Broker(s.CoordinatorFrom("g"))), Cluster: s.Cluster}
 }
 
-func beginShareFetch(s scene) func() bool {
-	untilNoError[kmsg.Response](s.groupCoordinator().annOnKafka(), &kmsg.ShareGroupHeartbeatRequest{
+func beginShareFetch(s testrig.ACLClients) func() bool {
+	untilNoError[kmsg.Response](wireOf(groupCoordinator(s).AnnOnKafka()), &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{wireTopic},
 	})
-	ann := s.annOnKafka()
-	id := ask[*kmsg.MetadataResponse](ann, metadataOf(12, false, wireTopic)).Topics[0].TopicID
-	ann.send(&kmsg.ShareFetchRequest{
+	ann := s.AnnOnKafka()
+	id := testrig.Ask[*kmsg.MetadataResponse](ann, metadataOf(12, false, wireTopic)).Topics[0].TopicID
+	ann.Send(&kmsg.ShareFetchRequest{
 		Version: 1, GroupID: new("g"), MemberID: new("m"), MaxWaitMillis: 20_000, MaxBytes: 1 << 20, MaxRecords: 1,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	})
-	return s.getsSecret(ann)
+	return getsSecret(s, ann)
 }
 
-func beginReceive(s scene) func() bool {
+func beginReceive(s testrig.ACLClients) func() bool {
 	var got []bus.Delivery
-	s.asAnn(func(c bus.Client, sc *host.Scope) {
-		got, _ = c.Receive(sc, s.g.queue, bus.Receive{Max: 1, Wait: new(20 * time.Second)})
+	s.AsAnn(func(c bus.Client, sc *host.Scope) {
+		got, _ = c.Receive(sc, s.Cluster.Queue, bus.Receive{Max: 1, Wait: new(20 * time.Second)})
 	})
 	return func() bool {
-		s.sendSecret()
-		s.wait(time.Second)
-		left := s.web(sqsPort).receive(wireTopic, `,"AttributeNames":["All"]`)
-		assert.Len(s.t, left, 1-len(got))
+		sendSecret(s)
+		s.Wait(time.Second)
+		left := s.HTTP(testrig.SQSPort).Receive(wireTopic, `,"AttributeNames":["All"]`)
+		assert.Len(s.T, left, 1-len(got))
 		for _, m := range left {
-			assert.Equal(s.t, "1", m.Attributes["ApproximateReceiveCount"])
+			assert.Equal(s.T, "1", m.Attributes["ApproximateReceiveCount"])
 		}
 		return len(got) > 0
 	}
 }
 
-func beginPull(s scene) func() bool {
-	ann := s.annOnRemoting()
-	ann.call(11, noResponse, "", "queueOffset=0", "sysFlag=6", "suspendTimeoutMillis=20000")
-	return s.getsSecret(ann.wire)
+func beginPull(s testrig.ACLClients) func() bool {
+	ann := s.AnnOnRemoting()
+	ann.Call(remotingwire.PullMessage, testrig.NoResponse, "", "queueOffset=0", "sysFlag=6", "suspendTimeoutMillis=20000")
+	return getsSecret(s, ann.Client)
 }
 
-func beginAMQPConsumer(s scene) func() bool {
-	s.sendSecret()
-	ann := s.annOnAMQP()
-	ann.call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: wireTopic})
-	ann.await(amqpwire.BasicDeliver)
-	return func() bool { return len(s.web(sqsPort).receive(wireTopic, "")) == 0 }
+func beginAMQPConsumer(s testrig.ACLClients) func() bool {
+	sendSecret(s)
+	ann := s.AnnOnAMQP()
+	ann.Call(amqpwire.Method{ID: amqpwire.BasicConsume, Queue: wireTopic})
+	ann.Await(amqpwire.BasicDeliver)
+	return func() bool { return len(s.HTTP(testrig.SQSPort).Receive(wireTopic, "")) == 0 }
 }
 
-func beginPushConsumer(s scene) func() bool {
-	s.sendSecret()
-	ann := s.annOnGRPC()
-	ann.push = true
-	ann.expect(2, "secret#1")
+func beginPushConsumer(s testrig.ACLClients) func() bool {
+	sendSecret(s)
+	ann := s.AnnOnGRPC()
+	ann.Push = true
+	ann.Expect(2, "secret#1")
 	return func() bool {
-		other := s.rocket(rocketPort)
-		return other.statusIn(other.call("ReceiveMessage", other.receiveRequest(0))) != rocketOK
+		other := s.GRPC(testrig.GRPCPort)
+		return other.StatusIn(other.Call("ReceiveMessage", other.ReceiveRequest(0))) != testrig.GRPCOK
 	}
 }
 
-func beginRemotingMember(s scene) func() bool {
-	s.annOnRemoting().subscribe("*", 1)
-	return s.listsAnn()
+func beginRemotingMember(s testrig.ACLClients) func() bool {
+	s.AnnOnRemoting().Subscribe("*", 1)
+	return listsAnn(s)
 }
 
-func (s scene) listsAnn() func() bool {
-	other := s.operatorOnRemoting()
-	other.subscribe("*", 1)
-	isListed := func() bool { return strings.Contains(string(other.call(38, 0, "").Body), `"ann"`) }
-	assert.True(s.t, isListed())
+func listsAnn(s testrig.ACLClients) func() bool {
+	other := operatorOnRemoting(s)
+	other.Subscribe("*", 1)
+	isListed := func() bool {
+		return strings.Contains(string(other.Call(remotingwire.GetConsumerListByGroup, remotingwire.Success, "").Body),
+			`"ann"`)
+	}
+	assert.True(s.T, isListed())
 	return isListed
 }
 
-func beginTransactionChecks(s scene) func() bool { return s.isAskedToCheck(s.annOnRemoting()) }
+func beginTransactionChecks(s testrig.ACLClients) func() bool {
+	return isAskedToCheck(s, s.AnnOnRemoting())
+}
 
-func (s scene) isAskedToCheck(ann *remoter) func() bool {
-	ann.call(34, 0, `{"clientID":"ann","producerDataSet":[{"groupName":"`+wireTopic+`"}]}`)
+func isAskedToCheck(s testrig.ACLClients, ann *testrig.RemotingClient) func() bool {
+	ann.Call(remotingwire.Heartbeat, remotingwire.Success,
+		`{"clientID":"ann","producerDataSet":[{"groupName":"`+wireTopic+`"}]}`)
 	return func() bool {
-		other := s.rocket(rocketPort)
-		commit := other.prepare("secret", 1)
-		asked := ann.hears("secret", 8*time.Second)
-		assert.Equal(s.t, rocketOK, other.end(commit))
-		other.expect(1, "secret#1")
+		other := s.GRPC(testrig.GRPCPort)
+		commit := other.Prepare("secret", 1)
+		asked := ann.Hears("secret", 8*time.Second)
+		assert.Equal(s.T, testrig.GRPCOK, other.End(commit))
+		other.Expect(1, "secret#1")
 		return asked
 	}
 }
 
-func (s scene) reachesDevice(d mqttDevice) bool {
-	s.device(mqttPort, "sender", "").publish("jobs/a", "secret")
-	return d.hears("secret", time.Second)
+func secretWill(delaySeconds uint32) *mqttconn.Will {
+	return &mqttconn.Will{Topic: "jobs/a", Payload: []byte("secret"), Delay: delaySeconds}
 }
 
-func beginMQTTSubscription(s scene) func() bool {
-	ann := s.device(payingMQTTPort, "d", "").subscribe("jobs/#")
-	return func() bool { return s.reachesDevice(ann) }
+func reachesDevice(s testrig.ACLClients, d testrig.MQTTClient) bool {
+	s.Device(testrig.MQTTPort, "sender", nil).Publish("jobs/a", "secret")
+	return d.Hears("secret", time.Second)
 }
 
-func beginMQTTSession(s scene) func() bool {
+func beginMQTTSubscription(s testrig.ACLClients) func() bool {
+	ann := s.Device(testrig.LoginMQTTPort, "d", nil).Subscribe("jobs/#")
+	return func() bool { return reachesDevice(s, ann) }
+}
+
+func beginMQTTSession(s testrig.ACLClients) func() bool {
 	isServed := beginMQTTSubscription(s)
 	return func() bool {
 		served := isServed()
-		assert.True(s.t, s.device(mqttPort, "d", "").hears("secret", time.Second), "the session keeps the message")
+		assert.True(s.T, s.Device(testrig.MQTTPort, "d", nil).Hears("secret", time.Second), "the session keeps the message")
 		return served
 	}
 }
 
-func beginSharedSubscription(s scene) func() bool {
+func beginSharedSubscription(s testrig.ACLClients) func() bool {
 	const filter = "$share/g/jobs/#"
-	ann := s.device(payingMQTTPort, "d", "").subscribe(filter)
+	ann := s.Device(testrig.LoginMQTTPort, "d", nil).Subscribe(filter)
 	return func() bool {
-		served := s.reachesDevice(ann)
-		assert.Equal(s.t, !served, s.device(mqttPort, "other", "").subscribe(filter).hears("secret", time.Second))
+		served := reachesDevice(s, ann)
+		assert.Equal(s.T, !served, s.Device(testrig.MQTTPort, "other", nil).Subscribe(filter).Hears("secret", time.Second))
 		return served
 	}
 }
 
-func beginWill(s scene) func() bool {
-	reader := s.device(mqttPort, "reader", "").subscribe("jobs/#")
-	ann := s.device(payingMQTTPort, "d", mqttWill(0))
+func beginWill(s testrig.ACLClients) func() bool {
+	reader := s.Device(testrig.MQTTPort, "reader", nil).Subscribe("jobs/#")
+	ann := s.Device(testrig.LoginMQTTPort, "d", secretWill(0))
 	return func() bool {
-		ann.close()
-		return reader.hears("secret", 2*time.Second)
+		ann.Close()
+		return reader.Hears("secret", 2*time.Second)
 	}
 }
 
-func beginDelayedWill(s scene) func() bool {
-	reader := s.device(mqttPort, "reader", "").subscribe("jobs/#")
-	s.device(payingMQTTPort, "d", mqttWill(4)).idle(time.Second)
-	return func() bool { return reader.hears("secret", 4*time.Second) }
+func beginDelayedWill(s testrig.ACLClients) func() bool {
+	reader := s.Device(testrig.MQTTPort, "reader", nil).Subscribe("jobs/#")
+	s.Device(testrig.LoginMQTTPort, "d", secretWill(4)).Idle(time.Second)
+	return func() bool { return reader.Hears("secret", 4*time.Second) }
 }
 
 // declareSource has ann create the queue "source", whose dead letters move to wireTopic.
-func (s scene) declareSource() {
-	s.asAnn(func(c bus.Client, sc *host.Scope) {
+func declareSource(s testrig.ACLClients) {
+	s.AsAnn(func(c bus.Client, sc *host.Scope) {
 		set := bus.DefaultSettings()
 		set.DeadLetter = bus.DeadLetter{Queue: wireTopic, MaxReceives: 1}
 		_, _, err := c.Declare(sc, "source", set)
-		assert.NoError(s.t, err)
+		assert.NoError(s.T, err)
 	})
 }
 
-func beginMoveTask(s scene) func() bool {
+func beginMoveTask(s testrig.ACLClients) func() bool {
 	const count = 8
-	s.declareSource()
-	s.rocket(rocketPort).sendAll(numbered(count)...)
-	s.asAnn(func(c bus.Client, sc *host.Scope) {
-		assert.NoError(s.t, errorOf(bus.DeadLetters(c).StartMove(sc, wireTopic, "source", 1)))
+	declareSource(s)
+	s.GRPC(testrig.GRPCPort).SendAll(testrig.Numbered(count)...)
+	s.AsAnn(func(c bus.Client, sc *host.Scope) {
+		assert.NoError(s.T, testrig.ErrorOf(bus.DeadLetters(c).StartMove(sc, wireTopic, "source", 1)))
 	})
-	take := func(queue string) int { return len(s.web(sqsPort).receive(queue, `,"MaxNumberOfMessages":10`)) }
+	take := func(queue string) int {
+		return len(s.HTTP(testrig.SQSPort).Receive(queue, `,"MaxNumberOfMessages":10`))
+	}
 	return func() bool {
 		early := take("source")
-		s.wait(2 * count * time.Second)
+		s.Wait(2 * count * time.Second)
 		late := take("source")
-		assert.Equal(s.t, count, early+late+take(wireTopic))
+		assert.Equal(s.T, count, early+late+take(wireTopic))
 		return late > 0
 	}
 }
 
-func beginKafkaMember(s scene) func() bool {
-	coordinator := s.groupCoordinator()
-	ann := coordinator.annOnKafka()
+func beginKafkaMember(s testrig.ACLClients) func() bool {
+	coordinator := groupCoordinator(s)
+	ann := coordinator.AnnOnKafka()
 	beat := &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{wireTopic},
 	}
-	beat.MemberEpoch = untilNoError[*kmsg.ShareGroupHeartbeatResponse](ann, beat).MemberEpoch
+	beat.MemberEpoch = untilNoError[*kmsg.ShareGroupHeartbeatResponse](wireOf(ann), beat).MemberEpoch
 	isMember := func() bool {
 		describe := &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"g"}}
-		return len(ask[*kmsg.ShareGroupDescribeResponse](coordinator.wire, describe).Groups[0].Members) > 0
+		return len(testrig.Ask[*kmsg.ShareGroupDescribeResponse](coordinator.Client, describe).Groups[0].Members) > 0
 	}
 	return func() bool {
 		stays := isMember()
 		for range 5 {
-			assert.NotEmpty(s.t, errorCodesOf(ask[kmsg.Response](ann, beat)))
-			s.wait(10 * time.Second)
+			assert.NotEmpty(s.T, testrig.ErrorCodesOf(testrig.Ask[kmsg.Response](ann, beat)))
+			s.Wait(10 * time.Second)
 		}
-		assert.False(s.t, isMember(), "its session has timed out")
+		assert.False(s.T, isMember(), "its session has timed out")
 		return stays
 	}
 }
 
-func beginQueueLock(s scene) func() bool {
-	assert.True(s.t, s.annOnRemoting().locks())
+func beginQueueLock(s testrig.ACLClients) func() bool {
+	assert.True(s.T, s.AnnOnRemoting().Locks())
 	return func() bool {
-		held := !s.operatorOnRemoting().locks()
-		s.wait(time.Minute)
-		assert.True(s.t, s.operatorOnRemoting().locks(), "the lock has run out")
+		held := !operatorOnRemoting(s).Locks()
+		s.Wait(time.Minute)
+		assert.True(s.T, operatorOnRemoting(s).Locks(), "the lock has run out")
 		return held
 	}
 }
 
-func (s scene) topicGetsAMessage() bool {
-	return len(s.web(sqsPort).receive(wireTopic, `,"WaitTimeSeconds":10`)) == 1
+func topicGetsAMessage(s testrig.ACLClients) bool {
+	return len(s.HTTP(testrig.SQSPort).Receive(wireTopic, `,"WaitTimeSeconds":10`)) == 1
 }
 
-func beginDelayedMessage(s scene) func() bool {
-	s.annOnRemoting().call(10, 0, "confirmed", "properties=TIMER_DELAY_SEC\x015")
-	return s.topicGetsAMessage
+func beginDelayedMessage(s testrig.ACLClients) func() bool {
+	s.AnnOnRemoting().Call(remotingwire.SendMessage, remotingwire.Success, "confirmed", "properties=TIMER_DELAY_SEC\x015")
+	return func() bool { return topicGetsAMessage(s) }
 }
 
-func beginDeadLetters(s scene) func() bool {
-	s.declareSource()
-	s.annOnAMQP().call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "source", Exchange: "amq.fanout"})
+func beginDeadLetters(s testrig.ACLClients) func() bool {
+	declareSource(s)
+	s.AnnOnAMQP().Call(amqpwire.Method{ID: amqpwire.QueueBind, Queue: "source", Exchange: "amq.fanout"})
 	return func() bool {
-		s.createKey("bob")
-		s.rule("allow bob TOPIC exchange:amq.fanout")
-		amqpConn{s.web(amqpPort).wire}.logIn("bob").publish("amq.fanout", "")
-		assert.Len(s.t, s.web(sqsPort).receive("source", `,"WaitTimeSeconds":2,"VisibilityTimeout":1`), 1)
-		assert.Empty(s.t, s.web(sqsPort).receive("source", `,"WaitTimeSeconds":3`))
-		return s.topicGetsAMessage()
+		s.CreateKey("bob")
+		s.Rule("allow bob TOPIC exchange:amq.fanout")
+		testrig.AMQPClient{Client: s.Dial(testrig.AMQPPort)}.LogIn("bob").Publish("amq.fanout", "")
+		assert.Len(s.T, s.HTTP(testrig.SQSPort).Receive("source", `,"WaitTimeSeconds":2,"VisibilityTimeout":1`), 1)
+		assert.Empty(s.T, s.HTTP(testrig.SQSPort).Receive("source", `,"WaitTimeSeconds":3`))
+		return topicGetsAMessage(s)
 	}
 }
 
 func TestARemotingConnectionOutlivesTheKeyThatItHasReplaced(t *testing.T) {
-	newGuardedTopic(t).play(func(s scene) {
-		ann := s.annOnRemoting()
-		ann.subscribe("*", 1)
-		isListed := s.listsAnn()
-		isAsked := s.isAskedToCheck(ann)
-		ann.key, _ = s.createKey("ann")
-		ann.call(105, 0, "")
+	newACLClusterWithTopic(t).WithClients(func(s testrig.ACLClients) {
+		ann := s.AnnOnRemoting()
+		ann.Subscribe("*", 1)
+		isListed := listsAnn(s)
+		isAsked := isAskedToCheck(s, ann)
+		ann.Key, _ = s.CreateKey("ann")
+		ann.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "")
 		revocations["key"](s)
-		s.wait(2 * time.Second)
+		s.Wait(2 * time.Second)
 		assert.True(t, isListed())
 		assert.True(t, isAsked())
 	})
@@ -371,33 +388,33 @@ func TestARemotingConnectionOutlivesTheKeyThatItHasReplaced(t *testing.T) {
 
 func TestASharedMessageGoesToAMemberThatMayReadIt(t *testing.T) {
 	for _, sameBroker := range []bool{true, false} {
-		newGuardedTopic(t).play(func(s scene) {
+		newACLClusterWithTopic(t).WithClients(func(s testrig.ACLClients) {
 			const filter = "$share/g/jobs/#"
-			ann := s.device(payingMQTTPort, "d", "").subscribe(filter)
-			s.rule("deny ann TOPIC mqtt:jobs/a")
+			ann := s.Device(testrig.LoginMQTTPort, "d", nil).Subscribe(filter)
+			s.Rule("deny ann TOPIC mqtt:jobs/a")
 			if !sameBroker {
-				s = s.elsewhere()
+				s = s.Elsewhere()
 			}
-			other := s.device(mqttPort, "other", "").subscribe(filter)
+			other := s.Device(testrig.MQTTPort, "other", nil).Subscribe(filter)
 			for range 6 {
-				assert.True(t, s.reachesDevice(other), "on the same broker: %t", sameBroker)
+				assert.True(t, reachesDevice(s, other), "on the same broker: %t", sameBroker)
 			}
-			assert.False(t, ann.hears("secret", time.Second))
+			assert.False(t, ann.Hears("secret", time.Second))
 		})
 	}
 }
 
 func TestAWillIsAuthorizedAfterItsBrokerHasCrashed(t *testing.T) {
 	for _, revoked := range []string{"nothing", "topic"} {
-		g := newGuardedTopic(t)
-		g.play(func(s scene) {
-			s.device(mqttPort, "reader", "").subscribe("jobs/#")
-			s.device(payingMQTTPort, "d", mqttWill(0))
+		g := newACLClusterWithTopic(t)
+		g.WithClients(func(s testrig.ACLClients) {
+			s.Device(testrig.MQTTPort, "reader", nil).Subscribe("jobs/#")
+			s.Device(testrig.LoginMQTTPort, "d", secretWill(0))
 			revocations[revoked](s)
 		})
-		g.restartAll()
-		g.play(func(s scene) {
-			assert.Equal(t, revoked == "nothing", s.device(mqttPort, "reader", "").hears("secret", 10*time.Second))
+		g.RestartAll()
+		g.WithClients(func(s testrig.ACLClients) {
+			assert.Equal(t, revoked == "nothing", s.Device(testrig.MQTTPort, "reader", nil).Hears("secret", 10*time.Second))
 		})
 	}
 }

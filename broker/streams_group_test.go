@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
@@ -24,7 +25,7 @@ func streamsJoin(group string, changelog kmsg.TopicInfo) *kmsg.StreamsGroupHeart
 }
 
 func TestInternalTopicsAreCreatedWithTheMembersPermissions(t *testing.T) {
-	r := aclCluster(t, enforcing)
+	r := aclCluster(t, testrig.Enforcing)
 	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
 		return r.up.Upgrade(sc, metadata.LevelRecovery)
 	}))
@@ -41,7 +42,7 @@ func TestInternalTopicsAreCreatedWithTheMembersPermissions(t *testing.T) {
 		}
 		compact := []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}
 		join := streamsJoin("g", kmsg.TopicInfo{Topic: "log", Configs: compact})
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, join)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, join)))
 		admin.allow("alice describe topic log")
 		assert.Contains(t, statuses(join), "not authorized to create log")
 		admin.allow("alice create topic log")
@@ -55,6 +56,6 @@ func TestInternalTopicsAreCreatedWithTheMembersPermissions(t *testing.T) {
 		assert.Equal(t, []kmsg.TopicInfo{{Topic: "log", NumPartitions: 3, Configs: compact}},
 			topology.Subtopologies[0].StateChangelogTopics)
 		admin.revoke(new("log"))
-		assert.Equal(t, []int{topicDenied}, errorCodesOf(ask[kmsg.Response](alice, describe)))
+		assert.Equal(t, []int{topicDenied}, testrig.ErrorCodesOf(ask[kmsg.Response](alice, describe)))
 	})
 }

@@ -10,27 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 )
 
-type (
-	alterRequest = kmsg.IncrementalAlterConfigsRequest
-	configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
-)
-
-func setting(name, value string) configChange { return configChange{Name: name, Value: &value} }
-
-func alterOf(changes ...configChange) *alterRequest {
-	return &alterRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: wireTopic, Configs: changes},
-	}}
-}
-
-func (c *wire) altered(req *alterRequest) kmsg.IncrementalAlterConfigsResponseResource {
-	return ask[*kmsg.IncrementalAlterConfigsResponse](c, req).Resources[0]
+func (c *wire) altered(req *testrig.AlterRequest) kmsg.IncrementalAlterConfigsResponseResource {
+	return c.rigClient().Alter(req)
 }
 
 func (c *wire) setConfig(name, value string) {
-	assert.Zero(c.t, c.altered(alterOf(setting(name, value))).ErrorCode)
+	assert.Zero(c.t, c.altered(testrig.AlterOf(testrig.Setting(name, value))).ErrorCode)
 }
 
 func (c *wire) configsOf(
@@ -58,20 +46,26 @@ func TestARefusedOrValidatedAlterChangesNothing(t *testing.T) {
 		ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
 		for i, x := range []struct {
 			code int16
-			edit func(*alterRequest, *configChange)
+			edit func(*testrig.AlterRequest, *testrig.ConfigChange)
 		}{
-			{0, func(r *alterRequest, _ *configChange) { r.ValidateOnly = true }},
-			{40, func(r *alterRequest, s *configChange) { r.ValidateOnly, s.Name = true, "unknown" }},
-			{40, func(_ *alterRequest, s *configChange) { *s.Value = "shred" }},
-			{42, func(_ *alterRequest, s *configChange) { s.Value = nil }},
-			{42, func(_ *alterRequest, s *configChange) { s.Op = 4 }},
-			{42, func(_ *alterRequest, s *configChange) { s.Name = "retention.ms" }},
-			{42, func(r *alterRequest, _ *configChange) { r.Resources = append(r.Resources, r.Resources...) }},
-			{42, func(r *alterRequest, _ *configChange) { r.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker }},
-			{3, func(r *alterRequest, _ *configChange) { r.Resources[0].ResourceName = "absent" }},
-			{40, func(r *alterRequest, _ *configChange) { r.Resources[0].ResourceName = "__consumer_offsets" }},
+			{0, func(r *testrig.AlterRequest, _ *testrig.ConfigChange) { r.ValidateOnly = true }},
+			{40, func(r *testrig.AlterRequest, s *testrig.ConfigChange) { r.ValidateOnly, s.Name = true, "unknown" }},
+			{40, func(_ *testrig.AlterRequest, s *testrig.ConfigChange) { *s.Value = "shred" }},
+			{42, func(_ *testrig.AlterRequest, s *testrig.ConfigChange) { s.Value = nil }},
+			{42, func(_ *testrig.AlterRequest, s *testrig.ConfigChange) { s.Op = 4 }},
+			{42, func(_ *testrig.AlterRequest, s *testrig.ConfigChange) { s.Name = "retention.ms" }},
+			{42, func(r *testrig.AlterRequest, _ *testrig.ConfigChange) {
+				r.Resources = append(r.Resources, r.Resources...)
+			}},
+			{42, func(r *testrig.AlterRequest, _ *testrig.ConfigChange) {
+				r.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+			}},
+			{3, func(r *testrig.AlterRequest, _ *testrig.ConfigChange) { r.Resources[0].ResourceName = "absent" }},
+			{40, func(r *testrig.AlterRequest, _ *testrig.ConfigChange) {
+				r.Resources[0].ResourceName = "__consumer_offsets"
+			}},
 		} {
-			req := alterOf(setting("retention.ms", "1"), setting("cleanup.policy", "delete"))
+			req := testrig.AlterOf(testrig.Setting("retention.ms", "1"), testrig.Setting("cleanup.policy", "delete"))
 			x.edit(req, &req.Resources[0].Configs[1])
 			assert.Equal(t, x.code, c.altered(req).ErrorCode, "case %d", i)
 			assert.Equal(t, []string{"log.retention.ms=-1 DEFAULT_CONFIG"}, c.synonyms(wireTopic, "retention.ms"))
@@ -93,9 +87,9 @@ func TestConcurrentAltersLoseNoChange(t *testing.T) {
 			conns[i].connect()
 		}
 		for i, conn := range conns {
-			change := setting(key, fmt.Sprintf("0:%d", i))
+			change := testrig.Setting(key, fmt.Sprintf("0:%d", i))
 			change.Op = kmsg.IncrementalAlterConfigOpAppend
-			conn.send(alterOf(change))
+			conn.send(testrig.AlterOf(change))
 		}
 		for _, conn := range conns {
 			resp, err := conn.receive()

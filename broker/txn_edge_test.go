@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 )
 
 func TestAnUnreadableAbortPageFailsReadCommitted(t *testing.T) {
@@ -69,7 +70,7 @@ func TestInternalTopicsAreAlwaysCompacted(t *testing.T) {
 	newWorld(t).do(func(c *wire) {
 		for _, name := range []string{transactionLog, "__share_group_state"} {
 			c.topic(name, 1)
-			alter := alterOf(setting("cleanup.policy", "delete"))
+			alter := testrig.AlterOf(testrig.Setting("cleanup.policy", "delete"))
 			alter.Resources[0].ResourceName = name
 			assert.EqualValues(t, 40, c.altered(alter).ErrorCode, name)
 			assert.Zero(t, ask[*kmsg.AlterConfigsResponse](c, &kmsg.AlterConfigsRequest{

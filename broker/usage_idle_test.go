@@ -7,21 +7,22 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/internal/usage"
 )
 
 func TestIdleClientsCauseOneUsageWriteAMinute(t *testing.T) {
-	r := newMetered(t, 1, "shop")
-	r.pass(time.Minute)
+	r := testrig.NewMeteredCluster(t, 1, "shop")
+	r.Pass(time.Minute)
 	used := usage.Counts{ConnectionMs: 300_000}
-	r.do(r.via, func(c *wire) {
-		k := c.paying("shop", &used)
+	r.Do(r.Via, func(c *testrig.Client) {
+		k := payingClient(c, "shop", &used)
 		for range 60 {
-			ask[*kmsg.MetadataResponse](k, &kmsg.MetadataRequest{Version: 9})
-			c.must(c.h.Sleep(c.sc, 5*time.Second))
+			testrig.Ask[*kmsg.MetadataResponse](k, &kmsg.MetadataRequest{Version: 9})
+			c.Must(c.Host.Sleep(c.Scope, 5*time.Second))
 		}
-		k.idle(11 * time.Second)
+		k.Idle(11 * time.Second)
 	})
-	require.InDelta(t, 6, len(r.usageLog()), 1, "five minutes and the end of the connection")
-	r.requireTraffic("shop", used)
+	require.InDelta(t, 6, len(r.UsageLog()), 1, "five minutes and the end of the connection")
+	r.RequireTraffic("shop", used)
 }

@@ -74,20 +74,20 @@ func amqp() []Bug {
 func coveredAMQP() []Guarded {
 	return []Guarded{
 		{Bug{AMQPSyncSkipped, inAMQP, "rule 82", "a broker routes without catching up with the controllers"},
-			"broker", "TestAnAMQPMessageFindsABindingThatItsBrokerHasMissed"},
+			"broker/internal/messaging/amqp", "TestAnAMQPMessageFindsABindingThatItsBrokerHasMissed"},
 		{Bug{AMQPParkedCopiedAgain, inLeader, "rule 79", "each retry of a dead letter gives every queue another copy"},
-			"broker", "TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce"},
+			"broker/internal/messaging/amqp", "TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce"},
 		{Bug{AMQPPolicyConfirmedEarly, inQueueing, "rule 104", "a policy's change is confirmed before the leaders know it"},
-			"broker", "TestAPolicyChangeWaitsForALeaderThatHasMissedIt"},
+			"broker/internal/messaging/amqp", "TestAPolicyChangeWaitsForALeaderThatHasMissedIt"},
 		{Bug{AMQPReplyEarly, inAMQP, "rule 87", "a reply does not wait for earlier acknowledgements"},
-			"broker", "TestAnAMQPReplyWaitsForEarlierAcknowledgements"},
+			"broker/internal/messaging/amqp", "TestAnAMQPReplyWaitsForEarlierAcknowledgements"},
 		{Bug{AMQPLateFailureIgnored, inAMQP, "rule 87", "a write fails after its channel has closed, and nobody is told"},
-			"broker", "TestAWriteThatFailsAfterItsChannelHasClosedEndsTheConnection"},
+			"broker/internal/messaging/amqp", "TestAWriteThatFailsAfterItsChannelHasClosedEndsTheConnection"},
 		{Bug{AMQPLeaseNotRenewed, inConsumer, "rule 87", "the lease of an unacknowledged message runs out"},
-			"broker", "TestRenewedLeasesOutliveTheirLeader"},
+			"broker/internal/messaging/queueing", "TestRenewedLeasesOutliveTheirLeader"},
 		{Bug{AMQPDeadLettersDeleted, inQueueing, "rule 88", "a temporary queue is deleted with its dead letters"},
-			"broker", "TestATemporaryQueueOutlastsItsDeadLetters"},
+			"broker/internal/messaging/amqp", "TestATemporaryQueueOutlastsItsDeadLetters"},
 		{Bug{AMQPConsumersForgotten, inLeader, "rule 88", "a new leader does not wait for the consumers to renew"},
-			"broker", "TestATemporaryQueueEndsWithItsLastConsumerOnAnyLeader"},
+			"broker/internal/messaging/queueing", "TestATemporaryQueueEndsWithItsLastConsumerOnAnyLeader"},
 	}
 }

@@ -38,7 +38,7 @@ func delivery() []Bug {
 func coveredDelivery() []Guarded {
 	return []Guarded{
 		{Bug{HoldsAcksNotRepeated, inQueue, "rule 91", "a report leaves out the acknowledgements that are not stored"},
-			"broker", "TestHoldsAndAcknowledgementsOutliveTheirLeader"},
+			"broker/internal/messaging/queueing", "TestHoldsAndAcknowledgementsOutliveTheirLeader"},
 		{Bug{ForwardFirstOvertaken, inForward, "rule 70", "a producer's second batch may overtake its first"},
 			"broker", "TestAProducersFirstBatchIsNotOvertaken"},
 	}

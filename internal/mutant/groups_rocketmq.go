@@ -38,6 +38,6 @@ func queueGroups() []Bug {
 func coveredQueueGroups() []Guarded {
 	return []Guarded{
 		{Bug{GroupPollFilters, inLeader, "rule 83", "a long poll drops the messages that its filter rejects"},
-			"broker", "TestALongPollDropsNothingThatItsFilterRejects"},
+			"broker/internal/messaging/rocketmq", "TestALongPollDropsNothingThatItsFilterRejects"},
 	}
 }

@@ -73,7 +73,7 @@ func queues() []Bug {
 func coveredQueues() []Guarded {
 	return []Guarded{
 		{Bug{RedriveTakesLastLease, inLeader, "rule 79", "a redrive uses up the delivery limit of an uncopied message"},
-			"broker", "TestAnInterruptedRedriveLosesNothing"},
+			"broker/internal/messaging/queueing", "TestAnInterruptedRedriveLosesNothing"},
 		{Bug{ForwardRetryResequenced, inForward, "rule 70", "a forwarded batch is retried under a new producer epoch"},
 			"broker", "TestForwardedRecordsAreStoredOnceAndInOrder"},
 		{Bug{ForwardEpochKept, inForward, "rule 70", "the batch after an abandoned one reuses its sequence"},
@@ -83,15 +83,15 @@ func coveredQueues() []Guarded {
 		{Bug{ForwardPollsShareCalls, inForward, "rule 71", "long polls count against the limit of other calls"},
 			"broker", "TestIdleReadersKeepNoAppendWaiting"},
 		{Bug{QueueKeepsLostTail, inQueue, "rule 77", "a queue keeps its state of offsets that the log has lost"},
-			"broker", "TestMessagesAtReusedOffsetsAreDelivered"},
+			"broker/internal/messaging/queueing", "TestMessagesAtReusedOffsetsAreDelivered"},
 		{Bug{QueueInheritsRetention, "broker/internal/config/topicconfig", "rule 81",
 			"the default retention applies to queues"},
-			"broker", "TestTheDefaultRetentionSparesQueues"},
+			"broker/internal/messaging/queueing", "TestTheDefaultRetentionSparesQueues"},
 		{Bug{QueueAlteredByKafka, "broker/internal/config/topicconfig", "rule 81",
 			"AlterConfigs replaces a queue's settings"},
-			"broker", "TestKafkaCannotChangeAQueue"},
+			"broker/internal/messaging/queueing", "TestKafkaCannotChangeAQueue"},
 		{Bug{QueueTargetUnchecked, "broker/internal/messaging/queueing/bus", "rule 81",
 			"a dead-letter queue needs no Write permission"},
-			"broker", "TestQueueCallsNeedTheirACLs"},
+			"broker/internal/messaging/queueing", "TestQueueCallsNeedTheirACLs"},
 	}
 }

@@ -208,7 +208,7 @@ var brokerArrows = map[string]arrow{
 	}},
 
 	"broker": {level: 58, may: []string{
-		"controller/api", "broker/internal/messaging",
+		"controller/api", "broker/internal/messaging", "broker/internal/messaging/testhook",
 		"broker/internal/importer",
 		"broker/internal/reconcile",
 		"broker/group", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/sasl",

@@ -37,10 +37,12 @@ var libraries = map[string][]string{
 	"google.golang.org/protobuf": {
 		"metadata", "metadata/metadatapb", "controller", "controller/api", "broker/peer",
 		"internal/rocketmqpb", "broker/internal/messaging/rocketmq", "sim/internal/queueclient", "sim/internal/resident",
-		"sim/internal/interop",
+		"sim/internal/interop", "broker/internal/messaging/testrig",
 	},
-	"github.com/stretchr/testify": {"cmd/weir/internal/clitest"},
-	"go.etcd.io/raft/v3":          {"controller"},
+	"github.com/stretchr/testify": {
+		"cmd/weir/internal/clitest", "internal/harness/optiontable", "broker/internal/messaging/testrig",
+	},
+	"go.etcd.io/raft/v3": {"controller"},
 
 	"github.com/google/btree": {
 		"broker/group", "broker/internal/messaging/mqtt", "broker/internal/messaging/mqtt/mqttsession",
@@ -49,7 +51,7 @@ var libraries = map[string][]string{
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio",
-		"internal/importwire",
+		"internal/importwire", "broker/internal/messaging/testrig",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
 		"sim/internal/queueclient", "sim/internal/modelclient", "internal/harness/kafkawire",
@@ -132,6 +134,8 @@ var testLibraries = map[string][]string{
 	"github.com/klauspost/compress": {"broker", "broker/partition", "node", "sim/workload"},
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"broker", "node", "broker/batch", "broker/internal/messaging/mqtt", "crashtest", "fsck", "jepsen", "cmd/weir",
+		"broker/internal/messaging/amqp", "broker/internal/messaging/remoting", "broker/internal/messaging/rocketmq",
+		"broker/internal/messaging/sqs",
 		"cmd/weir/internal/migrate",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {

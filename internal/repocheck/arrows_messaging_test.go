@@ -143,6 +143,12 @@ var messagingArrows = map[string]arrow{
 		"metadata/metadatapb",
 	}},
 
+	"broker/internal/messaging/testhook": {level: 56, may: []string{
+		"broker/internal/access", "broker/internal/delivery", "broker/internal/replica", messagingRoot,
+	}},
+
+	"broker/internal/messaging/testrig": {level: 71, below: true},
+
 	messagingRoot: {level: 55, may: []string{
 		"broker/group", "broker/internal/admin", "broker/internal/clientmem", "broker/internal/delivery",
 		"broker/internal/forward", "broker/internal/frontend", "broker/internal/groupcoord",

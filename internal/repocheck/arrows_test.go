@@ -245,6 +245,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"weirtest/internal/bridge":     {level: 61, may: []string{"host", "sim"}},
 	"weirtest/internal/appcluster": {level: 70, below: true},
 
+	"internal/harness/optiontable": {level: 0},
+
 	"node": {level: 59, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.
