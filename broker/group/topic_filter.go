@@ -24,7 +24,8 @@ func (cg *consumerGroup) setFilter(m *consumerMember, f TopicFilter) {
 		return
 	}
 	before, resolved := cg.subscriptions[string(m.subscriptionKey(nil))]
-	if m.filter = f; resolved && slices.Equal(before, cg.subscribedTopics(m)) {
+	m.filter = f
+	if resolved && slices.Equal(before, cg.subscribedTopics(m)) {
 		cg.subscriptions[string(m.subscriptionKey(nil))] = before
 	} else {
 		// A catalog that differs from the coordinator's makes updateTargets resolve the subscriptions again.

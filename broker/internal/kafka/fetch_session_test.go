@@ -61,20 +61,37 @@ func TestSessionCacheLimits(t *testing.T) {
 	}))
 }
 
+// Two tenants in turn open as many sessions as they can. Each must leave a sixteenth, rounded down, of what the other
+// does not hold (clientmem.TenantPart). So the first may have 30 of the 32 sessions and 1,500 of the 1,600 partitions.
 func TestATenantLeavesFetchSessionsToOthers(t *testing.T) {
+	const maxSessions, maxPartitions = 32, 1600
+	cases := []struct {
+		name                  string
+		partitions            int // in each session
+		wantFirst, wantSecond int // the sessions that each tenant can open
+	}{
+		// A sixteenth of the last two sessions rounds to zero, so the second tenant gets both.
+		{name: "the sessions run out", partitions: 1, wantFirst: 30, wantSecond: 2},
+		// In these two, the first tenant takes 1,500 partitions, and the second may have 94 of the last 100.
+		{name: "the remaining partitions are too few for a session", partitions: 100, wantFirst: 15, wantSecond: 0},
+		{name: "the remaining partitions are enough for a session", partitions: 60, wantFirst: 25, wantSecond: 1},
+		// This session would fit in the cache, but not in a tenant's 1,500 partitions.
+		{name: "one session needs the whole cache", partitions: maxPartitions, wantFirst: 0, wantSecond: 0},
+	}
 	w := sim.New(sim.Config{Seed: 1})
 	defer func() { require.NoError(t, w.Close()) }()
 	require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, _ *host.Scope) error {
-		for partitions, want := range map[int][2]int{1: {30, 2}, 100: {15, 0}, 60: {25, 1}, 1600: {}} {
+		for _, tc := range cases {
 			var c sessionCache
-			c.init(h, func() int { return 32 }, 1600)
+			c.init(h, func() int { return maxSessions }, maxPartitions)
 			fill := func(n tenant.Namespace) (sessions int) {
-				for c.open(sessionRequest(0, 0, "t", partitions), "User:u", n) != nil {
+				for c.open(sessionRequest(0, 0, "t", tc.partitions), "User:u", n) != nil {
 					sessions++
 				}
 				return sessions
 			}
-			assert.Equal(t, want, [2]int{fill("ns.a."), fill("ns.b.")}, "of %d partitions", partitions)
+			assert.Equal(t, tc.wantFirst, fill("ns.a."), "the first tenant, when %s", tc.name)
+			assert.Equal(t, tc.wantSecond, fill("ns.b."), "the second tenant, when %s", tc.name)
 		}
 		return nil
 	}))

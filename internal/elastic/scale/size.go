@@ -50,7 +50,12 @@ func (p *Planner) size(serving members, pack *packing) sizing {
 	case s.want < least:
 		s.want, s.reason = least, why
 	}
-	s.keep = max(s.want, serving.held(), min(limit, max(catchingUp, connected, p.cfg.Headroom.size(pack, keep, limit))))
+	// A drain must leave enough brokers for each of the three needs, but no need justifies more than the maximum size.
+	forTraffic := p.cfg.Headroom.size(pack, keep, limit)
+	needed := max(forTraffic, catchingUp, connected)
+	allowed := min(needed, limit)
+	// Brokers that must not be drained stay even above the maximum. Draining below want would only cause new launches.
+	s.keep = max(allowed, serving.held(), s.want)
 	if len(pack.outside) == 0 {
 		s.keep = max(s.keep, 1)
 	}

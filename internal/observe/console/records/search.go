@@ -3,6 +3,7 @@ package records
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -55,9 +56,28 @@ type Cursor struct {
 	Places  []place `json:"places"` // in the order in which they are to be read
 }
 
-// place is a partition's position in a Cursor: [0] is the partition, [1] an offset or unplaced, and [2] the number of
-// offsets that its next backward step reads.
-type place [3]int64
+// place is a partition's position in a Cursor. In JSON it is an array of its three fields, which keeps a cursor of
+// thousands of partitions small.
+type place struct {
+	partition int32
+	offset    int64 // or unplaced
+	window    int64 // how many offsets the next backward step reads
+}
+
+// MarshalJSON implements json.Marshaler.
+func (p place) MarshalJSON() ([]byte, error) {
+	return json.Marshal([3]int64{int64(p.partition), p.offset, p.window})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (p *place) UnmarshalJSON(text []byte) error {
+	var fields [3]int64
+	if err := json.Unmarshal(text, &fields); err != nil {
+		return err
+	}
+	*p = place{partition: int32(fields[0]), offset: fields[1], window: fields[2]}
+	return nil
+}
 
 // Page is a part of a search.
 type Page struct {
@@ -188,9 +208,9 @@ func (t *Topic) newScan(ctx context.Context, q Query, clip Clip) (*scan, error) 
 func (c *Cursor) partitions() (ids []int32) {
 	seen := map[int32]bool{}
 	for _, p := range c.Places {
-		if id := int32(p[0]); !seen[id] {
-			seen[id] = true
-			ids = append(ids, id)
+		if !seen[p.partition] {
+			seen[p.partition] = true
+			ids = append(ids, p.partition)
 		}
 	}
 	return ids
@@ -201,7 +221,7 @@ func (c *Cursor) index() map[int32]place {
 	places := map[int32]place{}
 	if c != nil {
 		for _, p := range c.Places {
-			places[int32(p[0])] = p
+			places[p.partition] = p
 		}
 	}
 	return places
@@ -212,35 +232,39 @@ const unplaced = -1
 
 // place finds the offsets that each partition has to read.
 func (s *scan) place(ctx context.Context, ids []int32) {
-	bounds, resumed, floors := s.topic.Bounds(ctx, ids), s.Cursor.index(), s.After.index()
+	bounds := s.topic.Bounds(ctx, ids)
+	resumed := s.Cursor.index()
+	floors := s.After.index()
 	timed := s.timedOffsets(ctx, ids, resumed)
 	if s.backward() && s.Cursor == nil {
 		s.page.Newer = &Cursor{TopicID: s.topic.ID.String(), Places: make([]place, len(ids))}
 	}
 	for i, id := range ids {
 		b := bounds[id]
-		p := &part{id: id, low: max(b.Start, floors[id][1]), high: b.End, stable: b.Stable, rank: math.MinInt64}
-		p.window, p.err = s.firstWindow(len(ids)), cmp.Or(b.Err, timed[id].err)
+		p := &part{id: id, low: max(b.Start, floors[id].offset), high: b.End, stable: b.Stable, rank: math.MinInt64}
+		p.window = s.firstWindow(len(ids))
+		p.err = cmp.Or(b.Err, timed[id].err)
 		if !s.Uncommitted {
 			p.high = b.Stable
 			s.page.Unstable += b.End - b.Stable
 		}
 		if s.page.Newer != nil {
 			p.newer = &s.page.Newer.Places[i]
-			*p.newer = place{int64(id), max(p.low, p.high)}
+			*p.newer = place{partition: id, offset: max(p.low, p.high)}
 		}
 		at, found := resumed[id]
 		if !found {
-			at[1] = unplaced
+			at.offset = unplaced
 		}
 		s.parts = append(s.parts, p)
 		switch {
 		case p.err != nil:
-			p.low, p.high = at[1], at[1] // for the next cursor
-		case at[1] != unplaced && s.backward():
-			p.high, p.window = min(p.high, at[1]), min(max(at[2], 1), windowMax)
-		case at[1] != unplaced:
-			p.low = max(p.low, at[1])
+			p.low, p.high = at.offset, at.offset // for the next cursor
+		case at.offset != unplaced && s.backward():
+			p.high = min(p.high, at.offset)
+			p.window = min(max(at.window, 1), windowMax) // the client sent the cursor, so it may hold any number
+		case at.offset != unplaced:
+			p.low = max(p.low, at.offset)
 		case !s.backward():
 			first := timed[id].offset
 			if first < 0 { // no record is that late
@@ -262,7 +286,7 @@ func (s *scan) timedOffsets(ctx context.Context, ids []int32, resumed map[int32]
 	}
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
 		at, found := resumed[id]
-		return found && at[1] != unplaced
+		return found && at.offset != unplaced
 	})
 	return s.topic.listOffsets(ctx, ids, ms, readUncommitted)
 }
@@ -303,12 +327,12 @@ func (s *scan) run(ctx context.Context) (*Page, error) {
 		// The caller follows new records, and an error or a quota kept this partition from giving any. Move its place in
 		// Newer back, so that the next poll tries these offsets again.
 		case s.After != nil && p.newer != nil && !p.offered && (p.err != nil || s.page.Throttled):
-			p.newer[1] = p.low
+			p.newer.offset = p.low
 		default:
 			s.page.Unread = true
 		}
 		if p.low < p.high || p.err != nil {
-			next.Places = append(next.Places, place{int64(p.id), at, p.window})
+			next.Places = append(next.Places, place{partition: p.id, offset: at, window: p.window})
 			s.page.Next = next
 		}
 	}
@@ -328,7 +352,8 @@ func (s *scan) noteFailure(p *part) {
 // offer puts a partition's next record on the page. If the page is then over its limit, offer removes the last record,
 // marks that record's partition as full, and sets its offsets back so that the next page reads the record again.
 func (s *scan) offer(p *part, r Record) {
-	r.Partition, p.offered = p.id, true
+	r.Partition = p.id
+	p.offered = true
 	switch {
 	case r.State == stateTooLarge: // its time is unknown
 	case s.backward():
@@ -345,7 +370,8 @@ func (s *scan) offer(p *part, r Record) {
 		return
 	}
 	last := s.best[s.Limit]
-	s.best, last.part.full = s.best[:s.Limit], true
+	s.best = s.best[:s.Limit]
+	last.part.full = true
 	if s.backward() {
 		last.part.high = last.Offset + 1
 	} else {

@@ -12,7 +12,8 @@ import (
 
 // A consumer group is a named group with the rules of RocketMQ's:
 //
-//   - Each receive brings its own filter, and finishes the records that this rejects. The progress outlives a change.
+//   - Each receive brings its own filter, and finishes the records that the filter rejects. A group keeps its progress
+//     when its filter changes.
 //   - Records with the same key are delivered in order. Those without one wait for nothing.
 //   - A record moves to the group's dead-letter topic when its last allowed lease has ended, at the next receive.
 
