@@ -100,20 +100,31 @@ func firstRunLine(e *Evidence, r *recorded) string {
 		}
 		now = fmt.Sprintf("In this run, %s of %s fresh seeds failed.", count(len(failedSeeds(e))), count(seeds))
 	}
-	f := r.Latest()
-	causes := ""
-	if f.Failed > 0 {
-		causes = fmt.Sprintf(" (product bugs: %s, false alarms: %s, undiagnosed: %s)",
-			count(f.ProductBugs), count(f.FalseAlarms), count(f.Undiagnosed()))
+	return pooledRate(r) + " " + now
+}
+
+// pooledRate gives the first-run failure rate of the current release, with the size of its sample.
+func pooledRate(r *recorded) string {
+	p := r.pooled()
+	total := p.seeds.total()
+	if total == 0 {
+		return fmt.Sprintf("**First-run failure rate: unknown.** No fresh seeds are recorded for version %s.", r.Release)
 	}
-	return fmt.Sprintf("**First-run failure rate: %s**, recorded at %s, where %s of %s fresh seeds failed%s. %s",
-		f.Rate(), f.Commit, count(f.Failed), count(f.Count), causes, now)
+	causes := ""
+	if p.failed > 0 {
+		causes = fmt.Sprintf(" (product bugs: %s, errors of a checker or the simulator: %s, undiagnosed: %s)",
+			count(p.productBugs), count(p.falseAlarms), count(p.failed-p.productBugs-p.falseAlarms))
+	}
+	percent := 100 * float64(p.failed) / float64(total)
+	return fmt.Sprintf("**First-run failure rate: %s%%.** In the sweeps recorded for version %s, "+
+		"%s of %s fresh seeds failed%s. That sample has %s standalone, %s cluster and %s core seeds.",
+		short(percent), r.Release, count(p.failed), count(total), causes,
+		count(p.seeds.standalone), count(p.seeds.cluster), count(p.seeds.core))
 }
 
 func plantedLine(r *recorded) string {
 	p := r.PlantedBugs[0]
-	return fmt.Sprintf("**Planted bugs found: %s of %s**, recorded at %s. %s", count(p.Found), count(p.Of), p.Commit,
-		p.Method)
+	return fmt.Sprintf("**Planted bugs found: %s of %s**, recorded separately. %s", count(p.Found), count(p.Of), p.Method)
 }
 
 // headlines are the paragraphs below the table of groups.

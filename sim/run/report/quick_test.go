@@ -96,7 +96,8 @@ func TestTheFirstScreenOfEveryForm(t *testing.T) {
 		require.True(t, found, name)
 		for _, want := range []string{
 			"standalone 1..2 and cluster 1..1", "Linearizability through crashes, spot releases and reassignments",
-			"Transactions", "First-run failure rate", "recorded at", "Planted bugs found", "recorded at", "Not covered",
+			"Transactions", "First-run failure rate", "recorded for version", "Planted bugs found",
+			"recorded separately", "Not covered",
 		} {
 			_, rest, found = strings.Cut(rest, want)
 			require.True(t, found, "%s: %q is missing or out of order", name, want)

@@ -15,6 +15,7 @@ var recordedJSON []byte
 
 // recorded is what earlier runs found. The report labels all of it as recorded, and none of it decides a status.
 type recorded struct {
+	Release     string         `json:"release"`      // the version whose first runs the report pools
 	FirstRuns   []firstRun     `json:"first_runs"`   // the newest first
 	PlantedBugs []plantedScore `json:"planted_bugs"` // the first is the score on the first screen
 	NotCovered  []string       `json:"not_covered"`  // Markdown, with links relative to docs/evidence
@@ -23,6 +24,7 @@ type recorded struct {
 
 // firstRun is the outcome of seeds that nobody had run before.
 type firstRun struct {
+	Release     string `json:"release"` // the version that Commit led up to; "" = an older one
 	Commit      string `json:"commit"`
 	Standalone  string `json:"standalone"` // a range of seeds; "" = none
 	Cluster     string `json:"cluster"`
@@ -31,7 +33,16 @@ type firstRun struct {
 	ProductBugs int    `json:"product_bugs"`
 	FalseAlarms int    `json:"false_alarms"` // errors of a checker or of the simulator
 
-	Count int `json:"-"` // of the seeds in all ranges
+	seeds seedCounts // the lengths of the ranges
+}
+
+// seedCounts is a number of seeds of each kind.
+type seedCounts struct{ standalone, cluster, core int }
+
+// pooledRuns is the sum of the first runs of one release.
+type pooledRuns struct {
+	seeds                            seedCounts
+	failed, productBugs, falseAlarms int
 }
 
 // plantedScore is how many of a set of deliberate bugs were found.
@@ -71,6 +82,9 @@ func parseRecorded(text []byte) (*recorded, error) {
 			return nil, fmt.Errorf("recorded.json: first_runs, row %d: %w", i+1, err)
 		}
 	}
+	if r.Release == "" {
+		return nil, errors.New("recorded.json: release must name the version whose first runs are pooled")
+	}
 	for i, p := range r.PlantedBugs {
 		if p.Commit == "" || p.Method == "" || p.Found > p.Of {
 			return nil, fmt.Errorf("recorded.json: planted_bugs, row %d: needs a commit, a method and found <= of", i+1)
@@ -84,55 +98,49 @@ func parseRecorded(text []byte) (*recorded, error) {
 	return r, nil
 }
 
-// countSeeds sets Count, and checks the row's figures against it.
+// countSeeds sets f.seeds, and checks the row's figures against it.
 func (f *firstRun) countSeeds() error {
-	for _, seeds := range []string{f.Standalone, f.Cluster, f.Core} {
-		if seeds == "" {
-			continue
-		}
-		r, err := run.ParseRange(seeds)
-		if err != nil {
-			return err
-		}
-		f.Count += r.Len()
+	standalone, standaloneErr := rangeLength(f.Standalone)
+	cluster, clusterErr := rangeLength(f.Cluster)
+	core, coreErr := rangeLength(f.Core)
+	if err := errors.Join(standaloneErr, clusterErr, coreErr); err != nil {
+		return err
 	}
-	if f.Commit == "" || f.Count == 0 || f.Failed > f.Count || f.Undiagnosed() < 0 {
+	f.seeds = seedCounts{standalone: standalone, cluster: cluster, core: core}
+	total := f.seeds.total()
+	if f.Commit == "" || total == 0 || f.Failed > total || f.ProductBugs+f.FalseAlarms > f.Failed {
 		return errors.New("needs a commit, a range, and product_bugs + false_alarms <= failed <= seeds")
 	}
 	return nil
 }
 
-// Undiagnosed is how many failures have no known cause.
-func (f firstRun) Undiagnosed() int { return f.Failed - f.ProductBugs - f.FalseAlarms }
-
-// Seeds names the row's ranges.
-func (f firstRun) Seeds() string {
-	var ranges []string
-	if f.Standalone != "" {
-		ranges = append(ranges, "standalone "+f.Standalone)
+// rangeLength returns the number of seeds in a range such as "1..200", or 0 for an empty string.
+func rangeLength(seeds string) (int, error) {
+	if seeds == "" {
+		return 0, nil
 	}
-	if f.Cluster != "" {
-		ranges = append(ranges, "cluster "+f.Cluster)
+	r, err := run.ParseRange(seeds)
+	if err != nil {
+		return 0, err
 	}
-	if f.Core != "" {
-		ranges = append(ranges, "core "+f.Core)
-	}
-	return enumerate(ranges)
+	return r.Len(), nil
 }
 
-// Rate is the share of the seeds that failed, for people.
-func (f firstRun) Rate() string { return short(100*float64(f.Failed)/float64(f.Count)) + "%" }
+func (c seedCounts) total() int { return c.standalone + c.cluster + c.core }
 
-// Latest sums the first runs of the newest commit.
-func (r *recorded) Latest() firstRun {
-	sum := firstRun{Commit: r.FirstRuns[0].Commit}
+// pooled sums all first runs of the current release, including those whose failures have since been fixed.
+func (r *recorded) pooled() pooledRuns {
+	var sum pooledRuns
 	for _, f := range r.FirstRuns {
-		if f.Commit == sum.Commit {
-			sum.Count += f.Count
-			sum.Failed += f.Failed
-			sum.ProductBugs += f.ProductBugs
-			sum.FalseAlarms += f.FalseAlarms
+		if f.Release != r.Release {
+			continue
 		}
+		sum.seeds.standalone += f.seeds.standalone
+		sum.seeds.cluster += f.seeds.cluster
+		sum.seeds.core += f.seeds.core
+		sum.failed += f.Failed
+		sum.productBugs += f.ProductBugs
+		sum.falseAlarms += f.FalseAlarms
 	}
 	return sum
 }

@@ -13,10 +13,11 @@ import (
 )
 
 const someRecorded = `{
+"release": "2.0",
 "first_runs": [
- {"commit": "new", "standalone": "1..100", "failed": 1, "product_bugs": 1},
- {"commit": "new", "cluster": "1..100", "failed": 2, "false_alarms": 1},
- {"commit": "old", "cluster": "1..10", "failed": 5}],
+ {"release": "2.0", "commit": "newest", "standalone": "1..100", "failed": 1, "product_bugs": 1},
+ {"release": "2.0", "commit": "new", "cluster": "1..60", "core": "1..40", "failed": 2, "false_alarms": 1},
+ {"release": "1.0", "commit": "old", "cluster": "1..10", "failed": 5}],
 "planted_bugs": [{"found": 2, "of": 3, "commit": "c", "method": "m"}],
 "real_bugs": [
  {"fix": "f", "seed": 7, "cluster": true, "failed_at": "a"},
@@ -45,8 +46,9 @@ func TestRealBugsNameKeptPlansThatCatchTheirMutants(t *testing.T) {
 func TestRecordedResultsAreSummedAndGiveCommands(t *testing.T) {
 	r, err := parseRecorded([]byte(someRecorded))
 	require.NoError(t, err)
-	require.Contains(t, firstRunLine(&Evidence{}, r), "1.50%**, recorded at new, where 3 of 200 fresh seeds failed "+
-		"(product bugs: 1, false alarms: 1, undiagnosed: 1).")
+	require.Contains(t, firstRunLine(&Evidence{}, r), "1.50%.** In the sweeps recorded for version 2.0, "+
+		"3 of 200 fresh seeds failed (product bugs: 1, errors of a checker or the simulator: 1, undiagnosed: 1). "+
+		"That sample has 100 standalone, 60 cluster and 40 core seeds.")
 	for i, want := range []string{
 		"git checkout a && go run ./cmd/weir sim run --cluster --seed 7",
 		"git checkout f~1 && go run ./cmd/weir sim run --seed 8",
@@ -57,11 +59,19 @@ func TestRecordedResultsAreSummedAndGiveCommands(t *testing.T) {
 	}
 }
 
+func TestAReleaseWithoutFirstRunsHasNoRate(t *testing.T) {
+	r, err := parseRecorded([]byte(someRecorded))
+	require.NoError(t, err)
+	r.Release = "3.0"
+	require.Equal(t, "**First-run failure rate: unknown.** No fresh seeds are recorded for version 3.0.", pooledRate(r))
+}
+
 func TestASlipInTheRecordedResultsIsNamed(t *testing.T) {
 	for _, c := range []struct{ old, slip, says string }{
 		{`"failed": 1`, `"faild": 1`, `unknown field "faild"`},
 		{`"failed": 1`, `"failed": 0`, "first_runs, row 1"},
 		{`"1..10"`, `"10..1"`, "first_runs, row 3"},
+		{`"release": "2.0",`, ``, "release must name"},
 		{`"found": 2`, `"found": 4`, "planted_bugs, row 1"},
 		{`, "seed": 8`, ``, "real_bugs, row 2"},
 		{`, "mutant": "ack-before-sync"`, ``, "real_bugs, row 3"},
