@@ -14,6 +14,24 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
+// With cluster.lasting, the seed chooses a core at the end of the run: a majority of the controllers and at least one
+// broker, which reach each other and the store. Two applications of each of five protocols connect, and two that commit
+// a Kafka group's offsets. Then other links are cut for good: one link, or some or all of each other node's, in one
+// direction or both. Clients keep their links, and half of them need a link that is cut. In a quarter of the runs all
+// nodes are first cut from each other, and only the links that stay are healed. If a controller then relays traffic and
+// the core can spare it, it is cut off next. With cluster.firewall, in a sixth of these runs, the nodes outside the
+// core can still dial out, but no node can connect to them. Disks have no slow syncs in this phase, because each would
+// cost a bare majority its leader.
+//
+// The applications keep a connection that responds, and Kafka's refresh their metadata only when Java and librdkafka
+// would. Two checks apply:
+//
+//   - liveness:Health: Health reports an outage whenever an application has had no new message for the lease and 10 s,
+//     plus the second between its messages and the seed's slowest store request.
+//   - liveness:Service: No application waits longer than that, plus a volume's attachment, 15 s with a firewall, and a
+//     minute for each broker that loses the store. It is exempt if it needs a volume in a rack where the core has no
+//     broker.
+
 const (
 	// serviceSlack is how much longer than a lease a cut may stall a client.
 	serviceSlack = 10 * time.Second

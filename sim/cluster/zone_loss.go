@@ -10,6 +10,15 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
+// Half of the clusters with racks, three controllers and two brokers are spread evenly over three zones, on the object
+// WAL. Half of those lose a zone under load, for five leases or for good.
+//
+// With cluster.zone_loss, the loss of a zone also replaces the lasting cuts. Its nodes lose power, and no reset tells
+// the other nodes. The applications are in the other zones, and half of their partitions in the lost one. Both checks
+// of lasting.go apply with the same bound, and a Kafka consumer must get every acknowledged record
+// (online:ResidentLost). A zone that is "destroyed" loses its disks before the last audit. One that "returns" must
+// rejoin while the applications are served.
+
 const regionZones = 3
 
 // drawRegion rebuilds some clusters with racks so that they must survive the loss of a zone: each role is spread

@@ -12,6 +12,13 @@ import (
 	"github.com/weirmq/weir/node"
 )
 
+// In the access workload, SCRAM users, ACLs and quotas change while clients log in, send most APIs and exceed their
+// quotas, sometimes on a new connection for each request.
+//
+// Each login, decision, listing and throttle time must fit a state that the broker may have had, by a model of Kafka's
+// rules. An overdrawn quota must admit no fetch and no new connection. After the faults, every broker must enforce the
+// final state.
+
 // The roles of access control.
 const (
 	RoleSecurityAdmin Role = "security-admin" // changes and describes users, ACLs and quotas as a super user

@@ -13,6 +13,15 @@ import (
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
+// Up to a third of the seeds have AMQP clients. They publish with confirms or in transactions, which they may roll
+// back, to one queue or through bound exchanges to two. Consumers acknowledge several messages at once, requeue, reject
+// to a dead-letter exchange, and close, fail or drop their channels. Clients also bind exclusive queues and publish to
+// them through another broker.
+//
+// The checks of queues.go apply. In addition, every copy must be durable at its confirm, a redelivery must be flagged,
+// and a new binding must route on every broker. After the faults, the queues must drain and no exclusive queue may be
+// left. A light user must then be admitted while a greedy one fills the client memory.
+
 // The roles of the AMQP workload, whose clients are in package queueclient.
 const (
 	RoleAMQPGuest     Role = "amqp-guest" // is only in saved plans

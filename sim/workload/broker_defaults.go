@@ -15,6 +15,10 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// In this workload, a client sets, deletes and validates a cluster-wide default. Each change must be accepted or time
+// out. After the faults, every broker must describe the last value and every leader must enforce it, also after one
+// more change and after every node was killed.
+
 // RoleConfigurator changes a cluster-wide default of the brokers.
 const RoleConfigurator Role = "configurator"
 

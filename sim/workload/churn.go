@@ -13,6 +13,13 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// The churn workload runs about a hundred short-lived producers, some of which return. It also adds partitions, and
+// sends two admin requests at once.
+//
+// A late retry must be stored once, and a sequence gap must be refused. No producer id may repeat, and no change may
+// undo another. After the faults, the added partitions must serve. With node.producer_expiration_ns, the oldest
+// producer must expire and a recent one must not.
+
 // The roles that change who writes to Topic, and where.
 const (
 	RoleChurner Role = "churner" // runs one short-lived idempotent producer after another

@@ -15,6 +15,12 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
+// The members of KIP-848 groups join, revoke slowly, stall, restart, migrate between protocols and commit with stale
+// epochs, while their topics grow.
+//
+// A partition must have one owner, and an epoch that was shown must survive crashes. A commit must succeed exactly if
+// the member has owned the partition since its epoch. After the faults, the group must converge to even shares.
+
 // RoleConsumer is a member of a KIP-848 group. In some runs it also restarts with the classic protocol.
 const RoleConsumer Role = "consumer"
 

@@ -11,6 +11,10 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// The readers with fetch sessions add, forget and seek partitions, lose responses and send wrong epochs. A response may
+// omit only unchanged partitions, and no partition may starve. After the faults, these and the plain readers must reach
+// the high watermark.
+
 // RoleSessionReader reads Topic through incremental fetch sessions (KIP-227).
 const RoleSessionReader Role = "session-reader"
 

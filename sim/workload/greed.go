@@ -18,6 +18,9 @@ import (
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
+// One standalone focused seed in six has 1 MiB of client memory. A client fills it under faults with retained messages,
+// sessions, deduplication ids or producers. It must be refused, and a light client served, also after a restart.
+
 const (
 	// roleGreedy adds stored state of one kind, which its Pick chooses, until the broker has no memory for more.
 	roleGreedy Role   = "greedy"

@@ -14,6 +14,17 @@ import (
 	"github.com/weirmq/weir/sim/internal/importmodel"
 )
 
+// A quarter of the seeds, focused ones too, import a generated log with sparse batches, append times and gaps above 31
+// bits. Two copiers pipeline and repeat their appends, follow the log's start, and copy a group's offset behind the
+// group's own commit. Other clients seal, resume and promote behind an append, and write and abort transactions too
+// early. The checks are these:
+//
+//   - Below the promoted end, each offset has the source's record and nothing else.
+//   - A reported end is durable, a sealed one stays, and nothing expires above a hold.
+//   - A group keeps its own offset.
+//   - After the faults, the copy continues, is promoted at its ends and takes writes. A restore that skips offsets
+//     stops it.
+
 // These roles import generated topics. Their one operation is stored in plans, and its Pick decides what it does.
 const (
 	roleCopier     Role   = "copier"      // two of them copy the same partitions and groups

@@ -18,6 +18,14 @@ import (
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
+// In this workload, clients write and read one topic over Kafka, its share groups, MQTT, AMQP, SQS, MNS and RocketMQ,
+// with properties, signatures and logins. Transactions, codecs, compaction, retention, DeleteRecords, new partitions,
+// ACLs, quotas and tenants apply to that topic.
+//
+// Each reader must get the body, key, headers and properties that the manual promises, and nothing that is aborted,
+// denied or another tenant's. After the faults, every protocol must write, and every kind of consumer must have every
+// message that was not removed.
+
 // The roles and operations of package interop. They are stored in plans, and Pick decides their details.
 const (
 	roleInteropWriter   Role = "interop-writer"

@@ -13,6 +13,13 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// In the compaction workload, clients write values and tombstones, also in transactions and beside retention, and turn
+// compaction off and on.
+//
+// The latest value of a key and the last record of the log must stay. Nothing may leave before its compaction lag or
+// delete.retention.ms has passed, and no deleted key may return. After the faults, no superseded record or expired
+// tombstone may remain.
+
 // The roles and operations of the compacted topic. They are stored in plans.
 const (
 	RoleKeyedWriter Role = "keyed-writer" // writes values and tombstones, in transactions if it has a txn_timeout_ns

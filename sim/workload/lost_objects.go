@@ -20,6 +20,13 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
+// Half of the seeds run the scrub, and fail if any fault or merge makes it record a loss. Once the rest of the run is
+// over, some without a restore delete objects with records, checkpoints or a manifest, corrupt a block, and mostly kill
+// every node. Each object must be reported with no consumer at work, within 2 minutes plus 200 ms per live object, and
+// all must heal when it is put back, even if an operator then accepts the loss. A second set is then lost for good and
+// accepted. read_committed consumers must reach the end, and the audit excuses only the batches that fsck no longer
+// found, and the transactions whose markers were among them.
+
 const (
 	oracleFalseLoss  = "online:FalseLoss"
 	oracleHiddenLoss = "liveness:HiddenLoss"

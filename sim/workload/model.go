@@ -18,6 +18,41 @@ import (
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
+// The clients of the reference model run generated programs, as two tenants and in two virtual hosts under the same
+// names. Seeds with access control run without tenants.
+//
+//   - An AMQP program draws four types of exchange, alternate and delayed ones, bindings between them and CC. Its
+//     classic and quorum queues have priorities, length and delivery limits, TTLs, dead-letter routes and single active
+//     consumers. Policies and operator policies come and go. It has bursts, gets, consumers with priorities and
+//     timeouts, rejections, purges and deletions.
+//   - An SQS program draws standard and FIFO queues, delays, leases, groups, deduplication, repeated receives,
+//     dead-letter queues, redrives, purges and deletions.
+//   - An MQTT program draws sessions of 3.1.1 and 5 that resume, expire, start clean or are taken over. It uses
+//     overlapping wildcards, every QoS, and retained and expiring messages.
+//
+// Under faults, online:Model judges only safety. Each delivery must have a route in its own namespace, keep its order
+// and not be early. An operation without a response may take effect at any later time, and makes only its own messages
+// uncertain. A duplicate or an absence needs such an unknown outcome, or a lost holder of that message:
+//
+//   - A dead letter or a delayed message may arrive twice only if its move was interrupted, as docs/simulation.md
+//     defines that, between its send and 15 s after its first delivery from that queue. There is no such limit while an
+//     at-least-once dead letter may wait for another queue that is full.
+//   - A redriven message may arrive twice only if a redrive failed while the message was in its source, or an earlier
+//     one had no response.
+//   - An MQTT delivery may be repeated on a later connection in two cases. In the first, its connection ended without a
+//     DISCONNECT before the broker had to save the session, which is 2 s after it had certainly read the
+//     acknowledgement. In the second, from 5 s before the delivery until 5 s after that time, its broker or the leader
+//     of its stored state was interrupted, or a call to save it failed or was late.
+//
+// After the faults, every confirmed message must turn up. Seeds without a fleet then require the exact result of each
+// operation of a new program. A partition may still move, so the program may try three paces, of which one must be
+// served and exact. What no slow broker explains fails at once, such as a wrong order, a deleted message that returns,
+// or a delayed one that comes early.
+//
+// Exact programs leave out the operations whose result depends on a race, such as two queues that dead-letter into a
+// third at once. In them, an SQS receive may leave a visible message behind only if it can have stopped waiting for the
+// object store: it returned a message, and it took at least 50 ms.
+
 // The roles and the operation of the reference model. They are stored in plans. Each client runs one program, in the
 // namespace that its ID selects.
 const (

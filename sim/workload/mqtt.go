@@ -15,6 +15,16 @@ import (
 	"github.com/weirmq/weir/sim/internal/mqttclient"
 )
 
+// A third of the seeds have MQTT clients, which speak versions 3.1.1 and 5 to any broker at every QoS. They acknowledge
+// late, leave wills, share a subscription, and drop, resume and take over sessions. They subscribe while a value is
+// being retained or cleared, and subscribe to # under a Deny. The checks are these:
+//
+//   - An acknowledged message is durable and arrives in order. At QoS 2 it arrives only once.
+//   - Nothing arrives that the client has not subscribed to or is denied.
+//   - A session lasts until its expiry and has one holder.
+//   - A retained value is current, and a will has a cause.
+//   - After the faults, every session and a Kafka consumer have every message, and every due will is published.
+
 // The roles of the MQTT workload.
 const (
 	RoleMQTTDevice   Role = "mqtt-device"   // publishes and subscribes, mostly in a persistent session

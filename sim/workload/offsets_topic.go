@@ -13,6 +13,12 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// In this workload, a client consumes __consumer_offsets while offsets are committed and deleted.
+//
+// Each record must be a client's commit, and none may follow a newer one or be skipped within a leader epoch. An offset
+// must keep its record. After the faults, both that reader and a new one must have every live offset and no deleted
+// one.
+
 // The roles around __consumer_offsets.
 const (
 	RoleLagMonitor    Role = "lag-monitor"    // consumes __consumer_offsets

@@ -20,6 +20,27 @@ import (
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
+// A third of the seeds have queues, whose clients speak SQS and MNS to any broker. They send with retries, beside
+// oversized messages, and with delays, which half of the runs keep in __delay. They delete, release, extend and abandon
+// messages, use stale receipts, and reach the receive limit and the TTL. They also publish to two queues, purge and
+// recreate a queue, consume a Kafka topic, and start and cancel move tasks. The checks are these:
+//
+//   - A confirmed message stays stored until it is deleted or expires, and then never returns.
+//   - Leases do not overlap, FIFO keys keep their order, and nothing arrives early.
+//   - Only a client's retry or an interrupted move makes a duplicate.
+//   - In a run with an upgrade, requests are refused until the upgrade.
+//   - After the faults, the queues drain, and a delay and a lease end in an idle queue. Leases, blocked FIFO groups and
+//     a waiting message survive a kill and a restore.
+//
+// Half of these seeds add RocketMQ clients, which send normal, FIFO and delayed messages with tags to any broker. They
+// receive as simple and push consumers, in a filtered group and in one with two attempts. They acknowledge, retry and
+// abandon messages, and read the dead letters. They also commit, roll back and abandon transactions over gRPC and
+// remoting.
+//
+// Each RocketMQ group is checked as a queue of the messages that its filter selects. After the faults, the groups and
+// the dead letters must drain, and the broker must check the open transactions. It must deliver exactly the committed
+// ones, and each only once unless its commit was interrupted.
+
 // The roles of the queue workload, whose clients are in package queueclient.
 const (
 	RoleQueueSender   Role = "queue-sender"

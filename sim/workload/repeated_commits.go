@@ -10,6 +10,12 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// In this workload, clients commit an unchanged offset again and again. They also do so while the original commit is in
+// flight, as an unknown member, at the former coordinator, and with a retention of seconds.
+//
+// An unknown member must be refused, and no offset may expire before its retention has passed since its last commit.
+// The commits and reads must be linearizable.
+
 // These roles commit offsets that have not changed, as idle consumers do. Their operations are stored in plans.
 const (
 	roleRepeater Role   = "repeater" // also on other connections, and at the former coordinator

@@ -18,6 +18,17 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
+// The setting restore_at_ns copies the bucket during the run, just before the final stop and after it. The first two
+// copies stand for a crash, and may lose a manifest, a data object or, if every zonal store has its marker, their
+// newest snapshot. A second world restores each under faults, into a standalone server or a cluster. A cluster's bucket
+// is copied once more if an upload leaves it with only a part of a committed transaction, because another broker has
+// not uploaded the rest.
+//
+// A record may be missing only if a client allowed its removal, or if the bucket lacks it and the restore reported its
+// offset. Consumers must reach the end before anyone writes, and whole object WALs must leave no gap. Every transaction
+// must have ended, and be whole, invisible or listed. Topics, settings, queues, group offsets, producer ids and epochs
+// are checked too. After a clean stop, every feature repeats its read-back.
+
 // The names in Result.Work of what the restore drill does.
 const (
 	WorkCrashRestores   = "restores after a crash"

@@ -12,6 +12,12 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// The clients of share groups accept, release, reject, renew and abandon records, lose their sessions and reset
+// offsets. They also add partitions, sometimes before the first fetch.
+//
+// A finished record must not be redelivered, a lock must have one holder, and delivery counts and start offsets must
+// not go back. After the faults, each group must finish every record.
+
 // JobsTopic is the topic that share groups consume.
 const JobsTopic = "jobs"
 

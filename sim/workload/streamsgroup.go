@@ -14,6 +14,12 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
+// A third of the seeds have a streams group. Its members act as those in consumergroup.go do, but do not migrate
+// between protocols. They have tasks, standbys and a changelog topic that the broker creates.
+//
+// An active task must have one owner, a process may have only one standby of a task, and a stale member must be unable
+// to commit. After the faults, every task and standby must be assigned, and every member must know the endpoints.
+
 // RoleStreamThread is a member of a streams group (KIP-1071). It behaves like a RoleConsumer, and has the same
 // operations with the prefix "streams-" in place of "group-".
 const RoleStreamThread Role = "stream-thread"

@@ -16,6 +16,12 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
+// The seeds whose access control denies by default have two tenants. These create, write, read, commit and list under
+// the same names, try each other's topic IDs, and ask for too many partitions at once.
+//
+// Every name, record and offset that a tenant is shown must be its own, and its partitions must stay within its limit.
+// After the faults, each tenant must log in and read its last record, and the operator must see the stored names.
+
 // RoleTenant is the client of one of two tenants, which use the names of each other and of the restricted users.
 const RoleTenant Role = "tenant"
 

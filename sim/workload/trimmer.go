@@ -15,6 +15,10 @@ import (
 	"github.com/weirmq/weir/internal/window"
 )
 
+// In the retention workload, a client changes both retention limits and sends DeleteRecords. Each deleted batch must
+// have been named by a request, or have been outside a limit that had not been replaced. After the faults, the expired
+// batches must leave.
+
 const (
 	oracleRetention        = "liveness:Retention"
 	trimmerID              = 95

@@ -10,6 +10,40 @@ import (
 	"github.com/weirmq/weir/check"
 )
 
+// Half of the seeds add transactional clients, unless the seed corrupts the only copy of data. They use two topics of
+// their own, one of them compacted. In clusters, these partitions and both kinds of coordinator are also moved.
+//
+//   - A transactor writes to several partitions, with AddPartitionsToTxn or transaction version 2. It commits, aborts,
+//     restarts mid-transaction, stalls past the timeout, goes on as a zombie, or abandons its transactional id. Some
+//     requests arrive again, or for the first time, after their transaction has ended. It also tries to read its own
+//     writes.
+//   - A transformer does the same, but also consumes from its group's stable offset and commits the new one with
+//     TxnOffsetCommit.
+//   - A committed-reader fetches and lists offsets at read_committed, and reads the transformers' offsets. With the
+//     setting "trims" it also deletes records, even of open transactions.
+//
+// The checkers report these violations:
+//
+//   - NotAtomic: Part of a transaction is visible, and another record or its offset is not. This includes commits with
+//     an unknown outcome.
+//   - Lost, NotASlice: A committed record is missing from the final log, or a fetch skipped it. Compaction may remove
+//     it only for a later committed record with its key.
+//   - aborted-read: A consumer saw a record or offset of a transaction that had not committed.
+//   - precommitted-read, G1c: A transaction read its own write, or transactions read from each other in a cycle.
+//   - ZombieCommit, Reprocessed: A fenced producer committed, or input was not consumed exactly once.
+//   - UnstableRead, MarkRegressed: The last stable offset passed an open transaction, or went back.
+//   - online:ProducerEpoch: A coordinator lost a producer epoch that it had granted.
+//   - online:Answer: A new batch was stored after its producer had got a later epoch. Or a fetch had an empty control
+//     batch or an empty batch before its end, or did not list an aborted transaction that the consumer had seen at
+//     those offsets.
+//   - Hanging: The last stable offset did not reach the high watermark after the faults, with no producer left to end a
+//     transaction.
+//
+// After the faults, every transactional id must commit again, just before the final kill.
+//
+// Clients without transaction version 2 get a new epoch after a request with no response, because that protocol cannot
+// keep a delayed request out of the next transaction.
+
 // The topics of the transactional workload.
 const (
 	PaymentsTopic = "payments"

@@ -20,6 +20,13 @@ import (
 	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 
+// The metering workload runs beside that of tenants. Its clients log in as two tenants at any broker, produce, and
+// count their own requests, bytes and time.
+//
+// No broker epoch may charge more than its clients can have used, and no tenant may pay for more storage than it has
+// sent. After the faults, a broker epoch that stopped cleanly or still runs must have charged all that its clients saw
+// it serve, and idle tenants must pay for storage.
+
 // RolePayer is a client of a tenant that counts its own usage.
 const RolePayer Role = "payer"
 

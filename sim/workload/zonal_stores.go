@@ -14,6 +14,43 @@ import (
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 )
 
+// Half of the seeds with an object WAL and no upgrade have two or three zonal stores, from sim/internal/zonalstores.
+// Their requests meet the faults of the bucket too, and in a third of these runs its outages. Half of the runs have so
+// small a size limit that objects alternate between the zonal stores and the bucket. Only the store of one zone, the
+// victim, ever loses a copy, which keeps a run within the guarantee.
+//
+// The setting zonal.faults has these kinds:
+//
+//   - With "away", "all-away" and "slow", any one store or all of them are down, or one is slower than the bucket, for
+//     up to 6.5 s.
+//   - With "dead", the victim is lost for good, with its objects.
+//   - With "empty", it loses its objects and its marker. This is skipped while it has a tombstone for a writer that
+//     still runs.
+//   - With "corrupt", a bit flips in its newest copy of each WAL.
+//   - With "add", nodes get their stores only under load. With "replace", the victim's zone gets a new store.
+//   - With "remove" and "remove-all", the victim or all stores leave the configuration of the running nodes for a
+//     while.
+//
+// zonal.at_recovery aims "empty" and "corrupt" at the start of a recovery. With "away", one or two stores are hidden
+// from that recoverer alone, for up to 13 s, so successive recoverers see different ones. An "empty" there also hides
+// another store, so that the emptied one's vote would decide. A lost zone takes its store with it.
+//
+// Audits read the zonal stores, and a backup includes them, so the checkers disk, fsck and online:Restore apply as
+// usual. These checks are added:
+//
+//   - online:AckedDurable: An acknowledged record has been in two zonal stores, or in the bucket.
+//   - online:WALEnd: No recovery ends a WAL later than another has, and nobody deletes a zonal tombstone.
+//   - online:ZonalList: A new list of stores leaves each acknowledged object in two listed stores or in the bucket. In
+//     a cluster, a recoverer ends a WAL only after all listed stores but one have taken a tombstone while they had
+//     their listed markers.
+//   - online:Budget: A WAL spends no more tokens than its process has earned. Hedges, copies to the bucket and the
+//     share of objects that can have filled a buffer are free.
+//   - liveness: At rest, each WAL with a zonal tombstone has one in the bucket, and no configured store keeps garbage.
+//
+// Some mistakes show only when two or three faults meet in one recovery. TestZonalStoresKeepWhatWasAcknowledged in
+// wal/objectwal runs hundreds of worlds for those. Each has one WAL, a writer without a lease and two overlapping
+// recoverers.
+
 const (
 	oracleBudget    = "online:Budget"
 	oracleWALEnd    = "online:WALEnd"

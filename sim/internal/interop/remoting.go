@@ -14,6 +14,14 @@ import (
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
 
+// Remoting clients send single, batched and delayed messages to any broker. They lock queues, pull with a filter, and
+// send messages back with and without the topic. They commit, even past a refused send-back and at another broker, and
+// reset a running consumer.
+//
+// Each pull must have exactly the selected messages of its range. A confirmed commit or reset must stay, and no two
+// clients may trust one lock. After the faults, every message must be handled or be a dead letter, and two brokers must
+// agree on the members.
+
 // pullName is the topic and the group of the remoting clients. Nothing removes its records, so the ledger is exact.
 const pullName = sharedName + "-pull"
 
