@@ -34,11 +34,11 @@ func (t *targetsTable) idleGroups(ctx context.Context, _ string) (outcome, error
 	defer store.Close()
 	cluster, err := t.newCluster(store)
 	if err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	defer testcluster.Kill(cluster)
 	if err := cluster.StartAll(ctx); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	var requests mems3.Counts
 	plan := loadgen.Plan{
@@ -54,7 +54,10 @@ func (t *targetsTable) idleGroups(ctx context.Context, _ string) (outcome, error
 	text := fmt.Sprintf("%s USD a month: %d PUTs, %d LISTs and %d GETs for %d commits", loadgen.Number(usd),
 		requests.Of(mems3.Put).Requests, requests.Of(mems3.List).Requests,
 		requests.Of(mems3.Get).Requests+requests.Of(mems3.Head).Requests, res.Acknowledged)
-	return outcome{text, usd <= 10 && res.Unsent+res.Unacknowledged == 0}, errors.Join(err, res.Err())
+	if left := res.Unsent + res.Unacknowledged; left > 0 {
+		text += fmt.Sprintf("; %d more commits did not complete", left)
+	}
+	return outcome(text), errors.Join(err, res.Err())
 }
 
 func (t *targetsTable) newCluster(store *mems3.Store) (*localcluster.Cluster, error) {

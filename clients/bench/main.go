@@ -1,7 +1,7 @@
 // Command bench measures weir's object WAL on a store with latency, and prints Markdown tables.
 //
 //	bench stock      client libraries with no setting changed: make stock
-//	bench targets    the loads, restarts and bills that weir has targets for: make targets
+//	bench targets    latency, throughput, restarts and cost under fixed loads: make targets
 //
 // WEIR_BIN names the server's binary. Each row is printed as soon as it is measured, and a row that fails costs only
 // itself. docs/evidence/benchmarking.md has the method.

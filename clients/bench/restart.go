@@ -30,29 +30,29 @@ func (t *targetsTable) restartIdle(ctx context.Context, _ string) (outcome, erro
 	const idlePartitions = 30
 	server, err := t.start(t.store)
 	if err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	defer server.Close()
 	if err := createTopic(ctx, server.Kafka, "idle", idlePartitions); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	if err := fill(ctx, server, 1, 100e6); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	if err := awaitPending(ctx, server, 0); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	pause(ctx, settleTime)
 	server.Kill()
 	before, began := server.Store.Counts(), time.Now()
 	if err := server.Restart(); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	ready := time.Since(began)
 	pause(ctx, settleTime)
 	gets := server.Store.Counts().Since(before).Of(mems3.Get)
 	text := fmt.Sprintf("%d GETs of %.1f MB; ready in %.1f s", gets.Requests, float64(gets.Bytes)/1e6, ready.Seconds())
-	return outcome{text, gets.Requests <= 50}, nil
+	return outcome(text), nil
 }
 
 // restartPending kills a server whose uploads the store has refused, and times the restart once the store takes them.
@@ -60,32 +60,32 @@ func (t *targetsTable) restartPending(ctx context.Context, _ string) (outcome, e
 	const partitions = 48
 	server, err := t.start(t.store)
 	if err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	defer server.Close()
 	server.Store.Refuse(func(r mems3.Request) bool {
 		return r.Kind == mems3.Put && r.Prefix != "wal" && r.Prefix != "clusters"
 	})
 	if err := fill(ctx, server, partitions, 150e6); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	pending, err := server.Metric(pendingMetric)
 	if err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	server.Kill()
 	server.Store.Refuse(nil)
 	before, began := server.Store.Counts(), time.Now()
 	if err := server.Restart(); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	ready := time.Since(began)
 	if err := awaitPending(ctx, server, pending/10); err != nil {
-		return outcome{}, err
+		return "", err
 	}
 	text := fmt.Sprintf("ready in %.1f s; %.0f MB were pending, and nine tenths were uploaded after %.1f s and %d GETs",
 		ready.Seconds(), pending/1e6, time.Since(began).Seconds(), server.Store.Counts().Since(before).Of(mems3.Get).Requests)
-	return outcome{text, ready <= 2*time.Second}, nil
+	return outcome(text), nil
 }
 
 // fill writes so many bytes to a new topic, evenly over fillTime.

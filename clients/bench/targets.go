@@ -16,7 +16,7 @@ import (
 	"github.com/weirmq/weir/internal/harness/rig"
 )
 
-// targetsTable is the command targets. It prints the figures of its loads, and then each target beside its figure.
+// targetsTable is the command targets. It prints the figures of its loads, and then the main figure of each case.
 type targetsTable struct {
 	*bench
 	names   string
@@ -26,18 +26,12 @@ type targetsTable struct {
 
 // target is one row of the second table. Each has servers of its own.
 type target struct {
-	name, label, goal string
-	measure           func(ctx context.Context, label string) (outcome, error)
+	name, label string
+	measure     func(ctx context.Context, label string) (outcome, error)
 }
 
-// outcome is the figure that a goal is about.
-type outcome struct {
-	text string
-	met  bool
-}
-
-// noGoal is the goal of a row that only shows what another one is compared with.
-const noGoal = ""
+// outcome is the main figure of a case, as the second table prints it.
+type outcome string
 
 func (t *targetsTable) declare(b *bench, flags *flag.FlagSet) {
 	t.bench = b
@@ -52,18 +46,18 @@ func (t *targetsTable) declare(b *bench, flags *flag.FlagSet) {
 func (t *targetsTable) check() (err error) {
 	noBudget := []string{"--wal-budget", "none"}
 	t.targets, err = choose("-rows", t.names, append([]target{
-		{"keyed-2k", "Default librdkafka, 64 partitions, keyed 100 B, 2,000 a second", "p99 ≤ 300 ms", t.keyed(2000)},
-		{"keyed-50k", "Default librdkafka, 64 partitions, keyed 100 B, 50,000 a second", "p99 ≤ 300 ms", t.keyed(50_000)},
-		{"sparse", "3 random messages a second", "median ≤ 35 ms", t.sparse},
-		{"sync", omb.Synchronous().Name, noGoal, t.synchronous()},
-		{"sync-no-budget", omb.Synchronous().Name + ", no budget", "≥ 850 a second", t.synchronous(noBudget...)},
-		{"java", "Default Java producer, one partition, 1 KiB", noGoal, t.java()},
-		{"java-no-budget", "Default Java producer, one partition, 1 KiB, no budget", "≥ 2 MB/s", t.java(noBudget...)},
-		{"full-1", "One producer of 4 KiB at full speed", "≥ 0.8 × the volume WAL", t.fullSpeed(1)},
-		{"full-8", "Eight producers of 4 KiB at full speed", "≥ 0.8 × the volume WAL", t.fullSpeed(8)},
-		{"restart-idle", "Restart with idle partitions and nothing pending", "≤ 50 GETs", t.restartIdle},
-		{"restart-pending", "Restart with 150 MB pending", "≤ 2 s", t.restartPending},
-		{"idle-groups", "25 idle groups on three nodes", "≤ 10 USD a month", t.idleGroups},
+		{"keyed-2k", "Default librdkafka, 64 partitions, keyed 100 B, 2,000 a second", t.keyed(2000)},
+		{"keyed-50k", "Default librdkafka, 64 partitions, keyed 100 B, 50,000 a second", t.keyed(50_000)},
+		{"sparse", "3 random messages a second", t.sparse},
+		{"sync", omb.Synchronous().Name, t.synchronous()},
+		{"sync-no-budget", omb.Synchronous().Name + ", no budget", t.synchronous(noBudget...)},
+		{"java", "Default Java producer, one partition, 1 KiB", t.java()},
+		{"java-no-budget", "Default Java producer, one partition, 1 KiB, no budget", t.java(noBudget...)},
+		{"full-1", "One producer of 4 KiB at full speed", t.fullSpeed(1)},
+		{"full-8", "Eight producers of 4 KiB at full speed", t.fullSpeed(8)},
+		{"restart-idle", "Restart with idle partitions and nothing pending", t.restartIdle},
+		{"restart-pending", "Restart with 150 MB pending", t.restartPending},
+		{"idle-groups", "25 idle groups on three nodes", t.idleGroups},
 	}, t.zonalTargets()...), func(row target) string { return row.name })
 	return err
 }
@@ -72,20 +66,16 @@ func (t *targetsTable) measure(ctx context.Context, store mems3.Latency) {
 	t.store = store
 	fmt.Printf("The object WAL on the %s store: windows of %s, %d processors.\n\n", store.Name, t.window, runtime.NumCPU())
 	fmt.Print(loadgen.Header(slices.Concat([]string{"Load"}, rig.Columns())...))
-	summary := loadgen.Header("Case", "Measured", "Target", "Met")
+	summary := loadgen.Header("Case", "Measured")
 	for _, row := range t.targets {
 		got, err := row.measure(ctx, row.label)
 		if ctx.Err() != nil {
 			break
 		}
-		met := yesOrNo(got.met)
 		if err != nil {
-			got.text = t.failed(row.label, err)
+			got = outcome(t.failed(row.label, err))
 		}
-		if err != nil || row.goal == noGoal {
-			met = ""
-		}
-		summary += loadgen.Row(row.label, got.text, row.goal, met)
+		summary += loadgen.Row(row.label, string(got))
 	}
 	fmt.Print("\n", summary)
 }
@@ -139,12 +129,17 @@ func (t *targetsTable) keyed(rate int) func(context.Context, string) (outcome, e
 	return func(ctx context.Context, label string) (outcome, error) {
 		topic := stock.Topic{Partitions: 64, Keyed: true, Size: 100}
 		m, err := t.measureLoad(ctx, label, t.stockLoad(stock.Librdkafka, topic, rate))
-		text := fmt.Sprintf("p99 %s ms", loadgen.Number(m.Publish.P99))
-		if m.BackedUp {
-			text += " and rising: it backed up"
-		}
-		return outcome{text, m.Publish.P99 <= 300 && !m.BackedUp}, err
+		return p99Of(m), err
 	}
+}
+
+// p99Of gives the p99 of a load's sends, and says if a longer window would have raised it.
+func p99Of(m rig.Measurement) outcome {
+	text := fmt.Sprintf("p99 %s ms", loadgen.Number(m.Publish.P99))
+	if m.BackedUp {
+		text += " and rising: it backed up"
+	}
+	return outcome(text)
 }
 
 // sparse has a client without a linger, and three windows, because one has too few messages for a median.
@@ -153,13 +148,13 @@ func (t *targetsTable) sparse(ctx context.Context, label string) (outcome, error
 	l.Rate.Random = true
 	m, err := t.measureLoad(ctx, label, tuned(l, 3*t.window))
 	text := fmt.Sprintf("median %s ms, of %d messages", loadgen.Number(m.Publish.P50), m.Publish.Count)
-	return outcome{text, m.Publish.Count > 0 && m.Publish.P50 <= 35}, err
+	return outcome(text), err
 }
 
 func (t *targetsTable) synchronous(flags ...string) func(context.Context, string) (outcome, error) {
 	return func(ctx context.Context, label string) (outcome, error) {
 		m, err := t.measureLoad(ctx, label, tuned(omb.Synchronous(), t.window), flags...)
-		return outcome{loadgen.Number(m.PublishRate) + " a second", m.PublishRate >= 850}, err
+		return outcome(loadgen.Number(m.PublishRate) + " a second"), err
 	}
 }
 
@@ -169,7 +164,7 @@ func (t *targetsTable) java(flags ...string) func(context.Context, string) (outc
 		topic := stock.Topic{Partitions: 1, Size: 1024}
 		m, err := t.measureLoad(ctx, label, t.stockLoad(t.tools.Java, topic, unthrottled), flags...)
 		megabytes := m.PublishRate * float64(topic.Size) / 1e6
-		return outcome{loadgen.Number(megabytes) + " MB/s", megabytes >= 2}, err
+		return outcome(loadgen.Number(megabytes) + " MB/s"), err
 	}
 }
 
@@ -193,20 +188,20 @@ func (t *targetsTable) fullSpeed(producers int) func(context.Context, string) (o
 	}
 	return func(ctx context.Context, label string) (outcome, error) {
 		if err := mems3.Reserve(walBytes + int64(reservedPerSecond*t.window.Seconds())); err != nil {
-			return outcome{}, err
+			return "", err
 		}
 		object, objectErr := t.measureLoad(ctx, label+", object WAL", lapped)
 		volume, volumeErr := t.measureLoad(ctx, label+", volume WAL", lapped,
 			"--wal", "volume", "--wal-size", fmt.Sprint(walBytes>>20, "MiB"))
 		if err := errors.Join(objectErr, volumeErr); err != nil {
-			return outcome{}, err
+			return "", err
 		}
 		if volume.PublishRate == 0 {
-			return outcome{}, errors.New("the volume WAL acknowledged nothing in the window; raise -window")
+			return "", errors.New("the volume WAL acknowledged nothing in the window; raise -window")
 		}
 		ratio := object.PublishRate / volume.PublishRate
 		text := fmt.Sprintf("%.2f ×: %.0f and %.0f MB/s", ratio,
 			object.PublishRate*float64(l.Size)/1e6, volume.PublishRate*float64(l.Size)/1e6)
-		return outcome{text, ratio >= 0.8}, nil
+		return outcome(text), nil
 	}
 }

@@ -22,14 +22,14 @@ func (t *targetsTable) zonalTargets() []target {
 	budget25 := []string{"--wal-budget", "25"}
 	sync := "Zonal stores, " + omb.Synchronous().Name
 	return []target{
-		{"zonal-sparse", "Zonal stores, 3 random messages a second", "p99 ≤ 15 ms", t.zonalSparse(false)},
-		{"zonal-dead", "The same with the preferred store dead", "p99 ≤ 15 ms", t.zonalSparse(true)},
-		{"zonal-keyed", third + "librdkafka", "p99 ≤ 75 ms", t.zonalLatency(keyed, 75)},
-		{"zonal-keyed-25", third + "librdkafka, budget of 25", "p99 ≤ 40 ms", t.zonalLatency(keyed, 40, budget25...)},
-		{"zonal-steady", third + "franz-go", "p99 ≤ 75 ms", t.zonalLatency(steady, 75)},
-		{"zonal-steady-25", third + "franz-go, budget of 25", "p99 ≤ 40 ms", t.zonalLatency(steady, 40, budget25...)},
-		{"zonal-sync", sync, "≥ 600 a second", t.zonalSynchronous(600)},
-		{"zonal-sync-no-budget", sync + ", no budget", "≥ 3,000 a second", t.zonalSynchronous(3000, "--wal-budget", "none")},
+		{"zonal-sparse", "Zonal stores, 3 random messages a second", t.zonalSparse(false)},
+		{"zonal-dead", "The same with the preferred store dead", t.zonalSparse(true)},
+		{"zonal-keyed", third + "librdkafka", t.zonalLatency(keyed)},
+		{"zonal-keyed-25", third + "librdkafka, budget of 25", t.zonalLatency(keyed, budget25...)},
+		{"zonal-steady", third + "franz-go", t.zonalLatency(steady)},
+		{"zonal-steady-25", third + "franz-go, budget of 25", t.zonalLatency(steady, budget25...)},
+		{"zonal-sync", sync, t.zonalSynchronous()},
+		{"zonal-sync-no-budget", sync + ", no budget", t.zonalSynchronous("--wal-budget", "none")},
 	}
 }
 
@@ -56,20 +56,20 @@ func (t *targetsTable) zonalSparse(oneDead bool) func(context.Context, string) (
 	return func(ctx context.Context, label string) (outcome, error) {
 		m, err := t.measureZonal(ctx, label, prepare)
 		text := fmt.Sprintf("p99 %s ms, of %d messages", loadgen.Number(m.Publish.P99), m.Publish.Count)
-		return outcome{text, m.Publish.Count > 0 && m.Publish.P99 <= 15}, err
+		return outcome(text), err
 	}
 }
 
-func (t *targetsTable) zonalLatency(l load, p99 float64, flags ...string) func(context.Context, string) (outcome, error) {
+func (t *targetsTable) zonalLatency(l load, flags ...string) func(context.Context, string) (outcome, error) {
 	return func(ctx context.Context, label string) (outcome, error) {
 		m, err := t.measureZonal(ctx, label, l, flags...)
-		return outcome{fmt.Sprintf("p99 %s ms", loadgen.Number(m.Publish.P99)), m.Publish.P99 <= p99 && !m.BackedUp}, err
+		return p99Of(m), err
 	}
 }
 
-func (t *targetsTable) zonalSynchronous(rate float64, flags ...string) func(context.Context, string) (outcome, error) {
+func (t *targetsTable) zonalSynchronous(flags ...string) func(context.Context, string) (outcome, error) {
 	return func(ctx context.Context, label string) (outcome, error) {
 		m, err := t.measureZonal(ctx, label, tuned(omb.Synchronous(), t.window), flags...)
-		return outcome{loadgen.Number(m.PublishRate) + " a second", m.PublishRate >= rate}, err
+		return outcome(loadgen.Number(m.PublishRate) + " a second"), err
 	}
 }

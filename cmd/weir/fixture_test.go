@@ -30,6 +30,27 @@ import (
 	"github.com/weirmq/weir/objectstore/filestore"
 )
 
+// testdata/COMMIT has eight Kafka fixtures for each release. All hold records, group offsets and producer state. From
+// version 0.2.0 on they also hold the following, part of it in objects and, after a crash, part only in the WAL:
+//
+//   - Committed, aborted and open transactions of both protocol versions, with offsets.
+//   - Compacted topics with kept and expired tombstones, and dirty records.
+//   - Classic and KIP-848 groups, empty and with a member, who must commit without rejoining.
+//   - Share groups with accepted, rejected, released and locked records.
+//   - SCRAM users, ACLs and quotas.
+//   - In clusters from version 0.4.0 on, zone routes and, after a crash, relay objects.
+//
+// Those of version 0.5.0 add the formats of level 8:
+//
+//   - An import that is being copied and a promoted one, with gaps, a hold and a group's copied offset.
+//   - With an object WAL, three zonal stores. The standalone server wrote to two prefixes of one directory, which must
+//     now count as one.
+//   - On a standalone server, partitions that were dormant through a stop and a crash.
+//
+// The expected values are in each archive's expected.json, recorded from what the release acknowledged to its clients.
+// The tests set the nodes' wall clocks to the time of writing, because the open transactions would otherwise have timed
+// out.
+
 const (
 	fixtureTopic      = "events"
 	fixturePartitions = 3

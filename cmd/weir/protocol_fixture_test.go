@@ -20,6 +20,39 @@ import (
 	"github.com/weirmq/weir/objectstore/filestore"
 )
 
+// testdata/protocols/COMMIT has four fixtures of each version from 0.3.0 on: a standalone server with its WAL on a
+// volume and a diskless one, each stopped cleanly and with kill -9. A diskless fixture is only the bucket. Each holds
+// the following twice: once uploaded by a restart, and once written after it, which a crash leaves in the WAL and the
+// metadata log.
+//
+//   - SQS queues with deleted, waiting, delayed and leased messages, and FIFO groups with deduplication ids.
+//   - AMQP's direct, topic and fanout exchanges, with bindings to queues and to each other, some of them deleted.
+//   - A persistent MQTT 3.1.1 session with QoS 1 messages in every state, and kept, replaced and deleted retained
+//     messages.
+//   - A tenant with limits, a user, a retained message and usage.
+//   - A RocketMQ consumer group with acknowledged, waiting and invisible messages.
+//   - A streams group with a topology, offsets and a member.
+//
+// From version 0.4.0 on, they add the formats of level 7:
+//
+//   - A virtual host with headers, alternate and delayed-message exchanges, priority, limited and quorum queues, and a
+//     held message.
+//   - A dead-letter queue with a running move task, and an MNS subscription.
+//   - Committed, rolled back and open half messages, and a remoting group with an offset, a lock and a waiting retry.
+//   - An ACL with an MQTT wildcard and a variable.
+//
+// Those of version 0.5.0 add the formats of level 8:
+//
+//   - A RocketMQ group with a name above 100 characters, and a remoting group with settings and a reset.
+//   - Delayed MQTT 5 wills with their authors. The test deletes one author, whose will must then be discarded.
+//   - AMQP policies and operator policies, and a message with the TTL of a deleted policy.
+//   - A prefixed ACL with a hyphen, and a stored request budget.
+//
+// Clients must go on where they stopped: old receipts work, and leases and delays end on time.
+//
+// The writer chose the expected values, except for receipts and member epochs, which the release issued. Those and the
+// client's usage counts are in expected.json. The wall clock starts at the time of writing, as with the Kafka fixtures.
+
 // The names of a protocol fixture's listeners. Only tenantListener, which serves MQTT, requires a login.
 const (
 	sqsListener      = "sqs:1"
