@@ -33,7 +33,7 @@ var clusterAPIs = []kmsg.Key{
 	kmsg.DeleteACLs, kmsg.DescribeClientQuotas, kmsg.AlterClientQuotas, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 }
 
-// ofTenants has what differs for a tenant, as docs/reference/tenant-isolation.md lists it.
+// ofTenants has what differs for a tenant, as docs/operate/tenants.md lists it.
 var ofTenants = []difference{
 	{"Cluster administration", []string{
 		`^\w+Configs .* .Resources\[(BROKER|BROKER_LOGGER|CLIENT_METRICS|UNKNOWN) \w*\].ErrorCode: kafka \d+, weir 31$`,

@@ -32,7 +32,7 @@ const (
 	WorkStorageBilled = "idle tenants billed for storage"
 )
 
-// usageStopTimeout is how long a broker that stops tries to store usage, as docs/reference/metering.md has it.
+// usageStopTimeout is how long a broker that stops tries to store usage, as docs/operate/billing.md has it.
 const usageStopTimeout = 5 * time.Second
 
 var payers = []string{"payer-a", "payer-b"}

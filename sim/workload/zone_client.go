@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-// From docs/operate/zones.md and docs/reference/zone-routing.md.
+// From docs/operate/zones.md.
 const (
 	fallbackIDBase       = 1_000_000_000
 	tunnelPartitionBytes = 8 << 20

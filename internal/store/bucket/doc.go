@@ -12,4 +12,18 @@
 //  3. A snapshot is recorded in the metadata, which releases deletions, only after the store has it.
 //
 // Concurrency: a Bucket, a Guard and WALStores are safe for many tasks. A Publisher belongs to the task that runs it.
+//
+// # When snapshots are written
+//
+// Each controller writes a snapshot when it stops, and the leader writes one after a change. The newest two are kept.
+// The shortest time between two snapshots depends on what has changed. Let t be one second for each 64 KiB of the
+// snapshot, and at most two minutes:
+//
+//   - After a change of topics, settings, leaders or brokers, that time is t.
+//   - While objects wait to be deleted, it is t, and at least 10 s.
+//   - After any other change, it is five times t, and at least a minute.
+//   - Without a change, no snapshot is written.
+//
+// An object is deleted only once a snapshot no longer refers to it. The exception is while the store rejects
+// snapshots, as a full one does. Expired and deleted data is then removed anyway, and restore reports it as a gap.
 package bucket

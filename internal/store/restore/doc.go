@@ -2,7 +2,7 @@
 //
 // Run loads the newest snapshot, claims the next broker epoch to shut the old data directories out, reads what was
 // written after the snapshot, and rebuilds the metadata. It then calls an EndFunc to commit or abort the unfinished
-// transactions, and stores the result as the newest snapshot. docs/internals/restore.md describes the outcome.
+// transactions, and stores the result as the newest snapshot.
 //
 // Invariants:
 //
@@ -10,4 +10,24 @@
 //  2. The result is in the bucket before a node starts with it, so a later restore skips past its epochs and offsets.
 //
 // Concurrency: Run is called by one task, and reads objects with several.
+//
+// # What a restore brings back
+//
+// Unless the cluster stopped cleanly, restore waits 7 s for a controller leader to respond through the bucket, and
+// refuses if one does. It neither reads nor deletes the old WAL volumes.
+//
+// If the newest snapshot knows an object WAL, the restore brings back that WAL's records. Offsets continue without a
+// jump if the object WALs are whole, which means all of these:
+//
+//   - Every broker used an object WAL.
+//   - The snapshot knows all those WALs.
+//   - No snapshot, upload or WAL object is missing or corrupt. An upload that failed shortly before the crash looks
+//     like a missing one.
+//
+// Leader epochs, broker epochs and producer ids also jump, so none of them is reused, and neither is an object key.
+//
+// Offsets that were offline because of WAL corruption become gaps, and so do those of a missing data object. A
+// missing or corrupt manifest loses no records.
+//
+// Package txnrestore describes the outcomes of transactions, and docs/reference/limits.md lists the limits.
 package restore

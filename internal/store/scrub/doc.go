@@ -11,4 +11,20 @@
 //
 // Every broker checks its own suspects. One broker makes the passes and looks after the recorded losses. What metadata
 // cannot take, as below feature level 6, stays in the memory of the broker that found it.
+//
+// # Background passes
+//
+// Reads, partition loads, compactions and merges report the objects that they cannot read. The scrub is a background
+// search that finds such a loss earlier. The live broker with the lowest ID runs it, in two kinds of passes. Each
+// kind starts at most every 30 s, and uses half of --scrub-rate (default 4 requests per second):
+//
+//   - The pass for missing or truncated objects needs a listing of the bucket, and one GET per manifest. Every 1,000
+//     listed keys count as 12 requests, their price on S3. At the default rate, it takes 30 s for a few thousand
+//     objects, and about 4 hours for a million.
+//   - The pass for corrupt objects needs one GET per object or MiB. At the default rate, it takes 30 s for 60 MiB in
+//     60 objects, and 6 days for each TiB.
+//
+// Passes start again after a restart or failover, in random order. If a merge replaces a manifest before a pass has
+// read it, the pass goes on from the current manifests, up to three times. It skips the manifests that it has
+// finished, and the pass for missing objects lists the bucket again each time.
 package scrub

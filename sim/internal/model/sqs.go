@@ -22,7 +22,7 @@ const (
 	dedupWindow  = 5 * time.Minute
 	// lateness is how long a delay, a lease or the move of a dead letter may overrun without faults.
 	lateness = 1200 * time.Millisecond
-	// fillTimeout is how long a receive that has found a message looks for more (docs/reference/sqs-behaviour.md).
+	// fillTimeout is how long a receive that has found a message looks for more (docs/reference/sqs-options.md).
 	fillTimeout = 50 * time.Millisecond
 	// receivesInPlace is how often a standard queue may deliver a message before those that wait behind it.
 	receivesInPlace = 3

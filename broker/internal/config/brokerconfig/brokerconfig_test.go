@@ -34,7 +34,7 @@ func TestTopicsAndGroupsAgreeWithTheTableOnTypesAndDefaults(t *testing.T) {
 }
 
 func TestEverySettingWithoutAFlagIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/settings.md")
+	page, err := os.ReadFile("../../../../docs/reference/kafka-options.md")
 	require.NoError(t, err)
 	names := slices.Clone(tuning)
 	for _, a := range clustersettings.Aliases {

@@ -4,6 +4,36 @@
 // A cleaning reads the uncompacted records once to map each key to its latest offset, and then rewrites the partition
 // from its log start offset on. If the map fills up, the cleaning ends there and the next one continues.
 //
+// # When a cleaning starts
+//
+// Within 5 s of a change to a partition, or of the end of a wait, its leader checks from memory whether to compact
+// it. Records become eligible once they are uploaded, and are dirty until they have been compacted. segment.ms counts
+// from when the leader first had dirty records. If the timestamps of the dirty records already span segment.ms, the
+// wait is 10 minutes instead. Under min.compaction.lag.ms, records that share an object with younger records may wait
+// for the younger ones.
+//
+// # Cost
+//
+// Small partitions share output objects. One metadata command switches to the result (rule 52), and merging frees the
+// space of the old records.
+//
+// The leader reads 16 objects at a time, and neighboring partitions in an object share a GET, so 23 small partitions
+// in 25 objects take about 50 GETs. What it has read ahead takes a quarter of the block cache, at most 64 MiB.
+//
+// The key map takes 24 bytes per slot and up to 1/16 of --memory, at most 128 MiB, which holds five million keys.
+// More dirty keys take several cleanings. Keys are compared by a salted 128-bit hash.
+//
+// A failed cleaning loses nothing, and is retried after a backoff of up to 10 minutes.
+//
+// # Transactions
+//
+// Aborted records are removed and supersede nothing. A transaction's marker stays while the transaction has records,
+// and then expires like a tombstone. About one abort marker in 256 holds a page of the abort index
+// (docs/format/partition-state.md) and stays for good: 24 bytes for each aborted transaction.
+//
+// The last record of a partition stays, even if it is a tombstone or a marker. Its delete.retention.ms starts once a
+// later record is compacted.
+//
 // # Invariants
 //
 // A record is removed only if it is below the log start offset, its transaction was aborted, a later committed record

@@ -9,4 +9,16 @@
 // interface value makes the linker keep all of its operations, and EC2 has hundreds.
 //
 // Concurrency: EBS accepts concurrent calls for different volumes. One task at a time calls Groups.
+//
+// # Auto Scaling groups
+//
+// The autoscaler sets each group's desired capacity, and terminates instances by id. Before a resize, weir protects
+// any unprotected instance from scale-in. Protection starts at InService, so while an instance is pending, weir does
+// not lower the desired capacity below the number of instances.
+//
+// A group counts as refused while it is short of instances and its latest launch failed within 30 minutes, or its
+// Launch process is suspended. A resize beyond the group's maximum stops there and reports an error. Each call times
+// out after 30 s.
+//
+// Instances on standby are outside the fleet.
 package awsfleet
