@@ -390,7 +390,7 @@ figures-fan-out: messaging-tools
 stock: $(if $(WEIR_BIN),,build) stock-tools ## measure clients with default settings, in about 5 minutes a store; less: BENCH='-stores 30ms -clients java,sqs'
 	@bin/clientbench stock $(BENCH)
 
-targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL against its targets in about 5 minutes; less: BENCH='-rows sparse,full-1'
+targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL under fixed loads in about 5 minutes; less: BENCH='-rows sparse,full-1'
 	@bin/clientbench targets $(BENCH)
 
 stock-tools: bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modules/kafkajs

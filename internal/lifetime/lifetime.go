@@ -182,6 +182,12 @@ func (h simulatedHost) TimerPassed(t longtimer.Timer, elapsed, length time.Durat
 	return t.Passed(h.Host, elapsed, length)
 }
 
+// InjectExpiry implements longtimer.Simulator.
+func (h simulatedHost) InjectExpiry(t longtimer.Timer) bool { return t.InjectExpiry(h.Host) }
+
+// With a method missing, every timer of the broker would silently keep its real length.
+var _ longtimer.Simulator = simulatedHost{}
+
 type disk struct {
 	host.Disk
 	l *Lifetime

@@ -90,7 +90,7 @@ var apiBodyOptions = []amqpOption{
 	},
 	{
 		Names: "policies, permissions", Verdict: optiontable.Honoured,
-		Note: "Permissions become ACLs [where those are exact](amqp-definitions.md#permissions)",
+		Note: "Permissions become ACLs [where those are exact](#permissions)",
 		Check: func(k testrig.AMQPClient) {
 			k.API("POST", "definitions", `"policies":[{"vhost":"/","name":"p","pattern":"q","definition":{"max-length":1}}],
 			"users":[{"name":"ann","password_hash":""}],"global_parameters":[{"name":"internal_cluster_id","value":"a"}],
@@ -102,7 +102,7 @@ var apiBodyOptions = []amqpOption{
 	},
 	{
 		Names: "users, topic_permissions, parameters, global_parameters", Verdict: optiontable.Refused,
-		Note: "[Some entries](amqp-definitions.md#sections) are imported or harmless. `partial` and `skip` leave out " +
+		Note: "[Some entries](#sections) are imported or harmless. `partial` and `skip` leave out " +
 			"the others, and unknown sections",
 		Check: func(k testrig.AMQPClient) {
 			const sections = "users permissions topic_permissions policies parameters global_parameters"

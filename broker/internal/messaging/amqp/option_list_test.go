@@ -36,7 +36,7 @@ var queueArgumentOptions = []amqpOption{
 	},
 	{
 		Names: "x-dead-letter-strategy", Verdict: optiontable.Honoured,
-		Note: "It has [preconditions](amqp-behaviour.md#at-least-once-dead-lettering)",
+		Note: "It has [preconditions](#at-least-once-dead-lettering)",
 		Check: func(k testrig.AMQPClient) {
 			k.Declare("new", testrig.ParksForDLX)
 			k.Fill("new", "a")
