@@ -70,7 +70,7 @@ func (e *Engine) miss(r *rangeLog, err error) error {
 	if d := (*DamageError)(nil); errors.As(err, &d) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.puncture(r, holeOf(d))
+		e.noteDamage(r, d)
 	}
 	return err
 }
@@ -135,9 +135,24 @@ func (e *Engine) judgeRead(r *rangeLog, from, to int64, at wal.Extent, n int, er
 	damage := &DamageError{Position: int64(pos), ID: r.st.id, Epoch: r.epoch, From: from, To: to,
 		Why: "the entry is unreadable or fails its CRC check", Err: err}
 	if to > from && from >= r.sent { // not of an opening state, which older ones can replace
-		e.puncture(r, holeOf(damage))
+		e.noteDamage(r, damage)
 	}
 	return damage
+}
+
+// noteDamage ends the uploads of r before the offsets that could not be read. If the WAL has failed and its whole
+// volume is unavailable, the hole is not recorded in the metadata: a late detach would otherwise lose records that the
+// WAL's next holder can read. The caller holds e.mu.
+func (e *Engine) noteDamage(r *rangeLog, d *DamageError) {
+	hole := holeOf(d)
+	unavailable := e.rescue != 0 && errors.Is(d, wal.ErrUnavailable)
+	if unavailable {
+		hole.Why = fmt.Sprintf("only to this process, which leaves them to the WAL's next holder: %v", d.Err)
+	}
+	e.puncture(r, hole)
+	if r.hole == hole {
+		r.unproven = unavailable
+	}
 }
 
 // holeOf is what damage of the log makes of the offsets that lay there.

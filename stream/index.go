@@ -82,6 +82,7 @@ type rangeLog struct {
 	gap    bool       // an operator gave up what the hole lost: reads pass it
 	// quarantined: what the log still has of the range is in a quarantine object and owes nothing.
 	quarantined bool
+	unproven    bool       // the hole is neither recorded nor quarantined; see noteDamage
 	refused     bool       // nothing of it is uploaded until restart: metadata refused it, or
 	stateless   bool       // its state was lost, so that no checkpoint can be made
 	needsObject bool       // stateless because of an object, which may come back

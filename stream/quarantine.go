@@ -26,7 +26,7 @@ func (e *Engine) Holed() []Holed {
 	defer e.mu.Unlock()
 	var list []Holed
 	for _, r := range e.owing {
-		if r.hole == nil || r.quarantined || r.refused || !r.closed || !r.quiet() ||
+		if r.hole == nil || r.quarantined || r.unproven || r.refused || !r.closed || !r.quiet() ||
 			r.discharged < min(r.hole.From, r.durable) {
 			continue
 		}

@@ -138,7 +138,7 @@ func (e *Engine) enoughPending() bool {
 }
 
 // untold tells that metadata does not know of r's hole yet.
-func (r *rangeLog) untold() bool { return r.hole != nil && !r.marked }
+func (r *rangeLog) untold() bool { return r.hole != nil && !r.marked && !r.unproven }
 
 // full tells that the ring is more than half full.
 func (e *Engine) full() bool { return e.newest-min(e.newest, e.trimmed) > e.ringBytes/2 }

@@ -23,6 +23,9 @@ var (
 	ErrTooLarge = errors.New("wal: entry exceeds the maximum frame size")
 	// ErrTrimmed is returned by ReadAt for bytes below the trim position: their space may be reused.
 	ErrTrimmed = errors.New("wal: position was trimmed")
+	// ErrUnavailable is returned by ReadAt, together with host.ErrIO, when no superblock can be read either. The volume
+	// has then failed or was detached as a whole, which says nothing about the bytes on it.
+	ErrUnavailable = errors.New("wal: the volume is unavailable")
 
 	// ErrNoRoom is returned by Format when the volume has no room for the ring. It is host.ErrNoSpace, too.
 	ErrNoRoom = errors.New("not enough space on the volume for a WAL")

@@ -114,7 +114,7 @@ func (l *Log) readChunk(buf []byte, frame, pos Position, dst []byte) (int, error
 	}
 	for try := 1; ; try++ {
 		if err := l.ring.read(buf[:span], from); err != nil {
-			return 0, err
+			return 0, l.ring.explainRead(err, buf[:BlockSize])
 		}
 		bad := mismatch(buf[:span], want[:])
 		if bad < 0 {

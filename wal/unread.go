@@ -96,6 +96,14 @@ func (r *ring) alive(b []byte) bool {
 	return false
 }
 
+// explainRead adds ErrUnavailable to the error of a read if the whole volume fails. It overwrites block.
+func (r *ring) explainRead(err error, block []byte) error {
+	if errors.Is(err, host.ErrIO) && !r.alive(block) {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return err
+}
+
 // hidden reports whether a block from pos up to pos+n cannot be read.
 func (s *scanner) hidden(pos Position, n int) bool {
 	if len(s.unread) == 0 {

@@ -32,6 +32,8 @@ func Covered() []Guarded {
 			"broker", "TestWhoComesBackDoesNotWriteWhatAnotherRecovers"},
 		{Bug{DetachUnconfirmed, "broker", "rule 8", "a volume is attached before its detach is confirmed"}, "broker",
 			"TestAVolumeIsAttachedOnceItsDetachIsConfirmed"},
+		{Bug{DetachTakenForDamage, "wal", "rule 7", "the records on a detached volume are declared lost"}, "broker",
+			"TestALateDetachLosesNoRecord"},
 		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
 	}

@@ -26,6 +26,7 @@ const (
 	DeathUnproven          ID = "death-unproven"
 	RemovedUnreleased      ID = "removed-unreleased"
 	DetachUnconfirmed      ID = "detach-unconfirmed"
+	DetachTakenForDamage   ID = "detach-taken-for-damage"
 	CopyIgnored            ID = "copy-ignored"
 	ReuseBeforeSync        ID = "reuse-before-sync"
 	TrimBeforeFence        ID = "trim-before-fence"

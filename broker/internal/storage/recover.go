@@ -20,7 +20,6 @@ import (
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
-	"github.com/weirmq/weir/wal/objectwal"
 )
 
 // Recovery for others (PROTOCOL rules 7, 8, 18, 38). When a broker is fenced, metadata gives each WAL that it held to
@@ -192,6 +191,7 @@ type recovery struct {
 	atStartup  bool  // a standalone broker is recovering its own WAL and does not serve yet
 	cacheBytes int64 // the memory for the objects of an object WAL
 	progress   *progress
+	detach     *detachWatch // of the current attempt
 }
 
 func newRecovery(rc *recoverer, w metadata.WAL) *recovery {
@@ -279,13 +279,16 @@ func (r *recovery) attempt(sc *host.Scope) error {
 		return r.abandon(sc)
 	}
 	defer r.close(sc)
+	attached, abort := sc.Child(0)
+	defer abort()
+	r.detach = &detachWatch{abort: abort}
 	if err := r.seal(sc); err != nil {
 		return err
 	}
 	r.rc.sup.InjectDelay(sc, "broker.recover.before-upload")
 	r.held.engine.Start(sc)
-	if err := r.upload(sc); err != nil {
-		return err
+	if err := r.upload(attached); err != nil {
+		return r.detach.explain(err)
 	}
 	return r.release(sc)
 }
@@ -360,7 +363,7 @@ func (r *recovery) serveFrom(log Log) {
 	held := &heldWAL{id: wal.UUID(r.w.ID), gen: r.w.Generation, log: log}
 	held.catalog = r.rc.storage.newCatalog(held.id, held.gen)
 	store := &uploadProgress{Store: r.rc.storage.traffic.streams, progress: r.progress}
-	held.engine = stream.NewEngine(r.rc.h, r.streamConfig(held), log, store, held.catalog)
+	held.engine = stream.NewEngine(r.rc.h, r.streamConfig(held), r.detach.watch(log), store, held.catalog)
 	r.held = held
 }
 
@@ -460,39 +463,4 @@ func (r *recovery) close(sc *host.Scope) {
 		_ = r.fence.Close() // nothing was written
 		r.fence = nil
 	}
-}
-
-// takeOverObjects is takeOver of a WAL of objects: the tombstone that ends it is its fence. The walk begins at the trim
-// that metadata has after the holder was fenced, for keys below it may be deleted.
-func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
-	rc := r.rc
-	if err := rc.member.Sync(sc); err != nil {
-		return nil, fmt.Errorf("read current metadata: %w", err)
-	}
-	if err := r.lookAgain(); err != nil {
-		return nil, err
-	}
-	sc, cancel := r.whileCurrent(sc)
-	defer cancel()
-	r.progress.watch()
-	store, err := r.walStore(sc)
-	if err != nil {
-		return nil, err
-	}
-	r.cacheBytes = r.cacheShare()
-	cfg := objectwal.ReadConfig{
-		Store: store, Heads: batch.MarkerSize, Keep: r.cacheBytes, ReadMemory: &rc.storage.readBack,
-	}
-	durable, complete := evidenceOf(rc.h.Disk(), r.w, rc.storage.lastRun)
-	want := objectwal.Expect{WAL: wal.UUID(r.w.ID), Trim: wal.Position(r.w.Trim), Durable: durable, Complete: complete,
-		Broker: rc.member.NodeID, BrokerEpoch: rc.member.Epoch, Generation: r.w.Generation}
-	if err := r.addZonal(&want); err != nil {
-		return nil, err
-	}
-	log, rec, err := objectwal.Fence(sc, rc.h, cfg, want)
-	if err != nil {
-		return nil, r.explainZonal(err)
-	}
-	r.serveFrom(newObjectLog(rc.h, log))
-	return rec, nil
 }

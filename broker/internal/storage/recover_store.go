@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/store/bandwidth"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/objectwal"
 )
 
 // walStore returns the store that the metadata names for an object WAL. Any other store would show an empty WAL, and a
@@ -91,4 +94,39 @@ func (r *recovery) abandon(sc *host.Scope) error {
 	r.rc.h.Log().Warn("abandoned a WAL in a lost store; weir recover lists the offline partitions",
 		"wal", r.w.ID.String(), "store", r.w.Store.Name, "ranges", len(lost))
 	return nil
+}
+
+// takeOverObjects is takeOver of a WAL of objects: the tombstone that ends it is its fence. The walk begins at the trim
+// that metadata has after the holder was fenced, for keys below it may be deleted.
+func (r *recovery) takeOverObjects(sc *host.Scope) (*wal.Recovery, error) {
+	rc := r.rc
+	if err := rc.member.Sync(sc); err != nil {
+		return nil, fmt.Errorf("read current metadata: %w", err)
+	}
+	if err := r.lookAgain(); err != nil {
+		return nil, err
+	}
+	sc, cancel := r.whileCurrent(sc)
+	defer cancel()
+	r.progress.watch()
+	store, err := r.walStore(sc)
+	if err != nil {
+		return nil, err
+	}
+	r.cacheBytes = r.cacheShare()
+	cfg := objectwal.ReadConfig{
+		Store: store, Heads: batch.MarkerSize, Keep: r.cacheBytes, ReadMemory: &rc.storage.readBack,
+	}
+	durable, complete := evidenceOf(rc.h.Disk(), r.w, rc.storage.lastRun)
+	want := objectwal.Expect{WAL: wal.UUID(r.w.ID), Trim: wal.Position(r.w.Trim), Durable: durable, Complete: complete,
+		Broker: rc.member.NodeID, BrokerEpoch: rc.member.Epoch, Generation: r.w.Generation}
+	if err := r.addZonal(&want); err != nil {
+		return nil, err
+	}
+	log, rec, err := objectwal.Fence(sc, rc.h, cfg, want)
+	if err != nil {
+		return nil, r.explainZonal(err)
+	}
+	r.serveFrom(newObjectLog(rc.h, log))
+	return rec, nil
 }

@@ -1,0 +1,52 @@
+package broker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
+)
+
+// A provider carries out the detach of a replaced recoverer after the next holder has scanned the WAL. That holder has
+// the records only on the volume, and must not take their absence for corruption.
+func TestALateDetachLosesNoRecord(t *testing.T) {
+	const records = 4
+	for _, holder := range []string{"recoverer", "restarted owner"} {
+		t.Run(holder, func(t *testing.T) {
+			r := newClusterOn(t, 3, 1, nil, &sim.CloudConfig{Attach: time.Microsecond, Detach: time.Microsecond})
+			owner, replaced := r.broker(1), r.broker(3)
+			r.fill(owner, records)
+			volume, id := volumeOf(r, owner), r.walOf(owner).ID
+			r.kill(owner)
+			if holder == "recoverer" {
+				r.orphaned(id)
+				r.assign(id, r.broker(2))
+			} else {
+				r.begin(owner)
+			}
+			epoch := r.partition(wireTopic, 0).LeaderEpoch
+			for range 100_000 {
+				if r.partition(wireTopic, 0).LeaderEpoch > epoch || r.walNow(id).OpenRanges == 0 {
+					break
+				}
+				require.NoError(t, r.w.RunUntil(r.w.Now().Add(100*time.Microsecond)))
+			}
+			if holder != "recoverer" {
+				r.serves(owner)
+			}
+			require.NoError(t, r.w.Do(replaced.m, func(h host.Host, sc *host.Scope) error {
+				return r.cloud.On(h).Detach(sc, host.VolumeUse{Name: volume})
+			}))
+			require.Positive(t, r.owed())
+
+			require.NoError(t, r.w.RunUntil(r.w.Now().Add(10*time.Second))) // the owner's rescue gives up on the volume
+			r.drive()
+			r.until(25*time.Second, "the WAL is released", func() bool { return r.released(id) })
+			owner.b = nil
+			r.holds(r.settles(), records)
+		})
+	}
+}
