@@ -156,7 +156,7 @@ func (c *conn) setReadDeadline(at host.Time) {
 
 // extendWriteDeadline gives the writing task another stallTimeout. c.mu is held.
 func (c *conn) extendWriteDeadline() {
-	c.writeDeadline = longtimer.AMQPWrite.WriteDeadline(c.s.h, stallTimeout)
+	c.writeDeadline = longtimer.AMQPWrite.Deadline(c.s.h, stallTimeout)
 	c.SetDeadlines(c.readDeadline, c.writeDeadline)
 }
 

@@ -59,6 +59,11 @@ func (ch *channel) reviewTimeout(from *source) {
 	queues := ch.c.s.deps.Bus
 	t := &from.timeouts
 	if version := queues.PolicyVersion(); version != t.policyVersion {
+		// One task ages the channels of all tenants, and must not wait for the patterns of one.
+		if !queues.PoliciesApplied(from.queue) {
+			ch.window.policyVersion = 0 // the next tick tries again
+			return
+		}
 		t.policyVersion = version
 		from.timeout = cmp.Or(t.consumer, queues.PoliciesOf(from.queue).ConsumerTimeout(t.queue), t.broker)
 	}
@@ -67,11 +72,12 @@ func (ch *channel) reviewTimeout(from *source) {
 	}
 }
 
-// reviewTimeouts lets a change of the policies apply to the deliveries that are unacknowledged. c.mu is held.
-func (ch *channel) reviewTimeouts() {
+// reviewTimeouts lets a change of the policies apply to the deliveries that are unacknowledged, and reports whether
+// it does. c.mu is held.
+func (ch *channel) reviewTimeouts() bool {
 	version := ch.c.s.deps.Bus.PolicyVersion()
 	if version == ch.window.policyVersion {
-		return
+		return true
 	}
 	ch.window.policyVersion = version
 	for _, u := range ch.window.list {
@@ -79,6 +85,7 @@ func (ch *channel) reviewTimeouts() {
 			ch.reviewTimeout(u.from)
 		}
 	}
+	return ch.window.policyVersion == version
 }
 
 // age makes the window's deliveries one timeoutTick older. If one of them is overdue, age returns the timeout that it
@@ -151,7 +158,9 @@ func (t *timeouts) tick() bool {
 func (ch *channel) age() (idle bool) {
 	ch.c.mu.Lock()
 	defer ch.c.mu.Unlock()
-	ch.reviewTimeouts()
+	if !ch.reviewTimeouts() { // the new policies may allow more time
+		return false
+	}
 	if passed := ch.window.age(); passed > 0 {
 		ch.timeOut(passed)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/transfer"
 )
 
@@ -272,6 +273,9 @@ func (out *output) run(sc *host.Scope) {
 func (out *output) write(frames []byte) error {
 	c := out.c
 	for part := range slices.Chunk(frames, writeBytesMax) {
+		if longtimer.AMQPWrite.InjectExpiry(c.s.h) {
+			return host.ErrTimeout
+		}
 		c.locked(c.extendWriteDeadline)
 		out.receiver.BeginIO()
 		n, err := c.Write(part)

@@ -26,6 +26,7 @@ func KindOf(q *topicconfig.Queue) Target {
 type Effective struct {
 	Policies Selection
 	Settings *topicconfig.Queue
+	Changes  uint64 // how often Policies has changed, also back to an earlier value
 
 	from *scopeTable
 }
@@ -65,9 +66,11 @@ func (q *Queue) Resolve() Effective {
 	if last.from == policies {
 		return *last
 	}
-	next := &Effective{Policies: policies.choose(KindOf(q.declared), q.name, last), Settings: last.Settings, from: policies}
+	next := &Effective{Settings: last.Settings, Changes: last.Changes, from: policies}
+	next.Policies = policies.choose(KindOf(q.declared), q.name, last)
 	if next.Policies != last.Policies {
 		next.Settings = next.Policies.Apply(q.declared)
+		next.Changes++
 	}
 	// The task that has won may have used an older table. Its result must not stay, or LastSettings would be outdated.
 	if !q.last.CompareAndSwap(last, next) {

@@ -37,6 +37,12 @@ func (ps Policies) OfQueue(id metadata.UUID) policy.Selection {
 	return queuedef.EffectiveOf(t).Policies
 }
 
+// AreApplied reports whether OfQueue can answer without matching patterns.
+func (ps Policies) AreApplied(id metadata.UUID) bool {
+	t := ps.cluster.Topics.ByID(id)
+	return t == nil || !queuedef.AwaitsPolicies(t)
+}
+
 // MatchingQueues returns the stored names of the queues for which a policy is a candidate.
 func (ps Policies) MatchingQueues(p *policy.Policy) (names []string) {
 	for _, t := range ps.cluster.Topics.All() {

@@ -36,6 +36,9 @@ func (b *Bus) PoliciesOf(q Queue) PolicySelection {
 	return b.service.Policies().OfQueue(q.ID)
 }
 
+// PoliciesApplied reports whether PoliciesOf is cheap. If not, the task of the queue's tenant will make it so.
+func (b *Bus) PoliciesApplied(q Queue) bool { return b.service.Policies().AreApplied(q.ID) }
+
 func (ps Policies) scope() policy.Scope {
 	return policy.Scope{Tenant: ps.c.client.Namespace, HostPrefix: ps.c.hostPrefix}
 }
@@ -86,7 +89,7 @@ type NamedPolicy struct {
 }
 
 // PutAll is Put for a list of distinct policies, and has no dry run. They take effect policiesAtOnce at a time, because
-// one alone may drop the messages that another would save, and because each change makes brokers visit every topic.
+// one alone may drop the messages that another would save, and because each change makes brokers review many queues.
 func (ps Policies) PutAll(sc *host.Scope, list []NamedPolicy) error {
 	for part := range slices.Chunk(list, policiesAtOnce) {
 		var compiled []*policy.Policy

@@ -69,7 +69,7 @@ func (f *policyFollower) NewOverlay(id metadata.UUID, topic string, declared *to
 	if q.Stale() {
 		f.add(q.Scope.Tenant, policyWork{queues: []metadata.UUID{id}})
 	}
-	return &queuedef.Overlay{Queue: q, Scheduled: declared}
+	return &queuedef.Overlay{Queue: q}
 }
 
 func (f *policyFollower) add(owner tenant.Namespace, more policyWork) {
@@ -115,8 +115,8 @@ func (f *policyFollower) apply(sc *host.Scope, owner tenant.Namespace, work *pol
 		if overlay == nil || overlay.Scope.Tenant != owner {
 			continue
 		}
-		if settings := overlay.Resolve().Settings; settings != overlay.Scheduled {
-			overlay.Scheduled = settings
+		if changes := overlay.Resolve().Changes; changes != overlay.Scheduled {
+			overlay.Scheduled = changes
 			changed = append(changed, t.ID)
 		}
 	}

@@ -59,7 +59,7 @@ type storedExchange struct {
 	Links   []topicconfig.Binding `json:"links,omitempty"`
 
 	// alternate is Routing.Alternate, or else that of the exchange's policy. Only Routes.cached sets it.
-	alternate string
+	alternate *alternate
 }
 
 // decodeExchange returns nil for one that does not exist.

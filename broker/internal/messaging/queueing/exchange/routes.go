@@ -228,7 +228,7 @@ func (r *Routes) cached(name string) (*storedExchange, error) {
 	if err != nil {
 		return nil, err
 	}
-	x.alternate = cmp.Or(x.Routing.Alternate, policies.ForExchange(name).AlternateExchange())
+	x.alternate = &alternate{exchange: name, declared: x.Routing.Alternate, policies: policies}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if version == r.version && policies == r.policies {

@@ -164,9 +164,9 @@ func (w *traversal) follow(h hop) error {
 			matched = true
 		}
 	}
-	if !matched && h.x.alternate != "" {
-		if next, missing := w.r.cached(h.x.alternate); missing == nil {
-			w.pending = append(w.pending, hop{h.x.alternate, next, h.delayed})
+	if !matched && h.x.alternate.name() != "" {
+		if next, missing := w.r.cached(h.x.alternate.name()); missing == nil {
+			w.pending = append(w.pending, hop{h.x.alternate.name(), next, h.delayed})
 		}
 	}
 	return err

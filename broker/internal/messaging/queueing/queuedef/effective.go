@@ -11,8 +11,8 @@ import (
 // Overlay is the replica.QueueOverlay of a queue that can have policies.
 type Overlay struct {
 	*policy.Queue
-	// Scheduled is the settings for which the queue's visits were scheduled. Only its tenant's policy task uses it.
-	Scheduled *topicconfig.Queue
+	// Scheduled is the Effective.Changes for which visits were scheduled. Only the tenant's policy task uses it.
+	Scheduled uint64
 }
 
 // OverlayOf returns nil for a topic that cannot have policies.
