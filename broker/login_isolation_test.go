@@ -1,19 +1,22 @@
 package broker_test
 
 import (
+	"encoding/binary"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ACLs often trust User:ANONYMOUS for the sake of an internal plaintext listener.
 func TestALoginCannotBecomeTheAnonymousPrincipal(t *testing.T) {
+	const saslAuthenticationFailed = 58
 	r := saslCluster(t, 1)
 	r.do(r.broker(1), func(plain *wire) {
 		c := plain.external()
-		if assert.EqualValues(t, 58, c.logIn("OAUTHBEARER", saslBearer("ANONYMOUS")).ErrorCode) {
+		if assert.EqualValues(t, saslAuthenticationFailed, c.logIn("OAUTHBEARER", saslBearer("ANONYMOUS")).ErrorCode) {
 			assert.True(t, c.isDisconnected())
 		}
 	})
@@ -25,11 +28,21 @@ func TestStalledLoginsDoNotDelayAnOrdinaryToken(t *testing.T) {
 		for range 520 { // their 64 KiB requests would take all login memory
 			w := plain.external()
 			w.connect()
-			_, err := w.conn.Write([]byte{0, 1, 0, 0, 0, 36, 0, 0, 0, 0, 0, 1})
+			_, err := w.conn.Write(startOfSASLAuthenticate(64 << 10))
 			w.must(err)
 		}
 		start := plain.h.Now()
 		assert.Zero(t, plain.external().logIn("OAUTHBEARER", saslBearer(strings.Repeat("x", 3000))).ErrorCode)
 		assert.Less(t, plain.h.Now().Sub(start), time.Second) // simulated time
 	})
+}
+
+// startOfSASLAuthenticate returns the first bytes of a request of that size, up to its correlation id.
+func startOfSASLAuthenticate(size uint32) []byte {
+	const version = 0
+	const correlationID = 1
+	start := binary.BigEndian.AppendUint32(nil, size)
+	start = binary.BigEndian.AppendUint16(start, uint16(kmsg.SASLAuthenticate))
+	start = binary.BigEndian.AppendUint16(start, version)
+	return binary.BigEndian.AppendUint32(start, correlationID)
 }

@@ -35,7 +35,7 @@ func TestAStoredDenyAppliesAndAStoredAllowAwaitsConfirmation(t *testing.T) {
 	r.do(func(u *user) {
 		ann := u.connect(hello{token: "ann"})
 		ann.publish(qos1, 1, "dev/ann/state", "x")
-		ann.expect("PUBACK 1 87")
+		ann.expect("PUBACK 1 not authorized")
 		u.kafka(&kmsg.CreateACLsRequest{Version: 1, Creations: []kmsg.CreateACLsRequestCreation{{
 			Principal: "User:*", Host: "*", Operation: kmsg.ACLOperationWrite, PermissionType: kmsg.ACLPermissionTypeAllow,
 			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "mqtt:dev/%u/#",
@@ -44,6 +44,6 @@ func TestAStoredDenyAppliesAndAStoredAllowAwaitsConfirmation(t *testing.T) {
 		for _, topic := range []string{"dev/ann/state", "dev/ann/key", "dev/bob/state"} {
 			ann.publish(qos1, 1, topic, "x")
 		}
-		ann.expect("PUBACK 1", "PUBACK 1 87", "PUBACK 1 87")
+		ann.expect("PUBACK 1", "PUBACK 1 not authorized", "PUBACK 1 not authorized")
 	})
 }

@@ -105,21 +105,21 @@ func TestTheHeavyClientIsRefusedAndNotItsNeighbour(t *testing.T) {
 			heavy.publish(qos1|retain, 1, fmt.Sprint(i, long), "x")
 			response = heavy.next()
 		}
-		assert.Equal(t, "PUBACK 1 97", response)
+		assert.Equal(t, "PUBACK 1 quota exceeded", response)
 		heavy.store(retain, "0"+long, "replaced")
 		renamed := u.connect(hello{id: "renamed", token: "retainer"})
 		renamed.publish(qos1|retain, 1, "more"+long, "x")
-		renamed.expect("PUBACK 1 97")
+		renamed.expect("PUBACK 1 quota exceeded")
 		u.connect(hello{id: "light", will: "status"}).store(retain, long, "x")
 
-		response = "SUBACK 01"
-		for i := 0; response == "SUBACK 01" && i < 1000; i++ {
+		response = "SUBACK granted QoS 1"
+		for i := 0; response == "SUBACK granted QoS 1" && i < 1000; i++ {
 			c := u.connect(hello{id: fmt.Sprint(i), token: "heavy", expiry: 3600})
 			c.requestSubscription(long, 1)
 			response = c.next()
 			c.hangUp()
 		}
-		assert.Equal(t, "DISCONNECT 97", response)
+		assert.Equal(t, "DISCONNECT quota exceeded", response)
 		u.connect(hello{id: "light", token: "light", expiry: 3600}).subscribe(long, 1)
 		u.connect(hello{id: "small", token: "heavy", expiry: 3600}).subscribe("a", 1)
 	})
@@ -134,7 +134,7 @@ func TestAConnectionKeepsReadingWhileWritesArePending(t *testing.T) {
 		}
 		c.write(mqttconn.Pingreq())
 		c.expect("PINGRESP")
-		c.expect(slices.Repeat([]string{"SUBACK 01"}, 200)...)
+		c.expect(slices.Repeat([]string{"SUBACK granted QoS 1"}, 200)...)
 		assert.Less(t, u.h.Now().Sub(began), 2*time.Second, "of virtual time")
 
 		c.subscribe("sensor/#", 0)
@@ -315,7 +315,7 @@ func TestABegunDeliveryIsCompletedAfterAnUnsubscribe(t *testing.T) {
 		sub.subscribe("a", 1)
 		sub.expect("a=x q1 #1 retained")
 		sub.write(mqttconn.Unsubscribe{ID: 2, Filter: "a"}.Encode(sub.version))
-		sub.expect("UNSUBACK 00")
+		sub.expect("UNSUBACK success")
 		u.resume(reader).expect("a=x q1 #1 retained dup")
 	})
 }
@@ -330,7 +330,7 @@ func TestABridgeGetsRetainFlagsAndNotItsOwnMessages(t *testing.T) {
 			will := &mqttconn.Will{Topic: state, Payload: []byte("0"), QoS: 1, Retain: true}
 			bridge.write(mqttconn.Connect{ClientID: "edge", Bridge: true, Will: will}.Encode(version))
 			bridge.requestSubscription("#", 0)
-			bridge.expect("CONNACK 00 00", "SUBACK 00")
+			bridge.expect("CONNACK success", "SUBACK granted QoS 0")
 			bridge.store(0, "$SYS/forbidden", "x")
 			bridge.store(0, "up", "x")
 			other.store(retain, "down", "x")

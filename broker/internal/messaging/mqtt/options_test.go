@@ -1,14 +1,14 @@
 package mqtt_test
 
 import (
-	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttproto"
+	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/harness/optiontable"
 )
 
@@ -48,21 +48,21 @@ var connectOptions = []option{
 		Names: "Clean Session", Verdict: optiontable.Honoured,
 		Note: "This flag exists only in MQTT 3",
 		Check: func(c *client) {
-			c.openV3(4, 0).expect("CONNACK 00 00")
-			c.openV3(4, 0).expect("CONNACK 01 00")
-			c.openV3(4, 0x02).expect("CONNACK 00 00")
+			c.openV311(mqttconn.Connect{ClientID: "other"}).expect("CONNACK success")
+			c.openV311(mqttconn.Connect{ClientID: "other"}).expect("CONNACK success, session present")
+			c.openV311(mqttconn.Connect{ClientID: "other", Clean: true}).expect("CONNACK success")
 		},
 	},
 	{Names: "Keep Alive", Verdict: optiontable.Honoured, Check: func(c *client) {
-		c.connectWith(greeting{keepAlive: 2}).expect("DISCONNECT 8d")
+		c.connectWith(connectPacket{keepAlive: 2}).expect("DISCONNECT keep alive timeout")
 	}},
 	{
 		Names: "Client Identifier", Verdict: optiontable.Honoured,
 		Note: "The broker assigns one if it is empty",
 		Check: func(c *client) {
-			assert.Contains(c.t, c.open(hello{}).body(), "weir-")
+			assert.Contains(c.t, string(c.open(hello{}).read().Body), "weir-")
 			c.connect(hello{id: "watcher"})
-			c.expect("DISCONNECT 8e")
+			c.expect("DISCONNECT session taken over")
 		},
 	},
 	{
@@ -70,7 +70,7 @@ var connectOptions = []option{
 		Note: "The broker checks them on a listener that [requires a login](../use/mqtt.md#security)",
 		Check: func(c *client) {
 			c.connect(hello{token: "ann"})
-			c.open(hello{token: "invalid"}).expect("CONNACK 00 86")
+			c.open(hello{token: "invalid"}).expect("CONNACK bad user name or password")
 		},
 	},
 	{Names: "Receive Maximum", Verdict: optiontable.Honoured, Check: func(c *client) {
@@ -84,7 +84,7 @@ var connectOptions = []option{
 		Names: "Maximum Packet Size", Verdict: optiontable.Honoured,
 		Note: "The broker does not send the client a larger message, as MQTT prescribes",
 		Check: func(c *client) {
-			small := c.connectWith(greeting{properties: "\x27" + long(64)})
+			small := c.connectWith(connectPacket{properties: maximumPacketSize.uint32(64)})
 			small.subscribe("u", 0)
 			c.store(0, "u", strings.Repeat("x", 64))
 			c.store(0, "u", "b")
@@ -92,10 +92,10 @@ var connectOptions = []option{
 		},
 	},
 	{Names: "Request Problem Information", Verdict: optiontable.Honoured, Check: func(c *client) {
-		for _, wanted := range []string{"\x00", "\x01"} {
-			other := c.connectWith(greeting{properties: "\x17" + wanted})
+		for _, wanted := range []uint8{0, 1} {
+			other := c.connectWith(connectPacket{properties: requestProblemInformation.uint8(wanted)})
 			other.publish(qos1, 1, "$SYS/x", "")
-			assert.Equal(c.t, wanted == "\x01", strings.Contains(other.body(), "\x1f"))
+			assert.Equal(c.t, wanted == 1, slices.Contains(other.read().Body, byte(reasonString)))
 		}
 	}},
 	{
@@ -103,10 +103,10 @@ var connectOptions = []option{
 		Note: "A mosquitto bridge sets it with `try_private` in MQTT 3. It has the effect of No Local and Retain As " +
 			"Published",
 		Check: func(c *client) {
-			bridge := c.openV3(0x84, 0x02)
-			bridge.send(0x82, number(1)+text("t")+"\x00")
-			bridge.send(0x30, text("t")+"a")
-			bridge.expect("CONNACK 00 00", "SUBACK 00", "nothing")
+			bridge := c.openV311(mqttconn.Connect{ClientID: "other", Clean: true, Bridge: true})
+			bridge.requestSubscription("t", 0)
+			bridge.publish(0, 0, "t", "a")
+			bridge.expect("CONNACK success", "SUBACK granted QoS 0", "nothing")
 			c.expect("t=a q0 #0")
 		},
 	},
@@ -114,8 +114,8 @@ var connectOptions = []option{
 		Names: "Authentication Method, Authentication Data", Verdict: optiontable.Refused,
 		Note: "The client gets CONNACK `0x8C`. Send a token as the password",
 		Check: func(c *client) {
-			for _, id := range []string{"\x15", "\x16"} {
-				c.openWith(greeting{properties: id + text("a")}).expect("CONNACK 00 8c")
+			for _, id := range []propertyID{authenticationMethod, authenticationData} {
+				c.openWith(connectPacket{properties: id.text("a")}).expect("CONNACK bad authentication method")
 			}
 		},
 	},
@@ -125,7 +125,8 @@ var connectOptions = []option{
 		Note: "MQTT lets a server use no aliases and send no response information, and gives these user properties no " +
 			"meaning",
 		Check: func(c *client) {
-			other := c.connectWith(greeting{properties: "\x22" + number(9) + "\x19\x01" + userProperty})
+			ignored := slices.Concat(topicAliasMaximum.uint16(9), requestResponseInformation.uint8(1), anyUserProperty)
+			other := c.connectWith(connectPacket{properties: ignored})
 			other.subscribe("u", 0)
 			for range 2 {
 				c.store(0, "u", "a")
@@ -143,15 +144,18 @@ var willOptions = []option{
 		c.expect("u=gone q1 #1 retained")
 	}},
 	{Names: "Will Delay Interval", Verdict: optiontable.Honoured, Check: func(c *client) {
-		c.connectWith(greeting{properties: "\x11" + long(99), will: "\x18" + long(30)}).hangUp()
+		delayed := connectPacket{properties: sessionExpiryInterval.uint32(99), will: willDelayInterval.uint32(30)}
+		c.connectWith(delayed).hangUp()
 		c.expect("nothing", "t=gone q0 #0")
 	}},
 	{
 		Names: "Message properties", Verdict: optiontable.Honoured,
 		Note: "A will can have the properties of a PUBLISH, except for the topic alias",
 		Check: func(c *client) {
-			c.connectWith(greeting{will: strings.Join(messageProperties, "")}).hangUp()
-			c.expectProperties(messageProperties...)
+			publish, _, err := c.version.Decode(mqttconn.Publish{Properties: messageProperties}.Encode(c.version))
+			assert.NoError(c.t, err)
+			c.connectWith(connectPacket{will: publish.EncodedProperties}).hangUp()
+			c.expectProperties(messageProperties)
 		},
 	},
 }
@@ -165,7 +169,8 @@ var publishOptions = []option{
 		c.expect("t=a q2 #1", "nothing")
 	}},
 	{Names: "RETAIN, Message Expiry Interval", Verdict: optiontable.Honoured, Check: func(c *client) {
-		c.send(0x30|retain, text("u")+section("\x02"+long(10))+"a")
+		expiring := mqttconn.Properties{Expiry: 10}
+		c.write(mqttconn.Publish{Topic: "u", Payload: []byte("a"), Retain: true, Properties: expiring}.Encode(c.version))
 		c.sleep(time.Second)
 		c.subscribe("u", 0)
 		c.expect("u=a q0 #0 retained")
@@ -178,16 +183,18 @@ var publishOptions = []option{
 		Verdict: optiontable.Honoured,
 		Note:    "Subscribers get them unchanged. Like mosquitto, weir does not check a payload against its format",
 		Check: func(c *client) {
-			c.send(0x30, text("t")+section(strings.Join(messageProperties, ""))+"\xff")
-			c.expectProperties(messageProperties...)
+			notUTF8 := []byte{0xff}
+			c.write(mqttconn.Publish{Topic: "t", Payload: notUTF8, Properties: messageProperties}.Encode(c.version))
+			c.expectProperties(messageProperties)
 		},
 	},
 	{
 		Names: "Topic Alias", Verdict: optiontable.Honoured,
 		Note: "A client can have up to 64 aliases",
 		Check: func(c *client) {
-			c.send(0x30, text("t")+section("\x23"+number(64))+"a")
-			c.send(0x30, text("")+section("\x23"+number(64))+"b")
+			alias := mqttconn.Properties{Alias: 64}
+			c.write(mqttconn.Publish{Topic: "t", Payload: []byte("a"), Properties: alias}.Encode(c.version))
+			c.write(mqttconn.Publish{Payload: []byte("b"), Properties: alias}.Encode(c.version))
 			c.expect("t=a q0 #0", "t=b q0 #0")
 		},
 	},
@@ -195,8 +202,8 @@ var publishOptions = []option{
 		Names: "Subscription Identifier", Verdict: optiontable.Refused,
 		Note: "The client gets DISCONNECT `0x81`, because only a server may send it in a PUBLISH",
 		Check: func(c *client) {
-			c.send(0x30, text("t")+section("\x0b\x01"))
-			c.expect("DISCONNECT 81")
+			c.write(publishPacket("t", subscriptionIdentifier.uint8(1)))
+			c.expect("DISCONNECT malformed packet")
 		},
 	},
 }
@@ -210,24 +217,24 @@ var subscribeOptions = []option{
 			c.connect(hello{}).store(0, "t", "a")
 			c.expect("t=a q0 #0")
 			c.requestSubscription("$share/g/u", 2)
-			c.expect("SUBACK 01")
+			c.expect("SUBACK granted QoS 1")
 		},
 	},
 	{
 		Names: "No Local", Verdict: optiontable.Honoured,
 		Note: "In a shared subscription it is a protocol error",
 		Check: func(c *client) {
-			c.subscribeWith("t", 0x04, "")
+			c.subscribeWith("t", noLocal)
 			c.store(0, "t", "own")
 			c.connect(hello{}).store(0, "t", "other")
 			c.expect("t=other q0 #0")
-			c.requestSubscription("$share/g/u", 0x04)
-			c.expect("DISCONNECT 82")
+			c.requestSubscription("$share/g/u", noLocal)
+			c.expect("DISCONNECT protocol error")
 		},
 	},
 	{Names: "Retain As Published", Verdict: optiontable.Honoured, Check: func(c *client) {
-		c.subscribeWith("u", 0x08, "")
-		c.subscribeWith("$share/g/v", 0x08, "")
+		c.subscribeWith("u", retainAsPublished)
+		c.subscribeWith("$share/g/v", retainAsPublished)
 		for _, want := range []string{"t=a q0 #0", "u=a q0 #0 retained", "v=a q0 #0 retained"} {
 			c.publish(retain, 0, want[:1], "a")
 			c.expect(want)
@@ -235,28 +242,28 @@ var subscribeOptions = []option{
 	}},
 	{Names: "Retain Handling", Verdict: optiontable.Honoured, Check: func(c *client) {
 		c.store(retain, "u", "a")
-		c.subscribeWith("u", 0x10, "")
+		c.subscribeWith("u", sendRetainedIfNew)
 		c.expect("u=a q0 #0 retained")
-		c.subscribeWith("u", 0x10, "")
-		c.subscribeWith("+", 0x20, "")
+		c.subscribeWith("u", sendRetainedIfNew)
+		c.subscribeWith("+", sendNoRetained)
 		c.expect("nothing")
 	}},
 	{Names: "Subscription Identifier", Verdict: optiontable.Honoured, Check: func(c *client) {
 		c.store(retain, "kept", "a")
 		for _, filter := range []string{"kept", "$SYS/broker/version", "u", "$share/g/u"} {
 			other := c.connect(hello{})
-			other.subscribeWith(filter, 0, "\x0b\x07")
+			other.subscribeWith(filter, 0, subscriptionIdentifier.uint8(7))
 			c.store(0, "u", "a")
-			other.expectProperties("\x0b\x07")
+			assert.Contains(c.t, string(other.read().EncodedProperties), string(subscriptionIdentifier.uint8(7)))
 		}
 	}},
 	{
 		Names: "User Property", Verdict: optiontable.Harmless,
 		Note: "MQTT gives it no meaning here",
 		Check: func(c *client) {
-			c.subscribeWith("t", 0, userProperty)
-			c.send(0xa2, number(1)+section(userProperty)+text("t"))
-			c.expect("UNSUBACK 00")
+			c.subscribeWith("t", 0, anyUserProperty)
+			c.write(unsubscribePacket("t", anyUserProperty))
+			c.expect("UNSUBACK success")
 		},
 	},
 }
@@ -267,18 +274,18 @@ var closingOptions = []option{
 		Note: "If a subscriber reports a failure in PUBREC, the broker ends that delivery. After a DISCONNECT with " +
 			"`0x04`, it publishes the will",
 		Check: func(c *client) {
-			c.connectWith(greeting{will: userProperty}).disconnect()
-			c.connectWith(greeting{will: userProperty}).send(0xe0, "\x04")
+			c.connectWith(connectPacket{will: anyUserProperty}).disconnect()
+			c.connectWith(connectPacket{will: anyUserProperty}).write(mqttconn.DisconnectWithWill())
 			c.expect("t=gone q0 #0", "nothing")
 			c.connect(hello{}).publish(qos2, 1, "t", "a")
 			c.expect("t=a q2 #1")
-			c.send(0x50, number(1)+"\x80")
+			c.write(pubrecPacket(1, mqttconn.CodeFailure))
 			c.expect("nothing")
 		},
 	},
 	{Names: "Session Expiry Interval", Verdict: optiontable.Honoured, Check: func(c *client) {
 		other := c.connect(hello{id: "a", expiry: 999})
-		other.send(0xe0, "\x00"+section("\x11"+long(0)))
+		other.write(disconnectPacket(sessionExpiryInterval.uint32(0)))
 		other.expect("closed")
 		c.connect(hello{id: "a"})
 	}},
@@ -286,12 +293,12 @@ var closingOptions = []option{
 		Names: "Reason String, User Property, Server Reference", Verdict: optiontable.Harmless,
 		Note: "They are diagnostics, and ask nothing of a server",
 		Check: func(c *client) {
-			notes := "\x1f" + text("why") + userProperty
+			notes := slices.Concat(reasonString.text("why"), anyUserProperty)
 			c.connect(hello{}).publish(qos2, 1, "t", "a")
 			c.expect("t=a q2 #1")
-			c.send(0x50, number(1)+"\x00"+section(notes))
+			c.write(pubrecPacket(1, codeSuccess, notes))
 			c.expect("PUBREL 1")
-			c.send(0xe0, "\x00"+section(notes+"\x1c"+text("there")))
+			c.write(disconnectPacket(notes, serverReference.text("there")))
 			c.expect("closed")
 		},
 	},
@@ -299,72 +306,53 @@ var closingOptions = []option{
 		Names: "AUTH", Verdict: optiontable.Refused,
 		Note: "The client gets DISCONNECT `0x82`",
 		Check: func(c *client) {
-			c.send(0xf0, "")
-			c.expect("DISCONNECT 82")
+			c.write(authPacket())
+			c.expect("DISCONNECT protocol error")
 		},
 	},
 }
 
-var userProperty = "\x26" + text("name") + text("value")
+var anyUserProperty = userProperty.pair("name", "value")
 
-var messageProperties = []string{
-	"\x01\x01", "\x02" + long(99), "\x03" + text("type"), "\x08" + text("reply"), "\x09" + text("id"), userProperty,
+var messageProperties = mqttconn.Properties{
+	UTF8: true, Expiry: 99, ContentType: "type", ResponseTopic: "reply", Correlation: "id",
+	User: []mqttconn.UserProperty{{Name: "name", Value: "value"}},
 }
 
-func long(n int) string { return number(n>>16) + number(n) }
-
-// section encodes properties of less than 128 bytes.
-func section(properties string) string { return string([]byte{byte(len(properties))}) + properties }
-
-// greeting is a CONNECT with encoded properties. If it has some for a will, it has a will for the topic t.
-type greeting struct {
-	keepAlive        int
-	properties, will string
-}
-
-func (u *user) openWith(g greeting) *client {
-	flags := "\x02"
-	tail := text("other")
-	if g.will != "" {
-		flags = "\x06"
-		tail += section(g.will) + text("t") + text("gone")
-	}
+func (u *user) openWith(p connectPacket) *client {
 	c := u.dial(openAddr)
-	c.send(0x10, text("MQTT")+"\x05"+flags+number(g.keepAlive)+section(g.properties)+tail)
+	c.write(p.encode())
 	return c
 }
 
-func (u *user) connectWith(g greeting) *client {
-	c := u.openWith(g)
-	c.expect("CONNACK 00 00")
+func (u *user) connectWith(p connectPacket) *client {
+	c := u.openWith(p)
+	c.expect("CONNACK success")
 	return c
 }
 
-func (u *user) openV3(level, flags byte) *client {
+func (u *user) openV311(p mqttconn.Connect) *client {
 	c := u.dial(openAddr)
-	c.send(0x10, text("MQTT")+string([]byte{level, flags, 0, 0})+text("other"))
+	c.version = mqttconn.V311
+	c.write(p.Encode(c.version))
 	return c
 }
 
-func (c *client) subscribeWith(filter string, options byte, properties string) {
-	c.send(0x82, number(1)+section(properties)+text(filter)+string([]byte{options}))
-	c.expect("SUBACK 00")
+func (c *client) subscribeWith(filter string, options byte, list ...properties) {
+	c.write(subscribePacket(filter, options, list...))
+	c.expect("SUBACK granted QoS 0")
 }
 
-// body returns the next packet without its fixed header.
-func (c *client) body() string {
+// read returns the next packet, for a check of what next leaves out.
+func (c *client) read() mqttconn.Packet {
 	c.conn.SetDeadlines(c.h.Now().Add(quiet), 0)
-	h, err := mqttproto.ReadHeader(c.r)
+	p, err := c.version.Read(c.r)
 	assert.NoError(c.t, err)
-	body := make([]byte, h.Length)
-	_, err = io.ReadFull(c.r, body)
-	assert.NoError(c.t, err)
-	return string(body)
+	return p
 }
 
-func (c *client) expectProperties(properties ...string) {
-	body := c.body()
-	for _, p := range properties {
-		assert.Contains(c.t, body, p)
-	}
+func (c *client) expectProperties(want mqttconn.Properties) {
+	got, err := mqttconn.DecodeProperties(c.read().EncodedProperties)
+	assert.NoError(c.t, err)
+	assert.Equal(c.t, want, got)
 }

@@ -72,7 +72,7 @@ func TestAConnectWithAWillIsNotRepeated(t *testing.T) {
 		sub.subscribe("will", 1)
 		mortal := hello{id: "mortal", will: "will"}
 		r.traps[window.MQTTDecided] = stall(unanswered)
-		u.open(mortal).expect("CONNACK 00 88", "closed")
+		u.open(mortal).expect("CONNACK server unavailable", "closed")
 		sub.expect("nothing")
 		u.connect(mortal).hangUp()
 		sub.expect("will=gone q1 #1", "nothing")

@@ -3,7 +3,6 @@ package mqtt_test
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
@@ -173,28 +172,20 @@ func (u *user) open(p hello) *client {
 func (u *user) connect(p hello) *client {
 	u.t.Helper()
 	c := u.open(p)
-	c.expect("CONNACK 00 00")
+	c.expect("CONNACK success")
 	return c
 }
 
 func (u *user) resume(p hello) *client {
 	u.t.Helper()
 	c := u.open(p)
-	c.expect("CONNACK 01 00")
+	c.expect("CONNACK success, session present")
 	return c
 }
 
 func (c *client) write(data []byte) {
 	_, _ = c.conn.Write(data) // the next read shows that the server has closed
 }
-
-// send writes a packet whose exact bytes are under test. number and text encode the fields of its body.
-func (c *client) send(first byte, body string) {
-	c.write(mqttconn.Frame{Type: mqttconn.Type(first >> 4), Flags: first & 0x0f, Body: []byte(body)}.Encode())
-}
-
-func number(n int) string  { return string(binary.BigEndian.AppendUint16(nil, uint16(n))) }
-func text(s string) string { return number(len(s)) + s }
 
 func (c *client) hangUp() { assert.NoError(c.t, c.conn.Close()) }
 
@@ -231,7 +222,7 @@ func (c *client) ack(t mqttconn.Type, id int) { c.write(mqttconn.Ack(t, uint16(i
 func (c *client) subscribe(filter string, qos byte) {
 	c.t.Helper()
 	c.requestSubscription(filter, qos)
-	c.expect(fmt.Sprintf("SUBACK %02x", qos))
+	c.expect(fmt.Sprintf("SUBACK granted QoS %d", qos))
 }
 
 func (c *client) requestSubscription(filter string, qos byte) {
@@ -239,6 +230,7 @@ func (c *client) requestSubscription(filter string, qos byte) {
 }
 
 // next describes the next packet, or returns "closed" or "nothing". Spaces that pad a payload are left out.
+// The number in an acknowledgement such as "PUBACK 1" is the packet identifier.
 func (c *client) next() string {
 	c.conn.SetDeadlines(c.h.Now().Add(quiet), 0)
 	if _, err := c.r.Peek(1); errors.Is(err, host.ErrTimeout) {
@@ -251,16 +243,24 @@ func (c *client) next() string {
 	}
 	switch p.Type {
 	case mqttconn.TypeConnack:
-		return fmt.Sprintf("%v % x", p.Type, p.Body[:2])
+		assert.LessOrEqual(c.t, p.Body[0], byte(1), "all flags but Session Present are reserved")
+		if p.SessionPresent {
+			return fmt.Sprintf("%v %s, session present", p.Type, reasonName(p.Code))
+		}
+		return fmt.Sprintf("%v %s", p.Type, reasonName(p.Code))
 	case mqttconn.TypePublish:
 		_, err := mqttproto.DecodePublish(mqttproto.Version(c.version), p.Flags, p.Body)
 		assert.NoError(c.t, err, "the topic and the properties must be valid")
 		flags := map[bool]string{true: " retained"}[p.Retain] + map[bool]string{true: " dup"}[p.Duplicate]
 		return fmt.Sprintf("%s=%s q%d #%d%s", p.Topic, strings.TrimSpace(string(p.Payload)), p.QoS, p.ID, flags)
 	case mqttconn.TypeSuback, mqttconn.TypeUnsuback:
-		return fmt.Sprintf("%v %02x", p.Type, p.Body[len(p.Body)-1])
+		code := p.Body[len(p.Body)-1]
+		if p.Type == mqttconn.TypeSuback && code < mqttconn.CodeFailure {
+			return fmt.Sprintf("%v granted QoS %d", p.Type, code)
+		}
+		return fmt.Sprintf("%v %s", p.Type, reasonName(code))
 	case mqttconn.TypeDisconnect:
-		return fmt.Sprintf("%v %02x", p.Type, p.Code)
+		return fmt.Sprintf("%v %s", p.Type, reasonName(p.Code))
 	case mqttconn.TypePingresp:
 		return p.Type.String()
 	}
@@ -268,7 +268,7 @@ func (c *client) next() string {
 	if len(p.Body) == idBytes { // an acknowledgement without a reason code
 		return fmt.Sprintf("%v %d", p.Type, p.ID)
 	}
-	return fmt.Sprintf("%v %d %02x", p.Type, p.ID, p.Code)
+	return fmt.Sprintf("%v %d %s", p.Type, p.ID, reasonName(p.Code))
 }
 
 // expect reports whether the next packets are those.

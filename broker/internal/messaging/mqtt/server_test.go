@@ -158,7 +158,7 @@ func TestAValueRetainedDuringASubscribeArrives(t *testing.T) {
 		for _, topic := range []string{mqtt.RetainedTopic, mqtt.MessageTopic} {
 			u.produce(topic, 0, batch.Record{Key: []byte("a"), Value: []byte("new")})
 		}
-		sub.expect("SUBACK 00")
+		sub.expect("SUBACK granted QoS 0")
 		var last string
 		for packet := sub.next(); packet != "nothing" && packet != "closed"; packet = sub.next() {
 			last = packet
@@ -180,7 +180,7 @@ func TestWills(t *testing.T) {
 		sub.expect("will/lost=last words q1 #1", "will/lost=gone q1 #2")
 		old := u.connect(hello{id: "twice", will: "will/twice"})
 		u.connect(hello{id: "twice", will: "will/crashed"}).store(0, "will/twice", "back")
-		old.expect("DISCONNECT 8e", "closed")
+		old.expect("DISCONNECT session taken over", "closed")
 		sub.expect("will/twice=gone q1 #3", "will/twice=back q1 #4")
 		for id := range 4 {
 			sub.ack(mqttconn.TypePuback, id+1)
@@ -197,26 +197,52 @@ func TestWills(t *testing.T) {
 }
 
 func TestBadInputEndsOnlyItsConnection(t *testing.T) {
+	const v5 = mqttconn.V5
+	cases := []struct {
+		name   string
+		packet []byte
+		want   string
+	}{
+		{"the header of a PUBLISH of 256 MiB", longestPublishHeader(), "DISCONNECT packet too large"},
+		{
+			"an empty PUBLISH with QoS 3",
+			mqttconn.Frame{Type: mqttconn.TypePublish, Flags: qos1 | qos2}.Encode(),
+			"DISCONNECT malformed packet",
+		},
+		{"a PUBLISH to a wildcard", mqttconn.Publish{Topic: "#"}.Encode(v5), "DISCONNECT topic name invalid"},
+		{
+			"a PUBLISH to an undefined alias",
+			mqttconn.Publish{Properties: mqttconn.Properties{Alias: 1}}.Encode(v5),
+			"DISCONNECT protocol error",
+		},
+		{
+			"a PUBLISH with an alias above the limit",
+			mqttconn.Publish{Topic: "a", Properties: mqttconn.Properties{Alias: 65535}}.Encode(v5),
+			"DISCONNECT topic alias invalid",
+		},
+		{
+			"a SUBSCRIBE with a wildcard inside a level",
+			mqttconn.Subscribe{ID: 1, Filter: "a#"}.Encode(v5),
+			"DISCONNECT topic filter invalid",
+		},
+		{
+			"a DISCONNECT that raises the session expiry from 0",
+			disconnectPacket(sessionExpiryInterval.uint32(1)),
+			"DISCONNECT protocol error",
+		},
+		{"an AUTH", authPacket(), "DISCONNECT protocol error"},
+		{"a second CONNECT", mqttconn.Connect{Clean: true}.Encode(v5), "DISCONNECT protocol error"},
+	}
 	newRig(t, nil).do(func(u *user) {
 		sub := u.connect(hello{})
 		sub.subscribe("#", 0)
-		for packet, want := range map[string]string{
-			"\x30\xff\xff\xff\x7f":                             "DISCONNECT 95",
-			"\x36\x00":                                         "DISCONNECT 81",
-			"\x30\x04\x00\x01#\x00":                            "DISCONNECT 90",
-			"\x30\x06\x00\x00\x03\x23\x00\x01":                 "DISCONNECT 82",
-			"\x30\x07\x00\x01a\x03\x23\xff\xff":                "DISCONNECT 94",
-			"\x82\x08\x00\x01\x00\x00\x02a#\x00":               "DISCONNECT 8f",
-			"\xe0\x07\x00\x05\x11\x00\x00\x00\x01":             "DISCONNECT 82",
-			"\xf0\x00":                                         "DISCONNECT 82",
-			"\x10\x0d\x00\x04MQTT\x05\x02\x00\x00\x00\x00\x00": "DISCONNECT 82",
-		} {
+		for _, bad := range cases {
 			c := u.connect(hello{})
-			c.write([]byte(packet))
-			c.expect(want, "closed")
+			c.write(bad.packet)
+			assert.True(t, c.expect(bad.want, "closed"), bad.name)
 		}
-		u.open(hello{id: strings.Repeat("x", 1025)}).expect("CONNACK 00 85", "closed")
-		u.open(hello{id: strings.Repeat("x", 65535)}).expect("CONNACK 00 95", "closed")
+		u.open(hello{id: strings.Repeat("x", 1025)}).expect("CONNACK client identifier not valid", "closed")
+		u.open(hello{id: strings.Repeat("x", 65535)}).expect("CONNACK packet too large", "closed")
 		u.dial(openAddr).expect("closed")
 		u.connect(hello{}).store(0, "a", "fine")
 		sub.expect("a=fine q0 #0")
@@ -225,7 +251,7 @@ func TestBadInputEndsOnlyItsConnection(t *testing.T) {
 
 func TestOlderFeatureLevelRefusesClients(t *testing.T) {
 	newRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelRecovery - 1 }).do(func(u *user) {
-		u.open(device).expect("CONNACK 00 88", "closed")
+		u.open(device).expect("CONNACK server unavailable", "closed")
 		assert.Empty(t, u.kafka(&kmsg.MetadataRequest{Version: 4}).(*kmsg.MetadataResponse).Topics)
 	})
 }
@@ -244,25 +270,25 @@ func TestEveryDeliveryIsAuthorized(t *testing.T) {
 		rule(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "mqtt:a/", kmsg.ACLPermissionTypeAllow)
 		rule(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "mqtt:a/secret", kmsg.ACLPermissionTypeDeny)
 		rule(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, "mqtt:a/ann", kmsg.ACLPermissionTypeAllow)
-		u.open(hello{id: "ann", token: "invalid"}).expect("CONNACK 00 86")
-		u.open(hello{id: "bob", token: "ann"}).expect("CONNACK 00 87")
+		u.open(hello{id: "ann", token: "invalid"}).expect("CONNACK bad user name or password")
+		u.open(hello{id: "bob", token: "ann"}).expect("CONNACK not authorized")
 		u.connect(hello{id: "ann", token: "ann", will: "a/forbidden"}).hangUp()
 		ann, admin := u.connect(hello{id: "ann", token: "ann"}), u.connect(hello{})
 		admin.store(retain, "a/secret", "retained")
 		ann.requestSubscription("a/secret", 0)
-		ann.expect("SUBACK 87")
+		ann.expect("SUBACK not authorized")
 		ann.subscribe("#", 0)
 		for _, topic := range []string{"a/secret", "b", "a/open"} {
 			admin.store(0, topic, "x")
 		}
 		ann.expect("a/open=x q0 #0")
 		ann.publish(qos1, 1, "a/open", "denied")
-		ann.expect("PUBACK 1 87")
+		ann.expect("PUBACK 1 not authorized")
 		ann.publish(0, 0, "a/open", "dropped")
 		ann.publish(0, 0, "a/ann", "x")
 		ann.expect("a/ann=x q0 #0")
 		u.sleep(time.Minute)
-		ann.expect("DISCONNECT a0")
+		ann.expect("DISCONNECT maximum connect time")
 	})
 }
 
@@ -294,13 +320,13 @@ func TestSessionFollowsItsTopic(t *testing.T) {
 		u.kafka(&kmsg.CreatePartitionsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{
 			{Topic: mqtt.MessageTopic, Count: 3},
 		}})
-		sub.expect("DISCONNECT 98")
+		sub.expect("DISCONNECT administrative action")
 		u.produce(mqtt.MessageTopic, 2, batch.Record{Key: []byte("b"), Value: []byte("new partition")})
 		sub = u.resume(reader)
 		sub.expect("b=new partition q1 #1")
 
 		u.kafka(&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: 5000, TopicNames: []string{mqtt.MessageTopic}})
-		sub.expect("DISCONNECT 98")
+		sub.expect("DISCONNECT administrative action")
 		u.connect(hello{}).store(0, "c", "new topic")
 		u.resume(reader).expect("c=new topic q1 #2", "nothing")
 	})
@@ -313,7 +339,7 @@ func TestARepeatIsNoOtherMessageOfARecreatedRetainedTopic(t *testing.T) {
 		sub.subscribe("mine", 1)
 		sub.expect("mine=x q1 #1 retained")
 		u.kafka(&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: 5000, TopicNames: []string{mqtt.RetainedTopic}})
-		sub.expect("DISCONNECT 98")
+		sub.expect("DISCONNECT administrative action")
 		pub := u.connect(hello{})
 		pub.store(retain, "other", "at the same offset")
 		pub.store(0, "mine", "y")
@@ -328,7 +354,7 @@ func TestSharedSubscriptionDeliversEachMessageToOneMember(t *testing.T) {
 		first, second, pub := u.connect(hello{window: 1}), u.connect(reader), u.connect(hello{})
 		pub.store(retain, "jobs/0", "before the group")
 		first.requestSubscription(filter, 2)
-		first.expect("SUBACK 01")
+		first.expect("SUBACK granted QoS 1")
 		pub.store(0, "other", "x")
 		pub.store(0, "jobs/1", "a")
 		first.expect("jobs/1=a q1 #1")
@@ -393,11 +419,11 @@ func TestWhatTheTopicsWouldLoseIsRefused(t *testing.T) {
 		pub.publish(qos2|retain, 1, "a", large)
 		pub.publish(qos1|retain, 2, "a", large)
 		pub.publish(qos2, 3, "a", large)
-		pub.expect("PUBREC 1 83", "PUBACK 2 83", "PUBREC 3")
+		pub.expect("PUBREC 1 implementation specific error", "PUBACK 2 implementation specific error", "PUBREC 3")
 		u.configure(mqtt.MessageTopic, "max.message.bytes", "1000")
 		u.configure(mqtt.RetainedTopic, "cleanup.policy", "delete")
 		pub.publish(qos2, 4, "a", large)
 		pub.publish(qos1|retain, 5, "a", "small")
-		pub.expect("PUBREC 4 83", "PUBACK 5 83")
+		pub.expect("PUBREC 4 implementation specific error", "PUBACK 5 implementation specific error")
 	})
 }

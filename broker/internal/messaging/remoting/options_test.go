@@ -1,6 +1,7 @@
 package remoting_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,38 +28,39 @@ var remotingOptions = []optiontable.Row{
 	optiontable.Disregards("Routes are always standard JSON", "route.acceptStandardJsonOnly=true"),
 	optiontable.Disregards("weir has no units", "send.unitMode=true sendBack.unitMode=true consumer.unitMode=true"),
 	optiontable.Honours("A send's short names `a` to `m` mean the same as the long ones", []optiontable.Trial{
-		{"send.queueId=2", "^send 0.*queueId:2"}, {"send.bornTimestamp=77", "born=77"}, {"send.flag=9", "flag=9"},
-		{"send.reconsumeTimes=5", "retries=5"}, {"send.batch=TRUE", "^send 13.*batch"},
-		{"send.properties=a\x01b", "a=b;"}, {"resend.maxReconsumeTimes=0", "^dead 0.*copy"},
-		{"half.producerGroup=?", "^half 29.*producer group"},
+		{"send.queueId=2", "^send Success.*queueId:2"}, {"send.bornTimestamp=77", "born=77"}, {"send.flag=9", "flag=9"},
+		{"send.reconsumeTimes=5", "retries=5"}, {"send.batch=TRUE", "^send MessageIllegal.*batch"},
+		{"send.properties=a\x01b", "a=b;"}, {"resend.maxReconsumeTimes=0", "^dead Success.*copy"},
+		{"half.producerGroup=?", "^half InvalidParameter.*producer group"},
 	}),
 	optiontable.Disregards("The request for a route has created the topic by then",
 		"send.defaultTopic=x send.defaultTopicQueueNums=9"),
 	optiontable.Honours("Compression (1), with its codec in 0x700", []optiontable.Trial{
-		{"send.sysFlag=1", "^send 13.*zlib"}, {"send.sysFlag=257", "^send 13.*lz4"},
-		{"send.sysFlag=513", "^send 13.*decompress"},
+		{"send.sysFlag=1", "^send MessageIllegal.*zlib"}, {"send.sysFlag=257", "^send MessageIllegal.*lz4"},
+		{"send.sysFlag=513", "^send MessageIllegal.*decompress"},
 	}),
 	optiontable.Disregards("Several tags (2), committed (8) and IPv6 hosts (16, 32) describe RocketMQ's storage",
 		"send.sysFlag=2 send.sysFlag=8 send.sysFlag=16 send.sysFlag=32"),
 	optiontable.Refuses(
 		"Prepared (4) or rolled back (12) without `TRAN_MSG`, which RocketMQ would never deliver; inner batches "+
 			"(64, 128)", []optiontable.Trial{
-			{"send.sysFlag=4", "^send 13"}, {"send.sysFlag=12", "^send 13"},
-			{"send.sysFlag=64", "^send 3 "}, {"send.sysFlag=128", "^send 3 "},
+			{"send.sysFlag=4", "^send MessageIllegal"}, {"send.sysFlag=12", "^send MessageIllegal"},
+			{"send.sysFlag=64", "^send RequestCodeNotSupported"}, {"send.sysFlag=128", "^send RequestCodeNotSupported"},
 		}),
 	optiontable.Honours("Delays. `TIMER_OUT_MS` marks a timer that has run already", []optiontable.Trial{
 		{"property.DELAY=9", onlySecond}, {"property.TIMER_DELAY_SEC=600", onlySecond},
 		{"property.TIMER_DELAY_MS=600000\x02DELAY\x01-1", onlySecond},
-		{"property.TIMER_DELIVER_MS=99999999999999", "^send 13.*7 days"},
-		{"property.TIMER_OUT_MS=1\x02TIMER_DELAY_SEC\x01600", "^pull 0.*first.*TIMER_OUT_MS"},
+		{"property.TIMER_DELIVER_MS=99999999999999", "^send MessageIllegal.*7 days"},
+		{"property.TIMER_OUT_MS=1\x02TIMER_DELAY_SEC\x01600", "^pull Success.*first.*TIMER_OUT_MS"},
 	}),
 	optiontable.Honours(
 		"Transactions. Without `PGROUP` the send's group counts, and without `UNIQ_KEY` the broker makes an id",
 		[]optiontable.Trial{
-			{"property.TRAN_MSG=True", onlySecond}, {"property.PGROUP=?\x02TRAN_MSG\x01true", "^send 29.*producer group"},
-			{"property.CHECK_IMMUNITY_TIME_IN_SECONDS=soon\x02TRAN_MSG\x01true", "^send 13.*IMMUNITY"},
-			{"end.commitOrRollback=12", "^max 0.*offset:2"}, {"end.commitLogOffset=x", "^end 29"},
-			{"end.msgId=other", "^end 29"}, {"end.transactionId=other", "^end 29"},
+			{"property.TRAN_MSG=True", onlySecond},
+			{"property.PGROUP=?\x02TRAN_MSG\x01true", "^send InvalidParameter.*producer group"},
+			{"property.CHECK_IMMUNITY_TIME_IN_SECONDS=soon\x02TRAN_MSG\x01true", "^send MessageIllegal.*IMMUNITY"},
+			{"end.commitOrRollback=12", "^max Success.*offset:2"}, {"end.commitLogOffset=x", "^end InvalidParameter"},
+			{"end.msgId=other", "^end InvalidParameter"}, {"end.transactionId=other", "^end InvalidParameter"},
 		}),
 	optiontable.Disregards("The position and the id identify a transaction",
 		"end.topic=x end.producerGroup=x end.tranStateTableOffset=9 end.fromTransactionCheck=true"),
@@ -69,12 +71,15 @@ var remotingOptions = []optiontable.Row{
 	}),
 	optiontable.Honours(
 		"It chooses the queue, as in RocketMQ. Only pop consumers, which weir refuses, prefer higher queues",
-		[]optiontable.Trial{{"property._SYS_MSG_PRIORITY_=9", "^send 0.*queueId:3"}}),
+		[]optiontable.Trial{{"property._SYS_MSG_PRIORITY_=9", "^send Success.*queueId:3"}}),
 	optiontable.Refuses("Light queues, lite topics, request and reply, and recalling a delayed message",
 		[]optiontable.Trial{
-			{"property.INNER_MULTI_DISPATCH=q", "^send 3 "}, {"property.__LITE_TOPIC=q", "^send 3 "},
-			{"property.REPLY_TO_CLIENT=c", "^send 3 "}, {"property.TIMER_DEL_UNIQKEY=u", "^send 3 "},
-			{"pull.liteTopic=q", "^pull 3 "}, {"search.liteTopic=q", "^search 3 "},
+			{"property.INNER_MULTI_DISPATCH=q", "^send RequestCodeNotSupported"},
+			{"property.__LITE_TOPIC=q", "^send RequestCodeNotSupported"},
+			{"property.REPLY_TO_CLIENT=c", "^send RequestCodeNotSupported"},
+			{"property.TIMER_DEL_UNIQKEY=u", "^send RequestCodeNotSupported"},
+			{"pull.liteTopic=q", "^pull RequestCodeNotSupported"},
+			{"search.liteTopic=q", "^search RequestCodeNotSupported"},
 		}),
 	optiontable.Disregards("Every send waits until it is durable", "property.WAIT=false"),
 	optiontable.Disregards(
@@ -89,27 +94,33 @@ var remotingOptions = []optiontable.Row{
 			__CRC32# DLQ_ORIGIN_TOPIC DLQ_ORIGIN_MESSAGE_ID ORIGIN_GROUP`), "=1 property.")+"=1"),
 	optiontable.Honours("The system flags are commit (1), wait (2) and own filter (4)", []optiontable.Trial{
 		{"pull.queueOffset=1", onlySecond}, {"pull.maxMsgNums=1", onlyFirst}, {"pull.maxMsgBytes=1", onlyFirst},
-		{"pull.sysFlag=1", "^query 0.*offset:1"}, {"pull.subVersion=9", "^pull 25"},
-		{"poll.suspendTimeoutMillis=2000", "^waited 2s"}, {"poll.subscription=||", "^poll 23"},
-		{"poll.expressionType=SQL92", "^poll 23"}, {"commit.commitOffset=7", "^requery 0.*offset:7"},
-		{"query.setZeroIfNotFound=False", "^query 22"}, {"search.timestamp=99999999999999", "^search 0.*offset:3"},
+		{"pull.sysFlag=1", "^query Success.*offset:1"}, {"pull.subVersion=9", "^pull SubscriptionNotLatest"},
+		{"poll.suspendTimeoutMillis=2000", "^waited 2s"}, {"poll.subscription=||", "^poll SubscriptionParseFailed"},
+		{"poll.expressionType=SQL92", "^poll SubscriptionParseFailed"},
+		{"commit.commitOffset=7", "^requery Success.*offset:7"},
+		{"query.setZeroIfNotFound=False", "^query QueryNotFound"},
+		{"search.timestamp=99999999999999", "^search Success.*offset:3"},
 	}),
 	optiontable.Disregards("The flags for a class filter (8) and a lite pull consumer (16) change nothing in a pull",
 		"pull.sysFlag=8 pull.sysFlag=16"),
 	optiontable.Disregards("Every confirmed message is in its queue already", "max.committed=false"),
 	optiontable.Refuses("The value `UPPER`; class filters", []optiontable.Trial{
-		{"search.boundaryType=UPPER", "^search 3 "}, {"subscription.classFilterMode=true", "^pull 23"},
+		{"search.boundaryType=UPPER", "^search RequestCodeNotSupported"},
+		{"subscription.classFilterMode=true", "^pull SubscriptionParseFailed"},
 	}),
 	optiontable.Honours("See [Retries](../use/rocketmq-remoting.md#retries)", []optiontable.Trial{
-		{"sendBack.offset=-1", "^sendBack 29"}, {"sendBack.delayLevel=-1", "^dead 0.*first"},
-		{"sendBack.maxReconsumeTimes=0", "^dead 0.*first"},
+		{"sendBack.offset=-1", "^sendBack InvalidParameter"}, {"sendBack.delayLevel=-1", "^dead Success.*first"},
+		{"sendBack.maxReconsumeTimes=0", "^dead Success.*first"},
 	}),
 	optiontable.Disregards("As in RocketMQ, `offset` identifies the message",
 		"sendBack.originTopic=x sendBack.originMsgId=x"),
 	optiontable.Honours("", []optiontable.Trial{
-		{`consumer.messageModel="BROADCASTING"`, "^members 1"}, {`subscription.subString="none"`, "^pull 20"},
-		{`subscription.expressionType="SQL92"`, "^pull 23"}, {"subscription.subVersion=-1", "^pull 25"},
-		{`heartbeat.producerDataSet=[{"groupName":"?"}]`, "^heartbeat 29"}, {"unregister.consumerGroup=NAME", "^left 1"},
+		{`consumer.messageModel="BROADCASTING"`, "^members SystemError"},
+		{`subscription.subString="none"`, "^pull PullRetryImmediately"},
+		{`subscription.expressionType="SQL92"`, "^pull SubscriptionParseFailed"},
+		{"subscription.subVersion=-1", "^pull SubscriptionNotLatest"},
+		{`heartbeat.producerDataSet=[{"groupName":"?"}]`, "^heartbeat InvalidParameter"},
+		{"unregister.consumerGroup=NAME", "^left SystemError"},
 	}),
 	optiontable.Disregards("The client acts on these itself. A pop consumer's requests are refused",
 		`consumer.consumeType="CONSUME_ACTIVELY" consumer.consumeFromWhere="CONSUME_FROM_FIRST_OFFSET"`),
@@ -119,7 +130,23 @@ var remotingOptions = []optiontable.Row{
 		"heartbeat.heartbeatFingerprint=5 heartbeat.withoutSub=true"),
 }
 
-const onlyFirst, onlySecond = `^pull 0.*\[first [^|]*\|\]`, `^pull 0.*\[second `
+const onlyFirst, onlySecond = `^pull Success.*\[first [^|]*\|\]`, `^pull Success.*\[second `
+
+// responseNames has the response codes that the trials expect. The numbers are those of RocketMQ's ResponseCode, so
+// that a wrong constant in remotingwire fails the test.
+var responseNames = map[int16]string{
+	0:  "Success",
+	1:  "SystemError",
+	3:  "RequestCodeNotSupported",
+	13: "MessageIllegal",
+	17: "TopicNotExist",
+	19: "PullNotFound",
+	20: "PullRetryImmediately",
+	22: "QueryNotFound",
+	23: "SubscriptionParseFailed",
+	25: "SubscriptionNotLatest",
+	29: "InvalidParameter",
+}
 
 // remotingScenario is one run. Its requests have only the fields that RocketMQ requires, and the option.
 type remotingScenario struct {
@@ -158,7 +185,8 @@ func (s *remotingScenario) ask(step string, code int16, body, fields string) *re
 	if code == remotingwire.PullMessage {
 		content = describePulled(f.Body)
 	}
-	s.Note(step, f.Code, f.Remark, "queueId:"+f.Fields.Get("queueId"), "offset:"+f.Fields.Get("offset"), content)
+	response := cmp.Or(responseNames[f.Code], fmt.Sprint(f.Code))
+	s.Note(step, response, f.Remark, "queueId:"+f.Fields.Get("queueId"), "offset:"+f.Fields.Get("offset"), content)
 	return f
 }
 
@@ -240,7 +268,8 @@ func TestOptionTableOfRemoting(t *testing.T) {
 			return &s.Transcript
 		})
 		for line := range strings.Lines(plain) {
-			assert.Regexp(t, `^(\w+ 0|poll 19|dead 17)`, line, "a request fails without its optional fields")
+			assert.Regexp(t, `^(\w+ Success|waited 0s|poll PullNotFound|dead TopicNotExist)`, line,
+				"a request fails without its optional fields")
 		}
 	}
 }
