@@ -12,7 +12,6 @@ import (
 
 // ACLs often trust User:ANONYMOUS for the sake of an internal plaintext listener.
 func TestALoginCannotBecomeTheAnonymousPrincipal(t *testing.T) {
-	const saslAuthenticationFailed = 58
 	r := saslCluster(t, 1)
 	r.do(r.broker(1), func(plain *wire) {
 		c := plain.external()

@@ -23,6 +23,8 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
+const saslAuthenticationFailed = 58
+
 const maxSession = time.Hour
 
 // saslCluster has a plaintext first listener on every broker. Brokers 1 and 2 also have the SASL listener EXTERNAL.
@@ -163,7 +165,7 @@ func TestNothingIsServedWithoutALogin(t *testing.T) {
 		for _, user := range []string{"admin", "nobody"} {
 			c = plain.external()
 			resp := c.logIn("PLAIN", testrig.SASLPlain(2, user, "wrong"))
-			assert.EqualValues(t, 58, resp.ErrorCode)
+			assert.EqualValues(t, saslAuthenticationFailed, resp.ErrorCode)
 			messages = append(messages, *resp.ErrorMessage)
 			assert.True(t, c.isDisconnected())
 		}
@@ -243,7 +245,7 @@ func TestReauthenticationAndSessionExpiry(t *testing.T) {
 		assert.Zero(t, renewed.logIn("OAUTHBEARER", saslBearer("alice")).ErrorCode)
 		assert.Len(t, renewed.brokerAddresses(), 1)
 
-		assert.EqualValues(t, 58, renewed.logIn("OAUTHBEARER", saslBearer("bob")).ErrorCode)
+		assert.EqualValues(t, saslAuthenticationFailed, renewed.logIn("OAUTHBEARER", saslBearer("bob")).ErrorCode)
 		assert.True(t, renewed.isDisconnected())
 		assert.EqualValues(t, 33, ask[*kmsg.SASLHandshakeResponse](loggedIn(), testrig.SASLHandshake(1, "PLAIN")).ErrorCode)
 	})
@@ -308,7 +310,8 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 
 		assert.Equal(t, map[string]int16{"alice": 0}, alter(nil, deletion{Name: "alice", Mechanism: 1}))
 		assert.Empty(t, describe())
-		assert.EqualValues(t, 58, other.external().logIn("PLAIN", testrig.SASLPlain(2, "alice", "pw")).ErrorCode)
+		assert.EqualValues(t, saslAuthenticationFailed,
+			other.external().logIn("PLAIN", testrig.SASLPlain(2, "alice", "pw")).ErrorCode)
 
 		ups = slices.Repeat(ups[4:5], 1000) // more than one metadata command
 		for i := range ups {

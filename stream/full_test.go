@@ -297,6 +297,7 @@ func TestARescueLeavesWhatCannotBeRead(t *testing.T) {
 				require.Equal(r, x.acked, r.cat.streams[x.id].last().committed)
 			}
 			require.EqualValues(r, 2, r.e.Stats().Holes)
+			require.Empty(r, r.cat.holes, "the volume may only be detached, so the next holder decides what is lost")
 			return nil
 		})
 	}
