@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/internal/custody/storesurvey"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
@@ -34,6 +35,7 @@ var errNoWitness = errors.New("the broker has no lease, so it cannot take over")
 // atomic flags.
 type inboundWatch struct {
 	n           *Node
+	survey      storesurvey.Survey
 	suspected   atomic.Bool // dial-backs have not arrived for a while; health reports that
 	unreachable atomic.Bool // the broker renews no lease, and does not register again
 }
@@ -41,6 +43,7 @@ type inboundWatch struct {
 func (w *inboundWatch) register(n *Node) {
 	w.n = n
 	n.server.Handle(rpc.Endpoint{Method: methodDialBack, Name: "node.dialback", Handler: w.serveDialBack})
+	n.server.Handle(storesurvey.Endpoint(&n.wals.WALStores, n.client.Read))
 }
 
 func (w *inboundWatch) serveDialBack(sc *host.Scope, _ *rpc.Peer, addr []byte) ([]byte, error) {
@@ -67,6 +70,7 @@ func (w *inboundWatch) check(sc *host.Scope, watch *custody.Watch) {
 		n.client.Read(func(s *metadata.State) { view = custody.ViewOf(s) })
 	}
 	site := custody.OwnSite(n.id(), n.cfg.Rack, n.cfg.ObjectWAL, n.cfg.LocalWAL, n.wals.OwnID())
+	w.survey.Complete(sc, n.h, n.pool, view, site)
 	_, leased := n.Lease()
 	if q := watch.Ask(view, site, silence, leased); len(q.Witnesses) > 0 {
 		answer := w.requestDialBack(sc, q.Witnesses)

@@ -263,6 +263,36 @@ func TestABrokerBehindAFirewallGivesWayUntilItIsReached(t *testing.T) {
 	}
 }
 
+func TestABrokerWithAWALStoreGivesWayToVolumeBrokersThatHaveThatStore(t *testing.T) {
+	troubles := map[string]func(*crowd, *peer){
+		"a firewall":    (*crowd).firewall,
+		"no data store": func(c *crowd, p *peer) { c.w.Block(p.m.Name(), sim.StoreNode) },
+	}
+	for name, trouble := range troubles {
+		for othersStore, givesWay := range map[string]bool{"a": true, "": false} {
+			c := newCrowd(t, 1, 3)
+			for _, p := range c.list {
+				p.cfg.Tick = 100 * time.Millisecond
+				p.stores = stores{data: "data", wal: othersStore}
+			}
+			c.form()
+			p := c.list[2]
+			c.kill(p)
+			p.cfg.ObjectWAL = true
+			p.stores.wal = "a"
+			c.boot(p)
+			c.until(time.Minute, "it serves", c.serve)
+			c.fill(3)
+			c.lead(p)
+			c.flood(0)
+			trouble(c, p)
+			c.pass(80 * time.Second)
+			_, held := p.node.Lease()
+			require.Equal(t, givesWay, !held, "%s, and the others have the WAL store %q", name, othersStore)
+		}
+	}
+}
+
 func TestManyBrokersBehindOneFirewallReportItAndGiveWay(t *testing.T) {
 	c := deviceCrowd(t, 11, func(p *peer) {
 		if p.id <= 3 {

@@ -76,7 +76,7 @@ func (b *Broker) Reach(site Site) Reach {
 		return Never
 	case site.Medium == Objects:
 		// The creator cannot have started again without the store of a WAL that is not released (rule 48).
-		if site.inDataStore() || b.writesTo(site) || created {
+		if site.inDataStore() || b.writesTo(site) || b.HasStores || created {
 			return Expected
 		}
 		return Possible
@@ -100,6 +100,27 @@ func (b *Broker) writesTo(site Site) bool {
 // has at least the given reach.
 func (b *Broker) Succeeds(site Site, least Reach) bool {
 	return b.ID != site.Creator && b.Available() && b.Reach(site) >= least
+}
+
+// MayHaveStores returns the brokers that succeed the writer of the object WAL at own only if they have its stores,
+// which their own WALs do not show.
+func (v *View) MayHaveStores(own Site) (brokers []*Broker) {
+	own = v.current(own)
+	for i := range v.Brokers {
+		b := &v.Brokers[i]
+		if own.Medium == Objects && b.Succeeds(own, Possible) && b.Reach(own) == Possible {
+			brokers = append(brokers, b)
+		}
+	}
+	return brokers
+}
+
+// current completes a broker's own site. Its use of zonal stores changes while it runs, so the metadata knows best.
+func (v *View) current(own Site) Site {
+	if self := v.Broker(own.Creator); self != nil {
+		own.Zonal = self.Writes.Zonal
+	}
+	return own
 }
 
 // mayRecover reports whether the controller leader may assign b a WAL at site. A recovery delays a drain, so a draining

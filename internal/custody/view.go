@@ -29,6 +29,8 @@ type Broker struct {
 	Partitions int    // that it leads, if it is seated
 	Committed  uint64 // grows whenever it commits an upload
 	Writes     Site   // of its own WAL
+	// HasStores says that it has told the broker with this view that it has the stores of that broker's WAL.
+	HasStores bool
 }
 
 func (b *Broker) epoch() Epoch { return Epoch{b.ID, b.Epoch} }

@@ -136,9 +136,7 @@ func (w *Watch) Ask(v *View, own Site, length time.Duration, leased bool) Questi
 	l := w.Trouble.Limits()
 	var successors []Broker
 	if w.Due(length) {
-		if self := v.Broker(own.Creator); self != nil {
-			own.Zonal = self.Writes.Zonal // which changes while the broker runs, so the metadata knows best
-		}
+		own = v.current(own)
 		for i := range v.Brokers {
 			if b := &v.Brokers[i]; b.Succeeds(own, l.least) {
 				successors = append(successors, *b)

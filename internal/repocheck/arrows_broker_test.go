@@ -61,7 +61,7 @@ var brokerArrows = map[string]arrow{
 
 	"broker/internal/storage": {level: 43, may: []string{
 		"controller/api",
-		"internal/custody",
+		"internal/custody", "internal/custody/storesurvey",
 		"broker/internal/reconcile",
 		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",
 		"broker/peer", "host", "internal/backoff", "internal/observe/tracing", "internal/store/bandwidth",

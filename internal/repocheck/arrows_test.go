@@ -200,6 +200,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/store/journal": {level: 39, may: []string{
 		"controller/api", "host", "internal/fanout", "internal/store/bucket", "metadata", "objectstore",
 	}},
+	"internal/custody/storesurvey": {level: 32, may: []string{
+		"host", "internal/custody", "internal/fanout", "internal/store/bucket", "metadata", "metadata/metadatapb", "rpc",
+	}},
 	"internal/store/restore": {level: 32, may: []string{
 		"host", "internal/store/bucket", "internal/store/manifest", "metadata", "metadata/metadatapb",
 		"internal/store/zonal", "objectstore", "stream", "wal", "wal/objectwal",

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/internal/custody/storesurvey"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
@@ -81,11 +82,17 @@ func (w *stallWatch) start() {
 // run keeps s.alone up to date.
 func (w *stallWatch) run(sc *host.Scope, s *stall) error {
 	watch := custody.Watch{Trouble: s.trouble}
+	var survey storesurvey.Survey
 	for w.own.h.Sleep(sc, stallCheckEvery) == nil {
 		var view *custody.View
 		length := s.length()
 		if watch.Due(length) {
 			w.own.meta.Read(func(state *metadata.State) { view = custody.ViewOf(state) })
+		}
+		// A witness tests only the stores that it writes to, so having the store of a stalled WAL is not enough: both
+		// brokers may have lost it.
+		if s.trouble == custody.StoreLost {
+			survey.Complete(sc, w.own.h, w.own.member.Pool(), view, w.site())
 		}
 		if q := watch.Ask(view, w.site(), length, true); len(q.Witnesses) > 0 {
 			answer := w.canCommit(sc, q.Witnesses[0].Address, q.Test) // a stall has one witness at a time
