@@ -52,6 +52,8 @@ type Config struct {
 	IgnoreClusters []metadata.UUID
 	// RefuseRunning makes Restore check, for up to 7 s, that the cluster is not running; see ErrStillRunning.
 	RefuseRunning bool
+	// RequireStopped makes Restore refuse a cluster unless its bucket proves that it has stopped; see ErrMayBeRunning.
+	RequireStopped bool
 	// Diskless keeps the metadata of a standalone server with ObjectWAL in the store, so that its volumes may be lost.
 	Diskless bool
 	// StorePut bounds one upload with the store's own retries; after that the stream engine tries again. 0 = 2 min.

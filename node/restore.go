@@ -22,6 +22,9 @@ var (
 	ErrNoSnapshot = restore.ErrNoSnapshot
 	// ErrSeveralClusters is returned by Restore when it has to be told which cluster to restore.
 	ErrSeveralClusters = errors.New("the object store holds several clusters; choose one with --cluster-id")
+	// ErrMayBeRunning is returned by Restore, with Config.RequireStopped, for a cluster that is not known to have stopped.
+	// Nothing was changed.
+	ErrMayBeRunning = errors.New("cannot tell whether the cluster is still running")
 )
 
 // Restored reports the outcome of Restore.
@@ -73,6 +76,9 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster metadata.UUID) (_ 
 	if err := refuseRunning(sc, n); err != nil {
 		return Restored{}, err
 	}
+	if err := requireStopped(sc, n); err != nil {
+		return Restored{}, err
+	}
 	id := Identity{Node: cfg.NodeID, Cluster: n.cluster}
 	h.Secret(id.Disk[:])
 	result, err := restore.Run(sc, &n.wals.WALStores, id.Disk, broker.EndTransactions)
@@ -89,6 +95,27 @@ func Restore(sc *host.Scope, h host.Host, cfg Config, cluster metadata.UUID) (_ 
 		return Restored{}, fmt.Errorf("write the metadata log: %w", err)
 	}
 	return summarize(result), nil
+}
+
+// requireStopped covers the clusters that run and answer no ping: those without a controller leader, those that cannot
+// reach a store, and older releases. A restore would cost them the records in their WAL volumes.
+func requireStopped(sc *host.Scope, n *Node) error {
+	if !n.cfg.RequireStopped || n.cfg.Store == nil { // the lock on the data directory covers the embedded store
+		return nil
+	}
+	brokers, err := n.bucket().NotKnownStopped(sc)
+	if err != nil {
+		return err
+	}
+	if len(n.wals.All())+len(n.wals.Zonal.Current()) > 0 {
+		brokers = append(brokers, "any broker that uses the WAL store or the zonal stores with another copy of the bucket")
+	}
+	if len(brokers) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w, and a restore would stop it and lose the records that it has not uploaded. The bucket shows "+
+		"no clean stop of:\n  %s\nCheck on their machines that every node has stopped, and that nothing starts one again. "+
+		"Then repeat the command with --confirm-stopped", ErrMayBeRunning, strings.Join(brokers, "\n  "))
 }
 
 func (n *Node) requireEmpty(sc *host.Scope) error {

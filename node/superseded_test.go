@@ -138,6 +138,28 @@ func TestRestoreRefusesARunningCluster(t *testing.T) {
 	require.NotContains(t, strings.Join(r.w.Objects(), " "), "/ping")
 }
 
+// To a restore, a crashed server looks like one that runs and cannot answer.
+func TestRestoreRefusesAClusterThatIsNotKnownToHaveStopped(t *testing.T) {
+	r := startIdle(t, 0, false)
+	fresh := r.copyData("fresh")
+	fresh.change = func(c *node.Config) {
+		c.RefuseRunning = true
+		c.RequireStopped = true
+	}
+	r.m.Kill()
+	before := r.w.Objects()
+	_, err := fresh.restore(metadata.UUID{})
+	require.ErrorIs(t, err, node.ErrMayBeRunning)
+	require.ErrorContains(t, err, "--confirm-stopped")
+	require.Equal(t, before, r.w.Objects())
+
+	require.NoError(t, r.boot())
+	require.Equal(t, []string{"a"}, r.valuesFrom(0))
+	require.NoError(t, r.stop())
+	_, err = fresh.restore(metadata.UUID{})
+	require.NoError(t, err, "a clean stop needs no confirmation")
+}
+
 func TestAdoptingAStoreWithoutAnyCommittedObjectNeedsItsOwnFlag(t *testing.T) {
 	r := startIdle(t, 0, false)
 	require.NoError(t, r.stop())

@@ -73,7 +73,7 @@ func TestARestoreKeepsRemotingGroupsAndTransactions(t *testing.T) {
 
 	standalone.Run(t, "", program, "fsck", "--data", s.Data, "--objstore-config", store)
 	check(t, os.RemoveAll(s.Data))
-	standalone.Run(t, "", program, "restore", "--data", s.Data, "--objstore-config", store)
+	standalone.Run(t, "", program, "restore", "--confirm-stopped", "--data", s.Data, "--objstore-config", store)
 	s.StartAgain()
 
 	requireMatch(t, "^1$", s.call(remoting.QueryConsumerOffset, "").Fields["offset"])

@@ -12,6 +12,8 @@ const (
 
 	RestoreAlwaysJumps       ID = "restore-always-jumps"
 	RestoreNeverJumps        ID = "restore-never-jumps"
+	RestoreMissesUploads     ID = "restore-misses-uploads"
+	RestoreTrustsSilence     ID = "restore-trusts-silence"
 	RestoreCommitsOpen       ID = "restore-commits-open"
 	RestoreHidesPartial      ID = "restore-hides-partial"
 	RestoreLeavesRecordsOpen ID = "restore-leaves-records-open"
@@ -31,6 +33,8 @@ func recovery() []Bug {
 		{RestoreIgnoresMergeCopy, "metadata", rule, "a restore does not replace a deleted object by its merged copy"},
 		{RestoreAlwaysJumps, "internal/store/restore", rule, "a restore skips offsets although the object WAL is whole"},
 		{RestoreNeverJumps, "internal/store/restore", rule, "a restore takes every WAL for whole"},
+		{RestoreMissesUploads, "internal/store/restore", rule, "a restore overlooks lost uploads, overtaken or last"},
+		{RestoreTrustsSilence, "node", rule, "a restore takes a cluster that answers no ping for stopped"},
 		{RestoreCommitsOpen, txnRestore, rule, "a restore commits a transaction without a decision"},
 		{RestoreHidesPartial, txnRestore, rule, "a restore does not list partial transactions"},
 		{RestoreLeavesRecordsOpen, txnRestore, rule, "a restore writes no markers to record partitions"},

@@ -31,8 +31,8 @@ const manifestMagic = "weir.man"
 type backup struct {
 	at      host.Time
 	stopped bool   // every node had stopped cleanly
-	damaged bool   // it has lost a manifest, a snapshot or a data object
-	lost    []byte // that data object
+	damaged bool   // it has lost a manifest, a snapshot or data objects
+	lost    []byte // those data objects, one after the other
 	objects map[string][]byte
 	zonal   zonalstores.Backup
 	acked   []ackedBatch
@@ -67,8 +67,11 @@ func isSnapshot(key string, _ []byte) bool {
 }
 
 // damage may do three things that docs/operate/recovery.md says a restore survives: corrupt the newest of several
-// snapshots, remove a manifest, and remove a data object.
+// snapshots, remove a manifest, and remove data objects.
 func (b *backup) damage(rng *rand.Rand) {
+	if rng.IntN(2) == 0 && !b.damaged && b.loseUnnoticeably() {
+		return // any other damage would make the restore skip offsets anyway
+	}
 	if keys := matchingKeys(b.objects, isSnapshot); rng.IntN(3) == 0 && len(keys) > 1 && b.zonal.AllMarked() {
 		b.corrupt(keys[len(keys)-1])
 	}
@@ -78,11 +81,67 @@ func (b *backup) damage(rng *rand.Rand) {
 		b.damaged = true
 	}
 	if keys := b.onlyUploads(); rng.IntN(3) == 0 && len(keys) > 0 {
-		key := pick(rng, keys...)
-		b.lost = b.objects[key]
-		b.damaged = true
-		delete(b.objects, key)
+		b.lose(pick(rng, keys...))
 	}
+}
+
+func (b *backup) lose(key string) {
+	b.lost = slices.Concat(b.lost, b.objects[key])
+	b.damaged = true
+	delete(b.objects, key)
+}
+
+// loseUnnoticeably removes objects that only the lost metadata knew, without leaving a gap after the newest sequence
+// that the snapshot has. Those are an upload that a later commit had overtaken, or else all uploads of a broker after
+// its first new one. It reports whether there were any.
+func (b *backup) loseUnnoticeably() bool {
+	snapshot := newestSnapshot(b.objects)
+	if snapshot == nil {
+		return false
+	}
+	for _, x := range snapshot.Brokers() {
+		keys, sequences := b.newUploads(snapshot, x)
+		if !x.Live || len(keys) < 3 {
+			continue
+		}
+		lost := keys[1:]
+		if sequences[0] < x.Used {
+			lost = keys[:1]
+		}
+		for _, key := range lost {
+			b.lose(key)
+		}
+		return true
+	}
+	return false
+}
+
+// newUploads returns the keys and the ascending sequences of a broker's objects that a snapshot does not know yet.
+func (b *backup) newUploads(snapshot *metadata.State, x metadata.Broker) (keys []string, sequences []uint64) {
+	bySequence := map[uint64]string{}
+	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
+		_, id, err := metadata.ParseKey(key)
+		if err == nil && id.Epoch == x.Epoch && awaitsCommit(snapshot, id) {
+			bySequence[id.Seq] = key
+		}
+	}
+	sequences = slices.Sorted(maps.Keys(bySequence))
+	for _, seq := range sequences {
+		keys = append(keys, bySequence[seq])
+	}
+	return keys, sequences
+}
+
+func awaitsCommit(snapshot *metadata.State, id metadata.ObjectID) bool {
+	if _, _, live := snapshot.Object(id); live || snapshot.Untracked(id) {
+		return false
+	}
+	for _, d := range snapshot.Destroyed() {
+		if d.ID == id {
+			return false
+		}
+	}
+	return true
 }
 
 // onlyUploads returns the keys of the data objects whose records are in no other. So none is a merge's leftover.
@@ -138,7 +197,7 @@ func newestSnapshot(objects map[string][]byte) *metadata.State {
 }
 
 // hasWholeWALs reports whether the backup proves that it has every acknowledged record: all brokers that ran are in the
-// snapshot and write object WALs, and no key is missing between others.
+// snapshot and write object WALs, no key is missing between others, and no upload can be missing at the end.
 func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 	keys := slices.Sorted(maps.Keys(b.zonal.AsOneBucket(b.objects)))
 	cluster, _ := snapshot.Cluster()
@@ -167,13 +226,51 @@ func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 			if len(uploads[w.HolderEpoch]) == 0 && w.Trim == 0 {
 				whole = whole && wals[w.ID][0] == 0
 			}
+			whole = whole && (uint64(objectwal.Position(wals[w.ID][0])) <= w.Trim || b.sharesRecordWithUpload(snapshot, w))
 			writers[w.Broker] = true
 		}
 	}
 	for _, x := range snapshot.Brokers() {
-		whole = whole && (!x.Live || writers[x.ID] && consecutiveFrom(uploads[x.Epoch], max(x.Low, x.Used)))
+		whole = whole && (!x.Live || writers[x.ID] && b.hasEveryNewUpload(snapshot, x))
 	}
 	return whole
+}
+
+// hasEveryNewUpload reports whether the backup has each object that a broker can have committed between the snapshot
+// and its newest upload.
+func (b *backup) hasEveryNewUpload(snapshot *metadata.State, x metadata.Broker) bool {
+	_, sequences := b.newUploads(snapshot, x)
+	if len(sequences) == 0 {
+		return true
+	}
+	for seq := x.Low; seq < slices.Max(sequences); seq++ {
+		id := metadata.ObjectID{Broker: x.ID, Epoch: x.Epoch, Seq: seq}
+		if !slices.Contains(sequences, seq) && awaitsCommit(snapshot, id) {
+			return false
+		}
+	}
+	return true
+}
+
+// sharesRecordWithUpload reports whether a client's record is both in a WAL and in a new upload of its broker.
+func (b *backup) sharesRecordWithUpload(snapshot *metadata.State, w metadata.WAL) bool {
+	uploaded := contents{values: map[check.Value]bool{}}
+	keys, _ := b.newUploads(snapshot, metadata.Broker{Epoch: w.HolderEpoch})
+	for _, key := range keys {
+		uploaded.markValues(b.objects[key], true)
+	}
+	shared := matchingKeys(b.zonal.AsOneBucket(b.objects), func(key string, data []byte) bool {
+		if id, _, isWAL := objectwal.ParseKey(key); !isWAL || metadata.UUID(id) != w.ID {
+			return false
+		}
+		for v := range tokens(data) {
+			if uploaded.values[v] {
+				return true
+			}
+		}
+		return false
+	})
+	return len(shared) > 0
 }
 
 // consecutiveFrom reports whether the numbers from first on leave none out.

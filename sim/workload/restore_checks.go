@@ -310,6 +310,12 @@ func (d *restoreDrill) judgeGroupOffset(commits []*check.Op, got int64) error {
 		replacedAfter = commits[i].Return
 		d.c.exercised.Add(WorkRestoredOffsets, 1)
 	}
+	// A lost checkpoint takes the commits before it along, since the log was trimmed to it.
+	for _, op := range commits {
+		if restorable, seen := d.stored.commits[op.Offset]; seen && !restorable {
+			replacedAfter = max(replacedAfter, op.Return)
+		}
+	}
 	_, hasLog := d.snapshot.TopicByName(offsetsTopic)
 	for _, op := range commits {
 		kept := op.Outcome == check.OK && op.Return <= int64(d.at) && (d.stopped || hasLog && d.stored.commits[op.Offset])

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirmq/weir/check"
@@ -19,7 +20,7 @@ import (
 )
 
 // The setting restore_at_ns copies the bucket during the run, just before the final stop and after it. The first two
-// copies stand for a crash, and may lose a manifest, a data object or, if every zonal store has its marker, their
+// copies stand for a crash, and may lose a manifest, data objects or, if every zonal store has its marker, their
 // newest snapshot. A second world restores each under faults, into a standalone server or a cluster. A cluster's bucket
 // is copied once more if an upload leaves it with only a part of a committed transaction, because another broker has
 // not uploaded the rest.
@@ -179,6 +180,9 @@ func (d *restoreDrill) config(i int, h host.Host) node.Config {
 func (d *restoreDrill) restore() error {
 	w, m := d.c.w, d.c.w.Machine(nodeMachine)
 	defer w.Calm()
+	if err := d.checkRefusal(m); err != nil {
+		return err
+	}
 	for attempt := 0; ; attempt++ {
 		if attempt == faultyRestores {
 			w.Calm()
@@ -197,6 +201,27 @@ func (d *restoreDrill) restore() error {
 			return blame(oracleRestore, "%w", err)
 		}
 	}
+}
+
+// checkRefusal tries a restore without the operator's word that the cluster has stopped. If the backup was taken while
+// a broker ran, that broker may be running still, cut off from its bucket.
+func (d *restoreDrill) checkRefusal(m *sim.Machine) error {
+	hasStopRecord := func(key string, _ []byte) bool { return strings.Contains(key, "/snapshots/stop") }
+	isLive := func(x metadata.Broker) bool { return x.Live }
+	if d.stopped || !slices.ContainsFunc(d.snapshot.Brokers(), isLive) || len(matchingKeys(d.objects, hasStopRecord)) > 0 {
+		return nil
+	}
+	defer m.Kill()
+	err := d.c.w.Do(m, func(h host.Host, sc *host.Scope) error {
+		cfg := d.config(0, h)
+		cfg.RequireStopped = true
+		_, err := node.Restore(sc, h, cfg, metadata.UUID{})
+		return err
+	})
+	if err == nil {
+		return blame(oracleRestore, "a restore took the bucket of a cluster that may be running")
+	}
+	return nil
 }
 
 func (d *restoreDrill) checkReport() error {

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ const (
 // Running reports whether the cluster is running on this store. It stores an empty object, which a controller leader
 // deletes. Dialling the nodes instead could not tell their bucket from a copy of it.
 func (b Bucket) Running(sc *host.Scope) (bool, error) {
-	if live, err := b.hasLiveBroker(sc); !live {
+	if doubts, err := b.NotKnownStopped(sc); len(doubts) == 0 {
 		return false, err
 	}
 	b.Host.Log().Info("the cluster did not stop cleanly; checking that it is not running", "wait", pingWait)
@@ -73,22 +74,43 @@ func (b Bucket) ping(sc *host.Scope, key string) (bool, error) {
 	return false, b.Store.Delete(sc, key)
 }
 
-// hasLiveBroker reports whether a broker has started and is not known to have stopped.
-func (b Bucket) hasLiveBroker(sc *host.Scope) (bool, error) {
+// NotKnownStopped describes, for an operator, each broker that may have started and is not known to have stopped.
+func (b Bucket) NotKnownStopped(sc *host.Scope) (brokers []string, err error) {
 	s, err := b.Newest(sc, SnapshotID{})
 	if s == nil {
-		return false, err
+		return nil, err
 	}
 	_, stops, err := b.Snapshots(sc)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	live := func(x metadata.Broker) bool { return !x.Deregistered && !slices.Contains(stops, x.Epoch) }
-	if slices.ContainsFunc(s.Brokers(), live) {
-		return true, nil
+	for _, x := range s.Brokers() {
+		if x.Deregistered || slices.Contains(stops, x.Epoch) {
+			continue
+		}
+		name := fmt.Sprintf("broker %d", x.ID)
+		if len(x.Endpoints) > 0 {
+			name += fmt.Sprintf(" at %q", x.Endpoints[0].Address())
+		}
+		brokers = append(brokers, name)
+	}
+	if s.Level() == metadata.LevelBase { // after a rollback, such a broker claims no epoch
+		brokers = append(brokers, "any broker of version 0.1.0")
 	}
 	later, err := b.ClaimsAfter(sc, s.Progress().Epoch)
-	return len(later) > 0, err
+	if err != nil {
+		return nil, err
+	}
+	for _, epoch := range later {
+		claim, err := b.Claim(sc, epoch)
+		if err != nil && !Unusable(err) {
+			return nil, err
+		}
+		if !claim.Restore { // a restore that failed has started no broker
+			return append(brokers, "a broker that started after the last metadata snapshot"), nil
+		}
+	}
+	return brokers, nil
 }
 
 // answerPing tells a caller of Running that the cluster runs.

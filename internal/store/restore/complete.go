@@ -19,31 +19,59 @@ import (
 type listing struct {
 	uploads map[int64][]uint64         // by broker epoch, the sequences of this cluster's data objects and manifests
 	wals    map[metadata.UUID][]uint64 // by object WAL, its sequences in ascending order; includes other clusters' WALs
-
-	unreferenced []metadata.ObjectID // the listed objects that the snapshot does not refer to
 }
 
-// hasNewObject reports whether a live broker has stored an object that it can have committed after the snapshot. Its
-// sequence may be below b.Used, because a merge can commit a later sequence while earlier uploads are still under way.
-func (l *listing) hasNewObject(b metadata.Broker) bool {
-	count, _ := l.uploadsAfter(b)
-	return count > 0 || slices.ContainsFunc(l.unreferenced, func(id metadata.ObjectID) bool {
-		return id.Epoch == b.Epoch && id.Seq >= b.Low
-	})
+// lacksUpload reports whether an object of a live broker is missing that it can have committed after the snapshot, and
+// before a listed one. The upload may have failed, but the store may also have lost the object.
+//
+// Commits overtake each other, so such a sequence can be below one that the snapshot has. settled reports whether the
+// snapshot has the outcome of a sequence. Its object may have been merged or deleted, so its absence proves nothing.
+func (l *listing) lacksUpload(b metadata.Broker, settled func(metadata.ObjectID) bool) bool {
+	isSettled := func(seq uint64) bool { return settled(metadata.ObjectID{Broker: b.ID, Epoch: b.Epoch, Seq: seq}) }
+	next := b.Low
+	for _, seq := range slices.Compact(slices.Sorted(slices.Values(l.uploads[b.Epoch]))) {
+		if seq < next || isSettled(seq) {
+			continue
+		}
+		for ; next < seq; next++ {
+			if !isSettled(next) {
+				return true
+			}
+		}
+		next++
+	}
+	return false
 }
 
-// uploadsAfter returns how many objects a live broker has stored since the snapshot, and whether their sequences are
-// consecutive. A sequence may be missing because its upload failed, but also because the store lost the object.
-func (l *listing) uploadsAfter(b metadata.Broker) (count uint64, consecutive bool) {
-	// A lower sequence that is missing may have been merged, deleted or given up, so its absence proves nothing.
-	first := max(b.Low, b.Used)
-	end := first
-	for _, seq := range l.uploads[b.Epoch] {
-		if seq >= first {
-			count, end = count+1, max(end, seq+1)
+// settledIn returns a function that reports whether s has an object's commit, or rules it out.
+func settledIn(s *metadata.State) func(metadata.ObjectID) bool {
+	destroyed := map[metadata.ObjectID]bool{}
+	for _, d := range s.Destroyed() {
+		destroyed[d.ID] = true
+	}
+	return func(id metadata.ObjectID) bool {
+		_, _, live := s.Object(id)
+		return live || destroyed[id] || s.Untracked(id)
+	}
+}
+
+// uploadsReach reports whether an object has a record that a WAL still has too. A broker uploads its WAL in order, so
+// its later uploads have nothing that was trimmed from the WAL, and it does not matter if the store has lost them.
+func uploadsReach(id metadata.UUID, pieces []metadata.Piece) bool {
+	type streamEpoch struct {
+		stream uint64
+		epoch  int32
+	}
+	uploaded := map[streamEpoch]int64{}
+	for _, p := range pieces {
+		if !p.Object.IsZero() {
+			key := streamEpoch{p.Stream, p.LeaderEpoch}
+			uploaded[key] = max(uploaded[key], p.End)
 		}
 	}
-	return count, count == end-first
+	return slices.ContainsFunc(pieces, func(p metadata.Piece) bool {
+		return p.WAL == id && p.Start < uploaded[streamEpoch{p.Stream, p.LeaderEpoch}]
+	})
 }
 
 // hasAllUploads reports whether the snapshot knows every broker epoch that ran, and none of their objects is missing.
@@ -52,9 +80,9 @@ func (r *run) hasAllUploads() bool {
 	if r.damaged || r.ranEpoch > r.base.Progress().Epoch {
 		return false
 	}
+	settled := settledIn(r.base)
 	return !slices.ContainsFunc(r.base.Brokers(), func(b metadata.Broker) bool {
-		_, consecutive := r.listing.uploadsAfter(b)
-		return b.Live && !consecutive
+		return b.Live && r.listing.lacksUpload(b, settled)
 	})
 }
 
@@ -71,8 +99,7 @@ func (r *run) consistent() bool {
 	return r.Clean && !r.damaged || r.Whole || r.hasAllUploads() && writers == 1
 }
 
-// walsAreWhole reports whether every acknowledged record is in an object or in an object WAL that was read (rule 61).
-// A broker's last object may be missing, because a WAL keeps the records of an upload until the next one is committed.
+// walsAreWhole reports whether every acknowledged record is in an object or in an object WAL that was read (rule 51).
 func (r *run) walsAreWhole() bool {
 	if !r.hasAllUploads() || r.hasUnknownWriter() {
 		return false
@@ -91,9 +118,9 @@ func (r *run) walsAreWhole() bool {
 	}
 	for _, b := range r.base.Brokers() {
 		w, hasWAL := writing[b.ID]
-		// A live broker without an open WAL in the snapshot may have begun one that was not read. A WAL that was trimmed
-		// although no upload is listed shows that an upload is missing.
-		if b.Live && (!hasWAL || !r.listing.hasNewObject(b) && r.listing.trimmedSince(w)) {
+		// A live broker without an open WAL in the snapshot may have begun one that was not read. If a WAL was trimmed
+		// beyond the listed uploads, the store may have lost the last ones, which leaves no gap in their sequences.
+		if b.Live && (!hasWAL || r.listing.trimmedSince(w) && !uploadsReach(w.ID, r.found.Pieces)) {
 			return false
 		}
 	}

@@ -14,7 +14,8 @@
 // # What a restore brings back
 //
 // Unless the cluster stopped cleanly, restore waits 7 s for a controller leader to respond through the bucket, and
-// refuses if one does. It neither reads nor deletes the old WAL volumes.
+// refuses if one does. Silence proves nothing, so the command also needs the operator's word that every node has
+// stopped. It neither reads nor deletes the old WAL volumes.
 //
 // If the newest snapshot knows an object WAL, the restore brings back that WAL's records. Offsets continue without a
 // jump if the object WALs are whole, which means all of these:
@@ -23,6 +24,8 @@
 //   - The snapshot knows all those WALs.
 //   - No snapshot, upload or WAL object is missing or corrupt. An upload that failed shortly before the crash looks
 //     like a missing one.
+//   - Each WAL that was trimmed after the snapshot still has a record that is also in an upload. Otherwise the newest
+//     uploads could be missing.
 //
 // Leader epochs, broker epochs and producer ids also jump, so none of them is reused, and neither is an object key.
 //

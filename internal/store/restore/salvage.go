@@ -69,7 +69,6 @@ func (r *run) salvage(sc *host.Scope) error {
 	}
 	// What remains includes abandoned uploads, which may now be the only copy of their records.
 	newer := slices.SortedFunc(maps.Keys(inv.unreferenced), metadata.ObjectID.Compare)
-	r.listing.unreferenced = newer
 	if err := r.readObjects(sc, newer); err != nil {
 		return err
 	}

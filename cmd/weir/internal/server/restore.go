@@ -18,9 +18,12 @@ import (
 	"github.com/weirmq/weir/node"
 )
 
+const confirmStoppedFlag = "confirm-stopped"
+
 func restoreCommand(clouds Clouds) *cobra.Command {
 	c := serverConfig{clouds: clouds}
 	var clusterID string
+	var stopped bool
 	cmd := &cobra.Command{
 		Use:   "restore",
 		Short: "Rebuild a lost data directory from the object store",
@@ -33,7 +36,8 @@ unfinished transaction, and lists the committed ones that may be partial. A clus
 separate WAL store also needs its --wal-objstore-config, and --adopt-store if that store has
 lost its marker and nothing else. A cluster with zonal stores needs its --zonal-stores.
 
-Stop every node first: a cluster that is seen to be running is not restored. The old data
+Stop every node first: a cluster that is seen to be running is not restored. Unless the
+bucket proves a clean stop, confirm with --confirm-stopped that no node runs. The old data
 directories are refused afterwards, so restore only if most controllers have lost theirs.
 The server's flags, variables and --config file are accepted.`,
 		Example: "  weir restore --data ./new --objstore-config store.yaml",
@@ -45,11 +49,15 @@ The server's flags, variables and --config file are accepted.`,
 			if err := c.zonal.refuseInheritedAbandon(cmd.Flags()); err != nil {
 				return err
 			}
+			if stopped && !cmd.Flags().Changed(confirmStoppedFlag) {
+				return fmt.Errorf("--%s counts only on the command line; remove it from the environment and the "+
+					"configuration file", confirmStoppedFlag)
+			}
 			cluster, err := parseClusterID(clusterID)
 			if err != nil {
 				return err
 			}
-			restored, err := runRestore(&c, cluster, slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			restored, err := runRestore(&c, cluster, stopped, slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 			if err != nil {
 				return err
 			}
@@ -62,6 +70,7 @@ The server's flags, variables and --config file are accepted.`,
 		"adopt-store", "adopt-empty-store", "node-id", "metadata-size", zonalFlag)
 	c.zonal.restoreFlags(cmd.Flags())
 	cmd.Flags().StringVar(&clusterID, "cluster-id", "", "the cluster to restore (default: the only one in the store)")
+	cmd.Flags().BoolVar(&stopped, confirmStoppedFlag, false, "you have checked that no node of the cluster is running")
 	return cmd
 }
 
@@ -83,12 +92,14 @@ func parseClusterID(s string) (metadata.UUID, error) {
 	return id, fmt.Errorf("--cluster-id %q: expected the 22-character id from the server's ready line, or its UUID", s)
 }
 
-func runRestore(c *serverConfig, cluster metadata.UUID, log slog.Handler) (node.Restored, error) {
+func runRestore(c *serverConfig, cluster metadata.UUID, stopped bool, log slog.Handler) (node.Restored, error) {
 	cfg, err := c.node()
 	if err != nil {
 		return node.Restored{}, err
 	}
-	cfg.RefuseRunning, cfg.AdoptEmptyStore = true, c.forming.adoptEmpty
+	cfg.RefuseRunning = true
+	cfg.RequireStopped = !stopped
+	cfg.AdoptEmptyStore = c.forming.adoptEmpty
 	if err := c.refuseNetworkFS(); err != nil {
 		return node.Restored{}, err
 	}
