@@ -18,8 +18,7 @@ import (
 const listAttemptsMax = 4
 
 // commitAgeMax is how long after its arrival a commit may lower an offset. Clients commit this often, so an older one
-// may have been replaced through another connection. A commit gets that old during a failover, or if it came with a
-// pull on a connection that the client has abandoned.
+// may have been replaced through another connection. A commit gets that old during a failover.
 const commitAgeMax = 5 * time.Second
 
 var (
@@ -34,7 +33,7 @@ var (
 // separate writes could otherwise store an older offset last.
 type commits struct {
 	offsets  map[forward.Partition]int64
-	arrivals map[forward.Partition]host.Time
+	arrivals map[forward.Partition]host.Time // of the latest commit that was no pull
 
 	// consumer.committing guards these:
 	held      map[forward.Partition]int64 // the lower offsets that were stored instead, because of pending retries
@@ -62,7 +61,11 @@ func (k *call) prepareCommit() error {
 		}
 	}
 	g.commits.offsets[k.queue.partition] = offset
-	g.commits.arrivals[k.queue.partition] = k.c.h.Now()
+	// The offset of a pull waits here after the pull's response. If it could lower the stored one, it would undo a
+	// commit that another consumer has made meanwhile.
+	if !k.op.polls {
+		g.commits.arrivals[k.queue.partition] = k.c.h.Now()
+	}
 	k.commits = g.commits
 	return nil
 }
@@ -120,7 +123,10 @@ func (c *conn) store(sc *host.Scope, g *consumer) error {
 func (c *conn) writeCommits(sc *host.Scope, g *consumer, pending *commits) error {
 	names := c.queueNames(g, pending)
 	queues := slices.SortedFunc(maps.Keys(names), comparePartitions)
-	isRecent := func(p forward.Partition) bool { return c.h.Now().Sub(pending.arrivals[p]) < commitAgeMax }
+	isRecent := func(p forward.Partition) bool {
+		arrival, mayLower := pending.arrivals[p]
+		return mayLower && c.h.Now().Sub(arrival) < commitAgeMax
+	}
 	for range listAttemptsMax {
 		var offsets []roster.Position
 		var changes []roster.RetryChange
