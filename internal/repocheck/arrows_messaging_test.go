@@ -55,6 +55,7 @@ var messagingArrows = map[string]arrow{
 	"broker/internal/messaging/remoting": {level: 54, may: []string{
 		"broker/batch", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/quota",
 		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/config/groupconfig",
+		"broker/internal/config/topicconfig",
 		"broker/internal/forward", "broker/internal/frontend", "broker/internal/messaging/queueing",
 		"broker/internal/messaging/queueing/bus", "broker/internal/messaging/queueing/queuedef",
 		"broker/internal/messaging/remoting/remotingwire", "broker/internal/messaging/remoting/roster",

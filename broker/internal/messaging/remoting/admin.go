@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -140,8 +142,13 @@ func shownName(client *access.Client, stored string) string {
 	return clientName(client.Namespace.Strip(stored))
 }
 
+// shownTopic returns the client's name of a topic, which differs from Kafka's if that ends in a hash.
+func shownTopic(client *access.Client, t *replica.Topic) string {
+	return shownName(client, cmp.Or(queuedef.DeclaredOf(t).Name, t.Name))
+}
+
 func queueOf(client *access.Client, t *replica.Topic, index int32) messageQueue {
-	return messageQueue{Topic: shownName(client, t.Name), BrokerName: brokerName, QueueID: int64(index)}
+	return messageQueue{Topic: shownTopic(client, t), BrokerName: brokerName, QueueID: int64(index)}
 }
 
 // describedTopic returns a topic that the client may describe. Unlike call.topic, it never creates one.
@@ -157,7 +164,7 @@ func maySee(client *access.Client, t *replica.Topic) bool {
 	if t == nil || t.Internal || t.Deleting || !client.Namespace.Owns(t.Name) {
 		return false
 	}
-	if group, isRetry := strings.CutPrefix(shownName(client, t.Name), retryPrefix); isRetry {
+	if group, isRetry := strings.CutPrefix(shownTopic(client, t), retryPrefix); isRetry {
 		return maySeeGroup(client, client.Namespace.Add(weirName(group)))
 	}
 	return client.Permissions().May(acl.Describe, acl.Topic, t.Name)

@@ -17,8 +17,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// A group exists for administrators while it has a retry topic, which is also how mqadmin finds groups, or while gRPC
-// clients have progress in it.
+// A group exists for administrators while it has a retry topic, which is also how mqadmin finds groups, while gRPC
+// clients have progress in it, or while it has remoting consumers.
 
 // The defaults of RocketMQ from which a group cannot differ in weir.
 const usualRetryPolicy, usualTimeoutMinutes = "CUSTOMIZED", 15
@@ -224,13 +224,13 @@ func visibleGroups(client *access.Client, stored []string) []string {
 }
 
 func (a *administration) listGroups(k *call) error {
-	found, err := a.survey(k, question{Kind: askGRPCGroups, Namespace: k.client.Namespace})
+	found, err := a.survey(k, question{Kind: askGroups, Namespace: k.client.Namespace})
 	if err != nil {
 		return err
 	}
 	names := visibleGroups(k.client, found.Groups)
 	for _, t := range a.topics.All() {
-		if name, isRetry := strings.CutPrefix(shownName(k.client, t.Name), retryPrefix); isRetry && maySee(k.client, t) {
+		if name, isRetry := strings.CutPrefix(shownTopic(k.client, t), retryPrefix); isRetry && maySee(k.client, t) {
 			names = append(names, name)
 		}
 	}
@@ -287,8 +287,8 @@ func (a *administration) listConsumers(k *call) error {
 	}
 	subscriptions := object{}
 	for _, sub := range found.Subscriptions {
-		if maySee(k.client, a.topics.Live(sub.Topic)) {
-			subscriptions[shownName(k.client, sub.Topic)] = sub.describe(shownName(k.client, sub.Topic))
+		if t := a.topics.Live(sub.Topic); maySee(k.client, t) {
+			subscriptions[shownTopic(k.client, t)] = sub.describe(shownTopic(k.client, t))
 		}
 	}
 	first := found.Consumers[0]

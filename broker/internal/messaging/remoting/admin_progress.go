@@ -3,6 +3,7 @@ package remoting
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -65,6 +66,13 @@ func (a *administration) timeOf(sc *host.Scope, k *call, p forward.Partition, of
 // countRecent returns how many of a topic's records are younger than age. It asks the log, so it counts the records of
 // every protocol and broker.
 func (a *administration) countRecent(k *call, t *replica.Topic, age time.Duration) (int64, error) {
+	return a.countRecentBelow(k, t, age, func(forward.Partition) int64 { return math.MaxInt64 })
+}
+
+// countRecentBelow is countRecent for the records below an offset of each partition.
+func (a *administration) countRecentBelow(
+	k *call, t *replica.Topic, age time.Duration, limit func(forward.Partition) int64,
+) (int64, error) {
 	since := max(a.h.Wall().Add(-age).UnixMilli(), 0)
 	var count atomic.Int64
 	err := a.each(k.sc, len(t.Partitions), func(sc *host.Scope, i int) error {
@@ -74,6 +82,7 @@ func (a *administration) countRecent(k *call, t *replica.Topic, age time.Duratio
 			return err
 		}
 		_, end, err := a.forwarder.Offsets(sc, p)
+		end = max(min(end, limit(p)), from)
 		count.Add(end - from)
 		for _, gap := range a.topics.Gaps(p.Topic, p.Index) {
 			count.Add(-max(min(gap.To, end)-max(gap.From, from), 0))
@@ -245,7 +254,8 @@ func (a *administration) topicTraffic(k *call, topic string) error {
 	return k.respondWith(object{"statsMinute": sent[0], "statsHour": sent[1], "statsDay": sent[2]})
 }
 
-// groupTraffic has only the last minute. The longer periods are empty, as in a RocketMQ broker that has just started.
+// groupTraffic counts the pulls of the last minute. Connections and brokers do not last for the longer periods, so
+// for those it counts the period's records that the group has finished.
 func (a *administration) groupTraffic(k *call, topic, name string) error {
 	t, err := describedTopic(k, topic)
 	if err != nil {
@@ -255,10 +265,18 @@ func (a *administration) groupTraffic(k *call, topic, name string) error {
 	if err != nil {
 		return err
 	}
-	found, err := a.survey(k, question{Kind: askGroup, Group: group})
+	g, err := a.progressOf(k, group)
 	if err != nil {
 		return err
 	}
-	minute := trafficOf(found.pulledFrom(t), time.Minute)
-	return k.respondWith(object{"statsMinute": minute, "statsHour": traffic{}, "statsDay": traffic{}})
+	var finished []traffic
+	for _, period := range []time.Duration{time.Hour, 24 * time.Hour} {
+		count, err := a.countRecentBelow(k, t, period, func(p forward.Partition) int64 { return g.committed[p] })
+		if err != nil {
+			return err
+		}
+		finished = append(finished, trafficOf(count, period))
+	}
+	minute := trafficOf(g.pulledFrom(t), time.Minute)
+	return k.respondWith(object{"statsMinute": minute, "statsHour": finished[0], "statsDay": finished[1]})
 }

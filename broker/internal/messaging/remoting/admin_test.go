@@ -358,3 +358,68 @@ func TestRemotingResetsAGroupOfGRPCClientsInATopicThatItHasNotRead(t *testing.T)
 		assert.Contains(t, responseText(admin, remotingwire.GetConsumeStats, "topic=other"), `"consumerOffset":1`)
 	})
 }
+
+func TestTheOffsetOfARemotingPullLeavesANewerCommitAlone(t *testing.T) {
+	administer(t, func(_ *testrig.Client, leaving, app *testrig.RemotingClient) {
+		app.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=0")
+		leaving.Call(remotingwire.PullMessage, remotingwire.Success, "", "queueOffset=1", "sysFlag=5", "commitOffset=1")
+		app.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=3")
+		responseText(leaving, remotingwire.UnregisterClient)
+		assert.Equal(t, "3", storedOffset(app))
+	})
+}
+
+func TestARemotingGroupIsListedFromItsFirstHeartbeat(t *testing.T) {
+	administer(t, func(c *testrig.Client, admin, app *testrig.RemotingClient) {
+		app.Call(remotingwire.Heartbeat, remotingwire.Success, `{"clientID":"app","consumerDataSet":[`+
+			`{"groupName":"broadcast","messageModel":"BROADCASTING"},`+
+			`{"groupName":"pull","subscriptionDataSet":[{"topic":"%RETRY%other"}]},`+
+			`{"groupName":"push","subscriptionDataSet":[{"topic":"%RETRY%push"}]}]}`)
+		assert.Regexp(t, `"broadcast".*"pull".*"push"`, responseText(admin, remotingwire.GetAllSubscriptionGroupConfig))
+		app.Close()
+		c.Idle(2 * time.Second)
+		assert.Contains(t, responseText(admin, remotingwire.GetAllSubscriptionGroupConfig), `"push"`)
+		assert.JSONEq(t, `{"topicList":["%RETRY%push","orders"]}`,
+			responseText(admin, remotingwire.GetAllTopicListFromNameServer))
+	})
+}
+
+func TestRemotingListsTheNamesThatClientsUse(t *testing.T) {
+	administer(t, func(_ *testrig.Client, admin, app *testrig.RemotingClient) {
+		updateTopic(admin, remotingwire.Success, 1, "topic=eu|sales")
+		assert.Contains(t, responseText(app, remotingwire.GetAllTopicListFromNameServer), `"eu|sales"`)
+		for _, group := range []string{strings.Repeat("g", 255), "eu|billing"} {
+			admin.Call(remotingwire.UpdateAndCreateSubscriptionGroup, remotingwire.Success,
+				fmt.Sprintf(`{"groupName":%q,"consumeEnable":false}`, group))
+			assert.Contains(t, responseText(app, remotingwire.GetAllSubscriptionGroupConfig),
+				fmt.Sprintf(`"groupName":%q,"consumeEnable":false`, group))
+		}
+		app.Call(remotingwire.Heartbeat, remotingwire.Success,
+			`{"clientID":"app","consumerDataSet":[{"groupName":"g","subscriptionDataSet":[{"topic":"eu|sales"}]}]}`)
+		for _, code := range []int16{
+			remotingwire.GetAllTopicConfig, remotingwire.GetTopicStatsInfo, remotingwire.GetConsumeStats,
+			remotingwire.GetConsumerConnectionList,
+		} {
+			text := responseText(admin, code, "topic=eu|sales")
+			assert.Contains(t, text, `"eu|sales"`)
+			assert.NotContains(t, text, "eu-")
+		}
+		assert.JSONEq(t, `{"groupList":["g"]}`, responseText(admin, remotingwire.QueryTopicConsumeByWho, "topic=eu|sales"))
+	})
+}
+
+func TestRemotingCountsWhatAGroupHasFinishedInADay(t *testing.T) {
+	administer(t, func(c *testrig.Client, admin, app *testrig.RemotingClient) {
+		traffic := func() string {
+			return responseText(admin, remotingwire.ViewBrokerStatsData, "statsName=GROUP_GET_NUMS", "statsKey=orders@g")
+		}
+		assert.Contains(t, traffic(), `"statsDay":{"sum":0,`)
+		pullFrom(app, 0, remotingwire.Success)
+		app.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=2")
+		app.Close()
+		c.Idle(80 * time.Second)
+		assert.Regexp(t, `"statsDay":{"sum":2,.*"statsHour":{"sum":2,.*"statsMinute":{"sum":0,`, traffic())
+		admin.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=9") // beyond the log
+		assert.Contains(t, traffic(), `"statsDay":{"sum":3,`)
+	})
+}

@@ -264,7 +264,7 @@ func (a *administration) listTopics(k *call) error {
 	}
 	names := make([]string, len(topics))
 	for i, t := range topics {
-		names[i] = shownName(k.client, t.Name)
+		names[i] = shownTopic(k.client, t)
 	}
 	return k.respondWith(object{"topicList": names})
 }
@@ -277,7 +277,7 @@ func (a *administration) listSystemTopics(k *call) error {
 func configOf(client *access.Client, t *replica.Topic) topicConfig {
 	queues := int64(len(t.Partitions))
 	return topicConfig{
-		Name: shownName(client, t.Name), ReadQueues: queues, WriteQueues: queues, Permission: readAndWrite,
+		Name: shownTopic(client, t), ReadQueues: queues, WriteQueues: queues, Permission: readAndWrite,
 		FilterType: singleTag, Attributes: map[string]string{},
 	}
 }
@@ -297,7 +297,7 @@ func (a *administration) describeTopics(k *call) error {
 	}
 	table := make(map[string]topicConfig, len(topics))
 	for _, t := range topics {
-		table[shownName(k.client, t.Name)] = configOf(k.client, t)
+		table[shownTopic(k.client, t)] = configOf(k.client, t)
 	}
 	return k.respondWith(object{"topicConfigTable": table})
 }

@@ -119,10 +119,32 @@ func (k *call) heartbeat() (err error) {
 	for _, producer := range body.ProducerDataSet {
 		err = cmp.Or(err, k.listen(producer.GroupName))
 	}
-	for i := range body.ConsumerDataSet {
-		err = cmp.Or(err, k.register(body.ClientID, &body.ConsumerDataSet[i]))
+	var registered []consumerData
+	for _, data := range body.ConsumerDataSet {
+		failure := k.register(body.ClientID, &data)
+		if failure == nil {
+			registered = append(registered, data)
+		}
+		err = cmp.Or(err, failure)
 	}
+	k.createRetryTopics(registered)
 	return err
+}
+
+// createRetryTopics makes the groups of push consumers outlast them, however soon they stop. Pull and broadcast
+// consumers subscribe to no retry topic, and one for each of their groups would use up a tenant's partitions.
+func (k *call) createRetryTopics(consumers []consumerData) {
+	until := k.c.h.Now().Add(waitMax)
+	for _, data := range consumers {
+		name := retryPrefix + data.GroupName
+		if !slices.ContainsFunc(data.SubscriptionDataSet, func(d subscriptionData) bool { return d.Topic == name }) {
+			continue
+		}
+		// The consumer can work without the topic, so a failure is left to the topic's first use.
+		if _, err := k.groupTopic(name); err != nil || k.c.h.Now() >= until {
+			return
+		}
+	}
 }
 
 // register replaces a consumer's subscriptions with those of a heartbeat, and makes it a member of its group. A

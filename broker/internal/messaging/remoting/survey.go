@@ -33,11 +33,11 @@ const (
 type questionKind string
 
 const (
-	askTraffic    questionKind = "traffic"     // for Sent and Pulled
-	askGroup      questionKind = "group"       // for Consumers, Subscriptions, Pulls and Finished of Group
-	askGRPCGroups questionKind = "grpc-groups" // for the Groups in Namespace
-	askReaders    questionKind = "readers"     // for the Groups of Topic
-	tellReset     questionKind = "reset"       // Queues of Group were reset
+	askTraffic questionKind = "traffic"     // for Sent and Pulled
+	askGroup   questionKind = "group"       // for Consumers, Subscriptions, Pulls and Finished of Group
+	askGroups  questionKind = "grpc-groups" // for the Groups in Namespace
+	askReaders questionKind = "readers"     // for the Groups of Topic
+	tellReset  questionKind = "reset"       // Queues of Group were reset
 )
 
 type question struct {
@@ -149,12 +149,8 @@ func (s *Server) serveSurvey(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 		found.Pulled = s.pulled.lastMinute(s.h.Now())
 	case askGroup:
 		found = s.localGroup(q.Group)
-	case askGRPCGroups:
-		for name := range s.QueueGroups.Local {
-			if q.Namespace.Owns(name) {
-				found.Groups = append(found.Groups, name)
-			}
-		}
+	case askGroups:
+		found.Groups = s.localGroups(q.Namespace)
 	case askReaders:
 		found.Groups = s.localReaders(q.Topic)
 	case tellReset:
@@ -163,6 +159,24 @@ func (s *Server) serveSurvey(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byt
 		return nil, fmt.Errorf("unknown question %.40q", q.Kind)
 	}
 	return json.Marshal(found)
+}
+
+// localGroups returns the groups that may have no retry topic: those of gRPC clients and of connected consumers.
+func (s *Server) localGroups(namespace tenant.Namespace) (names []string) {
+	for name := range s.QueueGroups.Local {
+		if namespace.Owns(name) {
+			names = append(names, name)
+		}
+	}
+	s.conns.visit(func(c *conn) {
+		for _, name := range slices.Sorted(maps.Keys(c.groups)) {
+			if c.groups[name].profile.Client != "" && namespace.Owns(name) {
+				names = append(names, name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (s *Server) localGroup(name string) (found findings) {
@@ -197,7 +211,7 @@ func (s *Server) localReaders(topic string) (names []string) {
 	names = append(s.Roster.LocalReaders(t), s.QueueGroups.LocalReaders(t)...)
 	s.conns.visit(func(c *conn) {
 		for _, name := range slices.Sorted(maps.Keys(c.groups)) {
-			asTyped := clientName(c.nc.Client().Namespace.Strip(topic))
+			asTyped := shownTopic(c.nc.Client(), t)
 			if c.groups[name].subscriptions[asTyped].source.Topic == topic {
 				names = append(names, name)
 			}

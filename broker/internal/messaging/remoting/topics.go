@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
@@ -143,10 +144,16 @@ func (k *call) create(name string, partitions int32) (*replica.Topic, error) {
 	if strings.HasPrefix(name, retryPrefix) || strings.HasPrefix(name, deadPrefix) {
 		maxBytes = failedBytesMax
 	}
-	t, err := k.client.Admin().CreateTopic(k.sc, &admin.TopicSpec{
+	spec := &admin.TopicSpec{
 		Name: queuedef.TopicName(k.stored(name)), Partitions: partitions, AwaitDeletion: true,
 		Configs: []metadata.Config{{Key: "max.message.bytes", Value: decimal(maxBytes)}},
-	})
+	}
+	if spec.Name != k.stored(name) { // listings would show the hash until a client has used the topic
+		named := *queuedef.PlainQueue
+		named.Name = k.stored(name)
+		spec.Queue = topicconfig.Overrides{}.WithQueue(&named, nil)
+	}
+	t, err := k.client.Admin().CreateTopic(k.sc, spec)
 	if errors.Is(err, admin.ErrTopicExists) {
 		return k.find(name)
 	}
