@@ -1,19 +1,15 @@
 package rocketmq_test
 
 import (
-	"fmt"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/host"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 func TestATransactionalMessageEndsOnce(t *testing.T) {
@@ -99,68 +95,4 @@ func TestOnlyItsTopicsProducersSeeOrEndATransaction(t *testing.T) {
 		as("a").Expect(0, "a#1")
 		root.Expect(0)
 	})
-}
-
-func TestTransactionsEndOnBothSidesOfAnAcceptedLoss(t *testing.T) {
-	for _, nextStart := range []int64{1<<61 + 1000, 3<<61 + 1000} {
-		r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
-		var before *pb.EndTransactionRequest
-		r.Do(r.Broker(1), func(c *testrig.Client) {
-			k := c.GRPC(testrig.GRPCPort)
-			k.Route()
-			before = prepareInFirstPartition(k, "before", 3600)
-		})
-		r.Do(loseHalfMessages(r, nextStart), func(c *testrig.Client) {
-			k := c.GRPC(testrig.GRPCPort)
-			after := prepareInFirstPartition(k, "after", 0)
-			assert.Equal(t, "256000", after.TransactionId)
-			wrong := &pb.EndTransactionRequest{MessageId: "x", TransactionId: after.TransactionId, Resolution: after.Resolution}
-			assert.Regexp(t, "^INVALID_TRANSACTION_ID", k.End(wrong))
-			assert.Equal(t, []string{after.MessageId}, k.Checks(15*time.Second))
-			for _, end := range []*pb.EndTransactionRequest{after, before} {
-				assert.Equal(t, testrig.GRPCOK, k.End(end))
-				assert.Equal(t, testrig.GRPCOK, k.End(end))
-				k.Expect(2, end.MessageId+"#1")
-			}
-			assert.Empty(t, k.Checks(40*time.Second))
-		})
-	}
-}
-
-// prepareInFirstPartition rolls half messages back until one is in partition 0 of their topic.
-func prepareInFirstPartition(k *testrig.GRPCClient, body string, checkAfterSeconds int64) *pb.EndTransactionRequest {
-	for attempt := 0; ; attempt++ {
-		end := k.Prepare(fmt.Sprint(body, attempt), checkAfterSeconds)
-		position, err := strconv.ParseInt(end.TransactionId, 10, 64)
-		k.Must(err)
-		if position%4 == 0 {
-			return end
-		}
-		end.Resolution = pb.TransactionResolution_ROLLBACK
-		assert.Equal(k.T, testrig.GRPCOK, k.End(end))
-	}
-}
-
-// loseHalfMessages makes partition 0 of the half messages lose its last record, and continue at nextStart. It returns
-// the new leader.
-func loseHalfMessages(r *testrig.Cluster, nextStart int64) *testrig.Node {
-	dead := r.Broker(r.Partition("__half", 0).Owner)
-	alive := r.Other(dead)
-	var lost *pb.EndTransactionRequest
-	r.Do(dead, func(c *testrig.Client) {
-		c.Idle(30 * time.Second) // until all is uploaded
-		k := c.GRPC(testrig.GRPCPort)
-		lost = prepareInFirstPartition(k, "corrupt", 3600)
-		for i := range 4 { // the first writes of new partitions show that the damage is no torn tail
-			k.Topic = &pb.Resource{Name: fmt.Sprint("behind", i)}
-			k.Route()
-		}
-		c.Idle(time.Second)
-	})
-	_, st := r.LoseFrom(dead, "__half", lost.MessageId)
-	accept := &metadatapb.AcceptLoss{
-		Stream: st.ID, LeaderEpoch: st.Holes[0].LeaderEpoch, Operator: "test", NextStart: nextStart, To: &alive.ID,
-	}
-	require.Zero(r.T, r.Propose(alive, accept).GetRefusal())
-	return alive
 }

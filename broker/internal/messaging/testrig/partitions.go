@@ -203,21 +203,16 @@ func (r *Cluster) AwaitAnyLeader() *Node {
 // LoseFromCorrupt kills a broker and damages the record "corrupt" in its WAL. It returns the broker that recovers the
 // WAL, and the stream with its hole.
 func (r *Cluster) LoseFromCorrupt(dead *Node) (*Node, metadata.Stream) {
-	return r.LoseFrom(dead, Topic, "corrupt")
-}
-
-// LoseFrom is LoseFromCorrupt for the record with some text, in partition 0 of any topic.
-func (r *Cluster) LoseFrom(dead *Node, topic, text string) (*Node, metadata.Stream) {
 	heir, ring := r.Add(), r.walOf(dead)
 	r.Start(heir)
 	r.AwaitServing(heir)
 	r.Kill(dead)
 	vol, name := r.Control.Volume("cluster/"+ring.Volume.String()), "ring-"+ring.ID.String()
 	image, _ := vol.Current(name)
-	require.True(r.T, vol.Flip(name, int64(bytes.Index(image, []byte(text))), 1))
+	require.True(r.T, vol.Flip(name, int64(bytes.Index(image, []byte("corrupt"))), 1))
 	r.Drive()
 	var st metadata.Stream
-	id := r.Partition(topic, 0).Stream
+	id := r.Partition(Topic, 0).Stream
 	r.Until(time.Minute, "the hole is quarantined", func() bool {
 		r.State(func(s *metadata.State) { st, _ = s.Stream(id) })
 		return len(st.Holes) == 1 && !st.Holes[0].Quarantine.IsZero()

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"encoding/hex"
-	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
@@ -62,27 +61,7 @@ func (x *Transactions) serveEnd(sc *host.Scope, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	start, end, err := p.Bounds()
-	if err != nil {
-		return nil, err
-	}
-	outcome := errNoTransaction
-	// A finished message has no id to compare, so a success at one offset does not rule out the others.
-	for _, offset := range wholeOffsets(r.offset, start, end, x.cluster.Topics.Gaps(t.ID, r.from.Index)) {
-		r.offset = offset
-		switch err := x.endAt(p, r); {
-		case err == nil:
-			outcome = nil
-		case !errors.Is(err, queuedef.ErrReceipt):
-			return nil, err
-		}
-	}
-	return nil, outcome
-}
-
-// endAt serves a request that has the whole offset of its half message.
-func (x *Transactions) endAt(p *replica.Partition, r endRequest) error {
-	return x.resolve(halfKey{p, r.offset}, func(sc *host.Scope, h *halfHeader, m *queuedef.Message) error {
+	return nil, x.resolve(halfKey{p, r.offset}, func(sc *host.Scope, h *halfHeader, m *queuedef.Message) error {
 		switch {
 		case h.ID != r.id:
 			return errNoTransaction

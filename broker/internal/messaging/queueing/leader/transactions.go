@@ -3,7 +3,6 @@ package leader
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -141,22 +140,10 @@ func (x *Transactions) Prepare(sc *host.Scope, names tenant.Namespace, m *Half) 
 	}
 	to := forward.Partition{Topic: halves.ID, Index: int32(x.cluster.Pick(len(halves.Partitions)))}
 	stored := x.cluster.Forwarder.PublishAndWait(sc, callsite.AppendHalf, to, record)[0]
-	position = positionOf(to.Index, stored.Offset)
 	if stored.Err == nil && stored.Offset > halfOffsetMax {
-		return position, x.checkLeaderFinds(sc, names, position)
+		return 0, errNoPosition
 	}
-	return position, cluster.Translate(stored.Err)
-}
-
-// checkLeaderFinds fails unless the leader finds a waiting half message by a position that lacks some bits of its
-// offset. A leader of an older release would take the message for finished, and confirm a commit without appending it.
-// No transaction has an empty id, so the request ends none.
-func (x *Transactions) checkLeaderFinds(sc *host.Scope, names tenant.Namespace, position int64) error {
-	err := x.End(sc, queuedef.Grantor{Namespace: string(names)}, position, "", false)
-	if errors.Is(err, queuedef.ErrReceipt) {
-		return nil
-	}
-	return cmp.Or(err, errNoPosition)
+	return positionOf(to.Index, stored.Offset), cluster.Translate(stored.Err)
 }
 
 // recordOf returns the record that stores a half message, and chooses the partition that the message is meant for. It

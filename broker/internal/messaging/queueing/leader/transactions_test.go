@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
-	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/fieldcodec"
 )
 
@@ -36,14 +35,6 @@ func TestAPositionHoldsTheOffsetsThatFollowAnAcceptedLoss(t *testing.T) {
 			require.Equal(t, partition, gotPartition)
 			require.Equal(t, offset, gotOffset)
 		}
-	}
-}
-
-func TestTheLeaderInfersTheHighestBitsOfAnOffset(t *testing.T) {
-	const jump = 1 << 62
-	gaps := []replica.Gap{{From: 10, To: jump + 5}}
-	for low, want := range map[int64][]int64{1: {1}, 3: {3}, 7: {7, jump + 7}, 15: {jump + 15}, 20: {20}} {
-		require.Equal(t, want, wholeOffsets(low, 2, jump+20, gaps))
 	}
 }
 
