@@ -183,7 +183,7 @@ overlay: ## apply the mutant edits to copies of the source in bin/overlay
 bin/weir-mutants: overlay
 	$(GO) build -buildvcs=auto $(WITH_MUTANTS) -o $@ ./cmd/weir
 
-# The rarest mutants show in about one seed of 100, so each is tried first on the seed that last caught it. The search
+# Some mutants show in fewer than one seed of 200, so each is tried first on the seed that last caught it. The search
 # updates a copy, because `make verify` must not change the source that it verifies.
 CAUGHT = internal/mutant/caught.txt
 mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with its last seed or within 200 others
