@@ -7,6 +7,7 @@ func init() {
 		b := broker.(*Broker)
 		return testhook.Parts{
 			Messaging: b.messaging, Access: b.gateway.Access, Topics: b.topics, QueueState: b.delivery.Queues(),
+			Gateway: b.gateway,
 		}
 	}
 }

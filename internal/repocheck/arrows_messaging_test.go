@@ -153,6 +153,7 @@ var messagingArrows = map[string]arrow{
 
 	"broker/internal/messaging/testhook": {level: 56, may: []string{
 		"broker/internal/access", "broker/internal/delivery", "broker/internal/replica", messagingRoot,
+		"broker/internal/frontend",
 	}},
 
 	"broker/internal/messaging/testrig": {level: 71, below: true},

@@ -10,11 +10,12 @@ import (
 
 // Transfers holds the memory budgets for bytes that are being received or sent, which takes as long as the client makes
 // it. A connection reserves from a budget through a transfer.Hold. The budgets are separate so that a task may wait for
-// one while it holds an earlier one: Logins or Inbound, then the RequestMemory, then Remote, then Outbound.
+// one while it holds an earlier one: Logins or Inbound, then the RequestMemory, then Remote or Gathered, then Outbound.
 type Transfers struct {
 	Logins   *transfer.Budget // what arrives before its sender is authenticated
 	Inbound  *transfer.Budget // requests, until they are whole and have their RequestMemory
 	Remote   *transfer.Budget // large messages of queues, on their way from a leader on another broker
+	Gathered *transfer.Budget // the offsets of share groups, while a request waits for the rest from other brokers
 	Outbound *transfer.Budget // responses, from before they are built until they are written
 }
 
@@ -24,13 +25,14 @@ func NewTransfers(h host.Host, requestMemory int64) Transfers {
 		Logins:   transfer.NewBudget(h, requestMemory/4),
 		Inbound:  transfer.NewBudget(h, requestMemory),
 		Remote:   transfer.NewBudget(h, requestMemory/4),
+		Gathered: transfer.NewBudget(h, requestMemory/4),
 		Outbound: transfer.NewBudget(h, requestMemory/2),
 	}
 }
 
 // Used returns the bytes that all budgets hold.
 func (t Transfers) Used() int64 {
-	return t.Logins.Used() + t.Inbound.Used() + t.Remote.Used() + t.Outbound.Used()
+	return t.Logins.Used() + t.Inbound.Used() + t.Remote.Used() + t.Gathered.Used() + t.Outbound.Used()
 }
 
 // transferOwner returns a client's tenant, or else its user, or else its address.
@@ -71,6 +73,11 @@ func (c *Conn) LoginHoldOf(sender *transfer.Peer) *transfer.Hold {
 // RequestHold returns an empty hold for a request that is arriving.
 func (c *Conn) RequestHold(client *access.Client, sender *transfer.Peer) *transfer.Hold {
 	return c.gateway.Transfers.Inbound.NewHold(transferOwner(client), sender)
+}
+
+// GatherHold returns an empty hold for what a request collects from other brokers before it builds its response.
+func (c *Conn) GatherHold(client *access.Client) *transfer.Hold {
+	return c.gateway.Transfers.Gathered.NewHold(transferOwner(client), nil)
 }
 
 // ResponseHold returns an empty hold for a response that is yet to be built.

@@ -133,15 +133,44 @@ func collect[T any](gs *Groups, of func(*group.Coordinator) []T) (list []T, _ er
 func (gs *Groups) Offsets(
 	sc *host.Scope, id string, stale bool,
 ) (offsets []group.Offset, unstable []group.Part, err error) {
+	return gs.NewOffsetReader(sc, stale, id).Offsets(id)
+}
+
+// OffsetReader is Groups.Offsets in two steps, for a request that must not wait once it holds the memory for its
+// response. It serves only the request for which it was made.
+type OffsetReader struct {
+	groups *Groups
+	err    error // why it cannot read the groups that this broker coordinates
+}
+
+// NewOffsetReader confirms that the broker has not been replaced since the request arrived (rule 28). Whatever is
+// durable here from then on includes every commit that was acknowledged before the request.
+func (gs *Groups) NewOffsetReader(sc *host.Scope, stale bool, ids ...string) OffsetReader {
+	isCoordinated := func(id string) bool {
+		_, err := gs.coordinatorOf(id)
+		return err == nil
+	}
+	switch {
+	case stale || !slices.ContainsFunc(ids, isCoordinated):
+		return OffsetReader{gs, coordinator.ErrLoading}
+	case !gs.storage.ConfirmOwnership(sc):
+		return OffsetReader{gs, coordinator.ErrNotCoordinator}
+	}
+	return OffsetReader{groups: gs}
+}
+
+// Offsets is Groups.Offsets without a wait.
+func (r OffsetReader) Offsets(id string) (offsets []group.Offset, unstable []group.Part, err error) {
+	gs := r.groups
 	g, err := gs.coordinatorOf(id)
 	if err != nil {
 		return nil, nil, err
 	}
-	if stale {
-		return nil, nil, coordinator.ErrLoading
+	if r.err != nil {
+		return nil, nil, r.err
 	}
 	err = g.Do(func() { offsets, unstable = g.coord.Store().Offsets(id), g.coord.Store().Unstable(id) })
-	if err != nil || !gs.storage.ConfirmOwnership(sc) {
+	if err != nil {
 		return nil, nil, coordinator.ErrNotCoordinator
 	}
 	return gs.counting(offsets), slices.DeleteFunc(unstable, func(p group.Part) bool {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
 )
 
@@ -24,13 +25,14 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetFetchRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	stale := s.Topics.CatchUp(sc) != nil
+	reader := s.Groups.NewOffsetReader(sc, stale, fetchedGroups(req)...)
 	if c.version >= 8 {
 		req.Groups = once(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 		for i := range req.Groups {
 			if err := c.reserve(s.Groups.OffsetCount(req.Groups[i].Group) * entryBytes); err != nil {
 				return reply{}, err
 			}
-			out := s.fetchGroupOffsets(sc, req, &req.Groups[i], stale)
+			out := s.fetchGroupOffsets(reader, req, &req.Groups[i])
 			if err := reserveFor(c, &out); err != nil {
 				return reply{}, err
 			}
@@ -46,7 +48,7 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if err := c.reserve(s.Groups.OffsetCount(req.Group) * entryBytes); err != nil {
 		return reply{}, err
 	}
-	read, code := s.readOffsets(sc, req.Group, req.RequireStable, stale)
+	read, code := readOffsets(reader, req.Group, req.RequireStable)
 	resp.ErrorCode = int16(code)
 	want := req.Topics
 	if want == nil && c.version >= 2 {
@@ -77,13 +79,23 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	return encode(c, resp), nil
 }
 
+func fetchedGroups(req *kmsg.OffsetFetchRequest) (ids []string) {
+	if req.Version < 8 {
+		return []string{req.Group}
+	}
+	for i := range req.Groups {
+		ids = append(ids, req.Groups[i].Group)
+	}
+	return ids
+}
+
 func (s *Server) fetchGroupOffsets(
-	sc *host.Scope, req *kmsg.OffsetFetchRequest, want *kmsg.OffsetFetchRequestGroup, stale bool,
+	reader groupcoord.OffsetReader, req *kmsg.OffsetFetchRequest, want *kmsg.OffsetFetchRequestGroup,
 ) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = want.Group
 	byID := req.Version >= 10
-	read, code := s.readOffsets(sc, want.Group, req.RequireStable, stale)
+	read, code := readOffsets(reader, want.Group, req.RequireStable)
 	if code == codeNone && (want.MemberID != nil || want.MemberEpoch >= 0) {
 		code = resultCode(s.Groups.ValidateFetch(want.Group, deref(want.MemberID), want.MemberEpoch))
 	}
@@ -157,8 +169,8 @@ type committed struct {
 	unstable []group.Part // empty unless the request requires stable offsets
 }
 
-func (s *Server) readOffsets(sc *host.Scope, id string, stable, stale bool) (committed, Code) {
-	offsets, unstable, err := s.Groups.Offsets(sc, id, stale)
+func readOffsets(reader groupcoord.OffsetReader, id string, stable bool) (committed, Code) {
+	offsets, unstable, err := reader.Offsets(id)
 	if !stable {
 		unstable = nil
 	}

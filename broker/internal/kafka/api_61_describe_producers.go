@@ -22,23 +22,22 @@ var errTooManyProducers = replica.Explain(replica.ErrPolicy,
 func handleDescribeProducers(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.DescribeProducersRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
-	seen, room := map[partitionRef]bool{}, describedProducersMax
-	for _, rt := range req.Topics {
-		s.wake(rt.Topic, rt.Partitions)
-	}
+	pending := s.awaitProducerSources(sc, req, c.received.Add(replica.ArrivalWait))
+	room := describedProducersMax
 	for _, rt := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: rt.Topic}
 		for _, n := range rt.Partitions {
 			ref := partitionRef{rt.Topic, n}
-			if seen[ref] {
+			source, isPending := pending[ref]
+			if !isPending {
 				continue
 			}
-			seen[ref] = true
+			delete(pending, ref)
 			p, err := buildReserved(c, func() kmsg.DescribeProducersResponseTopicPartition {
 				if room <= 0 {
 					return describedProducers(n, nil, errTooManyProducers)
 				}
-				list, err := s.producersOf(sc, ref, c.received.Add(replica.ArrivalWait))
+				list, err := source.list()
 				return describedProducers(n, list, err)
 			})
 			if err != nil {
@@ -57,15 +56,42 @@ type producerLister interface {
 	Producers() ([]partition.Producer, error)
 }
 
-func (s *Server) producersOf(sc *host.Scope, ref partitionRef, until host.Time) ([]partition.Producer, error) {
-	if err := admin.CheckTopicName(ref.topic); err != nil {
-		return nil, replica.Explain(admin.ErrTopicName, err.Error())
-	}
-	machine, err := s.machineOf(sc, ref, until)
-	if lister, ok := machine.(producerLister); ok {
+// producerSource is a requested partition, or the error that stands for it.
+type producerSource struct {
+	machine replica.Machine
+	err     error
+}
+
+func (p producerSource) list() ([]partition.Producer, error) {
+	if lister, ok := p.machine.(producerLister); ok {
 		return lister.Producers()
 	}
-	return nil, err
+	return nil, p.err
+}
+
+// awaitProducerSources waits for the requested partitions that are waking or on their way here.
+func (s *Server) awaitProducerSources(
+	sc *host.Scope, req *kmsg.DescribeProducersRequest, until host.Time,
+) map[partitionRef]producerSource {
+	for _, rt := range req.Topics {
+		s.wake(rt.Topic, rt.Partitions)
+	}
+	sources := map[partitionRef]producerSource{}
+	for _, rt := range req.Topics {
+		invalid := admin.CheckTopicName(rt.Topic)
+		if invalid != nil {
+			invalid = replica.Explain(admin.ErrTopicName, invalid.Error())
+		}
+		for _, n := range rt.Partitions {
+			ref := partitionRef{rt.Topic, n}
+			source := producerSource{err: invalid}
+			if invalid == nil {
+				source.machine, source.err = s.machineOf(sc, ref, until)
+			}
+			sources[ref] = source
+		}
+	}
+	return sources
 }
 
 // machineOf returns the replica.Machine (the state) of a partition that is open here, even if its topic is internal.

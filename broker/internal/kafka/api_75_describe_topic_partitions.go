@@ -34,19 +34,17 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 			return encode(c, resp), nil
 		}
 	}
+	topics := caughtUpFinder(s, sc, sender, names)
 	if all {
-		topics := s.Topics.All()
-		if err := c.reserve(len(topics) * nameListBytes); err != nil {
+		known := s.Topics.All()
+		if err := c.reserve(len(known) * nameListBytes); err != nil {
 			return reply{}, err
 		}
-		for _, t := range topics {
+		for _, t := range known {
 			names = append(names, t.Name)
 		}
 	}
 	slices.Sort(names)
-	sc, cancel := s.within(sc, 0)
-	defer cancel()
-	topics := topicFinder{s: s, sender: sender}
 	sets := replicaSetsFor(s, c, s.brokersFor(c))
 	room := min(max(int(req.ResponsePartitionLimit), 1), s.Topics.Settings().Int(clustersettings.PartitionsPerPage))
 	for _, name := range slices.Compact(names) {
@@ -77,6 +75,13 @@ func handleDescribeTopicPartitions(s *Server, sc *host.Scope, c *call) (reply, e
 		}
 	}
 	return encode(c, resp), nil
+}
+
+// caughtUpFinder returns a topicFinder that never waits. If a name is unknown, it catches up with the controllers now.
+func caughtUpFinder(s *Server, sc *host.Scope, sender permissions, names []string) topicFinder {
+	isUnknown := func(name string) bool { return s.Topics.Live(name) == nil && sender.may(acl.Describe, acl.Topic, name) }
+	late := slices.ContainsFunc(names, isUnknown) && s.Topics.CatchUp(sc) != nil
+	return topicFinder{s: s, sender: sender, asked: true, late: late}
 }
 
 func pageOf(sender permissions, t *kmsg.MetadataResponseTopic) kmsg.DescribeTopicPartitionsResponseTopic {

@@ -2,12 +2,16 @@ package kafka
 
 import (
 	"cmp"
+	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/transfer"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -15,6 +19,9 @@ type (
 	shareOffsetsTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 	shareOffsetsPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 )
+
+var errNoGatherMemory = replica.Explain(coordinator.ErrNotAvailable,
+	"the broker's memory for the offsets of share groups is in use; describe fewer groups at a time, or raise --memory")
 
 // DescribeShareGroupOffsets (key 90), v0–1.
 //
@@ -27,9 +34,16 @@ func handleDescribeShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply,
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	for _, g := range once(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID }) {
+	groups := once(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
+	gatherer := shareGatherer{s: s, withLag: c.version >= 1, hold: c.conn.client.GatherHold(c.identity)}
+	defer gatherer.hold.Release()
+	gathered := make([]shareOffsets, len(groups))
+	for i, g := range groups {
+		gathered[i] = gatherer.gather(sc, g.GroupID)
+	}
+	for i, g := range groups {
 		out, err := buildReserved(c, func() kmsg.DescribeShareGroupOffsetsResponseGroup {
-			return describeShareOffsets(s, sc, &g, c.version >= 1)
+			return describeShareOffsets(s, &g, gathered[i])
 		})
 		if err != nil {
 			return reply{}, err
@@ -39,22 +53,49 @@ func handleDescribeShareGroupOffsets(s *Server, sc *host.Scope, c *call) (reply,
 	return encode(c, resp), nil
 }
 
+// shareOffsets are the offsets of one group, or the error that stands for them.
+type shareOffsets struct {
+	offsets []share.Offset
+	err     error
+}
+
+// shareGatherer asks other brokers for the offsets of one request's groups. What it has counts against a budget of its
+// own, so that a broker that does not respond delays no other kind of response.
+type shareGatherer struct {
+	s       *Server
+	withLag bool
+	hold    *transfer.Hold
+	bytes   int
+}
+
+// gather drops offsets for which there is no room, waits for memory, and asks again.
+func (g *shareGatherer) gather(sc *host.Scope, group string) shareOffsets {
+	if !g.s.Member.HasLevel(metadata.LevelTransactions) {
+		return shareOffsets{err: errShareLevel}
+	}
+	offsets, err := g.s.Shares.Offsets(sc, group, g.withLag)
+	wanted := g.bytes + heapBytes(reflect.ValueOf(offsets))
+	if wanted > unchargedMax && !g.hold.TryResize(wanted) {
+		if g.hold.Resize(sc, 0, wanted, wanted) != nil {
+			return shareOffsets{err: errNoGatherMemory}
+		}
+		offsets, err = g.s.Shares.Offsets(sc, group, g.withLag)
+	}
+	g.bytes = wanted
+	return shareOffsets{offsets, err}
+}
+
 func describeShareOffsets(
-	s *Server, sc *host.Scope, g *kmsg.DescribeShareGroupOffsetsRequestGroup, withLag bool,
+	s *Server, g *kmsg.DescribeShareGroupOffsetsRequestGroup, found shareOffsets,
 ) kmsg.DescribeShareGroupOffsetsResponseGroup {
 	out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
-	var offsets []share.Offset
-	err := errShareLevel
-	if s.Member.HasLevel(metadata.LevelTransactions) {
-		offsets, err = s.Shares.Offsets(sc, g.GroupID, withLag)
-	}
 	switch {
-	case err != nil:
-		out.ErrorCode, out.ErrorMessage = shareError(err)
+	case found.err != nil:
+		out.ErrorCode, out.ErrorMessage = shareError(found.err)
 	case g.Topics == nil:
-		out.Topics = s.allShareOffsets(offsets)
+		out.Topics = s.allShareOffsets(found.offsets)
 	default:
-		out.Topics = s.selectShareOffsets(offsets, g.Topics)
+		out.Topics = s.selectShareOffsets(found.offsets, g.Topics)
 	}
 	return out
 }

@@ -13,7 +13,8 @@ import (
 
 // A small request can ask for a response as large as the broker's state. Its handler reserves outbound memory (the
 // broker's budget for responses that are being sent) before it builds that response, so that a burst of such requests
-// takes turns. Fetch and ShareFetch have rules of their own.
+// takes turns. It first finishes every wait for another node, the store or a partition, because all other large
+// responses would wait with it. Fetch and ShareFetch have rules of their own.
 
 const (
 	// unchargedMax is the size up to which a response needs no outbound memory.

@@ -3,6 +3,7 @@ package testhook
 import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/messaging"
 	"github.com/weirmq/weir/broker/internal/replica"
 )
@@ -11,6 +12,7 @@ import (
 type Parts struct {
 	Messaging  *messaging.Service
 	Access     *access.Control
+	Gateway    *frontend.Gateway
 	Topics     *replica.Topics
 	QueueState *delivery.Queues
 }
