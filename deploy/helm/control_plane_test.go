@@ -232,6 +232,7 @@ func TestOnKubernetes(t *testing.T) {
 	t.Run("external", func(t *testing.T) { testExternal(t, c.namespace(t, "external")) })
 	t.Run("zones", func(t *testing.T) { testZones(t, c.namespace(t, "zones")) })
 	t.Run("provider", func(t *testing.T) { testProvider(t, c.namespace(t, "provider")) })
+	t.Run("removed pools", func(t *testing.T) { testRemovedPools(t, c.namespace(t, "pools")) })
 	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, c.namespace(t, "upgrade")) })
 	t.Run("upgrade from an older chart", func(t *testing.T) { testRepairOfAnOlderChart(t, c.namespace(t, "older")) })
 	t.Run("cluster", func(t *testing.T) { testCluster(t, c.namespace(t, "cluster")) })

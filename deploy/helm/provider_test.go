@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,12 +43,12 @@ func (r *fleetRig) resize(market fleet.Market, desired int) fleet.Pool {
 	return r.pool(market)
 }
 
-func testProvider(t *testing.T, n *namespace) {
+func newFleetRig(t *testing.T, n *namespace) *fleetRig {
 	n.helm("install", "weir", "weir", required,
 		"--set=autoscaling.enabled=true,autoscaling.min=2,autoscaling.spot.enabled=true,autoscaling.spot.nodeSelector.spot=a")
 	h, err := oshost.New(oshost.Config{Data: t.TempDir(), Node: "test", Log: slog.DiscardHandler})
 	require.NoError(t, err)
-	defer h.Close(nil)
+	t.Cleanup(func() { h.Close(nil) })
 	r, scope := &fleetRig{namespace: n, credentials: t.TempDir()}, make(chan *host.Scope)
 	h.Go(nil, "test", func(sc *host.Scope) { scope <- sc; <-sc.Done() })
 	r.sc = <-scope
@@ -57,6 +58,24 @@ func testProvider(t *testing.T, n *namespace) {
 	})
 	require.NoError(t, err)
 	eventually(t, "the StatefulSets' pods to be admitted", func() bool { return len(n.pods("")) == 6 })
+	return r
+}
+
+func testRemovedPools(t *testing.T, n *namespace) {
+	r := newFleetRig(t, n)
+	r.resize(fleet.OnDemand, 2)
+	r.resize(fleet.Spot, 2)
+	n.helm("upgrade", "weir", "weir", "--reuse-values", "--set=autoscaling.zones={a,b},controller.repair=true")
+	eventually(t, "the garbage collector to see that the pool is gone", func() bool {
+		return !strings.Contains(string(n.call("GET", "pods?labelSelector=weir-fleet", "")), `"name":"weir-spot"`)
+	})
+	require.Len(t, n.pods("weir-fleet"), 4)
+	n.helm("uninstall", "weir")
+	eventually(t, "the fleet to be garbage collected", func() bool { return len(n.pods("weir-fleet")) == 0 })
+}
+
+func testProvider(t *testing.T, n *namespace) {
+	r := newFleetRig(t, n)
 	r.testTerminate(t)
 	r.testRefusal(t)
 	r.testCredentials(t)

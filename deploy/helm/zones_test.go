@@ -70,8 +70,8 @@ func TestChartRendersPoolsAndRouting(t *testing.T) {
 			"--kubernetes-spot-template=a=weir-spot-a,B_1=weir-spot-b-1\n": 1,
 			`{"market":"spot","topology.kubernetes.io/zone":"B_1"}`:        1,
 
-			"kind: PodTemplate": 4, "--rack=B_1\n": 2, "--zone-routing\n": 5, "--zone-routing-min-rate=0\n": 5,
-			"--zone-subnets=c=fd00::/8": 5,
+			"kind: PodTemplate": 5, "--rack=B_1\n": 2, "--zone-routing\n": 6, "--zone-routing-min-rate=0\n": 6,
+			"--zone-subnets=c=fd00::/8": 6,
 		})
 }
 

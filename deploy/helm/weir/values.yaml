@@ -87,7 +87,7 @@ autoscaling:
   schedule: []
   timeZone: UTC
   # A pool of brokers in each of these zones, such as [us-east-1a, us-east-1b, us-east-1c]. max must allow two in each.
-  # Default: one pool, whose zones the scheduler chooses. Removing a pool deletes its pods.
+  # Default: one pool, whose zones the scheduler chooses. The pods of a removed pool run until you delete them.
   zones: []
   # Prefer pods on spot nodes, and fall back to the brokers' own placement while those are unschedulable.
   spot:

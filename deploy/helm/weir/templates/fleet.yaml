@@ -9,12 +9,17 @@
     {{- $_ := set $templates $name (set $context "name" $name) }}
   {{- end }}
 {{- end }}
+{{- /* The template without a zone exists in any case and owns all pods, so that removing a pool deletes none. */}}
+{{- $plain := dict "root" . "role" "fleet" "spot" false "zone" "" }}
+{{- $owner := include "weir.pool" $plain }}
+{{- $_ := set $templates $owner (set $plain "name" $owner) }}
 {{- range $context := $templates }}
 ---
 apiVersion: v1
 kind: PodTemplate
 metadata:
   {{- include "weir.metadata" $context | nindent 2 }}
+  annotations: {weir-fleet-owner: {{ quote $owner }}}
 template:
   {{- include "weir.pod" $context | nindent 2 }}
 {{- end }}

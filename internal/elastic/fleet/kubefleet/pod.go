@@ -9,6 +9,10 @@ import (
 // poolLabel marks the pods of a pool with the name of their PodTemplate.
 const poolLabel = "weir-fleet"
 
+// ownerAnnotation on a PodTemplate names another that also owns its pods. Kubernetes deletes a pod once all its owners
+// are gone, so with only one, the removal of a pool would stop all its brokers at once.
+const ownerAnnotation = "weir-fleet-owner"
+
 type objectMeta struct {
 	Name              string            `json:"name,omitempty"`
 	UID               string            `json:"uid,omitempty"`
@@ -71,11 +75,15 @@ type podTemplate struct {
 	Template manifest
 }
 
-// instantiate returns a pod that the template owns, so that deleting the template deletes the pod.
-func (t *podTemplate) instantiate(name string) manifest {
+func (t *podTemplate) reference(isController bool) ownerReference {
+	return ownerReference{"v1", "PodTemplate", t.Metadata.Name, t.Metadata.UID, isController}
+}
+
+// instantiate returns a pod that is deleted with the last of its owners.
+func (t *podTemplate) instantiate(name string, owners []ownerReference) manifest {
 	m := manifest{Spec: map[string]json.RawMessage{}, Metadata: objectMeta{
 		Name: name, Labels: map[string]string{}, Annotations: t.Template.Metadata.Annotations,
-		OwnerReferences: []ownerReference{{"v1", "PodTemplate", t.Metadata.Name, t.Metadata.UID, true}},
+		OwnerReferences: owners,
 	}}
 	maps.Copy(m.Metadata.Labels, t.Template.Metadata.Labels)
 	m.Metadata.Labels[poolLabel] = t.Metadata.Name

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"time"
@@ -160,12 +161,16 @@ func (p *Provider) launch(ctx context.Context, pool fleet.Named, count int, take
 	if err != nil {
 		return fmt.Errorf("read PodTemplate %s: %w", pool.Name, err)
 	}
+	owners, err := p.ownersFor(ctx, &template)
+	if err != nil {
+		return err
+	}
 	for number := 0; count > 0; number++ {
 		name := fmt.Sprintf("%s-%d", pool.Name, number)
 		if taken[name] {
 			continue
 		}
-		err := send(ctx, p.api, http.MethodPost, "pods", template.instantiate(name))
+		err := send(ctx, p.api, http.MethodPost, "pods", template.instantiate(name, owners))
 		if hasStatus(err, http.StatusConflict) {
 			var other pod
 			other, err = get[pod](ctx, p.api, "pods/"+name)
@@ -179,6 +184,21 @@ func (p *Provider) launch(ctx context.Context, pool fleet.Named, count int, take
 		count--
 	}
 	return nil
+}
+
+// ownersFor returns the owners of a template's pods. The one that lasts longer is their controller, because kubectl
+// drain refuses a pod that has none.
+func (p *Provider) ownersFor(ctx context.Context, template *podTemplate) ([]ownerReference, error) {
+	name := template.Metadata.Annotations[ownerAnnotation]
+	if name == "" || name == template.Metadata.Name {
+		return []ownerReference{template.reference(true)}, nil
+	}
+	owner, err := get[podTemplate](ctx, p.api, "podtemplates/"+url.PathEscape(name))
+	if err != nil {
+		return nil, fmt.Errorf("read PodTemplate %s: %w; correct the annotation %s of PodTemplate %s", name, err,
+			ownerAnnotation, template.Metadata.Name)
+	}
+	return []ownerReference{owner.reference(true), template.reference(false)}, nil
 }
 
 // remove deletes a pod with its own grace period, unless it is gone or no longer matches.

@@ -111,6 +111,19 @@ func TestDescribe(t *testing.T) {
 	}}, pools)
 }
 
+func TestAPodAlsoBelongsToTheOwnerThatItsTemplateNames(t *testing.T) {
+	annotated := strings.Replace(templateJSON, `"uid"`, `"annotations": {"weir-fleet-owner": "all"}, "uid"`, 1)
+	template := exchange{getTemplate, "", 200, annotated}
+	created := create("b-0", 201)
+	created.body = strings.NewReplacer("true", "false",
+		"[", `[{"apiVersion":"v1","kind":"PodTemplate","name":"all","uid":"o","controller":true},`).Replace(created.body)
+	p, sc := stub(t,
+		listing(), template, exchange{"GET podtemplates/all", "", 404, ""},
+		listing(), template, exchange{"GET podtemplates/all", "", 200, `{"metadata": {"name": "all", "uid": "o"}}`}, created)
+	require.ErrorContains(t, p.Resize(sc, fleet.Spot, 1), ownerAnnotation)
+	require.NoError(t, p.Resize(sc, fleet.Spot, 1))
+}
+
 func TestResize(t *testing.T) {
 	const unchanged = `,"resourceVersion":"7"`
 	template := exchange{getTemplate, "", 200, templateJSON}
@@ -185,7 +198,7 @@ func FuzzInstantiate(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var template podTemplate
 		if json.Unmarshal(data, &template) == nil {
-			m := template.instantiate("b-0")
+			m := template.instantiate("b-0", nil)
 			_, err := json.Marshal(m)
 			require.NoError(t, err)
 			require.Equal(t, template.Metadata.Name, m.Metadata.Labels[poolLabel])
