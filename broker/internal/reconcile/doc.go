@@ -17,7 +17,7 @@
 //   - The first live broker removes a binding that has lost its source or destination, and an auto-delete exchange
 //     that has lost its last binding. These are listed every minute, which is also the longest pause after a failure.
 //   - The volume of a released WAL is removed by the broker that released it, by the WAL's own broker, or by the
-//     first live broker if the WAL's own is not live. These are listed every hour, and the longest pause after a
+//     first live broker if the WAL's own is not live. These are listed every minute, and the longest pause after a
 //     failure is 5 minutes.
 //
 // A direct attempt that fails, such as the deletion of an exclusive queue before connection.close-ok, wakes its
@@ -31,8 +31,8 @@
 // # Waits
 //
 //   - While delete.topic.enable is false, exclusive queues stay. The loop deletes them once it is true again.
-//   - A volume that another broker has released waits for an hour after it is first listed, because that broker may
-//     be deleting it. A broker that starts deletes its own at once.
+//   - A volume that another broker has released waits for 10 minutes after it is first listed, because that broker
+//     may be deleting it. A broker that starts deletes its own at once.
 //   - The volume of a WAL that was never opened is deleted twice, an hour apart, because the call that creates it may
 //     have timed out and still take effect. Only then does the metadata forget the WAL.
 //

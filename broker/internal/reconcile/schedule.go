@@ -19,6 +19,8 @@ type Pace struct {
 	// Every is the longest time between two listings. It is also the pause before an orphan that is still listed after a
 	// successful removal is removed again.
 	Every time.Duration
+	// ListEvery, unless 0, replaces Every as the longest time between two listings.
+	ListEvery time.Duration
 	// Retry has the pauses after the failed removals of one orphan.
 	Retry backoff.Exponential
 	// AtOnce bounds the removals that run at the same time.
@@ -65,7 +67,7 @@ func (s *schedule) passBy(at host.Time) { s.wantedAt = min(s.wantedAt, at) }
 
 // begin precedes the listing, so that a passBy during the listing causes another pass.
 func (s *schedule) begin(now host.Time) {
-	s.wantedAt = now.Add(s.pace.Every)
+	s.wantedAt = now.Add(cmp.Or(s.pace.ListEvery, s.pace.Every))
 	s.allowedAt = now.Add(listGap)
 }
 

@@ -28,6 +28,7 @@ const (
 	// they are an hour apart.
 	lateCreateWait = 30 * time.Second
 
+	listEvery      = time.Minute      // a listing only reads the metadata
 	deleteRetryMax = 5 * time.Minute  // each attempt calls the provider, and each failure is logged
 	deleteTimeout  = 10 * time.Minute // far longer than a provider takes to detach and delete a volume
 	deletesAtOnce  = 8
@@ -40,7 +41,7 @@ func (vs *volumes) reconcileReleased() {
 	reconcile.Register(vs.cfg.Reconciler, reconcile.Kind[metadata.WAL]{
 		Name: releasedVolumes, Failing: failing.WALRemove, List: vs.listReleased, Remove: vs.deleteListed,
 		Pace: reconcile.Pace{
-			Every: vs.sweepEvery(), AtOnce: deletesAtOnce, Timeout: deleteTimeout,
+			Every: vs.sweepEvery(), ListEvery: min(listEvery, vs.sweepEvery()), AtOnce: deletesAtOnce, Timeout: deleteTimeout,
 			Retry: backoff.Exponential{Min: recoverRetryMin, Max: min(deleteRetryMax, vs.sweepEvery())},
 		},
 	})
@@ -57,13 +58,14 @@ func (vs *volumes) released(s *metadata.State) (list []metadata.WAL) {
 	return list
 }
 
-// listReleased implements reconcile.Kind.List. A WAL waits for one sweep interval, because the broker that released it
+// listReleased implements reconcile.Kind.List. A WAL waits for deleteTimeout, because the broker that released it
 // may still have its files open, or be deleting them. That is not so for the WALs that this broker has closed itself,
 // or for its own at startup.
 func (vs *volumes) listReleased() (list []reconcile.Orphan[metadata.WAL]) {
 	starting := !vs.listed
 	vs.listed = true
 	closed := vs.closedWALs()
+	delay := min(deleteTimeout, vs.sweepEvery())
 	vs.meta.Read(func(s *metadata.State) {
 		others := vs.inDirectories() || vs.member.IsFirstLive(s)
 		for _, w := range vs.released(s) {
@@ -73,7 +75,7 @@ func (vs *volumes) listReleased() (list []reconcile.Orphan[metadata.WAL]) {
 			case closed[w.ID] || own && starting:
 				list = append(list, reconcile.Orphan[metadata.WAL]{ID: w.ID.String(), Value: w})
 			case own || others && !maker.Live:
-				list = append(list, reconcile.Orphan[metadata.WAL]{ID: w.ID.String(), Value: w, Delay: vs.sweepEvery()})
+				list = append(list, reconcile.Orphan[metadata.WAL]{ID: w.ID.String(), Value: w, Delay: delay})
 			}
 			delete(closed, w.ID)
 		}

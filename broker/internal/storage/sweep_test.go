@@ -116,3 +116,16 @@ func TestAFailedDeletionOfAVolumeIsRepeatedBeforeTheNextSweep(t *testing.T) {
 		})
 	}
 }
+
+func TestAVolumeThatItsRecovererLeftBehindIsDeletedWithinMinutes(t *testing.T) {
+	meta := &localMetadata{state: metadata.NewState()}
+	provider := &oneVolume{exists: true}
+	w := reconciling(1, meta, Config{Volumes: provider}, func(*host.Scope, *volumes) {})
+	require.NoError(t, w.RunUntil(host.Time(time.Second)))
+	*meta = *withReleasedWAL(t)
+	require.NoError(t, w.RunUntil(host.Time(deleteTimeout)))
+	require.True(t, provider.exists, "the recoverer may still be deleting it")
+	require.NoError(t, w.RunUntil(host.Time(deleteTimeout+2*time.Minute)))
+	require.False(t, provider.exists)
+	require.NoError(t, w.Close())
+}
