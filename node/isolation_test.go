@@ -204,6 +204,32 @@ func TestARestartedBrokerIsNotUnreachable(t *testing.T) {
 	}
 }
 
+// A new controller leader gives every broker a whole lease, also one that was about to be fenced.
+func TestAnElectionDoesNotMakeADeadBrokerUnreachable(t *testing.T) {
+	const lease = 20 * time.Second
+	c := deviceCrowd(t, 5, func(p *peer) { p.cfg.Lease = lease })
+	c.fill(8)
+	for _, p := range []*peer{c.list[0], c.list[1], c.list[4]} {
+		c.connectDevices(p, 30) // whose sessions make the brokers call each other
+	}
+	c.pass(5 * time.Second)
+	c.kill(c.list[3])
+	c.pass(lease - 2*time.Second)
+	leads := func(p *peer) bool {
+		_, leads := p.node.Explain()
+		return leads
+	}
+	c.kill(c.list[slices.IndexFunc(c.list[:3], leads)])
+	for range 60 {
+		c.pass(500 * time.Millisecond)
+		for _, p := range c.list {
+			if p.node != nil {
+				require.False(t, p.node.Health().Has(health.PeerUnreachable), "%+v", p.node.Health())
+			}
+		}
+	}
+}
+
 func TestHealthNamesALiveBrokerThatAcceptsNoConnection(t *testing.T) {
 	c := deviceCrowd(t, 4, func(p *peer) {
 		if p.id == 4 {

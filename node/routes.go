@@ -12,9 +12,14 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// fenceSlack is how much longer than a lease the controllers may take to fence a dead broker. A broker that is
-// unreachable for longer and still live has a failed link instead.
+// fenceSlack is how much longer than a lease the controllers may take to fence a dead broker.
 const fenceSlack = 5 * time.Second
+
+// fencedWithin returns the time after which a broker that is unreachable and still live has a failed link. The
+// controllers may lose their leader just before the fence, which this node notices only when its own lease ends.
+func fencedWithin(lease time.Duration) time.Duration {
+	return lease + max(fenceSlack, lease+peerLinksEvery)
+}
 
 // routes relays the node's connections through the controllers when a direct link has failed (rule 90). The router's
 // tasks start with the first connection, while the node is still being set up, so they read only these atomic fields.
@@ -30,15 +35,17 @@ type routes struct {
 type liveBroker struct {
 	id    int32
 	epoch int64
+	term  uint64 // of the controller leader; a new one gives every broker a whole lease again
 	since host.Time
 }
 
-// stillLive reports whether the epoch is live in the current metadata. The controllers may have fenced it since the
-// last refresh.
+// stillLive reports whether the epoch is live in the current metadata. The controllers may have fenced it, or
+// elected another leader, since the last refresh.
 func (b liveBroker) stillLive(n *Node) (live bool) {
 	n.Metadata().Read(func(s *metadata.State) {
 		current, _ := s.Broker(b.id)
-		live = current.Live && current.Epoch == b.epoch
+		_, term := s.Index()
+		live = current.Live && current.Epoch == b.epoch && term == b.term
 	})
 	return live
 }
@@ -59,17 +66,21 @@ func (r *routes) refresh(n *Node) {
 		hasQuorum = n.controller.Status().Leader.Member != 0
 	}
 	var brokers []metadata.Broker
+	var term uint64
 	if hasQuorum {
-		n.Metadata().Read(func(s *metadata.State) { brokers = s.Brokers() })
+		n.Metadata().Read(func(s *metadata.State) {
+			brokers = s.Brokers()
+			_, term = s.Index()
+		})
 	}
 	before, live := *r.live.Load(), map[string]liveBroker{}
 	for _, b := range brokers {
 		switch known := before[b.Address]; {
 		case !b.Live:
-		case known.epoch == b.Epoch:
+		case known.epoch == b.Epoch && known.term == term:
 			live[b.Address] = known
 		default:
-			live[b.Address] = liveBroker{b.ID, b.Epoch, n.h.Now()}
+			live[b.Address] = liveBroker{b.ID, b.Epoch, term, n.h.Now()}
 		}
 	}
 	r.live.Store(&live)
@@ -105,7 +116,7 @@ func (r *routes) facts(n *Node) (links []health.Link) {
 			links = append(links, health.Link{From: n.id(), To: f.Node, Relayed: true, Relay: f.RelayNode})
 		// No path reaches the broker, yet the controllers have had time to fence it and have not. So the broker is alive, and
 		// the link is at fault.
-		case live && f.ProbedAt.Sub(max(f.Since, b.since)) >= leases.Length+fenceSlack:
+		case live && f.ProbedAt.Sub(max(f.Since, b.since)) >= fencedWithin(leases.Length):
 			if b.stillLive(n) {
 				links = append(links, health.Link{From: n.id(), To: b.id})
 			}
