@@ -55,13 +55,15 @@ type Cluster struct {
 	cfg        Config
 	controller *member
 	brokers    []*member // by id, from 1
+	outagesEnd host.Time // when the last outage of the store ends
 }
 
 // member is a machine that runs weir.
 type member struct {
 	*sim.Machine
-	cfg node.Config
-	up  *node.Node // nil unless it serves, and is not leaving
+	cfg       node.Config
+	up        *node.Node // nil unless it serves, and is not leaving
+	noticedAt host.Time  // when it got its termination notice; 0 if it has none
 }
 
 func (m *member) String() string { return strings.TrimSuffix(m.Name(), Domain) }
@@ -112,6 +114,7 @@ func listenersOf(machine string) broker.Listeners {
 // boot starts a node, and fails the world if that exits by itself.
 func (c *Cluster) boot(m *member) {
 	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
+	m.noticedAt = 0
 	m.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := m.cfg
 		cfg.Store = c.World.Store(h)
@@ -123,12 +126,21 @@ func (c *Cluster) boot(m *member) {
 			}
 			err = up.Failed(sc)
 		}
-		// A broker that leaves during an outage of the store gives up with an error, and another recovers its WAL.
-		isLeaving := up != nil && m.up != up
-		if err != nil && sc.Err() == nil && !isLeaving {
-			c.World.Fail(fmt.Errorf("%s has exited: %w", m, err))
+		if sc.Err() == nil {
+			c.judgeExit(m, err)
 		}
 	})
+}
+
+// judgeExit fails the world if a node has ended with an error that no fault explains.
+func (c *Cluster) judgeExit(m *member, err error) {
+	switch {
+	case err == nil:
+	case m.noticedAt != 0 && m.noticedAt < c.outagesEnd: // a server does the same, and another broker recovers its WAL
+		c.cfg.Note(fmt.Sprintf("%s gives up its stop, which met an outage of the object store: %q", m, err))
+	default:
+		c.World.Fail(fmt.Errorf("%s has exited: %w", m, err))
+	}
 }
 
 // Hosts returns the host names of the brokers, in the order of their ids. Any goroutine may call it.

@@ -28,8 +28,7 @@ type Injector struct {
 	plan      []Fault // that have not been set off
 	requests  int
 	stopped   bool
-	proposals int       // of moves, which are under way
-	outages   host.Time // when the last outage of the store ends
+	proposals int // of moves, which are under way
 	// onFault is told of each fault that happens. One that finds no target does not.
 	onFault func(f Fault, text string)
 }
@@ -44,7 +43,7 @@ func (in *Injector) Stop() { in.stopped = true }
 
 // HasHealed reports whether the faults that have happened are over.
 func (in *Injector) HasHealed() bool {
-	return in.proposals == 0 && in.cluster.World.Now() >= in.outages && in.cluster.IsWhole()
+	return in.proposals == 0 && in.cluster.World.Now() >= in.cluster.outagesEnd && in.cluster.IsWhole()
 }
 
 // CountRequest sets off the faults that wait for the request that the application is about to send.
@@ -94,7 +93,7 @@ func (in *Injector) stopStore(f Fault) {
 	world := in.cluster.World
 	in.onFault(f, fmt.Sprintf("the object store does not respond for %v", f.Lasts))
 	world.Inject(fault.Step{Kind: fault.StoreOutage, Target: sim.StoreNode, For: f.Lasts})
-	in.outages = max(in.outages, world.Now().Add(f.Lasts+1))
+	in.cluster.outagesEnd = max(in.cluster.outagesEnd, world.Now().Add(f.Lasts+1))
 }
 
 // crash ends a broker's process. Its machine refuses connections until the restart.
@@ -115,6 +114,7 @@ func (in *Injector) release(f Fault, m *member, rng *rand.Rand) {
 	in.onFault(f, fmt.Sprintf("%s gets a spot termination notice of %v", m, notice))
 	up := m.up
 	m.up = nil
+	m.noticedAt = in.cluster.World.Now()
 	incarnation := m.Incarnation()
 	end := func(how string) {
 		if m.Incarnation() == incarnation {
@@ -124,7 +124,10 @@ func (in *Injector) release(f Fault, m *member, rng *rand.Rand) {
 	}
 	in.cluster.World.After(host.Time(notice), func() { end("loses its machine before its drain is complete") })
 	m.Host().Go(nil, "notice", func(sc *host.Scope) {
-		_ = up.Leave(sc, noticeDrain) // a failover completes what the drain could not, as when no other broker is left
+		err := up.Leave(sc, noticeDrain)
+		if sc.Err() == nil && m.Incarnation() == incarnation {
+			in.cluster.judgeExit(m, err)
+		}
 		in.cluster.World.After(0, func() { end("has exited") })
 	})
 }
