@@ -68,6 +68,8 @@ type Config struct {
 	Stream    stream.Config
 	// WALCommit is the WAL's commit policy. The zero value does not wait on a volume; see objectwal.Config.Commit.
 	WALCommit wal.CommitPolicy
+	// WALPutPrice is quoted in the advice for clients that wait for the request budget.
+	WALPutPrice PutPrice
 
 	// Nonce is the nonce of the broker's registration; zero = a random one.
 	Nonce metadata.UUID

@@ -118,6 +118,9 @@ func (b *Broker) Endpoints() []Endpoint { return b.gateway.Endpoints() }
 func (b *Broker) HeldBack() []*HeldBack { return b.gateway.HeldBack() }
 
 func (b *Broker) watchWALBudget(sc *host.Scope) error {
-	b.gateway.WatchWALBudget(sc, b.Log().Stats)
+	b.gateway.WatchWALBudget(sc, b.Log().Stats, b.cfg.WALPutPrice)
 	return nil
 }
+
+// PutPrice is what the store of an object WAL charges. The zero value stands for S3 in us-east-1.
+type PutPrice = frontend.PutPrice

@@ -163,6 +163,8 @@ type Config struct {
 	// WALCommit is the commit policy of the broker's WAL; Default is adaptive. The zero value does not wait on a volume,
 	// and waits for WALLinger on an object WAL, unless that is objectwal.NoLinger.
 	WALCommit wal.CommitPolicy
+	// WALPutPrice is quoted in the advice for clients that wait for the request budget.
+	WALPutPrice broker.PutPrice
 	// Waits, unless nil, is told what the node waits for, so that its owner can report that before Start returns.
 	Waits *health.Waits
 	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage.
@@ -235,7 +237,7 @@ func (c *Config) broker() broker.Config {
 		OpenFiles:     c.OpenFiles,
 		ScrubRate:     c.ScrubRate,
 		UsageEvery:    c.UsageEvery,
-		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit,
+		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit, WALPutPrice: c.WALPutPrice,
 		ClientMemory:    memory.clients,
 		ProducerMemory:  memory.producers,
 		PartitionMemory: c.partitionMemory(),

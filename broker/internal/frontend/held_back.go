@@ -32,15 +32,18 @@ func (c *Conn) HeldBack() (report holdback.Report, advice string) {
 // ReadsContinuously is Protocol.ReadsContinuously.
 func (c *Conn) ReadsContinuously() bool { return c.readsContinuously }
 
+// PutPrice is what HeldBack quotes for a higher request budget.
+type PutPrice = holdback.PutPrice
+
 // WatchWALBudget samples the request budget of an object WAL until sc ends, so that HeldBack can tell whether
 // acknowledgements wait for it.
-func (g *Gateway) WatchWALBudget(sc *host.Scope, stats func() wal.Stats) {
+func (g *Gateway) WatchWALBudget(sc *host.Scope, stats func() wal.Stats, price PutPrice) {
 	before := stats()
 	for g.h.Sleep(sc, budgetSampleEvery) == nil {
 		after := stats()
 		waited := after.BudgetWait - before.BudgetWait
 		share := waited.Seconds() / budgetSampleEvery.Seconds()
-		g.budget.Store(&holdback.Budget{PutsPerSecond: after.Budget, WaitShare: share})
+		g.budget.Store(&holdback.Budget{PutsPerSecond: after.Budget, WaitShare: share, Price: price})
 		before = after
 	}
 }

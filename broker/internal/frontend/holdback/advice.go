@@ -1,6 +1,7 @@
 package holdback
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -8,6 +9,13 @@ import (
 
 // usdPerMonth is the price of one PUT a second in Amazon S3's us-east-1. A test compares it with the built-in table.
 const usdPerMonth = 13.14
+
+// PutPrice is what the store of an object WAL charges. The zero value stands for S3 in us-east-1.
+type PutPrice struct {
+	PerMonth float64 // for one PUT a second
+	Currency string
+	Source   string // completes "at the prices of"
+}
 
 // Client is what the broker knows of the program behind a connection.
 type Client struct {
@@ -68,10 +76,11 @@ func Advise(r Report, client Client, budget Budget) string {
 	case ClientWindow:
 		return describeWindow(r.Window) + " " + client.cure()
 	case WALBudget:
+		price := cmp.Or(budget.Price, PutPrice{usdPerMonth, "USD", "S3 in us-east-1"})
 		return fmt.Sprintf("%s Acknowledgements wait for the WAL's budget of %s PUTs a second. %s "+
-			"Or raise weir.wal.budget: %s would cost up to %.0f USD a month more for each broker, at the prices of S3 in "+
-			"us-east-1.", describeWindow(r.Window), formatRate(budget.PutsPerSecond), client.cure(),
-			formatRate(2*budget.PutsPerSecond), budget.PutsPerSecond*usdPerMonth)
+			"Or raise weir.wal.budget: %s would cost up to %.0f %s a month more for each broker, at the prices of %s.",
+			describeWindow(r.Window), formatRate(budget.PutsPerSecond), client.cure(),
+			formatRate(2*budget.PutsPerSecond), budget.PutsPerSecond*price.PerMonth, price.Currency, price.Source)
 	case Unread:
 		return "The broker does not read this connection for most of the time, so requests wait in the client. " +
 			"Check the client's quotas, and whether the WAL or the object store is slow. Otherwise raise --memory, " +

@@ -42,6 +42,7 @@ var Causes = []Cause{ClientWindow, WALBudget, Unread}
 type Budget struct {
 	PutsPerSecond float64
 	WaitShare     float64 // the part of the recent time for which an object waited for the budget
+	Price         PutPrice
 }
 
 // delays reports whether the budget accounts for a good part of an acknowledgement's latency.

@@ -171,4 +171,6 @@ func TestAdviceGivesThePriceOfAHigherBudget(t *testing.T) {
 	advice := Advise(Report{Cause: WALBudget, Window: 1}, Client{Protocol: "SQS"}, Budget{PutsPerSecond: 10})
 	assert.Contains(t, advice, "SendMessageBatch")
 	assert.Contains(t, advice, "raise weir.wal.budget: 20 would cost up to 131 USD a month more")
+	advice = Advise(Report{Cause: WALBudget}, Client{}, Budget{PutsPerSecond: 10, Price: PutPrice{2, "EUR", "a table"}})
+	assert.Contains(t, advice, "up to 20 EUR a month more for each broker, at the prices of a table.")
 }

@@ -2,9 +2,11 @@ package server
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 )
@@ -41,8 +43,23 @@ func (s *priceSettings) forRouting() cost.Prices {
 
 // hasFreeWALRequests reports whether the table says that the PUTs of an object WAL cost nothing.
 func (s *priceSettings) hasFreeWALRequests(separateStore bool) bool {
+	return s.perThousandWALPuts(separateStore) == 0
+}
+
+func (s *priceSettings) perThousandWALPuts(separateStore bool) float64 {
 	if separateStore && s.table.WALStore.Given {
-		return s.table.WALStore.Put == 0
+		return s.table.WALStore.Put
 	}
-	return s.table.Put == 0
+	return s.table.Put
+}
+
+// forAdvice returns the price that the advice for held-back clients quotes. Without --prices it is the broker's own.
+func (s *priceSettings) forAdvice(separateStore bool) broker.PutPrice {
+	if s.file == "" {
+		return broker.PutPrice{}
+	}
+	puts := s.table.MonthHours * time.Hour.Seconds()
+	return broker.PutPrice{
+		PerMonth: puts / 1000 * s.perThousandWALPuts(separateStore), Currency: s.table.Currency, Source: "its --prices table",
+	}
 }
