@@ -20,7 +20,8 @@ func (b *Broker) ClientLoad() load.ClientCounters {
 func (b *Broker) Egress() int64 {
 	clients, model := b.ClientLoad(), load.Broker{ObjectWAL: b.cfg.ObjectWAL}
 	records := load.Rates{In: float64(b.counters.ProduceBytes.Load()), Out: float64(b.counters.FetchBytes.Load())}
-	return int64(model.Egress(records)) + int64(clients.Out+clients.Forwarded)
+	secondCopies := b.ZonalStats().Bytes
+	return int64(model.Egress(records)) + int64(secondCopies+clients.Out+clients.Forwarded)
 }
 
 // ClientZones returns the connections and bytes of the clients of all protocols, by zone. Call it after Start.

@@ -45,8 +45,9 @@
 //   - If no broker was available for it, it changes zones when partition counts favour another zone, as after a stop
 //     of the whole cluster.
 //
-// An object WAL adds each record to its broker's egress once more. If one broker of a zone has an object WAL, the
-// balancer counts all partitions of that zone in this way, and also each partition that it considers moving there.
+// An object WAL adds each record to its broker's egress once more, or twice if the record goes to zonal stores. The
+// share of those records is measured over all brokers with zonal stores. Saturation and moves between zones go by each
+// broker's own kind of WAL. Below the target, a zone's brokers get equal traffic whatever their kinds.
 //
 // # When partitions move
 //

@@ -61,7 +61,6 @@ type broker struct {
 	count       int // of all its partitions
 	demand      demand
 	capped      demand
-	costliest   *load.Broker // the broker of its model on which a partition causes the most egress
 
 	// Before the plan.
 	before       load.Rates
@@ -70,10 +69,22 @@ type broker struct {
 	demandBefore demand // including what was capped
 }
 
-// egressOf returns the bytes per second with which p counts on b. That is the same for all brokers of a zone, but zones
-// can differ in their kind of WAL. A partition that kept the figure of its old zone could seem to fit into another,
-// overflow that one after the move, and go back and forth.
-func (b *broker) egressOf(p *partition) float64 { return b.costliest.Egress(p.Rates) }
+// egressOf returns the bytes per second that b sends for p, which depend on its kind of WAL. A partition that kept the
+// figure of its old broker could seem to fit on another, overflow that one after the move, and go back and forth.
+func (b *broker) egressOf(p *partition) float64 { return b.Egress(p.Rates) }
+
+// demandOf returns the demand that p has, or would have, on b.
+func (b *broker) demandOf(p *partition) demand {
+	d := p.demand
+	d[saturation] = b.egressOf(p)
+	return d
+}
+
+// tradeOf returns by how much p's demand on b exceeds q's.
+func (b *broker) tradeOf(p, q *partition) demand {
+	returned := b.demandOf(q)
+	return b.demandOf(p).plus(&returned, -1)
+}
 
 // model is a placement that a plan changes step by step. Every step of the search lowers the sum of the brokers' excess
 // or, without raising that, the sum of count²/capacity. So a search ends, and while the traffic stays the same no
@@ -95,7 +106,7 @@ func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, 
 	m := &model{}
 	byID, racks := map[int32]*broker{}, map[string]int{}
 	var capacity float64
-	costliest := brokers[0] // demand must not depend on placement, so a cluster of mixed WAL kinds assumes the worse
+	costliest := brokers[0] // the even level must not depend on placement, so it assumes the costliest kind of WAL
 	for i, b := range brokers {
 		if _, seen := racks[b.Rack]; !seen {
 			racks[b.Rack], m.rackCapacity = len(racks), append(m.rackCapacity, 0)
@@ -103,12 +114,10 @@ func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, 
 		byID[b.ID] = &broker{Broker: b, index: i, rack: racks[b.Rack]}
 		m.brokers = append(m.brokers, byID[b.ID])
 		m.rackCapacity[racks[b.Rack]] += b.Capacity
-		if capacity += b.Capacity; b.ObjectWAL {
+		capacity += b.Capacity
+		if write := (load.Rates{In: 1}); b.Egress(write) > costliest.Egress(write) {
 			costliest = b
 		}
-	}
-	for _, b := range m.brokers {
-		b.costliest = costliest
 	}
 	requestCost := capacity / float64(len(brokers)) / requestCapacity
 	topics := map[metadata.UUID]int{}
@@ -121,9 +130,9 @@ func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, 
 		if _, seen := topics[p.Topic]; !seen {
 			topics[p.Topic] = len(topics)
 		}
-		sent := costliest.Egress(p.Rates)
 		x := &partition{Partition: p, topic: topics[p.Topic], origin: b, broker: b, demand: demand{
-			egress: sent, ingress: ingressCost * p.Rates.In, requests: requestCost * p.Rates.Requests, saturation: sent,
+			egress: costliest.Egress(p.Rates), ingress: ingressCost * p.Rates.In, requests: requestCost * p.Rates.Requests,
+			saturation: b.Egress(p.Rates),
 		}}
 		m.partitions = append(m.partitions, x)
 		if p.Movable && p.Measured && !isPinned(view, p) {
@@ -229,12 +238,12 @@ func (m *model) excess(b *broker, d demand) (sum float64, worst resource) {
 	return sum, worst
 }
 
-// gain returns by how much the excess falls if demand d shifts from one broker to another.
-func (m *model) gain(from, to *broker, d *demand) float64 {
+// gain returns by how much the excess falls if one broker is freed of some demand, and some is added to another.
+func (m *model) gain(from, to *broker, freed, added *demand) float64 {
 	a, _ := m.excess(from, from.demand)
 	b, _ := m.excess(to, to.demand)
-	c, _ := m.excess(from, from.demand.plus(d, -1))
-	e, _ := m.excess(to, to.demand.plus(d, 1))
+	c, _ := m.excess(from, from.demand.plus(freed, -1))
+	e, _ := m.excess(to, to.demand.plus(added, 1))
 	return (a - c) - (e - b)
 }
 

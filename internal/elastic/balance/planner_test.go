@@ -299,6 +299,7 @@ func drawCluster(t *rapid.T) *cluster {
 		b.Capacity = rapid.SampledFrom([]float64{60 * mib, 100 * mib, 400 * mib}).Draw(t, "capacity")
 		b.Rack = rapid.SampledFrom(racks).Draw(t, "rack")
 		b.ObjectWAL = rapid.IntRange(0, 9).Draw(t, "object WAL") == 9
+		b.ZonalShare = float64(rapid.IntRange(0, 1).Draw(t, "zonal share"))
 		b.Available = rapid.IntRange(0, 9).Draw(t, "unavailable") < 9
 	}
 	broker := rapid.Int32Range(0, int32(len(c.Brokers)-1))

@@ -109,10 +109,11 @@ func (m *model) shed(from *broker, candidates []*partition, targets []*broker, r
 		for _, p := range candidates {
 			// Without the margin, noise would make equal partitions hop between brokers that differ by one of them.
 			margin := min(leastDrop, p.demand[r]/from.Capacity/2)
-			if p.demand[r] == 0 || (to.demand[r]+p.demand[r])/to.Capacity > peak-margin {
+			added := to.demandOf(p)
+			if p.demand[r] == 0 || (to.demand[r]+added[r])/to.Capacity > peak-margin {
 				continue
 			}
-			gain := m.gain(from, to, &p.demand)
+			gain := m.gain(from, to, &p.demand, &added)
 			if gain*(1+rackBonus) <= bestGain {
 				continue
 			}
@@ -141,11 +142,11 @@ func (m *model) swap(from *broker, targets []*broker, r resource, leastGain floa
 		}
 		for _, q := range busiest(to, r) {
 			for _, p := range outgoing {
-				shift := p.demand.plus(&q.demand, -1)
-				if (from.demand[r]-shift[r])/from.Capacity > ceiling || (to.demand[r]+shift[r])/to.Capacity > ceiling {
+				freed, added := from.tradeOf(p, q), to.tradeOf(p, q)
+				if (from.demand[r]-freed[r])/from.Capacity > ceiling || (to.demand[r]+added[r])/to.Capacity > ceiling {
 					continue
 				}
-				if gain := m.gain(from, to, &shift); gain > bestGain {
+				if gain := m.gain(from, to, &freed, &added); gain > bestGain {
 					out, in, bestGain = p, q, gain
 				}
 			}
@@ -210,8 +211,9 @@ func (m *model) bestSpread(candidates []*partition, to *broker) (best *partition
 
 // fits reports whether b has room for p in every resource that p uses.
 func (m *model) fits(p *partition, b *broker) bool {
+	added := b.demandOf(p)
 	for r := range resources {
-		if p.demand[r] > 0 && (b.demand[r]+p.demand[r])/b.Capacity > m.limit[r] {
+		if added[r] > 0 && (b.demand[r]+added[r])/b.Capacity > m.limit[r] {
 			return false
 		}
 	}

@@ -66,8 +66,11 @@ type crossing struct {
 // utilisation returns b's egress over its capacity, if it sent more bytes per second in addition.
 func (b *broker) utilisation(more float64) float64 { return (b.demand[saturation] + more) / b.Capacity }
 
-func leastUtilised(brokers []*broker, more float64) *broker {
-	return slices.MinFunc(brokers, func(a, b *broker) int { return cmp.Compare(a.utilisation(more), b.utilisation(more)) })
+// leastUtilised returns the broker that would have the lowest utilisation with p.
+func leastUtilised(brokers []*broker, p *partition) *broker {
+	return slices.MinFunc(brokers, func(a, b *broker) int {
+		return cmp.Compare(a.utilisation(a.egressOf(p)), b.utilisation(b.egressOf(p)))
+	})
 }
 
 // overflow moves partitions to other zones until a broker is down to the target utilisation. It acts only if balancing
@@ -151,12 +154,12 @@ func (c *crossing) seat(p *partition, zone []*broker) *broker {
 		// overflows, where rack-aware producers would fill it and it would be moved out again.
 		ceiling += (1 - ceiling) / 2
 	}
-	fits := func(b *broker) bool { return b.utilisation(sent) <= ceiling }
+	fits := func(b *broker) bool { return b.utilisation(b.egressOf(p)) <= ceiling }
 	to := slices.MinFunc(zone, func(a, b *broker) int {
 		return cmp.Compare(float64(a.count+1)/a.Capacity, float64(b.count+1)/b.Capacity)
 	})
 	if sent > idleLevel*to.Capacity || !fits(to) {
-		to = leastUtilised(zone, sent)
+		to = leastUtilised(zone, p)
 	}
 	if !fits(to) {
 		return nil

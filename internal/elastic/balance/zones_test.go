@@ -112,6 +112,16 @@ func TestAMoveBetweenZonesCountsWithTheWALOfItsDestination(t *testing.T) {
 	}
 }
 
+func TestAZoneWithBothKindsOfWALUsesItsOwnRoom(t *testing.T) {
+	c := zoned("aabb")
+	c.Brokers[1].ObjectWAL = true
+	for broker := range int32(4) {
+		c.add(31, 1, broker, mib) // 62% on a volume, and 93% on an object WAL
+	}
+	require.Empty(t, c.crossings(c.poll(100)))
+	require.LessOrEqual(t, c.peak(), 0.82)
+}
+
 func TestPartitionsDoNotBounceBetweenZonesWithDifferentWALs(t *testing.T) {
 	c := zoned("ab")
 	c.Brokers[0].Capacity = 400 * mib

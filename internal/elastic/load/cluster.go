@@ -31,6 +31,9 @@ type Broker struct {
 	Empty     bool // it leads no partition, recovers no WAL and has no pending upload
 	Offline   bool // it leads a partition that is offline after data loss, and that no drain can move
 	ObjectWAL bool
+	Zonal     bool // its object WAL has zonal stores
+	// ZonalShare is the part of its records that it is expected to write to those, which take two copies instead of one.
+	ZonalShare float64
 
 	// Reported says that the broker has responded to a recent poll. The fields below are zero otherwise.
 	Reported bool
@@ -45,7 +48,7 @@ type Broker struct {
 // less than the ingress, so it is what limits a broker.
 func (b *Broker) Egress(r Rates) float64 {
 	if b.ObjectWAL {
-		return 2*r.In + r.Out
+		return (2+b.ZonalShare)*r.In + r.Out
 	}
 	return r.In + r.Out
 }

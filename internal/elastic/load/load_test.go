@@ -60,6 +60,9 @@ func TestReportEncoding(t *testing.T) {
 	require.Equal(t, encoded, report.Encode())
 	report.Clients, encoded = ClientCounters{1, 2, 3, 4, 5, 6, 7}, append(encoded, 1, 2, 3, 4, 5, 6, 7)
 	require.Equal(t, encoded, report.Encode())
+	report.ZonalBytes = 8
+	encoded = append(encoded, 8)
+	require.Equal(t, encoded, report.Encode())
 	decoded, err = DecodeReport(append(encoded, 10))
 	require.NoError(t, err)
 	require.Equal(t, report, decoded)

@@ -28,6 +28,7 @@ type Report struct {
 	Backlogged bool // brokers of older releases never say so
 	Partitions []Counters
 	Clients    ClientCounters // zero from brokers of older releases
+	ZonalBytes uint64         // of the WAL objects that it has written to zonal stores; 0 from older releases
 }
 
 // ErrMalformed is returned for bytes that are not a report.
@@ -46,7 +47,7 @@ func (r *Report) Encode() []byte {
 	for _, c := range r.Partitions {
 		put(c.Stream, uint64(uint32(c.LeaderEpoch)), c.In, c.Out, c.Requests)
 	}
-	hasClients := r.Clients != ClientCounters{}
+	hasClients := r.Clients != ClientCounters{} || r.ZonalBytes != 0
 	if hasClients || r.Backlogged || slices.ContainsFunc(r.Partitions, func(c Counters) bool { return c.Stamps != 0 }) {
 		put(bit[r.Backlogged])
 		for _, c := range r.Partitions {
@@ -57,6 +58,9 @@ func (r *Report) Encode() []byte {
 		for _, field := range r.Clients.fields() {
 			put(*field)
 		}
+	}
+	if r.ZonalBytes != 0 {
+		put(r.ZonalBytes)
 	}
 	return b
 }
@@ -93,5 +97,6 @@ func DecodeReport(b []byte) (*Report, error) {
 	for _, field := range r.Clients.fields() {
 		*field = next()
 	}
+	r.ZonalBytes = next()
 	return r, nil
 }

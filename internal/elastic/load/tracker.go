@@ -46,6 +46,7 @@ type brokerSample struct {
 	at                  host.Time // on its clock
 	partial             bool
 	clients             clientSample
+	zonal               zonalSample
 }
 
 type partitionSample struct {
@@ -87,6 +88,7 @@ func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expir
 	for _, r := range reports {
 		t.brokers[r.broker] = brokerSample{
 			t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged, r.At, r.partial, t.sampleClients(r),
+			t.sampleZonal(r),
 		}
 		for _, c := range r.Partitions {
 			t.observe(r.broker, r.At, c)
@@ -242,6 +244,7 @@ func (t *tracker) annotate(c *Cluster) {
 			}
 		}
 	}
+	t.setZonalShares(c)
 }
 
 // describe returns a view with the brokers, as metadata shows them.
@@ -262,7 +265,7 @@ func describe(s *metadata.State) *Cluster {
 		known := view.Broker(b.ID)
 		c.Brokers = append(c.Brokers, Broker{
 			ID: b.ID, Epoch: b.Epoch, Rack: b.Rack, Available: known.Seated && len(b.Endpoints) > 0, Draining: b.Draining,
-			Empty: !needed[b.ID], ObjectWAL: known.Writes.Medium == custody.Objects,
+			Empty: !needed[b.ID], ObjectWAL: known.Writes.Medium == custody.Objects, Zonal: known.Writes.Zonal,
 		})
 	}
 	return c

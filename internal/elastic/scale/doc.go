@@ -27,6 +27,7 @@
 //   - Connections of protocols other than Kafka count too. Their egress is placed like partitions, in equal parts for
 //     each broker's connections. There are also enough brokers to keep their number within the target share of the
 //     connection limits.
+//   - A new instance is expected to have the least capacity in the fleet, and the kind of WAL of its newest broker.
 //   - If no fleet broker has reported its capacity yet, the largest other broker is the estimate, for at most three
 //     launches or the minimum.
 //

@@ -134,6 +134,10 @@ func (p *Planner) packing(serving []*member, nodes []Node) *packing {
 	}
 	if known := reported(pack.fleet); len(known) > 0 {
 		p.model = slices.MinFunc(known, byCapacity)
+		// While the fleet changes its kind of WAL, the next instance is like the last one.
+		newest := slices.MaxFunc(known, func(a, b load.Broker) int { return cmp.Compare(a.Epoch, b.Epoch) })
+		p.model.ObjectWAL = newest.ObjectWAL
+		p.model.ZonalShare = newest.ZonalShare
 	}
 	pack.model = cmp.Or(p.model, load.Broker{Capacity: load.DefaultCapacity})
 	if known := reported(pack.outside); p.model.Capacity == 0 && len(known) > 0 {

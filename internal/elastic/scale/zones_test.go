@@ -50,3 +50,14 @@ func TestScaleInLeavesNoVolumeAloneInItsZone(t *testing.T) {
 		})
 	}
 }
+
+func TestNewInstancesAreSizedForTheWALOfTheNewestBroker(t *testing.T) {
+	for _, objectWAL := range []bool{false, true} {
+		older := &member{broker: load.Broker{Epoch: 1, Capacity: 100, ObjectWAL: !objectWAL}}
+		newer := &member{broker: load.Broker{Epoch: 2, Capacity: 200, ObjectWAL: objectWAL}}
+		p := &Planner{view: &load.Cluster{}}
+		model := p.packing([]*member{older, newer}, nil).model
+		require.Equal(t, objectWAL, model.ObjectWAL)
+		require.Equal(t, older.broker.Capacity, model.Capacity)
+	}
+}

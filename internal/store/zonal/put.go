@@ -213,6 +213,7 @@ func (p *put) finish() bool {
 	} else {
 		probe.Hit(probe.ZonalCommitted)
 		w.stats.Commits++
+		w.stats.Bytes += uint64(r.size)
 	}
 	return true
 }

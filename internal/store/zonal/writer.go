@@ -58,6 +58,7 @@ type record struct {
 type Stats struct {
 	Stores    int    // in use now
 	Commits   uint64 // objects that became durable in zonal stores
+	Bytes     uint64 // of those objects, each counted once
 	Hedges    uint64 // further PUTs that were sent because the first two had not both responded in time
 	Fallbacks uint64 // objects that were planned for zonal stores, and became durable in the bucket
 	Copied    uint64 // objects that were copied to the bucket later
