@@ -106,21 +106,22 @@ type Scan struct {
 	// for lack of memory.
 	Behind, Unordered bool
 
-	begun    bool
-	at       int64 // the offset from which it looks for the next record
-	yieldAt  int   // the index of the next entry of Dispatcher.yields
-	follower int64 // unless 0, the next record of the key just delivered, which is examined out of turn
-	found    offsetSet
-	bytes    int
-	inOrder  bool // it still walks along the log; if false, only yielded or exhausted records are left
-	stopped  bool
+	begun     bool
+	at        int64 // the offset from which it looks for the next record
+	yieldAt   int   // the index of the next entry of Dispatcher.yields
+	follower  int64 // unless 0, the next record of the key just delivered, which is examined out of turn
+	found     offsetSet
+	bytes     int
+	leftBytes int  // of the records whose moves it has left to the next leader
+	inOrder   bool // it still walks along the log; if false, only yielded or exhausted records are left
+	stopped   bool
 
 	searched    bool // only the parked records are left
 	parkedReads int
 
 	// With a backlog:
 	unlisted []unlisted
-	examined offsetSet // their offsets
+	examined offsetSet // their offsets, and those of the records that cannot move yet
 	listed   int64     // the size of the backlog when the Scan last paused to read a listed record
 	tidied   int       // records at which a Tidy has stopped
 }
@@ -407,6 +408,10 @@ func (d *Dispatcher) canMove(s *Scan) bool {
 }
 
 func (d *Dispatcher) move(s *Scan, m Move, r Record) {
+	if s.Departing {
+		s.leave(m.Offset, r)
+		return
+	}
 	if !d.canMove(s) {
 		s.stopped = true // until a move ends
 		return
@@ -418,6 +423,16 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 	d.movingBytes += moveBytes + r.Size
 	d.extend(m.Offset + 1)
 	s.Moves = append(s.Moves, m)
+}
+
+// leave passes over a record that the next leader will move, so that those behind it need not wait for that leader. It
+// passes no more than could move at once, or each Scan would read a whole expired backlog.
+func (s *Scan) leave(offset int64, r Record) {
+	s.examined.add(one(offset))
+	s.leftBytes += moveBytes + r.Size
+	if s.leftBytes >= max(s.MovingBytes, movingBytesMin) {
+		s.stopped = true
+	}
 }
 
 // delay hides a record until it is due, or moves it to the delay topic if the ledger has too many entries.
