@@ -1,9 +1,14 @@
 package mqtt
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttproto"
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttsession"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/rpc"
 )
 
 // A connection with a clean session and no will stores nothing that its client relies on. In a cluster its Connect
@@ -50,15 +55,53 @@ func (sv *saver) register(sc *host.Scope, connect *mqttsession.Command, replaced
 		// The ticket is gone, because the session has a new owner or because the client has connected again. A connection
 		// that is already serving must never take the session from a later one.
 		prepared, err := sv.prepare(sc, connect)
-		hasSuccessor := prepared.Previous != (mqttsession.Holder{}) && prepared.Previous != replaced
 		switch {
 		case err != nil:
 		case prepared.Verdict == mqttsession.Unlogged:
 			return nil
-		case prepared.Verdict != mqttsession.Provisional || hasSuccessor:
+		case prepared.Verdict != mqttsession.Provisional:
 			return errTakenOver
+		case prepared.Previous == replaced:
+			connect.Sequence = prepared.Ticket
 		default:
+			if refusal := sv.yieldTo(sc, prepared.Previous); refusal != nil {
+				return refusal
+			}
 			connect.Sequence = prepared.Ticket
 		}
 	}
+}
+
+// yieldTo returns why the connection must end, now that the session's owner names another. A new owner may name one
+// that the client has long left, because the commands of its later connections were lost in the move.
+func (sv *saver) yieldTo(sc *host.Scope, other mqttsession.Holder) *mqttproto.Error {
+	s := sv.c.s
+	if other == (mqttsession.Holder{}) || s.owner.hasEnded(other.Broker) {
+		return nil
+	}
+	until := s.h.Now().Add(evictWait)
+	response, err := s.deps.Member.Call(sc, callsite.MQTTEvict, until, other.ID, s.tickets, []byte(sv.c.sessionKey))
+	if err != nil { // going on could take the session from a later connection
+		return mqttproto.Errorf(mqttproto.Unavailable, "the session has moved to another broker; connect again")
+	}
+	newest, err := mqttsession.DecodeResult(response)
+	if err != nil {
+		return unavailable(err)
+	}
+	if newest.Ticket > sv.ticket.Load() {
+		return errTakenOver
+	}
+	return nil
+}
+
+// serveTicket takes the key of a session. Its Result has the saver.ticket of that client's newest connection to this
+// broker, or 0 if there is none. A connection that still waits for its ticket counts as the latest of all.
+func (s *Server) serveTicket(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var result mqttsession.Result
+	if c := s.byClient[string(request)]; c != nil {
+		result.Ticket = cmp.Or(c.saver.ticket.Load(), math.MaxInt64)
+	}
+	return result.Encode(), nil
 }

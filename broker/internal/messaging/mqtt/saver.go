@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
@@ -40,6 +41,9 @@ type saver struct {
 	claimed bool
 	// stopRegistering is nil unless the connection was accepted provisionally. The reading task alone uses it.
 	stopRegistering func()
+	// ticket is the last that the connection has got before its CONNACK, or 0. Tickets rise, also from one owner to the
+	// next, so it orders the connections of a client.
+	ticket atomic.Uint64
 
 	queue    []*update // not sent yet
 	issued   uint64    // sequence of the newest update
@@ -99,6 +103,7 @@ func (sv *saver) tryConnect(sc *host.Scope, command *mqttsession.Command) (mqtts
 	if err != nil || prepared.Verdict != mqttsession.Done && !provisional {
 		return prepared, err
 	}
+	sv.ticket.Store(prepared.Ticket)
 	if s.evict(sc, c.sessionKey, prepared.Previous) != nil {
 		// Keep trying from now on. The response to Connect names that connection too, but may be lost.
 		s.evictLater(c.sessionKey, prepared.Previous)

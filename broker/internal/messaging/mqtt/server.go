@@ -32,6 +32,7 @@ const (
 	methodSession = rpc.BulkMethod | 112 // takes a command and returns its result
 	methodEvict   = rpc.BulkMethod | 113 // takes an Evict command and returns nothing
 	methodMembers = rpc.BulkMethod | 115 // see serveMembers; from feature level 7
+	methodTicket  = rpc.BulkMethod | 116 // see serveTicket
 
 	// connBytes is the memory of an idle connection: the reader's stack and buffer, and the conn.
 	connBytes = 16 << 10
@@ -75,6 +76,7 @@ type Server struct {
 	owner     owner
 	evictions rpc.Endpoint
 	members   rpc.Endpoint
+	tickets   rpc.Endpoint
 	router    *routing.Router
 	startedAt host.Time
 
@@ -114,6 +116,9 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 	s.members = rpc.Endpoint{
 		Method: methodMembers, Name: "broker.mqtt.members", Handler: s.serveMembers, Concurrency: forward.CallsMax,
 	}
+	s.tickets = rpc.Endpoint{
+		Method: methodTicket, Name: "broker.mqtt.ticket", Handler: s.serveTicket, Concurrency: forward.CallsMax,
+	}
 	s.evictions = rpc.Endpoint{
 		Method: methodEvict, Name: "broker.mqtt.evict", Handler: s.serveEvict, Concurrency: forward.CallsMax,
 	}
@@ -125,6 +130,7 @@ func (s *Server) Register(server *rpc.Server) {
 	s.owner.endpoint.Register(server)
 	server.Handle(s.evictions)
 	server.Handle(s.members)
+	server.Handle(s.tickets)
 	s.router.Register(server)
 }
 
