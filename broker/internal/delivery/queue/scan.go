@@ -425,16 +425,6 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 	s.Moves = append(s.Moves, m)
 }
 
-// leave passes over a record that the next leader will move, so that those behind it need not wait for that leader. It
-// passes no more than could move at once, or each Scan would read a whole expired backlog.
-func (s *Scan) leave(offset int64, r Record) {
-	s.examined.add(one(offset))
-	s.leftBytes += moveBytes + r.Size
-	if s.leftBytes >= max(s.MovingBytes, movingBytesMin) {
-		s.stopped = true
-	}
-}
-
 // delay hides a record until it is due, or moves it to the delay topic if the ledger has too many entries.
 func (d *Dispatcher) delay(s *Scan, e Entry, r Record, now int64) {
 	room := d.leases.pieces < crowdedDelayRuns || d.leases.pieces < DelayRunsMax && !s.Crowded
