@@ -28,9 +28,11 @@ const (
 	AMQPParkedUnrouted      ID = "amqp-parked-unrouted"
 	AMQPParkedCopiedAgain   ID = "amqp-parked-copied-again"
 	AMQPChannelOvertaken    ID = "amqp-channel-overtaken"
+	AMQPRouteUnchecked      ID = "amqp-route-unchecked"
 	AMQPCloseEarly          ID = "amqp-close-early"
 	AMQPLateFailureIgnored  ID = "amqp-late-failure-ignored"
 
+	AMQPPoliciesInSteps      ID = "amqp-policies-in-steps"
 	AMQPPolicyLingers        ID = "amqp-policy-lingers"
 	AMQPPolicySkipsExisting  ID = "amqp-policy-skips-existing"
 	AMQPPolicySkipsNew       ID = "amqp-policy-skips-new"
@@ -52,6 +54,7 @@ func amqp() []Bug {
 		{AMQPChannelOvertaken, inAMQP, "rule 87", "the message of a closed channel is overtaken by that of the next"},
 		{AMQPCloseEarly, inAMQP, "rule 87", "a connection closes cleanly before its closed channels' messages are durable"},
 		{AMQPOrphanKept, inQueueing + "/cluster", "rule 88", "an exclusive queue outlives its owner's broker"},
+		{AMQPRouteUnchecked, inExchange, "rule 79", "a dead letter reaches a queue that its user has since been denied"},
 		{AMQPBindingsStale, inExchange, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPAlternateAlways, inExchange, "rule 82", "an alternate exchange also gets the messages that match a binding"},
 		{AMQPCopyKeyDropped, inExchange, "rule 82", "the default exchange ignores CC and BCC"},
@@ -81,6 +84,8 @@ func coveredAMQP() []Guarded {
 			"broker/internal/messaging/amqp", "TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce"},
 		{Bug{AMQPPolicyConfirmedEarly, inQueueing, "rule 104", "a policy's change is confirmed before the leaders know it"},
 			"broker/internal/messaging/amqp", "TestAPolicyChangeWaitsForALeaderThatHasMissedIt"},
+		{Bug{AMQPPoliciesInSteps, inQueueing + "/bus", "rule 104", "a large import stores its operator policies last"},
+			"broker/internal/messaging/amqp", "TestAnImportedLimitDropsNothingThatAnotherImportedPolicySaves"},
 		{Bug{AMQPReplyEarly, inAMQP, "rule 87", "a reply does not wait for earlier acknowledgements"},
 			"broker/internal/messaging/amqp", "TestAnAMQPReplyWaitsForEarlierAcknowledgements"},
 		{Bug{AMQPLateFailureIgnored, inAMQP, "rule 87", "a write fails after its channel has closed, and nobody is told"},

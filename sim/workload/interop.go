@@ -24,7 +24,7 @@ import (
 //
 // Each reader must get the body, key, headers and properties that the manual promises, and nothing that is aborted,
 // denied or another tenant's. After the faults, every protocol must write, and every kind of consumer must have every
-// message that was not removed.
+// message that was not removed. With ACLs, a dead letter must then wait for as long as a Deny covers its target.
 
 // The roles and operations of package interop. They are stored in plans, and Pick decides their details.
 const (
@@ -175,7 +175,10 @@ func (r *interopRun) settle() error {
 	if err := r.eventually("drain the remoting group", interop.Finisher.DrainRemoting); err != nil {
 		return err
 	}
-	return r.eventually("read over every protocol", interop.Finisher.Drain)
+	if err := r.eventually("read over every protocol", interop.Finisher.Drain); err != nil {
+		return err
+	}
+	return r.eventually("move a dead letter once its queue is no longer denied", interop.Finisher.RequireDeniedRouteWaits)
 }
 
 func (r *interopRun) readBack() error {

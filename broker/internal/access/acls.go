@@ -78,6 +78,12 @@ func (a *ACLs) List() ([]acl.Binding, error) {
 	return acls.Bindings(), nil
 }
 
+// DenySomeone is Permissions.IsDenied for work whose user is unknown; see acl.Authorizer.DeniedToSomeone.
+func (a *ACLs) DenySomeone(op acl.Operation, topic string) bool {
+	acls := a.snapshot()
+	return acls.enforced && acls.DeniedToSomeone(a.namesOf(topic)).Has(op)
+}
+
 // snapshot returns the current ACLs. The first request loads them, so none is served without them: a broker accepts
 // connections only after it has caught up with the controllers.
 func (a *ACLs) snapshot() *aclSnapshot {

@@ -46,9 +46,15 @@ func (c *Client) Authorize(request string, op acl.Operation, t acl.ResourceType,
 		return nil
 	}
 	p.LogDenial(request, op, t, name)
-	return replica.Explain(ErrDenied,
+	return replica.Explain(&DeniedError{Right{op, t, name}},
 		fmt.Sprintf("%.260s lacks %s on %s %.260s", c.Principal, op, t, c.Namespace.Strip(name)))
 }
+
+// DeniedError is the ErrDenied of Authorize, with the right that the client lacks.
+type DeniedError struct{ Right }
+
+func (*DeniedError) Error() string { return ErrDenied.Error() }
+func (*DeniedError) Unwrap() error { return ErrDenied }
 
 // Unrestricted reports whether the client may do everything.
 func (p Permissions) Unrestricted() bool { return p.acls == nil }
@@ -103,6 +109,15 @@ func (p Permissions) May(op acl.Operation, t acl.ResourceType, name string) bool
 // MayOnAny reports whether the client may perform op on at least one resource of a type, which need not exist.
 func (p Permissions) MayOnAny(op acl.Operation, t acl.ResourceType) bool {
 	return p.Unrestricted() || !p.revoked && (p.full || p.acls.AllowsAny(p.client, op, t))
+}
+
+// IsDenied reports whether a Deny ACL forbids the client op on a topic resource. The lack of an Allow does not count.
+func (p Permissions) IsDenied(op acl.Operation, topic string) bool {
+	if p.Unrestricted() {
+		return false
+	}
+	_, denied := p.acls.Decide(p.client, acl.Topic, p.from.namesOf(topic))
+	return denied.Has(op)
 }
 
 // DenialUnder is acl.Authorizer.DenialUnder for the client.

@@ -75,7 +75,7 @@ func New(d Deps, cfg Config) *Service {
 		Supervisor: d.Supervisor, Reconciler: d.Reconciler, Member: d.Member, Storage: d.Storage, Topics: d.Topics,
 		Partitions: d.Partitions, Admin: d.Admin, Forwarder: d.Forwarder, State: d.QueueState, Counters: d.Counters,
 		Memory: d.Memory.Share(clientmem.Queues, cfg.QueueMemory), SweepEvery: cfg.SweepEvery,
-		MayWrite: bus.MayWrite(control), RedriveAs: bus.RedriveAs(control),
+		MayWrite: bus.MayWrite(control), IsDeniedWrite: bus.IsDeniedWrite(control), RedriveAs: bus.RedriveAs(control),
 		TakesDeadLetters: sqs.TakesDeadLetters, AdmitConsumers: s.admitGRPCGroup,
 	})
 	control.ACLs.ResolveNamesWith(s.Queues.NamesOf)

@@ -74,6 +74,7 @@ func (c installer) grant() bool {
 		}
 	}
 	allow(kmsg.ACLResourceTypeTopic, sharedName, "exchange:"+sharedName, mqttTopic, ".DLQ."+pullName)
+	allow(kmsg.ACLResourceTypeTopic, "exchange:amq.default")
 	allow(kmsg.ACLResourceTypeGroup, sharedName, "mqtt:")
 	resp, ok := c.kafka.Ask(req).(*kmsg.CreateACLsResponse)
 	return ok && !slices.ContainsFunc(resp.Results, func(r kmsg.CreateACLsResponseResult) bool { return r.ErrorCode != 0 })

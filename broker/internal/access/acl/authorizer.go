@@ -38,6 +38,8 @@ type Authorizer struct {
 	// earlierPrefixes has the prefixed ACLs of earlier releases, which match any prefix of a stored name; nil if there are
 	// none. See StoredName.
 	earlierPrefixes *Authorizer
+	// denials has the ACLs of DeniedToSomeone, as if they applied to everyone; nil if there are none.
+	denials *Authorizer
 }
 
 type grantKey struct {
@@ -76,6 +78,7 @@ func New(bindings []Binding, allowIfNoACL bool, unconfirmed ...Binding) *Authori
 			a.add(b)
 		}
 		a.addOtherNames(*b, plain[*b])
+		a.addDenial(*b, plain[*b])
 	}
 	return a
 }
@@ -247,4 +250,28 @@ func (a *Authorizer) apply(d *decision, c Client, p Pattern) {
 			}
 		}
 	}
+}
+
+// addDenial indexes a binding for DeniedToSomeone. earlier says that it is unconfirmed; see New.
+func (a *Authorizer) addDenial(b Binding, earlier bool) {
+	if b.Type != Topic || b.Permission != Deny || b.Kind == Literal && b.Name == Wildcard {
+		return
+	}
+	if a.denials == nil {
+		a.denials = New(nil, false)
+	}
+	b.Principal = WildcardPrincipal
+	b.Host = Wildcard
+	a.denials.add(&b)
+	a.denials.addOtherNames(b, earlier)
+}
+
+// DeniedToSomeone returns what ACLs forbid any client to do with a topic. It leaves out denials of all topics, because
+// their clients cannot reach this one by way of another.
+func (a *Authorizer) DeniedToSomeone(names Names) Operations {
+	if a.denials == nil {
+		return 0
+	}
+	_, denied := a.denials.Decide(Client{}, Topic, names)
+	return denied
 }

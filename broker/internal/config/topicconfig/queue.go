@@ -112,6 +112,9 @@ type DeadRoute struct {
 	HostPrefix string `json:"hostPrefix,omitempty"`
 }
 
+// IsOpen reports whether each dead letter goes to the queues that its own routing keys name, which can be any.
+func (r DeadRoute) IsOpen() bool { return r.Enabled && r.Exchange == "" && !r.ReplaceKey }
+
 // Grantor is the user who has named a queue that the broker writes to. It is stored from feature level 7.
 type Grantor struct {
 	Principal string `json:"principal"`

@@ -145,23 +145,24 @@ func (pp *policyPlan) claimQueues(d *plannedPolicy, names []string, winners map[
 	}
 }
 
-// apply stores the policies of each virtual host together. In case they need several steps, the ordinary ones go first,
-// so that the messages over an operator's limit have their dead-letter exchange.
+// apply stores the policies of each virtual host together.
 func (pp *policyPlan) apply() error {
-	k := pp.plan.k
+	return pp.inEachHost(func(ps bus.Policies, list []bus.NamedPolicy) error { return ps.PutAll(pp.plan.k.sc, list) })
+}
+
+// inEachHost calls do with the accepted policies of each virtual host, until it fails.
+func (pp *policyPlan) inEachHost(do func(bus.Policies, []bus.NamedPolicy) error) error {
 	byHost := map[string][]bus.NamedPolicy{}
-	for _, operator := range []bool{false, true} {
-		for _, d := range pp.list {
-			if d.refused || d.Operator != operator {
-				continue
-			}
-			spec, _ := d.spec() // the plan has checked it
-			vhost := d.in.vhost.Name
-			byHost[vhost] = append(byHost[vhost], bus.NamedPolicy{Operator: operator, Name: d.Name, Spec: spec})
+	for _, d := range pp.list {
+		if d.refused {
+			continue
 		}
+		spec, _ := d.spec() // the plan has checked it
+		vhost := d.in.vhost.Name
+		byHost[vhost] = append(byHost[vhost], bus.NamedPolicy{Operator: d.Operator, Name: d.Name, Spec: spec})
 	}
 	for _, vhost := range slices.Sorted(maps.Keys(byHost)) {
-		if err := k.hosts.Enter(bus.VirtualHost{Name: vhost}).Policies().PutAll(k.sc, byHost[vhost]); err != nil {
+		if err := do(pp.plan.k.hosts.Enter(bus.VirtualHost{Name: vhost}).Policies(), byHost[vhost]); err != nil {
 			return err
 		}
 	}

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/weirmq/weir/broker/internal/messaging/testrig"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 func TestAPartialImportLeavesOutProblemsAndWhatDependsOnThem(t *testing.T) {
@@ -104,19 +106,26 @@ func TestOperatorPoliciesImportAsRabbitmqctlExportsThem(t *testing.T) {
 
 func TestAnImportedLimitDropsNothingThatAnotherImportedPolicySaves(t *testing.T) {
 	for _, c := range []struct {
-		others             int // policies whose names lie between those of the two
+		others             int // policies that rank below the ordinary one
 		ordinary, operator string
 		left, dead         []string
 	}{
 		{250, toDeadQueue, `{"max-length":1}`, []string{"c"}, []string{"a", "b"}},
-		{90, `"max-length":1`, `{"overflow":"reject-publish"}`, []string{"a", "b", "c"}, nil},
+		{250, `"max-length":1`, `{"overflow":"reject-publish"}`, []string{"a", "b", "c"}, nil},
 	} {
 		policies := []string{`{"name":"work",` + policyOf("^work", c.ordinary) + "}"}
 		for i := range c.others {
-			policies = append(policies, fmt.Sprintf(`{"name":"other%d",%s}`, i, policyOf("^other", toDeadQueue)))
+			policies = append(policies, fmt.Sprintf(`{"name":"worker%d",%s}`, i, policyOf("^other", toDeadQueue)))
 		}
 		export := `"policies":[` + strings.Join(policies, ",") + "]," + operatorPolicy("^work", c.operator)
-		testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+		q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+		q.Via.OnPropose = func(cmd *metadatapb.Command) error {
+			if cmd.GetAlterEntities() == nil {
+				return nil
+			}
+			return q.Via.Machine.Host().Sleep(nil, time.Second) // the queue has time to act on any earlier change
+		}
+		q.WithAMQP(func(k testrig.AMQPClient) {
 			k.Declare("dead", "")
 			k.Declare("work", "")
 			k.Fill("work", "a", "b", "c")
@@ -138,5 +147,18 @@ func TestAnImportPointsOutPoliciesThatMayHaveNoEffect(t *testing.T) {
 		} {
 			k.API("POST", "definitions/%2F", `"policies":[{"name":"p",`+policyOf("", c.keys)+"}]", c.want)
 		}
+	})
+}
+
+func TestPoliciesThatCannotTakeEffectTogetherAreRefusedBeforeAnyChange(t *testing.T) {
+	var policies []string
+	for i := range 130 {
+		keys := `"ha-params":"` + strings.Repeat("x", 7500) + `"`
+		policies = append(policies, fmt.Sprintf(`{"name":"p%d",%s}`, i, policyOf("^q", keys)))
+	}
+	export := `"queues":[{"name":"q"}],"policies":[` + strings.Join(policies, ",") + "]"
+	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+		k.API("POST", "definitions/%2F?partial=true", export, "400 .*several imports")
+		k.API("GET", "queues/%2F/q", "", "404")
 	})
 }

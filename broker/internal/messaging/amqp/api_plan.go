@@ -109,6 +109,9 @@ func (p *importPlan) check() error {
 	checkEach(p, "bindings", p.addBinding)
 	checkEach(p, "parameters", p.addParameter)
 	p.policies.rank()
+	if err := p.policies.inEachHost(bus.Policies.CheckSize); err != nil {
+		return err
+	}
 	checkEach(p, "global_parameters", checkGlobalParameter)
 	p.access.check()
 	if p.failure != nil || p.partial || len(p.report.Problems) == 0 {
@@ -238,10 +241,10 @@ func (p *importPlan) addExchange(d *exchangeDefinition) error {
 	if err := cmp.Or(err, d.checkName()); err != nil {
 		return err
 	}
-	want, invalid := routingOf(d.method())
+	want, invalid := t.routingOf(d.method())
 	found, err := lookUpOnce(p, p.exchanges, t, d.Name, t.findExchange)
 	if !errors.Is(err, bus.ErrNotFound) {
-		return cmp.Or(invalid, err, checkSameExchange(d.Name, want, found))
+		return cmp.Or(invalid, err, t.checkSameExchange(d.Name, want, found))
 	}
 	err = t.declareExchange(d.method())
 	if p.plans(err) {
@@ -258,7 +261,7 @@ func (p *importPlan) addQueue(d *queueDefinition) error {
 	want, invalid := t.settingsOf(d.method())
 	found, err := lookUpOnce(p, p.queues, t, d.Name, t.lookUp)
 	if !errors.Is(err, bus.ErrNotFound) {
-		return cmp.Or(invalid, err, checkSameQueue(want, found))
+		return cmp.Or(invalid, err, t.checkSameQueue(want, found))
 	}
 	switch {
 	case strings.HasPrefix(d.Name, serverNamedPrefix):

@@ -50,7 +50,7 @@ func (r *publishRequest) arriving(exchange string) (*arriving, error) {
 	case a.bodyAt > propertiesMax:
 		return nil, precondition("the properties have at most %d bytes", propertiesMax)
 	case size > queuedef.AMQPBodyMax:
-		return nil, precondition("message size %d is larger than max size %d", size, queuedef.AMQPBodyMax)
+		return nil, precondition("message size %d is larger than configured max size %d", size, queuedef.AMQPBodyMax)
 	}
 	return a, nil
 }

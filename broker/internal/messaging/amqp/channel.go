@@ -85,12 +85,13 @@ func (ch *channel) serveFrame(f wire.Frame) error {
 	if err == nil {
 		return nil
 	}
-	why, cause := refusal(err), wire.BasicPublish
-	if !why.Code.ClosesChannel() {
-		return why
-	}
+	cause := wire.BasicPublish
 	if f.Type == wire.FrameMethod {
 		cause = m.ID
+	}
+	why := ch.refusalOf(cause, err)
+	if !why.Code.ClosesChannel() {
+		return why
 	}
 	c.Counters.Errors.Add(1)
 	if err := cmp.Or(ch.awaitConfirms(), ch.stop()); err != nil {

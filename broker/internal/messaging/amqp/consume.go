@@ -181,7 +181,7 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 	k.use = bus.Use{Consumer: c.bus.NewSession().Session, Exclusive: m.Exclusive}
 	err = k.tell(c.Scope, queuedef.Subscribe)
 	if errors.Is(err, bus.ErrConflict) {
-		return wire.Errorf(wire.AccessRefused, "queue '%s' in exclusive use", info.Name)
+		return wire.Errorf(wire.AccessRefused, "%s in exclusive use", c.label("queue", info.Name))
 	}
 	return err
 }

@@ -63,3 +63,82 @@ func TestDeadLettersReachNoQueueThatTheirUserIsDenied(t *testing.T) {
 	})
 	assert.Empty(t, g.ReceiveFrom(bus.Queue{Name: deniedQueue}, 1, time.Minute, 0))
 }
+
+func TestADeadLetterWaitsWhileItsRouteIsDenied(t *testing.T) {
+	const openRoute = `"x-dead-letter-exchange":""`
+	byAnn := func(args string) func(*testrig.ACLCluster) {
+		return func(g *testrig.ACLCluster) {
+			g.WithClients(func(s testrig.ACLClients) { s.AnnOnAMQP().Declare("work", args) })
+		}
+	}
+	byEarlierRelease := func(g *testrig.ACLCluster) {
+		g.Declare("work", func(s *bus.Settings) { s.DeadRoute.Enabled = true })
+	}
+	byPolicy := func(g *testrig.ACLCluster) {
+		byAnn("")(g)
+		asAnn(g, func(c bus.Client, sc *host.Scope) {
+			spec := policySpec(t, "queues", "^work", `"dead-letter-exchange":""`)
+			assert.NoError(t, testrig.ErrorOf(c.Policies().Put(sc, false, "p", spec)))
+		})
+	}
+	for _, c := range []struct {
+		name    string
+		declare func(*testrig.ACLCluster)
+		denial  string
+		waits   bool
+	}{
+		{"declared", byAnn(openRoute), "deny ann TOPIC billing.…", true},
+		{"at-least-once", byAnn(openRoute + testrig.RejectPublish + testrig.AtLeastOnce), "deny * TOPIC billing.…", true},
+		{"earlier release", byEarlierRelease, "deny ann TOPIC " + deniedQueue, true},
+		{"policy", byPolicy, "deny ann TOPIC billing.…", true},
+		{"another user", byAnn(openRoute), "deny bob TOPIC billing.…", false},
+		{"another queue", byEarlierRelease, "deny ann TOPIC other", false},
+		{"a user who cannot publish", byEarlierRelease, "deny bob TOPIC *", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			g := testrig.NewACLCluster(t, metadata.LevelNewest)
+			g.Declare(deniedQueue, nil)
+			g.ReplaceRules("allow ann TOPIC *")
+			c.declare(g)
+			g.WithClients(func(s testrig.ACLClients) {
+				k := s.AnnOnAMQP()
+				k.Declare("dead", "")
+				k.Bind("work", "amq.fanout", "")
+				k.Publish("amq.fanout", deniedQueue)
+				k.Publish("amq.fanout", "dead")
+				k.Flush()
+				s.Rule(c.denial)
+				s.Wait(2 * time.Second)
+				for range 2 {
+					k.Post(amqpMethod{ID: amqpwire.BasicReject, Tag: k.Hold("work")})
+				}
+				k.Yields("dead", "body")
+			})
+			receive := func() []bus.Delivery {
+				return g.ReceiveFrom(bus.Queue{Name: deniedQueue}, 9, time.Hour, 15*time.Second)
+			}
+			if c.waits {
+				assert.Empty(t, receive())
+				assert.Contains(t, g.Stalls(), deniedQueue)
+				g.ReplaceRules("allow ann TOPIC *")
+			}
+			assert.Len(t, receive(), 1)
+		})
+	}
+}
+
+func TestAPublisherCannotAddressADeadLetterToAQueueThatItIsDenied(t *testing.T) {
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g.Declare("work", func(s *bus.Settings) { s.DeadRoute.Enabled = true })
+	g.ReplaceRules("allow ann TOPIC *", "deny ann TOPIC billing.…")
+	g.WithClients(func(s testrig.ACLClients) {
+		k := s.AnnOnAMQP()
+		k.Bind("work", "amq.fanout", "")
+		k.Publish("amq.fanout", "other")
+		k.Flush()
+		k.Publish("amq.fanout", deniedQueue)
+		k.Post(amqpMethod{ID: amqpwire.ChannelFlow, Active: true})
+		assert.Contains(t, k.Next().Text,
+			"ACCESS_REFUSED - write access to queue '"+deniedQueue+"' in vhost '/' refused for user 'ann'")
+	})
+}

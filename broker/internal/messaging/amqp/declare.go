@@ -48,11 +48,11 @@ type topology struct {
 // argument is one part of a declaration, as text.
 type argument struct{ name, value string }
 
-func checkEquivalent(kind, name string, received, current []argument) error {
+func (t *topology) checkEquivalent(kind, name string, received, current []argument) error {
 	for i, a := range received {
 		if a != current[i] {
-			return precondition("inequivalent arg '%s' for %s '%s': received '%s' but current is '%s'",
-				a.name, kind, name, a.value, current[i].value)
+			return precondition("inequivalent arg '%s' for %s: received '%s' but current is '%s'",
+				a.name, t.label(kind, name), a.value, current[i].value)
 		}
 	}
 	return nil
@@ -69,9 +69,9 @@ func queueOf(info *bus.Info) bus.Queue { return bus.Queue{Name: info.Name, ID: i
 
 func isQuorum(info *bus.Info) bool { return info.Attributes[typeAttribute] == "quorum" }
 
-func errLocked(name string) error {
-	return wire.Errorf(wire.ResourceLocked, "cannot obtain exclusive access to locked queue '%s'. It could be "+
-		"originally declared on another connection or the exclusive property value does not match", name)
+func (t *topology) errLocked(name string) error {
+	return wire.Errorf(wire.ResourceLocked, "cannot obtain exclusive access to locked %s. It could be "+
+		"originally declared on another connection or the exclusive property value does not match", t.label("queue", name))
 }
 
 // lookUp returns a queue that this connection may use.
@@ -86,7 +86,7 @@ func (ch *channel) lookUp(name string) (bus.Info, error) {
 func (t *topology) lookUp(name string) (bus.Info, error) {
 	info, err := t.bus.Describe(t.sc, name)
 	if owner := info.Lifetime.Owner; owner != (bus.Owner{}) && owner != t.owner {
-		return info, errLocked(name)
+		return info, t.errLocked(name)
 	}
 	return info, err
 }
@@ -253,22 +253,22 @@ func (t *topology) ensure(m *wire.Method) (info bus.Info, created bool, _ error)
 	if err != nil && !errors.Is(err, bus.ErrConflict) {
 		return info, false, err
 	}
-	if err := checkSameQueue(want, info); err != nil {
+	if err := t.checkSameQueue(want, info); err != nil {
 		return info, created, err
 	}
 	return info, created, t.adoptStrategy(&want, &info)
 }
 
-func checkSameQueue(want bus.Settings, info bus.Info) error {
+func (t *topology) checkSameQueue(want bus.Settings, info bus.Info) error {
 	if info.Lifetime.Owner != want.Lifetime.Owner {
-		return errLocked(info.Name)
+		return t.errLocked(info.Name)
 	}
 	if info.Attributes[typeAttribute] == "" { // a Kafka topic or an SQS queue, which matches a plain declaration
 		info.Attributes = want.Attributes
 		want.TTL = cmp.Or(want.TTL, info.TTL)
 	}
-	err := checkEquivalent("queue", info.Name, queueArguments(&want), queueArguments(&info.Settings))
-	return cmp.Or(err, checkSameStrategy(&want, &info))
+	err := t.checkEquivalent("queue", info.Name, queueArguments(&want), queueArguments(&info.Settings))
+	return cmp.Or(err, t.checkSameStrategy(&want, &info))
 }
 
 func (ch *channel) declareQueue(m *wire.Method) (err error) {
@@ -349,18 +349,19 @@ func (t *topology) deleteQueue(m *wire.Method, info *bus.Info) (messages uint32,
 
 // countForDeletion returns the ready messages of a queue, if the conditions of the queue.delete hold.
 func (t *topology) countForDeletion(m *wire.Method, info *bus.Info) (uint32, error) {
+	label := t.label("queue", info.Name)
 	messages, consumers, err := t.count(queueOf(info))
 	switch {
 	case err != nil:
 	case m.IfUnused && consumers > 0:
-		err = precondition("queue '%s' in use", info.Name)
+		err = precondition("%s in use", label)
 	case m.IfEmpty && messages > 0:
-		err = precondition("queue '%s' not empty", info.Name)
+		err = precondition("%s not empty", label)
 	case m.IfEmpty && info.Effective().Parks():
 		var stats bus.Stats
 		stats, err = t.bus.Stats(t.sc, queueOf(info))
 		if stats.Delayed > 0 {
-			err = precondition("queue '%s' not empty: %d dead letters wait for their targets", info.Name, stats.Delayed)
+			err = precondition("%s not empty: %d dead letters wait for their targets", label, stats.Delayed)
 		}
 	}
 	return messages, err

@@ -18,7 +18,7 @@ const (
 )
 
 // routingOf returns what an exchange.declare asks for.
-func routingOf(m *wire.Method) (bus.Routing, error) {
+func (t *topology) routingOf(m *wire.Method) (bus.Routing, error) {
 	alternate := m.Args.Get(alternateArgument)
 	r := bus.Routing{
 		Type: m.Text, AutoDelete: m.AutoDelete, Internal: m.Internal, Transient: !m.Durable,
@@ -32,7 +32,7 @@ func routingOf(m *wire.Method) (bus.Routing, error) {
 	case m.Exchange == "":
 		return r, errDefaultExchange
 	case predefined != "":
-		return r, checkSameExchange(m.Exchange, r, bus.Routing{Type: predefined})
+		return r, t.checkSameExchange(m.Exchange, r, bus.Routing{Type: predefined})
 	case strings.HasPrefix(m.Exchange, reservedPrefix):
 		return r, errReserved("exchange", m.Exchange)
 	case !known && r.Delayed:
@@ -57,7 +57,7 @@ func typeOf(r bus.Routing) string {
 	return r.Type
 }
 
-func checkSameExchange(name string, want, found bus.Routing) error {
+func (t *topology) checkSameExchange(name string, want, found bus.Routing) error {
 	arguments := func(r bus.Routing) []argument {
 		return []argument{
 			{"type", typeOf(r)}, {delayedArgument, r.Type}, {"durable", strconv.FormatBool(!r.Transient)},
@@ -65,7 +65,7 @@ func checkSameExchange(name string, want, found bus.Routing) error {
 			{alternateArgument, r.Alternate},
 		}
 	}
-	return checkEquivalent("exchange", name, arguments(want), arguments(found))
+	return t.checkEquivalent("exchange", name, arguments(want), arguments(found))
 }
 
 func (t *topology) findExchange(name string) (bus.Routing, error) {
@@ -83,7 +83,7 @@ func (t *topology) declareExchange(m *wire.Method) error {
 		_, err := t.findExchange(m.Exchange)
 		return err
 	}
-	want, err := routingOf(m)
+	want, err := t.routingOf(m)
 	if err != nil || bus.PredefinedType(m.Exchange) != "" {
 		return err
 	}
@@ -91,7 +91,7 @@ func (t *topology) declareExchange(m *wire.Method) error {
 	if found.Type == "" {
 		return err
 	}
-	return cmp.Or(checkSameExchange(m.Exchange, want, found), err)
+	return cmp.Or(t.checkSameExchange(m.Exchange, want, found), err)
 }
 
 func (t *topology) deleteExchange(name string, ifUnused bool) error {

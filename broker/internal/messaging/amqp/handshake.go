@@ -204,7 +204,7 @@ func (c *conn) enter(vhost string) (err error) {
 		c.vhost, err = hosts.Get(vhost)
 	}
 	if err != nil {
-		return wire.Errorf(wire.NotAllowed, "vhost %.100q not found; create it with weir vhost create", vhost)
+		return wire.Errorf(wire.NotAllowed, "vhost %.100s not found; create it with weir vhost create", vhost)
 	}
 	c.sc, c.bus = c.Scope, hosts.Enter(c.vhost)
 	return nil

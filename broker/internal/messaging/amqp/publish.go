@@ -64,7 +64,7 @@ func (ch *channel) serveContent(f wire.Frame) error {
 			return err
 		}
 		if size > queuedef.AMQPBodyMax {
-			return precondition("message size %d is larger than max size %d", size, queuedef.AMQPBodyMax)
+			return precondition("message size %d is larger than configured max size %d", size, queuedef.AMQPBodyMax)
 		}
 		if err := ch.c.awaitPublishQuota(); err != nil { // before the body takes memory
 			return err

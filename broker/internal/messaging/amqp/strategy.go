@@ -51,7 +51,7 @@ func checkNewStrategy(set *bus.Settings) error {
 
 // checkSameStrategy fails if a declaration asks for another strategy than the queue has. A queue without a stored
 // strategy matches any.
-func checkSameStrategy(want *bus.Settings, info *bus.Info) error {
+func (t *topology) checkSameStrategy(want *bus.Settings, info *bus.Info) error {
 	if info.Attributes[queuedef.AMQPStrategy] == "" {
 		return nil
 	}
@@ -62,7 +62,7 @@ func checkSameStrategy(want *bus.Settings, info *bus.Info) error {
 		}
 		return []argument{{strategyArgument, strategyOf(set)}, {"x-overflow", overflow}}
 	}
-	return checkEquivalent("queue", info.Name, arguments(want), arguments(&info.Settings))
+	return t.checkEquivalent("queue", info.Name, arguments(want), arguments(&info.Settings))
 }
 
 // adoptStrategy turns at-least-once on in an otherwise equivalent queue from version 0.4.0. That needs the rights to

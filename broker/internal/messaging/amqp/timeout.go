@@ -180,7 +180,8 @@ func (ch *channel) timeOut(timeout time.Duration) {
 	ch.settle(ch.window.list, undecided, requeued)
 	ch.timedOut.Store(true)
 	ch.endConfirms()
-	why := precondition("delivery acknowledgement on channel %d timed out after %v", ch.id, timeout)
+	why := precondition("delivery acknowledgement on channel %d timed out. Timeout value used: %d ms",
+		ch.id, timeout.Milliseconds())
 	ch.c.out.send(ch.id, refusal(why).Close(wire.ChannelClose, 0))
 	ch.c.out.muted[ch.id] = true
 	ch.c.Counters.Errors.Add(1)

@@ -145,6 +145,9 @@ func topicSpecOf(sc *host.Scope, s *Service, name string, set queuedef.Settings)
 		return nil, err
 	}
 	q.Grantor = s.cluster.GrantorToStore(q.DeadLetter, set.Grantor)
+	if q.DeadRoute.IsOpen() {
+		q.Grantor = s.cluster.Behavior().TargetGrantor(set.Grantor)
+	}
 	q.Created = max(1, s.cluster.Wall()) // 0 would mean a plain topic
 	q.Modified = q.Created
 	topic := queuedef.TopicName(name)

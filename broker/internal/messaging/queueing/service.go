@@ -38,6 +38,8 @@ type Deps struct {
 	Counters   *stats.QueueCounters
 	// MayWrite reports whether a user may write to a topic now.
 	MayWrite func(user queuedef.Grantor, topic string) bool
+	// IsDeniedWrite reports whether a Deny ACL keeps a user from writing to a topic now.
+	IsDeniedWrite func(user queuedef.Grantor, topic string) bool
 	// TakesDeadLetters reports whether a queue with those attributes accepts dead letters from the queue source.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 	RedriveAs        RedriveFunc
@@ -73,7 +75,7 @@ func New(deps Deps) *Service {
 		Supervisor: deps.Supervisor, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
 		Partitions: deps.Partitions, Admin: deps.Admin, Forwarder: deps.Forwarder, State: deps.State,
 		Counters: deps.Counters, MayWrite: deps.MayWrite, TakesDeadLetters: deps.TakesDeadLetters,
-		Reconciler: deps.Reconciler,
+		Reconciler: deps.Reconciler, IsDeniedWrite: deps.IsDeniedWrite,
 	})
 	s.owners.init(s.cluster.Host)
 	s.longPolls.init(s.cluster)

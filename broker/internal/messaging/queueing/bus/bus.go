@@ -176,6 +176,17 @@ func MayWrite(control *access.Control) func(queuedef.Grantor, string) bool {
 	}
 }
 
+// IsDeniedWrite returns queueing.Deps.IsDeniedWrite. A user who was not recorded may be anyone.
+func IsDeniedWrite(control *access.Control) func(queuedef.Grantor, string) bool {
+	return func(by queuedef.Grantor, topic string) bool {
+		if by.Principal == "" {
+			return control.ACLs.DenySomeone(acl.Write, topic)
+		}
+		id := access.Identity{Principal: by.Principal, Host: by.Host, Namespace: tenant.Namespace(by.Namespace)}
+		return control.Client(id).Permissions().IsDenied(acl.Write, topic)
+	}
+}
+
 // beginCreation is begin for Create, which as in Kafka may be granted on the cluster instead.
 func (c Client) beginCreation(sc *host.Scope, call, resource string) error {
 	if !c.authorized && c.client.Permissions().May(acl.Create, acl.Cluster, acl.ClusterName) {

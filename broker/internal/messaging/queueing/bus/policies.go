@@ -2,6 +2,7 @@ package bus
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"slices"
 
@@ -12,8 +13,8 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// policiesAtOnce keeps a command that stores the largest policies below 1 MiB.
-const policiesAtOnce = 100
+// policyBytesMax keeps a command that stores policies below the 1 MiB of a record in the controllers' log.
+const policyBytesMax = 900 << 10
 
 // PolicySelection is policy.Selection.
 type PolicySelection = policy.Selection
@@ -88,23 +89,37 @@ type NamedPolicy struct {
 	Spec     policy.Spec
 }
 
-// PutAll is Put for a list of distinct policies, and has no dry run. They take effect policiesAtOnce at a time, because
-// one alone may drop the messages that another would save, and because each change makes brokers review many queues.
-func (ps Policies) PutAll(sc *host.Scope, list []NamedPolicy) error {
-	for part := range slices.Chunk(list, policiesAtOnce) {
-		var compiled []*policy.Policy
-		for _, named := range part {
-			p, err := ps.compile(sc, named)
-			if err != nil {
-				return err
-			}
-			compiled = append(compiled, p)
+// CheckSize refuses a list that PutAll cannot store in one change.
+func (ps Policies) CheckSize(list []NamedPolicy) error {
+	const framingBytes = 32
+	size := 0
+	for _, named := range list {
+		spec, err := json.Marshal(named.Spec)
+		if err != nil {
+			return queuedef.Invalid("the policy %q: %v", named.Name, err)
 		}
-		if _, err := ps.putTogether(sc, compiled); err != nil {
-			return err
-		}
+		size += framingBytes + len(ps.id(named.Operator, named.Name).EntityName()) + len(spec)
+	}
+	if size > policyBytesMax {
+		return queuedef.Invalid("the policies of the virtual host %q have %d KiB, and only %d KiB can take effect together; "+
+			"use several imports, and keep the policies of each queue in one", ps.c.hostName, size>>10, policyBytesMax>>10)
 	}
 	return nil
+}
+
+// PutAll is Put for a list of distinct policies that has passed CheckSize, and has no dry run. They take effect in one
+// change, because one alone may drop the messages that another would save.
+func (ps Policies) PutAll(sc *host.Scope, list []NamedPolicy) error {
+	var compiled []*policy.Policy
+	for _, named := range list {
+		p, err := ps.compile(sc, named)
+		if err != nil {
+			return err
+		}
+		compiled = append(compiled, p)
+	}
+	_, err := ps.putTogether(sc, compiled)
+	return err
 }
 
 func (ps Policies) compile(sc *host.Scope, named NamedPolicy) (*policy.Policy, error) {

@@ -52,14 +52,14 @@ func (c Client) authorizeDeadRoute(call, stored string, route DeadRoute) error {
 	if err := c.authorize(call, acl.Write, resource); err != nil {
 		return err
 	}
-	if route.Exchange == "" && !route.ReplaceKey {
+	if route.IsOpen() {
 		return c.authorizeAnyQueue(call, names)
 	}
 	return nil
 }
 
 // authorizeAnyQueue refuses a client that is denied Write on some queue of a namespace. Dead letters that keep their
-// routing keys can name any of them, and are not checked one by one.
+// routing keys can name any of them, and would then stay in their queue.
 func (c Client) authorizeAnyQueue(call string, names tenant.Namespace) error {
 	if c.authorized {
 		return nil
@@ -220,7 +220,27 @@ func (r Routes) Route(name string, m *Message) (route Route, err error) {
 		return Route{}, err
 	}
 	route.queues, err = r.routes.Route(r.c.namespace(), name, m)
+	if err == nil && route.queues.HasOpenRoute {
+		if err := r.authorizeKeys(m); err != nil {
+			return Route{}, err
+		}
+	}
 	return route, r.c.hide(err)
+}
+
+// authorizeKeys keeps a publisher from using another user's dead-letter route to reach a queue that it is denied.
+func (r Routes) authorizeKeys(m *Message) error {
+	if r.c.authorized {
+		return nil
+	}
+	rights := r.c.client.Permissions()
+	for _, key := range exchange.RoutingKeys(m) {
+		resource := queuedef.Resource(r.c.stored(key))
+		if key != "" && rights.IsDenied(acl.Write, resource) {
+			return r.c.authorize("Publish", acl.Write, resource)
+		}
+	}
+	return nil
 }
 
 // Check returns why the client may not use a Route any more.

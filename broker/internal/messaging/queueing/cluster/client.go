@@ -34,6 +34,8 @@ type Deps struct {
 	Counters   *stats.QueueCounters
 	// MayWrite reports whether a user may write to a topic now.
 	MayWrite func(user queuedef.Grantor, topic string) bool
+	// IsDeniedWrite reports whether a Deny ACL keeps a user from writing to a topic now.
+	IsDeniedWrite func(user queuedef.Grantor, topic string) bool
 	// TakesDeadLetters reports whether a queue with those attributes accepts dead letters from the queue source.
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 }

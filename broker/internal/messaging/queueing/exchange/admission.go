@@ -160,7 +160,7 @@ func (a *admission) refuse(t *replica.Topic, p *forward.Publication) {
 	dead := &batch.Record{Key: r.Key, Value: r.Value, Headers: slices.Clone(queuedef.UsersHeaders(r))}
 	route := a.routes.queues.PlanOverflow(t, r, dead)
 	a.routes.SendDeadLetter(route, dead, nil, func(err error) {
-		if err == nil || errors.Is(err, queuedef.ErrUnroutable) {
+		if err == nil || errors.Is(err, queuedef.ErrUnroutable) || errors.Is(err, errRouteDenied) {
 			err = queuedef.ErrFull
 		}
 		p.Done(0, -1, err)

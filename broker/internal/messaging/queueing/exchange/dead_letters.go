@@ -38,7 +38,7 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 		w.skipReached(route.ReachedTargets)
 	}
 	var targets Targets
-	err = cmp.Or(synced, err, checkTargets(w.now, record))
+	err = cmp.Or(synced, err, r.checkRights(route, w.now), checkTargets(w.now, record))
 	if err == nil {
 		targets, err = w.targets(record)
 	}
@@ -61,6 +61,25 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 		atOnce: deadCopiesAtOnce, recordFor: recordFor, done: done, reachedTargets: route.ReachedTargets,
 	}
 	f.sendRound()
+}
+
+var errRouteDenied = errors.New("an ACL denies Write")
+
+// checkRights keeps an open route from reaching a queue that an ACL has closed since the route was set (rule 79). The
+// error leaves the dead letter in its own queue, because dropping it would lose a confirmed message.
+func (r *Routes) checkRights(route *queuedef.DeadLetterRoute, targets []*replica.Topic) error {
+	if route.Grantor == nil {
+		return nil
+	}
+	source := route.Deaths[0].Queue
+	for _, t := range targets {
+		name := route.Names.Strip(cmp.Or(queuedef.DeclaredOf(t).Name, t.Name))
+		if name != source && r.cluster.IsDeniedWrite(*route.Grantor, t.Name) {
+			return fmt.Errorf("%w on the queue %q; delete that Deny, or set a policy with dead-letter-routing-key",
+				errRouteDenied, name)
+		}
+	}
+	return nil
 }
 
 // checkTargets returns an error if a target is certain to fail, so that no copy is sent. Otherwise each retry would

@@ -168,7 +168,8 @@ func (r *Routes) Delete(sc *host.Scope, name string, ifUnused bool) error {
 
 // deleteSeen is Delete for an exchange that the caller has read after catching up.
 func (r *Routes) deleteSeen(sc *host.Scope, name string, seen *storedExchange, ifUnused bool) error {
-	inUse := replica.Explain(queuedef.ErrConflict, fmt.Sprintf("the exchange %q is in use", name))
+	conflict := &queuedef.NamedError{Err: queuedef.ErrConflict, Kind: "exchange", Name: name}
+	inUse := replica.Explain(conflict, fmt.Sprintf("the exchange %q is in use", name))
 	if ifUnused {
 		r.cluster.Topics.Refresh(sc) // the index must be as new as seen
 		if len(r.match(seen.ID, Fanout, "")) > 0 || slices.ContainsFunc(seen.Links, r.stands) || r.hasBindings(seen.ID) {

@@ -23,6 +23,9 @@ type Targets struct {
 	later   []string        // delayed-message exchanges, which route it when it is due
 	delayMs int64
 	delays  metadata.UUID // the topic in which those copies wait
+
+	// HasOpenRoute says that a queue would pass the message, as a dead letter, to those that its routing keys name.
+	HasOpenRoute bool
 }
 
 // Len returns the number of copies.
@@ -59,8 +62,12 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *queuedef.Mess
 			return Targets{}, err
 		}
 	}
-	return w.targets(&batch.Record{Key: m.Key, Value: m.Body, Headers: m.Headers})
+	targets, err := w.targets(&batch.Record{Key: m.Key, Value: m.Body, Headers: m.Headers})
+	targets.HasOpenRoute = slices.ContainsFunc(w.now, hasOpenRoute) || slices.ContainsFunc(w.later, hasOpenRoute)
+	return targets, err
 }
+
+func hasOpenRoute(t *replica.Topic) bool { return queuedef.QueueOf(t).DeadRoute.IsOpen() }
 
 // checkLargeBody refuses a body that is too large for any of the queues, so that none of them stores a copy.
 func (r *Routes) checkLargeBody(queues []*replica.Topic, size int) error {
@@ -69,7 +76,7 @@ func (r *Routes) checkLargeBody(queues []*replica.Topic, size int) error {
 		limit := r.cluster.BodyLimit(t)
 		if size > limit {
 			return replica.Explain(batch.ErrTooLarge,
-				fmt.Sprintf("the message has %d bytes; the limit of %q is %d", size, cmp.Or(q.Name, t.Name), limit))
+				fmt.Sprintf("message size %d is larger than configured max size %d of %q", size, limit, cmp.Or(q.Name, t.Name)))
 		}
 	}
 	return nil
@@ -106,7 +113,7 @@ func (w *traversal) run(names tenant.Namespace, exchange string) error {
 		return err
 	}
 	if first.Routing.Internal && w.byClient {
-		return ErrInternalExchange
+		return &queuedef.NamedError{Err: ErrInternalExchange, Kind: "exchange", Name: exchange}
 	}
 	type visit struct {
 		id      string

@@ -48,6 +48,9 @@ func planDeadRoute(p *policy, r, copied *batch.Record, reason queue.Reason, now 
 	if settings.ReplaceKey {
 		route.Key = settings.Key
 	}
+	if settings.IsOpen() {
+		route.Grantor = &p.settings.Grantor
+	}
 	// The configured routing key replaces all of the message's keys, so those in CC and BCC are removed too.
 	if settings.ReplaceKey && len(m.Keys) > 1 {
 		copied.Headers = queuedef.WithTypedHeaders(copied.Headers,

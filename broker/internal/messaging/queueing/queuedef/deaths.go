@@ -88,6 +88,7 @@ type DeadLetterRoute struct {
 	Exchange, Key  string
 	Deaths         []Death
 	ReachedTargets *ReachedTargets // nil unless the dead letter is parked
+	Grantor        *Grantor        // nil unless the DeadRoute is open; zero if its user was not recorded
 }
 
 // WithDeath returns a history of deaths with one more at its front. It may change its argument.

@@ -38,8 +38,18 @@ func Invalid(format string, args ...any) error {
 
 // NotFound returns the ErrNotFound of a kind of thing, such as "queue".
 func NotFound(kind, name string) error {
-	return replica.Explain(ErrNotFound, fmt.Sprintf("the %s %.260q does not exist", kind, name))
+	missing := &NamedError{Err: ErrNotFound, Kind: kind, Name: name}
+	return replica.Explain(missing, fmt.Sprintf("the %s %.260q does not exist", kind, name))
 }
+
+// NamedError adds the kind and the stored name of what an error is about, for a protocol that has its own wording.
+type NamedError struct {
+	Err        error
+	Kind, Name string
+}
+
+func (e *NamedError) Error() string { return e.Err.Error() }
+func (e *NamedError) Unwrap() error { return e.Err }
 
 // LimitTexts explain each limit. They continue a sentence that begins with the name of a queue.
 var LimitTexts = [...]string{

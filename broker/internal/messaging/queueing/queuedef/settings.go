@@ -27,7 +27,7 @@ type Settings struct {
 	DeadRoute  DeadRoute // instead of DeadLetter
 	Lifetime   Lifetime
 	Discipline Discipline
-	Grantor    Grantor // the user on whose authority dead letters go to DeadLetter; never returned
+	Grantor    Grantor // the user on whose authority dead letters move; never returned
 
 	// Tags belong to users, and Attributes to front ends. PolicyOf decodes the few attributes that brokers act on.
 	Tags, Attributes map[string]string
