@@ -106,21 +106,22 @@ type Scan struct {
 	// for lack of memory.
 	Behind, Unordered bool
 
-	begun    bool
-	at       int64 // the offset from which it looks for the next record
-	yieldAt  int   // the index of the next entry of Dispatcher.yields
-	follower int64 // unless 0, the next record of the key just delivered, which is examined out of turn
-	found    offsetSet
-	bytes    int
-	inOrder  bool // it still walks along the log; if false, only yielded or exhausted records are left
-	stopped  bool
+	begun     bool
+	at        int64 // the offset from which it looks for the next record
+	yieldAt   int   // the index of the next entry of Dispatcher.yields
+	follower  int64 // unless 0, the next record of the key just delivered, which is examined out of turn
+	found     offsetSet
+	bytes     int
+	leftBytes int  // of the records whose moves it has left to the next leader
+	inOrder   bool // it still walks along the log; if false, only yielded or exhausted records are left
+	stopped   bool
 
 	searched    bool // only the parked records are left
 	parkedReads int
 
 	// With a backlog:
 	unlisted []unlisted
-	examined offsetSet // their offsets
+	examined offsetSet // their offsets, and those of the records that cannot move yet
 	listed   int64     // the size of the backlog when the Scan last paused to read a listed record
 	tidied   int       // records at which a Tidy has stopped
 }
@@ -407,6 +408,10 @@ func (d *Dispatcher) canMove(s *Scan) bool {
 }
 
 func (d *Dispatcher) move(s *Scan, m Move, r Record) {
+	if s.Departing {
+		s.leave(m.Offset, r)
+		return
+	}
 	if !d.canMove(s) {
 		s.stopped = true // until a move ends
 		return
