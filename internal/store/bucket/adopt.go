@@ -1,7 +1,9 @@
 package bucket
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 
 	"github.com/weirmq/weir/host"
@@ -121,11 +123,31 @@ func (g *Guard) judgeUnmarked(s *metadata.State, e *evidence) error {
 		return g.wrong(fmt.Sprintf("it has no cluster marker and no object of WAL %s", e.inUse[0].ID), adviseAdopt)
 	case g.Founder && len(registrations) == 0:
 		return nil
+	case len(registrations) > 0 && g.isNamedBy(registrations[len(registrations)-1].Nonce):
+		return nil
 	case verified || s.Level() >= metadata.LevelStorage:
 		return g.wrong("it lacks the cluster marker "+g.key(markerName), adviseAdopt)
 	}
 	return nil // the cluster has nothing in any store
 }
+
+// storeNameAt is where a Register nonce has the checksum of a store's name, after what metadata.VerifiedNonce sets.
+const storeNameAt = 6
+
+// Nonce returns the nonce with which a broker registers after Verify. If the store had no room for the marker, the
+// nonce names the store, because the deletions that make room may remove all other evidence that it is the cluster's.
+func (g *Guard) Nonce(nonce metadata.UUID) metadata.UUID {
+	if g.unmarked.Load() {
+		binary.BigEndian.PutUint32(nonce[storeNameAt:], g.nameChecksum())
+	}
+	return nonce
+}
+
+func (g *Guard) isNamedBy(nonce metadata.UUID) bool {
+	return binary.BigEndian.Uint32(nonce[storeNameAt:]) == g.nameChecksum()
+}
+
+func (g *Guard) nameChecksum() uint32 { return crc32.ChecksumIEEE([]byte(g.Store.Name())) }
 
 // ranOn reports whether a standalone server of a release without markers kept running after the metadata was copied.
 // Such a server has one upload in flight at most, and deletes WAL objects only below the trim in its metadata.

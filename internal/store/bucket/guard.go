@@ -64,6 +64,8 @@ type Guard struct {
 	Addresses func() []string
 
 	claimed atomic.Int64 // the highest epoch whose claim is known to match the metadata
+	// unmarked says that the last Verify accepted the store by its data, and had no room for the marker.
+	unmarked atomic.Bool
 }
 
 // Verify returns ErrWrong or ErrStale, having written nothing, unless the store is the cluster's and the metadata is
@@ -93,8 +95,10 @@ func (g *Guard) Verify(sc *host.Scope, v View) error {
 			return err
 		}
 	}
+	g.unmarked.Store(false)
 	if !intact {
 		err := g.PutMarker(sc, g.newMarker(v))
+		g.unmarked.Store(err != nil && !marked)
 		// A store with neither a marker nor the cluster's data must get its marker now, because the next start would
 		// take it for the wrong store. A running node could not make room in it anyway.
 		if marked || found.hasData() {
