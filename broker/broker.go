@@ -107,6 +107,9 @@ type Config struct {
 	// PartitionMemory is the memory of its partitions up to which the broker opens dormant ones in the background;
 	// 0 = unlimited.
 	PartitionMemory int64
+	// Admitted, unless nil, is called once during the start of a standalone broker, when neither its listeners nor its
+	// WALs can refuse the start any more, and before any partition opens. An error fails the start.
+	Admitted func(*host.Scope) error
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.
@@ -146,6 +149,7 @@ type Broker struct {
 	router     *zoneroute.Router // nil without zone routing
 	frontends  []frontend.Frontend
 	server     *kafka.Server // the first of frontends
+	listens    bool
 }
 
 // New returns a broker that Start brings up.
@@ -167,7 +171,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		ObjectWAL: cfg.ObjectWAL, WALLinger: cfg.WALLinger, WALCommit: cfg.WALCommit, Stream: cfg.Stream, Merge: cfg.Merge,
 		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
 		Processors: cfg.Processors, ScrubRate: cfg.ScrubRate, WALStores: cfg.WALStores, StoreOutage: cfg.StoreOutage,
-		WALBudget: b.walBudget, Reconciler: b.reconciler, LocalWAL: cfg.LocalWAL,
+		WALBudget: b.walBudget, Reconciler: b.reconciler, LocalWAL: cfg.LocalWAL, Admitted: cfg.Admitted,
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)
 	b.topics = topics
@@ -206,7 +210,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 // who connects meanwhile waits. When it returns nil the broker serves; after an error it cannot be used again.
 func (b *Broker) Start(sc *host.Scope) error {
 	// First, because a start that fails later has used up an epoch of the broker and one of each partition.
-	if err := b.listen(); err != nil {
+	if err := b.Listen(); err != nil {
 		return err
 	}
 	b.sup.Start(sc, b.gateway.Close)

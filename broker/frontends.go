@@ -88,14 +88,18 @@ func (b *Broker) newRouter() *zoneroute.Router {
 	}, cfg.Zones.Routing)
 }
 
-// listen binds every listener or none.
-func (b *Broker) listen() error {
+// Listen binds every listener or none, and stores nothing. Start does that if the caller has not. Discard closes them.
+func (b *Broker) Listen() error {
+	if b.listens {
+		return nil
+	}
 	for _, f := range b.frontends {
 		if err := f.Listen(); err != nil {
 			b.gateway.Close()
 			return err
 		}
 	}
+	b.listens = true
 	return nil
 }
 

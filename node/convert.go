@@ -81,12 +81,15 @@ func (n *Node) standaloneWALFiles(sc *host.Scope) (vol host.Volume, files []stri
 	return vol, files, nil
 }
 
-// admit refuses the cluster node's WAL before the conversion has changed anything.
+// admit refuses the cluster node's WAL and addresses before the conversion has changed anything.
 func (c converter) admit(sc *host.Scope) error {
 	if err := refuseUnsafeWALChange(c.Node, c.objectWAL); err != nil {
 		return err
 	}
-	return c.standaloneMode.admit(sc)
+	if err := c.standaloneMode.admit(sc); err != nil {
+		return err
+	}
+	return tryPeerAddresses(c.h, &c.cfg)
 }
 
 // ready uploads the backlog before the broker is stopped, because the upload may take longer than a stop allows. Unlike
@@ -176,6 +179,12 @@ func (n *Node) finishConversion(sc *host.Scope) error {
 		if err := refuseUnsafeWALChange(n, n.cfg.ObjectWAL); err != nil {
 			return err
 		}
+	}
+	if level, err := checkLevel(n.controller, n.cfg.maxLevel()); err != nil || level == n.cfg.maxLevel() {
+		return err
+	}
+	if err := preflight(sc, n); err != nil {
+		return err
 	}
 	return n.raiseLevel(sc)
 }

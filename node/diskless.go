@@ -184,7 +184,13 @@ func (n disklessMode) moveToJournal(sc *host.Scope, store bucket.Bucket, id meta
 		return journal.Head{}, err
 	}
 	n.guard.cancel()
-	err := n.raiseLevel(sc)
+	var err error
+	if id.IsZero() && !n.offline { // after an interrupted attempt the directory has no way back, so the move must finish
+		err = n.admitMove(sc)
+	}
+	if err == nil {
+		err = n.raiseLevel(sc)
+	}
 	var state *metadata.State
 	n.controller.Read(func(s *metadata.State) { state = s.Clone() })
 	if err := errors.Join(err, n.controller.Close(sc)); err != nil {
@@ -198,6 +204,14 @@ func (n disklessMode) moveToJournal(sc *host.Scope, store bucket.Bucket, id meta
 	}
 	n.h.Log().Info("moving the metadata to the object store", "store", store.Store.Name())
 	return head, journal.Replace(sc, store, head, state)
+}
+
+// admitMove refuses a start before it moves the metadata, which only a restore can undo.
+func (n disklessMode) admitMove(sc *host.Scope) error {
+	if err := refuseMissingWAL(sc, n.Node); err != nil {
+		return err
+	}
+	return preflight(sc, n.Node)
 }
 
 // markAsCache gives the node the identity that head records, and writes cacheFile to the data directory.

@@ -85,10 +85,12 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 	if err != nil {
 		return err
 	}
-	if err := n.mode.admit(sc); err != nil {
-		return err
+	err = n.mode.admit(sc)
+	if err == nil {
+		err = n.wals.mark(sc, n)
 	}
-	if err := n.wals.mark(sc, n); err != nil {
+	if err != nil {
+		run.Discard() // it may listen already
 		return err
 	}
 	if err := e.launch(run); err != nil {
@@ -100,6 +102,7 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 // prepare constructs the next run and makes it the latest. bound has the addresses that the previous run listened on,
 // so that a listener configured with port 0 keeps its port. It is nil for the first run.
 func (e *brokerEpochs) prepare(nonce metadata.UUID, bound []string) (*brokerRun, error) {
+	nonce = e.n.guard.guard.Nonce(nonce)
 	run := &brokerRun{life: lifetime.New(e.scope, e.n.h, e.spare), store: e.n.patient(), nonce: nonce}
 	if err := e.n.newBroker(run, bound, e.cluster); err != nil {
 		return nil, err

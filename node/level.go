@@ -30,9 +30,7 @@ func checkLevel(meta metadata.Service, limit metadata.Level) (level metadata.Lev
 }
 
 // raiseLevel raises the feature level of a node that has no peers to ask: a standalone server, or the first node of
-// a new cluster before it listens. It cannot be undone, so it follows the checks of the volumes and the data store. It
-// precedes the marking of WAL stores and zonal stores, which needs the new level and can still refuse the start, and
-// WAL recovery, whose uploads may need the metadata space that the new level frees.
+// a new cluster before it listens. It cannot be undone, so it follows every check that can refuse the start.
 func (n *Node) raiseLevel(sc *host.Scope) error {
 	target := n.cfg.maxLevel()
 	level, err := checkLevel(n.controller, target)

@@ -51,14 +51,24 @@ func (n standaloneMode) verifyStore(sc *host.Scope) error {
 	return nil
 }
 
-func (n standaloneMode) admit(sc *host.Scope) error {
+func (n standaloneMode) admit(*host.Scope) error {
 	if err := refuseUnsafeWALChange(n.Node, n.cfg.ObjectWAL); err != nil {
 		return err
 	}
+	if _, err := checkLevel(n.controller, n.cfg.maxLevel()); err != nil {
+		return err
+	}
+	n.settings.Standalone(n.controller, n.identity.Node)
+	return n.epochs.latest.Load().Listen() // before any WAL store gets a marker
+}
+
+// commitStart makes the changes that a refused start must not leave behind. It is the broker's Config.Admitted.
+func (n standaloneMode) commitStart(sc *host.Scope) error {
 	if err := n.raiseLevel(sc); err != nil {
 		return err
 	}
-	return n.settings.Standalone(sc, n.controller, n.identity.Node)
+	runningFile{n.Node}.create(n.controller) // the old level may not have allowed it
+	return n.settings.StoreStandalone(sc, n.controller, n.identity.Node)
 }
 
 func (n standaloneMode) ready(*host.Scope) error {

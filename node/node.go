@@ -166,6 +166,8 @@ func (n *Node) newBroker(run *brokerRun, bound []string, cluster broker.Cluster)
 		cfg.Volumes = n.cfg.Volumes
 		cfg.StoreOutage = n.outages.Outage
 		cfg.LocalWAL = n.cfg.LocalWAL
+	} else {
+		cfg.Admitted = standaloneMode{n}.commitStart
 	}
 	run.Broker = broker.New(h, cfg, n.Metadata(), run.store)
 	return nil

@@ -3,6 +3,7 @@ package node_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -91,4 +92,24 @@ func TestAStoreWithACorruptMarkerNeedsNoRoomForTheMarker(t *testing.T) {
 	r.m.Kill()
 	r.w.PutObject(r.markerKey(), []byte("corrupt"))
 	require.NoError(t, r.bootWithoutRoomForMarker())
+}
+
+func TestAStoreThatHadNoRoomForTheMarkerIsKnownAfterItsLastObjectIsGone(t *testing.T) {
+	r := startWithTopic(t, func(*node.Config) {})
+	r.appendValues("a")
+	require.NoError(t, r.stop())
+	r.w.DeleteObject(r.markerKey())
+	require.NoError(t, r.bootWithoutRoomForMarker())
+	r.client(func(c *client) error { return c.deleteTopic(testTopic) })
+	r.elapse(time.Minute)
+	r.m.Kill()
+
+	r.change = func(c *node.Config) { c.Store, _ = objectstore.WithPrefix(c.Store, "other") }
+	r.requireRefused(node.ErrWrongStore, 1)
+	r.change = nil
+	require.NoError(t, r.boot())
+
+	r.m.Kill()
+	replaceBucket(r.w, nil) // this time it had a marker
+	r.requireRefused(node.ErrWrongStore, 1)
 }

@@ -130,11 +130,12 @@ func openWALIn(s *metadata.State, store metadata.UUID, self int32) (metadata.WAL
 	return metadata.WAL{}, false
 }
 
-// mark writes a marker with a random id to each WAL store that has none. It runs before the broker registers, once the
-// feature level is final.
+// mark writes a marker with a random id to each WAL store that has none. It runs before the broker registers.
 func (ws *walStores) mark(sc *host.Scope, n *Node) error {
-	var level metadata.Level
-	n.Metadata().Read(func(s *metadata.State) { level = s.Level() })
+	level := n.cfg.maxLevel() // a node without peers raises the level to this, unless a store is refused
+	if n.client != nil {
+		n.client.Read(func(s *metadata.State) { level = s.Level() })
+	}
 	if err := n.guard.retry(sc, func() error { return ws.Mark(sc, level) }); err != nil {
 		return err
 	}

@@ -36,6 +36,11 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	if err != nil {
 		return err
 	}
+	if own.cfg.ObjectWAL { // a separate WAL store may need the new feature level
+		if err := own.admit(sc); err != nil {
+			return err
+		}
+	}
 	if len(held) == 0 {
 		fresh, err := own.createWAL(sc)
 		if err != nil {
@@ -73,6 +78,17 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	own.sup.Go("broker.quarantine", own.quarantineLoop)
 	own.deployment.startRecoveries()
 	return nil
+}
+
+// admit tells the node, once, that no WAL can refuse this start any more. A standalone server raises its feature level
+// only then, so that the older release still opens the data after a refusal.
+func (own *Storage) admit(sc *host.Scope) error {
+	admitted := own.cfg.Admitted
+	if admitted == nil {
+		return nil
+	}
+	own.cfg.Admitted = nil
+	return admitted(sc)
 }
 
 // walFile returns the name of a WAL's ring (its circular file) on its volume.
@@ -165,6 +181,9 @@ func (own *Storage) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*
 	})
 	if err != nil {
 		return nil, own.explainWAL(w, err)
+	}
+	if err := own.admit(sc); err != nil { // before the first hint, whose file may need the new feature level
+		return nil, err
 	}
 	_ = own.hints.Record(log.Durable()) // the first call only creates the file
 	own.setLog(ringLog{log})

@@ -285,6 +285,13 @@ func (r *recovery) attempt(sc *host.Scope) error {
 	if err := r.seal(sc); err != nil {
 		return err
 	}
+	// The uploads may need the metadata space that a new feature level frees. A start with a volume WAL is not admitted
+	// yet, because its volume may lack room.
+	if r.atStartup && r.rc.cfg.ObjectWAL {
+		if err := r.rc.storage.admit(sc); err != nil {
+			return err
+		}
+	}
 	r.rc.sup.InjectDelay(sc, "broker.recover.before-upload")
 	r.held.engine.Start(sc)
 	if err := r.upload(attached); err != nil {

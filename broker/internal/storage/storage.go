@@ -45,6 +45,7 @@ type Config struct {
 	ScrubRate   int
 	StoreOutage func() time.Duration
 	LocalWAL    bool
+	Admitted    func(*host.Scope) error // see Storage.admit
 
 	QuarantineEvery time.Duration   // between checks for holes
 	SweepEvery      time.Duration   // between checks for volumes of released WALs

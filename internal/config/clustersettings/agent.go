@@ -71,7 +71,7 @@ func (a *Agent) Flags() Flags { return a.own }
 func (a *Agent) Warning() string { return *a.warning.Load() }
 
 // Standalone applies the flags of a server without peers. It is called instead of Start, before the view is used.
-func (a *Agent) Standalone(sc *host.Scope, meta metadata.Service, node int32) error {
+func (a *Agent) Standalone(meta metadata.Service, node int32) {
 	var seen snapshot
 	meta.Read(seen.read)
 	nodes := []Node{{ID: node, Flags: a.own}}
@@ -81,6 +81,13 @@ func (a *Agent) Standalone(sc *host.Scope, meta metadata.Service, node int32) er
 	a.report(next, nodes, 0)
 	a.logOverridden(seen.dynamic)
 	a.logRestored(next)
+}
+
+// StoreStandalone stores the values that Standalone has applied, so that a restore keeps them.
+func (a *Agent) StoreStandalone(sc *host.Scope, meta metadata.Service, node int32) error {
+	var seen snapshot
+	meta.Read(seen.read)
+	next, _ := Decide(seen.state, []Node{{ID: node, Flags: a.own}})
 	if !seen.writable || next.Values == seen.state.Values && next.Restored == seen.state.Restored {
 		return nil
 	}

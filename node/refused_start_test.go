@@ -1,0 +1,124 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/node"
+)
+
+// asOlderRelease refuses data whose feature level was raised.
+func asOlderRelease(c *node.Config) { c.MaxLevel = metadata.LevelTransactions }
+
+func withTakenPort(c *node.Config) {
+	c.Listeners.More = []broker.Listener{{Name: "second", Listen: c.Listen}}
+}
+
+func withVolumeWAL(c *node.Config) { c.ObjectWAL = false }
+
+func TestARefusedStartLeavesTheDataToTheOlderRelease(t *testing.T) {
+	plain := stores{data: "data"}
+	for _, mistake := range []struct {
+		name, says string
+		make       func(*rig, *node.Config)
+	}{
+		{"port", "is another server running", func(_ *rig, c *node.Config) { withTakenPort(c) }},
+		{"zonal store", "also the cluster's data store", func(r *rig, c *node.Config) {
+			c.Zonal = newZonalStores(r.w, "data", "z2").source(r.m)
+		}},
+		{"WAL store", "is corrupt", func(r *rig, c *node.Config) {
+			separate.apply(r.w, r.m.Host(), c)
+		}},
+	} {
+		for _, isDiskless := range []bool{false, true} {
+			t.Run(fmt.Sprint(mistake.name, ", diskless ", isDiskless), func(t *testing.T) {
+				r := startWithStores(t, plain, asOlderRelease)
+				var cluster metadata.UUID
+				r.node.Metadata().Read(func(s *metadata.State) { cluster, _ = s.Cluster() })
+				r.m.Kill()
+				r.w.PutObject("a/wal-stores/"+cluster.String()+"/marker", []byte("corrupt"))
+				before := keysUnder(r.w, "data/")
+
+				r.useStores(plain, func(c *node.Config) {
+					c.Diskless = isDiskless
+					mistake.make(r, c)
+				})
+				require.ErrorContains(t, r.boot(), mistake.says)
+				r.m.Kill()
+				require.Equal(t, before, keysUnder(r.w, "data/"))
+
+				r.useStores(plain, asOlderRelease)
+				require.NoError(t, r.boot())
+				require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
+			})
+		}
+	}
+}
+
+func TestAStartWithoutItsWALVolumeLeavesTheDataToTheOlderRelease(t *testing.T) {
+	plain := stores{data: "data"}
+	kinds := map[string]func(*node.Config){"volume": withVolumeWAL, "object": func(*node.Config) {}, "diskless": diskless}
+	for name, kind := range kinds {
+		t.Run(name, func(t *testing.T) {
+			r := startWithStores(t, plain, asOlderRelease, withVolumeWAL)
+			r.m.Kill()
+			whole := r.m.Volume("wal").Clone("whole")
+			r.m.Wipe("wal")
+			r.useStores(plain, kind)
+			require.ErrorContains(t, r.boot(), "--abandon-wal")
+			r.m.Kill()
+
+			r.m.Detach("wal")
+			r.m.Attach("wal", whole)
+			r.useStores(plain, asOlderRelease, withVolumeWAL)
+			require.NoError(t, r.boot())
+			require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
+		})
+	}
+}
+
+func TestOneStartUpgradesAServerAndGivesItNewStores(t *testing.T) {
+	r := startWithStores(t, stores{data: "data"}, asOlderRelease)
+	r.m.Kill()
+	r.useStores(separate, func(c *node.Config) { c.Zonal = newZonalStores(r.w, "z1", "z2").source(r.m) })
+	require.NoError(t, r.boot())
+	r.elapse(3 * time.Second)
+	require.True(t, walStoreOf(r.node).Separate())
+	require.Equal(t, []string{"z1", "z2"}, listedZones(r.node))
+	require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
+}
+
+func TestARefusedConversionLeavesTheDataToTheOlderRelease(t *testing.T) {
+	for name, mistake := range map[string]func(*node.Config){
+		"client port":  withTakenPort,
+		"cluster port": func(c *node.Config) { c.ClusterListen = c.Listen },
+	} {
+		for _, objectWAL := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", object WAL ", objectWAL), func(t *testing.T) {
+				c := newCrowd(t, 1, 2)
+				g := growth{c, c.list[0], c.list[1]}
+				g.first.cfg.Form = false
+				g.first.cfg.ObjectWAL = objectWAL
+				upgraded := g.first.cfg
+				mistake(&upgraded)
+				asOlderRelease(&g.first.cfg)
+				original := g.first.cfg
+				require.NoError(t, g.startStandalone())
+				require.NoError(t, c.client(g.first, produceAcked))
+				c.kill(g.first)
+
+				g.first.cfg = upgraded
+				require.ErrorContains(t, g.start(g.first), "listen for")
+
+				g.first.cfg = original
+				require.NoError(t, g.startStandalone())
+				g.requireServes(g.first)
+			})
+		}
+	}
+}
