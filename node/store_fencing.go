@@ -3,9 +3,9 @@ package node
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 var errUnsafeWALChange = errors.New("node: refusing to move the WAL into the data store")
@@ -20,10 +20,26 @@ func refuseUnsafeWALChange(n *Node, objectWAL bool) error {
 	}
 	var wals []metadata.WAL
 	n.Metadata().Read(func(s *metadata.State) { wals = s.WALs() })
-	inDataStore := func(w metadata.WAL) bool { return w.OfObjects() && !w.Store.Separate() }
-	// Without any WAL, this may be a cluster of object WALs that were all released and forgotten.
-	if len(wals) == 0 || slices.ContainsFunc(wals, inDataStore) {
+	if writesToDataStore(wals) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s", errUnsafeWALChange, n.cfg.FencingFault)
+}
+
+// writesToDataStore reports whether the cluster's newest WAL is in the data store, or some broker has one there that it
+// has neither released nor replaced. Older WALs stay listed long after the cluster has left that store.
+func writesToDataStore(wals []metadata.WAL) bool {
+	var newest uint64
+	newestOf := map[int32]uint64{}
+	for _, w := range wals {
+		newest = max(newest, w.Opened)
+		newestOf[w.Broker] = max(newestOf[w.Broker], w.Opened)
+	}
+	for _, w := range wals {
+		inUse := w.Opened == newestOf[w.Broker] && w.State != metadatapb.WalState_WAL_STATE_RELEASED && !w.Lost
+		if w.OfObjects() && !w.Store.Separate() && w.Opened > 0 && (inUse || w.Opened == newest) {
+			return true
+		}
+	}
+	return false
 }

@@ -124,3 +124,35 @@ func TestAConversionThatLeavesTheWALStoreForAnUnsafeOneKeepsTheFeatureLevel(t *t
 	require.NoError(t, g.startStandalone())
 	g.requireServes(g.first)
 }
+
+func TestTheWALCannotReturnToAStoreThatCannotFence(t *testing.T) {
+	r := startWithStores(t, stores{data: "data"})
+	r.m.Kill()
+	r.useStores(stores{data: "data"}, withVolumeWAL)
+	require.NoError(t, r.boot())
+	require.NoError(t, r.stop())
+	r.useStores(stores{data: "data"}, withUnsafeObjectWAL)
+	require.ErrorContains(t, r.boot(), fencingFault)
+}
+
+func TestAClusterWithoutAnyWALBeginsNoneOnAStoreThatCannotFence(t *testing.T) {
+	r := newRig(t, slowBucket())
+	r.change = withUnsafeObjectWAL
+	require.ErrorContains(t, r.boot(), fencingFault)
+}
+
+func TestAClusterRestartsOnAStoreThatCannotFenceUntilItsLastWALHasLeft(t *testing.T) {
+	c := storeCrowd(t, stores{data: "data"})
+	c.stop(c.list...)
+	for _, p := range c.list {
+		withUnsafeObjectWAL(&p.cfg)
+		c.boot(p)
+	}
+	c.until(time.Minute, "all serve after a stop of all", c.serve)
+	withVolumeWAL(&c.list[0].cfg)
+	for _, p := range c.list[:2] {
+		require.NoError(t, c.stop(p)[0])
+		c.boot(p)
+		c.until(time.Minute, "all serve during the move", c.serve)
+	}
+}

@@ -46,6 +46,7 @@ func Covered() []Guarded {
 	list = append(list, coveredFailoverHints()...)
 	list = append(list, coveredRepeats()...)
 	list = append(list, coveredDormant()...)
+	list = append(list, coveredWALStore()...)
 	for _, by := range []struct {
 		in, test string
 		bugs     []Bug

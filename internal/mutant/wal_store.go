@@ -8,3 +8,13 @@ func walStore() []Bug {
 		{RecoveryReadsDataStore, "broker", "rule 48", "a WAL in a separate store is recovered from the data store"},
 	}
 }
+
+// OldWALExcusesStore needs a store that cannot fence, which no seed has.
+const OldWALExcusesStore ID = "old-wal-excuses-store"
+
+func coveredWALStore() []Guarded {
+	return []Guarded{{
+		Bug{OldWALExcusesStore, "node", "rule 106", "a released WAL lets a new one into a store that cannot fence"},
+		"node", "TestTheWALCannotReturnToAStoreThatCannotFence",
+	}}
+}
