@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -180,15 +183,63 @@ func TestABatchThatGaveUpOnADormantPartitionIsNeverAppended(t *testing.T) {
 		resp, err := c.do(req)
 		require.NoError(t, err)
 		assert.Equal(t, kerr.RequestTimedOut.Code, resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
-
-		began := c.h.Now()
-		_, err = c.do(withoutAcks(req))
-		assert.Error(t, err, "only the end of its connection tells this producer")
-		assert.InDelta(t, 30, c.h.Now().Sub(began).Seconds(), 0.1)
 		return nil
 	})
-	r.elapse(30 * time.Second)
+	r.elapse(time.Minute)
 	writeToEach(r, topics, "new", 1)
+}
+
+func TestBatchesWithoutAcksWaitOutALongStoreOutage(t *testing.T) {
+	r, _ := idleTopics(t, withoutRoom(slowBucket()), false, 1)
+	r.loseStoreFor(5 * time.Minute)
+	compressed := withoutAcks(produceRequest(testTopic, 0, "replaced"))
+	header := batch.Plain()
+	header.Codec = batch.Gzip
+	records, err := batch.Build(header, batch.Record{Value: []byte("second"), Timestamp: 1_700_000_000_000})
+	require.NoError(t, err)
+	compressed.Topics[0].Partitions[0].Records = records
+	r.client(func(c *client) error {
+		require.NoError(t, c.send(withoutAcks(produceRequest(testTopic, 0, "first"))))
+		require.NoError(t, c.h.Sleep(c.sc, time.Minute))
+		return c.send(compressed)
+	})
+	r.elapse(6 * time.Minute)
+	require.Equal(t, []string{"first", "second"}, r.valuesFrom(1))
+}
+
+func TestBatchesWithoutAcksLeaveOtherClientsTheirMemoryInALongOutage(t *testing.T) {
+	const producers, batchBytes = 50, 900 << 10 // more than the 32 MiB for requests, a quarter of which holds 9
+	r := newRig(t, withoutRoom(slowBucket()))
+	r.change = func(c *node.Config) {
+		asServer(c, 256<<20)
+		c.ObjectWAL = false
+		c.WALCapacity = 32 << 20
+	}
+	require.NoError(t, r.boot())
+	r.client(func(c *client) error { return c.createTopic(testTopic, 1) })
+	r.appendValues("old")
+	require.NoError(t, r.stop())
+	require.NoError(t, r.boot())
+	r.client(func(c *client) error { return c.createTopic("awake", 1) })
+
+	r.loseStoreFor(12 * time.Minute)
+	large := strings.Repeat("x", batchBytes)
+	unheard := withoutAcks(produceRequest(testTopic, 0, large))
+	for range producers {
+		r.client(func(c *client) error { return c.send(unheard) })
+		r.elapse(10 * time.Second)
+	}
+	require.Less(t, writeToEach(r, []string{"awake"}, large, 0), time.Second)
+	r.client(func(c *client) error {
+		require.NoError(t, c.send(unheard))
+		require.NoError(t, c.h.Sleep(c.sc, 5*time.Second))
+		_, err := c.receive()
+		assert.Error(t, err)
+		assert.NotErrorIs(t, err, host.ErrTimeout, "only the end of its connection tells this producer")
+		return nil
+	})
+	r.elapse(5 * time.Minute)
+	require.EqualValues(t, 1+9, r.appendValues("next"))
 }
 
 func TestNoRequestFailsBecauseADormantPartitionWakesSlowly(t *testing.T) {

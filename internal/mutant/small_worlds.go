@@ -17,6 +17,7 @@ const (
 const (
 	UnacknowledgedNotHeld ID = "acks0-not-held"
 	UnacknowledgedDropped ID = "acks0-dropped"
+	UnacknowledgedExpires ID = "acks0-expires"
 )
 
 func service() []Bug {
@@ -32,6 +33,7 @@ func service() []Bug {
 		{ZonalWritesUntested, "internal/store/bucket", rule, "a zonal store that refuses writes stays in the lists"},
 		{FenceNotRetried, "controller", rule, "a fence whose proposal has failed is never proposed again"},
 		{UnacknowledgedNotHeld, kafka, "rule 117", "a batch with acks=0 is refused if its partition is dormant"},
+		{UnacknowledgedExpires, kafka, "rule 117", "a batch with acks=0 waits only 30 s for a dormant partition"},
 		{UnacknowledgedDropped, kafka, rule, "some batches with acks=0 are dropped, and their connection stays open"},
 	}
 }
@@ -57,6 +59,7 @@ var inSmallWorlds = map[ID]string{
 	ZonalListedOnce:          "java/zonal-stores/lose-zone+listing-refused",
 	ZonalWritesUntested:      "kafka/zonal-stores/unwritable-stores+crash",
 	UnacknowledgedNotHeld:    "acks0/object/nothing",
+	UnacknowledgedExpires:    "acks0/volume/long-store-outage",
 }
 
 // SmallWorlds returns the name of the small worlds that find the bug, or "" if seeds do.

@@ -89,6 +89,8 @@ type produceItem struct {
 	submitted bool // the append is one of call.references
 	held      bool // the append belongs to the task of heldBatches
 
+	prolonged host.Time // replaces call.until if it is later; see heldPass.prolong
+
 	// The outcome, guarded by call.mu. settled means that the item has one; the first outcome stays.
 	settled    bool
 	code       Code
@@ -170,9 +172,12 @@ func (it *produceItem) submit(s *Server, sc *host.Scope) {
 		it.submitted = true
 		it.call.references.Add(1)
 		s.sup.InjectDelay(sc, "broker.produce.delay")
-		it.append.Submit(sc, it.call.until)
+		it.append.Submit(sc, it.until())
 	}
 }
+
+// until returns when the batch stops waiting for memory or for room in the WAL.
+func (it *produceItem) until() host.Time { return max(it.call.until, it.prolonged) }
 
 // preparedItems yields the items that are to be submitted, except for the held ones.
 func (p *produceCall) preparedItems(yield func(*produceItem) bool) {
@@ -363,7 +368,7 @@ func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code,
 	it.append.Done, it.append.NoWait = it, it.call.acks == 0
 	it.append.FromZero = it.call.fromZero
 	it.append.MaxRecordErrors = recordErrorsMax - it.call.recordErrors
-	it.prepared = it.append.Prepare(sc, it.call.until, to, records, rules)
+	it.prepared = it.append.Prepare(sc, it.until(), to, records, rules)
 	if !it.prepared {
 		it.call.recordErrors += len(it.invalid)
 	}

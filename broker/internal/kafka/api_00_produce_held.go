@@ -58,6 +58,8 @@ type heldRequest struct {
 	version         int16
 	transactionalID *string
 	arriveBy        host.Time // the end of the wait for a partition that is moving here
+	until           host.Time // the end of any wait
+	overdue         int64     // its part of Server.overdueHolds
 	batches         []heldBatch
 }
 
@@ -126,6 +128,7 @@ func (h *heldBatches) start(sc *host.Scope, c *call, batches []heldBatch) {
 	if p.acks == 0 {
 		p.until = max(p.until, now.Add(unheardHoldMin))
 	}
+	r.until = p.until
 	p.references.Add(1)
 	if c.isChargedInFull() {
 		for i := range batches {
@@ -184,8 +187,9 @@ func (h *heldBatches) awaitUnheard() {
 func (h *heldBatches) run(sc *host.Scope, parker host.Parker) {
 	unwatch := h.s.Topics.WatchArrivals(parker)
 	defer unwatch()
+	overdue := &overdueShare{all: &h.s.overdueHolds}
 	for requests := h.refill(nil); len(requests) > 0; requests = h.refill(requests) {
-		pass := heldPass{held: h, waiting: map[heldPartition]bool{}, next: math.MaxInt64}
+		pass := heldPass{held: h, overdue: overdue, waiting: map[heldPartition]bool{}, next: math.MaxInt64}
 		requests = slices.DeleteFunc(requests, func(r *heldRequest) bool { return pass.visit(h.scopeOf(r, sc), r) })
 		if pass.hangUp != nil && sc.Err() == nil {
 			h.s.h.Log().Warn("client connection closed", "client", h.client.Conn.Peer().Addr, "error", pass.hangUp)
@@ -223,9 +227,36 @@ func (h *heldBatches) refill(requests []*heldRequest) []*heldRequest {
 	return requests
 }
 
+// overdueShare is one connection's part of Server.overdueHolds. It includes the connection itself, which its requests
+// keep after the client has closed it.
+type overdueShare struct {
+	all      *host.Semaphore
+	requests int
+}
+
+func (o *overdueShare) acquire(bytes int64) bool {
+	if o.requests == 0 {
+		bytes += connBytes
+	}
+	if !o.all.TryAcquire(bytes) {
+		return false
+	}
+	o.requests++
+	return true
+}
+
+func (o *overdueShare) release(bytes int64) {
+	o.requests--
+	if o.requests == 0 {
+		bytes += connBytes
+	}
+	o.all.Release(bytes)
+}
+
 // heldPass visits each held request of a connection once, from the oldest on.
 type heldPass struct {
 	held    *heldBatches
+	overdue *overdueShare
 	waiting map[heldPartition]bool // the partitions of which a batch stays held
 	next    host.Time              // when the first wait ends
 	hangUp  error                  // a request with acks=0 has failed
@@ -267,19 +298,45 @@ func (pass *heldPass) visit(sc *host.Scope, r *heldRequest) (done bool) {
 	if len(r.batches) > 0 {
 		return false
 	}
+	if r.overdue > 0 {
+		pass.overdue.release(r.overdue)
+	}
 	p.release()
+	return true
+}
+
+// prolong reports whether r may wait beyond its timeout, because it has acks=0 and a refusal would lose its records.
+// Such requests share a part of the request memory, so that a long store outage leaves the rest to other clients.
+func (pass *heldPass) prolong(r *heldRequest) bool {
+	s := pass.held.s
+	p := r.produce
+	if p.acks != 0 || r.transactionalID != nil || s.sup.Draining() {
+		return false
+	}
+	if r.overdue == 0 {
+		charge := p.overhead + p.copied
+		if p.copied == 0 || !pass.overdue.acquire(charge) { // without a copy, it has half of the request memory
+			return false
+		}
+		r.overdue = charge
+	}
+	r.until = s.h.Now().Add(unheardHoldMin)
 	return true
 }
 
 // resolve returns until when b stays held. Otherwise it prepares or refuses b, and returns 0.
 func (pass *heldPass) resolve(sc *host.Scope, r *heldRequest, b *heldBatch) (waitUntil host.Time) {
 	s := pass.held.s
-	if sc.Err() != nil || s.h.Now() >= r.produce.until { // the client sends it again, so an append would be a duplicate
+	// After its timeout the client sends the batch again, so an append would be a duplicate.
+	if sc.Err() != nil || s.h.Now() >= r.until && !pass.prolong(r) {
 		r.refuse(s, b, codeRequestTimedOut)
 		return 0
 	}
+	if r.overdue > 0 {
+		b.item.prolonged = s.h.Now().Add(unheardHoldMin)
+	}
 	if pass.waiting[b.to] { // the partition may have opened since this pass left an earlier batch behind
-		return r.produce.until
+		return r.until
 	}
 	t, err := s.lookup("", b.to.topic, true)
 	if err != nil {
@@ -288,6 +345,9 @@ func (pass *heldPass) resolve(sc *host.Scope, r *heldRequest, b *heldBatch) (wai
 	}
 	to, since, err := s.Topics.Lookup(t, b.to.index)
 	if since != 0 {
+		if r.produce.acks == 0 && t.BeganDormant(b.to.index) { // it holds up no response
+			return r.until
+		}
 		if until := r.deadline(t, b.to.index, since); s.h.Now() < until {
 			return until
 		}
@@ -302,12 +362,9 @@ func (pass *heldPass) resolve(sc *host.Scope, r *heldRequest, b *heldBatch) (wai
 
 // deadline returns until when r waits for partition n of t, which Lookup has reported as arriving since then.
 func (r *heldRequest) deadline(t *replica.Topic, n int32, since host.Time) host.Time {
-	until := r.produce.until
-	switch {
-	case !t.BeganDormant(n):
+	until := r.until
+	if !t.BeganDormant(n) {
 		until = min(until, r.arriveBy)
-	case r.produce.acks == 0: // it holds up no response, and a refusal would lose its records
-		return until
 	}
 	return min(until, since.Add(t.OpeningWait(n)))
 }

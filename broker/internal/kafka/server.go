@@ -68,6 +68,7 @@ type Server struct {
 
 	requestMemory *frontend.RequestMemory
 	quotaWaits    host.Semaphore // the part of the request memory that requests may keep while they wait for a quota
+	overdueHolds  host.Semaphore // the same for held batches with acks=0 after their timeout; see heldPass.prolong
 	buffers       buffers
 	responders    responders
 	copies        copyMemory
@@ -88,6 +89,7 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 		h: h, member: s.Member, topics: s.Topics, gateway: gateway, bootstrap: cfg.Listeners.BootstrapBrokers,
 	}
 	s.quotaWaits.Init(h, memory/4)
+	s.overdueHolds.Init(h, memory/4)
 	s.buffers.hugeBytes = int(memory / 4)
 	s.copies.most = max(memory/4, copiedBytesMax)
 	s.buffers.memory = cfg.ClientMemory.Share(clientmem.ReadBuffers, memory/4)

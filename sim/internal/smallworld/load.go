@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 )
 
@@ -106,7 +107,23 @@ func (x *world) fillTopics() error {
 	if x.load.idleTopics == 0 {
 		return nil
 	}
-	return x.w.RunUntil(x.w.Now().Add(uploadTime))
+	if err := x.w.RunUntil(x.w.Now().Add(uploadTime)); err != nil || !x.wakesFromStore() {
+		return err
+	}
+	// An open partition hands its state to the next leader, which then wakes it without the store. A dormant one does not.
+	detour := func(topic string) part {
+		if slices.Contains(l.Topics()[firstIdleTopic:], topic) {
+			return coordinator
+		}
+		return partOf(topic)
+	}
+	x.move(detour)
+	return x.await("the detour of the idle topics", func() bool { return len(x.misplaced(detour)) == 0 })
+}
+
+// wakesFromStore reports whether a setup with a load has longStoreOutage. An object WAL would stop the bystander too.
+func (s Setup) wakesFromStore() bool {
+	return s.load.library.Name == resident.Unacknowledged.Name && !s.ObjectWAL
 }
 
 // startLoad begins the steady traffic, with clients that know only the brokers which now lead their topics.
@@ -141,7 +158,24 @@ func loadEvents(s Setup) []event {
 		e.hints = e.harm == loss
 		list = append(list, e)
 	}
+	if s.wakesFromStore() {
+		list = append(list, longStoreOutage())
+	}
 	return list
+}
+
+// longStoreOutage outlasts the timeout of the requests that wait for dormant partitions. It hits every broker, so that
+// none gives way to another.
+func longStoreOutage() event {
+	const lasts = 35 * time.Second
+	return event{
+		name: "long-store-outage", target: leader, touches: applicationBrokers, stall: lasts + outageStall,
+		happen: func(x *world, _ *member) {
+			for _, m := range x.members[:brokerCount] {
+				x.failStore(m, sim.Faults{StoreError: sim.Always}, lasts)
+			}
+		},
+	}
 }
 
 func vanish(_ *world, m *member) {
