@@ -156,7 +156,7 @@ func acceptances(s *metadata.State, topic string, partition int32, operator stri
 			continue
 		}
 		cmd := list[len(list)-1]
-		cmd.NextStart = max(cmd.NextStart, pastLost(h.From, lostBytes(s, h)))
+		cmd.NextStart = max(cmd.NextStart, nextAfter(s, &st, h))
 		if to := metadata.Place(s.Serving(s.SeatsFor(st.Topic)), 1); len(to) == 1 {
 			cmd.To = &to[0]
 		}
