@@ -2,11 +2,14 @@ package node
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -23,10 +26,18 @@ type patientStore struct {
 	puts, reads       objectstore.Store
 	deletes           objectstore.Store
 	serving           atomic.Bool
+	lacksLease        func() bool // nil if the metadata cannot be outdated
 }
 
 // patient returns the store with retries.
-func (n *Node) patient() *patientStore { return newPatientStore(n.h, &n.cfg, n.store) }
+func (n *Node) patient() *patientStore {
+	p := newPatientStore(n.h, &n.cfg, n.store)
+	p.lacksLease = func() bool {
+		left, needsOne := n.LeaseLeft()
+		return needsOne && left == 0
+	}
+	return p
+}
 
 func newPatientStore(h host.Host, cfg *Config, store objectstore.Store) *patientStore {
 	with := func(p objectstore.Policy) objectstore.Store {
@@ -66,7 +77,7 @@ func (p *patientStore) Delete(sc *host.Scope, key string) error { return p.delet
 // GetRange implements objectstore.Store. A start fails where a read fails, so it waits until rights are back.
 func (p *patientStore) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
 	if p.serving.Load() {
-		return p.reads.GetRange(sc, key, off, dst)
+		return p.doubtAbsence(key, p.reads.GetRange(sc, key, off, dst))
 	}
 	return p.Store.GetRange(sc, key, off, dst)
 }
@@ -74,9 +85,22 @@ func (p *patientStore) GetRange(sc *host.Scope, key string, off int64, dst []byt
 // StreamRange implements objectstore.RangeStreamer.
 func (p *patientStore) StreamRange(sc *host.Scope, key string, off, n int64, read func(io.Reader) error) error {
 	if p.serving.Load() {
-		return objectstore.StreamRange(sc, p.reads, key, off, n, read)
+		return p.doubtAbsence(key, objectstore.StreamRange(sc, p.reads, key, off, n, read))
 	}
 	return objectstore.StreamRange(sc, p.Store, key, off, n, read)
+}
+
+// doubtAbsence turns the absence of a data object or a manifest into a passing failure while the broker has no lease.
+// Its metadata may then refer to objects that the cluster has merged and deleted, and readers would report them lost.
+func (p *patientStore) doubtAbsence(key string, err error) error {
+	if !errors.Is(err, objectstore.ErrNotFound) || p.lacksLease == nil || !p.lacksLease() {
+		return err
+	}
+	if _, _, otherKey := metadata.ParseKey(key); otherKey != nil { // the scan of a WAL must still find its end
+		return err
+	}
+	return fmt.Errorf("%w: the cluster may have replaced object %s while this broker has no lease; check the "+
+		"broker's connection to the controllers", objectstore.ErrGaveUp, key)
 }
 
 // DeleteBatch implements objectstore.BatchDeleter.

@@ -243,6 +243,10 @@ func (mgr *Manager) assign(t, before *Topic, seen *seenPartition, c *change) {
 			return
 		}
 		ref.Replica.prepareOpening(mgr.h)
+		if before != nil && before.Has(v.Partition) && before.Partitions[v.Partition].Broken {
+			c.reopenings = append(c.reopenings, ref.Replica)
+			return
+		}
 		c.openings = append(c.openings, ref.Replica)
 	}
 }

@@ -19,6 +19,14 @@ const resumeAttemptMax = 5 * time.Minute
 // reopenRepaired tries again to open the partitions that failed for lack of an object, once that object is back or its
 // loss has been accepted.
 func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
+	if mgr.resumed != nil {
+		if !mgr.resumed.Done() {
+			return nil
+		}
+		waiting, _ := mgr.resumed.Wait(nil, 0) // it has no error
+		mgr.resumed = nil
+		return mgr.reopen(sc, waiting)
+	}
 	if mgr.storage.Scrubber.Quiet() {
 		return nil
 	}
@@ -41,10 +49,34 @@ func (mgr *Manager) reopenRepaired(sc *host.Scope) error {
 	if len(waiting) == 0 {
 		return nil
 	}
-	err := mgr.storage.Repairs.ResumeRecovery(sc)
-	failing.WALRecovery.For("an earlier run").Every(resumeAttemptMax).Report(mgr.h.Log(), err)
-	if err != nil {
-		mgr.h.Log().Warn("failed to resume the recovery of an earlier WAL; retrying", "error", err)
+	if !mgr.storage.Repairs.MustResume() {
+		return mgr.reopen(sc, waiting)
+	}
+	mgr.resumeRecovery(waiting)
+	return nil
+}
+
+// resumeRecovery uploads the WALs of earlier runs in a task of its own. That waits for as long as the store fails, and
+// the follow task must apply other changes of metadata meanwhile.
+func (mgr *Manager) resumeRecovery(waiting []Assignment) {
+	resumed := &host.Future[[]Assignment]{}
+	resumed.Init(mgr.h)
+	mgr.resumed = resumed
+	mgr.sup.Go("broker.recover.resume", func(sc *host.Scope) error {
+		err := mgr.storage.Repairs.ResumeRecovery(sc)
+		failing.WALRecovery.For("an earlier run").Every(resumeAttemptMax).Report(mgr.h.Log(), err)
+		if err != nil {
+			mgr.h.Log().Warn("failed to resume the recovery of an earlier WAL; retrying", "error", err)
+			waiting = nil
+		}
+		resumed.Complete(waiting, nil)
+		return nil
+	})
+}
+
+// reopen begins to open those of the partitions that are still in the same leader epoch.
+func (mgr *Manager) reopen(sc *host.Scope, waiting []Assignment) error {
+	if len(waiting) == 0 {
 		return nil
 	}
 	var repaired []seenPartition

@@ -42,6 +42,7 @@ type Manager struct {
 	shape    uint64 // metadata's Shape as of the last change that topics reflects
 	configs  configCache
 	reopens  reopenBackoff
+	resumed  *host.Future[[]Assignment]   // the partitions to reopen after resumeRecovery; nil unless that runs
 	deleting map[metadata.UUID]*topicNews // topics that a task deletes
 }
 

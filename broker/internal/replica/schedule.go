@@ -13,6 +13,7 @@ type change struct {
 	index      uint64 // of metadata
 	next, gone []*Topic
 	openings   []*Replica
+	reopenings []*Replica // they failed to open before, and may have to read their whole logs
 	leavers    []*Replica // their ranges have ended
 	awake      int        // record partitions that were open or opening before
 	toWarm     bool       // it leaves partitions dormant that are to open in the background
@@ -33,6 +34,7 @@ type schedule interface {
 }
 
 // standalone finishes each step in the follow task, so that requests see only replicas that are open or dormant.
+// Reopenings are the exception, because they can take minutes.
 type standalone struct{ mgr *Manager }
 
 func (standalone) startMoves() {}
@@ -56,6 +58,7 @@ func (s standalone) apply(sc *host.Scope, c *change) error {
 		return err
 	}
 	mgr.publish(c)
+	mgr.beginOpening(c.reopenings)
 	return nil
 }
 
@@ -102,6 +105,7 @@ func (s clustered) apply(_ *host.Scope, c *change) error {
 		c.leavers = t.Replicas(c.leavers)
 	}
 	mgr.beginOpening(c.openings)
+	mgr.beginOpening(c.reopenings)
 	mgr.retire(c.leavers)
 	return nil
 }

@@ -92,6 +92,12 @@ func (r Repairs) ResumeRecovery(sc *host.Scope) error {
 	return nil
 }
 
+// MustResume reports whether ResumeRecovery has anything to do.
+func (r Repairs) MustResume() bool {
+	d, alone := r.own.deployment.(standalone)
+	return alone && len(d.recoverer.unfinished()) > 0
+}
+
 // AwaitsRecovery reports whether a stream has intact records that only ResumeRecovery can make readable.
 func (r Repairs) AwaitsRecovery(id stream.ID) bool {
 	d, alone := r.own.deployment.(standalone)
