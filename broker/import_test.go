@@ -258,3 +258,56 @@ func TestASealedTopicRefusesWritesAtOnceWithoutTheControllers(t *testing.T) {
 		assert.Less(t, c.Host.Now().Sub(start), time.Second)
 	})
 }
+
+// The source's old and new leader both had a batch at the first offset, and the old one's arrives first.
+func TestAPipelinedImportFollowsOnlyItsOwnChain(t *testing.T) {
+	q := testrig.NewQueueCluster(t, 1)
+	q.Do(q.Via, func(c *testrig.Client) {
+		id := wireOf(c).beginImport(1)
+		send := func(at int64, chain importwire.Chain) int16 {
+			req := produceOf(nil)
+			span := importwire.Append{TopicID: id, From: importStart + at, To: importStart + at + 1}
+			req.Topics[0].Partitions[0] = span.Partition(0, sourceBatch(at, "a"))
+			chain.Mark(&req.Topics[0].Partitions[0])
+			return c.Produce(req).ErrorCode
+		}
+		assert.Zero(t, send(0, importwire.Chain{ID: 1}))
+		assert.EqualValues(t, importwire.CodeOtherEnd, send(0, importwire.Chain{ID: 2}))
+		assert.EqualValues(t, importwire.CodeOtherEnd, send(1, importwire.Chain{ID: 2, Continues: true}))
+		assert.Zero(t, send(1, importwire.Chain{ID: 1, Continues: true}))
+		assert.Zero(t, send(2, importwire.Chain{ID: 3}))
+	})
+}
+
+func TestAProducerOfKafkaIsNotTakenForANewOne(t *testing.T) {
+	q := testrig.NewQueueCluster(t, 1)
+	q.Do(q.Via, func(c *testrig.Client) {
+		c.CreateTopic(wireTopic, 1)
+		own := testrig.Ask[*kmsg.InitProducerIDResponse](c, kmsg.NewPtrInitProducerIDRequest()).ProducerID
+		for offset, id := range []int64{own, 0} {
+			assert.EqualValues(t, offset, c.Produce(produceOf(batchOf(batch.Options{ProducerID: id}, "a"))).BaseOffset)
+		}
+	})
+}
+
+func TestAProducerOfKafkaIsNotTakenForATransactionalOne(t *testing.T) {
+	const invalidRecord = 87
+	q := testrig.NewQueueCluster(t, 1)
+	q.Do(q.Via, func(client *testrig.Client) {
+		c := wireOf(client)
+		c.beginImport(1)
+		c.changeImport(importwire.Promote, importwire.Change{Ends: []int64{importStart}})
+		writeAs := func(w *txnWriter) int16 {
+			return client.Produce(produceOf(batchOf(batch.Options{ProducerID: w.ProducerID}, "old"))).ErrorCode
+		}
+		earlier := c.newTxnWriter("earlier")
+		earlier.write(c, "a")
+		assert.EqualValues(t, invalidRecord, writeAs(earlier))
+		earlier.end(c, true)
+		assert.EqualValues(t, invalidRecord, writeAs(earlier))
+
+		later := c.newTxnWriter("later")
+		assert.Zero(t, writeAs(later))
+		assert.EqualValues(t, invalidRecord, client.Produce(later.request(12, "b")).ErrorCode)
+	})
+}

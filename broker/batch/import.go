@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // An imported batch has no producer, so its base sequence is free to hold the leader epoch that the batch had on the
@@ -48,6 +49,21 @@ func (b Batch) MarkImported() {
 	be.PutUint16(b[producerEpochAt:], math.MaxUint16)
 	be.PutUint32(b[baseSequenceAt:], uint32(sequenceOfEpochZero-epoch))
 	be.PutUint32(b[crcAt:], b.ComputeCRC())
+}
+
+// AsProduced returns a copy of a stored batch as an idempotent producer would send it, with the same compressed
+// records. b must have a record at each of its offsets.
+func (b Batch) AsProduced(producerID int64, epoch int16, sequence int32) Batch {
+	sent := slices.Clone(b)
+	sent.SetBaseOffset(0)
+	sent.SetLeaderEpoch(-1)
+	be := binary.BigEndian
+	be.PutUint16(sent[attributesAt:], b.Attributes()&codecMask)
+	be.PutUint64(sent[producerIDAt:], uint64(producerID))
+	be.PutUint16(sent[producerEpochAt:], uint16(epoch))
+	be.PutUint32(sent[baseSequenceAt:], uint32(sequence))
+	be.PutUint32(sent[crcAt:], sent.ComputeCRC())
+	return sent
 }
 
 // Imported reports whether MarkImported has been applied to b.

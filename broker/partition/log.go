@@ -131,6 +131,21 @@ func (l *Log) CheckPermitted(b batch.Batch, permit Permit) (Decision, error) {
 	return d, nil
 }
 
+// SharesProducerID reports whether b has the id of another kind of producer: it is outside a transaction although the
+// id has had some, or it is in one and has the sequences of a batch that was not.
+func (l *Log) SharesProducerID(b batch.Batch) bool {
+	if b.ProducerID() < 0 || b.Control() {
+		return false
+	}
+	p := l.state.producers.get(b.ProducerID())
+	transacts := p != nil && !p.packable()
+	if !b.Transactional() {
+		return transacts
+	}
+	_, repeats := p.find(b)
+	return repeats && !transacts
+}
+
 // Append checks b and, unless it is refused or a duplicate, places it: base offset and leader epoch are
 // written into its bytes, which must be the ones that go to the log.
 func (l *Log) Append(b batch.Batch) (Decision, error) { return l.AppendPermitted(b, Permit{}) }

@@ -16,8 +16,9 @@ const (
 // packed holds producers without transactions in a sixth of their memory, with all that is known of them. A producer
 // leaves it when it writes again. It is never stored.
 type packed struct {
-	// For each producer: 1, or 0 once it is removed; then varints, of which the first is its id.
+	// For each producer: 1, or 0 once it is removed; then varints, of which the first is its id minus firstID.
 	data    []byte
+	firstID int64
 	starts  []uint32 // in data, by id
 	count   int      // of those that are not removed
 	windows int      // those of them with more than one batch
@@ -31,6 +32,9 @@ func (p *producer) packable() bool {
 func pack(list []*producer) packed {
 	slices.SortFunc(list, func(a, b *producer) int { return cmp.Compare(a.id, b.id) })
 	k := packed{starts: make([]uint32, len(list))}
+	if len(list) > 0 {
+		k.firstID = list[0].id
+	}
 	put := func(values ...int64) {
 		for _, v := range values {
 			k.data = binary.AppendVarint(k.data, v)
@@ -39,7 +43,7 @@ func pack(list []*producer) packed {
 	for i, p := range list {
 		k.starts[i] = uint32(len(k.data))
 		k.data = append(k.data, 1)
-		put(p.id, p.last, p.timestamp, p.seen, int64(p.epoch), int64(len(p.batches)))
+		put(p.id-k.firstID, p.last, p.timestamp, p.seen, int64(p.epoch), int64(len(p.batches)))
 		for _, a := range p.batches { // a difference that overflows is undone in the same way
 			put(int64(a.sequence), int64(a.count), p.last-a.base, p.timestamp-a.timestamp)
 		}
@@ -66,7 +70,7 @@ func (k *packed) decode(start uint32) *producer {
 		return v
 	}
 	p := &producer{
-		id: next(), last: next(), timestamp: next(), seen: next(), epoch: int16(next()),
+		id: k.firstID + next(), last: next(), timestamp: next(), seen: next(), epoch: int16(next()),
 		marker: -1, coordinator: -1, txnFirst: noOffset,
 	}
 	p.batches = make([]appended, next())
@@ -79,7 +83,7 @@ func (k *packed) decode(start uint32) *producer {
 func (k *packed) find(id int64) (start uint32, found bool) {
 	i, found := slices.BinarySearchFunc(k.starts, id, func(start uint32, id int64) int {
 		other, _ := binary.Varint(k.data[start+1:])
-		return cmp.Compare(other, id)
+		return cmp.Compare(k.firstID+other, id)
 	})
 	if !found {
 		return 0, false

@@ -8,7 +8,7 @@
 //	create, describe or promote    DescribeCluster, any broker   Request.Kafka, ResultOf
 //	find where a partition's       ListOffsets, the leader       PositionTimestamp, PositionOf
 //	copy ends
-//	copy records                   Produce, the leader           Append.Partition
+//	copy records                   Produce, the leader           Append.Partition, Chain.Mark
 //	follow the source's log start  DeleteRecords, the leader     nothing; an importing topic allows it even if compacted
 //	follow the source's settings   IncrementalAlterConfigs       nothing
 //	copy a group's offsets         OffsetCommit, the coordinator MarkCommit

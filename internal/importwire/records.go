@@ -75,6 +75,40 @@ func DecodeAppend(data []byte) (Append, error) {
 	return a, nil
 }
 
+// Chain links the appends that a copier sends without reading the Position again. Offsets alone would let one of them
+// follow another copier's records, which the source may have truncated since.
+type Chain struct {
+	ID uint64 // random; 0 is no chain
+	// Continues makes the broker respond with CodeOtherEnd, unless it knows that this chain wrote the log's last batch.
+	Continues bool
+}
+
+const (
+	// chainTag is a field of its own, which the brokers that do not know it ignore.
+	chainTag  = Tag + 1
+	chainSize = 8 + 1
+)
+
+// Mark adds c to the result of Append.Partition.
+func (c Chain) Mark(p *kmsg.ProduceRequestTopicPartition) {
+	data := make([]byte, chainSize)
+	binary.BigEndian.PutUint64(data, c.ID)
+	if c.Continues {
+		data[8] = 1
+	}
+	p.UnknownTags.Set(chainTag, data)
+}
+
+// ChainOf returns the chain of an Append, which is zero if it has none.
+func ChainOf(p *kmsg.ProduceRequestTopicPartition) (c Chain) {
+	p.UnknownTags.Each(func(tag uint32, data []byte) {
+		if tag == chainTag && len(data) == chainSize {
+			c = Chain{ID: binary.BigEndian.Uint64(data), Continues: data[8] != 0}
+		}
+	})
+	return c
+}
+
 // PositionTimestamp is the timestamp with which ListOffsets asks for a Position. The leader may have to read the last
 // batch from the store, so use Kafka's -1 where the end is enough.
 const PositionTimestamp = -Tag

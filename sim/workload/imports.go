@@ -21,6 +21,7 @@ import (
 //
 //   - Below the promoted end, each offset has the source's record and nothing else.
 //   - A reported end is durable, a sealed one stays, and nothing expires above a hold.
+//   - A pipelined append follows only its own predecessor, and no producer shares an id with one of Kafka.
 //   - A group keeps its own offset.
 //   - After the faults, the copy continues, is promoted at its ends and takes writes. A restore that skips offsets
 //     stops it.
@@ -163,6 +164,7 @@ func (r *importRun) settle() error {
 		return err
 	}
 	return r.onEachPartition("write to", func(p *importedPartition, a *actor, sc *host.Scope) error {
+		_ = p.writeBesideKafkasProducer(a, sc) // a broker whose producer state is full refuses new producers
 		return p.write(a, sc, true)
 	})
 }

@@ -3,6 +3,7 @@ package workload
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,7 @@ type importedPartition struct {
 	topicID [16]byte
 	model   *importmodel.Copy
 	cursors map[int32]int64 // by copier: where it believes the log to end
+	chains  uint64          // how many have begun
 }
 
 func (p *importedPartition) judge(violation error) {
@@ -66,9 +68,14 @@ func (p *importedPartition) copy(a *actor, sc *host.Scope, rng *rand.Rand) (ackn
 		from = end
 	}
 	var sent []importmodel.Fetched
+	p.chains++
+	chain := importwire.Chain{ID: p.chains}
 	for range 1 + rng.IntN(3) {
 		f := p.model.Fetch(rng, from, rng.IntN(4))
-		if a.wire.send(sc, p.appendRequest(f)) != nil {
+		req := p.appendRequest(f)
+		chain.Mark(&req.Topics[0].Partitions[0])
+		chain.Continues = true
+		if a.wire.send(sc, req) != nil {
 			return false
 		}
 		sent = append(sent, f)
@@ -77,12 +84,17 @@ func (p *importedPartition) copy(a *actor, sc *host.Scope, rng *rand.Rand) (ackn
 	if rng.IntN(4) == 0 {
 		p.repeatElsewhere(a, sc, sent[0])
 	}
+	overtaken := false
 	for _, f := range sent {
 		resp, err := a.wire.receive(sc, p.appendRequest(f))
 		if err != nil {
 			return false
 		}
 		acknowledged = p.appended(a, f, resp)
+		if acknowledged && overtaken {
+			p.judge(fmt.Errorf("the append at offset %d follows records that its copier has not checked", f.From))
+		}
+		overtaken = resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == importwire.CodeOtherEnd
 	}
 	return acknowledged
 }
@@ -129,17 +141,41 @@ func (p *importedPartition) followLogStart(a *actor, sc *host.Scope, rng *rand.R
 
 // write produces an ordinary record. promoted says that weir has reported the promotion, and so must not refuse it.
 func (p *importedPartition) write(a *actor, sc *host.Scope, promoted bool) error {
+	_, err := p.writeAs(a, sc, batch.Plain(), promoted)
+	return err
+}
+
+func (p *importedPartition) writeAs(a *actor, sc *host.Scope, producer batch.Options, promoted bool) (int64, error) {
 	key := fmt.Append(nil, importmodel.OwnKeyPrefix, a.nextValue())
-	data, err := batch.Build(batch.Plain(), batch.Record{Key: key, Value: key, Timestamp: a.h.Wall().UnixMilli()})
+	data, err := batch.Build(producer, batch.Record{Key: key, Value: key, Timestamp: a.h.Wall().UnixMilli()})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	x := a.call(sc, p.produceRequest(kmsg.ProduceRequestTopicPartition{Partition: p.Index, Records: data}), 0)
 	if x.code == codePolicyViolation && !promoted || !a.succeeded(x) {
-		return fmt.Errorf("produce: code %d", x.code)
+		return 0, fmt.Errorf("produce: code %d", x.code)
 	}
-	p.judge(p.model.Wrote(x.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset))
-	return nil
+	offset := x.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
+	p.judge(p.model.Wrote(offset))
+	return offset, nil
+}
+
+// writeBesideKafkasProducer lets a new producer write, and then one that Kafka gave the id with the same low bits.
+func (p *importedPartition) writeBesideKafkasProducer(a *actor, sc *host.Scope) error {
+	x := a.call(sc, &kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1}, 0)
+	if x.code != 0 {
+		return fmt.Errorf("get a producer id: code %d", x.code)
+	}
+	own := x.resp.(*kmsg.InitProducerIDResponse).ProducerID
+	first, err := p.writeAs(a, sc, batch.Options{ProducerID: own}, true)
+	if err != nil {
+		return err
+	}
+	second, err := p.writeAs(a, sc, batch.Options{ProducerID: own & math.MaxUint32}, true)
+	if err == nil && second == first {
+		p.judge(fmt.Errorf("a producer of Kafka and one of weir were both given offset %d", first))
+	}
+	return err
 }
 
 // abortTransaction makes the coordinator send the partition a marker, as it does for a producer that came too early.

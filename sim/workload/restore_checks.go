@@ -251,9 +251,11 @@ func (d *restoreDrill) checkProducerID(a *actor, sc *host.Scope) error {
 	if !a.succeeded(x) {
 		return fmt.Errorf("code %d", x.code)
 	}
-	id, highest := x.resp.(*kmsg.InitProducerIDResponse).ProducerID, int64(-1)
+	const idempotentBit = 1 << 48 // both kinds of producers share the counter in the other bits
+	id := x.resp.(*kmsg.InitProducerIDResponse).ProducerID &^ idempotentBit
+	highest := int64(-1)
 	for used := range d.c.producerIDs {
-		highest = max(highest, used)
+		highest = max(highest, used&^idempotentBit)
 	}
 	if id <= highest {
 		d.c.fail(oracleRestore, "producer ids continue at %d, but %d was handed out before", id, highest)

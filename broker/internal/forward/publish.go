@@ -231,7 +231,7 @@ func (p *publisher) identify(sc *host.Scope, o *outbox) error {
 	if o.producer.valid || p.adopt(o, producer{}) {
 		return nil
 	}
-	id, err := p.ids.Next(sc)
+	id, err := p.ids.NextIdempotent(sc)
 	if err == nil {
 		p.adopt(o, producer{id: id, valid: true})
 	}

@@ -139,9 +139,11 @@ func (h *heldBatches) start(sc *host.Scope, c *call, batches []heldBatch) {
 // detach copies what points into the connection's read buffer.
 func (b *heldBatch) detach() {
 	field, isImport := importwire.Field(&b.sent.UnknownTags)
+	chain := importwire.ChainOf(&b.sent)
 	b.sent = kmsg.ProduceRequestTopicPartition{Records: slices.Clone(b.sent.Records)}
 	if isImport {
 		b.sent.UnknownTags.Set(importwire.Tag, slices.Clone(field))
+		chain.Mark(&b.sent)
 	}
 }
 

@@ -32,7 +32,7 @@ func initProducer(s *Server, sc *host.Scope, req *kmsg.InitProducerIDRequest) (t
 		return txn.NoProducer, codeInvalidRequest
 	}
 	if id == nil {
-		fresh, err := s.producer.Next(sc)
+		fresh, err := s.producer.NextIdempotent(sc)
 		if err != nil {
 			return txn.NoProducer, codeCoordinatorLoadInProgress // the other one has Java clients look for a coordinator
 		}

@@ -37,7 +37,11 @@ func (it *produceItem) serveImport(
 	default:
 		it.submitted = true
 		it.call.references.Add(1)
-		copied := replica.Import{From: want.From, To: want.To, Batches: rp.Records, SourceEpoch: want.SourceEpoch, Done: it}
+		chain := importwire.ChainOf(rp)
+		copied := replica.Import{
+			From: want.From, To: want.To, Batches: rp.Records, SourceEpoch: want.SourceEpoch,
+			Chain: chain.ID, Continues: chain.Continues, Done: it,
+		}
 		copied.Submit(sc, it.call.until, to)
 	}
 	return true

@@ -249,6 +249,9 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		return stream.Meta{}, errNotAppended
 	}
 	d, err := p.log.CheckPermitted(a.data, a.permit)
+	if p.config.imported != nil && p.log.SharesProducerID(a.data) { // one of the two has its id from Kafka
+		err = errSharedProducerID
+	}
 	if err == nil && d.Duplicate {
 		p.ps.skipped.arrived(p, a.data)
 		p.duplicateLocked(a, d)

@@ -18,6 +18,10 @@ type Import struct {
 	Batches     []byte // as the source served them; Submit changes their headers
 	SourceEpoch int32  // at To-1
 
+	// With Continues, the log counts as ending elsewhere unless an import of the same Chain wrote its last batch.
+	Chain     uint64
+	Continues bool
+
 	// Done gets To as Appended.Base. If the log ended elsewhere, it gets partition.ErrOffsetOutOfRange and that end, once
 	// the end is durable. After any error, a part of the import may be in the log.
 	Done Completion
@@ -30,7 +34,7 @@ func (m Import) Submit(sc *host.Scope, until host.Time, p *Partition) {
 		return
 	}
 	for b := range m.pieces {
-		piece := &importPiece{done: m.Done, last: b.NextOffset() == m.To}
+		piece := &importPiece{done: m.Done, last: b.NextOffset() == m.To, chain: m.Chain, continues: m.Continues}
 		piece.append = Append{Done: piece, NoWait: true, imported: true, part: p, data: b}
 		piece.append.Submit(sc, until)
 		if !piece.placed() {
@@ -114,6 +118,9 @@ type importPiece struct {
 	append Append
 	done   Completion
 	last   bool
+
+	chain     uint64
+	continues bool
 }
 
 func (x *importPiece) placed() bool { return x.append.size > 0 }

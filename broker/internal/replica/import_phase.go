@@ -61,8 +61,21 @@ func (p *Partition) admitsLocked(a *Append) bool {
 		p.awaitEndLocked(a)
 		return false
 	}
+	if piece, imported := a.Done.(*importPiece); imported {
+		// Its copier has not checked the batch before it. If the source has truncated that, a newer epoch on top of it
+		// would hide the truncation for good.
+		if piece.continues && piece.chain != p.chain {
+			p.awaitEndLocked(a)
+			return false
+		}
+		p.chain = piece.chain
+	}
 	return true
 }
+
+// errSharedProducerID refuses a batch that might otherwise pass for a duplicate of another producer's.
+var errSharedProducerID = Explain(ErrInvalidRecords, "a producer with transactions and one without have the same "+
+	"producer id; restart the producers that were running before the topic was imported")
 
 // awaitEndLocked completes a with the log end offset, once that is durable (rule 29). p.mu is held.
 func (p *Partition) awaitEndLocked(a *Append) {

@@ -44,6 +44,7 @@ type Partition struct {
 	closed  error        // why it is not served any more; nil while it is
 	waiters fetchWaiters // long polls to wake when the high watermark moves
 	dups    []*Append    // duplicates that wait for their originals (rule 29)
+	chain   uint64       // Import.Chain of the last batch, if that was imported since the partition opened
 	leaving bool         // its range is sealed or being sealed, so appends are parked
 	given   host.Time    // when Yield was first called; 0 before that
 	parked  []*Append    // appends that wait for the next owner's name, see park.go

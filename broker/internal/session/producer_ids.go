@@ -10,6 +10,9 @@ import (
 // producerIDBlock is how many ids one command takes.
 const producerIDBlock = 1000
 
+// idempotentIDBase lies above the ids of Kafka, which counts from 0 as the metadata does, and below 2^53.
+const idempotentIDBase = 1 << 48
+
 // ProducerIDs hands out producer ids from blocks that it reserves in metadata, so that most ids cost no command. A
 // block is recorded before any of its ids is returned, and the rest of it is never used after a restart. So no two
 // producers get the same id, which would make one's batches look like duplicates of the other's.
@@ -53,4 +56,16 @@ func (p *ProducerIDs) Next(sc *host.Scope) (int64, error) {
 	}
 	p.first++
 	return p.first - 1, nil
+}
+
+// NextIdempotent is Next for a producer without transactions. A client that was moved between Kafka and weir without a
+// restart keeps its id. If another producer had the same one, batches would be acknowledged as duplicates, and lost.
+//
+// The ids of transactional producers stay low, because coordinators of every release compare them with the metadata's.
+func (p *ProducerIDs) NextIdempotent(sc *host.Scope) (int64, error) {
+	id, err := p.Next(sc)
+	if err != nil {
+		return 0, err
+	}
+	return idempotentIDBase + id, nil
 }

@@ -190,7 +190,7 @@ func (k *keeper) seal(sc *host.Scope, maxBytes int) error {
 		return err
 	}
 	if !k.hasProducer || k.nextEpoch == math.MaxInt16 {
-		id, err := k.s.owner.producerIDs.Next(limited)
+		id, err := k.s.owner.producerIDs.NextIdempotent(limited)
 		if err != nil {
 			return err
 		}
