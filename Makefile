@@ -191,6 +191,7 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	bin/weir-mutants sim mutants --jobs 2 --most 200 --caught bin/mutants/caught.txt --out bin/mutants
 	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
+	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
 	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
 

@@ -52,6 +52,7 @@ func TestImportBackKeepsOffsets(t *testing.T) {
 	}
 	requireEqual(t, "the group's offset on Kafka", m.kafka.committed(group, topic).At, 4321)
 	requireEqual(t, "the number of stray offsets", m.status(0, topic).StrayOffsets, 0)
+	requireEqual(t, "the verified records", m.report(0, topic, "verify").Records, len(m.kafka.read(topic)))
 }
 
 // A group waits at every offset of weir's log. On Kafka, each must have the same records left to read.
@@ -81,6 +82,7 @@ func TestImportBackTranslatesGroupOffsets(t *testing.T) {
 	m.succeeds("back", "--once", "--translate")
 	onKafka := m.kafka.read(topic)
 	onWeir := m.weir.read(topic)
+	requireEqual(t, "the verified records", m.report(0, topic, "verify").Records, len(onKafka))
 	for offset := range end + 1 {
 		translated := m.kafka.committed(fmt.Sprint(m.prefix, offset), topic).At
 		if translated < 0 || translated > m.kafka.end(topic) {
@@ -108,4 +110,10 @@ func TestImportBackStopsAtAStrayWrite(t *testing.T) {
 	m.kafka.write(topic, 1)
 	m.refuses(topic, "back", "--once")
 	requireEqual(t, "Kafka's end", m.kafka.end(topic), 14)
+	for _, command := range []string{"plan", "status", "verify", "promote"} {
+		m.refuses("stray write", command)
+	}
+	m.weir.deleteTopic(topic)
+	m.cutOver()
+	m.requireCopy(topic)
 }

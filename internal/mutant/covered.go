@@ -75,5 +75,5 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return slices.Concat(list, coveredMQTT(), coveredTunnels(), coveredZonalStores())
+	return slices.Concat(list, coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores())
 }

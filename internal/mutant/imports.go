@@ -20,6 +20,14 @@ const (
 	ImportOverwritesGroup ID = "import-overwrites-group"
 	ImportOvertakesCommit ID = "import-overtakes-commit"
 	ImportKeepsGroupEpoch ID = "import-keeps-group-epoch"
+	ImportChainIgnored    ID = "import-chain-ignored"
+	ImportSharesIDs       ID = "import-shares-ids"
+	ImportMixesProducers  ID = "import-mixes-producers"
+	ImportExpiresUnread   ID = "import-expires-unread"
+	ImportTrustsEnds      ID = "import-trusts-ends"
+	ImportTrustsNames     ID = "import-trusts-names"
+	ImportForgetsNative   ID = "import-forgets-native"
+	ImportRecompresses    ID = "import-recompresses"
 )
 
 func imports() []Bug {
@@ -43,5 +51,26 @@ func imports() []Bug {
 		{ImportOverwritesGroup, "broker/group", "rule 116", "a copied offset replaces a group's own"},
 		{ImportOvertakesCommit, "broker/group", "rule 116", "a copied offset replaces a commit in flight"},
 		{ImportKeepsGroupEpoch, "broker/internal/kafka", "rule 116", "a copied offset keeps its source's leader epoch"},
+		{ImportChainIgnored, replica, "rule 113", "a pipelined append follows another copier's batch"},
+		{ImportSharesIDs, "broker/internal/session", "rule 113", "idempotent producers get the ids that Kafka gives"},
+	}
+}
+
+// coveredImports are mostly bugs of the copier, which does not run in the simulator.
+func coveredImports() []Guarded {
+	const commands, copier = "cmd/weir/internal/migrate", "cmd/weir/internal/migrate/copier"
+	return []Guarded{
+		{Bug{ImportMixesProducers, "broker/internal/replica", "rule 113", "a producer of Kafka uses a transaction's id"},
+			"broker", "TestAProducerOfKafkaIsNotTakenForATransactionalOne"},
+		{Bug{ImportExpiresUnread, copier, "weir import", "a promotion lets unread records expire"},
+			commands, "TestPromotionRefusesToExpireUnreadRecords"},
+		{Bug{ImportTrustsEnds, copier, "weir import", "only the ends of a promoted topic are compared"},
+			commands, "TestASecondAttemptMustStartOver"},
+		{Bug{ImportTrustsNames, copier, "weir import", "a topic without an id is recognized by its name"},
+			commands, "TestATopicWithoutAnIDIsRecognizedByItsRecords"},
+		{Bug{ImportForgetsNative, copier, "weir import", "the way back overlooks a topic that was created on weir"},
+			commands, "TestBackNamesATopicThatWasCreatedOnWeir"},
+		{Bug{ImportRecompresses, copier + "/rules", "weir import", "a batch grows past Kafka's limit on the way back"},
+			commands, "TestBackKeepsTheCompressionOfABatchThatJustFits"},
 	}
 }

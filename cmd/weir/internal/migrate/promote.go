@@ -14,10 +14,12 @@ import (
 const promoteLong = `End the import of some topics, and make them writable on weir, all at once. This cannot be undone.
 
 First stop their producers and consumers on Kafka, and let weir import run catch up. The command then copies the final
-group offsets. It refuses if a transaction is open, an end moves or differs, or a group has members on Kafka.`
+group offsets. It refuses if a transaction is open, an end moves or differs, or a group has members on Kafka.
+It also refuses if weir's retention would delete records that a group has not read.`
 
 const forceWarning = "warning: --force does not look at Kafka. Records and group offsets that were not copied are " +
-	"missing on weir, and a transaction may be torn: weir may have only some of its records."
+	"missing on weir, and a transaction may be torn: weir may have only some of its records. Retention now deletes " +
+	"the records past its limits, read or not."
 
 func promoteCommand(o *options) *cobra.Command {
 	var promote copier.PromoteOptions

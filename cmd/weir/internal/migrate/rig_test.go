@@ -59,6 +59,11 @@ func (s side) send(client *kgo.Client, topic, words string) {
 
 func (s side) produce(topic, words string) { s.send(s.client, topic, words) }
 
+func (s side) produceAt(topic string, at time.Time, value string) {
+	record := &kgo.Record{Topic: topic, Timestamp: at, Value: []byte(value)}
+	require.NoError(s.t, s.client.ProduceSync(s.t.Context(), record).FirstErr())
+}
+
 // begin produces in a transaction, and returns the function that ends it and waits for its marker.
 func (s side) begin(topic, words string) func(kgo.TransactionEndTry) {
 	client := clitest.NewClient(s.t, []string{s.addr}, kgo.TransactionalID(words))

@@ -54,16 +54,19 @@ func statusPage(s copier.Status) *page {
 	return p
 }
 
-// alarms returns a line for each topic that is stopped or has stray writes.
+// alarms returns a line for each topic that is stopped, has stray writes, or no longer matches its source.
 func alarms(s copier.Status) []string {
 	var lines []string
 	for _, t := range s.Topics {
 		if t.State == copier.Stopped {
 			lines = append(lines, t.Topic+" is stopped: "+t.Reason)
 		}
+		if t.State == copier.Promoted && t.Reason != "" {
+			lines = append(lines, t.Topic+" is promoted, but "+t.Reason)
+		}
 		if t.StrayOffsets > 0 {
-			lines = append(lines, fmt.Sprintf("%s has stray writes: Kafka has %s past the promotion that weir lacks. "+
-				"Move the producer to weir, and send those records again", t.Topic, cli.Count(t.StrayOffsets, "offset", "offsets")))
+			lines = append(lines, fmt.Sprintf("%s has stray writes: Kafka has %s past the promotion that weir lacks. %s",
+				t.Topic, cli.Count(t.StrayOffsets, "offset", "offsets"), copier.StrayAdvice))
 		}
 	}
 	return lines
@@ -73,7 +76,7 @@ func alarms(s copier.Status) []string {
 func remarks(s copier.Status) []string {
 	var lines []string
 	for _, t := range s.Topics {
-		if t.State != copier.Stopped && t.Reason != "" {
+		if t.State != copier.Stopped && t.State != copier.Promoted && t.Reason != "" {
 			lines = append(lines, t.Topic+": "+t.Reason)
 		}
 	}

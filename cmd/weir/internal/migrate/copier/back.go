@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,6 +19,9 @@ const anchorTime = 30 * time.Second
 
 // exitTime bounds how long Back tries to store its anchors after an interrupt.
 const exitTime = 5 * time.Second
+
+const createdOnWeir = "it was created on weir, and only imported topics go back; copy it with MirrorMaker if Kafka " +
+	"needs it, and leave it out with --exclude"
 
 // BackOptions are the options of Back.
 type BackOptions struct {
@@ -66,6 +70,7 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 	}
 	defer r.storeLastAnchors(ctx)
 	var status BackStatus
+	var verdict error
 	for first := true; ctx.Err() == nil; first = false {
 		deadline := time.Now().Add(options.Interval)
 		next, err := r.round(ctx)
@@ -76,8 +81,10 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 			return status, err
 		case err != nil:
 			status.Problems = []string{err.Error()}
+			verdict = errUncompared
 		default:
 			status = next
+			verdict = nil
 		}
 		options.Report(status)
 		if options.Once && r.goal.left == 0 && len(status.Problems) == 0 {
@@ -91,7 +98,7 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 	if options.Once {
 		return status, errInterrupted
 	}
-	return status, nil
+	return status, verdict
 }
 
 // round surveys the clusters, copies records for an interval, and then copies group offsets.
@@ -115,8 +122,10 @@ func (r *returner) round(ctx context.Context) (BackStatus, error) {
 	r.begin(ctx, s)
 	// The offsets are read before the records are copied, so that the copy can reach those of a running group.
 	query := kafkaio.GroupQuery{Group: r.im.Groups.has, Topic: func(name string) bool { return s.topic(name).imported() }}
-	groups := r.im.pairGroups(ctx, query, s.problems)
-	r.copyRecords(ctx, s, r.resume(ctx, s))
+	unread := problems{}
+	groups := r.im.pairGroups(ctx, query, unread)
+	maps.Copy(s.problems, unread)
+	r.copyRecords(ctx, s, r.resume(ctx, s, kafkaio.Result[[]group]{Value: groups, Err: unread.err()}))
 	status := r.describe(s)
 	status.Groups = r.copyGroups(ctx, s, groups)
 	if r.options.Once && r.goal.left == 0 || time.Since(r.anchored) > anchorTime {
@@ -219,8 +228,7 @@ func (r *returner) storeAnchors(ctx context.Context, s *survey) {
 	}
 }
 
-// storeLastAnchors spares the next run a replay, which is impossible once a client has deleted the records on weir, as
-// Kafka Streams does in its repartition topics. If it fails, the next run resumes as after a kill.
+// storeLastAnchors spares the next run a replay. If it fails, the next run resumes as after a kill.
 func (r *returner) storeLastAnchors(ctx context.Context) {
 	if ctx.Err() == nil || len(r.cursors) == 0 {
 		return
@@ -256,6 +264,9 @@ func (r *returner) describe(s *survey) BackStatus {
 			}
 		}
 		status.Topics = append(status.Topics, row)
+	}
+	for _, name := range s.native {
+		status.Topics = append(status.Topics, BackTopic{Topic: name, Reason: createdOnWeir})
 	}
 	r.goal.update(left)
 	return status

@@ -98,7 +98,9 @@ func (r *returner) translate(ctx context.Context, s *survey, key groupPartition,
 		if at.Weir >= offset && !at.Translated() {
 			return unchanged, nil
 		}
-		if at.Weir <= offset && at.Weir > below.Weir {
+		// Counting across deleted records would make the group read as many again.
+		countable := at.Weir >= p.weir.Start || offset < p.weir.Start
+		if countable && at.Weir <= offset && at.Weir > below.Weir {
 			below = at
 		}
 	}
@@ -108,9 +110,31 @@ func (r *returner) translate(ctx context.Context, s *survey, key groupPartition,
 		records := countRecords(scanner)
 		return below.Forward(offset, records), scanner.Err()
 	}
-	scanner := r.im.Weir.Scan(ctx, kafkaio.At{Route: route, Offset: offset}, p.anchor().Weir)
+	above := p.anchor()
+	if above.Weir < offset {
+		above = r.position(p)
+	}
+	scanner := r.im.Weir.Scan(ctx, kafkaio.At{Route: route, Offset: offset}, above.Weir)
 	countRecords(scanner)
-	return p.anchor().Backward(offset, scanner.Dropped(), p.promotedEnd()), scanner.Err()
+	return above.Backward(offset, scanner.Dropped(), p.promotedEnd()), scanner.Err()
+}
+
+// consumed returns rules.Realignment.Consumed, from the offsets that earlier runs have given the groups on Kafka.
+func (l logPair) consumed(ctx context.Context, groups []group) (int64, error) {
+	var floor int64
+	for _, g := range groups {
+		own, present := g.weir.Commits[l.p.Partition]
+		there := g.source.Commits[l.p.Partition].Offset
+		if !g.weir.InUse || !present || there <= floor {
+			continue
+		}
+		read := l.scanWeir(ctx, l.p.weir.Start, min(own.Offset, l.p.weir.Stable))
+		floor = max(floor, there-countRecords(read))
+		if err := incomplete(read); err != nil {
+			return 0, err
+		}
+	}
+	return floor, nil
 }
 
 func countRecords(log rules.Log) (n int64) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ type cursor struct {
 	importID [16]byte
 	at       rules.Anchor
 	served   time.Time // when a fetch last had records for it
+	sampled  bool      // Kafka's records have shown that its topic is the imported one
 
 	// These last for one round.
 	partition *partition
@@ -29,7 +31,7 @@ type cursor struct {
 }
 
 // resume returns the cursors that stand at Kafka's end.
-func (r *returner) resume(ctx context.Context, s *survey) []*cursor {
+func (r *returner) resume(ctx context.Context, s *survey, groups kafkaio.Result[[]group]) []*cursor {
 	var cursors []*cursor
 	for _, p := range s.partitions(func(p *partition) bool { return p.known && p.topic.note.Producer != nil }) {
 		if p.topic.stop != nil || p.topic.settings == nil || s.weir.Route(p.Partition).Leader < 0 {
@@ -37,10 +39,11 @@ func (r *returner) resume(ctx context.Context, s *survey) []*cursor {
 		}
 		earlier := cmp.Or(r.cursors[p.Partition], &cursor{})
 		c := &cursor{importID: p.topic.stored.ID, at: r.position(p), served: earlier.served, partition: p}
+		c.sampled = earlier.sampled
 		r.cursors[p.Partition] = c
 		cursors = append(cursors, c)
 	}
-	for i, err := range inParallel(scansAtOnce, cursors, func(c *cursor) error { return r.replay(ctx, s, c) }) {
+	for i, err := range inParallel(scansAtOnce, cursors, func(c *cursor) error { return r.replay(ctx, s, c, groups) }) {
 		r.judge(s, cursors[i].partition, err)
 	}
 	return slices.DeleteFunc(cursors, func(c *cursor) bool { return !c.partition.known || c.partition.topic.stop != nil })
@@ -54,43 +57,24 @@ func (r *returner) judge(s *survey, p *partition, err error) {
 }
 
 // replay moves c over whatever Kafka has beyond it: the writes of a killed run, or one whose response was lost.
-func (r *returner) replay(ctx context.Context, s *survey, c *cursor) error {
-	p := c.partition
-	if err := r.findTransaction(ctx, s, p); err != nil {
-		return err
+func (r *returner) replay(ctx context.Context, s *survey, c *cursor, groups kafkaio.Result[[]group]) error {
+	logs := r.im.logs(s, c.partition)
+	if c.partition.topic.anonymous() && !c.sampled {
+		if err := logs.compareSamples(ctx); err != nil {
+			return err
+		}
+		c.sampled = true
 	}
-	from, err := c.at.SkipDeleted(p.Index, p.weir.Start, p.source.End, r.options.Translate)
-	if err != nil {
-		return err
+	at, err := logs.locate(ctx, c.at, r.options.Translate, func() (int64, error) {
+		if groups.Err != nil {
+			return 0, groups.Err
+		}
+		return logs.consumed(ctx, groups.Value)
+	})
+	if err == nil {
+		c.at = at
 	}
-	c.at = from
-	if c.at.Kafka == p.source.End {
-		return nil
-	}
-	weir := r.im.Weir.Scan(ctx, kafkaio.At{Route: s.weir.Route(p.Partition), Offset: c.at.Weir}, p.weir.Stable)
-	kafka := r.kafka.Scan(ctx, kafkaio.At{Route: s.source.Route(p.Partition), Offset: c.at.Kafka}, p.source.End)
-	at, verdict := rules.Replay{
-		Partition: p.Index, From: c.at, KafkaEnd: p.source.End, Weir: weir, Kafka: kafka,
-		Compacted: p.topic.settings.Compacted(),
-	}.Resume()
-	if err := cmp.Or(weir.Err(), kafka.Err(), verdict); err != nil {
-		return err
-	}
-	c.at = at
-	return nil
-}
-
-// findTransaction fails if a transaction is open on Kafka, since Back writes none. A survey reads the stable offset
-// before the end, so the two also differ if another run wrote in between. Only a second look tells which it was.
-func (r *returner) findTransaction(ctx context.Context, s *survey, p *partition) error {
-	if p.source.Stable >= p.source.End {
-		return nil
-	}
-	now := r.kafka.Bounds(ctx, []kafkaio.Route{s.source.Route(p.Partition)})[p.Partition]
-	if now.Err == nil && now.Value.Stable < p.source.End {
-		return rules.Foreign(p.Index, now.Value.Stable)
-	}
-	return now.Err
+	return err
 }
 
 // copyRecords copies for an interval or, with Once, until it has reached the survey's stable offsets. Each of weir's
@@ -145,6 +129,7 @@ func (r *returner) fetch(ctx context.Context, s *survey, lane []*cursor, decoder
 		packing := rules.Packing{
 			Partition: p.Index, Producer: *p.topic.note.Producer, PromotedEnd: p.promotedEnd(),
 			BatchBytes: p.topic.settings.BatchBytes(), Translate: r.options.Translate || c.at.Translated(),
+			BatchLimit: p.topic.settings.BatchLimit(), AppendTime: p.topic.settings.AppendTime(),
 		}
 		c.pending, c.err = packing.Pack(c.at, chunk, decoder)
 	}
@@ -177,6 +162,9 @@ func (c *cursor) confirm(result kafkaio.Result[int64]) {
 	switch expected := c.pending[0].Offset; {
 	case errors.Is(result.Err, kerr.OutOfOrderSequenceNumber), errors.Is(result.Err, kerr.DuplicateSequenceNumber):
 		c.err = errors.New("another run of weir import back has written these records first")
+	case errors.Is(result.Err, kerr.MessageTooLarge):
+		c.err = fmt.Errorf("raise the topic's max.message.bytes on Kafka to %d or more: %w",
+			len(c.pending[0].Batch), result.Err)
 	case result.Err != nil:
 		c.err = result.Err
 	case result.Value > expected:

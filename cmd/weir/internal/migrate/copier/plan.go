@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
+	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
 )
 
 // Plan says what an import would copy.
@@ -52,11 +53,12 @@ type GroupPlan struct {
 
 // Plan changes nothing. price is that of moving a GiB from the source to weir.
 func (im *Importer) Plan(ctx context.Context, price float64) (Plan, error) {
-	s, err := im.settledSurvey(ctx, im.readSettings, im.findDivergence)
+	s, err := im.comparedSurvey(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
 	plan := Plan{SourceCluster: s.source.ClusterID, Groups: im.planGroups(ctx, s), Notes: []string{}}
+	expiring := im.findExpiries(ctx, s, s.problems)
 	if err := s.problems.err(); err != nil {
 		return Plan{}, err
 	}
@@ -74,6 +76,12 @@ func (im *Importer) Plan(ctx context.Context, price float64) (Plan, error) {
 		t := s.topics[i]
 		found.transactional = found.transactional || transactional[t.name]
 		row := planTopic(t, found, sizes)
+		if _, overdue := expiring[t.name]; overdue {
+			row.Notes = append(row.Notes, overdueNote)
+		}
+		if obstacle := expiring.unread(t.name); obstacle != nil {
+			row.Notes = append(row.Notes, obstacle.Error())
+		}
 		_, leftOut, err := filter.split(ctx, t.name, t.settings.Changes(nil))
 		if err != nil {
 			return Plan{}, err
@@ -88,7 +96,22 @@ func (im *Importer) Plan(ctx context.Context, price float64) (Plan, error) {
 			plan.Notes = append(plan.Notes, name+" is left out because its name begins with __; to import it, name it")
 		}
 	}
+	plan.Notes = append(plan.Notes, im.compareBrokers(ctx)...)
 	return plan, nil
+}
+
+// compareBrokers returns notes on the settings that change for applications at the cut-over.
+func (im *Importer) compareBrokers(ctx context.Context) []string {
+	kafka, kafkaErr := im.Source.BrokerSettings(ctx)
+	weir, weirErr := im.Weir.BrokerSettings(ctx)
+	if err := cmp.Or(kafkaErr, weirErr); err != nil {
+		return []string{"compare the broker settings yourself, or allow DescribeConfigs on both clusters: " + err.Error()}
+	}
+	notes := rules.BrokerDifferences(kafka, weir)
+	if len(notes) > 0 {
+		notes = append(notes, "broker settings are not copied; set those that your applications need with weir config alter")
+	}
+	return notes
 }
 
 // probe is what the oldest and the newest records of a topic's longest partition show.
@@ -99,7 +122,6 @@ type probe struct {
 }
 
 func (im *Importer) probe(ctx context.Context, s *survey, t *topic) probe {
-	const sampleBytes = 64 << 10
 	var found probe
 	if t.stop != nil || len(t.partitions) == 0 {
 		return found
@@ -126,11 +148,14 @@ func (im *Importer) probe(ctx context.Context, s *survey, t *topic) probe {
 
 func planTopic(t *topic, found probe, sizes map[kafkaio.Partition]int64) TopicPlan {
 	row := TopicPlan{Topic: t.name, Partitions: len(t.partitions), Back: SameOffsets, Notes: []string{}}
-	if err := cmp.Or(t.stop, found.err); err != nil {
+	if err := cmp.Or(t.stop, t.mismatch(), found.err); err != nil {
 		row.Problem = err.Error()
 		return row
 	}
-	tiered := t.settings["remote.storage.enable"].Value == "true"
+	if t.promoted() {
+		row.Notes = append(row.Notes, "it was promoted earlier, so nothing more is copied to weir")
+	}
+	tiered := t.settings.Tiered()
 	for _, p := range t.partitions {
 		offsets := p.source.Stable - p.source.Start
 		size, measured := sizes[p.Partition]

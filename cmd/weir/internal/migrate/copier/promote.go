@@ -34,7 +34,7 @@ func (im *Importer) Promote(ctx context.Context, options PromoteOptions) (Promot
 		return Promotion{}, err
 	}
 	kafkaio.Sleep(ctx, options.QuietPeriod)
-	s, err := im.settledSurvey(ctx, im.readSettings, im.findDivergence)
+	s, err := im.comparedSurvey(ctx)
 	if err != nil {
 		return Promotion{}, err
 	}
@@ -45,6 +45,12 @@ func (im *Importer) Promote(ctx context.Context, options PromoteOptions) (Promot
 		final.followSettings(ctx, s, obstacles)
 		final.followStarts(ctx, s, obstacles)
 		groups = im.finishGroups(ctx, s, obstacles)
+		im.checkEarlierPromotions(ctx, s, obstacles, options.Notice)
+		expiring := im.findExpiries(ctx, s, obstacles)
+		for _, name := range sortedKeys(expiring) {
+			options.Notice(name + ": " + overdueNote)
+			obstacles.add(name, expiring.unread(name))
+		}
 	}
 	if len(obstacles) == 0 { // that took time, in which a producer may have written
 		checked := s
@@ -82,6 +88,7 @@ func findObstacles(earlier, s *survey) problems {
 	for _, t := range s.topics {
 		switch {
 		case t.promoted():
+			s.problems.add(t.name, t.mismatch())
 		case t.stop != nil:
 			s.problems.add(t.name, fmt.Errorf("it is stopped: %w", t.stop))
 		case !t.imported():
@@ -102,6 +109,11 @@ func partitionObstacle(earlier *survey, t *topic) error {
 		cutover := rules.Cutover{EarlierEnd: before.source.End, Source: p.source, CopyEnd: p.weir.End}
 		if obstacle := cutover.Obstacle(); obstacle != "" {
 			return fmt.Errorf("partition %d: %s", p.Index, obstacle)
+		}
+		// The source's start is the later reading, because a running copier follows it.
+		if before.weir.Start > p.source.Start {
+			return fmt.Errorf("partition %d: the copy starts at %d and the source at %d; delete those records on the "+
+				"source too, or delete the topic on weir and import it again", p.Index, before.weir.Start, p.source.Start)
 		}
 	}
 	return nil

@@ -66,6 +66,39 @@ func (g group) obstacle(s *survey) error {
 	return nil
 }
 
+// checkEarlierPromotions looks at the topics that are already promoted. weir takes no copied offsets for them, so a
+// group that has gone on on Kafka is an obstacle.
+func (im *Importer) checkEarlierPromotions(ctx context.Context, s *survey, obstacles problems, notice func(string)) {
+	if !slices.ContainsFunc(s.topics, (*topic).promoted) {
+		return
+	}
+	ahead := func(p *partition) bool { return p.weir.End > p.audit.returned.Weir }
+	for _, t := range s.topics {
+		if t.promoted() && slices.ContainsFunc(t.partitions, ahead) {
+			notice(t.name + ": it was promoted earlier, and weir has had writes since then that Kafka lacks")
+		}
+	}
+	query := kafkaio.GroupQuery{Group: im.Groups.has, Topic: func(name string) bool { return s.topic(name).promoted() }}
+	for _, g := range im.pairGroups(ctx, query, obstacles) {
+		obstacles.add(groupName(g.name), g.leftBehind(s))
+	}
+}
+
+// leftBehind returns an error if g has members, or has read more of a promoted topic, on Kafka.
+func (g group) leftBehind(s *survey) error {
+	if g.source.Active && len(g.source.Commits) > 0 {
+		return errHasMembers
+	}
+	for id, commit := range g.source.Commits {
+		// Translation only lowers offsets, so a higher one did not come from weir.
+		if own, present := g.weir.Commits[id]; s.partition(id) != nil && (!present || own.Offset < commit.Offset) {
+			return fmt.Errorf("it has reached %d in %s on the source, but not on weir, where the topic was promoted "+
+				"earlier; set its offset with weir group reset%s", commit.Offset, partitionName(id), leaveOut)
+		}
+	}
+	return nil
+}
+
 // restoreGroups follows the promotion of s. A slow copier may have replaced the final offsets with ones that it read
 // earlier. weir refuses copies from the promotion on, so only now can that be undone for good, by an ordinary commit.
 func (im *Importer) restoreGroups(ctx context.Context, s *survey, groups []group) error {

@@ -48,6 +48,8 @@ type feed struct {
 	behind   bool      // the source has more
 	served   time.Time // when it last had its turn in a fetch
 	advanced time.Time // when it last got records, or had caught up
+
+	chain importwire.Chain // of the lane's next append
 }
 
 // setback is why a feed ended.
@@ -195,7 +197,10 @@ func (p *pump) transfer(ctx context.Context, feeds []*feed, limits kafkaio.Fetch
 			chunk = firstPart(chunk, f.sent)
 		}
 		span := importwire.Append{TopicID: f.importID, From: f.sent, To: chunk.To, SourceEpoch: chunk.Epoch}
-		payloads = append(payloads, kafkaio.Payload{Route: f.weir, Content: span.Partition(f.weir.Index, chunk.Data)})
+		content := span.Partition(f.weir.Index, chunk.Data)
+		f.chain.Mark(&content)
+		f.chain.Continues = true
+		payloads = append(payloads, kafkaio.Payload{Route: f.weir, Content: content})
 		shipments = append(shipments, shipment{feed: f, from: f.sent, bytes: len(chunk.Data)})
 		f.sent = chunk.To
 		f.next = max(f.next, chunk.To)

@@ -28,6 +28,8 @@ type RunOptions struct {
 
 var errInterrupted = errors.New("interrupted before the copy had caught up; run the command again to resume")
 
+var errUncompared = errors.New("interrupted while the clusters could not be compared; check with weir import status")
+
 // goal tells when a copy with Pace.Once has finished or is stuck.
 type goal struct {
 	offsets  map[kafkaio.Partition]int64
@@ -70,6 +72,7 @@ type copier struct {
 	meter    meter
 	status   Status
 	reported time.Time
+	blind    bool // the last survey has failed
 }
 
 // Run copies until ctx ends or, with Once, until it has caught up. It returns the last status. Once it has seen both
@@ -127,6 +130,9 @@ func (c *copier) loop(ctx context.Context) error {
 	if c.options.Once {
 		return errInterrupted
 	}
+	if c.blind {
+		return errUncompared
+	}
 	return nil
 }
 
@@ -136,6 +142,7 @@ func (c *copier) step(ctx context.Context) (done bool, _ error) {
 	if ctx.Err() != nil {
 		return false, nil
 	}
+	c.blind = err != nil
 	due := time.Since(c.reported) >= c.options.Interval
 	if err != nil {
 		c.status = c.status.outdated(err)

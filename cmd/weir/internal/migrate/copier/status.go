@@ -82,7 +82,7 @@ func (im *Importer) Status(ctx context.Context, sample time.Duration) (Status, e
 			kafkaio.Sleep(ctx, sample)
 		}
 	}
-	s, err := im.settledSurvey(ctx, im.readSettings, im.findDivergence)
+	s, err := im.comparedSurvey(ctx)
 	if err != nil {
 		return Status{}, err
 	}
@@ -221,6 +221,9 @@ func topicStatus(t *topic) TopicStatus {
 		row.Offsets += p.source.Stable - p.source.Start
 		row.Lag += p.lag()
 		row.StrayOffsets += p.stray()
+		if p.audit.divergence != nil {
+			row.Reason = p.audit.divergence.Error()
+		}
 		row.Partitions = append(row.Partitions, PartitionStatus{
 			Partition: p.Index, SourceStart: p.source.Start, SourceStable: p.source.Stable, SourceEnd: p.source.End,
 			Start: p.weir.Start, End: p.weir.End,
@@ -239,5 +242,5 @@ func (p *partition) stray() int64 {
 	case t.note.Producer == nil:
 		return max(0, p.source.End-p.promotedEnd())
 	}
-	return p.anchor().Stray(p.weir.End, p.source.End)
+	return max(p.audit.stray, p.anchor().Stray(p.weir.End, p.source.End))
 }

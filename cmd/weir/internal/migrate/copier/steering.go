@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ type steering struct {
 	options RunOptions
 	pump    *pump
 	filter  *settingFilter
+	auditor auditor
 
 	watches      map[[16]byte]*tombstoneWatch // by the topic's id on weir
 	resumed      map[kafkaio.Partition]int64  // where each partition's latest feed began
@@ -30,7 +32,7 @@ type steering struct {
 
 func newSteering(im *Importer, options RunOptions) *steering {
 	return &steering{
-		im: im, options: options, pump: newPump(im), filter: newSettingFilter(im.Weir),
+		im: im, options: options, pump: newPump(im), filter: newSettingFilter(im.Weir), auditor: auditor{sampled: time.Now()},
 		resumed: map[kafkaio.Partition]int64{}, promoted: map[string]bool{}, previous: &survey{},
 	}
 }
@@ -49,6 +51,7 @@ func (st *steering) steer(ctx context.Context) (*survey, error) {
 			return nil, err
 		}
 	}
+	st.auditor.update(ctx, st.im, s)
 	tombstones := st.watchTombstones(s)
 	idle := st.pump.align(s, tombstones)
 	for id, why := range st.pump.state().setbacks {
@@ -168,6 +171,7 @@ func (st *steering) resume(ctx context.Context, s *survey, idle []*partition, be
 		feeds = append(feeds, &feed{
 			source: s.source.Route(p.Partition), weir: s.weir.Route(p.Partition), importID: p.topic.stored.ID,
 			first: standing.First, sent: end, next: next, behind: next < p.source.Stable, advanced: time.Now(),
+			chain: importwire.Chain{ID: rand.Uint64() | 1},
 		})
 	}
 	feeds = slices.DeleteFunc(feeds, func(f *feed) bool { return !s.topic(f.source.Topic).copying() })

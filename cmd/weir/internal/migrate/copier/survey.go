@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ type survey struct {
 	source, weir kafkaio.Layout
 	topics       []*topic // by name
 	retired      []*topic // selected and promoted, but left out of topics because the source no longer shows them
+	native       []string // the selected topics that were created on weir
 	problems     problems
 }
 
@@ -41,6 +43,7 @@ type partition struct {
 	topic        *topic
 	source, weir rules.Bounds // zero where the cluster lacks the partition
 	known        bool         // no request about it has failed
+	audit        audit        // zero unless its topic is promoted and was audited
 }
 
 func (t *topic) imported() bool { return t.stored.Phase != "" }
@@ -154,6 +157,7 @@ func (im *Importer) survey(ctx context.Context) (*survey, error) {
 		return nil, err
 	}
 	s.choose(im.Topics, imports)
+	s.native = nativeTopics(s.weir, im.Topics, imports)
 	im.readBounds(ctx, s)
 	return s, nil
 }
@@ -185,6 +189,17 @@ func (s *survey) choose(selection Selection, imports []importwire.Topic) {
 			s.topics = append(s.topics, s.newTopic(name, candidates[name]))
 		}
 	}
+}
+
+func nativeTopics(weir kafkaio.Layout, selection Selection, imports []importwire.Topic) []string {
+	topics := maps.Clone(weir.Topics)
+	for _, stored := range imports {
+		delete(topics, stored.Name)
+	}
+	maps.DeleteFunc(topics, func(name string, t kafkaio.Topic) bool {
+		return t.Internal || strings.HasPrefix(name, "__") || !selection.has(name)
+	})
+	return sortedKeys(topics)
 }
 
 func (s *survey) newTopic(name string, stored importwire.Topic) *topic {
@@ -270,7 +285,8 @@ func (im *Importer) readSettings(ctx context.Context, s *survey) {
 	}
 }
 
-// standings returns the standing of each of the partitions for which both clusters respond.
+// standings returns the standing of each of the partitions for which both clusters respond. Where the source lacks
+// the topic ids or leader epochs on which a standing relies, it compares records, which may stop the topic in s.
 func (im *Importer) standings(ctx context.Context, s *survey, partitions []*partition) map[*partition]rules.Standing {
 	positions := im.Weir.Positions(ctx, routes(s.weir, partitions))
 	var queries []kafkaio.EpochQuery
@@ -280,9 +296,18 @@ func (im *Importer) standings(ctx context.Context, s *survey, partitions []*part
 		}
 	}
 	ends := im.Source.EpochEnds(ctx, queries)
+	var unproven []*partition
+	for _, p := range partitions {
+		end, asked := ends[p.Partition]
+		lacksEpoch := p.weir.Start < p.weir.End && (!asked || end.Value.End < 0)
+		if s.check(p, cmp.Or(positions[p.Partition].Err, end.Err)) && (p.topic.anonymous() || lacksEpoch) {
+			unproven = append(unproven, p)
+		}
+	}
+	im.sampleCopies(ctx, s, unproven)
 	standings := map[*partition]rules.Standing{}
 	for _, p := range partitions {
-		if s.check(p, cmp.Or(positions[p.Partition].Err, ends[p.Partition].Err)) {
+		if p.known {
 			standings[p] = rules.Standing{
 				Partition: p.Index, Source: p.source, LeaderEpoch: s.source.Route(p.Partition).Epoch,
 				First: p.topic.stored.Starts[p.Index], Copy: positions[p.Partition].Value, EpochEnd: ends[p.Partition].Value,
@@ -331,6 +356,11 @@ func (im *Importer) settledSurvey(ctx context.Context, steps ...func(context.Con
 			return s, ctx.Err()
 		}
 	}
+}
+
+// comparedSurvey is a settledSurvey that has looked for a divergence in every phase.
+func (im *Importer) comparedSurvey(ctx context.Context) (*survey, error) {
+	return im.settledSurvey(ctx, im.readSettings, im.findDivergence, im.auditPromoted)
 }
 
 func errNoTopics(s *survey) error {

@@ -19,7 +19,7 @@ type TopicVerification struct {
 	Topic         string       `json:"topic"`
 	Records       int64        `json:"records"`        // that are equal
 	CompactedAway int64        `json:"compacted_away"` // records that one side has removed since the copy
-	NotCopiedYet  int64        `json:"not_copied_yet"` // offsets
+	NotCopiedYet  int64        `json:"not_copied_yet"` // offsets, in either direction
 	Differences   []Difference `json:"differences"`    // the first few of each partition
 	Problem       string       `json:"problem"`        // why the topic is stopped, or could not be read to its end
 }
@@ -34,17 +34,19 @@ type Difference struct {
 // Verify reads every copied record from both clusters. It calls progress, from several goroutines, with the number of
 // offsets that it has just compared and the total.
 func (im *Importer) Verify(ctx context.Context, progress func(offsets, total int64)) (Verification, error) {
-	s, err := im.settledSurvey(ctx, im.readSettings, im.findDivergence)
+	s, err := im.comparedSurvey(ctx)
 	if err == nil {
 		err = s.problems.err()
 	}
 	if err != nil {
 		return Verification{}, err
 	}
-	copies := s.partitions(func(p *partition) bool { return p.imported() && p.topic.settings != nil })
+	copies := s.partitions(func(p *partition) bool {
+		return (p.imported() || p.hasReturned()) && p.topic.settings != nil
+	})
 	var total int64
 	for _, p := range copies {
-		total += max(0, p.sharedEnd()-p.source.Start)
+		total += max(0, p.alignedEnd()-p.source.Start)
 	}
 	results := map[*partition]kafkaio.Result[rules.Comparison]{}
 	for i, result := range inParallel(scansAtOnce, copies, func(p *partition) kafkaio.Result[rules.Comparison] {
@@ -68,11 +70,24 @@ func (p *partition) sharedEnd() int64 {
 	return min(p.source.Stable, p.weir.End)
 }
 
+// hasReturned reports whether records have gone back to Kafka, and an audit has found where they end.
+func (p *partition) hasReturned() bool {
+	return p.audit.returned.Kafka > p.promotedEnd() && p.audit.stray == 0 && p.audit.divergence == nil
+}
+
+// alignedEnd is sharedEnd with the records that have gone back, if they have kept their offsets.
+func (p *partition) alignedEnd() int64 {
+	if p.hasReturned() && !p.audit.returned.Translated() {
+		return p.audit.returned.Kafka
+	}
+	return p.sharedEnd()
+}
+
 func summarize(t *topic, results map[*partition]kafkaio.Result[rules.Comparison]) TopicVerification {
 	row := TopicVerification{Topic: t.name, Differences: []Difference{}}
-	switch {
-	case t.stop != nil:
-		row.Problem = t.stop.Error()
+	switch err := cmp.Or(t.stop, t.mismatch()); {
+	case err != nil:
+		row.Problem = err.Error()
 	case !t.imported():
 		row.Problem = notImported
 	}
@@ -84,6 +99,9 @@ func summarize(t *topic, results map[*partition]kafkaio.Result[rules.Comparison]
 		row.Records += result.Value.Equal
 		row.CompactedAway += result.Value.CompactedAway
 		row.NotCopiedYet += p.lag()
+		if t.note.Producer != nil {
+			row.NotCopiedYet += max(0, p.weir.Stable-max(p.anchor().Weir, p.audit.returned.Weir))
+		}
 		for _, d := range result.Value.Differences {
 			row.Differences = append(row.Differences, Difference{Partition: p.Index, Offset: d.Offset, What: d.What})
 		}
@@ -94,26 +112,45 @@ func summarize(t *topic, results map[*partition]kafkaio.Result[rules.Comparison]
 func (im *Importer) compare(
 	ctx context.Context, s *survey, p *partition, progress func(int64),
 ) (rules.Comparison, error) {
-	route := s.source.Route(p.Partition)
-	source := im.Source.Scan(ctx, kafkaio.At{Route: route, Offset: p.source.Start}, p.sharedEnd())
+	logs := im.logs(s, p)
+	source := logs.scanSource(ctx, p.source.Start, p.alignedEnd())
 	source.Progress = progress
-	copied := im.Weir.Scan(ctx, kafkaio.At{Route: s.weir.Route(p.Partition), Offset: p.source.Start}, p.sharedEnd())
+	copied := logs.scanWeir(ctx, p.source.Start, p.alignedEnd())
 	compacted := p.topic.settings.Compacted()
-	c := rules.Compare(source, copied, rules.Compaction{Source: compacted, Copy: compacted && p.topic.promoted()})
+	compaction := rules.Compaction{Source: compacted, Copy: compacted && p.topic.promoted()}
+	c := rules.CompareReturned(source, copied, compaction, p.sharedEnd())
 	if err := cmp.Or(source.Err(), copied.Err()); err != nil {
 		return rules.Comparison{}, err
+	}
+	if p.hasReturned() && p.audit.returned.Translated() {
+		equal, err := logs.compareTranslated(ctx)
+		c.Equal += equal
+		return c, err
 	}
 	if p.topic.promoted() || copied.Start() <= p.source.Start && p.weir.End <= p.source.End {
 		return c, nil
 	}
 	// Either a running copier has followed the source since the survey, or the bounds of the logs differ.
-	now := im.Source.Bounds(ctx, []kafkaio.Route{route})[p.Partition]
+	now, err := logs.sourceBounds(ctx)
 	switch {
-	case now.Err != nil:
-	case copied.Start() > now.Value.Start:
-		c.Differences = append(c.Differences, rules.Difference{Offset: now.Value.Start, What: "weir's log starts later"})
-	case p.weir.End > now.Value.End:
-		c.Differences = append(c.Differences, rules.Difference{Offset: now.Value.End, What: "the source's log ends here"})
+	case err != nil:
+	case copied.Start() > now.Start:
+		c.Differences = append(c.Differences, rules.Difference{Offset: now.Start, What: "weir's log starts later"})
+	case p.weir.End > now.End:
+		c.Differences = append(c.Differences, rules.Difference{Offset: now.End, What: "the source's log ends here"})
 	}
-	return c, now.Err
+	return c, err
+}
+
+// compareTranslated compares the records that have gone back at other offsets, and returns their number. Once weir may
+// have removed some, the rest cannot be paired by counting, so it only checks that Back has written all of Kafka's.
+func (l logPair) compareTranslated(ctx context.Context) (int64, error) {
+	p := l.p
+	from := p.promotedEnd()
+	if p.weir.Start > from || p.topic.settings.Compacted() {
+		_, err := l.findOtherProducer(ctx, from)
+		return 0, err
+	}
+	at, err := l.replay(ctx, rules.Anchor{Weir: from, Kafka: from})
+	return max(0, at.Kafka-max(from, p.source.Start)), err
 }

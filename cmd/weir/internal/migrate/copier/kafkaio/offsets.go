@@ -3,6 +3,7 @@ package kafkaio
 import (
 	"cmp"
 	"context"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,7 +46,7 @@ func listOffsets(
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			err := kerr.ErrorForCode(p.ErrorCode)
-			if err == nil && p.Offset < 0 {
+			if err == nil && p.Offset < 0 && timestamp < 0 {
 				err = kerr.OffsetNotAvailable
 			}
 			results[Partition{t.Topic, p.Partition}] = Result[listedOffset]{p, err}
@@ -71,6 +72,20 @@ func (r *Reader) Bounds(ctx context.Context, routes []Route) Results[rules.Bound
 		for p, end := range ends {
 			bounds := rules.Bounds{Start: starts[p].Value.Offset, Stable: stables[p].Value.Offset, End: end.Value.Offset}
 			out[p] = Result[rules.Bounds]{bounds, cmp.Or(starts[p].Err, stables[p].Err, end.Err)}
+		}
+		return err
+	})
+}
+
+// FirstSince returns the first offset of each partition whose timestamp is at least millis, or math.MaxInt64.
+func (r *Reader) FirstSince(ctx context.Context, routes []Route, millis int64) Results[int64] {
+	return askLeaders(r, "search by time", routes, func(leader *kgo.Broker, share []Route, out Results[int64]) error {
+		listed, err := listOffsets(ctx, leader, share, millis, readUncommitted)
+		for p, result := range listed {
+			if result.Value.Offset < 0 {
+				result.Value.Offset = math.MaxInt64
+			}
+			out[p] = Result[int64]{result.Value.Offset, result.Err}
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package kafkaio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ const (
 type Scanner struct {
 	// Progress, unless it is nil, gets the number of offsets in each fetch.
 	Progress func(int64)
+	// FetchBytes, unless it is 0, replaces the size of a fetch.
+	FetchBytes int32
 
 	ctx    context.Context
 	reader *Reader
@@ -67,6 +70,7 @@ func (s *Scanner) Next() *rules.Record {
 			b := s.batches[:s.batches.Size()]
 			s.batches = s.batches[len(b):]
 			s.record.AppendTime = b.LogAppendTime()
+			s.record.Producer = b.ProducerID()
 			s.open = true
 			s.err = s.reader.failed("read records", s.decoder.OpenCompacted(b))
 		case s.next.Offset < s.until:
@@ -81,7 +85,7 @@ func (s *Scanner) Next() *rules.Record {
 // fetch advances s.next, or fails.
 func (s *Scanner) fetch() error {
 	for deadline := time.Now().Add(scanPatience); ; {
-		chunk, err := s.reader.Read(s.ctx, s.next, s.until, scanBytes)
+		chunk, err := s.reader.Read(s.ctx, s.next, s.until, cmp.Or(s.FetchBytes, scanBytes))
 		switch {
 		case err == nil && chunk.To > chunk.From:
 			s.batches = chunk.Data

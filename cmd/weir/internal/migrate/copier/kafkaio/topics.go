@@ -69,6 +69,20 @@ func (r *Reader) Settings(ctx context.Context, topics []string) map[string]Resul
 	return results
 }
 
+// BrokerSettings returns the effective settings of one broker.
+func (r *Reader) BrokerSettings(ctx context.Context) (rules.Settings, error) {
+	const action = "describe a broker's settings"
+	brokers, err := r.admin.ListBrokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return nil, r.failed(action, cmp.Or(err, errors.New("no broker is listed")))
+	}
+	described, err := r.admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
+	if err != nil || len(described) == 0 {
+		return nil, r.failed(action, cmp.Or(err, errors.New("the response omits the broker")))
+	}
+	return settingsOf(described[0]), r.failed(action, described[0].Err)
+}
+
 func settingsOf(resource kadm.ResourceConfig) rules.Settings {
 	settings := rules.Settings{}
 	for _, config := range resource.Configs {

@@ -3,6 +3,7 @@ package rules
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
 )
@@ -29,7 +30,8 @@ func (a Anchor) Backward(offset, dropped, promotedEnd int64) Anchor {
 	return Anchor{offset, max(promotedEnd, a.Kafka-(a.Weir-offset-dropped))}
 }
 
-// SkipDeleted moves the anchor up to weir's log start. A hold keeps retention away from it, but not DeleteRecords.
+// SkipDeleted moves the anchor up to weir's log start. A hold keeps retention away from it, but not DeleteRecords. With
+// translated offsets, that needs a Realignment instead if Kafka has records past the anchor.
 func (a Anchor) SkipDeleted(partition int32, weirStart, kafkaEnd int64, translate bool) (Anchor, error) {
 	translate = translate || a.Translated()
 	switch {
@@ -39,9 +41,6 @@ func (a Anchor) SkipDeleted(partition int32, weirStart, kafkaEnd int64, translat
 		return Anchor{weirStart, weirStart}, nil
 	case !translate:
 		return a, Gap(partition, max(a.Weir, kafkaEnd))
-	case kafkaEnd > a.Kafka:
-		return a, Divergence(fmt.Sprintf("a client has deleted weir's records below offset %d in partition %d, so it is "+
-			"unknown which records Kafka already has. Copy the topic with MirrorMaker", weirStart, partition))
 	}
 	return a.Forward(weirStart, 0), nil
 }
@@ -120,16 +119,34 @@ type Packing struct {
 	Partition   int32
 	Producer    Producer
 	PromotedEnd int64
-	BatchBytes  int // the limit for a batch of several records, before compression
+	BatchBytes  int  // the limit for a batch of several records, before compression
+	BatchLimit  int  // Kafka's, for any batch
+	AppendTime  bool // on Kafka
 	Translate   bool
 }
 
 // Pack turns c, which begins at the anchor, into batches. Unless p translates, it stops before the first gap, and fails
 // if c begins with one.
 func (p Packing) Pack(at Anchor, c Chunk, decoder *batch.Decoder) ([]Write, error) {
+	writes, err := p.pack(at, c, decoder, false)
+	// A producer may have compressed a record better than this process does, and Kafka would refuse it for ever.
+	if slices.ContainsFunc(writes, func(w Write) bool { return len(w.Batch) > p.BatchLimit }) {
+		return p.pack(at, c, decoder, true)
+	}
+	return writes, err
+}
+
+// pack joins and splits the batches, except those that Kafka takes as they are if keepWhole is set.
+func (p Packing) pack(at Anchor, c Chunk, decoder *batch.Decoder, keepWhole bool) ([]Write, error) {
 	w := packer{Packing: p, at: at}
 	var record batch.Record
 	for b := range c.Batches() {
+		if keepWhole && w.fitsWhole(b) {
+			if err := w.addWhole(b); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if err := decoder.OpenCompacted(b); err != nil {
 			return nil, err
 		}
@@ -167,11 +184,32 @@ func (w *packer) add(record batch.Record, size int, codec batch.Codec) error {
 		w.codec = codec
 		w.builder.Start(batch.Options{
 			Codec: codec, ProducerID: w.Producer.ID, ProducerEpoch: w.Producer.Epoch,
-			BaseSequence: int32((w.at.Kafka - w.PromotedEnd) & math.MaxInt32),
+			BaseSequence: w.sequence(),
 		})
 	}
 	w.builder.Add(record)
 	w.at = w.at.Forward(record.Offset+1, 1)
+	return nil
+}
+
+func (w *packer) sequence() int32 { return int32((w.at.Kafka - w.PromotedEnd) & math.MaxInt32) }
+
+func (w *packer) fitsWhole(b batch.Batch) bool {
+	consecutive := b.Count() == b.LastOffsetDelta()+1 && (w.Translate || b.BaseOffset() == w.at.Kafka)
+	keepsTimes := w.AppendTime || !b.LogAppendTime()
+	return consecutive && keepsTimes && len(b) <= w.BatchLimit
+}
+
+func (w *packer) addWhole(b batch.Batch) error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	write := Write{
+		Batch: b.AsProduced(w.Producer.ID, w.Producer.Epoch, w.sequence()), Offset: w.at.Kafka,
+		After: w.at.Forward(b.NextOffset(), int64(b.Count())),
+	}
+	w.writes = append(w.writes, write)
+	w.at = write.After
 	return nil
 }
 

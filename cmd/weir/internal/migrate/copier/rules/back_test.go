@@ -44,13 +44,14 @@ func TestKilledRunsWriteEachRecordOnce(t *testing.T) {
 			chunk, err := Committed(h.fetch(at.Weir, rapid.IntRange(0, 900).Draw(t, "extra")))
 			require.NoError(t, err)
 			p := Packing{PromotedEnd: h.start, BatchBytes: rapid.IntRange(0, 300).Draw(t, "size"), Translate: true}
+			p.BatchLimit = rapid.IntRange(0, 400).Draw(t, "limit")
 			writes, err := p.Pack(at, chunk, batch.NewDecoder(0))
 			require.NoError(t, err)
 			for _, w := range writes[:rapid.IntRange(1, len(writes)).Draw(t, "written")] {
 				require.Equal(t, h.start+int64(len(kafka)), w.Offset)
 				if w.Batch != nil {
 					require.EqualValues(t, len(kafka), w.Batch.BaseSequence())
-					require.True(t, w.Batch.Count() == 1 || len(w.Batch) <= p.BatchBytes)
+					require.True(t, w.Batch.Count() == 1 || len(w.Batch) <= max(p.BatchBytes, p.BatchLimit))
 					w.Batch.SetBaseOffset(w.Offset)
 					kafka = append(kafka, recordsOf(t, w.Batch)...)
 				}
@@ -117,10 +118,27 @@ func TestSkipDeleted(t *testing.T) {
 		{8, 9, false, Anchor{8, 8}, "go on"},
 		{8, 7, false, Anchor{5, 5}, "stop"},
 		{8, 5, true, Anchor{8, 5}, "go on"},
-		{8, 7, true, Anchor{5, 5}, "stop"},
 	} {
 		got, err := Anchor{5, 5}.SkipDeleted(0, c.weirStart, c.kafkaEnd, c.translate)
 		require.Equal(t, c.verdict, verdict(err), "%+v", c)
 		require.Equal(t, c.want, got, "%+v", c)
 	}
+}
+
+func TestRealignmentFindsTheAnchorAtAnyLogStart(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := drawHistory(t)
+		all := h.recordsFrom(0)
+		written := rapid.IntRange(0, len(all)).Draw(t, "written")
+		start := rapid.Int64Range(h.start, h.end).Draw(t, "log start")
+		left := h.recordsFrom(start)
+		at, err := Realignment{
+			From: Anchor{h.start, 0}, WeirStart: start, KafkaEnd: int64(written),
+			Weir: &sliceLog{records: left}, Kafka: &sliceLog{records: all[:written]},
+		}.Anchor()
+		require.NoError(t, err)
+		require.Equal(t, Anchor{start, int64(min(written, len(all)-len(left)))}, at)
+	})
+	_, err := Realignment{From: Anchor{5, 5}, WeirStart: 6, KafkaEnd: 7, Weir: logOf(6), Kafka: logOf()}.Anchor()
+	require.Equal(t, "stop", verdict(err), "Kafka has deleted the records too")
 }

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -11,6 +12,7 @@ import (
 type Record struct {
 	batch.Record
 	AppendTime bool // a broker has set the timestamp
+	Producer   int64
 }
 
 // Log yields the committed records in a range of a partition. If reading fails it ends early, and its owner must then
@@ -43,6 +45,12 @@ type Compaction struct{ Source, Copy bool }
 
 // Compare reads the same range of a source and its copy.
 func Compare(source, copied Log, compaction Compaction) Comparison {
+	return CompareReturned(source, copied, compaction, math.MaxInt64)
+}
+
+// CompareReturned is Compare for a source that got its records from the copy from offset returned on. It may have given
+// those new append times.
+func CompareReturned(source, copied Log, compaction Compaction, returned int64) Comparison {
 	var c Comparison
 	want, got := source.Next(), copied.Next()
 	for (want != nil || got != nil) && len(c.Differences) < DifferencesMax {
@@ -54,7 +62,7 @@ func Compare(source, copied Log, compaction Compaction) Comparison {
 			c.missing(got.Offset, source, compaction.Source, "the source lacks the record")
 			got = copied.Next()
 		default:
-			c.match(want, got)
+			c.match(want, got, want.AppendTime && want.Offset >= returned)
 			want, got = source.Next(), copied.Next()
 		}
 	}
@@ -71,9 +79,9 @@ func (c *Comparison) missing(offset int64, from Log, compacted bool, what string
 	}
 }
 
-func (c *Comparison) match(want, got *Record) {
+func (c *Comparison) match(want, got *Record, restamped bool) {
 	what := contentDifference(want, got)
-	if what == "" && (want.Timestamp != got.Timestamp || want.AppendTime != got.AppendTime) {
+	if what == "" && !restamped && (want.Timestamp != got.Timestamp || want.AppendTime != got.AppendTime) {
 		what = "the timestamps differ"
 	}
 	if what == "" {

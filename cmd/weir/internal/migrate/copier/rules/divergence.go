@@ -45,6 +45,16 @@ func SameSource(copied importwire.Source, cluster string, found *importwire.Sour
 	return nil
 }
 
+// Replaced is the divergence of a partition whose source no longer has the records that were copied.
+func Replaced(partition int32, d Difference, promoted bool) Divergence {
+	advice := startOver
+	if promoted { // starting over would destroy weir's own records
+		advice = "Leave it out with --exclude"
+	}
+	return Divergence(fmt.Sprintf("the topic was deleted and created again on the source, or truncated: at offset %d of "+
+		"partition %d, %s. %s", d.Offset, partition, d.What, advice))
+}
+
 // Bounds are the log start offset, the last stable offset and the high watermark of a partition.
 type Bounds struct{ Start, Stable, End int64 }
 

@@ -24,6 +24,18 @@ func (c Chunk) Sample() Sample {
 // Retention holds a topic's retention.ms and retention.bytes. A negative value is no limit.
 type Retention struct{ Millis, Bytes int64 }
 
+// Cutoff returns the timestamp below which records have expired, or will before their readers have started again: in a
+// tenth of the limit, or an hour. It is not positive if there is none.
+func (r Retention) Cutoff(now time.Time) int64 {
+	if r.Millis < 0 {
+		return 0
+	}
+	return now.UnixMilli() - r.Millis + min(r.Millis/10, time.Hour.Milliseconds())
+}
+
+// SafeBytes returns a size that leaves room under the limit, for new records and for the error of an estimate.
+func (r Retention) SafeBytes() int64 { return r.Bytes - r.Bytes/10 }
+
 // SecondsUntilOvertaken estimates how long the copy of a partition could stand still before the source may delete its
 // next record. The source gains growth offsets a second. It deletes whole segments, and so usually takes longer.
 func (r Retention) SecondsUntilOvertaken(next Sample, lag int64, growth float64, now time.Time) (float64, bool) {

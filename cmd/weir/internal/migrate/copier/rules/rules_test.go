@@ -158,3 +158,15 @@ func TestSettingChanges(t *testing.T) {
 	}
 	require.Equal(t, map[string]string{"flush.ms": "9"}, source.Changes(copied))
 }
+
+func TestBrokerDifferences(t *testing.T) {
+	kafka := Settings{
+		"log.retention.hours": {Value: "1"}, "log.roll.hours": {Value: "1"}, "min.insync.replicas": {Value: "2"},
+	}
+	weir := Settings{
+		"log.retention.ms": {Value: "-1"}, "log.roll.ms": {Value: "3600000"}, "min.insync.replicas": {Value: "1"},
+		"group.share.max.size": {Value: "9"},
+	}
+	require.Equal(t, []string{"the broker setting log.retention.ms is 3600000 on Kafka and -1 on weir"},
+		BrokerDifferences(kafka, weir))
+}

@@ -56,6 +56,9 @@ func (s Settings) Compacted() bool { return strings.Contains(s["cleanup.policy"]
 // AppendTime reports whether the broker sets the timestamps.
 func (s Settings) AppendTime() bool { return s["message.timestamp.type"].Value == "LogAppendTime" }
 
+// Tiered reports whether some of the topic's records may be in tiered storage.
+func (s Settings) Tiered() bool { return s["remote.storage.enable"].Value == "true" }
+
 // Forever is the duration of what has no limit.
 const Forever = time.Duration(math.MaxInt64)
 
@@ -76,11 +79,15 @@ func (s Settings) Retention() Retention {
 	return Retention{Millis: s.number("retention.ms", -1), Bytes: s.number("retention.bytes", -1)}
 }
 
-// BatchBytes returns a size of batches that the topic accepts even if compression makes them grow.
-func (s Settings) BatchBytes() int {
-	const usual = 1 << 20
-	return int(min(s.number("max.message.bytes", usual), s.number("segment.bytes", usual), usual) * 3 / 4)
+const usualBatchBytes = 1 << 20
+
+// BatchLimit returns the size of the largest batch that the topic accepts.
+func (s Settings) BatchLimit() int {
+	return int(min(s.number("max.message.bytes", usualBatchBytes), s.number("segment.bytes", math.MaxInt32)))
 }
+
+// BatchBytes returns a size of batches that the topic accepts even if compression makes them grow.
+func (s Settings) BatchBytes() int { return min(s.BatchLimit(), usualBatchBytes) * 3 / 4 }
 
 func (s Settings) number(name string, fallback int64) int64 {
 	n, err := strconv.ParseInt(s[name].Value, 10, 64)
