@@ -72,7 +72,7 @@ var libraries = map[string][]string{
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
 		"cmd/weir/internal/server",
 	},
-	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir/internal/migrate"}, // its tests imitate an old Kafka
+	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate"},
 	"github.com/twmb/franz-go/pkg/kerr": {
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident",

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 const (
@@ -24,7 +25,12 @@ const (
 
 // ClientOptions returns the options that the client of a Reader or a Writer needs.
 func ClientOptions() []kgo.Opt {
+	// Later versions have only topic ids. An offset whose id the metadata lacks would match no topic, and be left behind.
+	const lastOffsetFetchWithNames = 9
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), lastOffsetFetchWithNames)
 	return []kgo.Opt{
+		kgo.MaxVersions(versions),
 		kgo.RequestTimeoutOverhead(transferTimeout), kgo.RetryTimeout(lookupTimeout / 2),
 		kgo.BrokerMaxReadBytes(wireBytesMax), kgo.BrokerMaxWriteBytes(wireBytesMax),
 		kgo.MetadataMinAge(100 * time.Millisecond),
