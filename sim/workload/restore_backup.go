@@ -33,6 +33,7 @@ type backup struct {
 	stopped bool   // every node had stopped cleanly
 	damaged bool   // it has lost a manifest, a snapshot or data objects
 	lost    []byte // those data objects, one after the other
+	lostNew bool   // the snapshot knows none of them
 	objects map[string][]byte
 	zonal   zonalstores.Backup
 	acked   []ackedBatch
@@ -111,6 +112,7 @@ func (b *backup) loseUnnoticeably() bool {
 		for _, key := range lost {
 			b.lose(key)
 		}
+		b.lostNew = true
 		return true
 	}
 	return false

@@ -314,7 +314,7 @@ func (d *restoreDrill) judgeGroupOffset(commits []*check.Op, got int64) error {
 	}
 	// A lost checkpoint takes the commits before it along, since the log was trimmed to it.
 	for _, op := range commits {
-		if restorable, seen := d.stored.commits[op.Offset]; seen && !restorable {
+		if restorable, seen := d.stored.commits[op.Offset]; seen && !restorable && !d.lostNew {
 			replacedAfter = max(replacedAfter, op.Return)
 		}
 	}

@@ -189,7 +189,7 @@ func (h *heldBatches) awaitUnheard() {
 func (h *heldBatches) run(sc *host.Scope, parker host.Parker) {
 	unwatch := h.s.Topics.WatchArrivals(parker)
 	defer unwatch()
-	overdue := &overdueShare{all: &h.s.overdueHolds}
+	overdue := &overdueShare{all: &h.s.overdueHolds, conns: &h.s.overdueConns}
 	for requests := h.refill(nil); len(requests) > 0; requests = h.refill(requests) {
 		pass := heldPass{held: h, overdue: overdue, waiting: map[heldPartition]bool{}, next: math.MaxInt64}
 		requests = slices.DeleteFunc(requests, func(r *heldRequest) bool { return pass.visit(h.scopeOf(r, sc), r) })
@@ -229,10 +229,14 @@ func (h *heldBatches) refill(requests []*heldRequest) []*heldRequest {
 	return requests
 }
 
+// overdueConnsMax keeps the closed connections of short-lived producers from using up the broker's file descriptors.
+const overdueConnsMax = 1000
+
 // overdueShare is one connection's part of Server.overdueHolds. It includes the connection itself, which its requests
 // keep after the client has closed it.
 type overdueShare struct {
 	all      *host.Semaphore
+	conns    *host.Semaphore
 	requests int
 }
 
@@ -243,6 +247,10 @@ func (o *overdueShare) acquire(bytes int64) bool {
 	if !o.all.TryAcquire(bytes) {
 		return false
 	}
+	if o.requests == 0 && !o.conns.TryAcquire(1) {
+		o.all.Release(bytes)
+		return false
+	}
 	o.requests++
 	return true
 }
@@ -251,6 +259,7 @@ func (o *overdueShare) release(bytes int64) {
 	o.requests--
 	if o.requests == 0 {
 		bytes += connBytes
+		o.conns.Release(1)
 	}
 	o.all.Release(bytes)
 }

@@ -69,6 +69,7 @@ type Server struct {
 	requestMemory *frontend.RequestMemory
 	quotaWaits    host.Semaphore // the part of the request memory that requests may keep while they wait for a quota
 	overdueHolds  host.Semaphore // the same for held batches with acks=0 after their timeout; see heldPass.prolong
+	overdueConns  host.Semaphore // the connections that have such batches
 	buffers       buffers
 	responders    responders
 	copies        copyMemory
@@ -90,6 +91,7 @@ func NewServer(gateway *frontend.Gateway, cfg Config, backend Backend, counters 
 	}
 	s.quotaWaits.Init(h, memory/4)
 	s.overdueHolds.Init(h, memory/4)
+	s.overdueConns.Init(h, overdueConnsMax)
 	s.buffers.hugeBytes = int(memory / 4)
 	s.copies.most = max(memory/4, copiedBytesMax)
 	s.buffers.memory = cfg.ClientMemory.Share(clientmem.ReadBuffers, memory/4)

@@ -55,8 +55,9 @@ func settledIn(s *metadata.State) func(metadata.ObjectID) bool {
 	}
 }
 
-// uploadsReach reports whether an object has a record that a WAL still has too. A broker uploads its WAL in order, so
-// its later uploads have nothing that was trimmed from the WAL, and it does not matter if the store has lost them.
+// uploadsReach reports whether an object has a record that a WAL still has too. A broker normally uploads its WAL in
+// order, so its later uploads have nothing that was trimmed, and it does not matter if the store has lost them. This is
+// no proof if the object was uploaded out of turn, as for a partition that had moved (rule 27).
 func uploadsReach(id metadata.UUID, pieces []metadata.Piece) bool {
 	type streamEpoch struct {
 		stream uint64
