@@ -60,6 +60,10 @@ func (k *call) prepareCommit() error {
 			held: map[forward.Partition]int64{}, overtaken: map[forward.Partition]bool{},
 		}
 	}
+	// Beside an explicit commit that is not written yet, a pull's offset would share its right to lower the stored one.
+	if _, explicit := g.commits.arrivals[k.queue.partition]; explicit && k.op.polls {
+		offset = max(offset, g.commits.offsets[k.queue.partition])
+	}
 	g.commits.offsets[k.queue.partition] = offset
 	// The offset of a pull waits here after the pull's response. If it could lower the stored one, it would undo a
 	// commit that another consumer has made meanwhile.

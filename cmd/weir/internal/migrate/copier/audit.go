@@ -24,7 +24,8 @@ const (
 )
 
 // StrayAdvice says what to do about records that Kafka has got since a promotion.
-const StrayAdvice = "If your applications run on weir, move the producer there, and send those records again. " +
+const StrayAdvice = "If your applications run on weir, move the producer there, send those records again, " +
+	"and leave the topic out of later commands with --exclude. " +
 	"If they run on Kafka, delete the topic and its groups on weir, with any record that only weir has, " +
 	"and import it again"
 

@@ -60,9 +60,13 @@ func (im *Importer) findExpiries(ctx context.Context, s *survey, found problems)
 		if g.weir.InUse {
 			commits = g.weir.Commits
 		}
-		for id, commit := range commits {
-			if p := s.partition(id); readers[p] != nil {
-				next := max(commit.Offset, p.source.Start)
+		reads := map[string]bool{}
+		for id := range commits {
+			reads[id.Topic] = true
+		}
+		for p := range readers {
+			if reads[p.Topic] { // a group that lags may have no commit yet in some partitions of its topic
+				next := max(commits[p.Partition].Offset, p.source.Start)
 				readers[p][next] = append(readers[p][next], g.name)
 			}
 		}

@@ -93,7 +93,8 @@ func (g group) leftBehind(s *survey) error {
 		// Translation only lowers offsets, so a higher one did not come from weir.
 		if own, present := g.weir.Commits[id]; s.partition(id) != nil && (!present || own.Offset < commit.Offset) {
 			return fmt.Errorf("it has reached %d in %s on the source, but not on weir, where the topic was promoted "+
-				"earlier; set its offset with weir group reset%s", commit.Offset, partitionName(id), leaveOut)
+				"earlier; if it has moved to weir, leave the topic out with --exclude, and otherwise set its offset with "+
+				"weir group reset%s", commit.Offset, partitionName(id), leaveOut)
 		}
 	}
 	return nil
