@@ -78,7 +78,7 @@ var lastingWork = []struct {
 	{"Kafka group member", "", "group", beginKafkaMember},
 	{"Remoting queue lock", "", "key", beginQueueLock},
 	{"Delayed message", "", "topic user", beginDelayedMessage},
-	{"Dead-letter policy or binding", "", "topic user", beginDeadLetters},
+	{"Binding, or dead-letter route to a named queue or exchange", "", "topic user", beginDeadLetters},
 }
 
 func TestARevocationTakesEffectWithinTwoSeconds(t *testing.T) {

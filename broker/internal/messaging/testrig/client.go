@@ -63,7 +63,7 @@ func (c *Client) Write(data []byte) {
 
 func (c *Client) Close() {
 	if c.Conn != nil {
-		c.Conn.Close()
+		_ = c.Conn.Close()
 		c.Conn = nil
 	}
 }

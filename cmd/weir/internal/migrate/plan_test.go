@@ -53,6 +53,19 @@ func TestPromotionRefusesToExpireUnreadRecords(t *testing.T) {
 	}
 }
 
+func TestAGroupHasNotReadThePartitionsInWhichItHasNoCommit(t *testing.T) {
+	r := newRig(t)
+	r.kafka.createOverdue("old", "retention.ms", "86400000")
+	r.kafka.produceAt("old", time.Now().Add(-50*time.Hour), "unread")
+	grown, err := r.kafka.CreatePartitions(t.Context(), 1, "old")
+	require.NoError(t, err)
+	require.NoError(t, grown.Error())
+	var offsets kadm.Offsets
+	offsets.AddOffset("old", 1, 0, -1)
+	require.NoError(t, r.kafka.CommitAllOffsets(t.Context(), "partial", offsets))
+	require.Contains(t, r.Run("import plan"), `group "partial" has not read`)
+}
+
 func TestThePlanListsBrokerSettingsThatDiffer(t *testing.T) {
 	r := newRig(t)
 	require.NotContains(t, r.Run("import plan"), "broker setting")
