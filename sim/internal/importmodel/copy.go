@@ -140,13 +140,16 @@ func (c *Copy) checkBatch(b batch.Batch, served map[int64]bool) error {
 		return c.endsBy(b.BaseOffset(), "an empty batch was served")
 	case b.Control():
 		return nil
-	case b.ProducerID() >= 0 || b.BaseSequence() >= 0 || b.Transactional():
-		return fmt.Errorf("it has producer %d, sequence %d, attributes %#x", b.ProducerID(), b.BaseSequence(), b.Attributes())
 	}
+	hasProducer := b.ProducerID() >= 0 || b.BaseSequence() >= 0 || b.Transactional()
 	if err := c.decoder.OpenCompacted(b); err != nil {
 		return err
 	}
 	for r := (batch.Record{}); c.decoder.Next(&r); {
+		if hasProducer && !bytes.HasPrefix(r.Key, []byte(OwnKeyPrefix)) {
+			return fmt.Errorf("it has producer %d, sequence %d, attributes %#x",
+				b.ProducerID(), b.BaseSequence(), b.Attributes())
+		}
 		served[r.Offset] = true
 		if err := c.checkRecord(r); err != nil {
 			return err
