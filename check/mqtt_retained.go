@@ -90,14 +90,22 @@ func (c *mqttChecker) checkValue(s *mqttSession, current *MQTTPublish, from, unt
 		p := c.published[d.Value]
 		if d.Topic == current.Topic && d.At < until && (p == nil || p.Retain) {
 			has = d.Value
-			correctable = from < until && p != nil && c.publisherOf(p) != c.publisherOf(current) &&
-				s.stayedLessThan(correctionDelay, d.At, until)
+			tooSoon := from < until && s.stayedLessThan(correctionDelay, d.At, until)
+			tooLate := current.Value == 0 && c.clocksPassedADay()
+			correctable = p != nil && c.publisherOf(p) != c.publisherOf(current) && (tooSoon || tooLate)
 		}
 	}
 	if has != current.Value && !correctable {
 		c.report(MQTTStale, s.client, "has %s at %d, but the retained message is %+v", has, until, *current)
 	}
 	c.v.Work.Add(WorkMQTTRetained, 1)
+}
+
+// clocksPassedADay reports whether steps of the wall clocks can have ended the day for which a broker remembers a
+// deletion.
+func (c *mqttChecker) clocksPassedADay() bool {
+	const day = 24 * 3600 * 1_000_000_000
+	return slices.ContainsFunc(c.Connections, func(x MQTTConnection) bool { return x.ClockError >= day })
 }
 
 func (c *mqttChecker) publisherOf(p *MQTTPublish) string {

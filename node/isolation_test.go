@@ -306,15 +306,16 @@ func TestABrokerWithAWALStoreGivesWayToVolumeBrokersThatHaveThatStore(t *testing
 			c.kill(p)
 			p.cfg.ObjectWAL = true
 			p.stores.wal = "a"
+			p.cfg.UploadAge = 10 * time.Second // it learns of the outage from an upload
 			c.boot(p)
 			c.until(time.Minute, "it serves", c.serve)
 			c.fill(3)
 			c.lead(p)
-			c.flood(0)
 			trouble(c, p)
-			c.pass(80 * time.Second)
+			c.pass(3 * time.Minute)
 			_, held := p.node.Lease()
-			require.Equal(t, givesWay, !held, "%s, and the others have the WAL store %q", name, othersStore)
+			require.Equal(t, givesWay, !held, "%s, and the others have the WAL store %q: %+v", name, othersStore,
+				p.node.Health().Problems)
 		}
 	}
 }
