@@ -298,7 +298,8 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		id, _, isWAL := objectwal.ParseKey(key)
 		if isWAL {
 			fenced[id] = fenced[id] || isTombstone(data)
-			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 || fenced[id] {
+			// A WAL only continues the uploads, so after the loss of the newest ones its records may be in a reported gap.
+			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 || fenced[id] || b.lostNew {
 				continue
 			}
 		} else if _, _, err := metadata.ParseKey(key); err != nil {
