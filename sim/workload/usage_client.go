@@ -16,7 +16,7 @@ import (
 const (
 	paidTopic = "paid"
 	// paidResponseMax bounds the response to any request of a payer.
-	paidResponseMax = 1 << 10
+	paidResponseMax = 2 << 10
 )
 
 // paidConn is a payer's connection. It counts at the socket, as any client can.
