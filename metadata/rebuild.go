@@ -284,7 +284,10 @@ func (b *rebuild) reach(st *stream, r *rng) int64 {
 func (b *rebuild) rangeFor(st *stream, p Piece) *rng {
 	if p.LeaderEpoch > st.epoch {
 		if last := st.last(); last.end == Open {
-			last.end = max(p.Start, b.reach(st, last))
+			last.end = b.reach(st, last)
+			if b.pending[last] == 0 { // a recovery needs its range to end where the WAL does, so a gap goes in the next
+				last.end = max(last.end, p.Start)
+			}
 		}
 		b.appendRange(st, p.LeaderEpoch, st.nextStart(), Open)
 	}
@@ -313,7 +316,7 @@ func firstOfEpoch(pieces []Piece, p Piece) Piece {
 }
 
 // walFillsGapBefore reports whether p is an object that overtook an earlier upload, and an object WAL has the records
-// of both. A WAL can only continue the committed end, so attaching p would leave a hole.
+// of both. A WAL adds nothing below the committed end, so attaching p would leave a hole.
 func (b *rebuild) walFillsGapBefore(st *stream, p Piece, pieces []Piece) bool {
 	r := b.rangeFor(st, p)
 	if r == nil || p.Object.IsZero() || p.Start <= r.committed {
@@ -328,7 +331,7 @@ func (b *rebuild) walFillsGapBefore(st *stream, p Piece, pieces []Piece) bool {
 // attach extends a stream by a piece. Brokers upload only durable records, so an object is valid whether or not its
 // commit was applied. A piece in a WAL adds no reference: it is noted in b.pending, for the WAL's recovery to upload.
 func (b *rebuild) attach(st *stream, p Piece) {
-	// A WAL only continues the committed end. Below that it may still have the offsets of a gap, as when a restore is
+	// A WAL adds nothing below the committed end. It may still have the offsets of a gap, as when a restore is
 	// repeated after an object was lost, and those must not make the whole piece a contradiction.
 	if known := st.containing(p.LeaderEpoch); known != nil && p.Object.IsZero() && p.End > known.committed {
 		p.Start = max(p.Start, known.committed)
@@ -339,7 +342,10 @@ func (b *rebuild) attach(st *stream, p Piece) {
 	}
 	if p.Object.IsZero() {
 		r.wal = p.WAL
-		if p.Start <= r.committed && p.End > r.committed {
+		if (b.pending[r] == 0 || p.Start <= r.committed) && p.End > r.committed {
+			// If the uploads before the piece are lost, fillHoles makes their offsets a gap. The WAL then continues after
+			// it, because it may have the only copy of the later records.
+			r.committed = max(r.committed, p.Start)
 			b.pending[r] = p.End
 		}
 		return
@@ -366,63 +372,6 @@ func (b *rebuild) attach(st *stream, p Piece) {
 		o.order = measuredOrder
 	}
 	b.objects[p.Object] = o
-}
-
-// holds reports whether the stream's references cover [from, to). A compacted piece is used only where they do not,
-// because its commit may have been rejected.
-func (st *stream) holds(from, to int64) bool {
-	for _, r := range st.ranges {
-		for _, x := range r.refs {
-			if x.start <= from {
-				from = max(from, x.end)
-			}
-		}
-	}
-	return from >= to
-}
-
-// foldUnder joins the ranges that a compacted piece spans into one (see fold.go), as the lost cluster did before it
-// wrote the piece. It reports whether it folded any, which drops their checkpoints.
-func (b *rebuild) foldUnder(st *stream, p Piece) bool {
-	first := slices.Index(st.ranges, st.containing(p.LeaderEpoch))
-	last := slices.IndexFunc(st.ranges, func(r *rng) bool { return r.end == Open || r.end >= p.End })
-	if first < 0 || last <= first {
-		return false
-	}
-	run := st.ranges[first : last+1]
-	r, newest := run[0], run[len(run)-1]
-	if slices.ContainsFunc(st.holes, func(h *hole) bool { return h.epoch >= r.epoch && h.epoch <= newest.epoch }) {
-		return false
-	}
-	for _, later := range run[1:] {
-		r.refs = slices.Concat(r.refs, later.refs)
-	}
-	r.end, r.committed, r.folded = newest.end, newest.committed, newest.epoch+newest.folded-r.epoch
-	r.checkpoint, r.checkpointAt, r.checkpointBytes = ObjectID{}, -1, 0
-	delete(b.pending, r) // only fully uploaded ranges are folded
-	st.ranges = slices.Delete(st.ranges, first+1, last+1)
-	return true
-}
-
-// attachCompacted attaches a compacted piece in place of the references that begin within it. Those have to give way,
-// because a reference to a compacted run must reach to the run's end.
-func (b *rebuild) attachCompacted(st *stream, p Piece) {
-	r := b.rangeFor(st, p)
-	if r == nil {
-		return
-	}
-	from := max(p.Start, st.logStart)
-	var refs []ref
-	for _, x := range r.refs {
-		if max(x.start, st.logStart) >= from && x.start < p.End {
-			x.start, x.bytes = p.End, 0
-		}
-		if x.start < x.end {
-			refs = append(refs, x)
-		}
-	}
-	r.refs = refs
-	b.attach(st, p)
 }
 
 // fillHoles records a hole wherever a closed range has no object. If an object WAL holds everything from the range's

@@ -53,3 +53,16 @@ func TestASnapshotKeepsAGapBetweenTheObjectsOfARange(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, [][3]int64{{0, 10, 0}, {20, 30, 2}}, runsOf(s))
 }
+
+func TestRebuildKeepsAWALsRecordsIfTheNextOwnersFirstUploadIsLost(t *testing.T) {
+	w := newWorld(t)
+	w.broker(1, 1)
+	w.topic("a", 10, 1)
+	b := rebuild{State: w.s.Clone(), pending: map[*rng]int64{}}
+	st := b.streams.get(b.sortedStreams()[0])
+	b.rebuildStream(st, []Piece{
+		{Stream: st.id, Coverage: Coverage{End: 100}, WAL: b.sortedWals()[0].id},
+		{Stream: st.id, Coverage: Coverage{LeaderEpoch: 1, Start: 150, End: 160, Object: ObjectID{1, 1, 1}}},
+	})
+	require.Equal(t, [2]int64{100, 150}, [2]int64{st.holes[0].from, st.holes[0].to})
+}

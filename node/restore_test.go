@@ -126,6 +126,18 @@ func TestRestoreAfterCrashReusesNothing(t *testing.T) {
 	})
 }
 
+func TestRestoreSkipsNoOffsetsOfAnObjectWALThatWasOnlyTrimmed(t *testing.T) {
+	r := startWithTopic(t, func(c *node.Config) { c.ObjectWAL = true })
+	r.newTransactor("its coordinator has idle partitions", false)
+	r.elapse(3 * time.Second)
+	for range 5 {
+		r.appendValues("a")
+		r.elapse(time.Second)
+	}
+	require.True(t, r.loseDisksAndRestore().Whole)
+	require.EqualValues(t, 5, r.appendValues("b"))
+}
+
 func TestRestoreSkipsOffsetsIfAnUploadOfAnObjectWALIsMissing(t *testing.T) {
 	r := startWithTopic(t, func(c *node.Config) { c.ObjectWAL = true })
 	r.elapse(3 * time.Second)
@@ -142,6 +154,33 @@ func TestRestoreSkipsOffsetsIfAnUploadOfAnObjectWALIsMissing(t *testing.T) {
 	})])
 	require.False(t, r.loseDisksAndRestore().Whole)
 	require.Greater(t, r.appendValues("b"), int64(1<<40))
+}
+
+// crashAndLoseUploads deletes the data objects that are not among the keys in before.
+func (r *rig) crashAndLoseUploads(before []string) {
+	r.m.Kill()
+	for _, key := range r.w.Objects() {
+		if _, _, err := metadata.ParseKey(key); err == nil && !slices.Contains(before, key) {
+			r.w.DeleteObject(key)
+		}
+	}
+}
+
+func TestRestoreKeepsTheRecordsOfAnObjectWALAfterLostUploads(t *testing.T) {
+	r := startWithTopic(t, func(c *node.Config) { c.ObjectWAL = true })
+	r.elapse(3 * time.Second)
+	r.appendValues("uploaded")
+	r.elapse(time.Second)
+	before := r.w.Objects()
+	for _, value := range []string{"lost", "not trimmed yet"} {
+		r.appendValues(value)
+		r.elapse(time.Second)
+	}
+	r.appendValues("only in the WAL")
+	r.crashAndLoseUploads(before)
+	require.False(t, r.loseDisksAndRestore().Whole)
+	require.Greater(t, r.appendValues("new"), int64(1<<40))
+	require.Equal(t, []string{"uploaded", "not trimmed yet", "only in the WAL", "new"}, r.valuesFrom(0))
 }
 
 func TestRestoreSkipsOffsetsIfTheEndOfAnObjectWALIsMissing(t *testing.T) {

@@ -234,3 +234,36 @@ func TestReadCommittedPassesALostPageOfTheAbortIndex(t *testing.T) {
 	r.loseDisksAndRestore()
 	require.Equal(t, []string{"first", "last"}, r.committedValues())
 }
+
+func TestRestoreExposesNoTransactionWhoseAbortWasInALostUpload(t *testing.T) {
+	for _, bump := range []bool{false, true} {
+		t.Run(fmt.Sprint("epoch bumps ", bump), func(t *testing.T) {
+			r := startWithTopic(t, func(c *node.Config) { c.ObjectWAL = true })
+			w := r.newTransactor("w", bump)
+			for range 100 { // until no idle partition's state holds the trim back
+				require.Zero(t, w.write("filler"))
+			}
+			require.Zero(t, w.end(false))
+			w.commit("committed")
+			require.Zero(t, w.write("aborted"))
+			r.elapse(3 * time.Second)
+			before := r.w.Objects()
+			require.Zero(t, w.end(false))
+			for range 4 { // the commits of these uploads let the broker trim the abort
+				r.appendValues("plain")
+				r.elapse(500 * time.Millisecond)
+			}
+			w.commit("next")
+			r.elapse(10 * time.Millisecond)
+			r.appendValues("the marker shares its WAL object")
+			r.crashAndLoseUploads(before)
+
+			report := r.loseDisksAndRestore()
+			assert.Contains(t, strings.Join(report.Warnings, "\n"), "orders-0 is restored only below offset")
+			assert.NotEmpty(t, report.Transactions.Partial, "%+v", report)
+			r.newTransactor("w", bump).commit("new")
+			r.elapse(time.Second)
+			require.Equal(t, []string{"committed", "plain", "new"}, slices.Compact(r.committedValues()))
+		})
+	}
+}

@@ -13,6 +13,7 @@ const (
 	RestoreAlwaysJumps       ID = "restore-always-jumps"
 	RestoreNeverJumps        ID = "restore-never-jumps"
 	RestoreMissesUploads     ID = "restore-misses-uploads"
+	RestoreStopsAtGap        ID = "restore-stops-at-gap"
 	RestoreTrustsSilence     ID = "restore-trusts-silence"
 	RestoreCommitsOpen       ID = "restore-commits-open"
 	RestoreHidesPartial      ID = "restore-hides-partial"
@@ -34,6 +35,7 @@ func recovery() []Bug {
 		{RestoreAlwaysJumps, "internal/store/restore", rule, "a restore skips offsets although the object WAL is whole"},
 		{RestoreNeverJumps, "internal/store/restore", rule, "a restore takes every WAL for whole"},
 		{RestoreMissesUploads, "internal/store/restore", rule, "a restore overlooks lost uploads, overtaken or last"},
+		{RestoreStopsAtGap, "metadata", rule, "a restore gives up the records of an object WAL after lost uploads"},
 		{RestoreTrustsSilence, "node", rule, "a restore takes a cluster that answers no ping for stopped"},
 		{RestoreCommitsOpen, txnRestore, rule, "a restore commits a transaction without a decision"},
 		{RestoreHidesPartial, txnRestore, rule, "a restore does not list partial transactions"},

@@ -199,7 +199,7 @@ func newestSnapshot(objects map[string][]byte) *metadata.State {
 }
 
 // hasWholeWALs reports whether the backup proves that it has every acknowledged record: all brokers that ran are in the
-// snapshot and write object WALs, no key is missing between others, and no upload can be missing at the end.
+// snapshot and write object WALs, no key is missing between others, and no WAL was trimmed after the snapshot.
 func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 	keys := slices.Sorted(maps.Keys(b.zonal.AsOneBucket(b.objects)))
 	cluster, _ := snapshot.Cluster()
@@ -228,7 +228,7 @@ func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 			if len(uploads[w.HolderEpoch]) == 0 && w.Trim == 0 {
 				whole = whole && wals[w.ID][0] == 0
 			}
-			whole = whole && (uint64(objectwal.Position(wals[w.ID][0])) <= w.Trim || b.sharesRecordWithUpload(snapshot, w))
+			whole = whole && uint64(objectwal.Position(wals[w.ID][0])) <= w.Trim
 			writers[w.Broker] = true
 		}
 	}
@@ -254,27 +254,6 @@ func (b *backup) hasEveryNewUpload(snapshot *metadata.State, x metadata.Broker) 
 	return true
 }
 
-// sharesRecordWithUpload reports whether a client's record is both in a WAL and in a new upload of its broker.
-func (b *backup) sharesRecordWithUpload(snapshot *metadata.State, w metadata.WAL) bool {
-	uploaded := contents{values: map[check.Value]bool{}}
-	keys, _ := b.newUploads(snapshot, metadata.Broker{Epoch: w.HolderEpoch})
-	for _, key := range keys {
-		uploaded.markValues(b.objects[key], true)
-	}
-	shared := matchingKeys(b.zonal.AsOneBucket(b.objects), func(key string, data []byte) bool {
-		if id, _, isWAL := objectwal.ParseKey(key); !isWAL || metadata.UUID(id) != w.ID {
-			return false
-		}
-		for v := range tokens(data) {
-			if uploaded.values[v] {
-				return true
-			}
-		}
-		return false
-	})
-	return len(shared) > 0
-}
-
 // consecutiveFrom reports whether the numbers from first on leave none out.
 func consecutiveFrom(numbers []uint64, first uint64) bool {
 	numbers = slices.DeleteFunc(slices.Clone(numbers), func(n uint64) bool { return n < first })
@@ -298,8 +277,7 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		id, _, isWAL := objectwal.ParseKey(key)
 		if isWAL {
 			fenced[id] = fenced[id] || isTombstone(data)
-			// A WAL only continues the uploads, so after the loss of the newest ones its records may be in a reported gap.
-			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 || fenced[id] || b.lostNew {
+			if w, known := snapshot.WAL(metadata.UUID(id)); !known || w.Opened == 0 || fenced[id] {
 				continue
 			}
 		} else if _, _, err := metadata.ParseKey(key); err != nil {

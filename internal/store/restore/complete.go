@@ -55,24 +55,49 @@ func settledIn(s *metadata.State) func(metadata.ObjectID) bool {
 	}
 }
 
-// uploadsReach reports whether an object has a record that a WAL still has too. A broker normally uploads its WAL in
-// order, so its later uploads have nothing that was trimmed, and it does not matter if the store has lost them. This is
-// no proof if the object was uploaded out of turn, as for a partition that had moved (rule 27).
-func uploadsReach(id metadata.UUID, pieces []metadata.Piece) bool {
+// uploadsReach reports whether the listed uploads hold all that was trimmed from a WAL, so that it does not matter if
+// the store has lost later ones. oldest is the result of oldestEntries for that WAL.
+//
+// A trim stops at the first object with an entry that is not committed yet, and uploads are committed in order. So if
+// every entry of that object is in a listed upload, the trimmed entries are in earlier ones. One entry would not do,
+// because a range that has been sealed is uploaded out of turn (rule 27). For the same reason, some entry must be of a
+// partition that has not moved since: an idle partition's state or an interrupted deletion can leave any object first.
+func uploadsReach(oldest []wal.Found, pieces []metadata.Piece) bool {
 	type streamEpoch struct {
 		stream uint64
 		epoch  int32
 	}
-	uploaded := map[streamEpoch]int64{}
+	uploadedTo := map[streamEpoch]int64{}
+	newestEpoch := map[uint64]int32{}
 	for _, p := range pieces {
+		newestEpoch[p.Stream] = max(newestEpoch[p.Stream], p.LeaderEpoch)
 		if !p.Object.IsZero() {
 			key := streamEpoch{p.Stream, p.LeaderEpoch}
-			uploaded[key] = max(uploaded[key], p.End)
+			uploadedTo[key] = max(uploadedTo[key], p.End)
 		}
 	}
-	return slices.ContainsFunc(pieces, func(p metadata.Piece) bool {
-		return p.WAL == id && p.Start < uploaded[streamEpoch{p.Stream, p.LeaderEpoch}]
-	})
+	inTurn := false
+	for _, e := range oldest {
+		key := streamEpoch{uint64(e.Stream), int32(e.Epoch)}
+		if uploadedTo[key] < e.Base+int64(e.Count) {
+			return false
+		}
+		inTurn = inTurn || key.epoch == newestEpoch[key.stream]
+	}
+	return inTurn
+}
+
+// oldestEntries returns the records of a WAL's first object that has any.
+func oldestEntries(entries []wal.Found) (oldest []wal.Found) {
+	for _, e := range entries {
+		if len(oldest) > 0 && e.Frame != oldest[0].Frame {
+			break
+		}
+		if e.Count > 0 {
+			oldest = append(oldest, e)
+		}
+	}
+	return oldest
 }
 
 // hasAllUploads reports whether the snapshot knows every broker epoch that ran, and none of their objects is missing.
@@ -121,7 +146,7 @@ func (r *run) walsAreWhole() bool {
 		w, hasWAL := writing[b.ID]
 		// A live broker without an open WAL in the snapshot may have begun one that was not read. If a WAL was trimmed
 		// beyond the listed uploads, the store may have lost the last ones, which leaves no gap in their sequences.
-		if b.Live && (!hasWAL || r.listing.trimmedSince(w) && !uploadsReach(w.ID, r.found.Pieces)) {
+		if b.Live && (!hasWAL || r.listing.trimmedSince(w) && !uploadsReach(r.oldest[w.ID], r.found.Pieces)) {
 			return false
 		}
 	}

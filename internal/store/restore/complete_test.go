@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/wal"
 )
 
 func TestAMissingUploadIsNoticedAlsoIfALaterCommitOvertookIt(t *testing.T) {
@@ -33,24 +34,31 @@ func TestAMissingUploadIsNoticedAlsoIfALaterCommitOvertookIt(t *testing.T) {
 	}
 }
 
-func TestUploadsReachAWALOnlyIfBothHaveARecord(t *testing.T) {
-	id := metadata.UUID{1}
-	inWAL := metadata.Piece{Stream: 1, WAL: id, Coverage: metadata.Coverage{Start: 10, End: 20}}
+func TestUploadsMustHaveAllOfAWALsOldestObject(t *testing.T) {
+	entry := func(frame wal.Position, stream wal.StreamID) (e wal.Found) {
+		e.Frame = frame
+		e.Entry = wal.Entry{Stream: stream, Base: 10, Count: 10}
+		return e
+	}
+	upload := func(stream uint64, end int64) metadata.Piece {
+		return metadata.Piece{Stream: stream, Coverage: metadata.Coverage{End: end, Object: metadata.ObjectID{Epoch: 1}}}
+	}
+	moved := func(stream uint64) metadata.Piece {
+		return metadata.Piece{Stream: stream, WAL: metadata.UUID{2}, Coverage: metadata.Coverage{LeaderEpoch: 1}}
+	}
+	oldest := oldestEntries([]wal.Found{entry(1, 1), entry(1, 2), entry(2, 3)})
 	for _, c := range []struct {
 		name   string
-		stream uint64
-		end    int64
+		pieces []metadata.Piece
 		want   bool
 	}{
-		{"one record in both", 1, 11, true},
-		{"adjacent, so a lost upload can have had other streams", 1, 10, false},
-		{"another stream", 2, 15, false},
+		{"both entries", []metadata.Piece{upload(1, 20), upload(2, 30)}, true},
+		{"both, and one partition has moved", []metadata.Piece{upload(1, 20), upload(2, 20), moved(2)}, true},
+		{"adjacent, so a lost upload can have had other streams", []metadata.Piece{upload(1, 10), upload(2, 10)}, false},
+		{"one entry out of turn", []metadata.Piece{upload(1, 10), upload(2, 20)}, false},
+		{"a later object out of turn", []metadata.Piece{upload(3, 20)}, false},
+		{"both out of turn", []metadata.Piece{upload(1, 20), upload(2, 20), moved(1), moved(2)}, false},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			upload := metadata.Piece{Stream: c.stream}
-			upload.End = c.end
-			upload.Object = metadata.ObjectID{Broker: 1, Epoch: 1}
-			require.Equal(t, c.want, uploadsReach(id, []metadata.Piece{upload, inWAL}))
-		})
+		require.Equal(t, c.want, uploadsReach(oldest, c.pieces), c.name)
 	}
 }

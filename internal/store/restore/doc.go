@@ -24,8 +24,8 @@
 //   - The snapshot knows all those WALs.
 //   - No snapshot, upload or WAL object is missing or corrupt. An upload that failed shortly before the crash looks
 //     like a missing one.
-//   - Each WAL that was trimmed after the snapshot still has a record that is also in an upload. Otherwise the newest
-//     uploads could be missing.
+//   - If a WAL was trimmed after the snapshot, all records of its oldest object are also in uploads, and not all of
+//     their partitions have moved since. Otherwise the newest uploads could be missing.
 //
 // Leader epochs, broker epochs and producer ids also jump, so none of them is reused, and neither is an object key.
 //

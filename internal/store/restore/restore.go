@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/internal/store/zonal"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
@@ -57,7 +58,8 @@ type run struct {
 	walStores *bucket.WALStores
 	sources   map[metadata.UUID]objectstore.Store // the stores to read WALs from, by WAL store id; zero is the data store
 
-	zonal map[metadata.UUID][]*zonal.Store // by WAL
+	zonal  map[metadata.UUID][]*zonal.Store // by WAL
+	oldest map[metadata.UUID][]wal.Found    // by WAL, its oldestEntries
 }
 
 // Run restores the cluster of stores.Data for the node with the given disk. From then on earlier data directories are

@@ -149,6 +149,7 @@ func piecesOf(id metadata.ObjectID, raw []byte) (pieces []metadata.Piece, err er
 // readWALs fences and reads the object WALs that the snapshot knows. keys has the listed sequences, ascending.
 func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 	r.found.WALStarts = map[metadata.UUID]uint64{}
+	r.oldest = map[metadata.UUID][]wal.Found{}
 	for _, w := range r.base.WALs() {
 		store := r.sources[w.Store.ID]
 		if !inUse(w) || store == nil {
@@ -186,6 +187,7 @@ func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 		entries := slices.DeleteFunc(rec.Entries, func(e wal.Found) bool {
 			return e.Frame < start || e.Kind == wal.KindFragment
 		})
+		r.oldest[w.ID] = oldestEntries(entries)
 		r.notePending(log, entries)
 		r.found.Pieces = append(r.found.Pieces, walPieces(w.ID, entries)...)
 	}

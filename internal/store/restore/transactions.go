@@ -64,6 +64,15 @@ type Ending struct {
 	Transactions
 	Appended []metadata.Piece // as metadata.Salvage.Appended
 	Warnings []string
+	// With Cuts, the EndFunc has written nothing. It is called again once they are applied.
+	Cuts []Cut
+}
+
+// Cut gives up what the object WALs have of a stream from an offset on.
+type Cut struct {
+	Stream    stream.ID
+	Partition string // TOPIC-PARTITION
+	Offset    int64
 }
 
 // EndFunc commits or aborts the unfinished transactions of a rebuilt cluster (rule 61). It writes the records that end
@@ -81,6 +90,17 @@ func (l *Logs) ReadPending(sc *host.Scope, q stream.OwedRead, needsAll func([]by
 		}
 	}
 	return nil, stream.ErrNoObject
+}
+
+// IsPending reports whether an offset is restored from an object WAL.
+func (l *Logs) IsPending(id stream.ID, offset int64) bool {
+	st, _ := l.State.Stream(uint64(id))
+	for _, r := range st.Ranges {
+		if r.Frontier <= offset && offset < r.End {
+			return true
+		}
+	}
+	return false
 }
 
 // OpeningState returns the partition state with which a range of the stream began, and the offset of that state. It
@@ -154,6 +174,12 @@ func (r *run) endTransactions(sc *host.Scope) error {
 	if err != nil {
 		return fmt.Errorf("end the transactions: %w", err)
 	}
+	if len(ending.Cuts) > 0 {
+		if err := r.cut(sc, ending.Cuts); err != nil {
+			return err
+		}
+		return r.endTransactions(sc)
+	}
 	r.Transactions, r.Warnings = ending.Transactions, append(r.Warnings, ending.Warnings...)
 	// Once the snapshot is stored, a repeated restore finds these transactions ended and cannot list them again.
 	for _, p := range r.Partial {
@@ -164,5 +190,28 @@ func (r *run) endTransactions(sc *host.Scope) error {
 		return nil
 	}
 	r.found.Appended = ending.Appended
+	return r.rebuild(sc)
+}
+
+// cut builds r.State again, without the records that the cuts give up.
+func (r *run) cut(sc *host.Scope, cuts []Cut) error {
+	ends := map[uint64]int64{}
+	for _, c := range cuts {
+		ends[uint64(c.Stream)] = c.Offset
+		r.warnf("%s is restored only below offset %d: later records could expose a transaction whose abort may "+
+			"have been in a lost object", c.Partition, c.Offset)
+	}
+	var kept []metadata.Piece
+	for _, p := range r.found.Pieces {
+		if end, isCut := ends[p.Stream]; isCut && p.Object.IsZero() {
+			p.End = min(p.End, end)
+		}
+		if p.Start <= p.End {
+			kept = append(kept, p)
+		}
+	}
+	r.found.Pieces = kept
+	r.Whole = false
+	r.found.Whole = false
 	return r.rebuild(sc)
 }

@@ -12,6 +12,10 @@
 // is one that is visible nowhere yet and has lost all that it wrote to one partition: it is aborted, which keeps it
 // atomic. Every other transaction is aborted too.
 //
+// If lost uploads may have held a transaction's abort, and an object WAL has a later commit of the same producer, that
+// marker would commit both transactions. The restore then ends the partition before the marker, or before the
+// producer's first batch of a later epoch, and warns.
+//
 // A standalone server uploads all partitions together, and whole object WALs lose nothing, so their transactions stay
 // atomic. The restore logs a list of the transactions that may be partial. It does so before it stores its result,
 // because a repeated restore cannot compute the list again. If a partition has a gap before its checkpoint or its

@@ -43,6 +43,9 @@ func End(sc *host.Scope, logs *restore.Logs) (restore.Ending, error) {
 	if err := e.load(sc); err != nil {
 		return restore.Ending{}, err
 	}
+	if cuts := e.findCuts(); len(cuts) > 0 {
+		return restore.Ending{Cuts: cuts}, nil
+	}
 	if err := e.findMarkers(sc); err != nil {
 		return restore.Ending{}, err
 	}
@@ -50,6 +53,17 @@ func End(sc *host.Scope, logs *restore.Logs) (restore.Ending, error) {
 	e.Transactions = p.Transactions
 	err := e.write(sc, p)
 	return e.Ending, err
+}
+
+// findCuts returns where the records in object WALs must end, so that no commit exposes aborted records.
+func (e *ender) findCuts() (cuts []restore.Cut) {
+	for _, l := range e.logs {
+		i := slices.IndexFunc(l.unidentified, func(offset int64) bool { return e.IsPending(l.stream, offset) })
+		if i >= 0 {
+			cuts = append(cuts, restore.Cut{Stream: l.stream, Partition: l.name, Offset: l.unidentified[i]})
+		}
+	}
+	return cuts
 }
 
 // listLogs returns the streams that take part in transactions.

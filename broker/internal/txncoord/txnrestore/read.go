@@ -35,6 +35,8 @@ type streamLog struct {
 	start, end int64 // end is past a gap at the end
 	gaps       []replica.Gap
 	unreadable error
+	// unidentified has the offsets of the batches for which joinsTransactions holds.
+	unidentified []int64
 
 	// Of a participant. The state is kept only if it has open transactions.
 	markers []partition.LastMarker
@@ -102,12 +104,37 @@ func (l *streamLog) loadRecords(sc *host.Scope, e *stream.Engine, snapshot []byt
 			return err
 		}
 	}
-	err = e.ReplayFrom(sc, l.stream, at, l.end, func(_ int64, _ uint32, data []byte) error { return state.Apply(data) })
+	err = e.ReplayFrom(sc, l.stream, at, l.end, func(base int64, _ uint32, data []byte) error {
+		if len(l.gaps) > 0 && joinsTransactions(state, data) {
+			l.unidentified = append(l.unidentified, base)
+		}
+		return state.Apply(data)
+	})
 	l.markers, l.open = state.LastMarkers(), state.OpenTransactions()
 	if len(l.open) > 0 {
 		l.records = state
 	}
 	return err
+}
+
+// joinsTransactions reports whether b could make records that were open before a gap commit with a later transaction,
+// although the gap may have held their abort (rule 61). A later commit marker would, and so would a batch of a later
+// epoch, by which the planner identifies the open transaction.
+func joinsTransactions(state *partition.State, b batch.Batch) bool {
+	if !b.Transactional() {
+		return false
+	}
+	followsGap := b.BaseOffset() > state.End()
+	for _, t := range state.OpenTransactions() {
+		if t.Abort.ProducerID != b.ProducerID() || !t.InDoubt && !followsGap {
+			continue
+		}
+		if m, isMarker := partition.DecodeMarker(b); isMarker {
+			return m.Commit && m.Ordinal != t.Abort.Ordinal
+		}
+		return b.ProducerEpoch() != t.Abort.ProducerEpoch
+	}
+	return false
 }
 
 func (l *streamLog) loadGroups(sc *host.Scope, e *stream.Engine, snapshot []byte, at int64) (err error) {
