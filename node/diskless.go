@@ -208,7 +208,7 @@ func (n disklessMode) moveToJournal(sc *host.Scope, store bucket.Bucket, id meta
 
 // admitMove refuses a start before it moves the metadata, which only a restore can undo.
 func (n disklessMode) admitMove(sc *host.Scope) error {
-	if err := refuseMissingWAL(sc, n.Node); err != nil {
+	if err := refuseUnusableWAL(sc, n.Node); err != nil {
 		return err
 	}
 	return preflight(sc, n.Node)

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/internal/lifetime"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/wal"
 )
 
 // preflight tries the addresses and the WAL stores of a standalone server that is about to become diskless or a cluster
@@ -58,20 +59,44 @@ func tryAddress(h host.Host, address, flag string) error {
 	return listener.Close()
 }
 
-// refuseMissingWAL returns an error if the file of a standalone server's volume WAL is not there.
-func refuseMissingWAL(sc *host.Scope, n *Node) error {
-	_, files, err := n.standaloneWALFiles(sc)
+// refuseUnusableWAL returns an error if a recovery would refuse the volume WAL of a standalone server.
+func refuseUnusableWAL(sc *host.Scope, n *Node) error {
+	vol, _, err := n.standaloneWALFiles(sc)
 	if err != nil {
 		return err
 	}
-	var wals []metadata.WAL
-	n.controller.Read(func(s *metadata.State) { wals = s.WALs() })
-	for _, w := range wals {
-		isNeeded := w.Held && w.Opened > 0 && !w.OfObjects() && !w.Lost
-		if isNeeded && !slices.Contains(files, walPrefix+w.ID.String()) {
-			return fmt.Errorf("WAL %s is missing from volume %s; attach that volume. Only if it is lost for good, "+
-				"run weir recover --data DIR --abandon-wal %[1]s", w.ID, volumeWAL)
+	var needed []wal.Expect
+	n.controller.Read(func(s *metadata.State) { needed = openVolumeWALs(s) })
+	for _, want := range needed {
+		id := metadata.UUID(want.WAL)
+		err := wal.CheckIdentity(sc, n.h, vol, walPrefix+id.String(), want)
+		wrongVolume := []error{wal.ErrMissing, wal.ErrBlank, wal.ErrForeign, wal.ErrGeneration, wal.ErrSuperblock}
+		if slices.ContainsFunc(wrongVolume, func(kind error) bool { return errors.Is(err, kind) }) {
+			return fmt.Errorf("%w; check that volume %s is attached. Only if it is lost for good, "+
+				"run weir recover --data DIR --abandon-wal %s", err, volumeWAL, id)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// openVolumeWALs returns what the metadata expects of each volume WAL that may hold records.
+func openVolumeWALs(s *metadata.State) (list []wal.Expect) {
+	for _, w := range s.WALs() {
+		if !w.Held || w.Opened == 0 || w.OfObjects() || w.Lost {
+			continue
+		}
+		want := wal.Expect{
+			Volume: wal.UUID(w.Volume), WAL: wal.UUID(w.ID), Generation: w.Generation, Durable: wal.Position(w.Durable),
+		}
+		for _, r := range metadata.RangesOn(s, w.ID) {
+			if r.Folded == 0 {
+				want.Opened = max(want.Opened, r.Generation)
+			}
+		}
+		list = append(list, want)
+	}
+	return list
 }

@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim"
 )
 
 // asOlderRelease refuses data whose feature level was raised.
@@ -60,25 +63,37 @@ func TestARefusedStartLeavesTheDataToTheOlderRelease(t *testing.T) {
 	}
 }
 
+func corruptSuperblocks(r *rig) {
+	v := r.m.Volume("wal")
+	for _, path := range v.Files() {
+		if data, _ := v.LendCurrent(path); strings.HasPrefix(path, "ring-") && !strings.Contains(path, ".") {
+			v.Overwrite(path, 0, bytes.Repeat([]byte{1}, len(data)))
+		}
+	}
+}
+
 func TestAStartWithoutItsWALVolumeLeavesTheDataToTheOlderRelease(t *testing.T) {
 	plain := stores{data: "data"}
 	kinds := map[string]func(*node.Config){"volume": withVolumeWAL, "object": func(*node.Config) {}, "diskless": diskless}
+	faults := map[string]func(*rig){"blank": func(r *rig) { r.m.Wipe("wal") }, "corrupt": corruptSuperblocks}
 	for name, kind := range kinds {
-		t.Run(name, func(t *testing.T) {
-			r := startWithStores(t, plain, asOlderRelease, withVolumeWAL)
-			r.m.Kill()
-			whole := r.m.Volume("wal").Clone("whole")
-			r.m.Wipe("wal")
-			r.useStores(plain, kind)
-			require.ErrorContains(t, r.boot(), "--abandon-wal")
-			r.m.Kill()
+		for fault, inject := range faults {
+			t.Run(name+", "+fault, func(t *testing.T) {
+				r := startWithStores(t, plain, asOlderRelease, withVolumeWAL)
+				r.m.Kill()
+				whole := r.m.Volume("wal").Clone("whole")
+				inject(r)
+				r.useStores(plain, kind)
+				require.ErrorContains(t, r.boot(), "--abandon-wal")
+				r.m.Kill()
 
-			r.m.Detach("wal")
-			r.m.Attach("wal", whole)
-			r.useStores(plain, asOlderRelease, withVolumeWAL)
-			require.NoError(t, r.boot())
-			require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
-		})
+				r.m.Detach("wal")
+				r.m.Attach("wal", whole)
+				r.useStores(plain, asOlderRelease, withVolumeWAL)
+				require.NoError(t, r.boot())
+				require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
+			})
+		}
 	}
 }
 
@@ -120,5 +135,53 @@ func TestARefusedConversionLeavesTheDataToTheOlderRelease(t *testing.T) {
 				g.requireServes(g.first)
 			})
 		}
+	}
+}
+
+// corruptOlderRelease returns a stopped server whose volume WAL has a corrupt record.
+func corruptOlderRelease(t *testing.T, seed uint64) *rig {
+	r := newRig(t, sim.Config{Seed: seed})
+	r.change = func(c *node.Config) {
+		asOlderRelease(c)
+		c.UploadAge = time.Hour
+	}
+	require.NoError(t, r.boot())
+	r.client(twoPartitions)
+	r.m.KillWith(sim.KeepUnsynced)
+	r.spoil()
+	return r
+}
+
+func TestAConversionThatFindsCorruptionLeavesTheDataToTheOlderRelease(t *testing.T) {
+	r := corruptOlderRelease(t, 1)
+	r.change = func(c *node.Config) { c.ClusterListen = "weir:7" }
+	require.ErrorContains(t, r.boot(), "topic orders partition 0 is offline")
+	r.m.Kill()
+	r.change = asOlderRelease
+	require.NoError(t, r.boot())
+}
+
+// A corrupt volume WAL is kept beside the object WAL that replaces it. The seeds vary the order of their recoveries.
+func TestAStartThatLacksOneOfTwoWALsLeavesTheDataToTheOlderRelease(t *testing.T) {
+	withObjectWAL := func(c *node.Config) { c.ObjectWAL = true }
+	olderWithObjectWAL := func(c *node.Config) {
+		asOlderRelease(c)
+		withObjectWAL(c)
+	}
+	for seed := range uint64(6) {
+		r := corruptOlderRelease(t, seed)
+		r.change = olderWithObjectWAL
+		require.NoError(t, r.boot())
+		r.m.Kill()
+		whole := r.m.Volume("wal").Clone("whole")
+		r.m.Wipe("wal")
+		r.change = withObjectWAL
+		require.ErrorContains(t, r.boot(), "--abandon-wal")
+		r.m.Kill()
+
+		r.m.Detach("wal")
+		r.m.Attach("wal", whole)
+		r.change = olderWithObjectWAL
+		require.NoError(t, r.boot())
 	}
 }

@@ -188,10 +188,11 @@ type recovery struct {
 	fence *wal.Fence
 	held  *heldWAL // nil until the scan is over
 
-	atStartup  bool  // a standalone broker is recovering its own WAL and does not serve yet
-	cacheBytes int64 // the memory for the objects of an object WAL
-	progress   *progress
-	detach     *detachWatch // of the current attempt
+	atStartup   bool  // a standalone broker is recovering its own WAL and does not serve yet
+	admitsStart bool  // no WAL can refuse the start once this one is sealed
+	cacheBytes  int64 // the memory for the objects of an object WAL
+	progress    *progress
+	detach      *detachWatch // of the current attempt
 }
 
 func newRecovery(rc *recoverer, w metadata.WAL) *recovery {
@@ -285,9 +286,7 @@ func (r *recovery) attempt(sc *host.Scope) error {
 	if err := r.seal(sc); err != nil {
 		return err
 	}
-	// The uploads may need the metadata space that a new feature level frees. A start with a volume WAL is not admitted
-	// yet, because its volume may lack room.
-	if r.atStartup && r.rc.cfg.ObjectWAL {
+	if r.admitsStart { // the uploads may need the metadata space that a new feature level frees
 		if err := r.rc.storage.admit(sc); err != nil {
 			return err
 		}

@@ -13,7 +13,8 @@ import (
 
 // settleOthers recovers the WALs that a standalone broker does not resume, so that it starts as after a clean stop.
 func (rc *recoverer) settleOthers(sc *host.Scope) error {
-	for _, w := range rc.unfinished() {
+	unfinished := rc.unfinished()
+	for i, w := range unfinished {
 		if !w.Held {
 			cmd := &metadatapb.AssignRecoverer{Wal: w.ID[:], Broker: rc.member.NodeID, Epoch: rc.member.Epoch}
 			if _, err := rc.member.Apply(sc, "acquire the previous run's WAL", cmd); err != nil {
@@ -21,7 +22,8 @@ func (rc *recoverer) settleOthers(sc *host.Scope) error {
 			}
 			rc.meta.Read(func(s *metadata.State) { w, _ = s.WAL(w.ID) })
 		}
-		if err := rc.recoverAtStartup(sc, w); errors.Is(err, errWaits) || errors.Is(err, errKept) {
+		isLast := i == len(unfinished)-1
+		if err := rc.recoverAtStartup(sc, w, isLast); errors.Is(err, errWaits) || errors.Is(err, errKept) {
 			rc.h.Log().Warn("retaining the previous run's WAL for inspection", "wal", w.ID.String(), "error", err)
 		} else if err != nil {
 			return fmt.Errorf("recover the previous run's WAL: %w", rc.storage.explainWAL(w, err))
@@ -32,10 +34,12 @@ func (rc *recoverer) settleOthers(sc *host.Scope) error {
 }
 
 // recoverAtStartup waits out an outage of the store, like every other step of a start (rule 54).
-func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL) error {
+func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL, isLast bool) error {
 	for {
 		r := newRecovery(rc, w)
 		r.atStartup = true
+		// A later WAL may still refuse the start, and so may a new volume WAL, whose volume may lack room.
+		r.admitsStart = isLast && rc.cfg.ObjectWAL
 		err := r.attempt(sc)
 		if !errors.Is(err, objectstore.ErrGaveUp) || objectstore.Definite(err) {
 			return err
