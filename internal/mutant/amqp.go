@@ -28,6 +28,7 @@ const (
 	AMQPParkedUnrouted      ID = "amqp-parked-unrouted"
 	AMQPParkedCopiedAgain   ID = "amqp-parked-copied-again"
 	AMQPChannelOvertaken    ID = "amqp-channel-overtaken"
+	AMQPSecondHopUnchecked  ID = "amqp-second-hop-unchecked"
 	AMQPRouteUnchecked      ID = "amqp-route-unchecked"
 	AMQPCloseEarly          ID = "amqp-close-early"
 	AMQPLateFailureIgnored  ID = "amqp-late-failure-ignored"
@@ -54,6 +55,7 @@ func amqp() []Bug {
 		{AMQPChannelOvertaken, inAMQP, "rule 87", "the message of a closed channel is overtaken by that of the next"},
 		{AMQPCloseEarly, inAMQP, "rule 87", "a connection closes cleanly before its closed channels' messages are durable"},
 		{AMQPOrphanKept, inQueueing + "/cluster", "rule 88", "an exclusive queue outlives its owner's broker"},
+		{AMQPSecondHopUnchecked, inExchange, "rule 79", "a dead letter reaches a denied queue through a second queue"},
 		{AMQPRouteUnchecked, inExchange, "rule 79", "a dead letter reaches a queue that its user has since been denied"},
 		{AMQPBindingsStale, inExchange, "rule 82", "a broker routes by the bindings that it saw first"},
 		{AMQPAlternateAlways, inExchange, "rule 82", "an alternate exchange also gets the messages that match a binding"},

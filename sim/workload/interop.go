@@ -178,6 +178,9 @@ func (r *interopRun) settle() error {
 	if err := r.eventually("read over every protocol", interop.Finisher.Drain); err != nil {
 		return err
 	}
+	if err := r.eventually("move a dead letter through two queues", interop.Finisher.RequireSecondHopWaits); err != nil {
+		return err
+	}
 	return r.eventually("move a dead letter once its queue is no longer denied", interop.Finisher.RequireDeniedRouteWaits)
 }
 

@@ -14,6 +14,8 @@ const (
 	// The dead letters of routeSource go to routeTarget, because that is their routing key.
 	routeSource = sharedName + "-route-source"
 	routeTarget = sharedName + "-route-target"
+	// The dead letters of routeEntry go to routeSource, and keep their routing key.
+	routeEntry = sharedName + "-route-entry"
 	// revocationMax is how soon every broker enforces a new ACL.
 	revocationMax = 2 * time.Second
 	// routeLooksMax is for how many seconds a dead letter may wait for its next attempt.
@@ -23,10 +25,19 @@ const (
 // RequireDeniedRouteWaits denies the user a queue that its dead-letter route could reach when it was declared. A dead
 // letter must stay out of that queue, and must arrive once the Deny is gone.
 func (c Finisher) RequireDeniedRouteWaits() error {
-	if c.settings.access != withACLs {
+	return deniedRoute{c.Client, fmt.Sprint("dead letter ", c.id), c.as.login.User, []string{routeSource}}.run()
+}
+
+// RequireSecondHopWaits is RequireDeniedRouteWaits for a message that has come from another queue. Any user may have
+// published it there, so the Deny is for another one.
+func (c Finisher) RequireSecondHopWaits() error {
+	return deniedRoute{c.Client, fmt.Sprint("second hop ", c.id), "another", []string{routeEntry, routeSource}}.run()
+}
+
+func (r deniedRoute) run() error {
+	if r.settings.access != withACLs {
 		return nil
 	}
-	r := deniedRoute{c.Client, fmt.Sprint("dead letter ", c.id)}
 	steps := []func() bool{r.liftDenial, r.declare, r.publish, r.deny, r.reject, r.staysOut, r.liftDenial, r.arrives}
 	for i, step := range steps {
 		if !step() {
@@ -39,19 +50,26 @@ func (c Finisher) RequireDeniedRouteWaits() error {
 // deniedRoute is one attempt of RequireDeniedRouteWaits. Each step reports whether it has succeeded.
 type deniedRoute struct {
 	*Client
-	body string // tells its message from those of earlier attempts
+	body   string   // tells its message from those of earlier attempts
+	denied string   // the user
+	path   []string // the queues that reject the message, in order
 }
 
 func (r deniedRoute) declare() bool {
-	route := wire.Table{}.With("x-dead-letter-exchange", wire.String(""))
 	return r.callAMQP(wire.Method{ID: wire.QueueDeclare, Queue: routeTarget, Durable: true}) != nil &&
-		r.callAMQP(wire.Method{ID: wire.QueueDeclare, Queue: routeSource, Durable: true, Args: route}) != nil &&
-		r.callAMQP(wire.Method{ID: wire.ExchangeDeclare, Exchange: routeSource, Text: "fanout", Durable: true}) != nil &&
-		r.callAMQP(wire.Method{ID: wire.QueueBind, Queue: routeSource, Exchange: routeSource}) != nil
+		r.declareHop(routeSource, "") && r.declareHop(routeEntry, routeSource)
+}
+
+// declareHop declares a queue, and an exchange of the same name that routes every message to it.
+func (r deniedRoute) declareHop(name, deadLetterExchange string) bool {
+	route := wire.Table{}.With("x-dead-letter-exchange", wire.String(deadLetterExchange))
+	return r.callAMQP(wire.Method{ID: wire.QueueDeclare, Queue: name, Durable: true, Args: route}) != nil &&
+		r.callAMQP(wire.Method{ID: wire.ExchangeDeclare, Exchange: name, Text: "fanout", Durable: true}) != nil &&
+		r.callAMQP(wire.Method{ID: wire.QueueBind, Queue: name, Exchange: name}) != nil
 }
 
 func (r deniedRoute) publish() bool {
-	publish := wire.Method{ID: wire.BasicPublish, Exchange: routeSource, Key: routeTarget}
+	publish := wire.Method{ID: wire.BasicPublish, Exchange: r.path[0], Key: routeTarget}
 	if !r.as.amqp.Send(&amqpconn.Message{Method: publish, Body: []byte(r.body)}) {
 		return false
 	}
@@ -62,7 +80,7 @@ func (r deniedRoute) publish() bool {
 func (r deniedRoute) deny() bool {
 	resp, ok := r.kafka.Ask(&kmsg.CreateACLsRequest{Version: 2, Creations: []kmsg.CreateACLsRequestCreation{{
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: routeTarget,
-		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:" + r.as.login.User, Host: "*",
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:" + r.denied, Host: "*",
 		Operation: kmsg.ACLOperationWrite, PermissionType: kmsg.ACLPermissionTypeDeny,
 	}}}).(*kmsg.CreateACLsResponse)
 	return ok && resp.Results[0].ErrorCode == 0 && r.pause(revocationMax)
@@ -90,23 +108,31 @@ func (r deniedRoute) find(queue string, verdict wire.MethodID) (found bool) {
 	return found
 }
 
-// reject returns a second after the rejection is durable, which channel.flow waits for.
+// reject returns a second after the last rejection is durable, which channel.flow waits for.
 func (r deniedRoute) reject() bool {
-	return r.find(routeSource, wire.BasicReject) && r.callAMQP(wire.Method{ID: wire.ChannelFlow, Active: true}) != nil &&
-		r.pause(time.Second)
+	flow := wire.Method{ID: wire.ChannelFlow, Active: true}
+	for _, queue := range r.path {
+		if !r.await(queue, wire.BasicReject) || r.callAMQP(flow) == nil {
+			return false
+		}
+	}
+	return r.pause(time.Second)
 }
 
 func (r deniedRoute) staysOut() bool {
 	if r.find(routeTarget, wire.BasicAck) {
-		r.w.Violated("a dead letter of %s has reached %s, which its user is denied", routeSource, routeTarget)
+		r.w.Violated("a dead letter of %s has reached %s, which the user %s is denied", routeSource, routeTarget, r.denied)
 		return false
 	}
 	return true
 }
 
-func (r deniedRoute) arrives() bool {
+func (r deniedRoute) arrives() bool { return r.await(routeTarget, wire.BasicAck) }
+
+// await repeats find until the message has arrived.
+func (r deniedRoute) await(queue string, verdict wire.MethodID) bool {
 	for range routeLooksMax {
-		if r.find(routeTarget, wire.BasicAck) {
+		if r.find(queue, verdict) {
 			return true
 		}
 		if !r.pause(time.Second) {

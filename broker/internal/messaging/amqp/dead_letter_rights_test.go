@@ -142,3 +142,40 @@ func TestAPublisherCannotAddressADeadLetterToAQueueThatItIsDenied(t *testing.T) 
 			"ACCESS_REFUSED - write access to queue '"+deniedQueue+"' in vhost '/' refused for user 'ann'")
 	})
 }
+
+// The broker knows neither who has published a message that comes from another queue, nor who has chosen its key.
+func TestADeadLetterFromAnotherQueueWaitsWhileAnyoneIsDenied(t *testing.T) {
+	for _, c := range []struct {
+		name, firstQueue string
+		waits            bool
+	}{
+		{"a new target", "work", true},
+		{"a retry, which returns to its queue", deniedQueue, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			g := testrig.NewACLCluster(t, metadata.LevelNewest)
+			g.ReplaceRules("allow ann TOPIC *", "deny bob TOPIC billing.…")
+			g.WithClients(func(s testrig.ACLClients) {
+				k := s.AnnOnAMQP()
+				for _, queue := range []string{"work", deniedQueue} {
+					k.Declare(queue, `"x-dead-letter-exchange":"amq.fanout"`)
+				}
+				k.Declare("retry", `"x-dead-letter-exchange":""`)
+				k.Bind(c.firstQueue, "amq.headers", "")
+				k.Bind("retry", "amq.fanout", "")
+				k.Publish("amq.headers", deniedQueue)
+				k.Flush()
+				for _, queue := range []string{c.firstQueue, "retry"} {
+					k.Post(amqpMethod{ID: amqpwire.BasicReject, Tag: k.Hold(queue)})
+					s.Wait(2 * time.Second)
+				}
+			})
+			target := bus.Queue{Name: deniedQueue}
+			if c.waits {
+				assert.Empty(t, g.ReceiveFrom(target, 9, time.Hour, 15*time.Second))
+				g.ReplaceRules("allow ann TOPIC *")
+			}
+			assert.Len(t, g.ReceiveFrom(target, 9, time.Hour, 15*time.Second), 1)
+		})
+	}
+}

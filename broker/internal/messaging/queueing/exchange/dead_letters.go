@@ -72,14 +72,29 @@ func (r *Routes) checkRights(route *queuedef.DeadLetterRoute, targets []*replica
 		return nil
 	}
 	source := route.Deaths[0].Queue
+	var anyUser queuedef.Grantor
 	for _, t := range targets {
 		name := route.Names.Strip(cmp.Or(queuedef.DeclaredOf(t).Name, t.Name))
-		if name != source && r.cluster.IsDeniedWrite(*route.Grantor, t.Name) {
+		isDenied := r.cluster.IsDeniedWrite(*route.Grantor, t.Name) ||
+			hasUncheckedKeys(route, name) && r.cluster.IsDeniedWrite(anyUser, t.Name)
+		if name != source && isDenied {
 			return fmt.Errorf("%w on the queue %q; delete that Deny, or set a policy with dead-letter-routing-key",
 				errRouteDenied, name)
 		}
 	}
 	return nil
+}
+
+// hasUncheckedKeys reports whether a dead letter has come from another queue. The broker checks a publisher's routing
+// keys only against the first queue's route. A retry is exempt, because it has been in target before.
+func hasUncheckedKeys(route *queuedef.DeadLetterRoute, target string) (unchecked bool) {
+	for _, death := range route.Deaths {
+		if death.Queue == target {
+			return false
+		}
+		unchecked = unchecked || death.Queue != route.Deaths[0].Queue
+	}
+	return unchecked
 }
 
 // checkTargets returns an error if a target is certain to fail, so that no copy is sent. Otherwise each retry would
