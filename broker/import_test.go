@@ -309,5 +309,15 @@ func TestAProducerOfKafkaIsNotTakenForATransactionalOne(t *testing.T) {
 		later := c.newTxnWriter("later")
 		assert.Zero(t, writeAs(later))
 		assert.EqualValues(t, invalidRecord, client.Produce(later.request(12, "b")).ErrorCode)
+
+		// This version of EndTxn keeps the epoch, so the partition still remembers the other producer's sequences.
+		later.addPartition(c)
+		later.end(c, false)
+		later.addPartition(c)
+		assert.EqualValues(t, invalidRecord, client.Produce(later.request(9, "c")).ErrorCode)
+
+		earlier.write(c, "retried")
+		earlier.BaseSequence--
+		assert.Zero(t, client.Produce(earlier.request(9, "retried")).ErrorCode)
 	})
 }

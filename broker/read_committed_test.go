@@ -52,13 +52,17 @@ func (w *txnWriter) request(version int16, value string) *kmsg.ProduceRequest {
 	return req
 }
 
-func (w *txnWriter) write(c *wire, value string) {
+func (w *txnWriter) addPartition(c *wire) {
 	c.untilAccepted(func() int16 {
 		return ask[*kmsg.AddPartitionsToTxnResponse](c, &kmsg.AddPartitionsToTxnRequest{
 			Version: 3, TransactionalID: w.name, ProducerID: w.ProducerID, ProducerEpoch: w.ProducerEpoch,
 			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: wireTopic, Partitions: []int32{0}}},
 		}).Topics[0].Partitions[0].ErrorCode
 	})
+}
+
+func (w *txnWriter) write(c *wire, value string) {
+	w.addPartition(c)
 	assert.Zero(c.t, c.produced(w.request(9, value)).ErrorCode)
 	w.BaseSequence++
 }

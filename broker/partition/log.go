@@ -132,18 +132,18 @@ func (l *Log) CheckPermitted(b batch.Batch, permit Permit) (Decision, error) {
 }
 
 // SharesProducerID reports whether b has the id of another kind of producer: it is outside a transaction although the
-// id has had some, or it is in one and has the sequences of a batch that was not.
+// id has had some, or it is in one and has the sequences of a batch outside that transaction.
 func (l *Log) SharesProducerID(b batch.Batch) bool {
 	if b.ProducerID() < 0 || b.Control() {
 		return false
 	}
 	p := l.state.producers.get(b.ProducerID())
-	transacts := p != nil && !p.packable()
 	if !b.Transactional() {
-		return transacts
+		return p != nil && !p.packable()
 	}
-	_, repeats := p.find(b)
-	return repeats && !transacts
+	// A marker that keeps the epoch also keeps the sequences, so an earlier transaction does not prove them its own.
+	original, repeats := p.find(b)
+	return repeats && (p.txnFirst == noOffset || original.base < p.txnFirst)
 }
 
 // Append checks b and, unless it is refused or a duplicate, places it: base offset and leader epoch are

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
@@ -64,6 +66,61 @@ func TestASecondPromotionComparesTheGroups(t *testing.T) {
 	r.Run(promote)
 	r.kafka.commit("g", "t", 3)
 	r.Fails(promote, "has reached 3 in t/0 on the source")
+}
+
+func TestPromotionRefusesWhatARehearsalHasLeft(t *testing.T) {
+	for name, use := range map[string]func(side){
+		"records":     func(weir side) { weir.produce("t", "test") },
+		"offsets":     func(weir side) { weir.commit("g", "t", 2) },
+		"a deletion":  func(weir side) { weir.trim("t", 2) },
+		"a new group": func(weir side) { weir.commit("new", "t", 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.kafka.produce("t", "a b")
+			r.kafka.commit("g", "t", 1)
+			r.Run(runOnce)
+			r.Run("import promote --all --force")
+			r.Run(promote)
+			use(r.weir)
+			r.Fails(promote, "rehearsal")
+
+			r.kafka.create("later", 1, nil)
+			r.Run(runOnce)
+			r.Run(promote + " --exclude t")
+		})
+	}
+}
+
+// interruptAtOffsets ends a command as soon as it asks the source for offsets.
+type interruptAtOffsets struct{ cancel func() }
+
+func (h interruptAtOffsets) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.ListOffsets.Int16() {
+		h.cancel()
+	}
+}
+
+func TestAnInterruptInTheFirstRoundHidesNoStrayWrite(t *testing.T) {
+	r := newRig(t)
+	r.rehearse()
+	r.kafka.produce("t", "stray")
+	pace := copier.Pace{Interval: time.Hour}
+	for name, command := range map[string]func(context.Context, copier.Importer) error{
+		"run": func(ctx context.Context, im copier.Importer) error {
+			_, err := im.Run(ctx, copier.RunOptions{Pace: pace, Notice: func(string) {}, Report: func(copier.Status) {}})
+			return err
+		},
+		"back": func(ctx context.Context, im copier.Importer) error {
+			_, err := im.Back(ctx, copier.BackOptions{Pace: pace, Report: func(copier.BackStatus) {}})
+			return err
+		},
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		source := clitest.NewClient(t, []string{r.kafka.addr}, kgo.WithHooks(interruptAtOffsets{cancel}))
+		im := copier.Importer{Source: kafkaio.NewReader("the source", source), Weir: r.weir.writer()}
+		assert.Error(t, command(ctx, im), name)
+	}
 }
 
 func TestNoCommandPassesAPromotedTopicWithoutItsSource(t *testing.T) {

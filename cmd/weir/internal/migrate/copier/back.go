@@ -17,7 +17,7 @@ import (
 // anchorTime is how often Back stores its anchors. After a kill, it reads the records since then from both clusters.
 const anchorTime = 30 * time.Second
 
-// exitTime bounds how long Back tries to store its anchors after an interrupt.
+// exitTime bounds each step after an interrupt: the last comparison, and storing the anchors of Back.
 const exitTime = 5 * time.Second
 
 const createdOnWeir = "it was created on weir, and only imported topics go back; copy it with MirrorMaker if Kafka " +
@@ -70,7 +70,6 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 	}
 	defer r.storeLastAnchors(ctx)
 	var status BackStatus
-	var verdict error
 	for first := true; ctx.Err() == nil; first = false {
 		deadline := time.Now().Add(options.Interval)
 		next, err := r.round(ctx)
@@ -81,10 +80,8 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 			return status, err
 		case err != nil:
 			status.Problems = []string{err.Error()}
-			verdict = errUncompared
 		default:
 			status = next
-			verdict = nil
 		}
 		options.Report(status)
 		if options.Once && r.goal.left == 0 && len(status.Problems) == 0 {
@@ -98,7 +95,30 @@ func (im *Importer) Back(ctx context.Context, options BackOptions) (BackStatus, 
 	if options.Once {
 		return status, errInterrupted
 	}
-	return status, verdict
+	if len(status.Topics) == 0 || len(status.Problems) > 0 || len(r.stops) > 0 { // a cut round may have found a stop
+		return status, r.compareOnExit(ctx)
+	}
+	return status, nil
+}
+
+// compareOnExit adds the topics that cannot go back to what Importer.compareOnExit finds.
+func (r *returner) compareOnExit(ctx context.Context) error {
+	s, err := r.im.compareOnExit(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range s.topics {
+		if t.promoted() {
+			s.problems.add(t.name, r.obstacle(s, t))
+		}
+	}
+	for _, t := range s.retired {
+		s.problems.add(t.name, t.stop)
+	}
+	for _, name := range s.native {
+		s.problems.add(name, errors.New(createdOnWeir))
+	}
+	return s.problems.err()
 }
 
 // round surveys the clusters, copies records for an interval, and then copies group offsets.

@@ -13,6 +13,9 @@ import (
 
 const leaveOut = ", or leave it out with --exclude-groups"
 
+const usedOnWeir = "; if its applications have moved to weir, leave the topic out with --exclude; after a rehearsal, " +
+	"delete the topic and its groups on weir, and import it again"
+
 var errHasMembers = errors.New("it has members on the source; stop them" + leaveOut)
 
 // finishGroups copies the final group offsets, and returns the groups. Those that are not ready become obstacles.
@@ -67,21 +70,42 @@ func (g group) obstacle(s *survey) error {
 }
 
 // checkEarlierPromotions looks at the topics that are already promoted. weir takes no copied offsets for them, so a
-// group that has gone on on Kafka is an obstacle.
+// group that has gone on on Kafka is an obstacle. So is any use on weir after a forced promotion: the applications may
+// never have left Kafka, as in a rehearsal.
 func (im *Importer) checkEarlierPromotions(ctx context.Context, s *survey, obstacles problems, notice func(string)) {
 	if !slices.ContainsFunc(s.topics, (*topic).promoted) {
 		return
 	}
 	ahead := func(p *partition) bool { return p.weir.End > p.audit.returned.Weir }
+	trimmed := func(p *partition) bool { return p.weir.Start > p.source.Start }
 	for _, t := range s.topics {
-		if t.promoted() && slices.ContainsFunc(t.partitions, ahead) {
+		switch {
+		case t.promoted() && t.stored.Forced && slices.ContainsFunc(t.partitions, trimmed):
+			obstacles.add(t.name, errors.New("it was promoted by force, and weir has deleted records since"+usedOnWeir))
+		case !t.promoted() || !slices.ContainsFunc(t.partitions, ahead):
+		case t.stored.Forced:
+			obstacles.add(t.name, errors.New("it was promoted by force, and weir has records that Kafka lacks"+usedOnWeir))
+		default:
 			notice(t.name + ": it was promoted earlier, and weir has had writes since then that Kafka lacks")
 		}
 	}
 	query := kafkaio.GroupQuery{Group: im.Groups.has, Topic: func(name string) bool { return s.topic(name).promoted() }}
 	for _, g := range im.pairGroups(ctx, query, obstacles) {
-		obstacles.add(groupName(g.name), g.leftBehind(s))
+		obstacles.add(groupName(g.name), cmp.Or(g.leftBehind(s), g.aheadOnWeir(s)))
 	}
+}
+
+// aheadOnWeir returns an error if g has read more on weir of a topic that was promoted by force. Consumers that come
+// from Kafka would skip those records.
+func (g group) aheadOnWeir(s *survey) error {
+	for id, commit := range g.weir.Commits {
+		p := s.partition(id)
+		if g.weir.InUse && p != nil && p.topic.stored.Forced && commit.Offset > g.source.Commits[id].Offset {
+			return fmt.Errorf("it has reached %d in %s on weir, where the topic was promoted by force, but not on Kafka%s",
+				commit.Offset, partitionName(id), usedOnWeir)
+		}
+	}
+	return nil
 }
 
 // leftBehind returns an error if g has members, or has read more of a promoted topic, on Kafka.

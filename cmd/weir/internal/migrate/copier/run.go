@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ type copier struct {
 	meter    meter
 	status   Status
 	reported time.Time
-	blind    bool // the last survey has failed
+	compared bool // the last survey has seen every partition
 }
 
 // Run copies until ctx ends or, with Once, until it has caught up. It returns the last status. Once it has seen both
@@ -101,7 +102,27 @@ func (im *Importer) Run(ctx context.Context, options RunOptions) (Status, error)
 	close(c.surveys)
 	background.Wait()
 	c.steering.pump.tasks.Wait()
+	if err == nil && !c.compared {
+		_, err = im.compareOnExit(ctx)
+	}
 	return c.status, err
+}
+
+// compareOnExit is for a copy that was interrupted without a complete comparison, which must not pass for a success.
+// It returns an error unless it can compare every partition now, and finds no difference.
+func (im *Importer) compareOnExit(ctx context.Context) (*survey, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTime)
+	defer cancel()
+	s, err := im.comparedSurvey(ctx)
+	if err != nil || len(s.problems) > 0 {
+		return nil, errUncompared
+	}
+	for _, t := range s.topics {
+		if t.imported() {
+			s.problems.add(t.name, cmp.Or(t.mismatch(), t.stop))
+		}
+	}
+	return s, s.problems.err()
 }
 
 func (c *copier) loop(ctx context.Context) error {
@@ -130,9 +151,6 @@ func (c *copier) loop(ctx context.Context) error {
 	if c.options.Once {
 		return errInterrupted
 	}
-	if c.blind {
-		return errUncompared
-	}
 	return nil
 }
 
@@ -142,7 +160,7 @@ func (c *copier) step(ctx context.Context) (done bool, _ error) {
 	if ctx.Err() != nil {
 		return false, nil
 	}
-	c.blind = err != nil
+	c.compared = err == nil && len(s.problems) == 0
 	due := time.Since(c.reported) >= c.options.Interval
 	if err != nil {
 		c.status = c.status.outdated(err)
