@@ -8,8 +8,8 @@ import (
 	"github.com/weirmq/weir/internal/mutant"
 )
 
-// A change to the workload reshuffles what each seed draws, so the seed that killed a mutant yesterday is worth
-// nothing today. Its plan keeps the settings, operations and faults, and often still kills it.
+// A change to the workload reshuffles what each seed draws, and then the seed in Catches may miss its mutant. A kept
+// plan has the settings, operations and faults, and often still kills it.
 
 func (h Hunt) keptPlan(b mutant.Bug) string { return filepath.Join(h.Kept, string(b.ID)+".json") }
 
