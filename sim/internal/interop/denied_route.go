@@ -25,19 +25,22 @@ const (
 // RequireDeniedRouteWaits denies the user a queue that its dead-letter route could reach when it was declared. A dead
 // letter must stay out of that queue, and must arrive once the Deny is gone.
 func (c Finisher) RequireDeniedRouteWaits() error {
+	if c.settings.access != withACLs {
+		return nil
+	}
 	return deniedRoute{c.Client, fmt.Sprint("dead letter ", c.id), c.as.login.User, []string{routeSource}}.run()
 }
 
 // RequireSecondHopWaits is RequireDeniedRouteWaits for a message that has come from another queue. Any user may have
 // published it there, so the Deny is for another one.
 func (c Finisher) RequireSecondHopWaits() error {
+	if c.settings.access != withACLs {
+		return nil
+	}
 	return deniedRoute{c.Client, fmt.Sprint("second hop ", c.id), "another", []string{routeEntry, routeSource}}.run()
 }
 
 func (r deniedRoute) run() error {
-	if r.settings.access != withACLs {
-		return nil
-	}
 	steps := []func() bool{r.liftDenial, r.declare, r.publish, r.deny, r.reject, r.staysOut, r.liftDenial, r.arrives}
 	for i, step := range steps {
 		if !step() {
