@@ -369,6 +369,17 @@ func TestTheOffsetOfARemotingPullLeavesANewerCommitAlone(t *testing.T) {
 	})
 }
 
+func TestTheOffsetOfARemotingPullLeavesAnUnwrittenCommitAlone(t *testing.T) {
+	administer(t, func(c *testrig.Client, admin, app *testrig.RemotingClient) {
+		app.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=0")
+		app.Post(remotingwire.UpdateConsumerOffset, "", "commitOffset=2") // the next commit waits for this write
+		app.Post(remotingwire.UpdateConsumerOffset, "", "commitOffset=3")
+		app.Post(remotingwire.PullMessage, "", "queueOffset=1", "sysFlag=5", "commitOffset=1")
+		c.Idle(2 * time.Second)
+		assert.Equal(t, "3", storedOffset(admin))
+	})
+}
+
 func TestARemotingGroupIsListedFromItsFirstHeartbeat(t *testing.T) {
 	administer(t, func(c *testrig.Client, admin, app *testrig.RemotingClient) {
 		app.Call(remotingwire.Heartbeat, remotingwire.Success, `{"clientID":"app","consumerDataSet":[`+

@@ -32,9 +32,8 @@ func (c *Client) Remoting(m *Node, id string) *RemotingClient {
 // NoResponse makes RemotingClient.Call expect silence in place of a response code.
 const NoResponse = -1
 
-// Call sends fields of the form name=value, and expects a code in the response.
-func (k *RemotingClient) Call(code, want int16, body string, fields ...string) *remotingwire.Frame {
-	k.T.Helper()
+// Post sends a request with fields of the form name=value, and does not wait for the response.
+func (k *RemotingClient) Post(code int16, body string, fields ...string) {
 	f := &remotingwire.Frame{Encoding: remotingwire.Binary, Code: code, Body: []byte(body), Fields: remotingwire.Fields{
 		{Name: "topic", Value: Topic},
 		{Name: "queueId", Value: "0"},
@@ -58,6 +57,12 @@ func (k *RemotingClient) Call(code, want int16, body string, fields ...string) *
 	k.Conn.SetDeadlines(k.Host.Now().Add(time.Minute), 0)
 	_, err := k.Conn.Write(append(f.Head(), body...))
 	k.Must(err)
+}
+
+// Call is Post, and expects a code in the response.
+func (k *RemotingClient) Call(code, want int16, body string, fields ...string) (f *remotingwire.Frame) {
+	k.T.Helper()
+	k.Post(code, body, fields...)
 	if want == NoResponse {
 		k.Conn.SetDeadlines(k.Host.Now().Add(time.Second), 0)
 		_, err := k.Conn.Read(make([]byte, 1))
