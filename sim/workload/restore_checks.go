@@ -186,6 +186,8 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 			case got != 0 || d.stopped || d.stored.values[want] || !reported:
 				return fmt.Errorf("%s was acknowledged at offset %d of %s (in the bucket: %t), which now has %s; the log "+
 					"starts at %d", want, at, log.Partition, d.stored.values[want], got, log.start)
+			case d.report.Whole && d.lostNew:
+				return fmt.Errorf("%s is missing at offset %d of %s, but the WALs were called whole", want, at, log.Partition)
 			}
 		}
 	}
@@ -204,12 +206,9 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 
 // checkNextOffset writes a record. It must get a new offset and leader epoch, and reach the consumer of log.
 func (d *restoreDrill) checkNextOffset(a *actor, sc *host.Scope, log *restoredLog) error {
-	v := a.nextValue()
-	token := appendToken(nil, v, 0)
-	offset := a.produceOnce(sc, log.Partition, []check.Value{v},
-		[]batch.Record{{Key: token, Value: token, Timestamp: a.h.Wall().UnixMilli()}})
+	v, offset := produceToken(a, sc, log.Partition)
 	if offset < 0 {
-		return errors.New("the record was not acknowledged")
+		return errNotAcknowledged
 	}
 	for _, b := range d.ackedIn(log.Partition) {
 		end := b.offset + int64(len(b.values))

@@ -71,6 +71,8 @@ type restoreDrill struct {
 	delayed  map[check.Value]bool // the queue messages in the restored topics that may hold delayed ones
 	report   node.Restored
 	server   *node.Node // the last node that started
+	// uploadsOnly keeps the nodes from merging and deleting objects, and from storing snapshots of their uploads.
+	uploadsOnly bool
 }
 
 func newRestoreDrill(c *Crowd, b *backup, last lastWrites, rng *rand.Rand) *restoreDrill {
@@ -96,7 +98,7 @@ func (d *restoreDrill) run() (err error) {
 	}
 	leave := d.enter()
 	defer func() { err = cmp.Or(err, leave()) }()
-	for _, step := range []func() error{d.restore, d.start, d.checkService, d.audit, d.checkKeys} {
+	for _, step := range []func() error{d.restore, d.start, d.checkService, d.audit, d.checkKeys, d.crashAgain} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -165,6 +167,11 @@ func (d *restoreDrill) config(i int, h host.Host) node.Config {
 	if !d.stopped && d.topics.limitsRetention() {
 		// The snapshot may have a limit that was lifted later. Enforcing it would hide what the restore has lost.
 		cfg.Collect.Every = time.Hour
+	}
+	if d.uploadsOnly {
+		cfg.UploadAge = 2 * crashAgainPause
+		cfg.Collect.Every = time.Hour
+		cfg.Merge.Interval = time.Hour
 	}
 	if d.roles != nil {
 		name := restoredMachine(i)
