@@ -303,6 +303,18 @@ func TestAShareOffsetResetFencesWhatTheLeaderHasInMemory(t *testing.T) {
 	require.EqualValues(t, 68, r.deleteOffsets().ErrorCode)
 }
 
+func TestAShareOffsetResetThatCanStillArriveIsNotConfirmed(t *testing.T) {
+	const coordinatorNotAvailable = 15
+	r := newDeliveryRig(t, 1, 3, false)
+	r.fill(6)
+	r.alter(resetTo(0))
+	r.w.Inject(fault.Step{At: r.w.Now(), Target: "share.admin", Kind: fault.CallLate, For: 6 * time.Second})
+	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: deliveryGroup}
+	req.Topics = append(req.Topics, resetTo(4))
+	noRetry := func(*kmsg.AlterShareGroupOffsetsResponse) int16 { return 0 }
+	require.EqualValues(t, coordinatorNotAvailable, atCoordinator(r, req, noRetry).ErrorCode)
+}
+
 func TestAShareOffsetResetFencesALoadWhoseResponseIsDelayed(t *testing.T) {
 	r := newDeliveryRig(t, 1, 3, false)
 	r.fill(6)

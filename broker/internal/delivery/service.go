@@ -46,7 +46,8 @@ type ShareGroups interface {
 //
 // The state of a group lives in one partition of StateTopic, whose leader is called the owner. The broker that delivers
 // a group's records is often another one, so it loads and stores the state through commands to the owner. Any task may
-// send one. A command whose response was lost may still have run, and SendWithRetry then sends it again.
+// send one. A command whose response was lost may still have run, and SendWithRetry then sends it again, unless
+// it is a reset or a deletion.
 type Service struct {
 	Deps
 	h           host.Host
@@ -146,6 +147,10 @@ func (c *Command) site() callsite.Site {
 	}
 }
 
+func (c *Command) discardsProgress() bool {
+	return c.Kind == KindReset || c.Kind == KindDeleteTopics || c.Kind == KindDeleteGroup
+}
+
 // Send makes one attempt to have the owner of the group's state execute c.
 func (s *Service) Send(sc *host.Scope, c *Command) ([]Result, error) {
 	sc, cancel := sc.Child(s.h.Now().Add(StateTimeout))
@@ -172,7 +177,9 @@ func (s *Service) SendWithRetry(sc *host.Scope, c *Command) ([]Result, error) {
 		if err == nil || errors.Is(err, admin.ErrUnusable) {
 			return results, err
 		}
-		if errors.Is(err, callsite.ErrLastAttempt) || delays.Wait(sc, s.h) != nil {
+		// If a second attempt succeeded, the first could still arrive, and undo what the group has done since then.
+		mayLandLate := c.discardsProgress() && errors.Is(err, rpc.ErrUnknown)
+		if mayLandLate || errors.Is(err, callsite.ErrLastAttempt) || delays.Wait(sc, s.h) != nil {
 			return nil, replica.Explain(coordinator.ErrNotAvailable, "the share group's state is unavailable: "+err.Error())
 		}
 	}

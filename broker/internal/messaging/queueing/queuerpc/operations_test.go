@@ -56,7 +56,7 @@ func sampleCalls() []sampleCall {
 		callOf("move-dead-letters", false, MoveDeadLetters{}, Done{}),
 		callOf("sync", true, Sync{Hold: hold, Size: size}, SyncReply{Received: received, Hold: result}),
 		callOf("call-back", true, CallBack{Await: poll, Holder: hold.Holder}, Done{}),
-		callOf("reset", true, Reset{Offset: 8}, Done{}),
+		callOf("reset", false, Reset{Offset: 8}, Done{}),
 		callOf("admit", true, Admit{Weights: []int64{1, 2}}, AdmitReply{Admitted: []bool{true, false}}),
 	}
 }

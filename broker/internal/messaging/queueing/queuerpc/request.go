@@ -57,8 +57,12 @@ func (r *Request) Encode() []byte {
 }
 
 // Idempotent reports whether a call may be repeated after an unknown outcome. At worst a repeated receive leaves a
-// lease that nobody holds. Only an Ack.Return must not be repeated, because the next delivery gets the same receipt.
+// lease that nobody holds. An Ack.Return must not be repeated, because the next delivery gets the same receipt. Nor
+// may a Reset, whose first attempt could arrive after the client has been told that it is done.
 func (r *Request) Idempotent() bool {
+	if _, isReset := r.Operation.(Reset); isReset {
+		return false
+	}
 	settle, _ := r.Operation.(Settle)
 	return !slices.ContainsFunc(settle.Acks, func(a queuedef.Ack) bool { return a.Return })
 }
