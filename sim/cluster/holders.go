@@ -177,6 +177,7 @@ func (h *holders) called(c sim.Call) {
 			w.read[c.Machine] = w.word
 		case w != nil && c.Op == sim.OpRemove: // with a released WAL
 			w.word = 0
+			clear(w.read) // a recoverer with stale metadata may create a new file, which guards no ring
 		}
 		return
 	}
