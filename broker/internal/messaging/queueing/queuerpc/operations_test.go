@@ -56,7 +56,7 @@ func sampleCalls() []sampleCall {
 		callOf("move-dead-letters", false, MoveDeadLetters{}, Done{}),
 		callOf("sync", true, Sync{Hold: hold, Size: size}, SyncReply{Received: received, Hold: result}),
 		callOf("call-back", true, CallBack{Await: poll, Holder: hold.Holder}, Done{}),
-		callOf("reset", false, Reset{Offset: 8}, Done{}),
+		callOf("reset", true, Reset{Offset: 8}, Done{}),
 		callOf("admit", true, Admit{Weights: []int64{1, 2}}, AdmitReply{Admitted: []bool{true, false}}),
 	}
 }
@@ -99,10 +99,11 @@ func TestEveryOperationAndReplyDecodesToItself(t *testing.T) {
 	}
 }
 
-func TestOnlyAReturnMustNotBeRepeated(t *testing.T) {
+func TestOnlyAReturnAndAResetMustNotBeRepeated(t *testing.T) {
 	for _, c := range sampleCalls() {
 		r := c.request(true)
-		require.Equal(t, c.name != "settle", r.Idempotent(), c.name) // the sample acknowledgement has Return set
+		repeats := c.name != "settle" && c.name != "reset" // the sample acknowledgement has Return set
+		require.Equal(t, repeats, r.Idempotent(), c.name)
 	}
 	accept := Request{Operation: Settle{Acks: []queuedef.Ack{{Accept: true}}}}
 	require.True(t, accept.Idempotent())
