@@ -54,5 +54,8 @@ func hasOwnState(s *stored) bool {
 			return true
 		}
 	}
-	return s.membership != nil || s.consumers != nil || s.streams != nil || len(s.pending) > 0
+	// keepSimpleGroup stores a membership for a group that never had members. If that counted, deleting an imported topic
+	// to start over would keep the next import from copying the group's offsets.
+	hadMembers := s.membership != nil && (s.membership.Generation != 0 || s.membership.ProtocolType != "")
+	return hadMembers || s.consumers != nil || s.streams != nil || len(s.pending) > 0
 }

@@ -202,6 +202,8 @@ type Request struct {
 	Body     []byte // the handler must leave it as it was
 	// Idempotent allows another attempt after one whose outcome is unknown.
 	Idempotent bool
+	// OnRepeat, unless nil, is called before each such attempt. Its response may be a result of the earlier one.
+	OnRepeat func()
 	// Wait is how long the handler may long-poll in each attempt. Keep it to seconds: a leader that goes silent is not
 	// noticed sooner.
 	Wait time.Duration
@@ -226,6 +228,9 @@ func (f *Forwarder) Call(sc *host.Scope, r Request) ([]byte, error) {
 	unknown := false
 	delays := backoff.Exponential{Min: 2 * time.Millisecond, Max: 250 * time.Millisecond}
 	for {
+		if unknown && r.OnRepeat != nil {
+			r.OnRepeat()
+		}
 		response, err := f.attempt(sc, &r)
 		if err == nil {
 			return response, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/messaging/testrig"
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -85,6 +86,36 @@ func TestASlowWriteNeitherSharesNorCountsADelivery(t *testing.T) {
 	q.Until(time.Minute, "a poll returns", func() bool { return len(got) > 0 })
 	require.Len(t, got, 1)
 	require.EqualValues(t, 1, got[0].Count)
+}
+
+func TestARepeatedSettlementIsNotRefusedForItsOwnEffect(t *testing.T) {
+	const responseLost = 1 // the odd form of fault.CallLate
+	for _, c := range []struct {
+		name string
+		ack  bus.Ack
+		want error
+	}{
+		{"release", bus.Ack{Hide: 0}, bus.ErrUnknownOutcome},
+		{"rejection", bus.Ack{Reject: true}, bus.ErrUnknownOutcome},
+		{"extension", bus.Ack{Hide: time.Hour}, nil},
+		{"acceptance", bus.Ack{Accept: true}, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			q := testrig.NewQueueCluster(t, 2)
+			q.Declare(testrig.Topic, nil)
+			q.SendBodies("a")
+			c.ack.Receipt = q.Receive(1, time.Minute, "a")[0].Receipt
+			var next []bus.Delivery
+			q.Poll(q.Queue, time.Minute, &next) // takes the message as soon as it is released
+			q.Pass(time.Second)
+
+			q.World.Inject(fault.Step{
+				At: q.World.Now(), Nth: 1, Target: "queue.settle", Kind: fault.CallLate, For: time.Second, Arg: responseLost,
+			})
+			require.ErrorIs(t, q.Settle(c.ack)[0], c.want)
+			require.EqualValues(t, 1, q.World.Fired()[fault.CallLate].Count)
+		})
+	}
 }
 
 func TestQueueReceiptsMustBeOfADelivery(t *testing.T) {

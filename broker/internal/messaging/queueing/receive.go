@@ -197,12 +197,8 @@ func (s *Service) Settle(sc *host.Scope, q queuedef.Queue, acks []queuedef.Ack) 
 		for _, i := range indexes {
 			op.Acks = append(op.Acks, acks[i])
 		}
-		got, err := cluster.Call(sc, s.cluster, r, op, partitions[n])
-		for k, i := range indexes {
-			errs[i] = err
-			if err == nil {
-				errs[i] = got.Err(k)
-			}
+		for k, err := range s.cluster.Settle(sc, r, op, partitions[n]) {
+			errs[indexes[k]] = err
 		}
 		return nil
 	})

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -55,6 +56,34 @@ func (c *Client) Sync(sc *host.Scope, to queuerpc.Target, op queuerpc.Sync, inde
 	}
 	return replyOf(op, body, err)
 }
+
+// Settle is Call for acknowledgements. It returns the outcome of each.
+func (c *Client) Settle(sc *host.Scope, to queuerpc.Target, op queuerpc.Settle, index int32) []error {
+	repeated := false
+	call := c.requestFor(to, op, []int32{index})
+	call.OnRepeat = func() { repeated = true }
+	body, err := c.Forwarder.Call(sc, call)
+	reply, err := replyOf(op, body, err)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(op.Acks))
+	}
+	errs := make([]error, len(op.Acks))
+	for i, a := range op.Acks {
+		errs[i] = reply.Err(i)
+		// An earlier attempt may have released the message, and another consumer may have it by now. A plain refusal
+		// would tell the client that its request had no effect. Only an acceptance also succeeds when it is repeated.
+		if repeated && errors.Is(errs[i], queuedef.ErrNotInFlight) && (a.Reject || !a.Accept) {
+			errs[i] = errSettledOrNotInFlight
+		}
+	}
+	return errs
+}
+
+// errSettledOrNotInFlight is an unknown outcome, after which the consumer no longer holds the message in any case.
+var errSettledOrNotInFlight = replica.Explain(
+	errors.Join(replica.ErrUnknownOutcome, queuedef.ErrNotInFlight),
+	"the operation may have taken effect, and the message is no longer in flight",
+)
 
 func (c *Client) requestFor(to queuerpc.Target, op queuerpc.Operation, partitions []int32) forward.Request {
 	r := queuerpc.Request{Target: to, Partitions: partitions, Operation: op, Extended: c.Behavior().ExtendsCalls()}
