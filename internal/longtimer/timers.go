@@ -19,6 +19,7 @@ var (
 	VolumeDelete      = define("storage.volume-delete")
 	ReadQueue         = define("stream.read-queue")
 	CacheLoad         = define("replica.cache-load")
+	MergeCorrupt      = define("merge.corrupt")
 	FleetCall         = define("autoscaler.call")
 	ForgetCall        = define("forget.call")
 )

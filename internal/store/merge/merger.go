@@ -2,11 +2,13 @@ package merge
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -116,6 +118,7 @@ func (m *Merger) round(sc *host.Scope) error {
 		return nil
 	}
 	m.surveyor.update(m.broker.Meta, c, m.cfg.SmallRunBytes)
+	m.retryCorrupt()
 	var failure error
 	for _, p := range m.policy.plans(m.broker.Host.Now(), c.roots, m.surveyor.usages, c.streams) {
 		err := m.classify(m.execute(sc, p), p.inputs)
@@ -175,6 +178,14 @@ func (m *Merger) execute(sc *host.Scope, p plan) (err error) {
 	return err
 }
 
+// retryCorrupt lets the policy choose the unreadable objects again that it has left alone for corruptRetry.
+func (m *Merger) retryCorrupt() {
+	h := m.broker.Host
+	maps.DeleteFunc(m.policy.corrupt, func(_ metadata.ObjectID, since host.Time) bool {
+		return longtimer.MergeCorrupt.Passed(h, h.Now().Sub(since), corruptRetry)
+	})
+}
+
 // classify turns a failure to read an input that has since been deleted into errStale. If the inputs are all live, it
 // has the policy leave the unreadable object alone for corruptRetry.
 func (m *Merger) classify(err error, inputs []metadata.Root) error {
@@ -193,7 +204,7 @@ func (m *Merger) classify(err error, inputs []metadata.Root) error {
 		return errStale
 	}
 	if _, id, parseErr := metadata.ParseKey(damage.Key); parseErr == nil {
-		m.policy.corrupt[id] = m.broker.Host.Now().Add(corruptRetry)
+		m.policy.corrupt[id] = m.broker.Host.Now()
 	}
 	return err
 }

@@ -87,7 +87,7 @@ type policy struct {
 	budget  uint64                          // bytes to copy per job; it shrinks while jobs fail, as on a full disk
 	waiting map[int]host.Time               // by tier: since when it has been worth copying
 	dirty   map[metadata.ObjectID]decay     // the roots that are to be rewritten for their dead bytes
-	corrupt map[metadata.ObjectID]host.Time // until when an object is not read
+	corrupt map[metadata.ObjectID]host.Time // since when an object is not read
 }
 
 // decay is how a root has lost live bytes since it became worth rewriting.
@@ -105,11 +105,6 @@ func newPolicy(cfg Config) *policy {
 
 // plans returns the jobs that are due. No two share an input.
 func (p *policy) plans(now host.Time, roots []metadata.Root, use usages, streams int) []plan {
-	for id, until := range p.corrupt {
-		if now >= until {
-			delete(p.corrupt, id)
-		}
-	}
 	plans := p.planReclaim(now, roots, use)
 	taken := map[metadata.ObjectID]bool{}
 	for _, pl := range plans {
@@ -264,7 +259,10 @@ func (p *policy) cheapToCopy(roots []metadata.Root, use usages, selected func(me
 // hasDeadlines reports whether a job can become due without a change of metadata.
 func (p *policy) hasDeadlines() bool { return len(p.waiting)+len(p.dirty)+len(p.corrupt) > 0 }
 
-func (p *policy) isCorrupt(id metadata.ObjectID) bool { return p.corrupt[id] != 0 }
+func (p *policy) isCorrupt(id metadata.ObjectID) bool {
+	_, corrupt := p.corrupt[id]
+	return corrupt
+}
 
 // resume makes the result of an unfinished prune due at once.
 func (p *policy) resume(id metadata.ObjectID, now host.Time) {
