@@ -28,6 +28,7 @@ RELEASES := $(BASELINE) 4b0234f b5745262 a30e20fe 09019e9d
 
 # The tests in some files, as -run takes them.
 tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'
+SELECT = $(GO) run ./internal/harness/selecttests
 # Test names as a pattern, and the packages that define them. An unknown name is an error.
 names = '^($(subst $() ,|,$(strip $(1))))$$'
 packages = $(sort $(dir $(foreach name,$(1),$(or $(shell grep -rlw --include='*_test.go' '^func $(name)' .), \
@@ -49,7 +50,8 @@ RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list
 # The gate selects single tests from the server's own packages. It leaves the commands, the test tools and the cloud SDKs
 # to verify-race, because compiling and running those a second time would take longer than all the rest.
 RACE_LATER = ./cmd/% ./weirtest ./localcluster ./internal/harness/% ./internal/observe/console/% $(CLOUD_ADAPTERS)
-RACE_GATE = $(filter-out $(RACE_LATER),$(RACE_PKGS:$(MODULE)%=.%)) $(addprefix ./,$(SIMULATED))
+RACE_DIRS = $(RACE_PKGS:$(MODULE)%=.%)
+RACE_GATE = $(filter-out $(RACE_LATER),$(RACE_DIRS)) $(addprefix ./,$(SIMULATED))
 RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
@@ -143,7 +145,7 @@ test-cloud: ## run the unit tests of the GCS, Azure, OSS and EC2 adapters, on mo
 	@$(GO) test -vet=off -run $(call tests,cmd/weir/cloud_test.go) $(TESTFLAGS) ./cmd/weir
 
 race: ## run the multithreaded tests under the race detector
-	@selection=$$($(GO) run ./internal/harness/racetests $(RACE_GATE)) && \
+	@selection=$$($(SELECT) threaded $(RACE_GATE)) && \
 		$(GO) test -short -race -vet=off -timeout 30m $(UNTIMED) $(TESTFLAGS) $$selection
 
 # The test that stops its own process would be woken too early.
@@ -254,7 +256,8 @@ verify: ## run or resume the long and timed checks (needs an idle machine, root,
 	@.ci/verify bin/verify $(or $(ONLY),$(VERIFY))
 
 verify-test: ## verify: the tests whose exhaustive loops the gate only samples
-	$(GO) test -count=1 -vet=off -timeout 60m -skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) $(SAMPLED_PKGS)
+	@selection=$$($(SELECT) sampled $(SAMPLED_PKGS)) && $(GO) test -count=1 -tags nocloud -vet=off -timeout 60m \
+		-skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) $$selection
 
 verify-seeds: build ## verify: seeds of each topology that the gate does not run, one in four in two processes
 	bin/weir sim sweep --seeds 1001..1080 --double-every 4 --canary=false
@@ -286,9 +289,12 @@ timed: bin/python bin/java ## verify: unit and client tests that depend on wall-
 	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
-verify-race: ## verify: the race detector on whole packages, including the cloud adapters
-	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) $(RACE_PKGS)
-	$(GO) test -race -vet=off -timeout 30m $(UNTIMED) -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
+verify-race: RACE = $(GO) test -race -vet=off -timeout 30m
+verify-race: UNRACED = -skip $(call names,$(TIMED_TESTS))'|$(word 2,$(shell $(SELECT) threaded $(RACE_GATE)))'
+verify-race: ## verify: the race detector on the tests that the gate has not selected, including the cloud adapters
+	@$(RACE) $(UNTIMED) $(filter $(RACE_LATER),$(RACE_DIRS))
+	@$(RACE) $(UNRACED) $(filter-out $(RACE_LATER),$(RACE_DIRS))
+	@$(RACE) $(UNRACED) -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 verify-integration: $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)

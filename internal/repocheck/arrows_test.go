@@ -14,12 +14,12 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/probe":     {level: 0},
 	"internal/mutant":    {level: 0},
 	// mutanttest runs tests with planted bugs on; tests alone import it.
-	"internal/mutant/mutanttest": {level: 1, may: []string{"internal/mutant"}},
-	"internal/testtier":          {level: 0},
-	"internal/harness/racetests": {level: 0},
-	"internal/mutant/overlay":    {level: 0},
-	"internal/mutant/schema":     {level: 0},
-	"internal/mutant/sample":     {level: 1, may: []string{"internal/mutant/schema"}},
+	"internal/mutant/mutanttest":   {level: 1, may: []string{"internal/mutant"}},
+	"internal/testtier":            {level: 0},
+	"internal/harness/selecttests": {level: 0},
+	"internal/mutant/overlay":      {level: 0},
+	"internal/mutant/schema":       {level: 0},
+	"internal/mutant/sample":       {level: 1, may: []string{"internal/mutant/schema"}},
 
 	"internal/harness/kafkawire": {level: 0},
 	"internal/harness/mqttconn":  {level: 0},

@@ -100,7 +100,8 @@ var exempt = []string{
 	"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
 	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig", "internal/harness/benchtable",
-	"internal/harness/racetests", "internal/testtier", "internal/harness/optiontable", "broker/internal/messaging/testrig",
+	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable",
+	"broker/internal/messaging/testrig",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
 }

@@ -25,8 +25,21 @@ func TestOnlyTestsWithThreadsAreSelected(t *testing.T) {
 		got, err := selectTests(fstest.MapFS{
 			"p.go":      {Data: []byte("package p\n" + product)},
 			"p_test.go": {Data: []byte(tests)},
-		})
+		}, isThreaded)
 		require.NoError(t, err)
 		require.Equal(t, want, got, product)
 	}
+}
+
+func TestOnlyTestsThatDoLessUnderShortAreSampled(t *testing.T) {
+	const tests = `package p
+		func seeds() int { return testtier.Pick(2, 20) }
+		func TestThroughAHelper() { go run(seeds()) }
+		func TestLong() { testtier.Long(t) }
+		func TestProperty() { rapid.Check(t, holds) }
+		func TestAlwaysWhole() { testtier.Whole(t) }
+		func TestPlain() { sim.New() }`
+	got, err := selectTests(fstest.MapFS{"p_test.go": {Data: []byte(tests)}}, isSampled)
+	require.NoError(t, err)
+	require.Equal(t, []string{"TestLong", "TestProperty", "TestThroughAHelper"}, got)
 }

@@ -17,12 +17,16 @@ type uses uint8
 const (
 	threads uses = 1 << iota
 	simulator
+	sampling
 )
 
 // threadedNames matches the qualified names that imply goroutines. A mutex does not: simulated code has them too.
 var threadedNames = regexp.MustCompile(
 	`^((oshost|clitest|httptest|weirtest|errgroup)\.|kgo\.NewClient|sync\.WaitGroup|time\.AfterFunc|` +
 		`(net|tls)\.(Listen|Dial|Pipe)|http\.(Server|Client|Transport)$)`)
+
+// samplingNames matches the qualified names whose work depends on -short.
+var samplingNames = regexp.MustCompile(`^(testtier\.(Pick|Stride|Sample|Long)|testing\.Short|rapid\.(Make)?Check)$`)
 
 // declaration is a top-level name of the test files. A type includes its methods.
 type declaration struct {
@@ -144,20 +148,22 @@ func usesOf(qualifiedName string) uses {
 		return simulator
 	case threadedNames.MatchString(qualifiedName):
 		return threads
+	case samplingNames.MatchString(qualifiedName):
+		return sampling
 	}
 	return 0
 }
 
-// nearestUses searches outwards from a declaration, and returns the first uses that it meets. It stops there because
-// the rigs of simulated and real tests share helpers, through which each would reach the other.
-func (p *parsedPackage) nearestUses(start string) (found uses) {
+// nearestUses searches outwards from a declaration, and returns the first of the wanted uses that it meets. It stops
+// there because the rigs of simulated and real tests share helpers, through which each would reach the other.
+func (p *parsedPackage) nearestUses(start string, wanted uses) (found uses) {
 	visited := map[string]bool{}
 	for names := []string{start}; len(names) > 0 && found == 0; {
 		var next []string
 		for _, name := range names {
 			if d := p.declarations[name]; d != nil && !visited[name] {
 				visited[name] = true
-				found |= d.uses
+				found |= d.uses & wanted
 				next = append(next, d.names...)
 			}
 		}
