@@ -76,5 +76,5 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return slices.Concat(list, coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores())
+	return slices.Concat(list, coveredRestores(), coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores())
 }

@@ -28,6 +28,7 @@ const (
 	ImportTrustsNames     ID = "import-trusts-names"
 	ImportForgetsNative   ID = "import-forgets-native"
 	ImportRecompresses    ID = "import-recompresses"
+	ImportKeepsRehearsal  ID = "import-keeps-rehearsal"
 )
 
 func imports() []Bug {
@@ -56,21 +57,23 @@ func imports() []Bug {
 	}
 }
 
-// coveredImports are mostly bugs of the copier, which does not run in the simulator.
+// coveredImports are mostly bugs of the copier, which does not run in the simulator and has small worlds of its own.
 func coveredImports() []Guarded {
 	const commands, copier = "cmd/weir/internal/migrate", "cmd/weir/internal/migrate/copier"
 	return []Guarded{
 		{Bug{ImportMixesProducers, "broker/internal/replica", "rule 113", "a producer of Kafka uses a transaction's id"},
 			"broker", "TestAProducerOfKafkaIsNotTakenForATransactionalOne"},
 		{Bug{ImportExpiresUnread, copier, "weir import", "a promotion lets unread records expire"},
-			commands, "TestPromotionRefusesToExpireUnreadRecords"},
+			commands, "TestCutoverWorlds/unread-old-record"},
 		{Bug{ImportTrustsEnds, copier, "weir import", "only the ends of a promoted topic are compared"},
-			commands, "TestASecondAttemptMustStartOver"},
+			commands, "TestCutoverWorlds/forgotten-producer"},
 		{Bug{ImportTrustsNames, copier, "weir import", "a topic without an id is recognized by its name"},
-			commands, "TestATopicWithoutAnIDIsRecognizedByItsRecords"},
+			commands, "TestCutoverWorlds/topic-recreated-without-ids"},
 		{Bug{ImportForgetsNative, copier, "weir import", "the way back overlooks a topic that was created on weir"},
-			commands, "TestBackNamesATopicThatWasCreatedOnWeir"},
+			commands, "TestCutoverWorlds/new-topic"},
 		{Bug{ImportRecompresses, copier + "/rules", "weir import", "a batch grows past Kafka's limit on the way back"},
-			commands, "TestBackKeepsTheCompressionOfABatchThatJustFits"},
+			commands, "TestCutoverWorlds/largest-record"},
+		{Bug{ImportKeepsRehearsal, copier, "weir import", "a promotion accepts the records of a rehearsal"},
+			commands, "TestCutoverWorlds/rehearsal"},
 	}
 }

@@ -13,6 +13,7 @@ const (
 	RestoreAlwaysJumps       ID = "restore-always-jumps"
 	RestoreNeverJumps        ID = "restore-never-jumps"
 	RestoreMissesUploads     ID = "restore-misses-uploads"
+	RestoreTrustsMoved       ID = "restore-trusts-moved"
 	RestoreStopsAtGap        ID = "restore-stops-at-gap"
 	RestoreTrustsSilence     ID = "restore-trusts-silence"
 	RestoreCommitsOpen       ID = "restore-commits-open"
@@ -43,4 +44,11 @@ func recovery() []Bug {
 		{RestoreLeavesOffsetsOpen, txnRestore, rule, "a restore writes no markers to the offsets topic"},
 		{GapNotBridged, "broker/internal/replica", rule, "a fetch returns nothing if only a gap follows"},
 	}
+}
+
+func coveredRestores() []Guarded {
+	return []Guarded{{
+		Bug{RestoreTrustsMoved, "internal/store/restore", "rule 51", "a moved partition's upload vouches for older records"},
+		"node", "TestRestoreReusesNoOffsetIfOnlyAMovedPartitionsUploadIsLeft",
+	}}
 }

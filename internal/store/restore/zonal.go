@@ -46,8 +46,8 @@ func (r *run) findZonalStores(sc *host.Scope) error {
 			r.warnf("WAL %s was read without its zonal stores %q, so its latest records may be missing", w.ID, lacking)
 		default:
 			return fmt.Errorf("%w: WAL %s may have records in the zonal stores %q, which are not among --zonal-stores, "+
-				"do not respond or were emptied. A restore needs all of a WAL's stores but one. Only if they are lost for good, "+
-				"add --abandon-zonal-stores, which gives up the records that were only there",
+				"do not respond or were emptied. A restore needs all of a WAL's stores but one. Only if they are lost for good "+
+				"or were never used, add --abandon-zonal-stores, which gives up the records that were only there",
 				bucket.ErrZonalStores, w.ID, lacking)
 		}
 	}

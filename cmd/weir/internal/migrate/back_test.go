@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -38,12 +37,8 @@ func (bestGzip) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) (
 
 func TestBackKeepsTheCompressionOfABatchThatJustFits(t *testing.T) {
 	r := newRig(t)
-	var value []byte
-	for rng := rand.New(rand.NewPCG(1, 1)); len(value) < 300_000; {
-		value = fmt.Appendf(value, `{"id":%d,"state":"paid","price":%d}`, rng.IntN(1e6), rng.IntN(1e4))
-	}
-	packed, _ := bestGzip{}.Compress(new(bytes.Buffer), value)
-	r.kafka.create("big", 1, map[string]*string{"max.message.bytes": new(fmt.Sprint(len(packed) + 300))})
+	value, batchBytesMax := largest()
+	r.kafka.create("big", 1, map[string]*string{"max.message.bytes": new(fmt.Sprint(batchBytesMax))})
 	r.Run(runOnce)
 	r.Run(promote)
 
