@@ -86,7 +86,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 
 # The packages whose tests do less under -short. The gate has run all others whole.
 SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=clients --exclude-dir=examples \
-	'testtier\.|testing\.Short\(' .)))
+	'testtier\.|testing\.Short\(|rapid\.(Make)?Check' .)))
 
 VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed mutants verify-race \
 	verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
@@ -290,7 +290,8 @@ timed: bin/python bin/java ## verify: unit and client tests that depend on wall-
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
 verify-race: RACE = $(GO) test -race -vet=off -timeout 30m
-verify-race: UNRACED = -skip $(call names,$(TIMED_TESTS))'|$(word 2,$(shell $(SELECT) threaded $(RACE_GATE)))'
+verify-race: RACED = $(or $(word 2,$(shell $(SELECT) threaded $(RACE_GATE))),$(error the tests of the gate are unknown))
+verify-race: UNRACED = -skip $(call names,$(TIMED_TESTS))'|$(RACED)'
 verify-race: ## verify: the race detector on the tests that the gate has not selected, including the cloud adapters
 	@$(RACE) $(UNTIMED) $(filter $(RACE_LATER),$(RACE_DIRS))
 	@$(RACE) $(UNRACED) $(filter-out $(RACE_LATER),$(RACE_DIRS))

@@ -42,7 +42,7 @@ var events = []struct {
 	name   string
 	steps  []int
 	happen func(*world)
-	// mayRefuse allows the first cut-over to fail, and the way back. The second always may, after Kafka's own writes.
+	// mayRefuse allows the next cut-over to fail. The last one always may, because Kafka has had writes of its own.
 	mayRefuse bool
 	noIDs     bool // Kafka is older than 2.8
 }{
@@ -63,10 +63,10 @@ func TestCutoverWorlds(t *testing.T) {
 			for _, at := range testtier.Pick(event.steps[len(event.steps)-1:], event.steps) {
 				t.Run(fmt.Sprint("before-step-", at), func(t *testing.T) {
 					w := newWorld(t, event.noIDs)
-					w.mayRefuse = event.mayRefuse
 					for i := 0; i < len(migration) && !w.abandoned; i++ {
 						if i == at {
 							event.happen(w)
+							w.mayRefuse = w.mayRefuse || event.mayRefuse
 						}
 						migration[i](w)
 					}
@@ -163,6 +163,7 @@ func (w *world) moveToWeir() {
 		w.startOver()
 	}
 	w.changeSides()
+	w.mayRefuse = false
 }
 
 // catchUp is the first thing to try after a refusal.
@@ -183,7 +184,7 @@ func (w *world) startOver() {
 }
 
 func (w *world) moveBack() {
-	w.abandoned = !w.succeeds(backOnce + " --timeout 10s")
+	w.abandoned = !w.succeeds(backOnce)
 	if !w.abandoned {
 		w.changeSides()
 		w.mayRefuse = true
