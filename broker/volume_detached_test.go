@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
@@ -46,6 +47,34 @@ func TestALateDetachLosesNoRecord(t *testing.T) {
 			r.drive()
 			r.until(25*time.Second, "the WAL is released", func() bool { return r.released(id) })
 			owner.b = nil
+			r.holds(r.settles(), records)
+		})
+	}
+}
+
+// The recoverer is also the partition's next leader, and reads its state from the volume that has gone.
+func TestALateDetachEndsNoBroker(t *testing.T) {
+	const records = 4
+	for delay := time.Duration(0); delay <= time.Millisecond; delay += 250 * time.Microsecond {
+		t.Run(delay.String(), func(t *testing.T) {
+			r := newClusterOn(t, 2, 1, nil, &sim.CloudConfig{Attach: time.Microsecond, Detach: time.Microsecond})
+			owner, recoverer := r.broker(1), r.broker(2)
+			r.fill(owner, records)
+			volume, id := volumeOf(r, owner), r.walOf(owner).ID
+			r.kill(owner)
+			r.orphaned(id)
+			// The recovery's upload must be waiting, or it would be the first to miss the volume.
+			r.w.Inject(fault.Step{At: r.w.Now(), Kind: fault.StoreOutage, Target: sim.StoreNode, For: 2 * time.Second})
+			r.assign(id, recoverer)
+			r.drive()
+			r.until(time.Minute, "the ranges are sealed", func() bool { return r.walNow(id).OpenRanges == 0 })
+			require.NoError(t, r.w.RunUntil(r.w.Now().Add(delay)))
+			require.NoError(t, r.w.Do(r.control, func(h host.Host, sc *host.Scope) error {
+				return r.cloud.On(h).Detach(sc, host.VolumeUse{Name: volume})
+			}))
+
+			r.until(time.Minute, "the WAL is released", func() bool { return r.released(id) || recoverer.ended != nil })
+			require.NoError(t, recoverer.ended)
 			r.holds(r.settles(), records)
 		})
 	}

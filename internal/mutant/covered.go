@@ -34,6 +34,8 @@ func Covered() []Guarded {
 			"TestAVolumeIsAttachedOnceItsDetachIsConfirmed"},
 		{Bug{DetachTakenForDamage, "wal", "rule 7", "the records on a detached volume are declared lost"}, "broker",
 			"TestALateDetachLosesNoRecord"},
+		{Bug{DetachEndsBroker, "broker/internal/storage", "rule 7", "a recoverer exits if it cannot read a partition's state"},
+			"broker", "TestALateDetachEndsNoBroker"},
 		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
 	}

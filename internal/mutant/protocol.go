@@ -27,6 +27,7 @@ const (
 	RemovedUnreleased      ID = "removed-unreleased"
 	DetachUnconfirmed      ID = "detach-unconfirmed"
 	DetachTakenForDamage   ID = "detach-taken-for-damage"
+	DetachEndsBroker       ID = "detach-ends-broker"
 	CopyIgnored            ID = "copy-ignored"
 	ReuseBeforeSync        ID = "reuse-before-sync"
 	TrimBeforeFence        ID = "trim-before-fence"

@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal"
 )
 
 const (
@@ -280,7 +281,9 @@ func (ps *peers) rangeBefore(id stream.ID, epoch int32) (r metadata.Range, addre
 // would fare no better. What a volume fails to read for long is damage.
 func retryable(err error) bool {
 	var s *rpc.Status
-	if errors.Is(err, stream.ErrStore) || errors.Is(err, host.ErrIO) && !Unreadable(err) {
+	// A volume that was detached under its recoverer fails without host.ErrIO, and the next attempt attaches it again.
+	volumeFails := errors.Is(err, host.ErrIO) || errors.Is(err, wal.ErrUnavailable)
+	if errors.Is(err, stream.ErrStore) || volumeFails && !Unreadable(err) {
 		return true
 	}
 	return errors.Is(err, stream.ErrNotNow) || errors.As(err, &s) || errors.Is(err, rpc.ErrUnknown) ||
