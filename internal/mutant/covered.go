@@ -34,7 +34,7 @@ func Covered() []Guarded {
 			"TestAVolumeIsAttachedOnceItsDetachIsConfirmed"},
 		{Bug{DetachTakenForDamage, "wal", "rule 7", "the records on a detached volume are declared lost"}, "broker",
 			"TestALateDetachLosesNoRecord"},
-		{Bug{DetachEndsBroker, "broker/internal/storage", "rule 7", "a recoverer exits if it cannot read a partition's state"},
+		{Bug{DetachEndsBroker, "broker/internal/storage", "rule 7", "a recoverer exits if a state is on a lost volume"},
 			"broker", "TestALateDetachEndsNoBroker"},
 		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},

@@ -25,8 +25,8 @@ import (
 )
 
 // The small worlds of a migration. An operator moves to weir, goes back, and moves again, and one event happens before
-// one of those steps. The oracle knows no rule of the copier. It only keeps what the applications were told, and requires
-// that a cut-over that exits 0 has brought exactly that to the other side.
+// one of those steps. The oracle knows no rule of the copier. It only keeps what the applications were told, and
+// requires that a cut-over that exits 0 has brought exactly that to the other side.
 
 // migration is the script of every world.
 var migration = []func(*world){
@@ -36,7 +36,7 @@ var migration = []func(*world){
 }
 
 // The steps of migration before which the applications use Kafka for the first time, weir, and Kafka again.
-var onKafka, onWeir, onKafkaAgain = []int{1, 2, 3, 4}, []int{5, 6}, []int{7, 8, 9}
+var onKafka, onWeir, backOnKafka = []int{1, 2, 3, 4}, []int{5, 6}, []int{7, 8, 9}
 
 var events = []struct {
 	name   string
@@ -53,7 +53,7 @@ var events = []struct {
 	{name: "unread-old-record", steps: onKafka, happen: (*world).addOverdueTopic, mayRefuse: true},
 	{name: "largest-record", steps: slices.Concat(onKafka, onWeir), happen: (*world).writeLargest},
 	{name: "rehearsal", steps: onKafka[1:], happen: (*world).rehearse, mayRefuse: true},
-	{name: "forgotten-producer", steps: slices.Concat(onWeir, onKafkaAgain), happen: (*world).writeAstray, mayRefuse: true},
+	{name: "forgotten-producer", steps: slices.Concat(onWeir, backOnKafka), happen: (*world).writeAstray, mayRefuse: true},
 }
 
 func TestCutoverWorlds(t *testing.T) {
