@@ -2,7 +2,9 @@ package node_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,60 +18,91 @@ import (
 // A broker uploads a partition that has moved away before the older records of its other partitions. That upload may be
 // the newest one that the store keeps, and it proves nothing about those records.
 func TestRestoreReusesNoOffsetIfOnlyAMovedPartitionsUploadIsLeft(t *testing.T) {
-	const moved, stays = 0, 1
-	for _, order := range [][]int32{{stays, moved}, {moved, stays}, {stays, moved, stays}, {moved, stays, moved}} {
-		t.Run(fmt.Sprint(order), func(t *testing.T) {
-			const uploadAge = 2 * time.Second
+	const moved, stays, later = 0, 1, 2
+	const uploadAge = 2 * time.Second
+	for undeleted := range 4 {
+		t.Run(fmt.Sprint(undeleted, " trimmed WAL objects remain"), func(t *testing.T) {
 			c := newCrowd(t, 1, 2)
 			for _, p := range c.list {
 				p.cfg.ObjectWAL = true
 				p.cfg.UploadAge = uploadAge
-				p.cfg.Collect.Every = time.Hour // so that no snapshot follows the uploads
+				p.cfg.Collect.Every = time.Hour
 			}
 			first, second := c.list[0], c.list[1]
 			c.form()
-			c.fill(2)
-			acknowledged := map[int32]int64{moved: 1, stays: 1}
-			c.reassign(moved, first.id)
-			c.reassign(stays, first.id)
-			c.pass(5 * uploadAge)
-
-			for _, partition := range order {
-				c.produce(first, partition, "before the move")
-				acknowledged[partition]++
-				c.pass(100 * time.Millisecond) // each record gets a WAL object of its own
+			c.fill(3)
+			for partition := range int32(3) {
+				c.reassign(partition, first.id)
 			}
+			c.pass(5 * uploadAge)
+			snapshots := c.objectsWhere(isMetadataKey)
+
+			c.produce(first, stays, "only in a lost upload")
+			c.produce(first, moved, "uploaded out of turn")
 			c.reassign(moved, second.id)
 			c.pass(uploadAge / 4)
-			kept := c.w.Objects()
+			uploads := c.objectsWhere(isDataKey)
+			walObjects := c.objectsWhere(isWALKey)
 			c.pass(2 * uploadAge)
-			require.Positive(t, c.crashAndLoseUploads(kept))
+			c.produce(first, later, "its upload lets the broker delete the WAL's older objects")
+			c.pass(2 * uploadAge)
 
+			c.kill(first)
+			c.kill(second)
+			c.keepOnly(isMetadataKey, snapshots) // those of a large cluster lag by minutes
+			c.keepOnly(isDataKey, uploads)
+			c.undoLastDeletions(walObjects, undeleted)
+			require.NoError(t, c.w.RunUntil(c.w.Now().Add(time.Minute))) // until listings no longer show the deleted keys
 			restored := c.restoreAlone()
-			for _, partition := range []int32{moved, stays} {
+			for partition := range int32(3) {
 				var offset int64
 				require.NoError(t, c.client(restored, func(k *client) (err error) {
 					offset, err = k.produce(partition, "after the restore")
 					return err
 				}))
-				require.GreaterOrEqual(t, offset, acknowledged[partition], "partition %d", partition)
+				require.GreaterOrEqual(t, offset, int64(2), "partition %d has had two records", partition)
 			}
 		})
 	}
 }
 
-// crashAndLoseUploads kills all nodes, and deletes the data objects that are not among kept. It returns their number.
-func (c *crowd) crashAndLoseUploads(kept []string) (lost int) {
-	for _, p := range c.list {
-		c.kill(p)
-	}
+func isMetadataKey(key string) bool { return strings.HasPrefix(key, "clusters/") }
+
+func isWALKey(key string) bool { return strings.HasPrefix(key, "wal/") }
+
+func isDataKey(key string) bool {
+	_, _, err := metadata.ParseKey(key)
+	return err == nil
+}
+
+func (c *crowd) objectsWhere(matches func(key string) bool) map[string][]byte {
+	objects := map[string][]byte{}
 	for _, key := range c.w.Objects() {
-		if _, _, err := metadata.ParseKey(key); err == nil && !slices.Contains(kept, key) {
-			c.w.DeleteObject(key)
-			lost++
+		if matches(key) {
+			objects[key], _ = c.w.Object(key)
 		}
 	}
-	return lost
+	return objects
+}
+
+// keepOnly replaces the objects of one kind with those of an earlier time.
+func (c *crowd) keepOnly(matches func(key string) bool, earlier map[string][]byte) {
+	for _, key := range slices.Sorted(maps.Keys(c.objectsWhere(matches))) {
+		c.w.DeleteObject(key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(earlier)) {
+		c.w.PutObject(key, earlier[key])
+	}
+}
+
+// undoLastDeletions puts back up to n objects, the last keys first, as if a crash had interrupted their deletion.
+func (c *crowd) undoLastDeletions(earlier map[string][]byte, n int) {
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(earlier))) {
+		if _, exists := c.w.Object(key); !exists && n > 0 {
+			c.w.PutObject(key, earlier[key])
+			n--
+		}
+	}
 }
 
 // restoreAlone restores the bucket into a standalone server on a new machine, and starts it.
