@@ -4,6 +4,7 @@ package crashtest
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/fault"
@@ -50,8 +52,13 @@ func (w *written) whole() {
 func (w *written) refusedFrom(n int) {
 	w.t.Helper()
 	var got []string
-	for {
+	for until := time.Now().Add(callMax); ; {
 		values, _, err := w.fetch(0, int64(len(got)))
+		// The broker tries to open an offline partition again, and a client retries what it is told meanwhile.
+		if errors.Is(err, kerr.NotLeaderForPartition) && len(got) < n && time.Now().Before(until) {
+			time.Sleep(10 * time.Millisecond)
+			continue
+		}
 		if err != nil {
 			assert.Equal(w.t, n, len(got), "topic %s: values served before %v", w.topic, err)
 			break
