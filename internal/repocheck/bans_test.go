@@ -122,7 +122,6 @@ var allowances = []allowance{
 	{dir: "internal/callsite", ban: banGlobal, why: "the list of sites, which is complete after init"},
 	{dir: "internal/longtimer", ban: banGlobal, why: "the list of timers, which is complete after init"},
 	{dir: "internal/probe", ban: banGlobal, why: "counters that no decision reads; their list is complete after init"},
-	{dir: "internal/store/merge", ban: banKeys, once: true, why: "deleting expired entries, which no order can change"},
 	{dir: "sim", ban: banPull, once: true, why: "a simulated task is a coroutine"},
 	{dir: "sim", ban: banRecover, once: true, why: "unwinding a killed task, and naming the task that panicked"},
 	{dir: "sim", ban: banGlobal, why: "puts that reader in place for the length of a run, and the old one back"},

@@ -181,9 +181,11 @@ func (m *Merger) execute(sc *host.Scope, p plan) (err error) {
 // retryCorrupt lets the policy choose the unreadable objects again that it has left alone for corruptRetry.
 func (m *Merger) retryCorrupt() {
 	h := m.broker.Host
-	maps.DeleteFunc(m.policy.corrupt, func(_ metadata.ObjectID, since host.Time) bool {
-		return longtimer.MergeCorrupt.Passed(h, h.Now().Sub(since), corruptRetry)
-	})
+	for _, id := range slices.SortedFunc(maps.Keys(m.policy.corrupt), metadata.ObjectID.Compare) {
+		if longtimer.MergeCorrupt.Passed(h, h.Now().Sub(m.policy.corrupt[id]), corruptRetry) {
+			delete(m.policy.corrupt, id)
+		}
+	}
 }
 
 // classify turns a failure to read an input that has since been deleted into errStale. If the inputs are all live, it
