@@ -86,7 +86,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 
 # The packages whose tests do less under -short. The gate has run all others whole.
 SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=clients --exclude-dir=examples \
-	'testtier\.|testing\.Short\(|rapid\.(Make)?Check' .)))
+	'testtier\.|testing\.Short\b|rapid\.(Make)?Check' .)))
 
 VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed mutants verify-race \
 	verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
