@@ -47,6 +47,7 @@ func New(spec Spec, say func(format string, args ...any)) (*Cluster, error) {
 			return nil, err
 		}
 		p := &process{node: n, binary: spec.Binary, args: spec.Args[n.ID], phase: Absent, since: time.Now()}
+		p.endsWithOwner = spec.EndsWithOwner
 		c.processes = append(c.processes, p)
 	}
 	return c, nil

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -60,6 +61,7 @@ type Net struct {
 	done    chan struct{}
 	proxies []*proxy
 	busy    sync.WaitGroup
+	watcher atomic.Pointer[func(Request)]
 }
 
 // NewNet returns a net in which everything passes.

@@ -37,6 +37,8 @@ type process struct {
 	binary string
 	args   []string
 
+	endsWithOwner bool
+
 	assigned atomic.Int32 // node id of a fleet broker; 0 until it is ready
 
 	action sync.Mutex // held by an action from its beginning to its end
@@ -87,7 +89,9 @@ func (p *process) launch(said func(how string, asked bool)) error {
 	cmd := exec.Command(p.binary, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = clean(os.Environ())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us: we stop them in order
+	if !p.endsWithOwner { // launch.Start would see to that
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us: we stop them in order
+	}
 	child, err := launch.Start(cmd)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start node %d: %w", p.id(), err), log.Close())

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -119,6 +120,7 @@ func (p *proxy) carry(front net.Conn) {
 type pair struct {
 	net  *Net
 	link Link // guarded by net.mu
+	loss atomic.Pointer[Loss]
 
 	mu          sync.Mutex
 	front, back net.Conn
@@ -192,7 +194,7 @@ func (q *pair) pump(to, from net.Conn, l Link) {
 			return
 		}
 		n, err := from.Read(buf)
-		if n > 0 && !q.bring(to, buf[:n], l) {
+		if n > 0 && (!q.inspect(to, buf[:n], l) || !q.bring(to, buf[:n], l)) {
 			return
 		}
 		if err == nil {

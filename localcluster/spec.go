@@ -47,6 +47,8 @@ type Spec struct {
 	// ZonalStores gives every node --zonal-stores with ZonalFile in Dir. If that file is missing, it is written with a
 	// directory for each of the first three zones.
 	ZonalStores bool
+	// EndsWithOwner has Linux kill the nodes if the process that has started them dies.
+	EndsWithOwner bool
 }
 
 // Node is one node of a plan. Addresses are host:port.

@@ -8,28 +8,40 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/weirtest/internal/appcluster"
+	"github.com/weirmq/weir/internal/appfault"
 	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
-// Faults is a set of kinds of faults.
+// Faults is a set of kinds of faults of the cluster and the network. [App] has settings for how harsh they are.
 type Faults uint8
 
 // The kinds of faults that [SimulateApp] injects.
 const (
-	// Crashes end a broker's process, which restarts within 10 s.
-	Crashes = Faults(appcluster.Crash)
-	// SpotReleases give a broker a termination notice, which is sometimes too short for its drain. A replacement starts
-	// at the same address within 10 s.
-	SpotReleases = Faults(appcluster.SpotRelease)
+	// Crashes keep a broker from serving without a warning. Its process ends and restarts, its machine disappears and is
+	// replaced, or it is slow or stands still for a while.
+	Crashes Faults = 1 << iota
+	// SpotReleases give a broker a termination notice, which is sometimes too short for its drain. It is then replaced.
+	SpotReleases
 	// Moves reassign a partition or a coordinator to another broker.
-	Moves = Faults(appcluster.Move)
-	// LostResponses reset a connection after the broker has acted on a request, and before the client hears of that.
-	LostResponses = Faults(appcluster.LostResponse)
-	// StoreOutages keep the object store from responding for up to 10 s.
-	StoreOutages = Faults(appcluster.StoreOutage)
+	Moves
+	// LostResponses keep a broker's response from a client. The connection is reset before or within the response, or
+	// the link between the two machines is cut or slow for a while.
+	LostResponses
+	// StoreOutages keep the object store from responding.
+	StoreOutages
 
-	AllFaults = Faults(appcluster.AllKinds)
+	AllFaults = Crashes | SpotReleases | Moves | LostResponses | StoreOutages
+)
+
+// InstanceFaults is a set of kinds of faults of the application's own instances.
+type InstanceFaults uint8
+
+// The kinds of faults that hit the instances of [World.Start], if [App] asks for them.
+const (
+	// Kills crash an instance as [Instance.Kill] does. Its function is then called again, on a new machine.
+	Kills InstanceFaults = 1 << iota
+	// CutOffs keep an instance from reaching the brokers for a while, as [Instance.CutOff] does.
+	CutOffs
 )
 
 // App is a test of an application against a simulated cluster. Only Run is required.
@@ -45,12 +57,37 @@ type App struct {
 	Seeds int
 	// Without lists the kinds of faults that must not happen, such as Crashes|StoreOutages. By default all do.
 	Without Faults
+	// InstanceFaults lists the faults that also hit the instances of World.Start, such as Kills|CutOffs. By default none
+	// do.
+	InstanceFaults InstanceFaults
+	// LongestOutage is the longest time for which a fault keeps anything away; the default is 70 s. Most last up to
+	// 15 s, but a third of the seeds also have outages of at least half this length.
+	LongestOutage time.Duration
+	// StableAddresses gives the replacement of a broker the address and the id of that broker, as in a StatefulSet. By
+	// default it has new ones, as in a fleet of spot instances.
+	StableAddresses bool
+	// WithoutSilence leaves out the faults that a client can only notice by a timeout: machines that disappear, brokers
+	// that are slow or stand still, and links that are cut or slow.
+	WithoutSilence bool
+
 	// Brokers is the number of brokers, at most 32; the default is 3.
 	Brokers int
 	// VolumeWAL puts the brokers' WALs on volumes. By default they are in the object store, which responds in 30 ms.
 	VolumeWAL bool
+	// TLS makes every listener of the brokers require TLS. Clients need [Machine.TLSConfig] to trust them.
+	TLS bool
+	// User, unless empty, makes the clients of Kafka, MQTT and AMQP log in with this name and Password. Kafka's may use
+	// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, or OAUTHBEARER with any token.
+	User, Password string
 
-	// Timeout is the virtual time after which a run fails; the default is 10 minutes.
+	// Exact runs the seeds on a Go runtime in which each is the same every time, and in which goroutines may wait for
+	// mutexes. Consumer groups need that. The test builds its package once more with that runtime, so it needs the go
+	// command. The first build compiles every dependency, and Go's build cache keeps the result. A test without Exact
+	// enters this mode only after a seed has stalled on a mutex for StallTimeout.
+	Exact bool
+
+	// Timeout is the virtual time that a run may take after its faults; the default is 10 minutes. If Run has not called
+	// Heal when this much time has passed, the faults end then.
 	Timeout time.Duration
 	// StallTimeout is the real time for which virtual time may stand still; the default is 10 s.
 	StallTimeout time.Duration
@@ -91,6 +128,7 @@ func (a *App) complete() error {
 	a.Brokers = cmp.Or(a.Brokers, 3)
 	a.Timeout = cmp.Or(a.Timeout, 10*time.Minute)
 	a.StallTimeout = cmp.Or(a.StallTimeout, 10*time.Second)
+	a.LongestOutage = cmp.Or(a.LongestOutage, 70*time.Second)
 	switch {
 	case a.Run == nil:
 		return errors.New("the App has no Run function")
@@ -98,10 +136,41 @@ func (a *App) complete() error {
 		return fmt.Errorf("cannot run %d seeds; use at least 1", a.Seeds)
 	case a.Without&^AllFaults != 0:
 		return fmt.Errorf("the set Without (%d) has unknown faults; combine constants such as weirtest.Crashes", a.Without)
+	case a.InstanceFaults&^(Kills|CutOffs) != 0:
+		return fmt.Errorf("the set InstanceFaults (%d) has unknown faults; use weirtest.Kills and weirtest.CutOffs",
+			a.InstanceFaults)
 	case a.Timeout < 0 || a.StallTimeout < 0:
 		return errors.New("a timeout is negative; leave it out for the default")
+	case a.LongestOutage < time.Millisecond || a.LongestOutage > time.Hour:
+		return fmt.Errorf("LongestOutage is %v; use from 1ms to 1h, or leave it out for the default", a.LongestOutage)
+	case (a.User == "") != (a.Password == ""):
+		return errors.New("the App has only one of User and Password; set both, or neither for brokers without a login")
 	}
 	return checkBrokerCount(a.Brokers)
+}
+
+// kinds returns the faults that the App allows.
+func (a *App) kinds() (kinds appfault.Kind) {
+	for _, option := range []struct {
+		isAllowed bool
+		kinds     appfault.Kind
+	}{
+		{a.Without&Crashes == 0, appfault.Crash | appfault.SilentLoss | appfault.Pause | appfault.SlowBroker},
+		{a.Without&SpotReleases == 0, appfault.SpotRelease},
+		{a.Without&Moves == 0, appfault.Move},
+		{a.Without&LostResponses == 0, appfault.LostResponse | appfault.HalfResponse | appfault.Cut | appfault.SlowLink},
+		{a.Without&StoreOutages == 0, appfault.StoreOutage},
+		{a.InstanceFaults&Kills != 0, appfault.KillInstance},
+		{a.InstanceFaults&CutOffs != 0, appfault.CutInstance},
+	} {
+		if option.isAllowed {
+			kinds |= option.kinds
+		}
+	}
+	if a.WithoutSilence {
+		kinds &^= appfault.SilentLoss | appfault.Pause | appfault.SlowBroker | appfault.Cut | appfault.SlowLink
+	}
+	return kinds
 }
 
 // calls counts the simulations of each running test, by which a new process finds the one that it is to run.

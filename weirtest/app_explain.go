@@ -13,15 +13,22 @@ import (
 )
 
 const (
-	// shrinkBudget is enough to try every single fault of a long run.
+	// The search for fewer faults tries up to singleTries of them alone, and then up to shrinkBudget subsets.
+	singleTries  = 40
 	shrinkBudget = 60
+	// mostSelectedFaults keeps a selection within the size of an environment variable, and of a command to copy.
+	mostSelectedFaults = 500
 	// No further run begins after explainTime, or within deadlineMargin of the timeout of go test, which would lose the
 	// whole report.
 	explainTime    = 2 * time.Minute
 	deadlineMargin = time.Minute
+	// exactCommand is go test with every test in exact mode.
+	exactCommand = "go run github.com/weirmq/weir/weirtest/exact"
 	// confirmations is how often the shrunk run is repeated on stock Go, to tell how well it replays.
 	confirmations = 5
-	// shownLogLines and shownOutputLines keep a failure to a few screens. Its replay shows every log line.
+	// These keep a failure to a few screens. Its replay shows the whole timeline.
+	shownFaults      = 20
+	shownEntries     = 120
 	shownLogLines    = 60
 	shownOutputLines = 60
 )
@@ -32,7 +39,7 @@ func (a *appTest) explain(failed *trial.Outcome) string {
 	var text strings.Builder
 	if failed.Failure.Unsupported {
 		fmt.Fprintf(&text, "weirtest: seed %d cannot be simulated: %s\n\n", failed.Seed, printable(failed.Failure.Text))
-		failed.KeepLastLogLines(shownLogLines)
+		shorten(failed)
 		fmt.Fprintf(&text, "%s\nRun it again with:\n    %s", story(failed), a.replayCommand(failed.Spec))
 		return text.String()
 	}
@@ -44,21 +51,32 @@ func (a *appTest) explain(failed *trial.Outcome) string {
 	fmt.Fprintf(&text, "weirtest: seed %d failed: %s\n\n", failed.Seed, printable(smallest.Failure.Text))
 	fmt.Fprintf(&text, "%s\n", listFaults(failed, smallest))
 	reliability := a.confirm(smallest, until)
-	smallest.KeepLastLogLines(shownLogLines)
+	shorten(smallest)
 	fmt.Fprintf(&text, "%s\n%s:\n    %s", story(smallest), reliability, a.replayCommand(smallest.Spec))
 	return text.String()
+}
+
+func shorten(o *trial.Outcome) {
+	o.KeepLastLogLines(shownLogLines)
+	excess := max(0, len(o.Timeline)-shownEntries)
+	o.Timeline = o.Timeline[excess:]
+	o.Omitted += excess
 }
 
 // shrink returns a run with the same failure and as few of the seed's faults as it can find in time.
 func (a *appTest) shrink(failed *trial.Outcome, until time.Time) *trial.Outcome {
 	a.t.Helper()
 	smallest := failed
+	faultless := a.launch(a.spec(failed.Seed, []int{}))
+	if failsAlike(failed, faultless) {
+		return faultless
+	}
 	firstToFail := func(candidates [][]int) int {
 		return slices.IndexFunc(candidates, func(faults []int) bool {
-			if time.Now().After(until) {
+			if len(faults) == 0 || time.Now().After(until) {
 				return false
 			}
-			outcome := a.launch(a.spec(failed.Seed, append([]int{}, faults...)))
+			outcome := a.launch(a.spec(failed.Seed, slices.Clone(faults)))
 			if !failsAlike(failed, outcome) {
 				return false
 			}
@@ -66,8 +84,12 @@ func (a *appTest) shrink(failed *trial.Outcome, until time.Time) *trial.Outcome 
 			return true
 		})
 	}
+	if firstToFail(singleFaults(failed, faultless.ExposedRequests)) >= 0 {
+		return smallest
+	}
 	faults := failed.Fired()
 	slices.Sort(faults)
+	faults = faults[max(0, len(faults)-mostSelectedFaults):]
 	search := shrink.New(faults, firstToFail, shrink.Options{Budget: shrinkBudget})
 	shrink.Drop(search, shrink.List[[]int, int]{
 		Name: "faults",
@@ -80,6 +102,18 @@ func (a *appTest) shrink(failed *trial.Outcome, until time.Time) *trial.Outcome 
 	return smallest
 }
 
+// singleFaults returns faults of a failed run to try alone, the latest first. Without the retries that the other faults
+// have caused, the application gets further with each request. The fault that then meets the bug is often an earlier
+// one than in the failed run, and none is of use that a run with only so many requests would not come to.
+func singleFaults(failed *trial.Outcome, requests int) (singles [][]int) {
+	for _, e := range slices.Backward(failed.Timeline) {
+		if e.Fault > 0 && e.Request <= requests && len(singles) < singleTries {
+			singles = append(singles, []int{e.Fault})
+		}
+	}
+	return singles
+}
+
 func failsAlike(a, b *trial.Outcome) bool {
 	return b.Failure != nil && b.Failure.Signature == a.Failure.Signature
 }
@@ -89,10 +123,12 @@ func listFaults(original, smallest *trial.Outcome) string {
 		return "It fails without any of the seed's faults.\n"
 	}
 	text := fmt.Sprintf("The fewest faults that still fail, %d of %d:\n", len(smallest.Fired()), len(original.Fired()))
-	for _, e := range smallest.Timeline {
-		if e.Fault > 0 {
-			text += formatEntry(e)
-		}
+	faults := slices.DeleteFunc(slices.Clone(smallest.Timeline), func(e trial.Entry) bool { return e.Fault == 0 })
+	if len(faults) > shownFaults {
+		text += fmt.Sprintf("    The last %d of them are:\n", shownFaults)
+	}
+	for _, e := range faults[max(0, len(faults)-shownFaults):] {
+		text += formatEntry(e)
 	}
 	return text
 }
@@ -116,8 +152,8 @@ func (a *appTest) confirm(smallest *trial.Outcome, until time.Time) string {
 			failures++
 		}
 	}
-	return fmt.Sprintf("It failed again in %d of %d runs. For an exact replay, find the failure with `%s`\n"+
-		"in the place of `go test`. This command tries up to %d times", failures, runs, trial.ExactCommand, inexactReplays)
+	return fmt.Sprintf("It failed again in %d of %d runs. For an exact replay, find the failure with %s.\n"+
+		"This command tries up to %d times", failures, runs, trial.ExactSetting, inexactReplays)
 }
 
 // isSameRun also compares when each line was logged, because a process that has crashed reports no hash. The text of a
@@ -130,8 +166,8 @@ func isSameRun(a, b *trial.Outcome) bool {
 
 func (a *appTest) replayCommand(spec trial.Spec) string {
 	command := "go test"
-	if a.isExact {
-		command = trial.ExactCommand
+	if a.isExact && !a.app.Exact {
+		command = exactCommand
 	}
 	if spec.Call > 1 {
 		command = fmt.Sprintf("%s=%d %s", callVariable, spec.Call, command)
@@ -148,7 +184,7 @@ func story(o *trial.Outcome) string {
 	var text strings.Builder
 	text.WriteString("Timeline, in seconds of virtual time")
 	if o.Omitted > 0 {
-		fmt.Fprintf(&text, ", without the first %d log lines", o.Omitted)
+		fmt.Fprintf(&text, ", without %d earlier lines", o.Omitted)
 	}
 	text.WriteString(":\n")
 	for _, e := range o.Timeline {

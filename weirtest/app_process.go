@@ -5,19 +5,27 @@ import (
 	"errors"
 	"log"
 	"net"
+	"os"
+	"os/signal"
 	"runtime"
 	"runtime/metrics"
+	"syscall"
 	"testing"
 	"testing/cryptotest"
-
-	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
 // takeOverProcess points the process's log, its random bytes and its resolver at a run, and returns the function that
-// puts the log and the resolver back.
+// puts the log and the resolver back. It must be called outside the bubble.
 func takeOverProcess(r *appRun) (restore func()) {
 	logOutput, logFlags := log.Writer(), log.Flags()
 	resolver := net.DefaultResolver
+	debugSettings := os.Getenv("GODEBUG")
+
+	_ = os.Setenv("GODEBUG", debugSettings+",tracebacklabels=1") // the name is valid; see Machine.adoptGoroutine
+	// The first call of Notify starts goroutines of the runtime. Within the bubble, that would crash the process.
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGWINCH)
+	signal.Stop(signals)
 
 	log.SetOutput(lineWriter(func(line string) { r.log(logSource, line) }))
 	log.SetFlags(0) // the timeline has the time
@@ -34,21 +42,8 @@ func takeOverProcess(r *appRun) (restore func()) {
 		log.SetOutput(logOutput)
 		log.SetFlags(logFlags)
 		net.DefaultResolver = resolver
+		_ = os.Setenv("GODEBUG", debugSettings)
 	}
-}
-
-// stackDumpLimit has room for the stacks of some thousand goroutines.
-const stackDumpLimit = 8 << 20
-
-// findGoroutine returns the stack of a goroutine of the bubble that is within a function.
-func findGoroutine(function string) string {
-	dump := make([]byte, stackDumpLimit)
-	for _, g := range trial.InBubble(string(dump[:runtime.Stack(dump, true)])) {
-		if g.Calls(function) {
-			return g.String()
-		}
-	}
-	return "    an unknown place"
 }
 
 // leastCollectedHeap is more than most runs allocate in all, so that they never pay for a collection.

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/weirmq/weir/internal/appfault"
 	"github.com/weirmq/weir/weirtest/internal/appcluster"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 	"github.com/weirmq/weir/weirtest/internal/trial"
@@ -42,11 +42,19 @@ type appRun struct {
 	began    time.Time
 	cluster  *appcluster.Cluster
 	bridge   *bridge.Bridge
+	// authority is nil without TLS.
+	authority *certificateAuthority
 
 	// These belong to the driver.
-	faults   *appcluster.Injector // nil during Setup
-	requests int                  // during Run
-	hasSent  bool
+	faults    *appcluster.Injector // nil during Setup
+	summary   trial.Summary
+	deadline  time.Time
+	hasFired  bool // a fault has happened
+	instances []*Instance
+	// refusedLogin is the last that a broker has reported.
+	refusedLogin string
+
+	machines machineList
 
 	isRunning, hasFailed, hasReturned atomic.Bool
 	endsAt                            atomic.Pointer[time.Time] // after a fatal failure
@@ -57,7 +65,7 @@ func runTrial(t *testing.T, app *App, spec trial.Spec, reporter *trial.Reporter)
 	r := &appRun{app: app, spec: spec, reporter: reporter}
 	defer takeOverProcess(r)()
 	defer func() {
-		// Client libraries leave idle goroutines behind, and the brokers are not stopped. synctest panics over those.
+		// Client libraries leave idle goroutines behind, and synctest panics over those.
 		if p := recover(); p != nil && !strings.Contains(fmt.Sprint(p), "blocked goroutines remain") {
 			panic(p)
 		}
@@ -71,18 +79,9 @@ func runTrial(t *testing.T, app *App, spec trial.Spec, reporter *trial.Reporter)
 // drive starts the cluster and the test's code, and advances the two until the run is over.
 func (r *appRun) drive() {
 	time.Sleep(time.Until(appEpoch))
-	cfg := appcluster.Config{Seed: r.spec.Seed, Brokers: r.app.Brokers, VolumeWAL: r.app.VolumeWAL, Epoch: appEpoch}
-	cfg.Note = func(text string) { r.note(clusterSource, text) }
-	if os.Getenv(brokerLogVariable) != "" {
-		cfg.Log = lineWriter(func(line string) { r.log("weir", line) })
-	}
-	r.began = appEpoch
-	var err error
-	r.cluster, err = appcluster.Start(cfg)
-	r.bridge = bridge.New(r.cluster.World)
-	r.began = time.Now()
+	err := r.startCluster()
 	if err == nil {
-		go r.callTest()
+		go r.callTest(r.newMachine(testSource))
 	}
 	var heap heapWatch
 	for steps := 1; err == nil && !r.isOver(); steps++ {
@@ -95,33 +94,62 @@ func (r *appRun) drive() {
 	if err != nil {
 		r.fail("weir", fmt.Sprintf("weir itself has failed, which is a bug that its developers want to hear of: %v", err))
 	}
-	r.reporter.Finish(trial.Summary{Hash: r.cluster.World.Hash(), Virtual: time.Since(r.began), Requests: r.requests})
+	r.summary.Hash = r.cluster.World.Hash()
+	r.summary.Virtual = time.Since(r.began)
+	r.reporter.Finish(r.summary)
+	// A check for leaked goroutines in TestMain would otherwise find the brokers' tasks.
+	_ = r.cluster.World.Close() // it returns the failure that has been reported
+}
+
+func (r *appRun) startCluster() (err error) {
+	cfg := appcluster.Config{
+		Seed: r.spec.Seed, Brokers: r.app.Brokers, VolumeWAL: r.app.VolumeWAL, Epoch: appEpoch,
+		User: r.app.User, Password: r.app.Password, Refused: r.noteRefusedLogin,
+		Note: func(text string) { r.note(clusterSource, text) },
+	}
+	if os.Getenv(brokerLogVariable) != "" {
+		cfg.Log = lineWriter(func(line string) { r.log("weir", line) })
+	}
+	r.began = appEpoch
+	r.cluster, err = appcluster.Start(cfg)
+	r.bridge = bridge.New(r.cluster.World)
+	r.bridge.Resolve = r.cluster.Resolve
+	r.began = time.Now()
+	r.deadline = r.began.Add(r.app.Timeout)
+	if err == nil && r.app.TLS {
+		r.authority, err = newCertificateAuthority()
+	}
+	return err
 }
 
 func (r *appRun) isOver() bool {
+	// An assertion on the enclosing test ends only its own goroutine, and the run would go on to a timeout.
+	if !r.hasFailed.Load() && r.t.TB.Failed() {
+		r.fail(trial.OuterSignature, "an assertion on the enclosing test has failed")
+		r.abort(abortGrace)
+	}
 	endsAt := r.endsAt.Load()
 	switch {
 	case r.hasReturned.Load():
 		return true
 	case endsAt != nil:
 		return !time.Now().Before(*endsAt)
-	case time.Since(r.began) > r.app.Timeout:
-		r.fail("timeout", r.explainTimeout())
-		return true
+	case !time.Now().After(r.deadline):
+		return false
+	case r.hasFired && !r.faults.IsStopped():
+		// The faults may be all that has kept a correct application from finishing.
+		r.note(clusterSource, fmt.Sprintf("no further fault happens, because the Timeout of %v has passed", r.app.Timeout))
+		r.summary.HasOutlastedFaults = true
+		r.endFaults()
+		return false
 	}
-	return false
-}
-
-func (r *appRun) explainTimeout() string {
-	text := fmt.Sprintf("the test has not finished in %v of virtual time. ", r.app.Timeout)
-	if !r.hasSent {
-		text += "No client has sent anything to the simulated cluster: give each the World's dialer and addresses. "
-	}
-	return text + "The test waits in:\n" + findGoroutine("weirtest.(*appRun).callTest(")
+	r.fail("timeout", r.explainTimeout())
+	return true
 }
 
 // callTest is the goroutine of Setup and Run.
-func (r *appRun) callTest() {
+func (r *appRun) callTest(m *Machine) {
+	m.adoptGoroutine()
 	defer r.hasReturned.Store(true)
 	defer r.t.cleanUp()
 	isComplete := false
@@ -130,44 +158,58 @@ func (r *appRun) callTest() {
 			r.fail("panic", fmt.Sprintf("panic: %v\n\n%s", p, debug.Stack()))
 		}
 		if !isComplete && !r.hasFailed.Load() {
-			r.fail("outer", "Setup or Run has called Fatal or Skip on another t than the one that it was given; see the output")
+			r.fail(trial.OuterSignature, "Setup or Run has called Fatal or Skip on another t than the one that it was given")
 		}
 	}()
-	w := &World{Machine: r.newMachine(testSource), run: r}
-	r.bridge.Call(func() { w.admin = r.bridge.NewClient("weirtest", func(*bridge.Link) {}) })
+	w := &World{Machine: m, run: r}
+	r.bridge.Call(func() { w.admin = r.bridge.NewClient("weirtest", func(*bridge.Link, []byte) {}) })
 	if r.app.Setup != nil {
 		r.app.Setup(r.t, w)
 	}
 	r.bridge.Call(r.beginFaults)
 	r.isRunning.Store(true)
 	r.app.Run(r.t, w)
-	r.bridge.Call(r.faults.Stop)
+	r.bridge.Call(r.endFaults)
 	isComplete = true
 }
 
 func (r *appRun) beginFaults() {
-	plan := appcluster.Draw(r.spec.Seed, appcluster.Kind(AllFaults&^r.app.Without))
-	if r.spec.Faults != nil {
-		plan = slices.DeleteFunc(plan, func(f appcluster.Fault) bool { return !slices.Contains(r.spec.Faults, f.Number) })
-	}
-	r.faults = r.cluster.Inject(plan, func(f appcluster.Fault, text string) {
-		source := fmt.Sprint("FAULT ", f.Number)
-		r.reporter.Note(trial.Entry{At: time.Since(r.began), Source: source, Text: text, Fault: f.Number})
+	r.faults = r.cluster.Inject(appcluster.Faults{
+		Kinds: r.app.kinds(), Numbers: r.spec.Faults, LongestOutage: r.app.LongestOutage,
+		StableAddresses: r.app.StableAddresses, WithoutSilence: r.app.WithoutSilence,
+		Instances: r.exposedInstances, OnFault: r.noteFault,
 	})
 }
 
-func (r *appRun) newMachine(name string) *Machine {
-	m := &Machine{run: r, name: name}
-	r.bridge.Call(func() { m.client = r.bridge.NewClient(name, r.countRequest) })
-	return m
+func (r *appRun) noteFault(f appfault.Fault, text string) {
+	r.hasFired = true
+	r.reporter.Note(trial.Entry{
+		At: time.Since(r.began), Source: fmt.Sprint("FAULT ", f.Number), Text: text, Fault: f.Number, Request: f.Request,
+	})
 }
 
-func (r *appRun) countRequest(link *bridge.Link) {
-	r.hasSent = true
-	if r.faults != nil {
-		r.requests++
+// endFaults prevents further faults. The Timeout begins again when those that have happened are over.
+func (r *appRun) endFaults() {
+	if r.faults.IsStopped() {
+		return
+	}
+	remaining := r.faults.Stop()
+	if r.hasFired {
+		r.deadline = time.Now().Add(remaining + r.app.Timeout)
+	}
+}
+
+func (r *appRun) countRequest(link *bridge.Link, data []byte) {
+	r.checkSecurity(link, data)
+	switch {
+	case r.faults == nil:
+		r.summary.SetupRequests++
+		return
+	case !r.faults.IsStopped():
+		r.summary.ExposedRequests++
 		r.faults.CountRequest(link)
 	}
+	r.summary.Requests++
 }
 
 func (r *appRun) note(source, text string) {

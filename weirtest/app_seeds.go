@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/weirtest/internal/appcluster"
 	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
@@ -22,7 +21,6 @@ const (
 	callVariable      = "WEIRTEST_CALL"       // selects one of a test's calls of SimulateApp, from 1
 	brokerLogVariable = "WEIRTEST_BROKER_LOG" // adds the brokers' log to the timeline
 	debugVariable     = "WEIRTEST_DEBUG"      // runs one seed in the test's own process, for a debugger
-	exactVariable     = "WEIRTEST_EXACT"      // set by the command of exact mode
 )
 
 const (
@@ -39,13 +37,14 @@ type appTest struct {
 	t       *testing.T
 	app     *App
 	call    int
+	binary  string // runs the seeds
 	isExact bool
 }
 
 // runSeeds runs the seeds that the App or the environment selects, and fails the test at the first that fails.
 func runSeeds(t *testing.T, app *App, call int) {
 	t.Helper()
-	a := &appTest{t: t, app: app, call: call, isExact: os.Getenv(exactVariable) != ""}
+	a := &appTest{t: t, app: app, call: call}
 	first, last, err := parseSeeds(os.Getenv(seedVariable), app.Seeds)
 	a.must(err)
 	faults, err := parseFaults(os.Getenv(faultsVariable))
@@ -60,12 +59,17 @@ func runSeeds(t *testing.T, app *App, call int) {
 	case (isReplay || isDebugged) && first != last:
 		t.Fatalf("weirtest: %s and %s apply to one seed; set %s too", faultsVariable, debugVariable, seedVariable)
 	case isDebugged:
+		if app.Exact {
+			t.Logf("weirtest: %s runs the seed on this binary's own runtime, and not in exact mode", debugVariable)
+		}
 		outcome := &trial.Outcome{Spec: a.spec(first, faults)}
 		runTrial(t, app, outcome.Spec, trial.NewLocalReporter(outcome))
 		a.showReplay(outcome)
 	case isReplay:
+		a.chooseBinary()
 		a.replay(a.spec(first, faults))
 	default:
+		a.chooseBinary()
 		a.sweep(first, last)
 	}
 }
@@ -83,7 +87,7 @@ func (a *appTest) spec(seed uint64, faults []int) trial.Spec {
 
 func (a *appTest) launch(spec trial.Spec) *trial.Outcome {
 	a.t.Helper()
-	outcome, err := trial.Launch(a.t.Context(), spec, a.app.StallTimeout)
+	outcome, err := trial.Launch(a.t.Context(), a.binary, spec, a.app.StallTimeout)
 	a.must(err)
 	return outcome
 }
@@ -91,33 +95,37 @@ func (a *appTest) launch(spec trial.Spec) *trial.Outcome {
 func (a *appTest) sweep(first, last uint64) {
 	a.t.Helper()
 	var failed *trial.Outcome
-	var requests, faults int
+	var reach faultReach
 	for outcome, err := range a.launchAll(first, last) {
 		a.t.Helper() // the body of this loop is a function of its own
 		a.must(err)
-		requests += outcome.Requests
-		faults += len(outcome.Fired())
 		if outcome.Failure != nil {
 			failed = outcome
 			break
 		}
+		reach.add(outcome)
 		a.logPassed(outcome)
 		if a.isExact && outcome.Seed == first {
 			a.checkExact(outcome)
 		}
 	}
+	if failed != nil && a.escapeStall(failed) {
+		a.sweep(first, last)
+		return
+	}
 	if failed != nil {
 		a.t.Fatal(a.explain(failed))
 	}
-	if requests == 0 {
+	if reach.run == 0 {
 		a.t.Fatal("weirtest: no client has sent anything to the simulated cluster during Run, so no fault could happen; " +
 			"give each client the World's dialer and addresses")
 	}
-	if faults == 0 && a.app.Without != AllFaults && last-first+1 >= seedsWithAFault {
+	if reach.faults == 0 && a.app.kinds() != 0 && last-first+1 >= seedsWithAFault {
 		a.t.Fatalf("weirtest: no fault has happened in any of the seeds %d to %d. Requests set faults off, so let the "+
 			"application work before Heal is called or Run returns. For a test without faults, set Without to AllFaults",
 			first, last)
 	}
+	a.t.Logf("weirtest: %v", &reach)
 }
 
 // launchAll runs a range of seeds, several at a time, and yields their outcomes in order.
@@ -138,7 +146,7 @@ func (a *appTest) launchAll(first, last uint64) iter.Seq2[*trial.Outcome, error]
 				spec := a.spec(next, nil)
 				done := make(chan result, 1)
 				processes.Go(func() {
-					outcome, err := trial.Launch(ctx, spec, a.app.StallTimeout)
+					outcome, err := trial.Launch(ctx, a.binary, spec, a.app.StallTimeout)
 					done <- result{outcome, err}
 				})
 				running = append(running, done)
@@ -157,11 +165,16 @@ func (a *appTest) logPassed(o *trial.Outcome) {
 		o.Seed, o.Requests, len(o.Fired()), o.Virtual.Round(time.Millisecond), o.Hash)
 }
 
-// checkExact runs a seed again, and fails the test unless that gives the same run.
+// checkExact runs a seed again, and says if that gives another run. This fails the test only under the command of exact
+// mode, because other tests may be in that mode only for the sake of their mutexes.
 func (a *appTest) checkExact(first *trial.Outcome) {
 	a.t.Helper()
+	report := a.t.Logf
+	if isUnderExactCommand() {
+		report = a.t.Fatalf
+	}
 	if second := a.launch(first.Spec); !isSameRun(first, second) {
-		a.t.Fatalf("weirtest: exact mode does not hold for this test: two runs of seed %d gave the trace hashes "+
+		report("weirtest: exact mode does not hold for this test: two runs of seed %d gave the trace hashes "+
 			"%016x and %016x. %s\nThe application depends on something outside the simulation, such as a file, the "+
 			"process id, a real server, a goroutine that was started before Run, or the order of a large map "+
 			"with pointers as keys.", first.Seed, first.Hash, second.Hash, firstDifference(first, second))
@@ -173,6 +186,9 @@ func (a *appTest) replay(spec trial.Spec) {
 	a.t.Helper()
 	outcome := a.launch(spec)
 	for runs := 1; !a.isExact && outcome.Failure == nil && runs < inexactReplays; runs++ {
+		outcome = a.launch(spec)
+	}
+	if a.escapeStall(outcome) {
 		outcome = a.launch(spec)
 	}
 	if a.isExact && outcome.Failure == nil {
@@ -202,9 +218,8 @@ func parseFaults(value string) ([]int, error) {
 	var faults []int
 	for field := range strings.SplitSeq(value, ",") {
 		number, err := strconv.Atoi(strings.TrimSpace(field))
-		if err != nil || number < 1 || number > appcluster.PlanLength {
-			return nil, fmt.Errorf("%s=%q: use numbers from 1 to %d, such as 2,5, or the word all or none",
-				faultsVariable, value, appcluster.PlanLength)
+		if err != nil || number < 1 {
+			return nil, fmt.Errorf("%s=%q: use numbers from 1, such as 2,5, or the word all or none", faultsVariable, value)
 		}
 		faults = append(faults, number)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
 // runT is the testing.TB of one run. Its log goes to the timeline, and its failures fail only the run, because the
@@ -80,7 +82,14 @@ func (t *runT) place() string {
 }
 
 func (t *runT) fail(text string) {
+	if t.run.isCallerKilledBySeed() { // a real process would have been gone before it met that error
+		return
+	}
 	place := t.place()
+	if strings.Contains(text, trial.LeakReport) {
+		text = "goleak cannot be used within Setup or Run, where it finds the simulated brokers. Call VerifyTestMain " +
+			"in TestMain, or defer VerifyNone before SimulateApp"
+	}
 	t.run.fail(place, place+": "+strings.TrimSuffix(text, "\n"))
 }
 
@@ -111,8 +120,10 @@ func (t *runT) Failed() bool { return t.run.hasFailed.Load() }
 
 // FailNow implements testing.TB.
 func (t *runT) FailNow() {
-	t.Fail()
-	t.run.abort(abortGrace)
+	if !t.run.isCallerKilledBySeed() {
+		t.Fail()
+		t.run.abort(abortGrace)
+	}
 	runtime.Goexit()
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -160,7 +161,7 @@ func failingApplications(outer *testing.T) map[string]weirtest.App {
 	outer.Cleanup(func() { require.NoError(outer, listener.Close()) })
 	app := func(run func(testing.TB, *weirtest.World)) weirtest.App { return weirtest.App{Seeds: 1, Run: run} }
 	return map[string]weirtest.App{
-		"duplicates": {Setup: createQueue, Without: weirtest.AllFaults &^ weirtest.LostResponses,
+		"duplicates": {Setup: createQueue, Without: weirtest.AllFaults &^ weirtest.LostResponses, WithoutSilence: true,
 			Run: func(t testing.TB, w *weirtest.World) {
 				for _, count := range sendAndCount(t, w, 20) {
 					require.Equal(t, 1, count, "a job was sent twice")
@@ -209,7 +210,10 @@ func TestFailingApplication(t *testing.T) {
 	if name == "" {
 		return
 	}
-	app := failingApplications(t)[name]
+	apps := failingApplications(t)
+	maps.Copy(apps, mistakenServices(t))
+	maps.Copy(apps, lateBugs)
+	app := apps[name]
 	if app.StallTimeout == 0 {
 		app.StallTimeout = time.Minute // the machine may be busy with other tests
 	}
@@ -253,14 +257,24 @@ func TestEachMistakeIsNamed(t *testing.T) {
 		{"topic", "", `CreateTopic\("no spaces", 1\): .*INVALID_TOPIC`},
 		{"socket", "", `(?s)waits for the real network.*Accept.*app_test.go`},
 		{"channel", "", `(?s)created outside the simulation.*app_test.go`},
-		{"mutex", "", `(?s)waits for a mutex.*weirtest/exact.*app_test.go`},
-		{"outer error", "", `(?s)the enclosing test has failed.*planted outside`},
+		{"mutex", "PATH=", `(?s)waits for a mutex.*Exact: true.*app_test.go.*cannot build the test for exact mode`},
+		{"outer error", "", `failed: app_test.go:\d+: planted outside`},
 		{"outer skip", "", "called Fatal or Skip on another t"},
 		{"panic in Run", "", `(?s)panic: planted.*app_test.go`},
 		{"healed at once", "", "no fault has happened in any of the seeds 1 to 10"},
+		{"hung instance", "", `(?s)has not returned although.*1 of test in:.*stopAtEnd.*3 of worker in:.*waitForNothing`},
+		{"signal", "", "pass its context to signal.NotifyContext"},
+		{"suite", "", `(?s)failed: app_service_test.go:\d+:.*planted in a suite.*require.New\(t\)`},
+		{"shared channel", "", "a goroutine outside the simulation shares a channel"},
+		{"no TLS", "", "test uses TLS, but the brokers have none. Set `TLS: true`"},
+		{"plaintext", "", "test has sent plaintext, but the App has TLS"},
+		{"untrusted", "", "the TLS handshake of test has failed .*bad certificate.*Machine.TLSConfig"},
+		{"no users", "", "test logs in with SASL, but the brokers have no users"},
+		{"no login", "", "broker1 has refused a login: .*before SASL authentication.*Give each client the User"},
+		{"only a user", "", "only one of User and Password"},
 		{"no Run", "", "the App has no Run function"},
 		{"brokers", "", "33"},
-		{"skip", "WEIRTEST_FAULTS=1;2", "use numbers from 1 to 32"},
+		{"skip", "WEIRTEST_FAULTS=1;2", "use numbers from 1,"},
 		{"skip", "WEIRTEST_CALL=0", "use the number of a call"},
 		{"socket", "WEIRTEST_FAULTS=1", "apply to one seed"},
 	} {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
-	"github.com/rcrowley/go-metrics"
 	kafkago "github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,11 +18,7 @@ import (
 
 func TestFranzGo(t *testing.T) { testKafka(t, newFranz) }
 
-func TestSarama(t *testing.T) {
-	requireExactMode(t)
-	metrics.UseNilMetrics = true // its meters wait for a real ticker
-	testKafka(t, newSarama)
-}
+func TestSarama(t *testing.T) { testKafka(t, newSarama) }
 
 func TestKafkaGo(t *testing.T) { testKafka(t, newKafkaGo) }
 

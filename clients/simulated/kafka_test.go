@@ -40,6 +40,7 @@ type kafkaRun struct {
 
 func testKafka(t *testing.T, library kafkaLibrary) {
 	onBothWALs(t, weirtest.App{
+		Exact: true,
 		Setup: func(_ testing.TB, w *weirtest.World) { w.CreateTopic(partition.Topic, 1) },
 		Run: func(t testing.TB, w *weirtest.World) {
 			r := &kafkaRun{t: t, w: w, connect: library}
@@ -51,7 +52,7 @@ func testKafka(t *testing.T, library kafkaLibrary) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			history := &check.History{Ops: r.ops, Logs: []check.Log{log}}
-			if verdict := check.Judge(history, check.Counts{Acked: messages / 4, Fetches: 1}); !verdict.OK() {
+			if verdict := check.Judge(history, check.Counts{Acked: producers * messages, Fetches: 1}); !verdict.OK() {
 				t.Fatal(verdict)
 			}
 		},
@@ -70,7 +71,7 @@ func (r *kafkaRun) record(op check.Op) {
 func (r *kafkaRun) produce(ctx context.Context, m *weirtest.Machine, id int32) {
 	client := r.connect(r.t, r.w.Addrs(), m)
 	defer client.close()
-	for sequence := uint32(1); sequence <= messages; sequence++ {
+	for sequence, acknowledged := uint32(1), 0; acknowledged < messages; sequence++ {
 		value := check.ValueOf(id, sequence)
 		call := now()
 		offset, attempts, err := client.produce(ctx, encode(value))
@@ -81,6 +82,8 @@ func (r *kafkaRun) produce(ctx context.Context, m *weirtest.Machine, id int32) {
 		})
 		if err != nil {
 			time.Sleep(retryPause)
+		} else {
+			acknowledged++
 		}
 		time.Sleep(pace)
 		call = now()

@@ -71,7 +71,7 @@ func testQueue(t *testing.T, protocol weirtest.Protocol, connect queueLibrary) {
 }
 
 func (r *queueRun) produce(ctx context.Context, client queueClient, m *weirtest.Machine, id int32) {
-	for sequence := uint32(1); sequence <= messages; sequence++ {
+	for sequence, confirmed := uint32(1), 0; confirmed < messages; sequence++ {
 		send := check.QueueSend{
 			Queue: queueName, Value: check.ValueOf(id, sequence), Outcome: check.Unknown, Call: now(), Return: check.NoReturn,
 		}
@@ -89,6 +89,8 @@ func (r *queueRun) produce(ctx context.Context, client queueClient, m *weirtest.
 		r.mu.Unlock()
 		if err != nil {
 			time.Sleep(retryPause)
+		} else {
+			confirmed++
 		}
 		time.Sleep(pace)
 	}
@@ -134,7 +136,7 @@ func (r *queueRun) judge() {
 	if verdict := check.JudgeFeatures(&check.History{Features: check.Features{Queues: &r.history}}); !verdict.OK() {
 		r.t.Fatal(verdict)
 	}
-	if len(r.history.Deliveries) < messages/4 {
+	if len(r.history.Deliveries) < producers*messages {
 		r.t.Fatalf("only %d messages were delivered, which shows nothing", len(r.history.Deliveries))
 	}
 }

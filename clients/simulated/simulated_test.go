@@ -4,7 +4,6 @@ package simulated
 
 import (
 	"context"
-	"os"
 	"strconv"
 	"testing"
 	"time"
@@ -15,7 +14,7 @@ import (
 
 const (
 	producers = 2
-	// messages is how many each producer sends, with pace between two.
+	// messages is how many of each producer must be confirmed, with pace between two.
 	messages = 40
 	pace     = 20 * time.Millisecond
 	// retryPause is between two attempts to connect.
@@ -29,12 +28,6 @@ func onBothWALs(t *testing.T, app weirtest.App) {
 			app.VolumeWAL = kind == "volume"
 			weirtest.SimulateApp(t, app)
 		})
-	}
-}
-
-func requireExactMode(t *testing.T) {
-	if os.Getenv("WEIRTEST_EXACT") == "" {
-		t.Skip("this client waits for mutexes across requests, so it needs exact mode")
 	}
 }
 

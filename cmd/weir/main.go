@@ -19,6 +19,9 @@ func main() {
 		if !errors.Is(err, cli.ErrSaid) {
 			fmt.Fprintln(cli.EscapingWriter{Writer: os.Stderr}, "weir: "+err.Error())
 		}
+		if exit, hasStatus := errors.AsType[*cli.ExitError](err); hasStatus {
+			os.Exit(exit.Status)
+		}
 		os.Exit(1)
 	}
 }

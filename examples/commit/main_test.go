@@ -25,7 +25,7 @@ func TestEveryOrderIsShipped(t *testing.T) {
 		}
 		require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
 	}
-	weirtest.SimulateApp(t, weirtest.App{Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
+	weirtest.SimulateApp(t, weirtest.App{Exact: true, Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
 		var shipped sync.Map
 		isShipped := func(order string) bool {
 			_, ok := shipped.Load(order)

@@ -63,10 +63,10 @@ var libraries = map[string][]string{
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
-		"cmd/weir/internal/server", "cmd/weir/internal/tools",
+		"cmd/weir/internal/server", "cmd/weir/internal/tools", "cmd/weir/internal/devrun",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
-		"cmd/weir/internal/migrate/copier/kafkaio",
+		"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/devrun",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
@@ -148,11 +148,13 @@ var testLibraries = map[string][]string{
 		"cmd/weir/internal/migrate",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node", "cmd/weir"},
-	"github.com/twmb/franz-go/pkg/sasl": {"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir"},
-	"google.golang.org/protobuf":        {"internal/observe/tracing/otlp", "broker", "cmd/weir"},
-	"github.com/go-jose/go-jose/v4":     {"node"},
-	"github.com/aws/aws-sdk-go-v2":      {"broker/internal/messaging/sqs"},
-	"github.com/spf13/pflag":            {"cmd/weir"},
+	"github.com/twmb/franz-go/pkg/sasl": {
+		"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir", "weirtest",
+	},
+	"google.golang.org/protobuf":    {"internal/observe/tracing/otlp", "broker", "cmd/weir"},
+	"github.com/go-jose/go-jose/v4": {"node"},
+	"github.com/aws/aws-sdk-go-v2":  {"broker/internal/messaging/sqs"},
+	"github.com/spf13/pflag":        {"cmd/weir"},
 
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},
 }

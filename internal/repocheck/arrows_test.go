@@ -243,7 +243,10 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/harness/reference/page": {level: 64, may: []string{"internal/harness/reference"}},
 	"weirtest":                        {level: 71, below: true},
 
-	"weirtest/exact":               {level: 0},
+	"internal/appfault":            {level: 0},
+	"weirtest/exact":               {level: 1, may: []string{"weirtest/internal/exactgo"}},
+	"weirtest/setup":               {level: 0},
+	"weirtest/internal/exactgo":    {level: 0},
 	"weirtest/internal/trial":      {level: 0},
 	"weirtest/internal/bridge":     {level: 61, may: []string{"host", "sim"}},
 	"weirtest/internal/appcluster": {level: 70, below: true},
@@ -310,6 +313,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"cmd/weir/internal/cli":     {level: 70, below: true},
 	"cmd/weir/internal/clitest": {level: 71, below: true},
 	"cmd/weir/internal/admin":   {level: 71, below: true},
+	"cmd/weir/internal/devrun":  {level: 71, below: true},
 	"cmd/weir/internal/server":  {level: 72, below: true},
 	"cmd/weir/internal/tools":   {level: 73, below: true},
 

@@ -84,6 +84,15 @@ func (r *route) reach() error {
 	return err
 }
 
+// Older releases of franz-go have no names for these error codes. weirtest links this package, and must compile with the
+// release that a user's service has.
+const (
+	codeInvalidRecordState       = 121
+	codeShareSessionNotFound     = 122
+	codeInvalidShareSessionEpoch = 123
+	codeRebootstrapRequired      = 129
+)
+
 // ask repeats a request until its error code is 0 or among those that the caller handles, or the client is evicted.
 func ask[R kmsg.Response](r *route, req kmsg.Request, codeOf func(R) int16, handled ...*kerr.Error) (R, error) {
 	for {

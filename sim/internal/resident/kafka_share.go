@@ -49,7 +49,10 @@ func (s *shareConsumer) heartbeat() error {
 }
 
 // sessionEnds are the errors with which a broker says that the session or its locks are gone.
-var sessionEnds = []*kerr.Error{kerr.ShareSessionNotFound, kerr.InvalidShareSessionEpoch, kerr.InvalidRecordState}
+var sessionEnds = []*kerr.Error{
+	kerr.TypedErrorForCode(codeShareSessionNotFound), kerr.TypedErrorForCode(codeInvalidShareSessionEpoch),
+	kerr.TypedErrorForCode(codeInvalidRecordState),
+}
 
 // advance moves on in the session, or prepares a new one if the response has ended it.
 func (s *shareConsumer) advance(code int16) error {

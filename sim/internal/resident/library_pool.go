@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/host"
@@ -121,7 +120,7 @@ func (p *pool) refresh() {
 }
 
 func (p *pool) learn(resp *kmsg.MetadataResponse) {
-	if resp.ErrorCode == kerr.RebootstrapRequired.Code {
+	if resp.ErrorCode == codeRebootstrapRequired {
 		p.rebootstrap()
 		return
 	}

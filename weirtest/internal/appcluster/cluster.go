@@ -3,6 +3,7 @@ package appcluster
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
 
 // The ports of every broker.
@@ -24,7 +26,9 @@ const (
 	SQSPort      = "9324"
 	MNSPort      = "9325"
 	RemotingPort = "9876"
-	clusterPort  = "9192"
+	// AdminPort serves Kafka's protocol without a login.
+	AdminPort   = "9093"
+	clusterPort = "9192"
 )
 
 const (
@@ -45,8 +49,10 @@ type Config struct {
 	VolumeWAL bool
 	Epoch     time.Time // the wall time of the start
 	Log       io.Writer // of the nodes; nil discards it
-	// Note is told of each fault, and of each step of the cluster's recovery.
-	Note func(text string)
+	// User, unless empty, makes the clients of Kafka, MQTT and AMQP log in with Password.
+	User, Password string
+	// Note is told of each step of the cluster's recovery, and Refused of each login that a broker refuses.
+	Note, Refused func(text string)
 }
 
 // Cluster is some brokers and a dedicated controller, which no fault hits.
@@ -54,7 +60,9 @@ type Cluster struct {
 	World      *sim.World
 	cfg        Config
 	controller *member
-	brokers    []*member // by id, from 1
+	brokers    []*member // a replacement takes the place of its predecessor
+	members    []*member // every broker that there has been
+	isolated   []string  // machines of the application, each as often as it has been cut off
 	outagesEnd host.Time // when the last outage of the store ends
 }
 
@@ -64,6 +72,8 @@ type member struct {
 	cfg       node.Config
 	up        *node.Node // nil unless it serves, and is not leaving
 	noticedAt host.Time  // when it got its termination notice; 0 if it has none
+	place     int        // in Cluster.brokers
+	isSlowed  bool       // a fault pauses it
 }
 
 func (m *member) String() string { return strings.TrimSuffix(m.Name(), Domain) }
@@ -73,18 +83,37 @@ func Start(cfg Config) (*Cluster, error) {
 	world := sim.Config{Seed: cfg.Seed, Epoch: cfg.Epoch, Log: cfg.Log, KeepCryptoRand: true}
 	world.Store.Latency = sim.Latency{Min: storeRequest * 2 / 5, Max: storeRequest * 3 / 5} // each way
 	world.Limit = host.Time(formTimeout)                                                    // of Run only
-	c := &Cluster{World: sim.New(world), cfg: cfg}
+	world.Net.Stall = bridge.SilenceTimeout                                                 // the default would end a silence before the clients' own timeouts do
+	if cfg.User != "" {
+		world.OnLog = func(machine string, r slog.Record) { reportRefusedLogin(machine, r, cfg.Refused) }
+	}
+	c := &Cluster{World: sim.New(world), cfg: cfg, brokers: make([]*member, cfg.Brokers)}
 	c.controller = c.newMember("controller", controllerID, rpc.RoleController)
 	c.controller.cfg.Form = true
-	c.boot(c.controller)
-	for id := int32(1); id <= int32(cfg.Brokers); id++ {
-		m := c.newMember(fmt.Sprint("broker", id), id, rpc.RoleBroker)
-		m.cfg.ObjectWAL = !cfg.VolumeWAL
-		m.cfg.Listeners = listenersOf(m.Name())
-		c.brokers = append(c.brokers, m)
-		c.boot(m)
+	c.boot(c.controller, nil)
+	for place := range c.brokers {
+		c.boot(c.newBroker(place), nil)
 	}
 	return c, c.World.Run(c.IsWhole)
+}
+
+// newBroker puts a machine with a new name and a new node id in a place.
+func (c *Cluster) newBroker(place int) *member {
+	id := int32(len(c.members) + 1)
+	if id >= controllerID {
+		id++
+	}
+	m := c.newMember(fmt.Sprint("broker", id), id, rpc.RoleBroker)
+	m.place = place
+	m.cfg.ObjectWAL = !c.cfg.VolumeWAL
+	m.cfg.Listeners = listenersOf(m)
+	if c.cfg.User != "" {
+		requireLogin(&m.cfg, c.cfg.User, c.cfg.Password)
+	}
+	c.brokers[place] = m
+	c.members = append(c.members, m)
+	c.World.Partition(c.isolated, []string{m.Name()})
+	return m
 }
 
 // newMember has a server's default settings. Only its sizes are smaller, because those cost time to simulate.
@@ -103,16 +132,19 @@ func (c *Cluster) newMember(name string, id int32, roles rpc.Roles) *member {
 	return m
 }
 
-func listenersOf(machine string) broker.Listeners {
-	on := func(port string) []broker.Listener { return []broker.Listener{{Listen: machine + ":" + port}} }
+func listenersOf(m *member) broker.Listeners {
+	on := func(port string) []broker.Listener {
+		return []broker.Listener{{Listen: m.Name() + ":" + port, AdvertiseHost: bootstrapHost(m.place)}}
+	}
 	return broker.Listeners{
+		Name: "CLIENTS", More: []broker.Listener{{Name: "ADMIN", Listen: m.Name() + ":" + AdminPort}},
 		HTTP: nethttp.Framing{},
 		MQTT: on(MQTTPort), AMQP: on(AMQPPort), SQS: on(SQSPort), MNS: on(MNSPort), Remoting: on(RemotingPort),
 	}
 }
 
-// boot starts a node, and fails the world if that exits by itself.
-func (c *Cluster) boot(m *member) {
+// boot starts a node, and fails the world if that exits by itself. It calls onServing, unless nil, once the node serves.
+func (c *Cluster) boot(m *member, onServing func()) {
 	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
 	m.noticedAt = 0
 	m.Boot(func(h host.Host, sc *host.Scope) {
@@ -121,8 +153,8 @@ func (c *Cluster) boot(m *member) {
 		up, err := node.Start(sc, h, cfg)
 		if err == nil {
 			m.up = up
-			if m.Incarnation() > 1 {
-				c.cfg.Note(fmt.Sprintf("%s serves again", m))
+			if onServing != nil {
+				onServing()
 			}
 			err = up.Failed(sc)
 		}
@@ -143,21 +175,15 @@ func (c *Cluster) judgeExit(m *member, err error) {
 	}
 }
 
-// Hosts returns the host names of the brokers, in the order of their ids. Any goroutine may call it.
-func (c *Cluster) Hosts() []string {
-	hosts := make([]string, len(c.brokers))
-	for i, m := range c.brokers {
-		hosts[i] = m.Name()
-	}
-	return hosts
-}
-
-// IsWhole reports whether every broker serves and every partition has a leader.
+// IsWhole reports whether every broker serves and every partition has one of them as its leader.
 func (c *Cluster) IsWhole() bool {
-	if c.controller.up == nil || slices.ContainsFunc(c.brokers, func(m *member) bool { return m.up == nil }) {
+	isAway := func(m *member) bool { return m.up == nil || !m.up.Health().Ready }
+	if c.controller.up == nil || slices.ContainsFunc(c.brokers, isAway) {
 		return false
 	}
-	return !slices.ContainsFunc(c.partitions(), func(p partition) bool { return !p.Owned })
+	return !slices.ContainsFunc(c.partitions(), func(p partition) bool {
+		return !p.Owned || !slices.ContainsFunc(c.brokers, func(m *member) bool { return m.cfg.NodeID == p.Owner })
+	})
 }
 
 // partition is the controller's view of one.
@@ -181,9 +207,4 @@ func (c *Cluster) partitions() (list []partition) {
 		}
 	})
 	return list
-}
-
-// brokerAt returns the broker that listens on an address.
-func (c *Cluster) brokerAt(addr string) *member {
-	return c.brokers[slices.IndexFunc(c.brokers, func(m *member) bool { return strings.HasPrefix(addr, m.Name()+":") })]
 }

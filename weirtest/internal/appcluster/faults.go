@@ -2,166 +2,197 @@ package appcluster
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/internal/appfault"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
 
-const (
-	// spotNotice is the warning that EC2 gives, and noticeDrain the default of --notice-drain.
-	spotNotice  = 2 * time.Minute
-	noticeDrain = 100 * time.Second
-	// shortNotice ends the machine in the middle of its drain.
-	shortNotice = 100 * time.Millisecond
-)
+// Faults says what an Injector may do.
+type Faults struct {
+	Kinds appfault.Kind
+	// Numbers, unless nil, are the only faults of the plan that may happen.
+	Numbers       []int
+	LongestOutage time.Duration
+	// StableAddresses gives the replacement of a lost machine the name and the node id of that.
+	StableAddresses bool
+	// WithoutSilence has every machine that is lost reset its connections and refuse new ones.
+	WithoutSilence bool
+	// Instances returns the processes of the application that a fault may hit now.
+	Instances func() []Instance
+	// OnFault is told of each fault that happens. One that finds no target does not.
+	OnFault func(f appfault.Fault, text string)
+}
 
-// Injector carries out a plan.
+// Instance is a running process of the application.
+type Instance struct {
+	Client *bridge.Client
+	// Crash kills the process, and starts another after some time. The world then calls onRestart.
+	Crash func(absence time.Duration, onRestart func())
+}
+
+// Injector carries out the plan of a seed.
 type Injector struct {
-	cluster   *Cluster
-	plan      []Fault // that have not been set off
-	requests  int
-	stopped   bool
-	proposals int // of moves, which are under way
-	// onFault is told of each fault that happens. One that finds no target does not.
-	onFault func(f Fault, text string)
+	Faults
+	cluster *Cluster
+	plan    *appfault.Plan
+	stopped bool
+	ongoing int // outages
+
+	// The pacers of the three things that can be away.
+	servers, instances *appfault.Pacer
+	links              map[*bridge.Client]*appfault.Pacer
+
+	isMoving   bool
+	nextLongAt host.Time // before which no outage is long
+	lastEnd    host.Time // of the outages so far
 }
 
 // Inject returns an Injector that counts requests from now on.
-func (c *Cluster) Inject(plan []Fault, onFault func(f Fault, text string)) *Injector {
-	return &Injector{cluster: c, plan: plan, onFault: onFault}
+func (c *Cluster) Inject(faults Faults) *Injector {
+	return &Injector{
+		Faults: faults, cluster: c, plan: appfault.NewPlan(c.cfg.Seed, appfault.SomeKinds(c.cfg.Seed, faults.Kinds)),
+		servers: appfault.NewClusterPacer(), links: map[*bridge.Client]*appfault.Pacer{},
+		// A consumer group waits 45 s for a member that has died, and must get some work done after that.
+		instances: &appfault.Pacer{PerEpisode: 2, Recovery: 90 * time.Second, RestRequests: 300},
+	}
 }
 
-// Stop prevents further faults. Those that have happened run their course.
-func (in *Injector) Stop() { in.stopped = true }
+// Stop prevents further faults. Those that have happened run their course, and it returns how long that is to take.
+func (in *Injector) Stop() time.Duration {
+	in.stopped = true
+	return max(0, in.lastEnd.Sub(in.cluster.World.Now()))
+}
+
+// IsStopped reports whether Stop has been called.
+func (in *Injector) IsStopped() bool { return in.stopped }
 
 // HasHealed reports whether the faults that have happened are over.
-func (in *Injector) HasHealed() bool {
-	return in.proposals == 0 && in.cluster.World.Now() >= in.cluster.outagesEnd && in.cluster.IsWhole()
-}
+func (in *Injector) HasHealed() bool { return in.ongoing == 0 && !in.isMoving && in.cluster.IsWhole() }
 
-// CountRequest sets off the faults that wait for the request that the application is about to send.
+// CountRequest sets off the fault that waits for the request that the application is about to send, if any.
 func (in *Injector) CountRequest(link *bridge.Link) {
-	in.requests++
-	for len(in.plan) > 0 && in.plan[0].Request <= in.requests {
-		f := in.plan[0]
-		in.plan = in.plan[1:]
-		target := in.cluster.brokerAt(link.Addr())
-		if f.Kind == LostResponse {
-			link.LoseResponse(func() bool { return in.loseResponse(f, target, link) })
-			continue
+	in.servers.CountRequest()
+	in.instances.CountRequest()
+	in.linkPacer(link.Client()).CountRequest()
+	f, isDue := in.plan.CountRequest()
+	if !isDue || in.Numbers != nil && !slices.Contains(in.Numbers, f.Number) {
+		return
+	}
+	switch f.Kind {
+	case appfault.LostResponse, appfault.HalfResponse:
+		link.LoseResponse(func(size int) (int, bool) { return in.loseResponse(f, link, size) })
+	case appfault.Cut, appfault.SlowLink:
+		if f.Rand().IntN(2) == 0 { // it holds up this very request
+			f.Delay = 0
 		}
-		in.cluster.World.After(host.Time(f.Delay), func() { in.strike(f, target) })
+		in.after(f.Delay, func() { in.disturbLink(f, link) })
+	case appfault.KillInstance, appfault.CutInstance:
+		in.after(f.Delay, func() { in.strikeInstance(f, link.Client()) })
+	default:
+		in.after(f.Delay, func() { in.strikeCluster(f, in.cluster.brokerOn(link.Peer())) })
 	}
 }
 
-func (in *Injector) loseResponse(f Fault, from *member, link *bridge.Link) bool {
-	if !in.stopped {
-		in.onFault(f, fmt.Sprintf("a response from %s to %s is lost, and the connection resets", from, link.ClientName()))
+func (in *Injector) after(d time.Duration, f func()) { in.cluster.World.After(host.Time(d), f) }
+
+func (in *Injector) linkPacer(c *bridge.Client) *appfault.Pacer {
+	if in.links[c] == nil {
+		in.links[c] = &appfault.Pacer{PerEpisode: 1, Recovery: 2 * time.Second, RestRequests: 20}
 	}
-	return !in.stopped
+	return in.links[c]
 }
 
-func (in *Injector) strike(f Fault, target *member) {
-	rng := rand.New(rand.NewPCG(f.Choice, 0))
-	// The broker that a client talks to need not be the one that holds its partition or its session.
-	if rng.IntN(3) == 0 {
-		target = in.cluster.brokers[rng.IntN(len(in.cluster.brokers))]
-	}
-	switch {
-	case in.stopped:
-	case f.Kind == StoreOutage:
-		in.stopStore(f)
-	case f.Kind == Move:
-		in.move(f, target, rng)
-	case target.up == nil:
-	case f.Kind == Crash:
-		in.onFault(f, fmt.Sprintf("%s crashes, and restarts after %v", target, f.Lasts))
-		in.crash(target, f.Lasts)
-	case f.Kind == SpotRelease:
-		in.release(f, target, rng)
-	}
+// outage is a fault that lasts.
+type outage struct {
+	appfault.Fault
+	end func() // must be called once it is over
 }
 
-func (in *Injector) stopStore(f Fault) {
+// longOutageShare is the part of the time that long outages may take, as one in so many.
+const longOutageShare = 5
+
+// begin returns a fault with its final length, unless the faults have ended or its pacer asks for a rest.
+func (in *Injector) begin(f appfault.Fault, pacer *appfault.Pacer) (_ outage, hasBegun bool) {
 	world := in.cluster.World
-	in.onFault(f, fmt.Sprintf("the object store does not respond for %v", f.Lasts))
-	world.Inject(fault.Step{Kind: fault.StoreOutage, Target: sim.StoreNode, For: f.Lasts})
-	in.cluster.outagesEnd = max(in.cluster.outagesEnd, world.Now().Add(f.Lasts+1))
+	if in.stopped || !pacer.Begin(f, world.Now().Sub(0)) {
+		return outage{}, false
+	}
+	f.Lasts = min(f.Lasts, in.LongestOutage)
+	long := time.Duration(f.LongShare * float64(in.LongestOutage)).Round(time.Millisecond)
+	if long > f.Lasts && world.Now() >= in.nextLongAt {
+		f.Lasts = long
+		in.nextLongAt = world.Now().Add(longOutageShare * long)
+	}
+	in.ongoing++
+	in.lastEnd = max(in.lastEnd, world.Now().Add(f.Lasts))
+	return outage{f, func() {
+		in.ongoing--
+		pacer.End(world.Now().Sub(0))
+	}}, true
 }
 
-// crash ends a broker's process. Its machine refuses connections until the restart.
-func (in *Injector) crash(m *member, absence time.Duration) {
-	m.up = nil
-	m.Kill()
-	m.Boot(nil)
-	in.cluster.World.After(host.Time(absence), func() { in.cluster.boot(m) })
+func (in *Injector) loseResponse(f appfault.Fault, link *bridge.Link, size int) (arriving int, isLost bool) {
+	if in.stopped {
+		return 0, false
+	}
+	from, to := in.cluster.brokerOn(link.Peer()), link.Client().Name()
+	if f.Kind == appfault.LostResponse || size == 1 {
+		in.OnFault(f, fmt.Sprintf("a response from %s to %s is lost, and the connection resets", from, to))
+		return 0, true
+	}
+	arriving = 1 + f.Rand().IntN(size-1)
+	in.OnFault(f, fmt.Sprintf("a response from %s to %s is lost after %d of its bytes, and the connection resets",
+		from, to, arriving))
+	return arriving, true
 }
 
-// release has a broker drain, and takes its machine away when the drain or the notice ends. The replacement has the
-// same address.
-func (in *Injector) release(f Fault, m *member, rng *rand.Rand) {
-	notice := spotNotice
-	if rng.IntN(3) == 0 {
-		notice = shortNotice
+// disturbLink cuts or slows the path between the two machines of a connection.
+func (in *Injector) disturbLink(f appfault.Fault, link *bridge.Link) {
+	client, broker := link.Client(), in.cluster.brokerOn(link.Peer())
+	o, hasBegun := in.begin(f, in.linkPacer(client))
+	if !hasBegun {
+		return
 	}
-	in.onFault(f, fmt.Sprintf("%s gets a spot termination notice of %v", m, notice))
-	up := m.up
-	m.up = nil
-	m.noticedAt = in.cluster.World.Now()
-	incarnation := m.Incarnation()
-	end := func(how string) {
-		if m.Incarnation() == incarnation {
-			in.cluster.cfg.Note(fmt.Sprintf("%s %s, and is replaced after %v", m, how, f.Lasts))
-			in.crash(m, f.Lasts)
-		}
+	step := fault.Step{Kind: fault.Partition, Target: broker.Name() + ">" + client.MachineName(), For: o.Lasts}
+	text := fmt.Sprintf("no packet passes between %s and %s for %v", client.Name(), broker, o.Lasts)
+	if f.Kind == appfault.SlowLink {
+		step.Kind = fault.SlowLink
+		step.Arg = f.Choice
+		text = fmt.Sprintf("the link from %s to %s carries at most 32 KiB/s for %v", broker, client.Name(), o.Lasts)
 	}
-	in.cluster.World.After(host.Time(notice), func() { end("loses its machine before its drain is complete") })
-	m.Host().Go(nil, "notice", func(sc *host.Scope) {
-		err := up.Leave(sc, noticeDrain)
-		if sc.Err() == nil && m.Incarnation() == incarnation {
-			in.cluster.judgeExit(m, err)
-		}
-		in.cluster.World.After(0, func() { end("has exited") })
-	})
+	in.OnFault(f, text)
+	in.cluster.World.Inject(step)
+	in.after(o.Lasts+1, o.end)
 }
 
-// move reassigns a partition, if possible one of the given broker's, as the balancer or an operator does.
-func (in *Injector) move(f Fault, from *member, rng *rand.Rand) {
-	c := in.cluster
-	candidates := slices.DeleteFunc(c.partitions(), func(p partition) bool { return !p.Owned })
-	isElsewhere := func(p partition) bool { return p.Owner != from.cfg.NodeID }
-	if own := slices.DeleteFunc(slices.Clone(candidates), isElsewhere); len(own) > 0 {
-		candidates = own
-	}
-	// An internal topic has many partitions, most of which an application never uses.
-	if used := slices.DeleteFunc(slices.Clone(candidates), partition.isInternal); len(used) > 0 && rng.IntN(4) > 0 {
-		candidates = used
-	}
+// strikeInstance hits the instance that has sent a request, or another if that one is not to be hit.
+func (in *Injector) strikeInstance(f appfault.Fault, sender *bridge.Client) {
+	candidates := in.Instances()
 	if len(candidates) == 0 {
 		return
 	}
-	p := candidates[rng.IntN(len(candidates))]
-	others := slices.DeleteFunc(slices.Clone(c.brokers), func(m *member) bool {
-		return m.up == nil || m.cfg.NodeID == p.Owner
-	})
-	if len(others) == 0 {
+	i := slices.IndexFunc(candidates, func(c Instance) bool { return c.Client == sender })
+	if i < 0 {
+		i = f.Rand().IntN(len(candidates))
+	}
+	target := candidates[i]
+	o, hasBegun := in.begin(f, in.instances)
+	if !hasBegun {
 		return
 	}
-	to := others[rng.IntN(len(others))]
-	in.proposals++
-	c.controller.Host().Go(nil, "operator", func(sc *host.Scope) {
-		defer func() { in.proposals-- }()
-		move := &metadatapb.BeginMove{Stream: p.Stream, LeaderEpoch: p.LeaderEpoch, To: &to.cfg.NodeID}
-		result, err := c.controller.up.Metadata().Propose(sc, metadata.NewCommand(move))
-		if err == nil && result.GetRefusal() == metadatapb.Refusal_REFUSAL_NONE {
-			in.onFault(f, fmt.Sprintf("partition %s moves from broker%d to %s", p, p.Owner, to))
-		}
+	if f.Kind == appfault.KillInstance {
+		in.OnFault(f, fmt.Sprintf("%s is killed, and starts again after %v", target.Client.Name(), o.Lasts))
+		target.Crash(o.Lasts, o.end)
+		return
+	}
+	in.OnFault(f, fmt.Sprintf("%s is cut off from the brokers for %v", target.Client.Name(), o.Lasts))
+	in.cluster.Isolate(target.Client.MachineName())
+	in.after(o.Lasts, func() {
+		in.cluster.Reconnect(target.Client.MachineName())
+		o.end()
 	})
 }

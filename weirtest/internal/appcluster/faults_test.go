@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/appfault"
 )
 
 func TestOnlyAStoreOutageExcusesAnErrorAfterANotice(t *testing.T) {
@@ -20,14 +22,17 @@ func TestOnlyAStoreOutageExcusesAnErrorAfterANotice(t *testing.T) {
 			cluster, err := Start(Config{Seed: 1, Brokers: 2, Note: func(text string) { notes.WriteString(text + "\n") }})
 			require.NoError(t, err)
 			defer func() { _ = cluster.World.Close() }()
-			in := cluster.Inject(nil, func(_ Fault, text string) { require.NotContains(t, text, shortNotice.String()) })
+			in := cluster.Inject(Faults{
+				OnFault: func(_ appfault.Fault, text string) { require.NotContains(t, text, shortNotice.String()) },
+			})
+			lasting := func(d time.Duration) outage { return outage{appfault.Fault{Lasts: d}, func() {}} }
 			if c.stopFails {
 				cluster.controller.Kill()
 			}
 			if c.outage {
-				in.stopStore(Fault{Lasts: time.Second})
+				in.stopStore(lasting(time.Second))
 			}
-			in.release(Fault{Lasts: time.Hour}, cluster.brokers[0], rand.New(rand.NewPCG(1, 2)))
+			in.release(lasting(time.Hour), cluster.brokers[0], rand.New(rand.NewPCG(1, 2)))
 			err = cluster.World.Run(func() bool { return strings.Contains(notes.String(), "is replaced") })
 			if c.stopFails && !c.outage {
 				require.ErrorContains(t, err, "broker1 has exited")

@@ -18,6 +18,10 @@ const (
 
 // Bridge advances a bubble and a world in turn.
 type Bridge struct {
+	// Resolve returns the machine that a host name stands for now, and whether there is such a name. The world calls it.
+	// The names of the clients need no entry. By default every name is that of a machine.
+	Resolve func(host string) (machine string, isKnown bool)
+
 	world  *sim.World
 	origin time.Time // the bubble's time at the world's time 0
 
@@ -25,14 +29,19 @@ type Bridge struct {
 	requests  []func()      // of the application, to run in the world
 	requested chan struct{} // wakes the driver
 
-	deliveries []func() // of the world, to run for the application
+	// These belong to the world.
+	deliveries []func()  // to run for the application
+	clients    []*Client // the latest of each name
 }
 
 // New returns a Bridge for a world whose Config.Epoch was the bubble's time when it was created. It must be called in
 // the bubble, whose clock it advances to the world's.
 func New(world *sim.World) *Bridge {
 	time.Sleep(time.Until(world.Wall()))
-	return &Bridge{world: world, origin: time.Now().Add(-world.Now().Sub(0)), requested: make(chan struct{}, 1)}
+	return &Bridge{
+		Resolve: func(host string) (string, bool) { return host, true },
+		world:   world, origin: time.Now().Add(-world.Now().Sub(0)), requested: make(chan struct{}, 1),
+	}
 }
 
 // Step gives each side one turn, and returns the world's failure.

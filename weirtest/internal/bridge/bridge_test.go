@@ -87,7 +87,7 @@ func inBubble(t *testing.T, application func(*testing.T, *rig)) {
 		r.server.Boot(r.boot)
 		require.NoError(t, world.RunUntil(host.Time(time.Second)))
 		b := New(world)
-		r.Client = b.NewClient("application", func(l *Link) { r.onRequest(l) })
+		r.Client = b.NewClient("application", func(l *Link, _ []byte) { r.onRequest(l) })
 		var isDone atomic.Bool
 		go func() {
 			defer isDone.Store(true)
@@ -228,7 +228,7 @@ func TestABrokenConnectionFailsAsASocketDoes(t *testing.T) {
 		"the server dies": func(r *rig) { r.server.Kill() },
 		"the client dies": func(r *rig) { r.Kill() },
 		"the response is lost": func(r *rig) {
-			r.onRequest = func(l *Link) { l.LoseResponse(func() bool { return true }) }
+			r.onRequest = func(l *Link) { l.LoseResponse(func(int) (int, bool) { return 0, true }) }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -261,4 +261,43 @@ func TestADialFailsAsASocketDoes(t *testing.T) {
 			require.ErrorIs(t, err, syscall.ENETDOWN)
 		}
 	})
+}
+
+func TestAHalfResponseIsFollowedByAReset(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.onRequest = func(l *Link) { l.LoseResponse(func(size int) (int, bool) { return size / 2, true }) }
+		c := r.dial(t, echoes)
+		_, err := c.Write([]byte("halfhalf"))
+		require.NoError(t, err)
+		got, err := io.ReadAll(c)
+		require.Equal(t, "half", string(got))
+		require.ErrorIs(t, err, syscall.ECONNRESET)
+	})
+}
+
+func TestKeepAliveFindsAPeerThatHasDisappeared(t *testing.T) {
+	for name, c := range map[string]struct {
+		returns bool
+		want    error
+		after   time.Duration
+	}{
+		"for good":        {false, syscall.ETIMEDOUT, 150 * time.Second},
+		"and is now back": {true, syscall.ECONNRESET, 15 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, r *rig) {
+				conn := r.dial(t, ignores)
+				began := time.Now()
+				r.bridge.Call(func() {
+					r.server.Vanish()
+					if c.returns {
+						r.server.Boot(nil)
+					}
+				})
+				_, err := conn.Read(make([]byte, 1))
+				require.ErrorIs(t, err, c.want)
+				require.Equal(t, c.after, time.Since(began).Round(time.Second), "in virtual time")
+			})
+		})
+	}
 }

@@ -2,26 +2,32 @@ package bridge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 )
 
-// Client is a simulated machine from which the application dials.
+// Client is a simulated machine on which a process of the application runs.
 type Client struct {
 	bridge    *Bridge
 	name      string
+	ip        netip.Addr
 	machine   *sim.Machine
-	onRequest func(*Link)
+	onRequest func(*Link, []byte)
 
 	// These belong to the world.
-	links   []*Link
-	dialing []*dial
+	links    []*Link
+	dialing  []*dial
+	ports    []string // on which it has listened
+	isKilled bool
 }
 
 // dial is a connection attempt.
@@ -30,22 +36,39 @@ type dial struct {
 	result chan error
 }
 
-// NewClient boots a machine. onRequest is called in the world before each piece of data that the application sends.
-// Only the world may call it.
-func (b *Bridge) NewClient(name string, onRequest func(*Link)) *Client {
-	// Two clients may have one name, as a process and its successor do.
+// ErrUnknownAddress is the error of a dial that can never succeed, because nothing in the world has that address.
+var ErrUnknownAddress = errors.New("the address is not in the simulation")
+
+// firstIP begins a range that is reserved for benchmarks (RFC 2544), so no real server has such an address.
+var firstIP = netip.MustParseAddr("198.18.0.1")
+
+// NewClient boots a machine, which other clients reach by its name or its IP address. It takes both over from an
+// earlier client with that name, as the successor of a process does. onRequest is called in the world before each piece
+// of data that the application sends to a machine that is not a client. Only the world may call it.
+func (b *Bridge) NewClient(name string, onRequest func(*Link, []byte)) *Client {
 	machine := b.world.Machine(fmt.Sprint("client", len(b.world.Machines())))
 	machine.Boot(nil)
-	return &Client{bridge: b, name: name, machine: machine, onRequest: onRequest}
+	c := &Client{bridge: b, name: name, ip: firstIP, machine: machine, onRequest: onRequest}
+	for i, other := range b.clients {
+		if other.name == name {
+			b.clients[i] = c
+			return c
+		}
+		c.ip = c.ip.Next()
+	}
+	b.clients = append(b.clients, c)
+	return c
 }
+
+// Name returns the name that the client was given.
+func (c *Client) Name() string { return c.name }
 
 // MachineName returns the client's name in the simulated network.
 func (c *Client) MachineName() string { return c.machine.Name() }
 
-// Dial connects to a listener of the world. Only the application may call it.
+// Dial connects to a listener of the world or of a client. Only the application may call it.
 func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	link := &Link{client: c}
-	link.conn = newConn(address(c.MachineName()+":0"), address(addr), func() { c.bridge.Post(link.wake) })
+	link := c.newLink(address(c.ip.String()+":0"), address(addr))
 	err := ctx.Err()
 	if err == nil {
 		d := &dial{link: link, result: make(chan error, 1)}
@@ -63,27 +86,84 @@ func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return link.conn, nil
 }
 
+func (c *Client) newLink(local, remote address) *Link {
+	link := &Link{client: c}
+	link.conn = newConn(local, remote, func() { c.bridge.Post(link.wake) })
+	return link
+}
+
 func (c *Client) beginDial(d *dial) {
 	c.dialing = append(c.dialing, d)
-	if !c.machine.Alive() {
+	if c.isKilled {
 		c.endDial(d, errKilled)
 		return
 	}
 	h := c.machine.Host()
 	h.Go(nil, "application.send", func(sc *host.Scope) {
-		socket, err := h.Network().Dial(sc, d.link.Addr())
-		if err != nil {
-			c.endDial(d, socketError("connect", err))
-			return
+		socket, err := c.connect(h, sc, d.link)
+		c.endDial(d, err)
+		if err == nil {
+			d.link.run(h, sc, socket)
 		}
-		d.link.socket = socket
-		d.link.sender = h.Parker()
-		d.link.receiver = h.Parker()
-		c.links = append(c.links, d.link)
-		c.endDial(d, nil)
-		h.Go(nil, "application.receive", d.link.receive)
-		d.link.send(sc)
 	})
+}
+
+// connectTimeout stands for the timeout of a library's own dialer, which is lost when the library is given another.
+// It is that of franz-go and of kafka-go's reader.
+const connectTimeout = 10 * time.Second
+
+// connect tries again while the peer does not respond, as TCP repeats its SYN.
+func (c *Client) connect(h host.Host, sc *host.Scope, link *Link) (host.Conn, error) {
+	for givesUpAt := h.Now().Add(connectTimeout); ; {
+		addr, err := c.resolve(link)
+		if err != nil {
+			return nil, err
+		}
+		socket, err := h.Network().Dial(sc, addr)
+		if err == nil {
+			return socket, nil
+		}
+		_, isAbandoned := link.conn.pending()
+		if !errors.Is(err, host.ErrTimeout) || isAbandoned || h.Now() >= givesUpAt {
+			return nil, socketError("connect", err)
+		}
+	}
+}
+
+// resolve returns the address in the simulated network that a link leads to now.
+func (c *Client) resolve(link *Link) (string, error) {
+	name, port, err := net.SplitHostPort(link.Addr())
+	if err != nil {
+		return "", ErrUnknownAddress
+	}
+	if peer := c.findClient(name, port); peer != nil {
+		link.isToClient = true
+		return peer.MachineName() + ":" + port, nil
+	}
+	machine, isKnown := c.bridge.Resolve(name)
+	if !isKnown {
+		return "", ErrUnknownAddress
+	}
+	return machine + ":" + port, nil
+}
+
+// findClient returns the client that has an address, if any. A local port on which the client has never listened is
+// more likely the default address of a real server.
+func (c *Client) findClient(name, port string) *Client {
+	if isLocal(name) && slices.Contains(c.ports, port) {
+		return c
+	}
+	for _, other := range c.bridge.clients {
+		if other.name == name || other.ip.String() == name {
+			return other
+		}
+	}
+	return nil
+}
+
+func isLocal(name string) bool {
+	ip := net.ParseIP(name)
+	return name == "" || name == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
 var errKilled = os.NewSyscallError("connect", syscall.ENETDOWN)
@@ -98,8 +178,9 @@ func (c *Client) forget(l *Link) {
 }
 
 // Kill resets the client's connections at both ends, drops what it has not sent or read, and fails every later dial.
-// Only the world may call it.
+// Its machine refuses connections from then on. Only the world may call it.
 func (c *Client) Kill() {
+	c.isKilled = true
 	for _, l := range c.links {
 		l.deliver(func() { l.conn.received = nil })
 		l.breakReads(socketError("read", host.ErrReset))
@@ -108,4 +189,5 @@ func (c *Client) Kill() {
 		c.endDial(d, errKilled)
 	}
 	c.machine.KillWith(sim.KeepUnsynced)
+	c.machine.Boot(nil)
 }

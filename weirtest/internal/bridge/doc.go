@@ -6,6 +6,9 @@
 // and delivers its results one by one. The world therefore never sees an application that is halfway through a
 // reaction.
 //
+// The application's machines can dial the world's listeners and each other's, and [ServeTLS] ends TLS in front of a
+// connection.
+//
 // The package knows nothing of brokers and injects no faults by itself.
 //
 // Concurrency: the world belongs to the driver. Each function says whether the application may call it.

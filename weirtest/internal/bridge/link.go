@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
@@ -19,19 +21,54 @@ type Link struct {
 	conn   *conn
 	socket host.Conn
 
+	peer            *sim.Machine
+	peerIncarnation int
+	isToClient      bool // its peer is another machine of the application
+
 	sender, receiver host.Parker
-	undelivered      int         // bytes that were received in this turn of the world
-	losesResponse    func() bool // see LoseResponse
+	undelivered      int // bytes that were received in this turn of the world
+	hasSent          bool
+	loss             Loss // see LoseResponse
 }
+
+// Loss decides whether a response of some size is lost, and how many of its bytes still arrive.
+type Loss func(size int) (arriving int, isLost bool)
+
+// Go's dialers and listeners turn TCP keepalive on, with these settings.
+const (
+	keepAliveInterval = 15 * time.Second
+	keepAliveProbes   = 9
+	// SilenceTimeout is how long a connection survives a peer that does not respond.
+	SilenceTimeout = keepAliveProbes * keepAliveInterval
+)
 
 // Addr returns the address that the application has dialed.
 func (l *Link) Addr() string { return string(l.conn.remote) }
 
-// ClientName returns the name of the Client that has dialed.
-func (l *Link) ClientName() string { return l.client.name }
+// Client returns the Client at the application's end.
+func (l *Link) Client() *Client { return l.client }
 
-// LoseResponse asks lose when the next bytes arrive. If it agrees, they are dropped and the connection is reset.
-func (l *Link) LoseResponse(lose func() bool) { l.losesResponse = lose }
+// Peer returns the machine at the other end.
+func (l *Link) Peer() *sim.Machine { return l.peer }
+
+// HasSent reports whether the application's first bytes have left.
+func (l *Link) HasSent() bool { return l.hasSent }
+
+// LoseResponse asks loss when the next bytes arrive. If they are lost, the connection is reset.
+func (l *Link) LoseResponse(loss Loss) { l.loss = loss }
+
+// run serves an established connection, until the application closes it or it breaks.
+func (l *Link) run(h host.Host, sc *host.Scope, socket host.Conn) {
+	peer, _, _ := net.SplitHostPort(socket.Peer().Addr) // the simulator has made this address
+	l.socket = socket
+	l.peer = l.client.bridge.world.Machine(peer)
+	l.peerIncarnation = l.peer.Incarnation()
+	l.sender = h.Parker()
+	l.receiver = h.Parker()
+	l.client.links = append(l.client.links, l)
+	h.Go(nil, "application.receive", func(sc *host.Scope) { l.receive(h, sc) })
+	l.send(sc)
+}
 
 func (l *Link) wake() {
 	if l.sender != nil {
@@ -46,7 +83,10 @@ func (l *Link) send(sc *host.Scope) {
 		unsent, closed := l.conn.pending()
 		switch {
 		case len(unsent) > 0:
-			l.client.onRequest(l)
+			if !l.isToClient {
+				l.client.onRequest(l, unsent)
+			}
+			l.hasSent = true
 			if _, err := l.socket.Write(unsent); err != nil {
 				l.breakWrites(socketError("write", err))
 				return
@@ -63,7 +103,7 @@ func (l *Link) send(sc *host.Scope) {
 }
 
 // receive copies from the network while the application's buffer has room.
-func (l *Link) receive(sc *host.Scope) {
+func (l *Link) receive(h host.Host, sc *host.Scope) {
 	defer l.client.forget(l)
 	buffer := make([]byte, socketBuffer/8)
 	for {
@@ -73,12 +113,12 @@ func (l *Link) receive(sc *host.Scope) {
 			}
 			continue
 		}
-		n, err := l.socket.Read(buffer)
-		if lose := l.losesResponse; n > 0 && lose != nil {
-			l.losesResponse = nil
-			if lose() {
+		n, err := l.read(h, buffer)
+		if loss := l.loss; n > 0 && loss != nil {
+			l.loss = nil
+			if arriving, isLost := loss(n); isLost {
 				sim.Reset(l.socket)
-				n, err = 0, host.ErrReset
+				n, err = arriving, host.ErrReset
 			}
 		}
 		if n > 0 {
@@ -87,6 +127,31 @@ func (l *Link) receive(sc *host.Scope) {
 		if err != nil {
 			l.breakReads(socketError("read", err))
 			return
+		}
+	}
+}
+
+// read waits for bytes, and probes the peer meanwhile. Without the probes, a client that has no deadline would wait for
+// ever for a machine that has disappeared, which it does not on a real network.
+func (l *Link) read(h host.Host, buffer []byte) (int, error) {
+	for missedProbes := 0; ; {
+		l.socket.SetDeadlines(h.Now().Add(keepAliveInterval), 0)
+		n, err := l.socket.Read(buffer)
+		if !errors.Is(err, host.ErrTimeout) {
+			return n, err
+		}
+		switch {
+		case !l.peer.Alive() || l.client.bridge.world.Blocked(l.client.MachineName(), l.peer.Name()):
+			missedProbes++
+		case l.peer.Incarnation() != l.peerIncarnation:
+			sim.Reset(l.socket)
+			return 0, host.ErrReset
+		default:
+			missedProbes = 0
+		}
+		if missedProbes > keepAliveProbes {
+			sim.Reset(l.socket)
+			return 0, host.ErrTimeout
 		}
 	}
 }
@@ -129,6 +194,8 @@ func socketError(call string, err error) error {
 		errno = syscall.ECONNREFUSED
 	case errors.Is(err, host.ErrTimeout):
 		errno = syscall.ETIMEDOUT
+	case errors.Is(err, host.ErrInUse):
+		errno = syscall.EADDRINUSE
 	case errors.Is(err, syscall.EPIPE):
 		errno = syscall.EPIPE
 	}

@@ -28,7 +28,7 @@ func newInputLog() (string, error) {
 func adoptInputs(log string) {
 	text, _ := os.ReadFile(log) // a process that has not written it has failed, and failures are not cached
 	_ = os.Remove(log)
-	directory := startDirectory
+	directory := StartDirectory
 	for line := range strings.Lines(string(text)) {
 		operation, name, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		if operation == "getenv" {

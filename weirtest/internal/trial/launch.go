@@ -28,16 +28,17 @@ const (
 	exitGrace = 10 * time.Second
 )
 
-// The test may change its directory and its environment before it launches a run, and the run repeats that.
+// StartDirectory and StartEnvironment are those in which this process began. The test may change both before it
+// launches a run, and the run repeats that.
 var (
-	startDirectory, _ = os.Getwd() // "" makes the process inherit the current one
-	startEnvironment  = os.Environ()
+	StartDirectory, _ = os.Getwd() // "" makes the process inherit the current one
+	StartEnvironment  = os.Environ()
 )
 
-// Launch runs a Spec. The run fails if it reports nothing for stallTimeout of real time. An error means that the
-// process could not be started.
-func Launch(ctx context.Context, spec Spec, stallTimeout time.Duration) (*Outcome, error) {
-	cmd, err := command(ctx, spec)
+// Launch runs a Spec in a build of this test binary. The run fails if it reports nothing for stallTimeout of real time.
+// An error means that the process could not be started.
+func Launch(ctx context.Context, binary string, spec Spec, stallTimeout time.Duration) (*Outcome, error) {
+	cmd, err := command(ctx, binary, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -68,23 +69,22 @@ func Launch(ctx context.Context, spec Spec, stallTimeout time.Duration) (*Outcom
 	exit := cmd.Wait()
 	outcome.Output = output.kept.String()
 	outcome.Failure = cmp.Or(outcome.Failure, state.failure(outcome.Output, exit, stallTimeout))
+	if outcome.Failure != nil && outcome.Failure.Signature == OuterSignature {
+		outcome.Failure = explainOuter(*outcome.Failure, outcome.Output)
+	}
 	return outcome, ctx.Err()
 }
 
-func command(ctx context.Context, spec Spec) (*exec.Cmd, error) {
-	binary, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
+func command(ctx context.Context, binary string, spec Spec) (*exec.Cmd, error) {
 	encoded, err := json.Marshal(spec)
 	if err != nil {
 		return nil, err
 	}
 	args := append(GivenFlags("test.short", "test.timeout", "test.gocoverdir"), "-test.run="+RunPattern(spec.Test))
 	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Dir = startDirectory
+	cmd.Dir = StartDirectory
 	cmd.WaitDelay = exitGrace
-	cmd.Env = append(slices.Clone(startEnvironment),
+	cmd.Env = append(slices.Clone(StartEnvironment),
 		specVariable+"="+string(encoded),
 		// The collector preempts goroutines at moments that differ from run to run. The driver therefore calls it while
 		// they are all blocked, and the limit is only a backstop.
@@ -164,34 +164,6 @@ func follow(process *os.Process, messages <-chan message, outcome *Outcome, stal
 			}
 		}
 	}
-}
-
-var crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
-
-// failure explains a process that did not finish its run.
-func (p progress) failure(output string, exit error, stallTimeout time.Duration) *Failure {
-	switch {
-	case p.finished && strings.Contains(output, "WARNING: DATA RACE"):
-		return &Failure{Signature: "race", Text: "the race detector has found a data race; see the output"}
-	case p.finished && exit != nil:
-		return &Failure{Signature: "outer", Text: "the enclosing test has failed in this seed's process; see the output. " +
-			"Assertions on the t that Setup and Run are given also show in the timeline"}
-	case p.finished:
-		return nil
-	case p.stalled:
-		text := fmt.Sprintf("virtual time has not advanced for %v of real time. %s", stallTimeout, explainStall(output))
-		return &Failure{Signature: "stall", Text: text, Unsupported: true}
-	}
-	if at := crashLine.FindStringIndex(output); at != nil {
-		// The first paragraph is the message, and the second is the stack of its goroutine.
-		paragraphs := strings.SplitN(output[at[0]:], "\n\n", 3)
-		return &Failure{Signature: "panic", Text: strings.Join(paragraphs[:min(2, len(paragraphs))], "\n\n")}
-	}
-	if !p.started {
-		return &Failure{Signature: "not started", Unsupported: true, Text: "each seed runs the test again in a new " +
-			"process, but there the test did not come to this SimulateApp; give it the same name and steps in every run"}
-	}
-	return &Failure{Signature: "exit", Text: fmt.Sprintf("the process exited during the run (%v)", exit)}
 }
 
 func (o *Outcome) add(m message) {

@@ -16,8 +16,10 @@ type Entry struct {
 	At     time.Duration // virtual time since the test's code began
 	Source string
 	Text   string
-	Fault  int  `json:",omitempty"` // the number of the fault that it reports
-	IsLog  bool `json:",omitempty"` // it is a log line, which a short timeline may leave out
+	Fault  int `json:",omitempty"` // the number of the fault that it reports
+	// Request is the request of Run that has set that fault off, from 1.
+	Request int  `json:",omitempty"`
+	IsLog   bool `json:",omitempty"` // it is a log line, which a short timeline may leave out
 }
 
 // Failure is the first thing that went wrong in a run.
@@ -27,6 +29,8 @@ type Failure struct {
 	Text      string
 	// Unsupported says that the application does something that cannot be simulated, whatever the faults.
 	Unsupported bool `json:",omitempty"`
+	// NeedsExactMode says that the run has stalled on something that exact mode can simulate.
+	NeedsExactMode bool `json:",omitempty"`
 }
 
 // Summary is what only a run that has come to its end can tell.
@@ -34,6 +38,10 @@ type Summary struct {
 	Hash     uint64 // of every event of the world, including each byte that the application has sent
 	Virtual  time.Duration
 	Requests int // during Run
+	// SetupRequests came before those, and ExposedRequests are the first of them, before the faults ended.
+	SetupRequests, ExposedRequests int
+	// HasOutlastedFaults says that the faults were ended by the timeout, and not by the test.
+	HasOutlastedFaults bool
 }
 
 // Outcome is everything that a run has reported.
@@ -41,7 +49,7 @@ type Outcome struct {
 	Spec
 	Summary
 	Timeline []Entry
-	Omitted  int      // log lines that were dropped from the start of the timeline
+	Omitted  int      // lines that were dropped from the start of the timeline
 	Failure  *Failure // nil if the run passed
 	Output   string   // the end of the process's standard output and error
 }

@@ -48,5 +48,17 @@ func OnHost[T any](h host.Host, fn func(*host.Scope) (T, error)) (T, error) {
 // ErrSaid ends a command that has already told the user why.
 var ErrSaid = errors.New("already reported")
 
+// ExitError ends a command with another status than 1.
+type ExitError struct {
+	Status int
+	Err    error
+}
+
+// Error implements error.
+func (e *ExitError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the reason.
+func (e *ExitError) Unwrap() error { return e.Err }
+
 // StderrLog is the log of a command that has no host yet.
 func StderrLog() *slog.Logger { return slog.New(slog.NewTextHandler(os.Stderr, nil)) }

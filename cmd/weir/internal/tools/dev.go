@@ -34,10 +34,12 @@ func devCommand() *cobra.Command {
   weir dev notice 2              simulate a spot termination notice
   weir dev cut 1 2               block traffic between two nodes; --one-way: only from 1 to 2
   weir dev heal                  restore all traffic
-  weir dev down                  shut down all nodes gracefully`,
+  weir dev down                  shut down all nodes gracefully
+  weir dev run --seed 7 -- CMD   run a command, such as a test suite, against a cluster that fails`,
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", "weir-dev", "cluster directory")
 	cmd.AddCommand(devUpCommand(&dir), devStatusCommand(&dir), devCutCommand(&dir), devDownCommand(&dir),
+		devRunCommand(&dir),
 		devOrder(&dir, "heal", "", "Restore all blocked traffic"),
 		devOrder(&dir, "kill", " NODE", "Kill a node (SIGKILL)"),
 		devOrder(&dir, "pause", " NODE", "Pause a node (SIGSTOP)"),

@@ -1,10 +1,11 @@
-package main
+package exactgo
 
 import (
 	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +14,7 @@ import (
 )
 
 func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
-	tools, err := findToolchain()
+	tools, err := findToolchain(t.Context(), Place{})
 	require.NoError(t, err)
 	dir := t.TempDir()
 	file, err := writeOverlay(tools.GOROOT, tools.GOVERSION, dir)
@@ -87,4 +88,13 @@ func TestADownloadedToolchainIsReachedThroughALink(t *testing.T) {
 	target, err := os.Readlink(root)
 	require.NoError(t, err)
 	require.Equal(t, "/cache/toolchain", target)
+}
+
+func TestARebuildRepeatsTheFlagsOfItsBuild(t *testing.T) {
+	settings := []debug.BuildSetting{
+		{Key: "-buildmode", Value: "exe"}, {Key: "-ldflags", Value: "-X a.b=c"}, {Key: "-race", Value: "true"},
+		{Key: "-tags", Value: "a,b"}, {Key: "GOOS", Value: "linux"},
+	}
+	require.Equal(t, []string{"-race=true", "-tags=a,b", "-covermode=atomic", "-ldflags=-s -w -X a.b=c"},
+		buildFlags(settings, "atomic"))
 }

@@ -1,4 +1,4 @@
-package main
+package exactgo
 
 import (
 	_ "embed"
@@ -36,6 +36,7 @@ var edits = []edit{
 	{file: "select.go", function: "selectgo", callee: "cheaprandn", replacement: "exactSelectOrder"},
 	{file: "time.go", function: "maybeAdd", callee: "cheaprand", replacement: "exactTimerOrder"},
 	{file: "sema.go", function: "internal_sync_nanotime", callee: "nanotime", replacement: "exactMutexClock"},
+	{file: "chan.go", function: "chanrecv", prologue: "exactAdoptTicker(c);"},
 	{file: "synctest.go", function: "synctestRun", prologue: "exactEnterBubble();"},
 	{file: "proc.go", function: "retake", prologue: "if exact.inBubble { return 0 };"},
 	{file: "proc.go", function: "execute", prologue: "exactResetTick();"},

@@ -1,0 +1,283 @@
+package devrun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/localcluster"
+)
+
+// namedKinds are the faults that a real cluster can have, by the names of --without.
+var namedKinds = []struct {
+	name  string
+	kinds appfault.Kind
+}{
+	{"kills", appfault.Crash},
+	{"notices", appfault.SpotRelease},
+	{"moves", appfault.Move},
+	{"silences", appfault.Pause | appfault.Cut},
+	{"lost-responses", appfault.LostResponse | appfault.HalfResponse},
+}
+
+// KindNames returns what KindsWithout takes.
+func KindNames() (names []string) {
+	for _, k := range namedKinds {
+		names = append(names, k.name)
+	}
+	return names
+}
+
+// KindsWithout returns all kinds of faults but some.
+func KindsWithout(names []string) (kinds appfault.Kind, _ error) {
+	for _, name := range names {
+		if !slices.Contains(KindNames(), name) {
+			return 0, fmt.Errorf("--without %q: use any of %s", name, strings.Join(KindNames(), ", "))
+		}
+	}
+	for _, k := range namedKinds {
+		if !slices.Contains(names, k.name) {
+			kinds |= k.kinds
+		}
+	}
+	return kinds, nil
+}
+
+// injector carries out the plan of a seed. Any goroutine may use it.
+type injector struct {
+	cluster       *localcluster.Cluster
+	events        *timeline
+	mover         *mover
+	longestOutage time.Duration
+	began         time.Time
+
+	ctx     context.Context // ends with the command
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu       sync.Mutex
+	plan     *appfault.Plan
+	pacer    *appfault.Pacer
+	busy     map[int]bool // the brokers in an outage
+	isMoving bool
+	isHealed bool
+	spared   int   // requests while it was healed
+	failure  error // of a fault that has left a broker away
+}
+
+func newInjector(cfg Config, cluster *localcluster.Cluster, events *timeline) (*injector, error) {
+	mover, err := newMover(cluster.Bootstrap())
+	if err != nil {
+		return nil, err
+	}
+	in := &injector{
+		cluster: cluster, events: events, mover: mover, longestOutage: cfg.LongestOutage, began: time.Now(),
+		// Every seed has every kind, because real runs take long and there will be few.
+		plan: appfault.NewPlan(cfg.Seed, cfg.Kinds), pacer: appfault.NewClusterPacer(), busy: map[int]bool{},
+	}
+	in.ctx, in.cancel = context.WithCancel(context.Background())
+	cluster.Net.WatchRequests(in.countRequest)
+	return in, nil
+}
+
+// close abandons the faults that are under way, and returns when none of them can start a node any more.
+func (in *injector) close() {
+	in.mu.Lock()
+	in.cancel()
+	in.mu.Unlock()
+	in.running.Wait()
+	in.mover.close()
+}
+
+func (in *injector) requestCounts() requestCounts {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return requestCounts{exposed: in.plan.Requests(), spared: in.spared}
+}
+
+// healPoll is how often heal looks whether the outages are over.
+const healPoll = 20 * time.Millisecond
+
+// heal prevents further faults, and waits for the end of those that have happened.
+func (in *injector) heal(ctx context.Context) error {
+	in.mu.Lock()
+	in.isHealed = true
+	in.mu.Unlock()
+	for {
+		in.mu.Lock()
+		isCalm := in.pacer.IsCalm() && !in.isMoving
+		failure := in.failure
+		in.mu.Unlock()
+		if failure != nil {
+			return failure
+		}
+		if isCalm && in.mover.hasAllLeaders(ctx) {
+			in.events.note("the faults have ended, and every broker serves")
+			return nil
+		}
+		if !sleep(ctx, healPoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (in *injector) resume() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.isHealed {
+		in.isHealed = false
+		in.events.note("the faults go on")
+	}
+}
+
+// isActive must be called with mu held.
+func (in *injector) isActive() bool { return !in.isHealed && in.ctx.Err() == nil }
+
+func (in *injector) countRequest(r localcluster.Request) {
+	if in.mover.hasDialed(r.From) {
+		return
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.isActive() {
+		in.spared++
+		return
+	}
+	in.pacer.CountRequest()
+	f, isDue := in.plan.CountRequest()
+	broker, _ := strconv.Atoi(r.Link.To) // every proxy of a client leads to a node
+	switch {
+	case !isDue:
+	case f.Kind == appfault.LostResponse || f.Kind == appfault.HalfResponse:
+		r.LoseResponse(func(size int) (int, bool) { return in.loseResponse(f, broker, size) })
+	case f.Kind == appfault.Move && !in.isMoving:
+		in.isMoving = true
+		in.running.Go(func() { in.move(f, broker) })
+	case f.Kind != appfault.Move && !in.busy[broker] && in.pacer.Begin(f, time.Since(in.began)):
+		in.busy[broker] = true
+		in.running.Go(func() { in.runOutage(f, broker) })
+	}
+}
+
+func (in *injector) loseResponse(f appfault.Fault, broker, size int) (arriving int, isLost bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.isActive() {
+		return 0, false
+	}
+	text := fmt.Sprintf("a response from broker %d is lost", broker)
+	if f.Kind == appfault.HalfResponse && size > 1 {
+		arriving = 1 + f.Rand().IntN(size-1)
+		text += fmt.Sprintf(" after %d of its bytes", arriving)
+	}
+	in.events.fault(f, text+", and the connection resets")
+	return arriving, true
+}
+
+func (in *injector) move(f appfault.Fault, broker int) {
+	if text, hasMoved := in.mover.move(in.ctx, int32(broker), f.Rand()); hasMoved {
+		in.events.fault(f, text)
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.isMoving = false
+}
+
+// realDelayShare shortens a fault's delay, which is drawn for an object store that takes 30 ms and not for a local disk.
+const realDelayShare = 8
+
+func (in *injector) runOutage(f appfault.Fault, broker int) {
+	long := time.Duration(f.LongShare * float64(in.longestOutage))
+	f.Lasts = min(max(f.Lasts, long), in.longestOutage).Round(time.Millisecond)
+	var err error
+	if sleep(in.ctx, f.Delay/realDelayShare) {
+		err = in.strike(f, broker)
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if err != nil && in.ctx.Err() == nil {
+		in.failure = fmt.Errorf("broker %d has not come back, which is a bug in weir or its settings: %w", broker, err)
+		in.events.note(in.failure.Error())
+	}
+	in.busy[broker] = err != nil
+	in.pacer.End(time.Since(in.began))
+}
+
+// strike returns once the broker serves again.
+func (in *injector) strike(f appfault.Fault, broker int) error {
+	c := in.cluster
+	switch f.Kind {
+	case appfault.Crash:
+		in.events.fault(f, fmt.Sprintf("broker %d is killed, and restarts after %v", broker, f.Lasts))
+		return errors.Join(c.Kill(broker), in.restart(broker, f.Lasts))
+	case appfault.SpotRelease:
+		in.events.fault(f, fmt.Sprintf("broker %d gets a termination notice", broker))
+		return in.release(broker, f.Lasts)
+	case appfault.Pause:
+		in.events.fault(f, fmt.Sprintf("broker %d stands still for %v", broker, f.Lasts))
+		err := c.Pause(broker)
+		sleep(in.ctx, f.Lasts)
+		return errors.Join(err, c.Resume(broker), in.awaitReady(broker))
+	}
+	in.events.fault(f, fmt.Sprintf("nothing passes between the clients and broker %d for %v", broker, f.Lasts))
+	link := clientLink(broker)
+	c.Cut(link.From, link.To, false)
+	sleep(in.ctx, f.Lasts)
+	c.Net.Set(link, localcluster.Rule{})
+	c.Net.Set(link.Back(), localcluster.Rule{})
+	return nil
+}
+
+// noticePeriod is how long a broker may drain. A drain takes longer only while no other broker can take its partitions.
+const noticePeriod = 10 * time.Second
+
+func (in *injector) release(broker int, absence time.Duration) error {
+	if err := in.cluster.Notice(broker); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(in.ctx, noticePeriod)
+	defer cancel()
+	if in.cluster.Gone(ctx, broker) != nil {
+		_ = in.cluster.Kill(broker) // it may have exited just now
+	}
+	if in.ctx.Err() == nil {
+		in.events.note(fmt.Sprintf("broker %d is gone, and restarts after %v", broker, absence))
+	}
+	return in.restart(broker, absence)
+}
+
+func (in *injector) restart(broker int, absence time.Duration) error {
+	if !sleep(in.ctx, absence) {
+		return in.ctx.Err()
+	}
+	if err := in.cluster.Launch(broker); err != nil {
+		return err
+	}
+	return in.awaitReady(broker)
+}
+
+func (in *injector) awaitReady(broker int) error {
+	ctx, cancel := context.WithTimeout(in.ctx, localcluster.ReadyMax)
+	defer cancel()
+	err := in.cluster.AwaitReady(ctx, broker)
+	if err == nil {
+		in.events.note(fmt.Sprintf("broker %d serves again", broker))
+	}
+	return err
+}
+
+// sleep reports whether the whole time has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,185 @@
+// Package devrun is `weir dev run`: it runs a command against a local cluster, and injects the faults of a seed
+// meanwhile. The plan is that of package appfault, so the command's requests set the faults off. Proxies in front of
+// the brokers count those requests, and lose the responses.
+//
+// Concurrency: Run may be called once in a process, because it takes over the signals.
+package devrun
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/internal/harness/launch"
+	"github.com/weirmq/weir/localcluster"
+)
+
+// Config describes a run.
+type Config struct {
+	// Spec has the nodes and their settings. If its Dir is empty, the run uses a temporary one.
+	Spec          localcluster.Spec
+	Seed          uint64
+	Kinds         appfault.Kind
+	LongestOutage time.Duration
+	Command       []string
+	Repeat        []string  // the command line that has the same faults
+	Report        io.Writer // gets the timeline
+}
+
+// The statuses for failures that are not the command's, as env and timeout have them.
+const (
+	statusNoCluster = 125
+	statusNoCommand = 127
+	statusOfSignals = 128 // plus the signal's number
+)
+
+// Run returns the status with which this process is to exit. An error that comes with the status 0 is one of cfg.
+func Run(ctx context.Context, cfg Config) (status int, _ error) {
+	if cfg.LongestOutage <= 0 {
+		return 0, fmt.Errorf("--longest-outage %v: must be positive", cfg.LongestOutage)
+	}
+	if _, err := exec.LookPath(cfg.Command[0]); err != nil {
+		return statusNoCommand, err
+	}
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, cli.StopSignals()...)
+	defer signal.Stop(signals)
+	cli.DiscardSignal(syscall.SIGPIPE) // the nodes must be removed even if nothing reads the output
+
+	removeDirectory, err := prepareDirectory(&cfg.Spec)
+	if err != nil {
+		return statusNoCluster, err
+	}
+	defer removeDirectory()
+	events := newTimeline()
+	cluster, err := newCluster(cfg.Spec, events)
+	if err != nil {
+		return statusNoCluster, err
+	}
+	defer kill(cluster)
+	starting, stopWatching := signal.NotifyContext(ctx, cli.StopSignals()...)
+	err = cluster.StartAll(starting)
+	stopWatching()
+	select {
+	case sig := <-signals:
+		return statusOfSignals + int(sig.(syscall.Signal)), errors.New("interrupted before the command has started")
+	default:
+	}
+	if err != nil {
+		return statusNoCluster, fmt.Errorf("the cluster has not started: %w", err)
+	}
+	return runUnderFaults(cfg, cluster, events, signals)
+}
+
+func prepareDirectory(spec *localcluster.Spec) (remove func(), err error) {
+	if spec.Dir != "" {
+		if entries, _ := os.ReadDir(spec.Dir); len(entries) > 0 {
+			return nil, fmt.Errorf("--dir %s is not empty; each run needs a new cluster, so name a new directory", spec.Dir)
+		}
+		return func() {}, nil
+	}
+	spec.Dir, err = os.MkdirTemp("", "weir-dev-run-")
+	return func() { _ = os.RemoveAll(spec.Dir) }, err // the system clears what stays
+}
+
+// proxiedProtocols reach the brokers through proxies. RocketMQ's clients would learn the addresses behind those.
+var (
+	proxiedProtocols = []string{"AMQP", "MQTT", "SQS", "MNS"}
+	directProtocols  = []string{"RocketMQ", "Remoting"}
+)
+
+func newCluster(spec localcluster.Spec, events *timeline) (*localcluster.Cluster, error) {
+	spec.ClientProxies = true
+	spec.EndsWithOwner = true
+	for _, protocols := range [][]string{proxiedProtocols, directProtocols} {
+		for _, protocol := range protocols {
+			setting := localcluster.ListenSetting(protocol)
+			spec.Set[setting] = cmp.Or(spec.Set[setting], "127.0.0.1:0")
+		}
+	}
+	return localcluster.New(spec, func(format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); strings.Contains(text, "unexpectedly") {
+			events.note(text)
+		}
+	})
+}
+
+// kill ends the nodes without a drain, because nobody needs their data.
+func kill(cluster *localcluster.Cluster) {
+	for _, id := range cluster.Running() {
+		_ = cluster.Kill(id) // it may have ended meanwhile
+	}
+	cluster.Down()
+}
+
+func runUnderFaults(cfg Config, cluster *localcluster.Cluster, events *timeline, signals <-chan os.Signal) (int, error) {
+	environment, err := openAddresses(cluster)
+	if err != nil {
+		return statusNoCluster, err
+	}
+	faults, err := newInjector(cfg, cluster, events)
+	if err != nil {
+		return statusNoCluster, err
+	}
+	defer faults.close()
+	controlURL, closeControl, err := serveControl(faults)
+	if err != nil {
+		return statusNoCluster, err
+	}
+	defer closeControl()
+
+	events.begin()
+	status, err := runCommand(cfg.Command, append(environment, "WEIRTEST_CONTROL="+controlURL), signals)
+	if err != nil {
+		return statusNoCommand, err
+	}
+	faults.close()
+	events.note(fmt.Sprintf("the command has exited with status %d", status))
+	events.print(cfg.Report, cfg.Seed, faults.requestCounts())
+	fmt.Fprintf(cfg.Report, "\nThis command has the same faults after the same numbers of requests. Their timing is "+
+		"real, and does not repeat:\n    %s\n", shellLine(cfg.Repeat))
+	return status, nil
+}
+
+// openAddresses opens the proxies of the protocols besides Kafka's, and returns the variables with all addresses.
+func openAddresses(cluster *localcluster.Cluster) (environment []string, _ error) {
+	addrs := map[string][]string{}
+	for _, node := range cluster.Nodes() {
+		if !node.Broker {
+			continue
+		}
+		for _, protocol := range directProtocols {
+			addrs[protocol] = append(addrs[protocol], node.Addr(protocol))
+		}
+		for _, protocol := range proxiedProtocols {
+			addr, err := launch.FreeAddr()
+			if err == nil {
+				err = cluster.Net.Proxy(addr, node.Addr(protocol), clientLink(node.ID))
+			}
+			if err != nil {
+				return nil, err
+			}
+			addrs[protocol] = append(addrs[protocol], addr)
+		}
+	}
+	for protocol, list := range addrs {
+		environment = append(environment, "WEIRTEST_"+strings.ToUpper(protocol)+"="+strings.Join(list, ","))
+	}
+	kafka := strings.Join(cluster.Bootstrap(), ",")
+	return append(environment, "KAFKA_BOOTSTRAP_SERVERS="+kafka, "WEIR_BROKER="+kafka,
+		"AWS_ENDPOINT_URL_SQS=http://"+addrs["SQS"][0]), nil
+}
+
+func clientLink(node int) localcluster.Link {
+	return localcluster.Link{From: localcluster.Clients, To: localcluster.NodeEnd(node)}
+}

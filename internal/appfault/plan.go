@@ -1,0 +1,156 @@
+package appfault
+
+import (
+	"math"
+	"math/rand/v2"
+	"time"
+)
+
+// Kind is a kind of fault. Kinds are bits, so a value is also a set of them.
+type Kind uint16
+
+// The kinds.
+const (
+	Crash        Kind = 1 << iota // a broker's process ends, and its connections are reset
+	SilentLoss                    // a broker's machine disappears, and no peer is told
+	Pause                         // a broker stands still, and then goes on
+	SlowBroker                    // a broker stands still most of the time
+	SpotRelease                   // a broker gets a termination notice
+	Move                          // a partition gets another leader
+	LostResponse                  // a connection is reset in the place of a response
+	HalfResponse                  // a connection is reset in the middle of a response
+	Cut                           // nothing passes between one of the application's machines and one broker
+	SlowLink                      // little passes from one broker to one of the application's machines
+	StoreOutage                   // the object store does not respond
+	KillInstance                  // a process of the application ends
+	CutInstance                   // a process of the application reaches no broker
+
+	AllKinds = CutInstance<<1 - 1
+)
+
+// weights say how often each kind is drawn. Those that hit one connection come most often, because they cost the
+// cluster nothing and always meet the request that has set them off.
+var weights = [...]struct {
+	kind   Kind
+	weight int
+}{
+	{Crash, 3}, {SilentLoss, 2}, {Pause, 1}, {SlowBroker, 1}, {SpotRelease, 3}, {Move, 2},
+	{LostResponse, 6}, {HalfResponse, 2}, {Cut, 4}, {SlowLink, 1}, {StoreOutage, 2},
+	{KillInstance, 4}, {CutInstance, 2},
+}
+
+// Fault is one fault of a seed.
+type Fault struct {
+	Number  int // its place in the plan, from 1
+	Kind    Kind
+	Request int           // which of the application's requests sets it off, from 1
+	Delay   time.Duration // from that request to the fault
+	Lasts   time.Duration // how long something is away or slow
+	// LongShare, unless 0, asks for a long outage in the place of Lasts. It is its share of the longest one.
+	LongShare float64
+	// MayOverlap lets an outage begin during another.
+	MayOverlap bool
+	Choice     uint64 // seeds what else the fault has to choose
+}
+
+const (
+	// Each seed draws its widest gap between two faults from this range, in requests. Most gaps are much narrower. The
+	// wide ones let a client finish a recovery that takes many requests, such as a login and a rebalance.
+	leastWidestGap = 16
+	WidestGap      = 128
+	// longestDelay is about the time of a write to the object WAL, so a fault may hit any stage of its request.
+	longestDelay = 80 * time.Millisecond
+	// longestInstanceDelay also reaches the work that an application does between two requests.
+	longestInstanceDelay = time.Second
+	// longestAbsence is more than the lease of a broker, so that some absences end before the failover and some after.
+	longestAbsence = 10 * time.Second
+	// A silence shows only if it outlasts a client's patience, so silences are longer than absences.
+	shortestSilence = 2 * time.Second
+	longestSilence  = 15 * time.Second
+)
+
+// Plan draws the faults of a seed, in the order of their requests.
+type Plan struct {
+	rng           *rand.Rand
+	kinds         []Kind // each as often as its weight says
+	widestGap     float64
+	hasLongOutage bool
+	requests      int
+	next          Fault
+}
+
+// NewPlan returns the plan of a seed, with the given kinds.
+func NewPlan(seed uint64, kinds Kind) *Plan {
+	p := &Plan{rng: rand.New(rand.NewPCG(seed, 1))}
+	p.widestGap = logUniform(p.rng, leastWidestGap, WidestGap)
+	p.hasLongOutage = p.rng.IntN(3) == 0
+	for _, w := range weights {
+		for i := 0; i < w.weight && kinds&w.kind != 0; i++ {
+			p.kinds = append(p.kinds, w.kind)
+		}
+	}
+	if len(p.kinds) > 0 {
+		p.drawNext()
+	}
+	return p
+}
+
+// SomeKinds leaves some of the allowed kinds out for a seed. A bug that needs one kind several times is otherwise rare.
+func SomeKinds(seed uint64, allowed Kind) (kinds Kind) {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	for allowed&AllKinds != 0 && kinds == 0 {
+		for _, w := range weights {
+			if rng.IntN(3) > 0 {
+				kinds |= allowed & w.kind
+			}
+		}
+	}
+	return kinds
+}
+
+// CountRequest counts a request of the application, and returns the fault that it sets off, if any.
+func (p *Plan) CountRequest() (f Fault, isDue bool) {
+	p.requests++
+	if p.requests != p.next.Request {
+		return Fault{}, false
+	}
+	f = p.next
+	p.drawNext()
+	return f, true
+}
+
+// Requests returns how many requests have been counted.
+func (p *Plan) Requests() int { return p.requests }
+
+func (p *Plan) drawNext() {
+	rng := p.rng
+	f := Fault{Number: p.next.Number + 1, Kind: p.kinds[rng.IntN(len(p.kinds))]}
+	// The first gaps are narrower, so that every seed of a short test has faults.
+	widestGap := min(p.widestGap, float64(leastWidestGap*f.Number))
+	f.Request = p.next.Request + int(logUniform(rng, 1, widestGap))
+	f.Delay = drawDuration(rng, time.Millisecond, longestDelay)
+	if f.Kind&(KillInstance|CutInstance) != 0 {
+		f.Delay = drawDuration(rng, time.Millisecond, longestInstanceDelay)
+	}
+	f.Lasts = drawDuration(rng, 500*time.Millisecond, longestAbsence)
+	if f.Kind&(Pause|Cut|CutInstance) != 0 {
+		f.Lasts = drawDuration(rng, shortestSilence, longestSilence)
+	}
+	if p.hasLongOutage && rng.IntN(3) == 0 {
+		f.LongShare = (1 + rng.Float64()) / 2
+	}
+	f.MayOverlap = rng.IntN(2) == 0
+	f.Choice = rng.Uint64()
+	p.next = f
+}
+
+// Rand returns the generator for the choices of a fault.
+func (f Fault) Rand() *rand.Rand { return rand.New(rand.NewPCG(f.Choice, 0)) }
+
+func logUniform(rng *rand.Rand, least, most float64) float64 {
+	return least * math.Pow(most/least, rng.Float64())
+}
+
+func drawDuration(rng *rand.Rand, least, most time.Duration) time.Duration {
+	return time.Duration(logUniform(rng, float64(least), float64(most))).Round(time.Millisecond)
+}

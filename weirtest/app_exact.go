@@ -1,0 +1,82 @@
+package weirtest
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/weirmq/weir/weirtest/internal/exactgo"
+	"github.com/weirmq/weir/weirtest/internal/trial"
+)
+
+// exactBuild is this test binary on the runtime of exact mode. The first test that needs it builds it for all.
+var exactBuild struct {
+	once   sync.Once
+	binary exactgo.Binary
+	err    error
+}
+
+// buildMargin lets a build that is too slow end with an explanation, before the timeout of go test ends it with none.
+const buildMargin = 5 * time.Second
+
+func buildForExactMode(t *testing.T) (exactgo.Binary, error) {
+	exactBuild.once.Do(func() {
+		ctx := context.Background()
+		if deadline, hasDeadline := t.Deadline(); hasDeadline {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, deadline.Add(-buildMargin))
+			defer cancel()
+		}
+		place := exactgo.Place{Dir: trial.StartDirectory, Env: trial.StartEnvironment}
+		exactBuild.binary, exactBuild.err = exactgo.Rebuild(ctx, place)
+		if ctx.Err() != nil {
+			exactBuild.err = errors.New("the timeout of go test has come first. What is compiled so far is in Go's build " +
+				"cache, so run the test again, or raise -timeout")
+		}
+	})
+	return exactBuild.binary, exactBuild.err
+}
+
+// isUnderExactCommand reports whether the command of exact mode has built this test binary.
+func isUnderExactCommand() bool { return os.Getenv(exactgo.Variable) != "" }
+
+// chooseBinary decides which program runs the seeds.
+func (a *appTest) chooseBinary() {
+	a.t.Helper()
+	if a.app.Exact && !isUnderExactCommand() {
+		a.enterExactMode()
+		return
+	}
+	var err error
+	a.isExact = isUnderExactCommand()
+	a.binary, err = os.Executable()
+	a.must(err)
+}
+
+func (a *appTest) enterExactMode() {
+	a.t.Helper()
+	a.t.Log("weirtest: building this package for exact mode; the first time, that compiles all of its dependencies")
+	binary, err := buildForExactMode(a.t)
+	if err != nil {
+		a.t.Fatalf("weirtest: SimulateApp cannot build the test for exact mode: %v", err)
+	}
+	a.isExact = true
+	a.binary, err = binary.Install(a.t.TempDir())
+	a.must(err)
+}
+
+// escapeStall enters exact mode if a run has stalled for the lack of it, and reports whether it has. Which fault makes
+// a library wait for a mutex cannot be foreseen, so a correct test would otherwise begin to fail with a new seed.
+func (a *appTest) escapeStall(o *trial.Outcome) bool {
+	a.t.Helper()
+	if a.isExact || o.Failure == nil || !o.Failure.NeedsExactMode {
+		return false
+	}
+	a.t.Logf("weirtest: seed %d has stalled: %s\n\nThe test begins again in exact mode. With %s, it would not have "+
+		"waited for this stall.", o.Seed, printable(o.Failure.Text), trial.ExactSetting)
+	a.enterExactMode()
+	return true
+}

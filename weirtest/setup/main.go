@@ -1,0 +1,76 @@
+// Command setup creates a module for a service's simulation tests, in the directory simtest of the service's module:
+//
+//	go -C CLONE_OF_WEIR run ./weirtest/setup "$PWD"
+//
+// Go selects the highest version that any module of a build requires. A service that imported weirtest would therefore
+// get weir's versions of their common dependencies, also in production, and test a client library that it does not
+// ship. The new module leaves the service's go.mod alone, and holds each dependency at the version that the service
+// uses. The exceptions are the few modules that the simulated brokers are built from, which the command lists.
+//
+// Run it again after the service's dependencies have changed. It keeps the tests, and whatever else they require. With
+// -check, it changes nothing, and fails if that is due.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+func main() {
+	isCheck := flag.Bool("check", false, "only check that the test module has the service's versions")
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "usage: setup [-check] DIRECTORY_OF_THE_SERVICE")
+		flag.PrintDefaults()
+	}
+	flag.Parse()
+	if flag.NArg() != 1 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	if err := run(flag.Arg(0), *isCheck, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "setup:", err)
+		os.Exit(1)
+	}
+}
+
+func run(dir string, isCheck bool, out io.Writer) error {
+	tests, err := newTestModule(dir)
+	if err != nil {
+		return err
+	}
+	if !isCheck {
+		if err := tests.write(); err != nil {
+			return err
+		}
+	}
+	needed, stray, err := tests.differences()
+	if err != nil {
+		return err
+	}
+	if len(stray) > 0 {
+		return errors.New("the tests would not use the service's versions of these modules:\n" + listChanges(stray) +
+			"In " + tests.dir + ", run: go run " + setupPackage + " ..")
+	}
+	fmt.Fprintf(out, "The tests in %s use the service's versions of its dependencies.\n", tests.dir)
+	if len(needed) > 0 {
+		fmt.Fprintf(out, "The simulated brokers need newer versions of these:\n%s", listChanges(needed))
+	}
+	if !isCheck {
+		fmt.Fprintf(out, "Write your tests in %s, and run them with: go -C %s test\n",
+			filepath.Join(testDirectory, starterFile), testDirectory)
+	}
+	return nil
+}
+
+func listChanges(changes []change) string {
+	var text strings.Builder
+	for _, c := range changes {
+		fmt.Fprintf(&text, "    %s %s, in the place of %s\n", c.path, c.inTests, c.inService)
+	}
+	return text.String()
+}
