@@ -81,7 +81,7 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 	TestAVolumeLostWithRecordsTakesItsPartitionsOffline TestOneDamagedSuperblockIsWarnedOfTwoAreRefused \
 	TestASecondServerOnTheFolderIsRefused TestANewerFormatIsRefused TestAForeignClusterIsRefused \
 	TestAForeignWALVolumeIsRefused TestABlankMetadataVolumeIsRefused TestFsckNamesDamage TestFsckRefusesAFolderWithoutData \
-	TestDeleteAllSendsBatchesThroughTheWrappers \
+	TestDeleteAllSendsBatchesThroughTheWrappers TestDevRunInjectsFaultsAndReturnsTheCommandsStatus \
 	TestConformsOnARealServer TestAnInterruptedPutLeavesNothing TestWrongSettingsAreTerminalAndNamed
 
 # The packages whose tests do less under -short. The gate has run all others whole.
@@ -90,7 +90,8 @@ SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-di
 
 VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed mutants verify-race \
 	verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-delivery verify-model verify-stock-clients verify-zones verify-failover verify-crash verify-cluster verify-fuzz verify-dist
+	verify-delivery verify-model verify-stock-clients verify-dev-run verify-zones verify-failover verify-crash \
+	verify-cluster verify-fuzz verify-dist
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -322,12 +323,16 @@ verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers
 verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check the reference model against RabbitMQ, ElasticMQ and mosquitto
 	$(GO) test -tags model -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
 
-# Exact mode runs the first seed of each test twice, and fails if the trace hashes differ.
+# The Kafka tests ask for exact mode themselves. Under its command the others run in that mode too, and a test fails if
+# two runs of its first seed differ.
 STOCK_SEEDS ?= 1-40
-verify-stock-clients: export WEIRTEST_SEED = $(STOCK_SEEDS)
-verify-stock-clients: ## verify: stock Go clients in the simulator under weir's checkers, in both modes: STOCK_SEEDS=1-200
-	cd clients && $(GO) test -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
-	cd clients && $(GO) run $(MODULE)/weirtest/exact -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+verify-stock-clients: ## verify: stock Go clients and their consumer groups in the simulator: STOCK_SEEDS=1-200
+	cd clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+
+verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 17 and Maven)
+	cd examples && PATH="$(CURDIR)/bin:$$PATH" PYTHONPATH="$(CURDIR)/bin/python-example" PYTHONDONTWRITEBYTECODE=1 \
+		$(GO) test -tags languages -count=1 -timeout 30m -run DoubleCharge .
 
 bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -skip Compare -benchtime 1x $(BENCH)

@@ -92,12 +92,14 @@ $(APIDIFF_BIN):
 PYTHON_CLIENTS  := $(TOOLS)/python/clients-$(KAFKA_PYTHON)-$(BOTO3)-$(ALIYUN_MNS)-$(CELERY)-$(PIKA)-$(PAHO_PYTHON)/installed
 PYTHON_ROCKETMQ := $(TOOLS)/python/rocketmq-$(ROCKETMQ_PY)-$(GRPCIO)/installed
 PYTHON_QUERY    := $(TOOLS)/python/botocore-$(BOTO_QUERY)/installed
+PYTHON_EXAMPLE  := $(TOOLS)/python/example-$(firstword $(shell cksum examples/python/requirements.txt))/installed
 
 $(PYTHON_CLIENTS): REQUIREMENTS = 'kafka-python[snappy,lz4,zstd]==$(KAFKA_PYTHON)' boto3==$(BOTO3) botocore==$(BOTO3) \
 	aliyun-mns-sdk==$(ALIYUN_MNS) celery==$(CELERY) pika==$(PIKA) paho-mqtt==$(PAHO_PYTHON)
 $(PYTHON_ROCKETMQ): REQUIREMENTS = rocketmq-python-client==$(ROCKETMQ_PY) grpcio==$(GRPCIO)
 $(PYTHON_QUERY): REQUIREMENTS = botocore==$(BOTO_QUERY)
-$(PYTHON_CLIENTS) $(PYTHON_ROCKETMQ) $(PYTHON_QUERY):
+$(PYTHON_EXAMPLE): REQUIREMENTS = -r examples/python/requirements.txt
+$(PYTHON_CLIENTS) $(PYTHON_ROCKETMQ) $(PYTHON_QUERY) $(PYTHON_EXAMPLE):
 	rm -rf "$(@D)"
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
 		--target "$(@D)" $(REQUIREMENTS)
@@ -110,12 +112,13 @@ $(JAVA_CLIENT):
 	touch $@
 
 # The links are phony, so that they follow a version back as well as forward.
-.PHONY: bin/python bin/python-rocketmq bin/python-query bin/java
+.PHONY: bin/python bin/python-rocketmq bin/python-query bin/python-example bin/java
 bin/python: $(PYTHON_CLIENTS)
 bin/python-rocketmq: $(PYTHON_ROCKETMQ)
 bin/python-query: $(PYTHON_QUERY)
+bin/python-example: $(PYTHON_EXAMPLE)
 bin/java: $(JAVA_CLIENT)
-bin/python bin/python-rocketmq bin/python-query bin/java:
+bin/python bin/python-rocketmq bin/python-query bin/python-example bin/java:
 	@mkdir -p bin && rm -rf $@ && ln -s "$(<D)" $@
 
 # KafkaJS has no dependencies, so its version pins everything.

@@ -1,0 +1,129 @@
+//go:build integration
+
+package devrun_test
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/internal/harness/launch"
+)
+
+var weir string
+
+func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../../../..", &weir, m.Run)) }
+
+// devRun returns the command, and the directory that it has for temporary files. A script finds weir in $0.
+func devRun(t *testing.T, args ...string) (cmd *exec.Cmd, temporary string) {
+	temporary = t.TempDir()
+	cmd = exec.CommandContext(t.Context(), weir, append([]string{"dev", "run"}, args...)...)
+	cmd.Env = append(os.Environ(), "TMPDIR="+temporary)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, as in CI
+	return cmd, temporary
+}
+
+func requireNothingLeft(t *testing.T, temporary string) {
+	entries, err := os.ReadDir(temporary)
+	require.NoError(t, err)
+	require.Empty(t, entries)
+	commandLines, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	require.NoError(t, err)
+	for _, file := range commandLines {
+		line, _ := os.ReadFile(file) // the process may have ended
+		require.NotContains(t, string(line), temporary)
+	}
+}
+
+const produceAndCount = `
+for i in $(seq 12); do until echo $i | "$0" produce orders; do :; done; done
+python3 -c 'import os, http.client as h; c = h.HTTPConnection(os.environ["WEIRTEST_CONTROL"][7:])
+c.request("POST", "/heal"); assert c.getresponse().status == 200' || exit 1
+echo "distinct: $("$0" consume orders -e | sort -u | wc -l), amqp: $WEIRTEST_AMQP"
+exit 3`
+
+func TestDevRunInjectsFaultsAndReturnsTheCommandsStatus(t *testing.T) {
+	cmd, temporary := devRun(t, "--seed", "2", "--longest-outage", "300ms", "--", "sh", "-c", produceAndCount, weir)
+	output, _ := cmd.CombinedOutput()
+	require.Equal(t, 3, cmd.ProcessState.ExitCode(), "%s", output)
+	require.Regexp(t, `distinct: 12, amqp: (127.0.0.1:\d+,?){3}\n`, string(output))
+	require.Regexp(t, `(?s)Timeline of seed 2.*FAULT 1 +at request 1, a response from broker \d is lost.*every broker serves`+
+		`.*does not repeat:\n.* dev run --seed 2 --longest-outage 300ms -- sh -c '`, string(output))
+	requireNothingLeft(t, temporary)
+}
+
+func TestDevRunHasEachKindOfFault(t *testing.T) {
+	kinds := map[string]string{
+		"kills": "is killed", "notices": "termination notice", "moves": "moves from broker",
+		"silences": "nothing passes|stands still", "lost-responses": "is lost",
+	}
+	for kind := range kinds {
+		t.Run(kind, func(t *testing.T) {
+			args := []string{"--seed", "1", "--longest-outage", "300ms"}
+			for other := range kinds {
+				if other != kind {
+					args = append(args, "--without", other)
+				}
+			}
+			cmd, _ := devRun(t, append(args, "sh", "-c", produceAndCount, weir)...)
+			output, _ := cmd.CombinedOutput()
+			require.Contains(t, string(output), "distinct: 12,")
+			for other, text := range kinds {
+				require.Equal(t, other == kind, regexp.MustCompile("FAULT.*("+text+")").Match(output), "%s\n%s", other, output)
+			}
+		})
+	}
+}
+
+func TestDevRunLeavesNothingAfterASignal(t *testing.T) {
+	cmd, temporary := devRun(t, "sh", "-c", `(trap '' TERM; exec sleep 600) & echo $!; wait`)
+	var report strings.Builder
+	cmd.Stderr = &report
+	stdout, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	line, err := bufio.NewReader(stdout).ReadString('\n')
+	require.NoError(t, err)
+	straggler, err := strconv.Atoi(strings.TrimSpace(line))
+	require.NoError(t, err)
+	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
+	_ = cmd.Wait()
+	require.Equal(t, 128+int(syscall.SIGTERM), cmd.ProcessState.ExitCode(), report.String())
+	require.Regexp(t, `(?s)has sent no request.* dev run --seed \d+ sh -c`, report.String())
+	requireNothingLeft(t, temporary)
+	require.Eventually(t, func() bool {
+		status, err := os.ReadFile("/proc/" + strconv.Itoa(straggler) + "/stat")
+		return err != nil || strings.Contains(string(status), ") Z ")
+	}, time.Minute, 10*time.Millisecond)
+}
+
+func TestDevRunNamesEachMistake(t *testing.T) {
+	for _, c := range []struct {
+		args   string
+		status int
+		want   string
+	}{
+		{"--seed 1", 1, "name the command to run"},
+		{"--without crashes true", 1, "use any of kills, notices"},
+		{"--longest-outage 0s true", 1, "must be positive"},
+		{"no-such-command", 127, "no-such-command"},
+		{"--dir . true", 125, "is not empty"},
+		{"--brokers 0 true", 125, "0 brokers"},
+		{"--set lease=soon true", 125, "the cluster has not started"},
+	} {
+		cmd, temporary := devRun(t, strings.Fields(c.args)...)
+		output, _ := cmd.CombinedOutput()
+		require.Equal(t, c.status, cmd.ProcessState.ExitCode(), "%s: %s", c.args, output)
+		require.Contains(t, string(output), c.want)
+		requireNothingLeft(t, temporary)
+	}
+}
