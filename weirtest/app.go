@@ -86,8 +86,8 @@ type App struct {
 	// enters this mode only after a seed has stalled on a mutex for StallTimeout.
 	Exact bool
 
-	// Timeout is the virtual time that a run may take after its faults; the default is 10 minutes. If Run has not called
-	// Heal when this much time has passed, the faults end then.
+	// Timeout is the virtual time that a run may take after its faults, or in all if it has none; the default is 10
+	// minutes. If Run has not called Heal when this much time has passed, the faults end then.
 	Timeout time.Duration
 	// StallTimeout is the real time for which virtual time may stand still; the default is 10 s.
 	StallTimeout time.Duration

@@ -24,6 +24,7 @@ const buildMargin = 5 * time.Second
 
 func buildForExactMode(t *testing.T) (exactgo.Binary, error) {
 	exactBuild.once.Do(func() {
+		t.Log("weirtest: building this package for exact mode; the first time, that compiles all of its dependencies")
 		ctx := context.Background()
 		if deadline, hasDeadline := t.Deadline(); hasDeadline {
 			var cancel context.CancelFunc
@@ -58,7 +59,6 @@ func (a *appTest) chooseBinary() {
 
 func (a *appTest) enterExactMode() {
 	a.t.Helper()
-	a.t.Log("weirtest: building this package for exact mode; the first time, that compiles all of its dependencies")
 	binary, err := buildForExactMode(a.t)
 	if err != nil {
 		a.t.Fatalf("weirtest: SimulateApp cannot build the test for exact mode: %v", err)

@@ -17,14 +17,15 @@ import (
 )
 
 func newKafkaClient(t testing.TB, w *weirtest.World, options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.Addrs()...), kgo.Dialer(w.DialContext)}, options...)...)
+	connect := []kgo.Opt{kgo.SeedBrokers(w.Addrs()...), kgo.Dialer(w.DialContext)}
+	client, err := kgo.NewClient(append(connect, options...)...)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
 
-func warmUp(t testing.TB, client *kgo.Client) {
-	for range 1000 {
+func warmUp(t testing.TB, client *kgo.Client, pings int) {
+	for range pings {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		_ = client.Ping(ctx) // faults fail some
 		cancel()
@@ -57,12 +58,12 @@ func checkHealth(t testing.TB, client *kgo.Client, deadline time.Duration) {
 var lateBugs = map[string]weirtest.App{
 	"late double charge": {Setup: createCharges, Run: func(t testing.TB, w *weirtest.World) {
 		client := newKafkaClient(t, w, kgo.DisableIdempotentWrite())
-		warmUp(t, client)
+		warmUp(t, client, 1000)
 		chargeOnce(t, client, 26)
 	}},
 	"late health check": {Run: func(t testing.TB, w *weirtest.World) {
 		client := newKafkaClient(t, w)
-		warmUp(t, client)
+		warmUp(t, client, 1000)
 		checkHealth(t, client, time.Minute)
 	}},
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"runtime/pprof"
 	"slices"
 	"strconv"
@@ -53,13 +54,15 @@ func (m *Machine) adoptGoroutine() {
 	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(machineLabel, strconv.Itoa(m.number))))
 }
 
-// isCallerKilledBySeed reports whether the calling goroutine belongs to an instance that a seed's fault has killed.
-func (r *appRun) isCallerKilledBySeed() bool {
-	header := make([]byte, 4<<10)
-	return slices.ContainsFunc(trial.InBubble(string(header[:runtime.Stack(header, false)])), func(g trial.Goroutine) bool {
-		m := r.machines.of(g)
-		return m != nil && m.isKilledBySeed.Load()
-	})
+// seedsVictim returns the machine of the calling goroutine if a seed's fault has killed that, and whether the goroutine
+// is the one that has called the instance's function.
+func (r *appRun) seedsVictim() (killed *Machine, isItsFunction bool) {
+	for _, g := range trial.InBubble(string(debug.Stack())) {
+		if m := r.machines.of(g); m != nil && m.isKilledBySeed.Load() {
+			return m, g.Calls("weirtest.(*appProcess).run(")
+		}
+	}
+	return nil, false
 }
 
 func goroutinesInBubble() []trial.Goroutine {
@@ -137,7 +140,7 @@ func (r *appRun) describeGoroutines(goroutines []trial.Goroutine) string {
 	return text.String()
 }
 
-// placeOf leaves out weir's own goroutines, and those of killed instances, which a real process would not have.
+// placeOf leaves out weir's own goroutines, and those that the libraries of killed instances have left behind.
 func (r *appRun) placeOf(g trial.Goroutine) (_ waitingPlace, isShown bool) {
 	place := waitingPlace{machine: "an unknown machine", stack: g.String(), rank: 2, count: 1}
 	switch {
@@ -151,5 +154,9 @@ func (r *appRun) placeOf(g trial.Goroutine) (_ waitingPlace, isShown bool) {
 		return place, place.rank < 2 && !g.Calls("weirtest.(*appRun).drive(") && !g.Calls("synctest.Run(")
 	}
 	place.machine = m.name
-	return place, !m.IsKilled() && !g.Calls("bridge.ServeTLS")
+	if m.IsKilled() {
+		place.machine += " (killed)"
+		return place, place.rank < 2
+	}
+	return place, !g.Calls("bridge.ServeTLS")
 }

@@ -18,7 +18,8 @@ var ErrKilled = fmt.Errorf("weirtest: the instance was killed (%w)", context.Can
 // The name is for the timeline, and is the host name at which other machines reach the instance's listeners.
 //
 // If App.InstanceFaults has Kills, a seed may kill the instance and call main again, with a new context and machine.
-// Whatever the killed call asserts from then on is ignored.
+// An assertion that fails in the killed call itself is ignored, and so is a panic. Goroutines that it has started must
+// check [Machine.IsKilled] before they assert anything.
 func (w *World) Start(name string, main func(ctx context.Context, m *Machine)) *Instance {
 	in := &Instance{run: w.run, name: name, main: main}
 	in.start(func() { w.run.instances = append(w.run.instances, in) })

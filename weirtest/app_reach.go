@@ -9,7 +9,7 @@ import (
 
 // faultReach adds up which parts of a test the faults of its passed seeds have reached.
 type faultReach struct {
-	seeds, faults int
+	seeds, faults, instanceFaults int
 	// The requests of all seeds: in Setup, in Run, and in the part of Run that faults could hit.
 	setup, run, exposed int
 	leastExposed        int   // of any seed
@@ -22,6 +22,7 @@ func (r *faultReach) add(o *trial.Outcome) {
 		r.leastExposed = o.ExposedRequests
 	}
 	r.seeds++
+	r.instanceFaults += o.InstanceFaults
 	r.setup += o.SetupRequests
 	r.run += o.Requests
 	r.exposed += o.ExposedRequests
@@ -41,6 +42,9 @@ func (r *faultReach) String() string {
 	text := fmt.Sprintf("%s passed with %s.", counted(r.seeds, "seed"), counted(r.faults, "fault"))
 	if r.faults == 0 {
 		return text + " No part of the test had a fault."
+	}
+	if r.instanceFaults > 0 {
+		text += fmt.Sprintf(" Of those, %d hit the application's instances.", r.instanceFaults)
 	}
 	percent := func(requests int) float64 { return 100 * float64(requests) / float64(r.setup+r.run) }
 	text += fmt.Sprintf(" None could happen in Setup (%.0f%% of the requests), nor after the faults had ended (%.0f%%).",

@@ -183,6 +183,9 @@ func (r *appRun) beginFaults() {
 
 func (r *appRun) noteFault(f appfault.Fault, text string) {
 	r.hasFired = true
+	if f.Kind&(appfault.KillInstance|appfault.CutInstance) != 0 {
+		r.summary.InstanceFaults++
+	}
 	r.reporter.Note(trial.Entry{
 		At: time.Since(r.began), Source: fmt.Sprint("FAULT ", f.Number), Text: text, Fault: f.Number, Request: f.Request,
 	})

@@ -125,6 +125,10 @@ func (a *appTest) sweep(first, last uint64) {
 			"application work before Heal is called or Run returns. For a test without faults, set Without to AllFaults",
 			first, last)
 	}
+	if reach.instanceFaults == 0 && a.app.InstanceFaults != 0 && last-first+1 >= seedsWithAFault {
+		a.t.Fatalf("weirtest: the App has InstanceFaults, but none has happened in any of the seeds %d to %d. They hit "+
+			"only the instances of World.Start, and only while those run and requests are sent", first, last)
+	}
 	a.t.Logf("weirtest: %v", &reach)
 }
 

@@ -82,10 +82,15 @@ func (t *runT) place() string {
 }
 
 func (t *runT) fail(text string) {
-	if t.run.isCallerKilledBySeed() { // a real process would have been gone before it met that error
-		return
-	}
 	place := t.place()
+	switch killed, isItsFunction := t.run.seedsVictim(); {
+	case isItsFunction: // a real process would have been gone before it met that error
+		t.run.log(killed.name, "has been killed, so this failure is ignored: "+place+": "+text)
+		return
+	case killed != nil: // it may be a shared fake's, whose assertions must count
+		text += fmt.Sprintf("\nThis goroutine was started by %s, which a seed has killed since. If it is part of that "+
+			"instance, it must check Machine.IsKilled before it asserts anything", killed.name)
+	}
 	if strings.Contains(text, trial.LeakReport) {
 		text = "goleak cannot be used within Setup or Run, where it finds the simulated brokers. Call VerifyTestMain " +
 			"in TestMain, or defer VerifyNone before SimulateApp"
@@ -120,7 +125,7 @@ func (t *runT) Failed() bool { return t.run.hasFailed.Load() }
 
 // FailNow implements testing.TB.
 func (t *runT) FailNow() {
-	if !t.run.isCallerKilledBySeed() {
+	if _, isIgnored := t.run.seedsVictim(); !isIgnored {
 		t.Fail()
 		t.run.abort(abortGrace)
 	}

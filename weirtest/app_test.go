@@ -271,6 +271,8 @@ func TestEachMistakeIsNamed(t *testing.T) {
 		{"untrusted", "", "the TLS handshake of test has failed .*bad certificate.*Machine.TLSConfig"},
 		{"no users", "", "test logs in with SASL, but the brokers have no users"},
 		{"no login", "", "broker1 has refused a login: .*before SASL authentication.*Give each client the User"},
+		{"no instance", "", "the App has InstanceFaults, but none has happened"},
+		{"helper of a killed instance", "", `(?s)planted in a fake.*started by worker, which a seed has killed`},
 		{"only a user", "", "only one of User and Password"},
 		{"no Run", "", "the App has no Run function"},
 		{"brokers", "", "33"},

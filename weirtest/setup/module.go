@@ -26,6 +26,7 @@ const (
 	testDirectory = "simtest"
 	starterFile   = "simulation_test.go"
 	versionsFile  = "versions_test.go"
+	serviceLink   = "service.mod" // see versionsFile
 	// unversioned stands for the version of a module that a directory replaces.
 	unversioned = "v0.0.0"
 )
@@ -120,6 +121,9 @@ func (m *testModule) createFiles() error {
 		if err := os.WriteFile(filepath.Join(m.dir, name), text, 0o644); err != nil {
 			return err
 		}
+	}
+	if err := os.Symlink("../go.mod", filepath.Join(m.dir, serviceLink)); err != nil {
+		return err
 	}
 	if _, err := goIn(m.dir, "mod", "init", path); err != nil {
 		return err

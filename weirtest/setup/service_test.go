@@ -85,8 +85,10 @@ func TestAServiceIsTestedWithItsOldClientAndKeepsItsGoMod(t *testing.T) {
 	must("go mod tidy && go vet ./...")
 	require.Equal(t, before, must("cat go.mod go.sum"))
 
+	const cachedCheck = "GOFLAGS=-trimpath go -C simtest test -run Versions ./..."
+	must(cachedCheck)
 	must("go get github.com/twmb/franz-go@v1.18.1 && go mod tidy")
-	stale, err := shell("go -C simtest test -run Versions")
+	stale, err := shell(cachedCheck)
 	require.Error(t, err, stale)
 	require.Contains(t, stale, "github.com/twmb/franz-go v1.17.1, in the place of v1.18.1")
 	must("cd simtest && go run github.com/weirmq/weir/weirtest/setup .. && go mod tidy")

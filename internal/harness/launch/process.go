@@ -39,6 +39,14 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
+// InOwnersGroup returns the attributes for a child that stays in this process's group, and so keeps its terminal. On
+// Linux it is still killed when this process exits.
+func InOwnersGroup() *syscall.SysProcAttr {
+	attr := childAttr()
+	attr.Setpgid = false
+	return attr
+}
+
 // PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 

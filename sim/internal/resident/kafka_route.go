@@ -84,8 +84,8 @@ func (r *route) reach() error {
 	return err
 }
 
-// Older releases of franz-go have no names for these error codes. weirtest links this package, and must compile with the
-// release that a user's service has.
+// Older releases of franz-go have no names for these error codes. weirtest links this package, and must compile with
+// the release that a user's service has.
 const (
 	codeInvalidRecordState       = 121
 	codeShareSessionNotFound     = 122

@@ -83,7 +83,8 @@ func Start(cfg Config) (*Cluster, error) {
 	world := sim.Config{Seed: cfg.Seed, Epoch: cfg.Epoch, Log: cfg.Log, KeepCryptoRand: true}
 	world.Store.Latency = sim.Latency{Min: storeRequest * 2 / 5, Max: storeRequest * 3 / 5} // each way
 	world.Limit = host.Time(formTimeout)                                                    // of Run only
-	world.Net.Stall = bridge.SilenceTimeout                                                 // the default would end a silence before the clients' own timeouts do
+	// The simulator's default would end a silence before the clients' own timeouts do.
+	world.Net.Stall = bridge.SilenceTimeout
 	if cfg.User != "" {
 		world.OnLog = func(machine string, r slog.Record) { reportRefusedLogin(machine, r, cfg.Refused) }
 	}
@@ -143,7 +144,7 @@ func listenersOf(m *member) broker.Listeners {
 	}
 }
 
-// boot starts a node, and fails the world if that exits by itself. It calls onServing, unless nil, once the node serves.
+// boot starts a node, and fails the world if that exits by itself. It calls onServing, unless nil, once that serves.
 func (c *Cluster) boot(m *member, onServing func()) {
 	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
 	m.noticedAt = 0

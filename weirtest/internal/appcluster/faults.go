@@ -62,8 +62,17 @@ func (c *Cluster) Inject(faults Faults) *Injector {
 }
 
 // Stop prevents further faults. Those that have happened run their course, and it returns how long that is to take.
+//
+// The addresses of lost machines begin to refuse. A client without timeouts would otherwise wait minutes for TCP
+// keepalive, long after the test has been told that the cluster is well.
 func (in *Injector) Stop() time.Duration {
 	in.stopped = true
+	in.WithoutSilence = true
+	for _, m := range in.cluster.members {
+		if !m.Alive() {
+			m.Boot(nil)
+		}
+	}
 	return max(0, in.lastEnd.Sub(in.cluster.World.Now()))
 }
 

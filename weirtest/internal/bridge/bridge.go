@@ -18,8 +18,8 @@ const (
 
 // Bridge advances a bubble and a world in turn.
 type Bridge struct {
-	// Resolve returns the machine that a host name stands for now, and whether there is such a name. The world calls it.
-	// The names of the clients need no entry. By default every name is that of a machine.
+	// Resolve returns the machine that a host name leads to at present, and whether there is such a name. The world
+	// calls it. The names of the clients need no entry. By default every name is that of a machine.
 	Resolve func(host string) (machine string, isKnown bool)
 
 	world  *sim.World

@@ -40,6 +40,8 @@ type Summary struct {
 	Requests int // during Run
 	// SetupRequests came before those, and ExposedRequests are the first of them, before the faults ended.
 	SetupRequests, ExposedRequests int
+	// InstanceFaults counts the faults that have hit the application's own instances.
+	InstanceFaults int
 	// HasOutlastedFaults says that the faults were ended by the timeout, and not by the test.
 	HasOutlastedFaults bool
 }

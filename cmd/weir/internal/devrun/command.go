@@ -3,6 +3,9 @@ package devrun
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -10,37 +13,54 @@ import (
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 
-// runCommand runs the user's command to its end, and returns its status as a shell would.
-func runCommand(args, environment []string, signals <-chan os.Signal) (status int, _ error) {
+// runCommand runs the user's command to its end, and returns its status as a shell would. mark is a variable of its
+// environment that no other process has, by which the processes that it has started are found.
+func runCommand(args, environment []string, mark string, signals <-chan os.Signal) (status int, _ error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), environment...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if hasTerminal() {
-		// In a process group of its own, the command could not read the terminal, as a debugger must.
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-	}
+	// In a process group of its own, the command could not read the terminal, as a debugger must.
+	cmd.SysProcAttr = launch.InOwnersGroup()
 	child, err := launch.Start(cmd)
 	if err != nil {
 		return 0, err
 	}
 	exited := make(chan *os.ProcessState)
 	go func() { exited <- child.Wait() }()
-	hasOwnGroup := cmd.SysProcAttr.Setpgid
+	// A terminal sends Ctrl-C to the command too, and a second signal would abort its cleanup.
+	skipsInterrupt := hasTerminal()
 	for {
 		select {
 		case sig := <-signals:
-			if hasOwnGroup {
-				_ = syscall.Kill(-child.PID(), sig.(syscall.Signal)) // it may have ended just now
-			} else if sig != os.Interrupt { // the terminal has sent that to both, and a second would abort a cleanup
-				_ = child.Signal(sig.(syscall.Signal))
+			if sig == os.Interrupt && skipsInterrupt {
+				skipsInterrupt = false
+				continue
+			}
+			if !slices.Contains(signalMarked(mark, sig.(syscall.Signal)), child.PID()) {
+				_ = child.Signal(sig.(syscall.Signal)) // it may have ended just now
 			}
 		case state := <-exited:
-			if hasOwnGroup {
-				_ = syscall.Kill(-child.PID(), syscall.SIGKILL) // most commands leave no process behind
-			}
+			signalMarked(mark, syscall.SIGKILL)
 			return statusOf(state), nil
 		}
 	}
+}
+
+// signalMarked sends a signal to the processes that have a variable in their environment, and returns their ids. It
+// finds them only on Linux.
+func signalMarked(variable string, sig syscall.Signal) (pids []int) {
+	processes, _ := os.ReadDir("/proc")
+	for _, process := range processes {
+		pid, err := strconv.Atoi(process.Name())
+		if err != nil {
+			continue
+		}
+		environment, _ := os.ReadFile(filepath.Join("/proc", process.Name(), "environ")) // it may be another user's
+		if slices.Contains(strings.Split(string(environment), "\x00"), variable) && syscall.Kill(pid, sig) == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
 }
 
 func hasTerminal() bool {

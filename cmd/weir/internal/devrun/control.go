@@ -1,6 +1,7 @@
 package devrun
 
 import (
+	"crypto/rand"
 	"net"
 	"net/http"
 	"time"
@@ -12,14 +13,16 @@ func serveControl(faults *injector) (url string, stop func(), _ error) {
 	if err != nil {
 		return "", nil, err
 	}
+	// The path makes the URL unique to this run, so that it can mark the command's processes.
+	path := "/" + rand.Text()
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /heal", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+path+"/heal", func(w http.ResponseWriter, r *http.Request) {
 		if err := faults.heal(r.Context()); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
-	mux.HandleFunc("POST /resume", func(http.ResponseWriter, *http.Request) { faults.resume() })
+	mux.HandleFunc("POST "+path+"/resume", func(http.ResponseWriter, *http.Request) { faults.resume() })
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = server.Serve(listener) }() // it ends with Close
-	return "http://" + listener.Addr().String(), func() { _ = server.Close() }, nil
+	return "http://" + listener.Addr().String() + path, func() { _ = server.Close() }, nil
 }

@@ -67,14 +67,18 @@ type injector struct {
 	busy     map[int]bool // the brokers in an outage
 	isMoving bool
 	isHealed bool
-	spared   int   // requests while it was healed
-	failure  error // of a fault that has left a broker away
+	spared   int // requests while it was healed
 }
 
 func newInjector(cfg Config, cluster *localcluster.Cluster, events *timeline) (*injector, error) {
 	mover, err := newMover(cluster.Bootstrap())
 	if err != nil {
 		return nil, err
+	}
+	if !mover.isAdmitted() && cfg.Kinds&appfault.Move != 0 {
+		mover.close()
+		return nil, errors.New("cannot move partitions, because the brokers refuse a plaintext client without a login; " +
+			"add --without moves, or leave out the settings for TLS and SASL")
 	}
 	in := &injector{
 		cluster: cluster, events: events, mover: mover, longestOutage: cfg.LongestOutage, began: time.Now(),
@@ -109,22 +113,31 @@ func (in *injector) heal(ctx context.Context) error {
 	in.mu.Lock()
 	in.isHealed = true
 	in.mu.Unlock()
-	for {
-		in.mu.Lock()
-		isCalm := in.pacer.IsCalm() && !in.isMoving
-		failure := in.failure
-		in.mu.Unlock()
-		if failure != nil {
-			return failure
-		}
-		if isCalm && in.mover.hasAllLeaders(ctx) {
-			in.events.note("the faults have ended, and every broker serves")
-			return nil
-		}
+	for !in.isCalm() {
 		if !sleep(ctx, healPoll) {
 			return ctx.Err()
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, localcluster.ReadyMax)
+	defer cancel()
+	for _, node := range in.cluster.Nodes() {
+		if err := in.cluster.AwaitReady(ctx, node.ID); err != nil {
+			return err
+		}
+	}
+	for in.mover.isAdmitted() && !in.mover.hasAllLeaders(ctx) {
+		if !sleep(ctx, healPoll) {
+			return fmt.Errorf("a partition still has no leader: %w", ctx.Err())
+		}
+	}
+	in.events.note("the faults have ended, and every broker serves")
+	return nil
+}
+
+func (in *injector) isCalm() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.pacer.IsCalm() && !in.isMoving
 }
 
 func (in *injector) resume() {
@@ -189,7 +202,7 @@ func (in *injector) move(f appfault.Fault, broker int) {
 	in.isMoving = false
 }
 
-// realDelayShare shortens a fault's delay, which is drawn for an object store that takes 30 ms and not for a local disk.
+// realDelayShare shortens a fault's delay, which is drawn for an object store that takes 30 ms, not for a local disk.
 const realDelayShare = 8
 
 func (in *injector) runOutage(f appfault.Fault, broker int) {
@@ -202,8 +215,7 @@ func (in *injector) runOutage(f appfault.Fault, broker int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if err != nil && in.ctx.Err() == nil {
-		in.failure = fmt.Errorf("broker %d has not come back, which is a bug in weir or its settings: %w", broker, err)
-		in.events.note(in.failure.Error())
+		in.events.note(fmt.Sprintf("broker %d has not come back, which is a bug in weir or its settings: %v", broker, err))
 	}
 	in.busy[broker] = err != nil
 	in.pacer.End(time.Since(in.began))

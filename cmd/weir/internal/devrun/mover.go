@@ -6,11 +6,14 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirmq/weir/localcluster"
 )
 
 // moverTimeout bounds what the mover asks of a cluster in which brokers may be silent.
@@ -20,6 +23,8 @@ const moverTimeout = 3 * time.Second
 type mover struct {
 	admin  *kadm.Client
 	dialed sync.Map // the local addresses of its open connections
+	// refusal is why the new cluster has not served it, as with settings for TLS or SASL.
+	refusal error
 }
 
 func newMover(brokers []string) (*mover, error) {
@@ -29,8 +34,13 @@ func newMover(brokers []string) (*mover, error) {
 		return nil, err
 	}
 	m.admin = kadm.NewClient(client)
+	ctx, cancel := context.WithTimeout(context.Background(), localcluster.ReadyMax)
+	defer cancel()
+	m.refusal = client.Ping(ctx)
 	return m, nil
 }
+
+func (m *mover) isAdmitted() bool { return m.refusal == nil }
 
 func (m *mover) close() { m.admin.Close() }
 
@@ -65,9 +75,7 @@ func (m *mover) hasDialed(from net.Addr) bool {
 func (m *mover) partitions(ctx context.Context) (partitions []kadm.PartitionDetail, brokers []int32, _ error) {
 	metadata, err := m.admin.Metadata(ctx)
 	for _, topic := range metadata.Topics.Sorted() {
-		if !topic.IsInternal {
-			partitions = append(partitions, topic.Partitions.Sorted()...)
-		}
+		partitions = append(partitions, topic.Partitions.Sorted()...)
 	}
 	return partitions, metadata.Brokers.NodeIDs(), err
 }
@@ -84,7 +92,9 @@ func (m *mover) move(ctx context.Context, from int32, rng *rand.Rand) (text stri
 	ctx, cancel := context.WithTimeout(ctx, moverTimeout)
 	defer cancel()
 	candidates, brokers, err := m.partitions(ctx)
-	candidates = slices.DeleteFunc(candidates, func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
+	candidates = slices.DeleteFunc(candidates, func(p kadm.PartitionDetail) bool {
+		return p.Leader < 0 || strings.HasPrefix(p.Topic, "__") // an application uses few partitions of an internal topic
+	})
 	isElsewhere := func(p kadm.PartitionDetail) bool { return p.Leader != from }
 	if own := slices.DeleteFunc(slices.Clone(candidates), isElsewhere); len(own) > 0 {
 		candidates = own

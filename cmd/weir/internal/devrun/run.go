@@ -1,12 +1,6 @@
-// Package devrun is `weir dev run`: it runs a command against a local cluster, and injects the faults of a seed
-// meanwhile. The plan is that of package appfault, so the command's requests set the faults off. Proxies in front of
-// the brokers count those requests, and lose the responses.
-//
-// Concurrency: Run may be called once in a process, because it takes over the signals.
 package devrun
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +70,9 @@ func Run(ctx context.Context, cfg Config) (status int, _ error) {
 	default:
 	}
 	if err != nil {
-		return statusNoCluster, fmt.Errorf("the cluster has not started: %w", err)
+		return statusNoCluster, fmt.Errorf("the cluster has not started, and its logs stay only with --dir: %w", err)
 	}
-	return runUnderFaults(cfg, cluster, events, signals)
+	return runCommandOn(cluster, cfg, events, signals)
 }
 
 func prepareDirectory(spec *localcluster.Spec) (remove func(), err error) {
@@ -92,19 +86,27 @@ func prepareDirectory(spec *localcluster.Spec) (remove func(), err error) {
 	return func() { _ = os.RemoveAll(spec.Dir) }, err // the system clears what stays
 }
 
-// proxiedProtocols reach the brokers through proxies. RocketMQ's clients would learn the addresses behind those.
-var (
-	proxiedProtocols = []string{"AMQP", "MQTT", "SQS", "MNS"}
-	directProtocols  = []string{"RocketMQ", "Remoting"}
-)
+// protocols are those besides Kafka's.
+var protocols = []struct {
+	name string
+	// isProxied is false for RocketMQ, whose clients would learn the addresses behind a proxy.
+	isProxied bool
+	// signsRequests says that a login needs an access key, and not a password.
+	signsRequests bool
+}{
+	{"AMQP", true, false}, {"MQTT", true, false}, {"SQS", true, true}, {"MNS", true, true},
+	{"RocketMQ", false, true}, {"Remoting", false, true},
+}
 
 func newCluster(spec localcluster.Spec, events *timeline) (*localcluster.Cluster, error) {
 	spec.ClientProxies = true
 	spec.EndsWithOwner = true
-	for _, protocols := range [][]string{proxiedProtocols, directProtocols} {
-		for _, protocol := range protocols {
-			setting := localcluster.ListenSetting(protocol)
-			spec.Set[setting] = cmp.Or(spec.Set[setting], "127.0.0.1:0")
+	// A broker would refuse to start with a listener on which nobody can log in.
+	lacksKeys := spec.Set["sasl-mechanisms"] != "" && spec.Set["access-key-file"] == ""
+	for _, protocol := range protocols {
+		setting := localcluster.ListenSetting(protocol.name)
+		if _, isSet := spec.Set[setting]; !isSet && (!lacksKeys || !protocol.signsRequests) {
+			spec.Set[setting] = "127.0.0.1:0"
 		}
 	}
 	return localcluster.New(spec, func(format string, args ...any) {
@@ -122,7 +124,7 @@ func kill(cluster *localcluster.Cluster) {
 	cluster.Down()
 }
 
-func runUnderFaults(cfg Config, cluster *localcluster.Cluster, events *timeline, signals <-chan os.Signal) (int, error) {
+func runCommandOn(cluster *localcluster.Cluster, cfg Config, events *timeline, signals <-chan os.Signal) (int, error) {
 	environment, err := openAddresses(cluster)
 	if err != nil {
 		return statusNoCluster, err
@@ -139,45 +141,53 @@ func runUnderFaults(cfg Config, cluster *localcluster.Cluster, events *timeline,
 	defer closeControl()
 
 	events.begin()
-	status, err := runCommand(cfg.Command, append(environment, "WEIRTEST_CONTROL="+controlURL), signals)
+	control := "WEIRTEST_CONTROL=" + controlURL
+	status, err := runCommand(cfg.Command, append(environment, control), control, signals)
 	if err != nil {
 		return statusNoCommand, err
 	}
 	faults.close()
 	events.note(fmt.Sprintf("the command has exited with status %d", status))
 	events.print(cfg.Report, cfg.Seed, faults.requestCounts())
-	fmt.Fprintf(cfg.Report, "\nThis command has the same faults after the same numbers of requests. Their timing is "+
-		"real, and does not repeat:\n    %s\n", shellLine(cfg.Repeat))
+	fmt.Fprintf(cfg.Report, "\nThis command repeats the seed's faults, but not their timing:\n    %s\n",
+		shellLine(cfg.Repeat))
 	return status, nil
 }
 
 // openAddresses opens the proxies of the protocols besides Kafka's, and returns the variables with all addresses.
-func openAddresses(cluster *localcluster.Cluster) (environment []string, _ error) {
-	addrs := map[string][]string{}
-	for _, node := range cluster.Nodes() {
-		if !node.Broker {
-			continue
-		}
-		for _, protocol := range directProtocols {
-			addrs[protocol] = append(addrs[protocol], node.Addr(protocol))
-		}
-		for _, protocol := range proxiedProtocols {
-			addr, err := launch.FreeAddr()
-			if err == nil {
-				err = cluster.Net.Proxy(addr, node.Addr(protocol), clientLink(node.ID))
+func openAddresses(cluster *localcluster.Cluster) ([]string, error) {
+	kafka := strings.Join(cluster.Bootstrap(), ",")
+	environment := []string{"KAFKA_BOOTSTRAP_SERVERS=" + kafka, "WEIR_BROKER=" + kafka}
+	for _, protocol := range protocols {
+		var addrs []string
+		for _, node := range cluster.Nodes() {
+			addr := node.Addr(protocol.name)
+			if addr == "" {
+				continue
+			}
+			var err error
+			if protocol.isProxied {
+				addr, err = openProxy(cluster, addr, node.ID)
 			}
 			if err != nil {
 				return nil, err
 			}
-			addrs[protocol] = append(addrs[protocol], addr)
+			addrs = append(addrs, addr)
+		}
+		environment = append(environment, "WEIRTEST_"+strings.ToUpper(protocol.name)+"="+strings.Join(addrs, ","))
+		if protocol.name == "SQS" && len(addrs) > 0 {
+			environment = append(environment, "AWS_ENDPOINT_URL_SQS=http://"+addrs[0])
 		}
 	}
-	for protocol, list := range addrs {
-		environment = append(environment, "WEIRTEST_"+strings.ToUpper(protocol)+"="+strings.Join(list, ","))
+	return environment, nil
+}
+
+func openProxy(cluster *localcluster.Cluster, to string, node int) (string, error) {
+	addr, err := launch.FreeAddr()
+	if err != nil {
+		return "", err
 	}
-	kafka := strings.Join(cluster.Bootstrap(), ",")
-	return append(environment, "KAFKA_BOOTSTRAP_SERVERS="+kafka, "WEIR_BROKER="+kafka,
-		"AWS_ENDPOINT_URL_SQS=http://"+addrs["SQS"][0]), nil
+	return addr, cluster.Net.Proxy(addr, to, clientLink(node))
 }
 
 func clientLink(node int) localcluster.Link {

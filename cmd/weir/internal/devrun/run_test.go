@@ -46,8 +46,8 @@ func requireNothingLeft(t *testing.T, temporary string) {
 
 const produceAndCount = `
 for i in $(seq 12); do until echo $i | "$0" produce orders; do :; done; done
-python3 -c 'import os, http.client as h; c = h.HTTPConnection(os.environ["WEIRTEST_CONTROL"][7:])
-c.request("POST", "/heal"); assert c.getresponse().status == 200' || exit 1
+python3 -c 'import os, urllib.request as r
+r.build_opener(r.ProxyHandler({})).open(os.environ["WEIRTEST_CONTROL"] + "/heal", b"")' || exit 1
 echo "distinct: $("$0" consume orders -e | sort -u | wc -l), amqp: $WEIRTEST_AMQP"
 exit 3`
 
@@ -56,8 +56,8 @@ func TestDevRunInjectsFaultsAndReturnsTheCommandsStatus(t *testing.T) {
 	output, _ := cmd.CombinedOutput()
 	require.Equal(t, 3, cmd.ProcessState.ExitCode(), "%s", output)
 	require.Regexp(t, `distinct: 12, amqp: (127.0.0.1:\d+,?){3}\n`, string(output))
-	require.Regexp(t, `(?s)Timeline of seed 2.*FAULT 1 +at request 1, a response from broker \d is lost.*every broker serves`+
-		`.*does not repeat:\n.* dev run --seed 2 --longest-outage 300ms -- sh -c '`, string(output))
+	require.Regexp(t, `(?s)Timeline of seed 2.*FAULT 1 +at request 1, a response from broker \d is lost`+
+		`.*every broker serves.*not their timing:\n.* dev run --seed 2 --longest-outage 300ms -- sh -c '`, string(output))
 	requireNothingLeft(t, temporary)
 }
 
@@ -85,7 +85,7 @@ func TestDevRunHasEachKindOfFault(t *testing.T) {
 }
 
 func TestDevRunLeavesNothingAfterASignal(t *testing.T) {
-	cmd, temporary := devRun(t, "sh", "-c", `(trap '' TERM; exec sleep 600) & echo $!; wait`)
+	cmd, temporary := devRun(t, "sh", "-c", `setsid sh -c 'trap "" TERM; echo $$; exec sleep 600' & wait`)
 	var report strings.Builder
 	cmd.Stderr = &report
 	stdout, err := cmd.StdoutPipe()
@@ -98,7 +98,7 @@ func TestDevRunLeavesNothingAfterASignal(t *testing.T) {
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	_ = cmd.Wait()
 	require.Equal(t, 128+int(syscall.SIGTERM), cmd.ProcessState.ExitCode(), report.String())
-	require.Regexp(t, `(?s)has sent no request.* dev run --seed \d+ sh -c`, report.String())
+	require.Regexp(t, `(?s)has sent no request.* dev run --seed \d+ -- sh -c`, report.String())
 	requireNothingLeft(t, temporary)
 	require.Eventually(t, func() bool {
 		status, err := os.ReadFile("/proc/" + strconv.Itoa(straggler) + "/stat")
@@ -118,6 +118,7 @@ func TestDevRunNamesEachMistake(t *testing.T) {
 		{"no-such-command", 127, "no-such-command"},
 		{"--dir . true", 125, "is not empty"},
 		{"--brokers 0 true", 125, "0 brokers"},
+		{"--set sasl-mechanisms=PLAIN true", 125, "add --without moves"},
 		{"--set lease=soon true", 125, "the cluster has not started"},
 	} {
 		cmd, temporary := devRun(t, strings.Fields(c.args)...)

@@ -79,7 +79,7 @@ func (t *timeline) print(out io.Writer, seed uint64, requests requestCounts) {
 	case t.faults == 0:
 		fmt.Fprintf(out, "\nNo fault has happened in %d requests.\n", requests.exposed+requests.spared)
 	default:
-		fmt.Fprintf(out, "\nFaults: %d in %d requests. None was set off by the last %d of those, and none could happen in "+
-			"%d more after /heal.\n", t.faults, requests.exposed, requests.exposed-t.lastTrigger, requests.spared)
+		fmt.Fprintf(out, "\nFaults: %d. The last came at request %d of %d. Another %d requests came after /heal, and had "+
+			"none.\n", t.faults, t.lastTrigger, requests.exposed, requests.spared)
 	}
 }

@@ -10,18 +10,20 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/devrun"
 	"github.com/weirmq/weir/localcluster"
 )
 
-const devRunHelp = `Start a local cluster, run a command such as a test suite against it, and inject faults meanwhile: brokers
-are killed, get termination notices or fall silent, partitions move, and responses are lost. The command's
-own requests set the faults off.
+const devRunHelp = `Start a local cluster, run a command such as a test suite against it, and inject faults.
+Brokers are killed, get termination notices or fall silent, partitions move, and responses are lost. The
+command's own requests set the faults off.
 
-A seed always has the same faults after the same numbers of requests, but the timing is real and does not
-repeat. A failure may therefore need a few runs to show again.
+A seed repeats its faults, but not their timing. The same faults are due after the same numbers of requests,
+but one may hit another broker, or be skipped while the cluster still recovers from an earlier one. A failure
+may therefore need a few runs to show again.
 
 The command finds the cluster in its environment:
 
@@ -33,7 +35,7 @@ The command finds the cluster in its environment:
 
 When the command has ended, weir prints the timeline of the faults, removes the cluster, and exits with the
 command's status. The status is 125 if the cluster did not start, and 127 if there is no such command.
-With --dir, which must be new, the data and the logs of the nodes stay there.`
+The cluster is in a temporary directory. To keep its data and logs, name a new directory with --dir.`
 
 func devRunCommand(dir *string) *cobra.Command {
 	cfg := devrun.Config{Spec: localcluster.Spec{Controllers: 1, Separate: true, NoGossip: true}}
@@ -50,12 +52,10 @@ func devRunCommand(dir *string) *cobra.Command {
 			}
 			cfg.Command = args
 			cfg.Report = cmd.ErrOrStderr()
-			cfg.Repeat = os.Args
 			if !cmd.Flags().Changed("seed") {
 				cfg.Seed = 1 + rand.Uint64N(1_000_000)
-				at := slices.Index(os.Args, cmd.Name()) + 1
-				cfg.Repeat = slices.Insert(slices.Clone(os.Args), at, "--seed", fmt.Sprint(cfg.Seed))
 			}
+			cfg.Repeat = repeatDevRun(cmd.Flags(), cfg.Seed, args)
 			if cmd.Flags().Changed("dir") {
 				cfg.Spec.Dir = *dir
 			}
@@ -85,4 +85,21 @@ func devRunCommand(dir *string) *cobra.Command {
 	f.StringVar(&wal, "wal", "", "WAL storage of the brokers: volume (the default) or object")
 	f.StringArrayVar(&settings, "set", nil, "name=value setting for all nodes (repeatable)")
 	return cmd
+}
+
+// repeatDevRun returns the command line that has the same faults. It leaves out --dir, which is no longer new.
+func repeatDevRun(flags *pflag.FlagSet, seed uint64, command []string) []string {
+	line := []string{os.Args[0], "dev", "run", "--seed", fmt.Sprint(seed)}
+	flags.Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			if f.Name != "seed" && f.Name != "dir" {
+				line = append(line, "--"+f.Name, value)
+			}
+		}
+	})
+	return slices.Concat(line, []string{"--"}, command)
 }
