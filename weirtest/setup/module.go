@@ -200,7 +200,18 @@ func (m *testModule) edit(flags []string) error {
 		return err
 	}
 	args := []string{"-mod=mod", weirtestPackage, setupPackage, "github.com/stretchr/testify/require"}
-	_, err = modulesOf(m.dir, append(args, strings.Fields(string(packages))...)...)
+	modules, err := modulesOf(m.dir, append(args, strings.Fields(string(packages))...)...)
+	if err != nil {
+		return err
+	}
+	requirements := []string{"mod", "edit"}
+	for _, required := range modules {
+		requirements = append(requirements, "-require="+required.Path+"@"+required.Version)
+	}
+	if _, err := goIn(m.dir, requirements...); err != nil {
+		return err
+	}
+	_, err = modulesOf(m.dir, "-mod=mod", "-test", "./...")
 	return err
 }
 

@@ -32,8 +32,6 @@ func Charge(ctx context.Context, order string, options ...kgo.Opt) error {
 const serviceTest = `package simtest
 
 import (
-	"reflect"
-	"runtime"
 	"testing"
 
 	"example.com/shop/internal/billing"
@@ -43,8 +41,6 @@ import (
 )
 
 func TestCharge(t *testing.T) {
-	file, _ := runtime.FuncForPC(reflect.ValueOf(kgo.NewClient).Pointer()).FileLine(reflect.ValueOf(kgo.NewClient).Pointer())
-	t.Log("the client is in", file)
 	weirtest.SimulateApp(t, weirtest.App{Seeds: 3, Run: func(t testing.TB, w *weirtest.World) {
 		w.CreateTopic("charges", 1)
 		for range 5 {
@@ -71,6 +67,7 @@ func TestAServiceIsTestedWithItsOldClientAndKeepsItsGoMod(t *testing.T) {
 		require.NoError(t, err, "%s\n%s", command, output)
 		return output
 	}
+	const testAndFindClient = "go -C simtest test && go -C simtest list -f '{{.Dir}}' github.com/twmb/franz-go/pkg/kgo"
 	const setup = `go -C "$CLONE" run ./weirtest/setup "$PWD"`
 	writeFiles(t, dir, map[string]string{
 		"go.mod": "module example.com/shop\n\ngo 1.21\n", "internal/billing/billing.go": serviceCode,
@@ -81,7 +78,7 @@ func TestAServiceIsTestedWithItsOldClientAndKeepsItsGoMod(t *testing.T) {
 	report := must(setup)
 	require.Contains(t, report, "franz-go/pkg/kmsg", "the brokers' own dependencies are named")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, testDirectory, "charge_test.go"), []byte(serviceTest), 0o600))
-	require.Contains(t, must("go -C simtest test -v"), "franz-go@v1.17.1/pkg/kgo")
+	require.Contains(t, must(testAndFindClient), "franz-go@v1.17.1/pkg/kgo")
 	must("go mod tidy && go vet ./...")
 	require.Equal(t, before, must("cat go.mod go.sum"))
 
@@ -92,5 +89,5 @@ func TestAServiceIsTestedWithItsOldClientAndKeepsItsGoMod(t *testing.T) {
 	require.Error(t, err, stale)
 	require.Contains(t, stale, "github.com/twmb/franz-go v1.17.1, in the place of v1.18.1")
 	must("cd simtest && go run github.com/weirmq/weir/weirtest/setup .. && go mod tidy")
-	require.Contains(t, must("go -C simtest test -v"), "franz-go@v1.18.1/pkg/kgo")
+	require.Contains(t, must(testAndFindClient), "franz-go@v1.18.1/pkg/kgo")
 }

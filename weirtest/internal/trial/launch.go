@@ -89,6 +89,8 @@ func command(ctx context.Context, binary string, spec Spec) (*exec.Cmd, error) {
 		// The collector preempts goroutines at moments that differ from run to run. The driver therefore calls it while
 		// they are all blocked, and the limit is only a backstop.
 		"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=2GiB", "GOTRACEBACK=all",
+		// The race detector would sleep for a second at the end of every seed.
+		"GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"),
 		// The runtime of exact mode reads this. That of stock Go ignores it.
 		fmt.Sprint("WEIRTEST_RUNTIME_SEED=", spec.Seed))
 	return cmd, nil
