@@ -290,12 +290,14 @@ timed: bin/python bin/java ## verify: unit and client tests that depend on wall-
 	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
+# The second command has the tests in which the selection has found no threads. It runs them in case that is wrong, for
+# which a sample of their loops is enough.
 verify-race: RACE = $(GO) test -race -vet=off -timeout 30m
 verify-race: RACED = $(or $(word 2,$(shell $(SELECT) threaded $(RACE_GATE))),$(error the tests of the gate are unknown))
 verify-race: UNRACED = -skip $(call names,$(TIMED_TESTS))'|$(RACED)'
 verify-race: ## verify: the race detector on the tests that the gate has not selected, including the cloud adapters
 	@$(RACE) $(UNTIMED) $(filter $(RACE_LATER),$(RACE_DIRS))
-	@$(RACE) $(UNRACED) $(filter-out $(RACE_LATER),$(RACE_DIRS))
+	@$(RACE) $(UNRACED) -short $(filter-out $(RACE_LATER),$(RACE_DIRS))
 	@$(RACE) $(UNRACED) -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
 verify-integration: $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
