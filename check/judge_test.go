@@ -80,6 +80,8 @@ var verdicts = []struct {
 	{"offset without a record", []Op{put(1, 0, 5, 1, 1), get(10, 20, 0), put(2, 30, 40, 2, 1)},
 		[]Value{0, a(1), b(1)}, ""},
 	{"retry without idempotence", []Op{retried(2, false, put(1, 0, 5, 1, 1))}, []Value{a(1), a(1)}, ""},
+	{"end between the first attempts of two retries", []Op{retried(2, false, put(1, 0, 50, 3, 1)), listEnd(10, 15, 1),
+		retried(2, false, put(2, 20, 30, 2, 1))}, []Value{a(1), b(1), b(1), a(1)}, ""},
 	{"fetch without an answer", []Op{put(1, 0, 5, 0, 1), with(Unknown, get(10, 20, 7))}, []Value{a(1)}, ""},
 
 	{"lost write", []Op{put(1, 0, 10, 0, 1), put(1, 20, 30, 1, 2)}, []Value{a(1)}, Lost},

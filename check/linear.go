@@ -164,12 +164,21 @@ func (l *linearizer) appends(h *History, appends []Append) {
 func (l *linearizer) stretch(from, to int64) {
 	to = min(to, l.end())
 	for at := from + 1; at < to; at++ {
-		if _, seen := slices.BinarySearch(l.seen, at); seen && l.x.excused(l.n, at-1) && l.x.excused(l.n, at) {
+		_, seen := slices.BinarySearch(l.seen, at)
+		if l.beginsRetriedBatch(at) || seen && l.x.excused(l.n, at-1) && l.x.excused(l.n, at) {
 			l.unexplained(from, at)
 			from = at
 		}
 	}
 	l.unexplained(from, to)
+}
+
+// beginsRetriedBatch reports whether a copy of a batch that was stored more than once begins at an offset. Each copy is
+// an append of its own, so a read may have seen the log end before it.
+func (l *linearizer) beginsRetriedBatch(offset int64) bool {
+	value := l.values[offset-l.log.Start]
+	op, isProduced := l.x.producer.get(value)
+	return isProduced && l.x.times(value) > 1 && l.x.h.Ops[op].Values[0] == value
 }
 
 func (l *linearizer) unexplained(from, to int64) {
