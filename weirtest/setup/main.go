@@ -56,15 +56,17 @@ func run(dir string, isCheck bool, out io.Writer) error {
 		return errors.New("the tests would not use the service's versions of these modules:\n" + listChanges(stray) +
 			"In " + tests.dir + ", run: go run " + setupPackage + " ..")
 	}
-	fmt.Fprintf(out, "The tests in %s use the service's versions of its dependencies.\n", tests.dir)
+	report := &strings.Builder{}
+	fmt.Fprintf(report, "The tests in %s use the service's versions of its dependencies.\n", tests.dir)
 	if len(needed) > 0 {
-		fmt.Fprintf(out, "The simulated brokers need newer versions of these:\n%s", listChanges(needed))
+		fmt.Fprintf(report, "The simulated brokers need newer versions of these:\n%s", listChanges(needed))
 	}
 	if !isCheck {
-		fmt.Fprintf(out, "Write your tests in %s, and run them with: go -C %s test\n",
+		fmt.Fprintf(report, "Write your tests in %s, and run them with: go -C %s test\n",
 			filepath.Join(testDirectory, starterFile), testDirectory)
 	}
-	return nil
+	_, err = io.WriteString(out, report.String())
+	return err
 }
 
 func listChanges(changes []change) string {

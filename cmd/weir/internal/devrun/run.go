@@ -148,9 +148,9 @@ func runCommandOn(cluster *localcluster.Cluster, cfg Config, events *timeline, s
 	}
 	faults.close()
 	events.note(fmt.Sprintf("the command has exited with status %d", status))
-	events.print(cfg.Report, cfg.Seed, faults.requestCounts())
-	fmt.Fprintf(cfg.Report, "\nThis command repeats the seed's faults, but not their timing:\n    %s\n",
-		shellLine(cfg.Repeat))
+	// The command's status must come back even if nothing reads the report.
+	_, _ = fmt.Fprintf(cfg.Report, "%s\nThis command repeats the seed's faults, but not their timing:\n    %s\n",
+		events.describe(cfg.Seed, faults.requestCounts()), shellLine(cfg.Repeat))
 	return status, nil
 }
 

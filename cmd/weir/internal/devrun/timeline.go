@@ -2,7 +2,7 @@ package devrun
 
 import (
 	"fmt"
-	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -62,9 +62,11 @@ func (t *timeline) add(source, text string) {
 // requestCounts are the requests that faults could hit, and those that came while the cluster was healed.
 type requestCounts struct{ exposed, spared int }
 
-func (t *timeline) print(out io.Writer, seed uint64, requests requestCounts) {
+// describe returns the timeline, and which requests had no fault.
+func (t *timeline) describe(seed uint64, requests requestCounts) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	out := &strings.Builder{}
 	fmt.Fprintf(out, "\nTimeline of seed %d, by the clock and in seconds since the command began:\n", seed)
 	if t.omitted > 0 {
 		fmt.Fprintf(out, "  (%d earlier lines)\n", t.omitted)
@@ -82,4 +84,5 @@ func (t *timeline) print(out io.Writer, seed uint64, requests requestCounts) {
 		fmt.Fprintf(out, "\nFaults: %d. The last came at request %d of %d. Another %d requests came after /heal, and had "+
 			"none.\n", t.faults, t.lastTrigger, requests.exposed, requests.spared)
 	}
+	return out.String()
 }
