@@ -170,19 +170,22 @@ func mistakenServices(outer *testing.T) map[string]weirtest.App {
 		"no instance": {Seeds: 10, InstanceFaults: weirtest.Kills, Run: func(t testing.TB, w *weirtest.World) {
 			warmUp(t, newKafkaClient(t, w), 20)
 		}},
-		"helper of a killed instance": {Seeds: 1, Without: weirtest.AllFaults, InstanceFaults: weirtest.Kills,
-			Run: func(t testing.TB, w *weirtest.World) {
-				w.Start("worker", func(ctx context.Context, _ *weirtest.Machine) {
-					go func() {
-						<-ctx.Done()
-						if context.Cause(ctx) == weirtest.ErrKilled {
-							t.Error("planted in a fake")
-						}
-					}()
-					<-ctx.Done()
-				})
-				warmUp(t, newKafkaClient(t, w), 1000)
-			}},
+		"helper of a killed instance": {
+			Seeds: 1, Without: weirtest.AllFaults, InstanceFaults: weirtest.Kills, Run: failInAHelperAfterAKill,
+		},
 		"only a user": {User: "billing", Run: produce()},
 	}
+}
+
+func failInAHelperAfterAKill(t testing.TB, w *weirtest.World) {
+	w.Start("worker", func(ctx context.Context, _ *weirtest.Machine) {
+		go func() {
+			<-ctx.Done()
+			if context.Cause(ctx) == weirtest.ErrKilled {
+				t.Error("planted in a fake")
+			}
+		}()
+		<-ctx.Done()
+	})
+	warmUp(t, newKafkaClient(t, w), 1000)
 }
