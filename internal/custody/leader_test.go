@@ -94,6 +94,21 @@ func TestReportedStallsEndTurnsEarlyButNotForEver(t *testing.T) {
 	}
 }
 
+func TestAClosedRangeOutdatesTheReportOfAStall(t *testing.T) {
+	leader := custody.NewLeader(deadlines)
+	view := &custody.View{Brokers: brokers(seat(2, "a"), seat(3, "a")), WALs: []custody.WAL{{
+		Site: inDataStore, Generation: 1, NeedsRecovery: true, Held: true, Holder: custody.Epoch{Broker: 2, Epoch: 1},
+	}}}
+	step := func(passed time.Duration, waiting int) []custody.Assignment {
+		progress := map[metadata.UUID]custody.Progress{view.WALs[0].ID: {Waiting: waiting, Stall: passed}}
+		return leader.Step(view, custody.Evidence{Now: at(passed), Room: 1, Progress: progress}).Assignments
+	}
+	require.Empty(t, step(0, 2))
+	require.Empty(t, step(custody.FirstStall, 1))
+	require.Empty(t, step(2*custody.FirstStall-time.Second, 1))
+	require.Len(t, step(2*custody.FirstStall, 1), 1)
+}
+
 func TestARecovererWhoseUploadStallsGivesWayOnlyToABrokerThatUploads(t *testing.T) {
 	const never = 1000
 	for name, c := range map[string]struct {

@@ -46,6 +46,7 @@ type Recovery struct {
 	Holder     int32
 	Waiting    int
 	Since      host.Time // when it was first seen, or Waiting last fell
+	Advanced   host.Time // when Waiting last fell; 0 if it has not
 	Idle       bool      // it uploads nothing although others do
 	Outdone    host.Time // when another broker first uploaded during its present stall; 0 if none has
 	Dismissed  bool      // an assignment to replace it has been made
@@ -103,7 +104,7 @@ func (s *step) supervise(w *WAL, r *Recovery) {
 	case r.Idle || late:
 		s.replace(w, r)
 	case r.Waiting > 0:
-		s.relieve(w, r, progress.Stall, likelySuccessor(w))
+		s.relieve(w, r, r.currentStall(progress.Stall, s.Now), likelySuccessor(w))
 	default:
 		s.relieveUploader(w, r, progress.Stall)
 	}
@@ -162,8 +163,18 @@ func (r *Recovery) observe(w *WAL, waiting int, now host.Time) {
 	}
 	if waiting < r.Waiting {
 		r.Since = now
+		r.Advanced = now
 	}
 	r.Waiting = waiting
+}
+
+// currentStall shortens a reported stall to the time since the last closed range. A report travels apart from the
+// metadata, so one from before that range would otherwise replace a recoverer that is working again.
+func (r *Recovery) currentStall(reported time.Duration, now host.Time) time.Duration {
+	if r.Advanced == 0 {
+		return reported
+	}
+	return min(reported, now.Sub(r.Advanced))
 }
 
 // hasVolume reports whether the recoverer appears to have attached the volume. The evidence is a closed range.
