@@ -44,7 +44,6 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 	var all, reconfigured bool
 	leaving := mgr.topics.leavingTopics()
 	shape := mgr.shape
-	entities := mgr.topics.EntitiesVersion()
 	mgr.meta.Read(func(s *metadata.State) {
 		index, _ = s.Index()
 		mgr.topics.entities.Store(s.Entities().Version())
@@ -57,8 +56,9 @@ func (mgr *Manager) followOnce(sc *host.Scope, index uint64) error {
 			changed, moved, absent, all = look(s, mgr.shape)
 		}
 	})
-	if mgr.topics.overlays != nil && entities != mgr.topics.EntitiesVersion() {
-		mgr.topics.overlays.EntitiesChanged()
+	// Also if the entities' version is the same: a snapshot from the controllers raises the version of every kind to it.
+	if mgr.topics.overlays != nil {
+		mgr.topics.overlays.FollowEntities()
 	}
 	if shape == mgr.shape && !reconfigured && len(leaving) == 0 {
 		mgr.sup.MarkStarted()

@@ -20,8 +20,8 @@ type QueueOverlay interface {
 // QueueOverlays is called by the task that follows the metadata. Moves and failovers wait for that task, so the
 // methods must leave all costly work to others.
 type QueueOverlays interface {
-	// EntitiesChanged is called when the metadata's entities have changed, before AwaitApplied reports that change.
-	EntitiesChanged()
+	// FollowEntities is called when the metadata's entities may have changed, before AwaitApplied reports that change.
+	FollowEntities()
 	// NewOverlay is called when a queue appears or its declared settings change. It may return nil.
 	NewOverlay(id metadata.UUID, topic string, declared *topicconfig.Queue) QueueOverlay
 }

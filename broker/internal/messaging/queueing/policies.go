@@ -91,7 +91,7 @@ func (ps Policies) Store(
 	if errors.Is(err, ErrPoliciesChanged) {
 		// The table lags behind this broker's own metadata. Until it has followed, the caller would only spin.
 		ps.cluster.Topics.Refresh(sc)
-		if sc.Err() != nil {
+		if ps.Table() == checked {
 			return replica.Explain(forward.ErrUnavailable, "the broker is still applying an earlier change; try again")
 		}
 		return err

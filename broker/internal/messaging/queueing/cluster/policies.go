@@ -39,8 +39,8 @@ func (f *policyFollower) init(c *Client) {
 	f.pending = map[tenant.Namespace]*policyWork{}
 }
 
-// EntitiesChanged publishes the stored policies without compiling them.
-func (f *policyFollower) EntitiesChanged() {
+// FollowEntities publishes the stored policies without compiling them.
+func (f *policyFollower) FollowEntities() {
 	before := f.table.Load()
 	var version uint64
 	var rows []policy.Row

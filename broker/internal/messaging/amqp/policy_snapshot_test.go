@@ -1,0 +1,32 @@
+package amqp_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/internal/messaging/testrig"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
+
+func TestABrokerStoresPoliciesAfterItHasCaughtUpFromASnapshot(t *testing.T) {
+	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g.ReplaceRules("allow ann TOPIC ann.…")
+
+	// Refused commands change no entity, but the controller trims its log past what the broker has seen.
+	g.World.Block(g.Via.Machine.Name(), g.Control.Name())
+	for range 40 {
+		g.Propose(g.Other(g.Via), &metadatapb.AllocateProducerIds{Nonce: make([]byte, 32<<10)})
+	}
+	g.World.Heal()
+
+	asAnn(g, func(client bus.Client, sc *host.Scope) {
+		assert.NoError(t, client.Routes().Sync(sc))
+		created, err := client.Policies().Put(sc, false, "p", policySpec(t, "queues", `^ann\.jobs`, `"max-length":1`))
+		assert.NoError(t, err)
+		assert.True(t, created)
+	})
+}
