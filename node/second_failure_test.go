@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +63,9 @@ func TestOneFailedRequestCostsATakeoverOneRetry(t *testing.T) {
 		clean := event(x)
 		for _, n := range testtier.Sample(20, chosen) {
 			for _, m := range mishaps {
+				if m.delay > 0 && strings.HasSuffix(classes[n], "propose.fence") {
+					continue // the controller leader appends a fence to its own log, so there is no request that could hang
+				}
 				t.Run(fmt.Sprint(m.name, " ", n, " ", classes[n]), func(t *testing.T) {
 					x := newTakeover(t, kind, commits)
 					var sent []string
