@@ -272,6 +272,7 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 	fenced := map[wal.UUID]bool{} // nothing behind a tombstone was acknowledged
 	objects := b.zonal.AsOneBucket(b.objects)
 	whole := b.hasWholeWALs(snapshot)
+	abandoned := b.abandonedCopies(snapshot)
 	for _, key := range slices.Sorted(maps.Keys(objects)) {
 		data := objects[key]
 		id, _, isWAL := objectwal.ParseKey(key)
@@ -283,22 +284,43 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		} else if _, _, err := metadata.ParseKey(key); err != nil {
 			continue
 		}
-		found.markValues(data, true)
+		for v := range tokens(data) {
+			if !isWAL || !abandoned[walCopy{metadata.UUID(id), v}] {
+				found.values[v] = true
+			}
+		}
 		// In a WAL, the state with which a coordinator opened has commits too, whose own records may be lost.
 		if !isWAL || whole {
 			found.markCommits(data, topicID, true)
 		}
 	}
 	// An object WAL may still have what was lost, but a restore reads it only from the last upload on.
-	found.markValues(b.lost, false)
+	for v := range tokens(b.lost) {
+		found.values[v] = false
+	}
 	found.markCommits(b.lost, topicID, false)
 	return found
 }
 
-func (c contents) markValues(object []byte, restorable bool) {
-	for v := range tokens(object) {
-		c.values[v] = restorable
+// walCopy is a record in one WAL.
+type walCopy struct {
+	wal   metadata.UUID
+	value check.Value
+}
+
+// abandonedCopies returns the copies that cannot be the acknowledged ones, because the partition had left their WAL
+// below the acknowledged offset. A producer's failed attempt leaves such a copy, and a restore must ignore it.
+func (b *backup) abandonedCopies(snapshot *metadata.State) map[walCopy]bool {
+	abandoned := map[walCopy]bool{}
+	for _, batch := range b.acked {
+		stream, _ := snapshot.Stream(b.streams[batch.partition])
+		for _, r := range stream.Ranges { // in order, so the last range on each WAL decides
+			for _, v := range batch.values {
+				abandoned[walCopy{r.WAL, v}] = r.End != metadata.Open && r.End <= batch.offset
+			}
+		}
 	}
+	return abandoned
 }
 
 func (c contents) markCommits(object []byte, topicID [16]byte, restorable bool) {
