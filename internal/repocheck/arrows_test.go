@@ -236,6 +236,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/elastic/fleet/simfleet": {level: 61, may: []string{"host", "internal/elastic/fleet", "sim"}},
 	"deploy/helm":                     {level: 70, below: true},
 	"internal/elastic/fleet/ebsspec":  {level: 0},
+	"internal/elastic/machine":        {level: 0},
 	"internal/elastic/fleet/awsfleet": {level: 69, may: []string{
 		"host", "host/oshost", "internal/elastic/fleet", "internal/elastic/fleet/ebsspec",
 	}},
