@@ -84,7 +84,6 @@ func (b *Broker) newRouter() *zoneroute.Router {
 	return zoneroute.New(zoneroute.Deps{
 		Gateway: b.gateway, Member: b.member, Store: b.store, Counters: &b.counters.Routing, Zone: cfg.Rack,
 		Listeners: cfg.Listeners, Memory: b.clients.Share(clientmem.Tunnels, cfg.ClientMemory.Size(cfg.Slabs)/2),
-		ExpectRound: b.storage.ExpectRound,
 	}, cfg.Zones.Routing)
 }
 

@@ -7,15 +7,9 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-const (
-	// savingsMax is for how long an idle log keeps earning tokens. It covers the bursts of a light load, and bounds
-	// what any period can cost beyond its share of the budget.
-	savingsMax = time.Minute
-	// roundReserve is how many tokens a log keeps for the end of a round: a burst of appends that zone routing has
-	// announced with Log.ExpectRound. One token pays for the PUT of that round, and the other for the next round if
-	// that ends early.
-	roundReserve = 2
-)
+// savingsMax is for how long an idle log keeps earning tokens. It covers the bursts of a light load, and bounds what
+// any period can cost beyond its share of the budget.
+const savingsMax = time.Minute
 
 // budget is a token bucket that bounds the request bill of a log. A PUT to the bucket costs one token, and an object
 // in zonal stores less. An object may start while the balance is not negative. So a log with a light load never waits,
@@ -29,10 +23,6 @@ const (
 type budget struct {
 	interval time.Duration // earns one token; 0 = there is no budget
 	zeroAt   host.Time     // when the balance was, or will be, zero
-
-	// See Log.ExpectRound.
-	roundEnd     host.Time // from then on the next object may spend the reserve; 0 = no round is waiting for its PUT
-	reserveUntil host.Time // until then the log saves up roundReserve tokens, and keeps them for the end of a round
 }
 
 // intervalOf converts PUTs per second to the time that earns one token.
@@ -52,38 +42,18 @@ func (b *budget) setInterval(interval time.Duration, now host.Time) {
 	b.zeroAt = min(b.zeroAt, now.Add(interval))
 }
 
-// due returns the time from which an object that is not full may start, given the time of its first entry. While the
-// reserve fills, the object waits for at most one interval more than it could otherwise.
-func (b *budget) due(since host.Time) host.Time {
+// due returns the time from which an object that is not full may start.
+func (b *budget) due() host.Time {
 	if b.interval == 0 {
 		return 0
 	}
-	due := min(b.zeroAt.Add(roundReserve*b.interval), since.Add(2*b.interval), b.reserveUntil)
-	if b.roundEnd != 0 {
-		due = min(due, b.roundEnd)
-	}
-	return max(due, b.zeroAt)
+	return b.zeroAt
 }
 
 // spend pays for an object that starts now.
 func (b *budget) spend(now host.Time, tokens float64) {
 	price := time.Duration(tokens * float64(b.interval))
 	b.zeroAt = min(b.savedSince(now), now).Add(price) // the min forgives an earlier debt
-	if b.roundEnd <= now {
-		b.roundEnd = 0
-	}
-}
-
-// expectRound keeps the reserve until a time, and releases it at the end of the current round.
-//
-// A round that ends in debt releases nothing, and its entries wait for the next round. That happens once, and the token
-// that it saves keeps the later rounds out of debt. Otherwise every round would wait for the same late token.
-func (b *budget) expectRound(end, reserveUntil host.Time) {
-	b.reserveUntil = reserveUntil
-	b.roundEnd = 0
-	if b.zeroAt <= end {
-		b.roundEnd = end
-	}
 }
 
 // savedSince returns the time since which the budget has been saving tokens, which is at most savingsMax ago. In debt,

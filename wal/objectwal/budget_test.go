@@ -1,16 +1,13 @@
 package objectwal_test
 
 import (
-	"fmt"
 	"math"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
@@ -90,15 +87,11 @@ func TestSpendingStaysWithinTheBudget(t *testing.T) {
 		budget := rapid.SampledFrom([]float64{1, 10, 25}).Draw(rt, "budget")
 		gap := rapid.SampledFrom([]time.Duration{0, ms, 20 * ms, 90 * ms, time.Second})
 		gaps := rapid.SliceOfN(gap, 1, 8).Draw(rt, "gaps")
-		rounds := rapid.Bool().Draw(rt, "rounds")
 		interval := time.Duration(float64(time.Second) / budget)
 		var elapsed time.Duration
 		r := runTrial(t, withBudget(adaptive, budget), 30*ms, 0, func(r *trial) error {
 			began := r.h.Now()
 			for range 10 {
-				if rounds {
-					r.log.ExpectRound(r.h.Now().Add(5*ms), r.h.Now().Add(200*ms))
-				}
 				if err := r.send(gaps...); err != nil {
 					return err
 				}
@@ -107,38 +100,8 @@ func TestSpendingStaysWithinTheBudget(t *testing.T) {
 			return nil
 		})
 		require.LessOrEqual(rt, float64(r.store.puts), elapsed.Seconds()*budget+1)
-		require.LessOrEqual(rt, r.percentile(100), max(interval, 200*ms)+35*ms)
+		require.LessOrEqual(rt, r.percentile(100), interval+35*ms)
 	})
-}
-
-// Whatever the phase of its tokens, a log that is told of rounds commits each at its end, within the same budget.
-func TestRoundsDoNotWaitForASecondTimer(t *testing.T) {
-	const rounds, settled = 60, 5
-	for _, period := range []time.Duration{linger, 3 * linger} {
-		for phase := 5 * ms; phase < linger; phase += 10 * ms {
-			local := &trial{size: 100}
-			r := runTrial(t, adaptive, 30*ms, 0, func(r *trial) error {
-				// Local producers keep the log busy, so that it saves nothing.
-				local.h, local.sc, local.log = r.h, r.sc, r.log
-				r.h.Go(r.sc, "local", func(*host.Scope) { _ = openLoop(3000, 10*ms)(local) })
-				first := r.h.Now().Add(time.Second + phase)
-				for round := range time.Duration(rounds) {
-					jitter := round * 7 % 30 * ms
-					if err := r.h.Sleep(r.sc, first.Add(round*period+jitter).Sub(r.h.Now())); err != nil {
-						return err
-					}
-					r.log.ExpectRound(r.h.Now().Add(ms), r.h.Now().Add(time.Second))
-					r.h.Go(r.sc, "routed", func(*host.Scope) { _ = r.send(0) })
-				}
-				return r.h.Sleep(r.sc, linger)
-			})
-			name := fmt.Sprintf("period %v, phase %v", period, phase)
-			require.Len(t, r.took, rounds, name)
-			require.Less(t, slices.Max(r.took[settled:]), 36*ms, name)
-			require.LessOrEqual(t, local.percentile(100), 2*linger+35*ms, name)
-			require.LessOrEqual(t, r.store.puts, int(rounds*period/linger)+12, name)
-		}
-	}
 }
 
 func TestAStallOfTheUploadsStopsNoWritesForAMinute(t *testing.T) {

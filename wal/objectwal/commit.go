@@ -122,17 +122,10 @@ func (l *Log) readBudget(now host.Time) {
 	l.pacer.setBudget(putsPerSecond, now)
 }
 
-// ExpectRound is for a log whose entries arrive in rounds, such as the relay objects of zone routing. It says that the
-// entries of the current round will all be appended at end, and that more rounds are likely before until.
+// ExpectRound does nothing.
 //
-// A log that spent its token just before a round would make the whole round wait for the next token. So up to until it
-// keeps a reserve, which it spends at end. That changes when objects start, but not how many the budget allows.
-func (l *Log) ExpectRound(end, until host.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.pacer.budget.expectRound(end, until)
-	l.poke(l.commitP)
-}
+// Deprecated: It was a hint about when to spend the request budget, which the log no longer needs.
+func (l *Log) ExpectRound(end, until host.Time) {}
 
 // noteDelay marks the fill batch if the policy, and not the pipeline, makes it wait. Called with l.mu held.
 func (l *Log) noteDelay(now host.Time) {

@@ -83,7 +83,7 @@ func (p *pacer) due(b *batch) (host.Time, *probe.Point) {
 			due, rule = allowed, probe.ObjectWALDelayedByRate
 		}
 	}
-	if allowed := p.budget.due(b.since); allowed > due {
+	if allowed := p.budget.due(); allowed > due {
 		due, rule = allowed, probe.ObjectWALDelayedByBudget
 	}
 	return due, rule
@@ -91,7 +91,7 @@ func (p *pacer) due(b *batch) (host.Time, *probe.Point) {
 
 // start records that the PUT of b begins at the given price, and returns for how long b has waited for the budget.
 func (p *pacer) start(b *batch, now host.Time, tokens float64) time.Duration {
-	waited := max(min(p.budget.due(b.since), now).Sub(b.since), 0)
+	waited := max(min(p.budget.due(), now).Sub(b.since), 0)
 	p.budget.spend(now, tokens)
 	p.began = now
 	return waited

@@ -47,10 +47,3 @@ func (own *Storage) beginObjects(sc *host.Scope, w metadata.WAL) (*wal.Recovery,
 	}
 	return &wal.Recovery{}, nil
 }
-
-// ExpectRound is objectwal.Log.ExpectRound. It does nothing for a WAL on a volume, which has no budget of PUT requests.
-func (own *Storage) ExpectRound(end, until host.Time) {
-	if objects, ok := own.Log.(*objectLog); ok {
-		objects.ExpectRound(end, until)
-	}
-}

@@ -37,8 +37,6 @@ type Deps struct {
 	Zone     string
 	// Listeners are the broker's Kafka listeners, of which one is routed.
 	Listeners frontend.Listeners
-	// ExpectRound is the WAL's objectwal.Log.ExpectRound.
-	ExpectRound func(end, until host.Time)
 }
 
 // Router is one broker's part in zone routing, which keeps the records of Kafka clients from crossing zones over the
@@ -81,7 +79,6 @@ func New(deps Deps, cfg zone.Routing) *Router {
 		},
 
 		Interval: cmp.Or(cfg.Interval, zone.DefaultInterval), MinRate: cfg.MinRate, Scale: cfg.Scale,
-		ExpectRound:   deps.ExpectRound,
 		RequiresLogin: r.listener.Security.RequiresLogin(),
 		Accept:        func(s *tunnel.Stream) { r.Gateway.AdmitTunneled(s, r.listener.Name, tunnel.BaseWindow) },
 	})

@@ -42,8 +42,6 @@ type Config struct {
 	Call func(sc *host.Scope, until host.Time, broker int32, e rpc.Endpoint, request []byte) ([]byte, error)
 	// Accept takes over a stream of which this broker is the target. It must not block.
 	Accept func(*Stream)
-	// ExpectRound is the WAL's objectwal.Log.ExpectRound.
-	ExpectRound func(end, until host.Time)
 }
 
 // Mux owns the links of one broker epoch, both those for which it is the entry and those for which it is the target. As

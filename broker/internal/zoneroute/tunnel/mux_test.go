@@ -26,18 +26,17 @@ var target = Broker{ID: 0, Epoch: 100}
 
 // rig runs a target (broker 0) and two entries on one simulated machine.
 type rig struct {
-	roundEnds []host.Time
-
-	t        *testing.T
-	h        host.Host
-	sc       *host.Scope
-	w        *sim.World
-	muxes    [3]*Mux
-	pools    [3]*clientmem.Pool
-	counters stats.RoutingCounters
-	accepted host.Queue[*Stream]
-	putDelay time.Duration
-	afterPut func(sc *host.Scope, key string) error
+	t         *testing.T
+	h         host.Host
+	sc        *host.Scope
+	w         *sim.World
+	muxes     [3]*Mux
+	pools     [3]*clientmem.Pool
+	counters  stats.RoutingCounters
+	accepted  host.Queue[*Stream]
+	putDelay  time.Duration
+	beforePut func()
+	afterPut  func(sc *host.Scope, key string) error
 }
 
 type hookedStore struct {
@@ -46,6 +45,9 @@ type hookedStore struct {
 }
 
 func (s hookedStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
+	if s.r.beforePut != nil {
+		s.r.beforePut()
+	}
 	if err := s.r.h.Sleep(sc, s.r.putDelay); err != nil {
 		return err
 	}
@@ -73,7 +75,6 @@ func (r *rig) start(id int32, cfg Config) {
 	self := rpc.Identity{Cluster: rpc.Cluster{1}, Node: id, Roles: rpc.RoleBroker}
 	pool := rpc.NewPool(r.sc, r.h, rpc.PoolConfig{Identity: self})
 	r.pools[id] = clientmem.NewPool(0)
-	cfg.ExpectRound = func(end, _ host.Time) { r.roundEnds = append(r.roundEnds, end) }
 	cfg.Store, cfg.Counters, cfg.Interval = hookedStore{r.w.Store(r.h), r}, &r.counters, zone.DefaultInterval
 	cfg.Memory = r.pools[id].Share(clientmem.Tunnels, rigMemory)
 	cfg.Accept = func(s *Stream) { r.accepted.TryPush(s) }
@@ -284,7 +285,11 @@ func TestAClosingLinkDoesNotWaitForItsRelayObjects(t *testing.T) {
 
 func TestABacklogOnAFullLinkStaysInRelayObjects(t *testing.T) {
 	runRig(t, Config{}, func(r *rig) {
-		r.putDelay = lateAfter + 200*time.Millisecond
+		r.beforePut = func() {
+			if r.muxes[1].relay.backlog.Load() >= objectBytes { // the first object is small, and finds the link idle
+				r.putDelay = lateAfter + 200*time.Millisecond
+			}
+		}
 		assert.EqualValues(t, 4, r.upload(r.connect(1, 1), 6<<20))
 		assert.Zero(t, r.counters.Fallbacks.Load())
 		r.requireNothingLeft()

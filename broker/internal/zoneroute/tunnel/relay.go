@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	objectBytes = 8 << 20
+	// objectBytes makes an object full. A larger one saves requests, but its records wait longer for its PUT and GET.
+	objectBytes = 4 << 20
 	// lateAfter bounds the PUT and the GET of a relay object together, besides the time for its bytes.
 	lateAfter = 2 * time.Second
 	// busyRate is the bytes per second that relay objects are assumed to get on a saturated network link. An object's
@@ -38,9 +39,9 @@ const (
 var errChecksum = errors.New("the checksum does not match")
 
 // relay moves the segments that hold records through the object store, which avoids the charge for network traffic
-// between zones. It collects the segments for all peers in one open object, and seals that on a tick of the wall clock
-// or when it is full. A task for each sealed object stores it and sends each peer a notice of its byte range. The
-// peer's handler reads and delivers that range before it responds.
+// between zones. It collects the segments for all peers in one open object, and seals that when it is full or one
+// interval after the previous object. A task for each sealed object stores it and sends each peer a notice of its byte
+// range. The peer's handler reads and delivers that range before it responds.
 //
 // The sender keeps every segment until its notice has succeeded. If the object is missing, corrupt or late, it sends
 // the segments directly, and the receiver drops the duplicates. So a fault of the store costs time and money, but never
@@ -51,9 +52,8 @@ type relay struct {
 
 	open      []*peerRange // the next object
 	openBytes int
-	sealAt    host.Time // when the open object is sealed; 0 if none is open
-	tickAt    host.Time // when an object was last sealed on time
-	rounds    rounds    // of the objects that entries send to this broker
+	openWire  int64     // what the network carries for openBytes; only a simulation scales it
+	sealAt    host.Time // from when on the next object is sealed although it is not full
 	opened    host.Cond
 	sequence  uint64
 	backlog   atomic.Int64 // bytes of the objects in flight
@@ -75,7 +75,6 @@ func (r *relay) init(m *Mux) {
 	r.m = m
 	r.store = hedge.New(m.h, countedStore{m.cfg.Store, m.cfg.Counters})
 	r.opened.Init(m.h, &m.mu)
-	r.rounds.interval = m.cfg.Interval
 }
 
 // pays counts size bytes of records, and reports whether the recent rate is high enough for relay objects to cost less
@@ -96,7 +95,6 @@ func (r *relay) pays(size int) bool {
 // l; see breaker.
 func (r *relay) add(l *Link, segments ...outgoing) {
 	if len(r.open) == 0 {
-		r.sealAt = r.nextTick()
 		r.opened.Signal()
 	}
 	i := slices.IndexFunc(r.open, func(p *peerRange) bool { return p.peer == l.peer })
@@ -115,32 +113,25 @@ func (r *relay) add(l *Link, segments ...outgoing) {
 	part.segments[l] = append(part.segments[l], segments...)
 	for _, out := range segments {
 		r.openBytes += len(out.data) + segmentOverhead
+		r.openWire += r.wireSize(out.data) + segmentOverhead
 	}
-	if r.openBytes >= objectBytes {
+	if r.openWire >= objectBytes {
 		r.seal()
 	}
-}
-
-// nextTick returns when the wall clock next shows a multiple of the interval. All brokers seal their objects then, so
-// that a target can commit them together; see rounds.
-func (r *relay) nextTick() host.Time {
-	interval := r.m.cfg.Interval
-	tick := r.m.h.Now().Add(untilTick(r.m.h.Wall(), interval))
-	if r.tickAt != 0 && tick.Sub(r.tickAt) < interval/2 { // the wall clock has fallen behind, and shows that tick again
-		return tick.Add(interval)
-	}
-	return tick
 }
 
 func (r *relay) sealOnTime(sc *host.Scope) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
-	for sc.Err() == nil {
-		if len(r.open) > 0 && r.m.h.Now() >= r.sealAt {
-			r.tickAt = r.sealAt
+	for sc.Err() == nil { // which is also the only error of a wait that matters
+		switch {
+		case len(r.open) == 0:
+			_ = r.opened.Wait(sc, 0)
+		case r.m.h.Now() < r.sealAt:
+			_ = r.opened.Wait(sc, r.sealAt)
+		default:
 			r.seal()
 		}
-		_ = r.opened.Wait(sc, r.sealAt) // the loop checks both the time and sc
 	}
 }
 
@@ -150,7 +141,8 @@ func (r *relay) seal() {
 	r.sequence++
 	ranges, size, sequence := r.open, r.openBytes, r.sequence
 	r.open, r.openBytes = nil, 0
-	r.sealAt = 0
+	r.openWire = 0
+	r.sealAt = r.m.h.Now().Add(r.m.cfg.Interval)
 	r.m.h.Go(r.m.root, "tunnel.relay", func(sc *host.Scope) { r.send(sc, sequence, ranges, size) })
 }
 
@@ -179,11 +171,11 @@ func (r *relay) send(sc *host.Scope, sequence uint64, ranges []*peerRange, size 
 	r.deleteLater(key)
 }
 
-func (r *relay) wireSize(object []byte) int64 {
+func (r *relay) wireSize(data []byte) int64 {
 	if scale := r.m.cfg.Scale; scale != nil {
-		return scale.Size(object)
+		return scale.Size(data)
 	}
-	return int64(len(object))
+	return int64(len(data))
 }
 
 // layOut returns the bytes of an object, and fills in the notices.
@@ -259,18 +251,7 @@ func (r *relay) serveNotice(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 		return nil, err
 	}
 	r.m.deliver(messages) // the next ping tells the sender of a link that has ended
-	// Data from the entry's end of a link is client requests, which the WAL should expect; see rounds.
-	if slices.ContainsFunc(messages, func(m message) bool { return m.link.entryEpoch == n.epoch && len(m.segments) > 0 }) {
-		r.m.cfg.ExpectRound(r.noteRequests(n.epoch))
-	}
 	return nil, nil
-}
-
-// noteRequests records the arrival of an object with requests of an entry's clients; see rounds.arrive.
-func (r *relay) noteRequests(entryEpoch int64) (end, nextBy host.Time) {
-	r.m.mu.Lock()
-	defer r.m.mu.Unlock()
-	return r.rounds.arrive(entryEpoch, r.m.h.Now())
 }
 
 func (r *relay) deleteLater(key string) {

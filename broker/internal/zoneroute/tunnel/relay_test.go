@@ -1,0 +1,52 @@
+package tunnel
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/weirmq/weir/internal/zone"
+)
+
+// thousandfold is the scale of a simulation in which each byte stands for 1,024.
+type thousandfold struct{}
+
+func (thousandfold) Load(p []byte) int   { return len(p) << 10 }
+func (thousandfold) Size(p []byte) int64 { return int64(len(p)) << 10 }
+
+func TestAnObjectIsSealedWhenFullOrOneIntervalAfterThePrevious(t *testing.T) {
+	const (
+		ms   = time.Millisecond
+		full = objectBytes >> 10
+	)
+	type write struct {
+		at    time.Duration
+		bytes int
+	}
+	for name, c := range map[string]struct {
+		writes []write
+		want   []time.Duration
+	}{
+		"a light load never waits": {[]write{{0, 1}, {130 * ms, 1}, {990 * ms, 1}}, []time.Duration{0, 130 * ms, 990 * ms}},
+		"later records share one":  {[]write{{0, 1}, {10 * ms, 1}, {90 * ms, 1}}, []time.Duration{0, 100 * ms}},
+		"a full one restarts the interval": {
+			[]write{{0, 1}, {10 * ms, 1}, {60 * ms, full}, {70 * ms, 1}}, []time.Duration{0, 60 * ms, 160 * ms},
+		},
+	} {
+		runRig(t, Config{Scale: thousandfold{}}, func(r *rig) {
+			from, _ := r.open(r.connect(1, 1))
+			r.sleep(10 * zone.DefaultInterval)
+			began := r.h.Now()
+			var sealed []time.Duration
+			r.beforePut = func() { sealed = append(sealed, r.h.Now().Sub(began).Round(10*ms)) }
+			for _, w := range c.writes {
+				r.sleep(began.Add(w.at).Sub(r.h.Now()))
+				_, err := from.SendBuffers([][]byte{make([]byte, w.bytes)}, Records)
+				assert.NoError(t, err)
+			}
+			r.sleep(time.Second)
+			assert.Equal(t, c.want, sealed, name)
+		})
+	}
+}
