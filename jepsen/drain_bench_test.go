@@ -4,10 +4,7 @@ package jepsen
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -16,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/localcluster"
 )
 
@@ -140,14 +138,9 @@ func cpuTime(b *testing.B, cluster *localcluster.Cluster) time.Duration {
 		if node.PID == 0 {
 			continue
 		}
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", node.PID))
+		used, err := launch.CPUTimeOf(node.PID)
 		require.NoError(b, err)
-		_, afterName, _ := strings.Cut(string(stat), ") ")
-		for _, field := range strings.Fields(afterName)[11:13] { // utime and stime, in hundredths of a second
-			ticks, err := strconv.Atoi(field)
-			require.NoError(b, err)
-			total += time.Duration(ticks) * 10 * time.Millisecond
-		}
+		total += used
 	}
 	return total
 }

@@ -40,7 +40,7 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(launch.WithWeir("../..", &program, m.Run)) }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func check(t *testing.T, err error) {
 }
 
 // eventually repeats an attempt until it succeeds.
-func eventually(t *testing.T, what string, attempt func() error) {
+func eventually(t testing.TB, what string, attempt func() error) {
 	t.Helper()
 	began := time.Now()
 	for err := attempt(); err != nil; err = attempt() {
@@ -73,10 +73,18 @@ func routed(set settings) settings {
 // cluster has the object WAL, and one controller in each zone.
 type cluster struct {
 	*localcluster.Cluster
-	t *testing.T
+	t testing.TB
 }
 
-func startCluster(t *testing.T, brokers int, set settings) *cluster {
+func startCluster(t testing.TB, brokers int, set settings) *cluster {
+	return startSpec(t, clusterSpec(t, brokers, set))
+}
+
+func startSpec(t testing.TB, spec localcluster.Spec) *cluster {
+	return &cluster{testcluster.Start(t.Context(), t, spec, t.Logf), t}
+}
+
+func clusterSpec(t testing.TB, brokers int, set settings) localcluster.Spec {
 	spec := localcluster.Spec{
 		Binary: program, Dir: t.TempDir(), Controllers: len(zones), Brokers: brokers, BasePort: *basePort,
 		// Starting JVMs can starve the nodes for longer than the default lease.
@@ -90,7 +98,7 @@ func startCluster(t *testing.T, brokers int, set settings) *cluster {
 			spec.Args[id] = append(spec.Args[id], fmt.Sprintf("--zone-routing-ports=%d-%d", first, first+routingPorts-1))
 		}
 	}
-	return &cluster{testcluster.Start(t.Context(), t, spec, t.Logf), t}
+	return spec
 }
 
 func (c *cluster) client(id string, opts ...kgo.Opt) *kgo.Client {
@@ -207,7 +215,7 @@ func (m metrics) relayed() float64 { return m[`routing_bytes_total{path="relay"}
 
 // checkLocal takes the bytes that clients produced plus those that they consumed, of which two thirds would cross zones
 // by chance. Nodes are allowed more than clients, because heartbeats and Raft weigh much beside so small a load.
-func (m metrics) checkLocal(t *testing.T, payload float64) error {
+func (m metrics) checkLocal(t testing.TB, payload float64) error {
 	clients, nodes := m.clients("other")+m.clients("unknown"), m.nodes("other")+m.nodes("unknown")
 	summary := fmt.Sprintf("of %.0f bytes, %.2f%% left their zone with clients and %.2f%% between nodes; %.0f%% relayed",
 		payload, 100*clients/payload, 100*nodes/payload, 100*m.relayed()/payload)

@@ -44,7 +44,7 @@ type jvm struct {
 	stderr launch.Output
 }
 
-func (j java) start(t *testing.T, role string, e endpoint) (*jvm, error) {
+func (j java) start(t testing.TB, role string, e endpoint) (*jvm, error) {
 	args := []string{"Client", role, e.topic, "bootstrap.servers=" + strings.Join(e.servers, ","), "client.id=" + e.id}
 	cmd := launch.Java(launch.SmallJVM(), j.classes+":"+kafkaJars, "error", append(args, j.settings...)...)
 	in, err := cmd.StdinPipe()
@@ -75,7 +75,7 @@ func (p *jvm) do(words ...string) error {
 	return nil
 }
 
-func (j java) produce(t *testing.T, e endpoint) (*producer, error) {
+func (j java) produce(t testing.TB, e endpoint) (*producer, error) {
 	if e.transactionalID != "" {
 		j = j.with("transactional.id=" + e.transactionalID)
 	}
@@ -96,7 +96,7 @@ func (j java) produce(t *testing.T, e endpoint) (*producer, error) {
 	}, nil
 }
 
-func (j java) consume(t *testing.T, e endpoint, deliver func(position, string)) error {
+func (j java) consume(t testing.TB, e endpoint, deliver func(position, string)) error {
 	j = j.with("group.id="+e.group, "auto.offset.reset=earliest", "isolation.level=read_committed")
 	p, err := j.start(t, "consume", e)
 	if err != nil {

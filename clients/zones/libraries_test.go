@@ -40,8 +40,8 @@ type producer struct {
 // library is a Kafka client. consume is a read_committed member of a group until the test's context ends.
 type library struct {
 	name    string
-	produce func(*testing.T, endpoint) (*producer, error)
-	consume func(*testing.T, endpoint, func(position, string)) error
+	produce func(testing.TB, endpoint) (*producer, error)
+	consume func(testing.TB, endpoint, func(position, string)) error
 }
 
 func newFranz(e endpoint, opts ...kgo.Opt) (*kgo.Client, error) {
@@ -49,7 +49,7 @@ func newFranz(e endpoint, opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
-func franzProducer(t *testing.T, e endpoint) (*producer, error) {
+func franzProducer(t testing.TB, e endpoint) (*producer, error) {
 	opts := []kgo.Opt{kgo.DefaultProduceTopic(e.topic)}
 	if e.transactionalID != "" {
 		opts = append(opts, kgo.TransactionalID(e.transactionalID))
@@ -73,7 +73,7 @@ func franzProducer(t *testing.T, e endpoint) (*producer, error) {
 	}, nil
 }
 
-func franzConsumer(t *testing.T, e endpoint, deliver func(position, string)) error {
+func franzConsumer(t testing.TB, e endpoint, deliver func(position, string)) error {
 	client, err := newFranz(e,
 		kgo.ConsumerGroup(e.group), kgo.ConsumeTopics(e.topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
@@ -93,7 +93,7 @@ func librdkafkaConfig(e endpoint, config kafka.ConfigMap) *kafka.ConfigMap {
 	return &config
 }
 
-func librdkafkaProducer(t *testing.T, e endpoint) (*producer, error) {
+func librdkafkaProducer(t testing.TB, e endpoint) (*producer, error) {
 	config := kafka.ConfigMap{"enable.idempotence": true}
 	if e.transactionalID != "" {
 		config["transactional.id"] = e.transactionalID
@@ -138,7 +138,7 @@ func librdkafkaProducer(t *testing.T, e endpoint) (*producer, error) {
 	}, nil
 }
 
-func librdkafkaConsumer(t *testing.T, e endpoint, deliver func(position, string)) error {
+func librdkafkaConsumer(t testing.TB, e endpoint, deliver func(position, string)) error {
 	client, err := kafka.NewConsumer(librdkafkaConfig(e, kafka.ConfigMap{
 		"group.id": e.group, "auto.offset.reset": "earliest", "isolation.level": "read_committed",
 	}))
@@ -167,7 +167,7 @@ func saramaConfig(e endpoint) *sarama.Config {
 	return config
 }
 
-func saramaProducer(_ *testing.T, e endpoint) (*producer, error) {
+func saramaProducer(_ testing.TB, e endpoint) (*producer, error) {
 	client, err := sarama.NewSyncProducer(e.servers, saramaConfig(e))
 	if err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func saramaProducer(_ *testing.T, e endpoint) (*producer, error) {
 	}, nil
 }
 
-func saramaConsumer(t *testing.T, e endpoint, deliver func(position, string)) error {
+func saramaConsumer(t testing.TB, e endpoint, deliver func(position, string)) error {
 	group, err := sarama.NewConsumerGroup(e.servers, e.group, saramaConfig(e))
 	if err != nil {
 		return err

@@ -76,15 +76,24 @@ func (c *cluster) grant(flags string) {
 }
 
 func startSecured(t *testing.T, ca *tlstest.CA, set settings) (*cluster, *x509.CertPool) {
+	set["acls"], set["acl-super-users"] = "true", "User:admin"
+	return startCluster(t, len(zones), routed(encrypted(ca, set))), rootsOf(t, ca)
+}
+
+// encrypted adds TLS for clients and between nodes.
+func encrypted(ca *tlstest.CA, set settings) settings {
 	node := ca.Issue("node")
 	set["tls-cert"], set["tls-key"] = node.Cert, node.Key
 	set["cluster-tls-cert"], set["cluster-tls-key"], set["cluster-tls-ca"] = node.Cert, node.Key, ca.File
-	set["acls"], set["acl-super-users"] = "true", "User:admin"
+	return set
+}
+
+func rootsOf(t testing.TB, ca *tlstest.CA) *x509.CertPool {
 	pem, err := os.ReadFile(ca.File)
 	check(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
-	return startCluster(t, len(zones), routed(set)), roots
+	return roots
 }
 
 func TestLoginsACLsAndTenantsThroughTunnels(t *testing.T) {

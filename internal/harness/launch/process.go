@@ -50,10 +50,13 @@ func InOwnersGroup() *syscall.SysProcAttr {
 // PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// CPUTime returns the user and system time of the running process. It needs Linux, which counts both in hundredths of a
+// CPUTime returns the CPUTimeOf the running process.
+func (p *Process) CPUTime() (time.Duration, error) { return CPUTimeOf(p.PID()) }
+
+// CPUTimeOf returns the user and system time of a running process. It needs Linux, which counts both in hundredths of a
 // second.
-func (p *Process) CPUTime() (total time.Duration, _ error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
+func CPUTimeOf(pid int) (total time.Duration, _ error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}

@@ -1,6 +1,7 @@
 package mems3
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"maps"
@@ -27,8 +28,22 @@ type Store struct {
 
 // Start starts an empty store on a free loopback port.
 func Start(latency Latency) *Store {
+	s := newStore(latency)
+	s.server.Start()
+	return s
+}
+
+// StartTLS is Start for a store that speaks HTTPS, with HTTP/1.1 as S3 does. A server reaches it with TLSConfig.
+func StartTLS(latency Latency, certificate tls.Certificate) *Store {
+	s := newStore(latency)
+	s.server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
+	s.server.StartTLS()
+	return s
+}
+
+func newStore(latency Latency) *Store {
 	s := &Store{latency: latency, bucket: bucket{objects: map[string]*object{}}, counts: Counts{}}
-	s.server = httptest.NewServer(http.HandlerFunc(s.serve))
+	s.server = httptest.NewUnstartedServer(http.HandlerFunc(s.serve))
 	return s
 }
 
@@ -44,9 +59,16 @@ func (s *Store) Addr() string { return s.server.Listener.Addr().String() }
 
 // Config returns the --objstore-config file of a server that reaches a Store at addr. It has keys and a region, so that
 // the server looks for neither.
-func Config(addr string) string {
+func Config(addr string) string { return configBeforeTLS(addr) + "  insecure: true\n" }
+
+// TLSConfig is Config for a Store of StartTLS, whose certificate the authority in caFile has issued.
+func TLSConfig(addr, caFile string) string {
+	return configBeforeTLS(addr) + fmt.Sprintf("  http_config:\n    tls_config:\n      ca_file: %q\n", caFile)
+}
+
+func configBeforeTLS(addr string) string {
 	return fmt.Sprintf("type: S3\nconfig:\n  bucket: weir\n  endpoint: %s\n  region: us-east-1\n"+
-		"  access_key: unchecked\n  secret_key: unchecked\n  insecure: true\n", addr)
+		"  access_key: unchecked\n  secret_key: unchecked\n", addr)
 }
 
 // Counts returns the requests since the start.
