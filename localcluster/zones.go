@@ -41,7 +41,7 @@ func (s *Spec) checkZones() error {
 	case !s.hasFleet() && s.Brokers < s.Zones:
 		return fmt.Errorf("%d zones need at least as many brokers, not %d", s.Zones, s.Brokers)
 	case s.hasFleet() && s.FleetMax < 2*s.Zones:
-		return fmt.Errorf("scale %d..%d: the autoscaler keeps two brokers in each zone; raise the maximum to %d",
+		return fmt.Errorf("scale %d..%d: a zone may need two instances; raise the maximum to %d",
 			s.FleetMin, s.FleetMax, 2*s.Zones)
 	case s.routes() && s.ClientProxies:
 		return errors.New("zone routing would take clients past the client proxies; use only one of them")

@@ -132,7 +132,7 @@ type Config struct {
 	AssignNodeID bool
 	// Instance is the fleet instance that this node runs on, if any. It implies AssignNodeID.
 	Instance string
-	Spot     bool // the machine is billed at the spot price
+	Spot     bool // the machine is a spot instance, which has a lower price and may be reclaimed
 	// Capacity is the network bytes per second, each way, that the balancer and autoscaler plan with; 0 = Bandwidth,
 	// or 100 MiB if that is unlimited.
 	Capacity int64

@@ -38,7 +38,7 @@ func (n *Node) serveLoad(_ *host.Scope, _ *rpc.Peer, request []byte) ([]byte, er
 	b := n.Broker()
 	report := load.Report{
 		Epoch: epoch, At: n.h.Now(), Capacity: uint64(n.cfg.capacity()), Stalled: b.Stalled(), Clients: b.ClientLoad(),
-		ZonalBytes: b.ZonalStats().Bytes,
+		ZonalBytes: b.ZonalStats().Bytes, OnDemand: !n.cfg.Spot,
 	}
 	// A backlog that the store causes would follow the partitions to any other broker.
 	if stats := b.Engine().Stats(); !stats.StoreFull && n.outages.Outage() == 0 {

@@ -39,6 +39,7 @@ type Broker struct {
 	Reported bool
 	Capacity float64 // network bytes per second, each way
 	Stalled  bool    // its uploads make no progress
+	OnDemand bool    // its machine is not a spot instance; false for brokers of older releases
 	// Backlogged says that it delays appends because its WAL is filling with pending uploads. Those use its network, so
 	// it is busier than its partitions' rates show.
 	Backlogged bool
@@ -91,6 +92,8 @@ type Cluster struct {
 	Idle       map[int32]int
 	// Clients has, by broker, the load of connections. It is nil if no broker has reported any.
 	Clients map[int32]Clients
+	// HasVolumes says, by rack, that a WAL there is on a volume, and is in use or awaits recovery.
+	HasVolumes map[string]bool
 	// Recovering says that a failover is in progress, so some partitions are missing.
 	Recovering bool
 	// Shape, unless 0, stays the same only as long as the same partitions exist and have the same leaders.

@@ -63,9 +63,15 @@ func TestReportEncoding(t *testing.T) {
 	report.ZonalBytes = 8
 	encoded = append(encoded, 8)
 	require.Equal(t, encoded, report.Encode())
+	report.OnDemand = true
+	encoded = append(encoded, 1)
+	require.Equal(t, encoded, report.Encode())
 	decoded, err = DecodeReport(append(encoded, 10))
 	require.NoError(t, err)
 	require.Equal(t, report, decoded)
+
+	idle := &Report{Epoch: 1, At: 2, Capacity: 3, OnDemand: true}
+	require.Equal(t, []byte{1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, idle.Encode(), "earlier fields keep their places")
 }
 
 func TestProgressOfTimestamps(t *testing.T) {

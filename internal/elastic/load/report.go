@@ -29,6 +29,7 @@ type Report struct {
 	Partitions []Counters
 	Clients    ClientCounters // zero from brokers of older releases
 	ZonalBytes uint64         // of the WAL objects that it has written to zonal stores; 0 from older releases
+	OnDemand   bool           // its machine is not a spot instance; brokers of older releases never say so
 }
 
 // ErrMalformed is returned for bytes that are not a report.
@@ -47,7 +48,8 @@ func (r *Report) Encode() []byte {
 	for _, c := range r.Partitions {
 		put(c.Stream, uint64(uint32(c.LeaderEpoch)), c.In, c.Out, c.Requests)
 	}
-	hasClients := r.Clients != ClientCounters{} || r.ZonalBytes != 0
+	hasZonal := r.ZonalBytes != 0 || r.OnDemand
+	hasClients := r.Clients != ClientCounters{} || hasZonal
 	if hasClients || r.Backlogged || slices.ContainsFunc(r.Partitions, func(c Counters) bool { return c.Stamps != 0 }) {
 		put(bit[r.Backlogged])
 		for _, c := range r.Partitions {
@@ -59,8 +61,11 @@ func (r *Report) Encode() []byte {
 			put(*field)
 		}
 	}
-	if r.ZonalBytes != 0 {
+	if hasZonal {
 		put(r.ZonalBytes)
+	}
+	if r.OnDemand {
+		put(1)
 	}
 	return b
 }
@@ -98,5 +103,6 @@ func DecodeReport(b []byte) (*Report, error) {
 		*field = next()
 	}
 	r.ZonalBytes = next()
+	r.OnDemand = next() != 0
 	return r, nil
 }

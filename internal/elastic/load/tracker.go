@@ -47,6 +47,7 @@ type brokerSample struct {
 	partial             bool
 	clients             clientSample
 	zonal               zonalSample
+	onDemand            bool
 }
 
 type partitionSample struct {
@@ -88,7 +89,7 @@ func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expir
 	for _, r := range reports {
 		t.brokers[r.broker] = brokerSample{
 			t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged, r.At, r.partial, t.sampleClients(r),
-			t.sampleZonal(r),
+			t.sampleZonal(r), r.OnDemand,
 		}
 		for _, c := range r.Partitions {
 			t.observe(r.broker, r.At, c)
@@ -232,6 +233,7 @@ func (t *tracker) annotate(c *Cluster) {
 		b := &c.Brokers[i]
 		if s, found := t.brokers[b.ID]; found && s.epoch == b.Epoch {
 			b.Reported, b.Capacity, b.Stalled, b.Backlogged = true, s.capacity, s.stalled, s.backlogged
+			b.OnDemand = s.onDemand
 			c.setClients(b.ID, s.clients.load)
 		}
 	}
@@ -249,8 +251,8 @@ func (t *tracker) annotate(c *Cluster) {
 
 // describe returns a view with the brokers, as metadata shows them.
 func describe(s *metadata.State) *Cluster {
-	c := &Cluster{}
 	view := custody.ViewOf(s)
+	c := &Cluster{HasVolumes: racksWithVolumes(view)}
 	unsettled := map[metadata.UUID]bool{}
 	for i := range view.WALs {
 		if w := &view.WALs[i]; w.Written && w.OpenRanges == 0 { // the others are needed anyway, and cost more to check
@@ -269,6 +271,22 @@ func describe(s *metadata.State) *Cluster {
 		})
 	}
 	return c
+}
+
+func racksWithVolumes(view *custody.View) map[string]bool {
+	racks := map[string]bool{}
+	for i := range view.WALs {
+		w := &view.WALs[i]
+		if w.Medium == custody.Objects {
+			continue
+		}
+		rack := w.Rack
+		if creator := view.Broker(w.Creator); rack == "" && creator != nil { // older feature levels record no rack
+			rack = creator.Rack
+		}
+		racks[rack] = true
+	}
+	return racks
 }
 
 func describePartition(s *metadata.State, p *metadata.Partition) Partition {

@@ -10,11 +10,7 @@ import (
 )
 
 // This file divides the fleet's size among its sections, which are its zones. Each section gets three numbers: need is
-// what its own load and ZoneMinimum require, want is the size to launch up to, and keep is the size to drain down to.
-
-// ZoneMinimum is the fewest brokers in a zone that has a pool. With two, one can take the other's partitions and
-// recover its WAL volume.
-const ZoneMinimum = 2
+// what its own load and minimum require, want is the size to launch up to, and keep is the size to drain down to.
 
 // divide sizes the sections. Each zone gets what its own load needs, and together they get at least what the whole
 // fleet needs, which includes the minimum, headroom, connections and backlog.
@@ -86,14 +82,14 @@ func (p *Planner) sizeZone(s *section, whole sizing, all *packing, partitions []
 	share := (own.In + own.Out) / max(1, total.In+total.Out)
 	headroom := Headroom{Percent: p.cfg.Headroom.Percent}
 	s.sizing = sizing{serving: whole.serving.inZone(s.zone), wanted: share * whole.wanted, kept: share * whole.kept}
-	s.floor = max(0, ZoneMinimum-len(pack.outside))
+	s.floor = max(0, s.minimum-len(pack.outside))
 	s.need = headroom.size(pack, s.wanted, p.cfg.Max)
 	if p.model.Capacity == 0 {
 		s.need = min(s.need, maxUnmeasured)
 	}
 	s.reason = fmt.Sprintf("the zone's part of the forecast is %s in and out", rate(s.wanted))
 	if s.need < s.floor {
-		s.need, s.reason = s.floor, fmt.Sprintf("each zone keeps %d brokers", ZoneMinimum)
+		s.need, s.reason = s.floor, fmt.Sprintf("the zone's minimum number of brokers is %d", s.minimum)
 	}
 	s.want, s.keep = s.need, headroom.size(pack, s.kept, p.cfg.Max)
 }

@@ -30,20 +30,28 @@ type region struct {
 	desired    map[fleet.Key]int
 	refused    map[fleet.Key]string
 	unreadable string // the zone whose pools cannot be described
+	noSpot     bool   // there are only on-demand pools
+	objectWAL  bool   // of new instances
+	stranded   string // the zone in which a WAL volume awaits recovery
 	launched   int
 	summary    string
 }
 
 // newRegion has 60 partitions that together send so many MiB/s. A broker takes 80.
 func newRegion(t require.TestingT, cfg Config, egress float64) *region {
-	r := &region{
-		t: t, planner: NewPlanner(cfg), balancer: balance.NewPlanner(0), partitions: make([]load.Partition, 60),
-		desired: map[fleet.Key]int{}, refused: map[fleet.Key]string{},
-	}
+	r := emptyRegion(t, cfg)
 	r.run(5 * time.Minute)
 	r.offer(egress)
 	r.run(20 * time.Minute)
 	return r
+}
+
+// emptyRegion has no broker yet.
+func emptyRegion(t require.TestingT, cfg Config) *region {
+	return &region{
+		t: t, planner: NewPlanner(cfg), balancer: balance.NewPlanner(0), partitions: make([]load.Partition, 60),
+		desired: map[fleet.Key]int{}, refused: map[fleet.Key]string{},
+	}
 }
 
 func (r *region) offer(egress float64) {
@@ -81,16 +89,22 @@ func (r *region) expect(instances, partitions [3]int) {
 
 func (r *region) provide() (pools []fleet.Pool) {
 	for _, key := range fleet.Keys(regionZones) {
+		if r.noSpot && key.Market == fleet.Spot {
+			continue
+		}
 		pool := fleet.Pool{Zone: key.Zone, Market: key.Market, Desired: r.desired[key], Refused: r.refused[key]}
 		for _, x := range r.machines {
-			if x.Rack == key.Zone && x.market == key.Market {
+			if x.instance != "" && x.Rack == key.Zone && x.market == key.Market {
 				pool.Instances = append(pool.Instances, fleet.Instance{ID: x.instance})
 			}
 		}
 		for len(pool.Instances) < pool.Desired && pool.Refused == "" {
 			r.launched++
 			x := &machine{instance: fmt.Sprint("i-", r.launched), market: key.Market, boots: r.now + time.Minute}
-			x.Broker = load.Broker{ID: int32(r.launched), Rack: key.Zone, Capacity: 100 * mib, Reported: true}
+			x.Broker = load.Broker{
+				ID: int32(1000 + r.launched), Rack: key.Zone, Capacity: 100 * mib, Reported: true, ObjectWAL: r.objectWAL,
+				OnDemand: key.Market == fleet.OnDemand,
+			}
 			r.machines, pool.Instances = append(r.machines, x), append(pool.Instances, fleet.Instance{ID: x.instance})
 		}
 		if key.Zone == r.unreadable {
@@ -103,6 +117,7 @@ func (r *region) provide() (pools []fleet.Pool) {
 
 func (r *region) observe() (view *load.Cluster, nodes []Node) {
 	view = &load.Cluster{At: host.Time(r.now), Clients: map[int32]load.Clients{}}
+	view.HasVolumes = map[string]bool{r.stranded: true}
 	var serving []int32
 	live := map[string]float64{}
 	for _, x := range r.machines {
@@ -111,7 +126,12 @@ func (r *region) observe() (view *load.Cluster, nodes []Node) {
 		}
 		n := Node{Live: !x.crashed, Draining: x.Draining}
 		n.ID, n.Instance = x.ID, x.instance
-		nodes = append(nodes, n)
+		if x.instance != "" {
+			nodes = append(nodes, n)
+		}
+		if !x.ObjectWAL {
+			view.HasVolumes[x.Rack] = true
+		}
 		if x.crashed {
 			continue
 		}

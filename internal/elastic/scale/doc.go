@@ -39,12 +39,17 @@
 // moves for trends. If each zone has its own pool of instances, it divides the brokers among the zones as follows:
 //
 //  1. A zone needs brokers for its partitions, its connections and routed traffic, and the partitions that the
-//     balancer would bring there if it had room. It needs at least two.
-//  2. What the whole fleet needs beyond the sum, for its minimum, headroom, connection count or backlog, is dealt
-//     evenly.
+//     balancer would bring there if it had room. It needs at least its minimum.
+//  2. What the whole fleet needs beyond the sum, for MIN, its headroom, its connection count, a backlog or the loss
+//     of a broker, is dealt evenly.
 //  3. A zone whose pools all fail to deliver keeps asking for one more instance. The other zones make up its
 //     shortfall, or all of its size if none of its instances serves any more.
 //  4. Above MAX, the zones go short by equal numbers.
+//
+// A zone's minimum is two brokers. It is one if no WAL there is on a volume, and the zone has an on-demand broker that
+// will stay: one outside the fleet, or an instance in a zone without a spot pool. Brokers report whether they are on
+// demand, and one that has not, or that runs an older release, does not count. While any zone's minimum is one, the
+// cluster must also be able to carry the forecast without its largest broker, at the full capacity of the others.
 //
 // Spot fallback and the cooldown apply to each zone. A surplus broker stays while another zone waits for launches.
 //

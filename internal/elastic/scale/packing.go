@@ -18,7 +18,21 @@ type packing struct {
 
 // size returns the fewest fleet brokers, up to limit, that keep every broker within the target when the partitions'
 // traffic is scaled to the given total. Brokers beyond p.fleet are new ones. It returns limit+1 if none suffice.
-func (p *packing) size(traffic float64, limit int) int {
+func (p *packing) size(traffic float64, limit int) int { return p.sizeWithout(0, traffic, limit) }
+
+// sizeAfterLoss is like size, but for a cluster that has lost its largest broker and uses all capacity of the others.
+func (p *packing) sizeAfterLoss(traffic float64, limit int) int {
+	full := *p
+	full.target = 1
+	full.partitions = slices.Clone(p.partitions)
+	for i := range full.partitions {
+		full.partitions[i].Pinned = false // a failover moves pinned partitions too
+	}
+	return full.sizeWithout(1, traffic, limit)
+}
+
+// sizeWithout is size if the lost brokers with the most room carry nothing.
+func (p *packing) sizeWithout(lost int, traffic float64, limit int) int {
 	brokers := slices.Concat(p.outside, p.fleet)
 	weights, rooms := p.weigh(traffic, brokers)
 	room := p.model.Capacity * p.target
@@ -32,7 +46,8 @@ func (p *packing) size(traffic float64, limit int) int {
 		rest += w
 	}
 	return sort.Search(limit+1, func(n int) bool {
-		return fits(slices.Clone(rooms[:len(p.outside)+n]), weights[tiny:], rest, room)
+		ascending := slices.Sorted(slices.Values(rooms[:len(p.outside)+n]))
+		return fits(ascending[:max(0, len(ascending)-lost)], weights[tiny:], rest, room)
 	})
 }
 
@@ -81,7 +96,7 @@ func (p *packing) weigh(traffic float64, brokers []load.Broker) (weights, rooms 
 	return weights, rooms
 }
 
-// fits reports whether brokers with the given rooms can take partitions of the given ascending weights. It places the
+// fits reports whether brokers with the given rooms can take partitions of the given weights. Both ascend. It puts the
 // heaviest partition on the broker with the most room, and so on, as a balancer would. rest is further load that can be
 // split freely, and whole is the room of a new broker. A partition heavier than whole takes one broker for itself: more
 // brokers would not help it. fits overwrites rooms.
@@ -90,7 +105,6 @@ func fits(rooms, weights []float64, rest, whole float64) bool {
 		return false
 	}
 	slack := whole * 1e-9 // rounding
-	slices.Sort(rooms)
 	for _, w := range slices.Backward(weights) {
 		most := rooms[len(rooms)-1]
 		if most+slack < min(w, whole) {

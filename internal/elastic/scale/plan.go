@@ -158,6 +158,7 @@ func (p *Planner) Decide(now host.Time, pools []fleet.Pool, nodes []Node) Plan {
 	p.updateSections(pools)
 	serving := p.servingByValue()
 	pack := p.packing(serving, nodes)
+	p.setMinimums(pack)
 	size := p.size(serving, pack)
 	p.divide(size, pack)
 	p.timeSurplus()

@@ -20,7 +20,8 @@ type section struct {
 	sizing
 	pools   []fleet.Pool
 	members members
-	floor   int // instances that bring the zone to ZoneMinimum, with its brokers outside the fleet
+	minimum int // the fewest brokers in the zone: one or ZoneMinimum
+	floor   int // instances that bring the zone to its minimum, with its brokers outside the fleet
 	need    int // the larger of floor and the instances that the zone's own load takes
 	granted int // how many of the launches that it lacks fit within the fleet's limit
 }

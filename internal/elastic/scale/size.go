@@ -22,8 +22,8 @@ type sizing struct {
 	kept    float64 // the traffic that keep is for
 }
 
-// size sizes the whole fleet for the largest of three needs: the forecast traffic with its headroom, a backlog, and the
-// number of connections. It then applies the minimum and Config.Max.
+// size sizes the whole fleet for the largest of four needs: the forecast traffic with its headroom, a backlog, the loss
+// of a broker, and the number of connections. It then applies the minimum and Config.Max.
 func (p *Planner) size(serving members, pack *packing) sizing {
 	f, limit := p.demand.forecast, p.cfg.Max
 	// While producers are far behind and instances are starting, do not boost the traffic as if it were unknown. Those
@@ -36,6 +36,10 @@ func (p *Planner) size(serving members, pack *packing) sizing {
 	if catchUp > s.want {
 		s.reason += fmt.Sprintf(", plus %d to clear the backlog", catchUp-s.want)
 		s.want = catchUp
+	}
+	if surviving := p.sizeForLoss(pack, launch); surviving > s.want {
+		s.want = surviving
+		s.reason += ", which the other brokers must carry if one is lost"
 	}
 	connecting, connected, open := p.sizeForConnections(pack)
 	if connecting > s.want {
@@ -50,9 +54,9 @@ func (p *Planner) size(serving members, pack *packing) sizing {
 	case s.want < least:
 		s.want, s.reason = least, why
 	}
-	// A drain must leave enough brokers for each of the three needs, but no need justifies more than the maximum size.
+	// A drain must leave enough brokers for each of the four needs, but no need justifies more than the maximum size.
 	forTraffic := p.cfg.Headroom.size(pack, keep, limit)
-	needed := max(forTraffic, catchingUp, connected)
+	needed := max(forTraffic, catchingUp, p.sizeForLoss(pack, keep), connected)
 	allowed := min(needed, limit)
 	// Brokers that must not be drained stay even above the maximum. Draining below want would only cause new launches.
 	s.keep = max(allowed, serving.held(), s.want)

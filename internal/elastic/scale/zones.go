@@ -13,7 +13,7 @@ import (
 type zones map[string][]load.Broker
 
 // unmanagedZones returns the brokers by zone for a section whose pools have no zone, so that the provider chooses where
-// its instances run. For a section of one zone the result is empty, because ZoneMinimum protects its volumes.
+// its instances run. For a section of one zone the result is empty, because its minimum protects its volumes.
 func (p *Planner) unmanagedZones(s *section) zones {
 	z := zones{}
 	if s.zone != "" {

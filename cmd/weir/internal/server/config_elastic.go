@@ -109,9 +109,10 @@ func (e *elasticSettings) checkPools(flags, spot, onDemand string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", flags, err)
 	}
+	// Even a zone that usually runs one broker needs two instances while it has no on-demand broker.
 	least := scale.ZoneMinimum * len(fleet.ZonesOf(pools))
 	if e.size.Max < least {
-		return fmt.Errorf("--scale %s: each zone keeps %d brokers; raise the maximum to at least %d", &e.size,
+		return fmt.Errorf("--scale %s: a zone may need %d brokers; raise the maximum to at least %d", &e.size,
 			scale.ZoneMinimum, least)
 	}
 	return nil
