@@ -285,12 +285,11 @@ func TestAClosingLinkDoesNotWaitForItsRelayObjects(t *testing.T) {
 
 func TestABacklogOnAFullLinkStaysInRelayObjects(t *testing.T) {
 	runRig(t, Config{}, func(r *rig) {
-		r.beforePut = func() {
-			if r.muxes[1].relay.backlog.Load() >= objectBytes { // the first object is small, and finds the link idle
-				r.putDelay = lateAfter + 200*time.Millisecond
-			}
-		}
-		assert.EqualValues(t, 4, r.upload(r.connect(1, 1), 6<<20))
+		l := r.connect(1, 1)
+		r.muxes[1].relay.sealAt = r.h.Now().Add(zone.DefaultInterval) // as on a busy link, an object has just been sealed
+		linkFree := r.h.Now().Add(lateAfter + 200*time.Millisecond)
+		r.beforePut = func() { r.putDelay = max(linkFree.Sub(r.h.Now()), 0) }
+		assert.EqualValues(t, 4, r.upload(l, 6<<20))
 		assert.Zero(t, r.counters.Fallbacks.Load())
 		r.requireNothingLeft()
 	})
