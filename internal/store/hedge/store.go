@@ -52,19 +52,25 @@ func (s *Store) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) e
 	return err
 }
 
-// GetRange implements objectstore.Store. Each attempt has its own buffer, because a loser outlives the call.
+// GetRange implements objectstore.Store.
 func (s *Store) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
 	if sc == nil {
 		return s.Store.GetRange(sc, key, off, dst)
 	}
-	r := &race{h: s.h, policy: &s.policy, latencies: &s.policy.gets, size: int64(len(dst))}
-	r.send = func(sc *host.Scope) ([]byte, error) {
-		buf := make([]byte, r.size)
-		return buf, s.Store.GetRange(sc, key, off, buf)
-	}
-	data, err := r.run(sc)
+	data, err := s.ReadRange(sc, key, off, int64(len(dst)))
 	copy(dst, data)
 	return err
+}
+
+// ReadRange is GetRange without a copy: it returns the buffer of the attempt that has won. Each attempt has its own,
+// because a loser outlives the call.
+func (s *Store) ReadRange(sc *host.Scope, key string, off, size int64) ([]byte, error) {
+	r := &race{h: s.h, policy: &s.policy, latencies: &s.policy.gets, size: size}
+	r.send = func(sc *host.Scope) ([]byte, error) {
+		buf := make([]byte, size)
+		return buf, s.Store.GetRange(sc, key, off, buf)
+	}
+	return r.run(sc)
 }
 
 // lentBody lets attempts read the caller's body until the call returns. After that the caller may reuse the memory,

@@ -238,8 +238,7 @@ func (r *relay) serveNotice(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 		return nil, refuse("the broker is starting")
 	}
 	key := zone.RelayKey(r.m.cluster, n.epoch, n.sequence)
-	encoded := make([]byte, n.length) // the streams' credit covers it
-	err = r.store.GetRange(sc, key, n.offset, encoded)
+	encoded, err := r.store.ReadRange(sc, key, n.offset, n.length) // the streams' credit covers its memory
 	if err == nil && crc32.Checksum(encoded, castagnoli) != n.checksum {
 		err = errChecksum
 	}
