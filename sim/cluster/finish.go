@@ -92,7 +92,7 @@ func backlogOf(r *run, watch *backlog.Watch, atRest bool) (items []string) {
 		return nil
 	}
 	orphans, _ := best.Orphans(r.keys())
-	orphans = append(orphans, r.crowd.ZonalOrphans(best)...)
+	orphans = append(workload.WithoutTombstones(r.w, orphans), r.crowd.ZonalOrphans(best)...)
 	for _, key := range r.keys() {
 		if strings.HasPrefix(key, workload.RelayPrefix) {
 			orphans = append(orphans, key)

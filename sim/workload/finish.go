@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/backlog"
+	"github.com/weirmq/weir/wal/objectwal"
 )
 
 // Restart implements Topology.
@@ -88,7 +89,7 @@ func (r *run) AwaitQuiescence() error {
 		if len(missing) > 0 {
 			return blame(oracleOrphans, "%d objects are missing: %v\n%s", len(missing), missing, r.audits.say())
 		}
-		orphans = append(orphans, r.ZonalOrphans(r.node)...)
+		orphans = append(WithoutTombstones(r.w, orphans), r.ZonalOrphans(r.node)...)
 		var pending, leaks []string
 		if len(orphans) == 0 || expired { // fsck is slow, so it runs only when it can decide the result
 			pending, leaks = watch.Stored(r.audits.look)
@@ -110,6 +111,16 @@ func (r *run) AwaitQuiescence() error {
 // keys are the keys of the store, without those of a start's probe that a crash cut short.
 func (r *run) keys() []string {
 	return slices.DeleteFunc(r.objectKeys(), func(k string) bool { return strings.HasPrefix(k, "probe/") })
+}
+
+// WithoutTombstones removes the tombstones of WALs from a list of orphan objects, because no tombstone is ever deleted.
+// A WAL has two if a recoverer's failed PUT lands after the object that had taken its key is gone.
+func WithoutTombstones(w *sim.World, orphans []string) []string {
+	return slices.DeleteFunc(orphans, func(key string) bool {
+		_, _, isWAL := objectwal.ParseKey(key)
+		object, _ := w.Object(key)
+		return isWAL && isTombstone(object)
+	})
 }
 
 // Stop ends the node in order.
