@@ -13,8 +13,8 @@ set -euo pipefail
 
 verb=$1 id=$2
 type=${EBS_TYPE:-gp3}
-iops=${EBS_IOPS:-}             # required for io1 and io2
-throughput=${EBS_THROUGHPUT:-} # MiB/s, for gp3
+iops=${EBS_IOPS:-}             # required for io1, io2 and io2a
+throughput=${EBS_THROUGHPUT:-} # MiB/s, for gp3 and gp3a
 mount=${EBS_MOUNT_DIR:-/run/weir/volumes}/$id
 
 # A call waits for a third of --volumes-timeout, so that a detach and an attach together end before the controller
@@ -22,7 +22,7 @@ mount=${EBS_MOUNT_DIR:-/run/weir/volumes}/$id
 timeout=${WEIR_VOLUMES_TIMEOUT_SECONDS:-180}
 attach_wait=$((timeout / 3))
 detach_wait=${EBS_DETACH_WAIT:-$((timeout / 3))}
-force_after=${EBS_FORCE_AFTER:-$((detach_wait / 3))} # seconds that the holder gets to release a volume
+force_after=${EBS_FORCE_AFTER:-$((detach_wait / 12))} # seconds that the holder gets to release a volume
 
 say() { echo "$*" >&2; }
 again() { say "$*"; exit 75; }
@@ -37,7 +37,8 @@ here=$(imds instance-id) || again "the instance metadata service did not respond
 zone=$(imds placement/availability-zone) || again "the instance metadata service did not respond"
 export AWS_DEFAULT_REGION=${AWS_DEFAULT_REGION:-$(imds placement/region)}
 
-# Runs an EC2 command. Returns 75 if a retry may succeed, and 1 if EC2 rejected the request for good.
+# Runs an EC2 command. Returns 75 if a retry may succeed, 2 if its client token is used up, and 1 if EC2 rejected the
+# request for good.
 ec2() {
 	local error code
 	{ error=$(aws ec2 "$@" 2>&1 >&3); } 3>&1 && return
@@ -45,9 +46,10 @@ ec2() {
 	[[ $error =~ An\ error\ occurred\ \(([A-Za-z.]+)\) ]] || return 75 # no response from EC2
 	code=${BASH_REMATCH[1]}
 	case $code in
-	AttachmentLimitExceeded | ExpiredToken | IdempotentParameterMismatch | IncorrectInstanceState | IncorrectState | \
-		InvalidAttachment.NotFound | InvalidInstanceID.NotFound | InvalidVolume.NotFound | RequestExpired | \
-		RequestLimitExceeded | Throttling | VolumeInUse) return 75 ;;
+	AttachmentLimitExceeded | ExpiredToken | IncorrectInstanceState | IncorrectState | InvalidAttachment.NotFound | \
+		InvalidInstanceID.NotFound | InvalidVolume.NotFound | RequestExpired | RequestLimitExceeded | Throttling | \
+		VolumeInUse) return 75 ;;
+	IdempotentParameterMismatch) return 2 ;;
 	Internal* | ServerInternal | Insufficient*Capacity | *Unavailable) return 75 ;; # server errors
 	InvalidParameterValue) [ "$1" != attach-volume ] || return 75 ;;                # the device name was taken meanwhile
 	esac
@@ -102,9 +104,9 @@ unmount() {
 size_gib() {
 	local gib=$((($1 + $1 / 8 + (256 << 20) + (1 << 30) - 1) >> 30)) min=1 for_iops=0
 	case $type in
-	gp3) ((${iops:-0} <= 3000)) || for_iops=$(((iops + 499) / 500)) ;;
+	gp3 | gp3a) ((${iops:-0} <= 3000)) || for_iops=$(((iops + 499) / 500)) ;;
 	io1) min=4 for_iops=$(((iops + 49) / 50)) ;;
-	io2) min=4 for_iops=$(((iops + 499) / 500)) ;;
+	io2 | io2a) min=4 for_iops=$(((iops + 499) / 500)) ;;
 	st1 | sc1) min=125 ;;
 	esac
 	((gib >= min)) || gib=$min
@@ -114,16 +116,24 @@ size_gib() {
 create() {
 	[[ $iops$throughput =~ ^[0-9]*$ ]] || fail "EBS_IOPS and EBS_THROUGHPUT must be whole numbers"
 	[[ $type != io* || -n $iops ]] || fail "EBS_TYPE=$type requires EBS_IOPS"
-	[[ $type == gp3* || -z $throughput ]] || fail "EBS_THROUGHPUT applies only to gp3"
+	[[ $type == gp3* || -z $throughput ]] || fail "EBS_THROUGHPUT applies only to gp3 and gp3a"
+	local status=0 advice="check that this role may use the default EBS encryption key"
 	look
 	if [ -z "$volume" ]; then
 		# The client token makes a repeated call return the same volume.
 		state=$(ec2 create-volume --availability-zone "$zone" --size "$(size_gib "$1")" --volume-type "$type" --encrypted \
 			${iops:+--iops "$iops"} ${throughput:+--throughput "$throughput"} --client-token "$id" --tag-specifications \
 			"ResourceType=volume,Tags=[{Key=weir-volume,Value=$id},{Key=weir-cluster,Value=$WEIR_CLUSTER_ID}]" \
-			--output text --query State) || exit $?
-		[[ $state != error && $state != delet* ]] ||
-			fail "the new volume is in state $state; check that this role may use the default EBS encryption key"
+			--output text --query State) || status=$?
+		if ((status == 2)); then
+			# EC2 will refuse this token for ever. Look once more, because a stale response may have hidden the volume.
+			sleep 1
+			look
+			[ -n "$volume" ] || fail "EBS has deleted the new volume; $advice"
+		elif ((status != 0)); then
+			exit $status
+		fi
+		[[ $state != error && $state != delet* ]] || fail "the new volume is in state $state; $advice"
 		again "the volume is being created"
 	fi
 	[ "$state" != creating ] || again "$volume is being created"

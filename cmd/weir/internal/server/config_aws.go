@@ -36,9 +36,9 @@ func (a *awsSettings) flags(f *pflag.FlagSet) {
 	f.BoolVar(&a.useMetadata, "aws-metadata", false, "use EC2 instance metadata for --instance-id, --spot, --rack, "+
 		"the region, credentials and termination notices")
 	f.BoolVar(&a.useEBS, "volumes-ebs", false, "keep each WAL on its own EBS volume; requires --aws-metadata")
-	f.StringVar(&a.volume.Type, "ebs-type", defaultEBSVolume.Type, "EBS volume type: gp3, io1 or io2")
-	f.Int32Var(&a.volume.IOPS, "ebs-iops", 0, "provisioned IOPS; required for io1 and io2 (gp3 default: 3000)")
-	f.Int32Var(&a.volume.Throughput, "ebs-throughput", 0, "provisioned MiB/s of a gp3 volume (default: 125)")
+	f.StringVar(&a.volume.Type, "ebs-type", defaultEBSVolume.Type, "EBS volume type: gp3, gp3a, io1, io2 or io2a")
+	f.Int32Var(&a.volume.IOPS, "ebs-iops", 0, "provisioned IOPS; required for io1, io2 and io2a (default: 3000)")
+	f.Int32Var(&a.volume.Throughput, "ebs-throughput", 0, "provisioned MiB/s of a gp3 or gp3a volume (default: 125)")
 }
 
 func (a *awsSettings) validate(c *serverConfig) error {

@@ -21,7 +21,7 @@ type EBSConfig struct {
 	Spec ebsspec.VolumeSpec
 	Dir  string // absolute; each volume is mounted on a subdirectory
 	// Timeout is --volumes-timeout. A call takes at most a third of it, so that at the default a detach and an attach
-	// together end before the controller replaces a recoverer. A detach is forced after a ninth.
+	// together end before the controller replaces a recoverer. A detach is forced after ebsspec.ForceDetachAfter.
 	Timeout time.Duration
 	Run     Runner
 }
@@ -49,7 +49,8 @@ func (s *Session) EBS(h *oshost.Host, cfg EBSConfig) *EBS {
 	return &EBS{
 		api: newVolumeAPI(s.cfg), fs: filesystem{cfg.Run}, mounts: h.Mounts(), log: h.Log(), spec: cfg.Spec, dir: cfg.Dir,
 		instance: s.Metadata.Instance, zone: s.Metadata.Zone,
-		timeout: cfg.Timeout / 3, forceAfter: cfg.Timeout / 9, interval: min(time.Second, cfg.Timeout/30),
+		timeout: cfg.Timeout / 3, forceAfter: ebsspec.ForceDetachAfter(cfg.Timeout),
+		interval: min(time.Second, cfg.Timeout/30),
 	}
 }
 
@@ -74,13 +75,21 @@ func (e *EBS) call(sc *host.Scope, verb string, use host.VolumeUse, step func(co
 
 // Create implements host.Volumes.
 func (e *EBS) Create(sc *host.Scope, use host.VolumeUse, size int64) error {
+	var tokenUsed error
 	return e.call(sc, "create", use, func(ctx context.Context) error {
 		v, err := e.api.find(ctx, use)
 		switch {
 		case err != nil:
 			return err
+		case v == nil && tokenUsed != nil: // EC2 will refuse this token for ever
+			return fmt.Errorf("EBS has deleted the new volume; %s: %w", keyAdvice, tokenUsed)
 		case v == nil:
-			return e.api.create(ctx, use, e.zone, e.spec, size)
+			err := e.api.create(ctx, use, e.zone, e.spec, size)
+			if errorCode(err) != codeTokenUsed {
+				return err
+			}
+			tokenUsed = err
+			return pendingError{err} // look once more, because a stale response may have hidden the volume
 		case v.State == types.VolumeStateCreating:
 			return pendingf("%s is being created", v.id())
 		}

@@ -192,7 +192,7 @@ func TestEBSCallsEndWithoutAResponse(t *testing.T) {
 func TestEBSDeadlinesFollowTheTimeout(t *testing.T) {
 	_, e := newEBS(t, serveNothing(t), here, EBSConfig{Timeout: 3 * time.Minute})
 	require.Equal(t, time.Minute, e.timeout)
-	require.Equal(t, 20*time.Second, e.forceAfter)
+	require.Equal(t, 5*time.Second, e.forceAfter)
 }
 
 func TestRunCommand(t *testing.T) {

@@ -29,9 +29,9 @@ func retryLaterf(format string, args ...any) error {
 // transientCodes are EC2 client errors that a stale description, a concurrent call or throttling explains.
 // docs/examples/volumes-ebs.sh has the same list.
 var transientCodes = []string{
-	"AttachmentLimitExceeded", "ExpiredToken", "IdempotentParameterMismatch", "IncorrectInstanceState", "IncorrectState",
-	"InvalidAttachment.NotFound", "InvalidInstanceID.NotFound", "InvalidVolume.NotFound", "RequestExpired",
-	"RequestLimitExceeded", "Throttling", "VolumeInUse",
+	"AttachmentLimitExceeded", "ExpiredToken", "IncorrectInstanceState", "IncorrectState", "InvalidAttachment.NotFound",
+	"InvalidInstanceID.NotFound", "InvalidVolume.NotFound", "RequestExpired", "RequestLimitExceeded", "Throttling",
+	"VolumeInUse",
 }
 
 func errorCode(err error) string {

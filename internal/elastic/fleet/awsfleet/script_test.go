@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -160,7 +161,7 @@ func TestExampleScriptRefusesBadSettings(t *testing.T) {
 func TestExampleScriptKnowsTheTransientCodes(t *testing.T) {
 	script, err := os.ReadFile("../../../../docs/examples/volumes-ebs.sh")
 	require.NoError(t, err)
-	for _, code := range transientCodes {
-		require.Regexp(t, `\s`+code+`( \||\))`, string(script))
-	}
+	list := regexp.MustCompile(`(?s)case \$code in(.*?)\) return 75`).FindSubmatch(script)
+	require.NotNil(t, list)
+	require.ElementsMatch(t, transientCodes, regexp.MustCompile(`[\w.]+`).FindAllString(string(list[1]), -1))
 }

@@ -20,6 +20,13 @@ const (
 	tagFormatted = "weir-formatted"
 )
 
+const (
+	// codeTokenUsed says that the client token has created a volume which is deleted, or has other settings.
+	codeTokenUsed = "IdempotentParameterMismatch"
+	// keyAdvice names the usual reason why EBS accepts CreateVolume and then deletes the volume.
+	keyAdvice = "check that this role may use the default EBS encryption key"
+)
+
 // volume is one description of an EBS volume.
 type volume struct{ types.Volume }
 
@@ -127,8 +134,7 @@ func (api *volumeAPI) create(
 		return classify(err)
 	}
 	if isDeleted(out.State) || out.State == types.VolumeStateError {
-		return fmt.Errorf("the new volume %s is in state %s; check that this role may use the default EBS encryption key",
-			aws.ToString(out.VolumeId), out.State)
+		return fmt.Errorf("the new volume %s is in state %s; %s", aws.ToString(out.VolumeId), out.State, keyAdvice)
 	}
 	return pendingf("%s is not visible yet", aws.ToString(out.VolumeId))
 }

@@ -1,8 +1,10 @@
 package ebsspec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // VolumeSpec is the kind of EBS volume to create. Zero IOPS or Throughput leaves the type's default.
@@ -18,12 +20,16 @@ type volumeType struct {
 	minIOPS, maxIOPS int32
 	baselineIOPS     int32 // included at any size; 0 if IOPS must be provisioned
 	iopsPerGiB       int32
+	hasThroughput    bool // it can be provisioned
 }
 
+// The SDK does not give the IOPS per GiB of gp3a and io2a, so they have those of gp3 and io2.
 var volumeTypes = map[string]volumeType{
-	"gp3": {minGiB: 1, minIOPS: 3000, maxIOPS: 80000, baselineIOPS: 3000, iopsPerGiB: 500},
-	"io1": {minGiB: 4, minIOPS: 100, maxIOPS: 64000, iopsPerGiB: 50},
-	"io2": {minGiB: 4, minIOPS: 100, maxIOPS: 256000, iopsPerGiB: 500},
+	"gp3":  {minGiB: 1, minIOPS: 3000, maxIOPS: 80000, baselineIOPS: 3000, iopsPerGiB: 500, hasThroughput: true},
+	"gp3a": {minGiB: 1, minIOPS: 1000, maxIOPS: 80000, baselineIOPS: 3000, iopsPerGiB: 500, hasThroughput: true},
+	"io1":  {minGiB: 4, minIOPS: 100, maxIOPS: 64000, iopsPerGiB: 50},
+	"io2":  {minGiB: 4, minIOPS: 100, maxIOPS: 256000, iopsPerGiB: 500},
+	"io2a": {minGiB: 4, minIOPS: 100, maxIOPS: 256000, iopsPerGiB: 500},
 }
 
 const (
@@ -36,18 +42,18 @@ func (s VolumeSpec) Validate() error {
 	t, known := volumeTypes[s.Type]
 	switch {
 	case !known:
-		return fmt.Errorf("--ebs-type %q: must be gp3, io1 or io2", s.Type)
+		return fmt.Errorf("--ebs-type %q: must be gp3, gp3a, io1, io2 or io2a", s.Type)
 	case s.IOPS == 0 && t.baselineIOPS == 0:
 		return fmt.Errorf("--ebs-type %s requires --ebs-iops", s.Type)
 	case s.IOPS != 0 && (s.IOPS < t.minIOPS || s.IOPS > t.maxIOPS):
 		return fmt.Errorf("--ebs-iops %d: must be between %d and %d for %s", s.IOPS, t.minIOPS, t.maxIOPS, s.Type)
 	case s.Throughput == 0:
 		return nil
-	case s.Type != "gp3":
-		return errors.New("--ebs-throughput applies only to gp3; the throughput of other types follows --ebs-iops")
+	case !t.hasThroughput:
+		return errors.New("--ebs-throughput applies only to gp3 and gp3a; that of other types follows --ebs-iops")
 	case s.Throughput < minThroughput || s.Throughput > maxThroughput:
 		return fmt.Errorf("--ebs-throughput %d: must be between %d and %d MiB/s", s.Throughput, minThroughput, maxThroughput)
-	case s.Throughput*iopsPerThroughput > max(s.IOPS, t.baselineIOPS):
+	case s.Throughput*iopsPerThroughput > cmp.Or(s.IOPS, t.baselineIOPS):
 		return fmt.Errorf("--ebs-throughput %d requires --ebs-iops of at least %d",
 			s.Throughput, s.Throughput*iopsPerThroughput)
 	}
@@ -64,3 +70,7 @@ func (s VolumeSpec) SizeGiB(walBytes int64) int32 {
 	}
 	return size
 }
+
+// ForceDetachAfter is how long the holder of a volume gets to release it, for a --volumes-timeout. It is short, because
+// a hung machine never does, and its partitions are offline meanwhile. The holder is fenced, so forcing loses no record.
+func ForceDetachAfter(timeout time.Duration) time.Duration { return timeout / 36 }

@@ -9,7 +9,12 @@ import (
 func TestVolumeSpecValidate(t *testing.T) {
 	for spec, want := range map[VolumeSpec]string{
 		{"gp3", 0, 0}: "", {"gp3", 0, 750}: "", {"gp3", 8000, 2000}: "", {"io2", 100, 0}: "",
-		{"st1", 0, 0}:       "must be gp3, io1 or io2",
+		{"gp3a", 0, 750}: "", {"gp3a", 1000, 250}: "", {"io2a", 256000, 0}: "",
+		{"st1", 0, 0}:       "must be gp3, gp3a, io1, io2 or io2a",
+		{"gp3a", 999, 0}:    "between 1000 and 80000",
+		{"gp3a", 1000, 251}: "at least 1004",
+		{"io2a", 0, 0}:      "requires --ebs-iops",
+		{"io2a", 1000, 200}: "only to gp3 and gp3a",
 		{"io2", 0, 0}:       "requires --ebs-iops",
 		{"gp3", 100, 0}:     "between 3000 and 80000",
 		{"io1", 64001, 0}:   "between 100 and 64000",
