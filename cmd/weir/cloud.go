@@ -60,6 +60,8 @@ func (a awsSession) Instance() (id, zone string, spot bool) {
 	return m.Instance, m.Zone, m.Spot
 }
 
+func (a awsSession) Bandwidth(ctx context.Context) (int64, error) { return a.session.Bandwidth(ctx) }
+
 func (a awsSession) Notice(ctx context.Context) (*server.TerminationNotice, error) {
 	notice, err := a.session.Metadata.Notice(ctx)
 	return (*server.TerminationNotice)(notice), err

@@ -43,6 +43,8 @@ type AWS interface {
 	EBS(h *oshost.Host, spec ebsspec.VolumeSpec, dir string, timeout time.Duration) (host.Volumes, error)
 	// Instance describes the instance that this process runs on.
 	Instance() (id, zone string, spot bool)
+	// Bandwidth returns the bytes per second that the instance can sustain each way.
+	Bandwidth(ctx context.Context) (int64, error)
 	// Notice returns the instance's pending termination notice, or nil.
 	Notice(ctx context.Context) (*TerminationNotice, error)
 	// AwaitNotice polls until there is a notice, or returns nil when ctx ends.

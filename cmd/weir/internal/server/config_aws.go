@@ -34,7 +34,7 @@ func (a *awsSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&a.onDemandGroup, "aws-on-demand-group", "",
 		"with --fleet aws: Auto Scaling group of on-demand brokers"+zonePoolsUsage)
 	f.BoolVar(&a.useMetadata, "aws-metadata", false, "use EC2 instance metadata for --instance-id, --spot, --rack, "+
-		"the region, credentials and termination notices")
+		"--capacity, the region, credentials and termination notices")
 	f.BoolVar(&a.useEBS, "volumes-ebs", false, "keep each WAL on its own EBS volume; requires --aws-metadata")
 	f.StringVar(&a.volume.Type, "ebs-type", defaultEBSVolume.Type, "EBS volume type: gp3, gp3a, io1, io2 or io2a")
 	f.Int32Var(&a.volume.IOPS, "ebs-iops", 0, "provisioned IOPS; required for io1, io2 and io2a (default: 3000)")

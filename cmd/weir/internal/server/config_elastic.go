@@ -2,8 +2,10 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,9 +58,9 @@ func (e *elasticSettings) flags(f *pflag.FlagSet) {
 		"set it on every controller")
 	f.DurationVar(&e.interval, "load-interval", load.DefaultInterval, "how often the controller leader measures load")
 	f.Var(&e.capacity, "capacity", "network bytes per second, each way, that the balancer and autoscaler plan with "+
-		"(default: --bandwidth, or 100MiB)")
+		"(default: --bandwidth, what --aws-metadata finds, or 100MiB)")
 	f.StringVar(&e.instance, "instance-id", "", "fleet instance that this broker runs on; the autoscaler may remove it")
-	f.BoolVar(&e.spot, "spot", false, "this machine is billed at the spot price")
+	f.BoolVar(&e.spot, "spot", false, "this machine is a spot instance: it has the spot price and may be reclaimed")
 	f.StringVar(&e.provider, "fleet", "",
 		"fleet provider for the autoscaler: aws, kubernetes or local; set it on every controller")
 	f.Var(&e.size, "scale", "minimum and maximum number of fleet instances, such as 1..6")
@@ -142,7 +144,8 @@ func (e *elasticSettings) provide(h *oshost.Host, c *serverConfig, cfg *node.Con
 	}
 	cfg.Balance.Disabled, cfg.Balance.Interval = !e.balance, e.interval
 	cfg.Balance.KeepConnections = !e.balanceConnections
-	cfg.Capacity, cfg.Instance, cfg.Spot = int64(e.capacity), e.instance, e.spot
+	cfg.Capacity = cmp.Or(int64(e.capacity), e.aws.capacity(context.Background(), h.Log(), c, runtime.GOMAXPROCS(0)))
+	cfg.Instance, cfg.Spot = e.instance, e.spot
 	cfg.Scale = e.scale
 	cfg.Scale.Min, cfg.Scale.Max = e.size.Min, e.size.Max
 	if cfg.Scale.Schedule, err = e.schedule.Parse(e.size.Max); err != nil {
