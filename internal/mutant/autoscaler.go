@@ -4,6 +4,8 @@ package mutant
 const (
 	TerminatesUndrained ID = "terminates-undrained"
 	NodeIDKept          ID = "node-id-kept"
+	SpotBrokerAlone     ID = "spot-broker-alone"
+	VolumeAloneInZone   ID = "volume-alone-in-zone"
 	UpgradeUnconfirmed  ID = "upgrade-unconfirmed"
 	UpgradeSkipsAbsent  ID = "upgrade-skips-absent"
 )
@@ -13,6 +15,8 @@ func autoscaler() []Bug {
 		{TerminatesUndrained, "internal/elastic/scale", "rule 40",
 			"a surplus instance is terminated before its broker has drained"},
 		{NodeIDKept, "internal/elastic/scale", "rule 40", "the node id of an instance that is gone is never released"},
+		{SpotBrokerAlone, "internal/elastic/scale", "scaling.md", "a zone is left with one broker on a spot instance"},
+		{VolumeAloneInZone, "internal/elastic/scale", "scaling.md", "a zone is left with one broker that has a WAL volume"},
 		{UpgradeUnconfirmed, "controller", "upgrades.md", "the feature level is raised above what a node supports"},
 		{UpgradeSkipsAbsent, "controller", "upgrades.md", "an unreachable controller does not block an upgrade"},
 	}

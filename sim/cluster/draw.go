@@ -41,6 +41,7 @@ func Draw(seed uint64) workload.Settings {
 	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
 	drawWipedFounder(workload.Stream(seed, "wiped founder", 0), &s)
 	drawElastic(workload.Stream(seed, "elastic", 0), &s)
+	drawOnlyBrokerLoss(workload.Stream(seed, "only broker", 0), &s)
 	drawDNS(workload.Stream(seed, "dns", 0), &s)
 	drawZones(workload.Stream(seed, "zones", 0), &s)
 	drawFleetZones(workload.Stream(seed, "fleet zones", 0), &s)

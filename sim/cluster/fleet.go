@@ -45,6 +45,7 @@ func (r *run) addFleet() {
 func (n *node) configureElastic(h host.Host, cfg *real.Config) {
 	r := n.r
 	cfg.ForgetAfter = r.set.Cluster.ForgetAfter
+	cfg.Spot = n.Spot
 	cfg.Balance = balance.Config{Disabled: true, Interval: 24 * time.Hour} // not even load polls
 	if b := r.set.Cluster.Balance; b != nil {
 		cfg.Balance, cfg.Capacity = balance.Config{Interval: b.Interval}, b.Capacity

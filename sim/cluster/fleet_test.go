@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -72,4 +73,48 @@ func TestZonedFleetOutlivesAZone(t *testing.T) {
 	require.NoError(t, result.Err)
 	c := result.Cluster.Elastic
 	require.GreaterOrEqual(t, c.Launched-c.Terminated, 4, "two were lost and two are left: %v", c)
+}
+
+// TestAZoneLosesItsOnlyBroker relies on the run's oracles too: once the broker is back, the fleet is empty again, or
+// keeps one instance beside a broker that must not be alone.
+func TestAZoneLosesItsOnlyBroker(t *testing.T) {
+	for name, c := range map[string]struct {
+		edit func(*workload.ClusterNode)
+		left int // instances
+	}{
+		"on demand": {func(*workload.ClusterNode) {}, 0},
+		"spot":      {func(n *workload.ClusterNode) { n.Spot = true }, 1},
+		"volume":    {func(n *workload.ClusterNode) { n.ObjectWAL = false }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := onlyBrokerSettings()
+			c.edit(&s.Cluster.Nodes[2])
+			result := cluster.Run(workload.Options{Seed: 1, Settings: &s})
+			require.NoError(t, result.Err)
+			require.Equal(t, 1, result.Work[workload.WorkOnlyBrokersLost])
+			require.Positive(t, result.Work[workload.WorkTunneled])
+			counts := result.Cluster.Elastic
+			require.GreaterOrEqual(t, counts.Terminated, 2, "two instances stood in for the broker: %v", counts)
+			require.Equal(t, c.left, counts.Launched-counts.Terminated, "%v", counts)
+		})
+	}
+}
+
+// onlyBrokerSettings has three routed zones with one node each. The first disappears for a while.
+func onlyBrokerSettings() workload.Settings {
+	s := elasticSettings()
+	c := s.Cluster
+	c.Balance.Capacity = 100 << 20
+	c.Routing = &workload.RoutingSettings{Interval: 5 * time.Millisecond}
+	f := c.Fleet
+	f.Max, f.ObjectWAL, f.Events = 6, true, nil
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		n.Rack, n.ObjectWAL = fmt.Sprint("zone-", i), true
+		f.Zones = append(f.Zones, n.Rack)
+	}
+	c.Strikes = []workload.Strike{
+		{At: 5 * time.Second, Kind: workload.StrikeVanish, Nodes: []string{c.Nodes[0].Name}, Back: 10 * time.Second},
+	}
+	return s
 }

@@ -245,6 +245,7 @@ func (n *node) died() {
 	}
 	if wasKilled {
 		n.countIfPending(WorkPendingKills)
+		n.countIfOnlyBroker()
 	}
 	n.r.kept()
 	if r := n.r; r.ledger.Audits() < auditsMax {

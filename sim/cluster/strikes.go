@@ -63,6 +63,7 @@ func (r *run) strike(s *workload.Strike, n *node) {
 	case workload.StrikeVanish:
 		if n.up != nil {
 			n.countIfPending(WorkPendingLosses)
+			n.countIfOnlyBroker()
 		}
 		n.planned, n.back = true, s.Back
 		n.killed = ""

@@ -38,6 +38,7 @@ func (s *Settings) ImpossibleWork() (names []string) {
 		needs(c.ZoneLoss != "", WorkZonesLost)
 		routing := cmp.Or(c.Routing, &RoutingSettings{})
 		needs(c.Routing != nil, WorkTunneled, WorkRelayObjects, WorkRoutesMoved)
+		needs(c.Routing != nil && c.Fleet != nil && len(c.Fleet.Zones) > 0, WorkOnlyBrokersLost)
 		needs(routing.SASL, WorkTunneledLogins)
 		needs(c.Routing != nil && !routing.SASL && c.Lasting != 0, WorkLocalPeriods)
 		for _, kind := range RelayFaultKinds() {

@@ -65,6 +65,7 @@ type ClusterNode struct {
 	Rack       string        `json:"rack,omitempty"`
 	ObjectWAL  bool          `json:"object_wal,omitempty"` // its WAL is of objects
 	Late       time.Duration `json:"late_ns,omitempty"`    // it is started so long after the clients
+	Spot       bool          `json:"spot,omitempty"`       // it says that its machine is a spot instance
 }
 
 // ClusterCounts say what a run of several nodes went through.

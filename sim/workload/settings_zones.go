@@ -15,6 +15,8 @@ const (
 	WorkRelayObjects   = "relay objects"
 	WorkRoutesMoved    = "zone routes moved to another entry"
 	WorkLocalPeriods   = "periods with no record between zones"
+	// WorkOnlyBrokersLost counts those that were lost under load, an autoscaler and zone routing.
+	WorkOnlyBrokersLost = "only brokers of a zone lost"
 )
 
 // No seed counts these: the small worlds test what they name.
@@ -26,7 +28,7 @@ const (
 
 func zoneWork() []string {
 	names := []string{WorkZonesLost, WorkTunneled, WorkTunneledLogins, WorkRelayObjects, WorkRoutesMoved,
-		WorkLocalPeriods}
+		WorkLocalPeriods, WorkOnlyBrokersLost}
 	for _, kind := range RelayFaultKinds() {
 		names = append(names, kind.Work())
 	}

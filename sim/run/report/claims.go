@@ -174,7 +174,9 @@ var logClaims = []claim{{
 	Unit:     "scale-ins", ofClusters: true,
 	checked: func(r *run.Result) int { return nodeEvents(r).Elastic.Terminated },
 	faults:  []faultClass{provider, reclaims, crashes},
-	mutants: []mutant.ID{mutant.TerminatesUndrained, mutant.NodeIDKept},
+	mutants: []mutant.ID{
+		mutant.TerminatesUndrained, mutant.NodeIDKept, mutant.SpotBrokerAlone, mutant.VolumeAloneInZone,
+	},
 }}
 
 // ClaimMutants returns the IDs of the mutants that the table of claims refers to.

@@ -54,7 +54,7 @@ func TestInstanceMetadataSetsTheCapacity(t *testing.T) {
 			aws := &config.elastic.aws
 			aws.session = knownInstance{bandwidth: c.bandwidth}
 			var log strings.Builder
-			require.Equal(t, c.want, aws.capacity(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), config, cores))
+			require.Equal(t, c.want, aws.capacity(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), &config, cores))
 			require.Equal(t, c.warns, strings.Contains(log.String(), "allow ec2:DescribeInstanceTypes"), log.String())
 		})
 	}
