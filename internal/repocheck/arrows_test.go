@@ -226,7 +226,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 	"internal/config/clusterinit": {level: 69, may: []string{
 		"internal/config/clustersettings", "internal/config/profile", "internal/config/yamlfile",
-		"internal/store/storefile", "internal/zone", "objectstore",
+		"internal/elastic/fleet", "internal/elastic/scale", "internal/store/storefile", "internal/zone", "objectstore",
 	}},
 	"internal/config/profile": {level: 68, may: []string{
 		"internal/config/yamlfile", "internal/store/storefile",

@@ -61,6 +61,7 @@ type Options struct {
 	Routing     bool
 	ZonalStores []string // each ZONE=URL or ZONE=FILE
 	Subnets     zone.Subnets
+	Fleet       Fleet
 	ValidFor    time.Duration
 	Now         time.Time
 	// CheckCloud is thanosstore.Check, which links the cloud SDKs.
@@ -82,6 +83,8 @@ type Result struct {
 	// ZonalFile says that the nodes have the file of that name, and ZonalZones has the zones of the stores in it.
 	ZonalFile  bool
 	ZonalZones []string
+	// FleetFlags complete the command that starts a broker from FleetDir; "" if the cluster has no fleet.
+	FleetFlags string
 }
 
 // record holds the choices made for a cluster's first nodes that nodes added later must share. It is stored in CADir.
@@ -101,6 +104,8 @@ type record struct {
 	// Zonal says that the nodes have a ZonalFile. ZonalZones has the zones of the stores that it was written with.
 	Zonal      bool     `json:"zonalStores,omitempty"`
 	ZonalZones []string `json:"zonalZones,omitempty"`
+
+	Fleet Fleet `json:"fleet,omitzero"`
 }
 
 type cluster struct {
@@ -130,7 +135,7 @@ func Create(o Options) (Result, error) {
 	for _, name := range c.copiedFiles() {
 		t.secret(caDir, name, c.files[name])
 	}
-	if err := errors.Join(c.addNodes(&t, c.nodes), c.addClient(&t)); err != nil {
+	if err := errors.Join(c.addNodes(&t, c.nodes), c.addFleet(&t), c.addClient(&t)); err != nil {
 		return Result{}, err
 	}
 	// Write the record last, so that Add refuses a directory that a crash left incomplete.
@@ -154,6 +159,7 @@ func plan(o Options) (c *cluster, err error) {
 		return nil, err
 	}
 	c.Routing, c.Subnets = o.Routing, o.Subnets.String()
+	c.Fleet = o.Fleet
 	if err := c.planZones(0); err != nil {
 		return nil, err
 	}
@@ -167,7 +173,7 @@ func plan(o Options) (c *cluster, err error) {
 	for _, n := range controllers(c.nodes) {
 		c.Bootstrap = append(c.Bootstrap, n.ID)
 	}
-	if oneMachine(c.nodes) {
+	if oneMachine(c.nodes) && !c.hasFleet() {
 		wal = WALVolume
 	}
 	switch {
@@ -187,6 +193,9 @@ func plan(o Options) (c *cluster, err error) {
 		return nil, err
 	}
 	if err := c.chooseZonalStores(o); err != nil {
+		return nil, err
+	}
+	if err := c.checkFleet(); err != nil {
 		return nil, err
 	}
 	ca, err := newCA(o.Now)
@@ -332,7 +341,11 @@ func Renew(o Options) (Result, error) {
 	root := filepath.Join(o.Dir, o.Now.UTC().Format("renewed-20060102-150405"))
 	var t tree
 	t.dir(root)
-	for _, n := range c.nodes {
+	holders := slices.Clone(c.nodes)
+	if c.hasFleet() {
+		holders = append(holders, c.fleetNode())
+	}
+	for _, n := range holders {
 		if err := c.addNodeKey(&t, filepath.Join(root, n.Name()), n); err != nil {
 			return Result{}, err
 		}
@@ -397,9 +410,10 @@ func (c *cluster) result(dir string, nodes []Node) Result {
 		Dir: dir, Nodes: nodes, Expires: c.ca.until, WAL: c.WAL, OneMachine: oneMachine(c.nodes), OwnStore: c.OwnStore,
 		OwnVolumes:      c.Shared != "" && c.WAL == WALVolume && nodes[0].sharesMachine(c.nodes[0]),
 		MayBeSelfHosted: c.mayBeSelfHosted(),
-		Warnings:        slices.Concat(c.warnings(), c.zoneWarnings(), c.zonalWarnings()),
+		Warnings:        slices.Concat(c.warnings(), c.zoneWarnings(), c.zonalWarnings(), c.fleetWarnings()),
 		ZonalFile:       c.Zonal,
 		ZonalZones:      c.ZonalZones,
+		FleetFlags:      c.fleetFlags(),
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package clusterinit writes the files of a secured cluster for weir init: a private CA, a directory for each node,
-// and one for clients.
+// one that autoscaled brokers share, and one for clients.
 //
 // The CA's directory also keeps the shared secrets and a record of each node, so that Add and Renew work after the
 // other directories have been moved to their hosts.

@@ -15,21 +15,30 @@ import (
 // addNodes adds the directory and the record of each node.
 func (c *cluster) addNodes(t *tree, nodes []Node) error {
 	for _, n := range nodes {
-		dir := filepath.Join(c.dir, n.Name())
-		if err := c.addNodeKey(t, dir, n); err != nil {
+		if err := c.addNodeDir(t, n, c.nodeHeader(n)); err != nil {
 			return err
 		}
-		t.public(dir, "ca.crt", c.ca.cert)
-		for _, name := range c.copiedFiles() {
-			t.secret(dir, name, c.files[name])
-		}
-		t.public(dir, ConfigFile, []byte(c.nodeHeader(n)+c.nodeZone(n)+c.nodeStorage(n)+nodeSecurity+c.nodeProtocols(n)))
 		data, err := json.Marshal(n)
 		if err != nil {
 			return err
 		}
 		t.public(filepath.Join(c.dir, CADir), n.Name()+".json", data)
 	}
+	return nil
+}
+
+// addNodeDir adds a node's directory. Its configuration begins with header.
+func (c *cluster) addNodeDir(t *tree, n Node, header string) error {
+	dir := filepath.Join(c.dir, n.Name())
+	if err := c.addNodeKey(t, dir, n); err != nil {
+		return err
+	}
+	t.public(dir, "ca.crt", c.ca.cert)
+	for _, name := range c.copiedFiles() {
+		t.secret(dir, name, c.files[name])
+	}
+	config := header + c.nodeZone(n) + c.nodeFleet(n) + c.nodeStorage(n) + nodeSecurity + c.nodeProtocols(n)
+	t.public(dir, ConfigFile, []byte(config))
 	return nil
 }
 
@@ -47,11 +56,13 @@ func (c *cluster) addAdminKey(t *tree, dir string) error {
 	return err
 }
 
+const keysHelp = "# The keys are the flags of weir server. " + ConfigDir + " is the directory of this file.\n\n"
+
 func (c *cluster) nodeHeader(n Node) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { b.WriteString(fmt.Sprintf(format, args...) + "\n") }
 	line("# Start this node with: weir server --config %s", ConfigFile)
-	line("# The keys are the flags of weir server. %s is the directory of this file.\n", ConfigDir)
+	b.WriteString(keysHelp)
 	line("node-id: %d", n.ID)
 	if n.Controller {
 		line("roles: [controller, broker]")
@@ -59,11 +70,7 @@ func (c *cluster) nodeHeader(n Node) string {
 	} else {
 		line("roles: [broker]")
 	}
-	line("join: %s\n", addressList(controllers(c.nodes), Node.Cluster))
-	if len(c.Bootstrap) > 0 {
-		line("# The nodes in the clients' bootstrap.servers. If a client lists another node, add it here on every node.")
-		line("bootstrap-brokers: %s\n", strings.ReplaceAll(fmt.Sprint(c.Bootstrap), " ", ", "))
-	}
+	b.WriteString(c.peers())
 	line("listen: %q", n.bindAddress(0))
 	line("advertise: %q", n.Kafka())
 	line("cluster-listen: %q", n.bindAddress(clusterOffset))
@@ -73,6 +80,16 @@ func (c *cluster) nodeHeader(n Node) string {
 	}
 	line("http: %q", n.bindAddress(httpOffset))
 	return b.String()
+}
+
+// peers returns the lines that name other nodes.
+func (c *cluster) peers() string {
+	text := "join: " + addressList(controllers(c.nodes), Node.Cluster) + "\n\n"
+	if len(c.Bootstrap) > 0 {
+		text += "# The nodes in the clients' bootstrap.servers. If a client lists another node, add it here on every node.\n" +
+			"bootstrap-brokers: " + strings.ReplaceAll(fmt.Sprint(c.Bootstrap), " ", ", ") + "\n\n"
+	}
+	return text
 }
 
 func (c *cluster) nodeStorage(n Node) string {
@@ -126,7 +143,7 @@ func (c *cluster) nodeProtocols(n Node) string {
 		{"amqp", 5671}, {"amqp-management", 15671}, {"mqtt", 8883}, {"sqs", 9324}, {"mns", 9424}, {"rocketmq", 8081},
 		{"remoting", 10911}, // the name server's usual 9876 is among the ports of zone routing
 	} {
-		port := strconv.Itoa(p.port + slices.Index(c.neighbours(n), n))
+		port := strconv.Itoa(p.port + max(0, slices.Index(c.neighbours(n), n))) // a fleet broker is not listed
 		text += fmt.Sprintf("#%s-listen: %q\n", p.name, net.JoinHostPort(n.bindHost(), port))
 	}
 	return text

@@ -36,7 +36,12 @@ type Node struct {
 }
 
 // Name is the name of the node's directory.
-func (n Node) Name() string { return fmt.Sprint("node-", n.ID) }
+func (n Node) Name() string {
+	if n.ID == 0 { // see fleetNode
+		return FleetDir
+	}
+	return fmt.Sprint("node-", n.ID)
+}
 
 // Kafka returns the address for Kafka clients.
 func (n Node) Kafka() string { return n.address(0) }

@@ -95,10 +95,10 @@ func (c *cluster) freeRoutingPort(n Node) int {
 }
 
 func (c *cluster) nodeZone(n Node) string {
-	if !n.hasZone() {
-		return ""
+	var text string
+	if n.hasZone() { // a fleet broker learns its zone from AWS
+		text = fmt.Sprintf("\nrack: %q\n", n.Zone)
 	}
-	text := fmt.Sprintf("\nrack: %q\n", n.Zone)
 	if c.Subnets != "" {
 		text += fmt.Sprintf("zone-subnets: %q\n", c.Subnets)
 	}

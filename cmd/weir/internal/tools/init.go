@@ -21,6 +21,7 @@ type initFlags struct {
 	clusterinit.Options
 	add, renew bool
 	subnets    server.SubnetsFlag
+	scale      server.ScaleRange
 }
 
 func initCommand(clouds server.Clouds) *cobra.Command {
@@ -40,10 +41,17 @@ Nodes on different machines need a shared object store, and one of these WALs:
   object  each acknowledgement waits for the store, and any broker can take over from a lost machine
   volume  the lowest latency, but no failover, and a lost disk takes the newest records with it
 
-With the object WAL, --zonal-store names fast single-zone stores that shorten the wait.`,
+With the object WAL, --zonal-store names fast single-zone stores that shorten the wait.
+
+The recommended cluster has one node in each of three zones, --zone-routing, and spot brokers for the
+peaks. On AWS, --scale makes the nodes launch those from Auto Scaling groups, and writes one more
+directory, which those brokers share. The template of docs/operate/aws.md prints the whole command.`,
 		Example: `  weir init localhost localhost localhost
   weir init a.example.com b.example.com c.example.com --objstore-config store.yaml
   weir init a=localhost b=localhost c=localhost --zone-routing
+  weir init us-east-1a=10.0.0.5 us-east-1b=10.0.16.5 us-east-1c=10.0.32.5 --objstore-config s3://my-bucket \
+    --zone-routing --scale 0..30 --fleet-domain ec2.internal \
+    --aws-spot-group us-east-1a=spot-a,us-east-1b=spot-b,us-east-1c=spot-c
   weir init --add d.example.com
   weir init --renew`,
 		RunE: o.run,
@@ -62,6 +70,13 @@ With the object WAL, --zonal-store names fast single-zone stores that shorten th
 	f.BoolVar(&o.Routing, "zone-routing", false,
 		"carry Kafka clients' records between zones through the object store, which costs less and adds latency")
 	f.Var(&o.subnets, "zone-subnets", "zones of clients by address, as ZONE=CIDR,…")
+	f.Var(&o.scale, "scale", "minimum and maximum number of further brokers that the autoscaler runs on AWS, such as 0..30")
+	f.StringVar(&o.Fleet.SpotGroups, "aws-spot-group", "",
+		"with --scale: Auto Scaling group of spot brokers, or with several zones ZONE=NAME,ZONE=NAME")
+	f.StringVar(&o.Fleet.OnDemandGroups, "aws-on-demand-group", "",
+		"with --scale: the same for on-demand brokers, which run while AWS has no spot capacity")
+	f.StringVar(&o.Fleet.Domain, "fleet-domain", "",
+		"with --scale: domain of those brokers' private DNS names, for their certificate, such as ec2.internal")
 	f.DurationVar(&o.ValidFor, "valid-for", 730*24*time.Hour, "lifetime of the certificates, such as 90d")
 	f.BoolVar(&o.add, "add", false, "add the hosts to the cluster in --dir")
 	f.BoolVar(&o.renew, "renew", false, "write new certificates for the cluster in --dir")
@@ -70,6 +85,7 @@ With the object WAL, --zonal-store names fast single-zone stores that shorten th
 
 func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
 	o.Hosts, o.Subnets, o.Now = hosts, o.subnets.Subnets, time.Now()
+	o.Fleet.Min, o.Fleet.Max = o.scale.Min, o.scale.Max
 	write, report := clusterinit.Create, createdText
 	switch {
 	case cmd.Flags().Changed("controllers") && o.Controllers == 0:
@@ -83,6 +99,9 @@ func (o *initFlags) run(cmd *cobra.Command, hosts []string) error {
 		return errors.New("--wal-budget applies only to a new cluster; change it with weir config alter")
 	case (o.add || o.renew) && (cmd.Flags().Changed("zone-routing") || cmd.Flags().Changed("zone-subnets")):
 		return errors.New("--zone-routing and --zone-subnets apply only to a new cluster; added nodes get those of the first")
+	case (o.add || o.renew) && o.Fleet != clusterinit.Fleet{}:
+		return errors.New("--scale, --fleet-domain and the groups apply only to a new cluster; edit each controller's " +
+			clusterinit.ConfigFile)
 	case o.renew && (o.add || len(hosts) > 0 || o.Controllers != 0):
 		return errors.New("--renew covers all nodes, and takes no hosts, --add or --controllers")
 	case o.renew:
@@ -179,6 +198,18 @@ func zonalText(r clusterinit.Result) string {
 	return ""
 }
 
+// fleetText says how to start the autoscaled brokers, if there are any.
+func fleetText(r clusterinit.Result) string {
+	if r.FleetFlags == "" {
+		return ""
+	}
+	return fmt.Sprintf(`
+Wrote %s for the brokers of the Auto Scaling groups. Each starts with its own address and DNS name:
+  weir server --config %s %s
+The instances of weir's CloudFormation template start by themselves once you have uploaded their directories.
+`, shellPath(r.Dir, clusterinit.FleetDir), shellPath(clusterinit.FleetDir, clusterinit.ConfigFile), r.FleetFlags)
+}
+
 func expiryText(r clusterinit.Result) string {
 	return fmt.Sprintf("The certificates expire on %s. Run weir init --renew before then.\n",
 		r.Expires.UTC().Format(time.DateOnly))
@@ -191,7 +222,7 @@ func createdText(r clusterinit.Result) string {
 		use = "after the first of these:\n  export " + cli.ProfileEnv + "=" +
 			shellPath(absolute, profile.ClientDir, profile.FileName)
 	}
-	return fmt.Sprintf(`%s
+	return fmt.Sprintf(`%s%s
 Commands need no connection flags %s
   weir cluster status
   echo hello | weir produce greetings
@@ -199,7 +230,7 @@ Console: %s/login, as admin with the password in %s
 Its cluster views are at /, with any user name and the token in %s
 Browsers warn about the certificate, because its CA is private.
 Keep %s private and backed up: it can issue certificates that control the cluster.
-`, startText(r), use, r.Nodes[0].Console(), shellPath(r.Dir, profile.ClientDir, "admin.password"),
+`, startText(r), fleetText(r), use, r.Nodes[0].Console(), shellPath(r.Dir, profile.ClientDir, "admin.password"),
 		shellPath(r.Dir, profile.ClientDir, "http.token"), shellPath(r.Dir, clusterinit.CADir))
 }
 
