@@ -97,7 +97,7 @@ VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed 
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: help-all test-core core gaps catches test-cloud fresh-seeds image vulncheck actionlint
 .PHONY: stock targets stock-tools
-.PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores aws kubernetes chromium smoke golangci apidiff baseline verify verify-worlds $(VERIFY)
+.PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores cloudformation aws kubernetes chromium smoke golangci apidiff baseline verify verify-worlds $(VERIFY)
 
 MAIN_TARGETS = build test-core test sim lint jepsen report-quick figures verify help-all
 DESCRIBE = awk -F':.*\#\# ' '{printf "  %-21s %s\n", $$1, $$2}'
@@ -240,7 +240,10 @@ soak: bin/versitygw ## check that a real cluster's metadata and bucket level off
 stores: bin/versitygw bin/azurite-blob ## run the object store tests on versitygw, Azurite and the GCS and OSS mocks
 	$(INTEGRATION) ./objectstore/... ./internal/store/thanosstore
 
-aws: bin/moto_server ## run the AWS tests on moto and a stub of the instance metadata service
+cloudformation: bin/cfn-lint ## lint the CloudFormation template
+	bin/cfn-lint --include-checks I --regions us-east-1 eu-west-1 --template deploy/aws/weir.yaml
+
+aws: cloudformation bin/moto_server bin/versitygw ## run the AWS tests and the template's commands on mocks
 	$(INTEGRATION) ./internal/elastic/fleet/awsfleet
 
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
@@ -300,7 +303,7 @@ verify-race: ## verify: the race detector on the tests that the gate has not sel
 	@$(RACE) $(UNRACED) -short $(filter-out $(RACE_LATER),$(RACE_DIRS))
 	@$(RACE) $(UNRACED) -run $(RACE_REAL) $(addprefix ./,$(SIMULATED))
 
-verify-integration: $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
+verify-integration: cloudformation $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
 verify-kafka: bin/kafka/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: compare responses and logs with Apache Kafka's, and run its tools against weir (needs Java 17)
@@ -445,7 +448,7 @@ verify-fuzz: ## verify: every fuzz target for 20 s, four at a time
 verify-dist: ## verify: the tutorial, with a release archive and with go install from this Git repository
 	@GO="$(GO)" .ci/verify-dist "$(VERSION)" "$$($(GO) env GOOS)/$$($(GO) env GOARCH)"
 
-integration: clients $(INTEGRATION_TOOLS) ## run all integration tests, short and long (needs root, micromamba and .ci/packages verify)
+integration: clients cloudformation $(INTEGRATION_TOOLS) ## run all integration tests, short and long (needs root, micromamba and .ci/packages verify)
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) $(INTEGRATION_PKGS)
 	WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" $(INTEGRATION) -p 1 -parallel 6 $(SERIAL)
 

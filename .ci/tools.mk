@@ -3,6 +3,7 @@
 VERSITYGW    := v1.8.0
 AZURITE      := 3.37.0
 MOTO         := 5.2.1
+CFN_LINT     := 1.51.0
 KAFKA_PYTHON := 3.0.12
 BOTO3        := 1.45.8
 BOTO_QUERY   := 1.31.80
@@ -54,6 +55,15 @@ $(TOOLS)/moto-$(MOTO)/moto_server:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
 		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.0.2
 	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
+	chmod +x $@
+
+bin/cfn-lint: $(TOOLS)/cfn-lint-$(CFN_LINT)/cfn-lint
+	mkdir -p bin && ln -sf $< $@
+
+$(TOOLS)/cfn-lint-$(CFN_LINT)/cfn-lint:
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
+		--no-compile --upgrade --target "$(@D)/lib" cfn-lint==$(CFN_LINT)
+	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S "%s" "$$@"\n' "$(@D)/lib" "$(@D)/lib/bin/cfn-lint" >$@
 	chmod +x $@
 
 # Programs from conda-forge. Each package is installed in $(TOOLS)/conda/NAME-VERSION.

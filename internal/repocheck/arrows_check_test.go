@@ -141,20 +141,21 @@ var testLibraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
 		"broker", "broker/internal/forward", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm",
-		"cmd/weir",
+		"cmd/weir", "internal/elastic/fleet/awsfleet",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
 		"broker", "node", "sim/workload", "crashtest", "jepsen", "weirtest", "deploy/helm", "cmd/weir",
-		"cmd/weir/internal/migrate",
+		"cmd/weir/internal/migrate", "internal/elastic/fleet/awsfleet",
 	},
 	"github.com/twmb/franz-go/pkg/kerr": {"crashtest", "jepsen", "node", "cmd/weir"},
 	"github.com/twmb/franz-go/pkg/sasl": {
-		"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir", "weirtest",
+		"node", "deploy/helm", "internal/observe/console/userapi", "cmd/weir", "weirtest", "internal/elastic/fleet/awsfleet",
 	},
 	"google.golang.org/protobuf":    {"internal/observe/tracing/otlp", "broker", "cmd/weir"},
 	"github.com/go-jose/go-jose/v4": {"node"},
 	"github.com/aws/aws-sdk-go-v2":  {"broker/internal/messaging/sqs"},
 	"github.com/spf13/pflag":        {"cmd/weir"},
+	"go.yaml.in/yaml/v3":            {"internal/elastic/fleet/awsfleet"},
 
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir", "broker"},
 }
