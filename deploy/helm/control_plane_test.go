@@ -231,6 +231,7 @@ func TestOnKubernetes(t *testing.T) {
 	c.addNodes(t)
 	t.Run("external", func(t *testing.T) { testExternal(t, c.namespace(t, "external")) })
 	t.Run("zones", func(t *testing.T) { testZones(t, c.namespace(t, "zones")) })
+	t.Run("recommended", func(t *testing.T) { testRecommended(t, c.namespace(t, "recommended")) })
 	t.Run("provider", func(t *testing.T) { testProvider(t, c.namespace(t, "provider")) })
 	t.Run("removed pools", func(t *testing.T) { testRemovedPools(t, c.namespace(t, "pools")) })
 	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, c.namespace(t, "upgrade")) })

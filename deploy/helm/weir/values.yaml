@@ -44,6 +44,9 @@ adoptStore: false
 controller:
   # 1, 3 or 5. Read docs/operate/kubernetes.md before lowering it.
   replicas: 3
+  # Makes the controllers brokers too, with broker.settings and broker.drainSeconds. Raise memory and cpu below to a
+  # broker's. ../three-zones.yaml has the values of the recommended cluster, which sets this.
+  broker: false
   # Allows an upgrade while a controller is unready. Until it is false again, only deleted controller pods are updated.
   repair: false
   # --memory. The container requests, and is limited to, 4/3 of it.
@@ -112,7 +115,8 @@ zones:
     # Clients must reach these on every broker pod: one for each broker, and one more.
     ports: 9700-9955
     interval: 100ms
-    # Bytes per second below which a broker sends records directly; 0 always uses the object store.
+    # Bytes per second below which a broker sends records directly; 0 always uses the object store, and auto is the
+    # rate at which both cost the same.
     minRate: 1MiB
 
 # Access for clients outside Kubernetes, with the same TLS and authentication. See docs/operate/kubernetes.md.
@@ -145,6 +149,7 @@ external:
 
 clientTLS:
   # A Secret with tls.crt and tls.key, valid for RELEASE.NAMESPACE.svc and *.RELEASE-broker.NAMESPACE.svc.CLUSTERDOMAIN.
+  # With controller.broker, it must cover *.RELEASE-controller.NAMESPACE.svc.CLUSTERDOMAIN too.
   secret: ""
   # none, or optional or required to verify client certificates against the Secret's ca.crt.
   clientAuth: none

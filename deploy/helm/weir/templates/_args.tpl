@@ -4,6 +4,7 @@
 {{- $release := .root.Release.Name }}
 {{- $role := ternary "controller" "broker" (eq .role "controller") }}
 {{- $own := get $v $role }}
+{{- $both := and (eq $role "controller") $v.controller.broker }}
 {{- $host := printf "$(POD_NAME).%s" (include "weir.domain" (dict "root" .root "role" $role)) }}
 {{- $controllers := include "weir.domain" (dict "root" .root "role" "controller") }}
 {{- $join := list }}
@@ -11,7 +12,7 @@
   {{- $join = append $join (printf "%s-controller-%d.%s:9192" $release . $controllers) }}
 {{- end -}}
 - server
-- --roles={{ $role }}
+- --roles={{ $role }}{{ if $both }},broker{{ end }}
 - --data=/var/lib/weir/data
 - --objstore-config=/etc/weir/objstore/objstore.yaml
 {{- if ($v.walStore).secret }}
@@ -65,9 +66,10 @@
 - --kubernetes-spot-template={{ include "weir.pools" (dict "root" .root "spot" true) }}
 {{- end }}
 {{- end }}
-{{- else }}
+{{- end }}
+{{- if include "weir.isBroker" . }}
 - --wal=object
-- --drain={{ int $own.drainSeconds }}s
+- --drain={{ int $v.broker.drainSeconds }}s
 - --listen=:9092
 - --advertise={{ $host }}:9092
 {{- with include "weir.bootstrapBrokers" .root }}
@@ -115,6 +117,7 @@
 - --http-tls-key=/etc/weir/http-tls/tls.key
 {{- end }}
 {{- $settings := deepCopy $v.settings }}
+{{- if $both }}{{ range $name, $value := $v.broker.settings }}{{ $_ := set $settings $name $value }}{{ end }}{{ end }}
 {{- range $name, $value := $own.settings }}{{ $_ := set $settings $name $value }}{{ end }}
 {{- range $name, $value := $settings }}
   {{- if kindIs "slice" $value }}{{ $value = join "," $value }}

@@ -68,6 +68,9 @@ loadBalancerClass: {{ quote .external.loadBalancerClass }}
 {{- if and $hasServices $v.autoscaling.enabled }}
   {{- fail "fleet brokers have no Services of their own; with autoscaling, set external.brokers.type to PodIP or HostPort" }}
 {{- end }}
+{{- if and $hasServices $v.controller.broker }}
+  {{- fail "controllers have no Services of their own; with controller.broker, set external.brokers.type to PodIP or HostPort" }}
+{{- end }}
 {{- if contains "{pod}" $host }}
 {{- else if eq $access "NodePort" }}
   {{- if and $host (ne (toString $v.external.trafficPolicy) "Cluster") }}
@@ -84,6 +87,7 @@ loadBalancerClass: {{ quote .external.loadBalancerClass }}
 {{- end }}
 {{- /* The external listener takes its security from the chart's values, and would lack what these add. */}}
 {{- $names := keys $v.settings $v.broker.settings }}
+{{- if $v.controller.broker }}{{ $names = concat $names (keys $v.controller.settings) }}{{ end }}
 {{- range $v.env }}{{ $names = append $names (trimPrefix "WEIR_" .name | lower | replace "_" "-") }}{{ end }}
 {{- if or (has "tls-cert" $names) (has "sasl-mechanisms" $names) }}
   {{- fail "with external Kafka clients, use clientTLS and sasl instead of the settings tls-cert and sasl-mechanisms" }}

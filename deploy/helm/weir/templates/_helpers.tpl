@@ -8,6 +8,26 @@ app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- end }}
 
+{{/* Expands to nothing unless the role's pods are brokers. */}}
+{{- define "weir.isBroker" -}}
+{{ if or (ne .role "controller") .root.Values.controller.broker }}broker{{ end }}
+{{- end }}
+
+{{/* Takes the chart's context. Selects every pod that is a broker. */}}
+{{- define "weir.brokerSelector" -}}
+{{ include "weir.selector" (dict "root" .) }}
+{{- if not .Values.controller.broker }}
+weir-role: broker
+{{- end }}
+{{- end }}
+
+{{/* Takes the chart's context. Expands to the node IDs of the brokers outside the fleet, separated by spaces. */}}
+{{- define "weir.fixedBrokers" -}}
+{{- $ids := untilStep 100 (int (add 100 .Values.broker.replicas)) 1 }}
+{{- if .Values.controller.broker }}{{ $ids = concat (until (int .Values.controller.replicas)) $ids }}{{ end }}
+{{- join " " $ids }}
+{{- end }}
+
 {{- define "weir.metadata" -}}
 name: {{ .name | default (printf "%s-%s" .root.Release.Name .role) | quote }}
 namespace: {{ .root.Release.Namespace | quote }}
@@ -49,8 +69,8 @@ rollingUpdate, and server-side apply removes only fields that Helm has set, so a
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,39}[a-z0-9])?$" .Release.Name) }}
   {{- fail "the release name is part of host names: start it with a letter, and use at most 41 letters, digits and hyphens" }}
 {{- end }}
-{{- if and (not $v.autoscaling.enabled) (eq (int $v.broker.replicas) 0) }}
-  {{- fail "broker.replicas is 0; raise it or set autoscaling.enabled" }}
+{{- if and (not $v.autoscaling.enabled) (not (include "weir.fixedBrokers" .)) }}
+  {{- fail "broker.replicas is 0; raise it or set autoscaling.enabled or controller.broker" }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-controller" .Release.Name) }}
   {{- if lt (int $v.controller.replicas) (int .spec.replicas) }}
@@ -124,8 +144,8 @@ they can safely bootstrap again when a fleet pod is lost. One fixed broker would
 external Service leads to every broker.
 */}}
 {{- define "weir.bootstrapBrokers" -}}
-{{- $fixed := int .Values.broker.replicas }}
-{{- if and .Values.autoscaling.enabled (gt $fixed 1) (not (include "weir.brokerAccess" .)) }}
-{{- untilStep 100 (int (add 100 $fixed)) 1 | join "," }}
+{{- $fixed := include "weir.fixedBrokers" . | splitList " " }}
+{{- if and .Values.autoscaling.enabled (gt (len $fixed) 1) (not (include "weir.brokerAccess" .)) }}
+{{- join "," $fixed }}
 {{- end }}
 {{- end }}

@@ -3,12 +3,13 @@
 {{- $v := .root.Values }}
 {{- $role := ternary "controller" "broker" (eq .role "controller") }}
 {{- $own := get $v $role }}
+{{- $isBroker := not (empty (include "weir.isBroker" .)) }}
 {{- $name := printf "%s-%s" .root.Release.Name $role }}
 {{- $secrets := dict "objstore" $v.objectStore.secret "cluster-tls" $v.clusterTLS.secret
   "wal-objstore" ($v.walStore).secret "previous-wal-objstore" ($v.walStore).previousSecret
   "zonal-objstore" ($v.zonalStores).secret
   "http-token" $v.http.tokenSecret "http-tls" $v.http.tlsSecret }}
-{{- if eq $role "broker" }}
+{{- if $isBroker }}
   {{- $secrets = merge $secrets (dict "client-tls" $v.clientTLS.secret "sasl" $v.sasl.bootstrapSecret
     "access-key" $v.sasl.accessKeySecret) }}
 {{- end }}
@@ -23,7 +24,7 @@
   {{- $nodeSelector = merge (dict "topology.kubernetes.io/zone" .) $nodeSelector }}
   {{- $zoneSource = "none" }}
 {{- end }}
-{{- $access := ternary (include "weir.brokerAccess" .root) "" (eq $role "broker") }}
+{{- $access := ternary (include "weir.brokerAccess" .root) "" $isBroker }}
 {{- $memory := printf "%dMi" (div (mul (include "weir.mebibytes" $own.memory) 4) 3) }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty $v.http.tlsSecret) -}}
 metadata:
@@ -43,7 +44,7 @@ spec:
   automountServiceAccountToken: {{ or (eq $zoneSource "node") (and (eq $role "controller") $v.autoscaling.enabled) }}
   # A Service named weir-... would otherwise set WEIR_... variables, which the server reads as settings.
   enableServiceLinks: false
-  terminationGracePeriodSeconds: {{ add ($own.drainSeconds | default 0) 30 }}
+  terminationGracePeriodSeconds: {{ add (ternary ($v.broker.drainSeconds | default 0) 0 $isBroker) 30 }}
   securityContext:
     runAsNonRoot: true
     seccompProfile: {type: RuntimeDefault}
@@ -114,7 +115,7 @@ spec:
         - secretRef: {name: {{ quote . }}}
       {{- end }}
       ports:
-        {{- if eq $role "broker" }}
+        {{- if $isBroker }}
         {{- /* The bootstrap Service sends Kafka clients only to the pods whose port is named kafka. */}}
         - {name: kafka{{ if and (eq .role "fleet") (include "weir.bootstrapBrokers" .root) }}-direct{{ end }}, containerPort: 9092}
         {{- if $access }}

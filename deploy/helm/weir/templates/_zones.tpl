@@ -17,6 +17,7 @@ never get node: it needs a ClusterRole, which whoever installed an older chart m
 {{- define "weir.ownRack" -}}
 {{- $v := .root.Values }}
 {{- if has "rack" (keys $v.settings (get $v .role).settings) }}settings{{ end }}
+{{- if and (include "weir.isBroker" .) (has "rack" (keys $v.broker.settings)) }}broker{{ end }}
 {{- range $v.env }}{{ if eq .name "WEIR_RACK" }}env{{ end }}{{ end }}
 {{- end }}
 
@@ -75,7 +76,7 @@ never get node: it needs a ClusterRole, which whoever installed an older chart m
     {{- fail (printf "autoscaling.zones: the pool %s has more than 58 characters; use a shorter release name" $name) }}
   {{- end }}
 {{- end }}
-{{- $allPooled := and $pools (eq (int $v.broker.replicas) 0) }}
+{{- $allPooled := and $pools (not (include "weir.fixedBrokers" .)) }}
 {{- $known := or (ne (include "weir.zoneSource" $broker) "none") (include "weir.ownRack" $broker) $allPooled }}
 {{- if and (include "weir.zoneArgs" .) (not $known) }}
   {{- fail "zones.subnets and zones.routing need the brokers' zones; change zones.source" }}
@@ -95,7 +96,7 @@ never get node: it needs a ClusterRole, which whoever installed an older chart m
 {{- $range := $v.zones.routing.ports | default "9700-9955" | splitList "-" }}
 {{- $first := first $range | atoi }}
 {{- $last := last $range | atoi }}
-{{- $needed := add 1 $v.broker.replicas (ternary $v.autoscaling.max 0 $v.autoscaling.enabled) }}
+{{- $needed := add 1 (include "weir.fixedBrokers" . | splitList " " | compact | len) (ternary $v.autoscaling.max 0 $v.autoscaling.enabled) }}
 {{- if or (lt $first 1024) (gt $last 65535) (lt (sub (add1 $last) $first) $needed) }}
   {{- fail (printf "zones.routing.ports needs at least %d ports from 1024 to 65535: one for each broker, and one more" $needed) }}
 {{- end }}

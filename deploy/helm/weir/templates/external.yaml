@@ -12,8 +12,7 @@ metadata:
 spec:
   {{- include "weir.externalSpec" (dict "external" $e "type" ($e.type | default "LoadBalancer")) | nindent 2 }}
   selector:
-    {{- include "weir.selector" (dict "root" .) | nindent 4 }}
-    weir-role: broker
+    {{- include "weir.brokerSelector" . | nindent 4 }}
   ports:
     {{- range $e.protocols }}
     - name: {{ . }}

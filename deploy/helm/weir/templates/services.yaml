@@ -5,8 +5,7 @@ metadata:
   {{- include "weir.metadata" (dict "root" . "name" .Release.Name) | nindent 2 }}
 spec:
   selector:
-    {{- include "weir.selector" (dict "root" .) | nindent 4 }}
-    weir-role: broker
+    {{- include "weir.brokerSelector" . | nindent 4 }}
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
     {{- range $name, $port := .Values.protocols }}
@@ -28,10 +27,14 @@ spec:
   # A pod's name must resolve while it waits for a quorum and while it drains.
   publishNotReadyAddresses: true
   selector:
-    {{- include "weir.selector" (dict "root" $) | nindent 4 }}
-    weir-role: {{ $role }}
-  ports:
     {{- if eq $role "broker" }}
+    {{- include "weir.brokerSelector" $ | nindent 4 }}
+    {{- else }}
+    {{- include "weir.selector" (dict "root" $) | nindent 4 }}
+    weir-role: controller
+    {{- end }}
+  ports:
+    {{- if include "weir.isBroker" (dict "root" $ "role" $role) }}
     - {name: kafka, port: 9092}
     {{- end }}
     - {name: cluster, port: 9192}
