@@ -59,7 +59,7 @@ func testRecommended(t *testing.T, n *namespace) {
 	r.produceAndConsume(controllers[0])
 	r.await("the autoscaler to need no broker", func() bool {
 		out, _ := r.exec(controllers[0], "cluster", "explain") // it fails during an election
-		return strings.Contains(out, "EXPLAIN")
+		return strings.Count(out, ": 0 serving, 0 wanted") == len(zones)
 	})
 	require.Empty(t, n.pods("app.kubernetes.io/component=fleet"))
 }

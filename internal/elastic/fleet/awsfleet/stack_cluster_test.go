@@ -133,7 +133,7 @@ func (s *stack) awaitOutput(command, pattern string, count int) {
 
 func (s *stack) awaitVoters() {
 	s.t.Helper()
-	s.awaitOutput("weir cluster status", `controller\+broker.* (leader|voter) +live`, 3)
+	s.awaitOutput("weir cluster status", `controller\+broker.* (leader|voter)[ \d]+live`, 3)
 }
 
 // The test follows docs/operate/aws.md, with the commands that the template prints and that its instances run.
@@ -154,7 +154,7 @@ func TestTemplateRunsTheRecommendedCluster(t *testing.T) {
 	s.awaitRoutes(client, 3, nodes[1].ip)
 	s.fill(client, "early")
 	client.Close()
-	s.awaitOutput("weir cluster explain", `EXPLAIN`, 3)
+	s.awaitOutput("weir cluster explain", `zone \S+: 0 serving, 0 wanted`, 3)
 	require.Empty(t, s.launched(t))
 
 	t.Log("after a rolling restart with a higher minimum, the autoscaler launches a spot broker")
