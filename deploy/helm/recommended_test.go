@@ -49,6 +49,12 @@ func testRecommended(t *testing.T, n *namespace) {
 	}](t, n.call("GET", "services/weir", "")).Spec.Selector
 	require.Subset(t, r.running[controllers[0]].pod.Metadata.Labels, selector, "clients bootstrap at the controllers")
 
+	// The first controller launches brokers in the zones of those that have not joined yet.
+	r.await("the autoscaler to need no pod", func() bool {
+		out, _ := r.exec(controllers[0], "cluster", "explain") // it fails during an election
+		return strings.Count(out, ": 0 serving, 0 wanted") == len(zones) && len(n.pods("")) == len(controllers)
+	})
+
 	client := r.client(controllers[0])
 	defer client.Close()
 	r.await("a broker of each zone at the address of the one in the client's", func() bool {
@@ -57,9 +63,4 @@ func testRecommended(t *testing.T, n *namespace) {
 		return len(slices.DeleteFunc(brokers, elsewhere)) == len(zones)
 	})
 	r.produceAndConsume(controllers[0])
-	r.await("the autoscaler to need no broker", func() bool {
-		out, _ := r.exec(controllers[0], "cluster", "explain") // it fails during an election
-		return strings.Count(out, ": 0 serving, 0 wanted") == len(zones)
-	})
-	require.Empty(t, n.pods("app.kubernetes.io/component=fleet"))
 }

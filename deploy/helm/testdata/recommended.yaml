@@ -1,5 +1,5 @@
 # On top of secure.yaml and ../three-zones.yaml: the test's zones, and sizes that fit on one machine.
-controller: {memory: 256Mi}
+controller: {memory: 256Mi, settings: {scale-lead: 20s, scale-cooldown: 1s}}
 broker: {memory: 256Mi}
 autoscaling: {zones: [a, b, c]}
 zones:

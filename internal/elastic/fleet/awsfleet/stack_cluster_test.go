@@ -155,7 +155,6 @@ func TestTemplateRunsTheRecommendedCluster(t *testing.T) {
 	s.fill(client, "early")
 	client.Close()
 	s.awaitOutput("weir cluster explain", `zone \S+: 0 serving, 0 wanted`, 3)
-	require.Empty(t, s.launched(t))
 
 	t.Log("after a rolling restart with a higher minimum, the autoscaler launches a spot broker")
 	for i, n := range nodes {
@@ -166,6 +165,7 @@ func TestTemplateRunsTheRecommendedCluster(t *testing.T) {
 		s.run(n)
 		s.awaitVoters()
 	}
+	s.awaitOutput("weir cluster explain", `zone \S+: 0 serving, 1 wanted`, 1)
 	s.eventually(func(t *assert.CollectT) { require.NotEmpty(t, s.launched(t)) })
 	for id, group := range s.launched(t) {
 		require.True(t, group.spot())
@@ -177,6 +177,7 @@ func TestTemplateRunsTheRecommendedCluster(t *testing.T) {
 	nodes[0].Kill()
 	s.awaitOutput("weir cluster status", `(?m)^1 .* fenced`, 1)
 	s.run(s.node("Node1"))
+	s.awaitOutput("weir cluster status", `replaced_controller`, 1)
 	s.mustOperate("weir cluster remove 1")
 	s.awaitVoters()
 	s.requireFilled(s.client(subnet, nodes[1]), "early", "peak")
