@@ -7,6 +7,8 @@ controller:
   memory: 2Gi
   cpu: 1500m
   nodeSelector: {eks.amazonaws.com/capacityType: ON_DEMAND}
+  # 80% of the brokers' capacity.
+  settings: {capacity: 276MiB}
   topologySpreadConstraints:
     - topologyKey: topology.kubernetes.io/zone
       maxSkew: 1
@@ -21,7 +23,7 @@ broker:
   cpu: 1500m
   # Where the autoscaler's pods run while there are no spot nodes.
   nodeSelector: {eks.amazonaws.com/capacityType: ON_DEMAND}
-  # What one pod can send in a second; see docs/operate/sizing.md.
+  # What one pod can send in a second; see Capacity in docs/operate/scaling.md.
   settings: {capacity: 345MiB}
 
 autoscaling:
