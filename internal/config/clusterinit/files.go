@@ -86,8 +86,8 @@ func (c *cluster) nodeHeader(n Node) string {
 func (c *cluster) peers() string {
 	text := "join: " + addressList(controllers(c.nodes), Node.Cluster) + "\n\n"
 	if len(c.Bootstrap) > 0 {
-		text += "# The nodes in the clients' bootstrap.servers. If a client lists another node, add it here on every node.\n" +
-			"bootstrap-brokers: " + strings.ReplaceAll(fmt.Sprint(c.Bootstrap), " ", ", ") + "\n\n"
+		text += "# The nodes in the clients' bootstrap.servers. If a client lists another node, add it here on every node.\n"
+		text += "bootstrap-brokers: " + strings.ReplaceAll(fmt.Sprint(c.Bootstrap), " ", ", ") + "\n\n"
 	}
 	return text
 }

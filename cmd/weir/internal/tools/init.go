@@ -70,7 +70,7 @@ directory, which those brokers share. The template of docs/operate/aws.md prints
 	f.BoolVar(&o.Routing, "zone-routing", false,
 		"carry Kafka clients' records between zones through the object store, which costs less and adds latency")
 	f.Var(&o.subnets, "zone-subnets", "zones of clients by address, as ZONE=CIDR,…")
-	f.Var(&o.scale, "scale", "minimum and maximum number of further brokers that the autoscaler runs on AWS, such as 0..30")
+	f.Var(&o.scale, "scale", "minimum and maximum number of autoscaled brokers on AWS, such as 0..30")
 	f.StringVar(&o.Fleet.SpotGroups, "aws-spot-group", "",
 		"with --scale: Auto Scaling group of spot brokers, or with several zones ZONE=NAME,ZONE=NAME")
 	f.StringVar(&o.Fleet.OnDemandGroups, "aws-on-demand-group", "",

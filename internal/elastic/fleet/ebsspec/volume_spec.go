@@ -72,5 +72,5 @@ func (s VolumeSpec) SizeGiB(walBytes int64) int32 {
 }
 
 // ForceDetachAfter is how long the holder of a volume gets to release it, for a --volumes-timeout. It is short, because
-// a hung machine never does, and its partitions are offline meanwhile. The holder is fenced, so forcing loses no record.
+// a hung machine never does, and its partitions are offline meanwhile. It is fenced, so forcing loses no record.
 func ForceDetachAfter(timeout time.Duration) time.Duration { return timeout / 36 }
