@@ -286,7 +286,6 @@ func TestAClosingLinkDoesNotWaitForItsRelayObjects(t *testing.T) {
 func TestABacklogOnAFullLinkStaysInRelayObjects(t *testing.T) {
 	runRig(t, Config{}, func(r *rig) {
 		l := r.connect(1, 1)
-		r.muxes[1].relay.sealAt = r.h.Now().Add(zone.DefaultInterval) // as on a busy link, an object has just been sealed
 		linkFree := r.h.Now().Add(lateAfter + 200*time.Millisecond)
 		r.beforePut = func() { r.putDelay = max(linkFree.Sub(r.h.Now()), 0) }
 		assert.EqualValues(t, 4, r.upload(l, 6<<20))

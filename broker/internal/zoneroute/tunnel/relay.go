@@ -20,6 +20,8 @@ import (
 const (
 	// objectBytes makes an object full. A larger one saves requests, but its records wait longer for its PUT and GET.
 	objectBytes = 4 << 20
+	// An object that is not full stays open for at least 1/gatherShare of the interval.
+	gatherShare = 10
 	// lateAfter bounds the PUT and the GET of a relay object together, besides the time for its bytes.
 	lateAfter = 2 * time.Second
 	// busyRate is the bytes per second that relay objects are assumed to get on a saturated network link. An object's
@@ -95,6 +97,8 @@ func (r *relay) pays(size int) bool {
 // l; see breaker.
 func (r *relay) add(l *Link, segments ...outgoing) {
 	if len(r.open) == 0 {
+		// A request arrives in pieces. If an idle relay sealed the first at once, the rest would wait a whole interval.
+		r.sealAt = max(r.sealAt, r.m.h.Now().Add(r.m.cfg.Interval/gatherShare))
 		r.opened.Signal()
 	}
 	i := slices.IndexFunc(r.open, func(p *peerRange) bool { return p.peer == l.peer })

@@ -28,10 +28,11 @@ func TestAnObjectIsSealedWhenFullOrOneIntervalAfterThePrevious(t *testing.T) {
 		writes []write
 		want   []time.Duration
 	}{
-		"a light load never waits": {[]write{{0, 1}, {130 * ms, 1}, {990 * ms, 1}}, []time.Duration{0, 130 * ms, 990 * ms}},
-		"later records share one":  {[]write{{0, 1}, {10 * ms, 1}, {90 * ms, 1}}, []time.Duration{0, 100 * ms}},
+		"a light load waits briefly": {[]write{{0, 1}, {130 * ms, 1}}, []time.Duration{10 * ms, 140 * ms}},
+		"a request in pieces":        {[]write{{0, 1}, {2 * ms, 1}, {8 * ms, 1}}, []time.Duration{10 * ms}},
+		"later records share one":    {[]write{{0, 1}, {20 * ms, 1}, {90 * ms, 1}}, []time.Duration{10 * ms, 110 * ms}},
 		"a full one restarts the interval": {
-			[]write{{0, 1}, {10 * ms, 1}, {60 * ms, full}, {70 * ms, 1}}, []time.Duration{0, 60 * ms, 160 * ms},
+			[]write{{0, 1}, {20 * ms, 1}, {60 * ms, full}, {70 * ms, 1}}, []time.Duration{10 * ms, 60 * ms, 160 * ms},
 		},
 	} {
 		runRig(t, Config{Scale: thousandfold{}}, func(r *rig) {
