@@ -46,7 +46,7 @@ func (a *awsSettings) capacity(ctx context.Context, log *slog.Logger, c *serverC
 
 // volumeThroughput returns the most bytes per second that a WAL volume takes.
 func (a *awsSettings) volumeThroughput() int64 {
-	if a.volume.Type == defaultEBSVolume.Type {
+	if a.volume.HasThroughput() {
 		return cmp.Or(int64(a.volume.Throughput)<<20, gp3Throughput)
 	}
 	return int64(a.volume.IOPS) * ebsOperation

@@ -41,6 +41,7 @@ func TestInstanceMetadataSetsTheCapacity(t *testing.T) {
 		{ebs, 90 * mib, 90 * mib, false},
 		{ebs + "--ebs-throughput 300", 400 * mib, 300 * mib, false},
 		{ebs + "--ebs-type io2 --ebs-iops 1000", 400 * mib, 250 * mib, false},
+		{ebs + "--ebs-type gp3a", 400 * mib, 125 * mib, false},
 		{ebs + "--wal object", 400 * mib, 400 * mib, false},
 		{broker, 0, 0, true},
 		{broker + "--capacity 50MiB", 400 * mib, 0, false},

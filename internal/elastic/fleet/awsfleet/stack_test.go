@@ -244,6 +244,7 @@ func (s *stack) run(machines ...*machine) {
 	for _, m := range machines {
 		ready := func() bool { return strings.Contains(m.Output.Current(), launch.WeirReady) }
 		require.NoError(s.t, m.Await(s.t.Context(), processTimeout, ready))
+		require.Contains(s.t, m.Output.Current(), "set the capacity from the instance type")
 		for key := range strings.FieldsSeq(s.read(m.root, "fetched")) {
 			require.True(s.t, m.rights.allows("s3:GetObject", "arn:aws:s3:::"+key), "%s may not read %s", m.id, key)
 		}

@@ -20,7 +20,7 @@ type volumeType struct {
 	minIOPS, maxIOPS int32
 	baselineIOPS     int32 // included at any size; 0 if IOPS must be provisioned
 	iopsPerGiB       int32
-	hasThroughput    bool // it can be provisioned
+	hasThroughput    bool
 }
 
 // The SDK does not give the IOPS per GiB of gp3a and io2a, so they have those of gp3 and io2.
@@ -49,7 +49,7 @@ func (s VolumeSpec) Validate() error {
 		return fmt.Errorf("--ebs-iops %d: must be between %d and %d for %s", s.IOPS, t.minIOPS, t.maxIOPS, s.Type)
 	case s.Throughput == 0:
 		return nil
-	case !t.hasThroughput:
+	case !s.HasThroughput():
 		return errors.New("--ebs-throughput applies only to gp3 and gp3a; that of other types follows --ebs-iops")
 	case s.Throughput < minThroughput || s.Throughput > maxThroughput:
 		return fmt.Errorf("--ebs-throughput %d: must be between %d and %d MiB/s", s.Throughput, minThroughput, maxThroughput)
@@ -59,6 +59,9 @@ func (s VolumeSpec) Validate() error {
 	}
 	return nil
 }
+
+// HasThroughput reports whether the type's throughput is provisioned. Otherwise it follows the IOPS.
+func (s VolumeSpec) HasThroughput() bool { return volumeTypes[s.Type].hasThroughput }
 
 // SizeGiB is the smallest valid volume for a WAL of walBytes, its index and the file system.
 func (s VolumeSpec) SizeGiB(walBytes int64) int32 {
