@@ -10,7 +10,8 @@ import (
 
 // Half of the clusters that must survive the loss of a zone are run as cheaply as the autoscaler allows: with a pool in
 // each zone, zone routing, and so much capacity that a zone mostly has only its minimum. The machine of a zone's only
-// broker then disappears under load, and returns some leases later. All checks of a run apply.
+// broker then disappears under load, and returns some leases later. That zone's pools launch nothing before the loss.
+// All checks of a run apply.
 
 const (
 	// leanCapacity multiplies the brokers' capacity, which is otherwise so near the traffic that the fleet grows.
@@ -21,10 +22,7 @@ const (
 
 func drawOnlyBrokerLoss(rng *rand.Rand, s *workload.Settings) {
 	c := s.Cluster
-	alone := names(c, func(n *workload.ClusterNode) bool {
-		neighbour := func(x workload.ClusterNode) bool { return x.Broker && x.Rack == n.Rack && x.Name != n.Name }
-		return n.Broker && !slices.ContainsFunc(c.Nodes, neighbour)
-	})
+	alone := onlyBrokers(c)
 	if c.ZoneLoss == "" || c.Balance == nil || len(alone) == 0 || rng.IntN(2) == 0 {
 		return
 	}
@@ -36,13 +34,26 @@ func drawOnlyBrokerLoss(rng *rand.Rand, s *workload.Settings) {
 	addZonePools(c)
 	c.Balance.Capacity *= leanCapacity
 	c.Routing = &workload.RoutingSettings{Interval: leanRelayInterval}
+	victim := pick(rng, alone...)
+	at := s.Duration/4 + time.Duration(rng.Int64N(int64(s.Duration/2)))
+	// Without this refusal, earlier faults would mostly leave instances in the zone that stand in for the broker.
+	c.Fleet.Events = append(c.Fleet.Events, workload.FleetEvent{
+		Kind: workload.FleetZone, Pick: slices.Index(c.Fleet.Zones, victim.Rack), For: at,
+	})
 	c.Strikes = append(c.Strikes, workload.Strike{
-		At: s.Duration/4 + time.Duration(rng.Int64N(int64(s.Duration/2))), Kind: workload.StrikeVanish,
-		Nodes: []string{pick(rng, alone...)}, Back: workload.Between(rng, 2*c.Lease, 5*c.Lease),
+		At: at, Kind: workload.StrikeVanish, Nodes: []string{victim.Name}, Back: workload.Between(rng, 2*c.Lease, 5*c.Lease),
 	})
 }
 
-// countIfOnlyBroker counts the sudden loss of a serving broker that the autoscaler has left alone in a routed zone.
+// onlyBrokers returns the brokers that share their rack with no other.
+func onlyBrokers(c *workload.ClusterSettings) []workload.ClusterNode {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n workload.ClusterNode) bool {
+		inRack := names(c, func(x *workload.ClusterNode) bool { return x.Broker && x.Rack == n.Rack })
+		return !n.Broker || len(inRack) > 1
+	})
+}
+
+// countIfOnlyBroker counts the sudden loss of a serving broker that is alone in a routed zone, as its minimum allows.
 func (n *node) countIfOnlyBroker() {
 	r, f := n.r, n.r.set.Cluster.Fleet
 	if r.calm || r.routing == nil || f == nil || !slices.Contains(f.Zones, n.Rack) || !n.isFixedBroker() {
