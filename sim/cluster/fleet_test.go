@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/testtier"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -87,6 +88,9 @@ func TestAZoneLosesItsOnlyBroker(t *testing.T) {
 		"volume":    {func(n *workload.ClusterNode) { n.ObjectWAL = false }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.left > 0 {
+				testtier.Long(t)
+			}
 			s := onlyBrokerSettings()
 			c.edit(&s.Cluster.Nodes[2])
 			result := cluster.Run(workload.Options{Seed: 1, Settings: &s})

@@ -71,7 +71,7 @@ func TestReportEncoding(t *testing.T) {
 	require.Equal(t, report, decoded)
 
 	idle := &Report{Epoch: 1, At: 2, Capacity: 3, OnDemand: true}
-	require.Equal(t, []byte{1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, idle.Encode(), "earlier fields keep their places")
+	require.Equal(t, []byte{1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, idle.Encode(), "the flag keeps its place")
 }
 
 func TestProgressOfTimestamps(t *testing.T) {
