@@ -70,6 +70,8 @@ type Config struct {
 	WALCommit wal.CommitPolicy
 	// WALPutPrice is quoted in the advice for clients that wait for the request budget.
 	WALPutPrice PutPrice
+	// WALFullSize is nil except in a simulation with scaled records; see objectwal.Config.FullSize.
+	WALFullSize func(entry []byte) int64
 
 	// Nonce is the nonce of the broker's registration; zero = a random one.
 	Nonce metadata.UUID
@@ -174,6 +176,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
 		Processors: cfg.Processors, ScrubRate: cfg.ScrubRate, WALStores: cfg.WALStores, StoreOutage: cfg.StoreOutage,
 		WALBudget: b.walBudget, Reconciler: b.reconciler, LocalWAL: cfg.LocalWAL, Admitted: cfg.Admitted,
+		WALFullSize: cfg.WALFullSize,
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)
 	b.topics = topics

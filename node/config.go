@@ -167,6 +167,8 @@ type Config struct {
 	WALCommit wal.CommitPolicy
 	// WALPutPrice is quoted in the advice for clients that wait for the request budget.
 	WALPutPrice broker.PutPrice
+	// WALFullSize is nil except in a simulation with scaled records; see objectwal.Config.FullSize.
+	WALFullSize func(entry []byte) int64
 	// Waits, unless nil, is told what the node waits for, so that its owner can report that before Start returns.
 	Waits *health.Waits
 	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage.
@@ -240,6 +242,7 @@ func (c *Config) broker() broker.Config {
 		ScrubRate:     c.ScrubRate,
 		UsageEvery:    c.UsageEvery,
 		ObjectWAL:     c.ObjectWAL, WALLinger: c.WALLinger, WALCommit: c.WALCommit, WALPutPrice: c.WALPutPrice,
+		WALFullSize:     c.WALFullSize,
 		ClientMemory:    memory.clients,
 		ProducerMemory:  memory.producers,
 		PartitionMemory: c.partitionMemory(),

@@ -38,8 +38,8 @@ type Config struct {
 	Usurp func(m *Machine, step fault.Step) bool
 	// Repeat tells whether fault.PacketRepeat may have a message of a dialer arrive twice. nil = always.
 	Repeat func(from, to string, message []byte) bool
-	// WireSize returns what p counts for against Machine.SetBandwidth, for workloads in which a small record stands for
-	// a large one. op is OpSend, OpStorePut or OpStoreGet. nil = its length.
+	// WireSize returns what p counts for against Machine.SetBandwidth and StoreConfig.Rate, for workloads in which a
+	// small record stands for a large one. op is OpSend, OpStorePut or OpStoreGet. nil = its length.
 	WireSize func(op Op, p []byte) int64
 	// Smoothing keeps such records from taking as long as large ones would.
 	Smoothing Smoothing
@@ -133,6 +133,9 @@ type StoreConfig struct {
 	StaleMax time.Duration // how old a stale listing may be [5 s]
 	StormMax time.Duration // longest storm of 503 answers [5 s]
 	PartSize int64         // bytes from which a put is made in parts of so many [128 KiB]
+	// ForgetDeleted drops every trace of a deleted object, which a world with millions of them has no time or memory to
+	// keep. Stale listings and ghost reads then never show one.
+	ForgetDeleted bool
 }
 
 func (c Config) withDefaults() Config {

@@ -75,7 +75,10 @@ func TestTransfersShareAMachinesBandwidth(t *testing.T) {
 		"longer than a store timeout": {{"put", 30_000, 0, 30 * s}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := sim.New(sim.Config{Seed: 1, WireSize: func(_ sim.Op, p []byte) int64 { return 1000 * int64(len(p)) }})
+			w := sim.New(sim.Config{
+				Seed: 1, WireSize: func(_ sim.Op, p []byte) int64 { return 1000 * int64(len(p)) },
+				Store: sim.StoreConfig{Rate: 100e9}, // so that only the machine limits a call
+			})
 			w.PutObject("old", make([]byte, 1000))
 			w.Machine("peer").Boot(nil)
 			node := w.Machine("node")

@@ -101,12 +101,22 @@ func (w *World) remove(key string) {
 	if o == nil || !o.there {
 		return
 	}
-	w.bury(o)
+	if w.cfg.Store.ForgetDeleted {
+		w.store.forget(key)
+	} else {
+		w.bury(o)
+	}
 	o.fill(nil)
 	o.there, o.changed = false, w.now
 	if w.cfg.OnDelete != nil {
 		w.cfg.OnDelete(key)
 	}
+}
+
+func (s *storeState) forget(key string) {
+	delete(s.objects, key)
+	i, _ := slices.BinarySearch(s.keys, key)
+	s.keys = slices.Delete(s.keys, i, i+1)
 }
 
 // bury keeps the bytes of an object that is being deleted, for as long as ghosts of it may be seen.

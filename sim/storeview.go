@@ -46,6 +46,7 @@ type request struct {
 	key    string
 	off    int64        // of the first byte that is asked for
 	size   int64        // bytes sent, or asked for
+	unseen int64        // bytes that its body stands for beyond its length, by Config.WireSize; a get's effect sets it
 	effect func() error // at the store; its error is a definite answer
 	change bool         // it changes something: it may be applied without an answer, or long after its caller gave up
 	absent bool         // it puts if there is nothing
@@ -88,10 +89,18 @@ func (r *request) latency() Latency { return cmp.Or(r.Latency, r.inc.w.cfg.Store
 
 func (r *request) inOutage() bool { return !r.Spared && r.inc.w.now < r.inc.w.store.outage }
 
+// storeTime returns how long one call takes for so many bytes.
+func (w *World) storeTime(bytes int64) host.Time {
+	return host.Time(bytes * int64(time.Second) / w.cfg.Store.Rate)
+}
+
+// unseen returns how many more bytes the body of a call stands for than it has.
+func (w *World) unseen(op Op, body []byte) int64 { return w.wireSize(op, body) - int64(len(body)) }
+
 // send decides the request's fate and puts it on its way.
 func (r *request) send() {
 	w := r.inc.w
-	travel := draw(w.blobs, r.latency()) + host.Time(r.size*int64(time.Second)/w.cfg.Store.Rate)
+	travel := draw(w.blobs, r.latency()) + w.storeTime(r.size+r.unseen)
 	back := draw(w.blobs, r.latency())
 	if l := r.latency(); l.Tail > 0 && (travel+back).Sub(0) > 2*l.Max {
 		disturbed(w, fault.StoreSlow, StoreNode, (travel + back).Sub(0))
@@ -143,6 +152,9 @@ func (r *request) arrive(lost, own bool, back host.Time) {
 	case own && err == nil:
 		err = r.effect() // sent again by the client beneath, which then meets what it put itself
 	}
+	if r.op == OpStoreGet {
+		back += w.storeTime(r.unseen)
+	}
 	w.After(back, func() {
 		if !w.link(StoreNode, r.inc.m.name).shut() {
 			r.answer(err)
@@ -165,10 +177,13 @@ func (s *storeView) Put(sc *host.Scope, key string, body objectstore.Body) error
 		return err
 	}
 	w := s.inc.w
-	return s.do(sc, &request{op: OpStorePut, key: key, size: int64(len(bytes)), change: true, effect: func() error {
+	r := &request{op: OpStorePut, key: key, size: int64(len(bytes)), change: true}
+	r.unseen = w.unseen(OpStorePut, bytes)
+	r.effect = func() error {
 		w.put(key, bytes)
 		return nil
-	}})
+	}
+	return s.do(sc, r)
 }
 
 // PutIfAbsent implements objectstore.Store.
@@ -179,6 +194,7 @@ func (s *storeView) PutIfAbsent(sc *host.Scope, key string, body objectstore.Bod
 	}
 	w := s.inc.w
 	r := &request{op: OpStorePut, key: key, size: int64(len(bytes)), change: true, absent: true}
+	r.unseen = w.unseen(OpStorePut, bytes)
 	r.effect = func() error {
 		if w.object(key) != nil {
 			w.store.counts.Conflicts++
@@ -239,6 +255,7 @@ func (s *storeView) GetRange(sc *host.Scope, key string, off int64, dst []byte) 
 			return err
 		}
 		got, ended = r.spoil(bytes, start, len(dst))
+		r.unseen = w.unseen(OpStoreGet, got)
 		w.store.counts.BytesGot += uint64(len(got))
 		w.note(KindStore, hashString(key), uint64(OpStoreGet)<<56|uint64(start), w.store.objects[key].sum(start, got))
 		return nil

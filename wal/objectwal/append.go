@@ -45,7 +45,8 @@ func (l *Log) place(d wal.Draft, size int) error {
 	at := b.blank
 	at.Off, at.Len = uint32(b.off+b.end), uint32(size)
 	at.Frame, at.FrameOff = Position(b.sequence), uint32(b.end)
-	e, err := d.Place(b.slab.Fill(b.off+b.end, size), at)
+	entry := b.slab.Fill(b.off+b.end, size)
+	e, err := d.Place(entry, at)
 	if err != nil {
 		return err
 	}
@@ -53,10 +54,13 @@ func (l *Log) place(d wal.Draft, size int) error {
 	b.entries = append(b.entries, placed{Entry: e, off: at.FrameOff})
 	b.drafts = append(b.drafts, d)
 	b.end += size
+	if l.cfg.FullSize != nil {
+		b.unseen += int(l.cfg.FullSize(entry)) - size
+	}
 	l.stats.Entries++
 	l.stats.Payload += uint64(size)
 	sooner := l.pacer.appended(b, size, l.h.Now())
-	if sooner || b.end >= l.cfg.Bytes {
+	if sooner || b.reached(l.cfg.Bytes) {
 		l.poke(l.commitP)
 	}
 	return nil
@@ -162,7 +166,7 @@ func (l *Log) fit(size int, reserved bool) room {
 			b.blank, b.off = b.slab.Extent(), 0
 		}
 		n := len(b.entries)
-		full := n > 0 && b.end >= l.cfg.Bytes
+		full := n > 0 && b.reached(l.cfg.Bytes)
 		if !full && b.off+objectSize(b.end+size, n+1) <= l.limit && n < wal.MaxEntries {
 			return l.fitObjects(reserved)
 		}

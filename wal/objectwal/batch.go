@@ -17,6 +17,7 @@ type batch struct {
 	off      int        // of the object in the slab
 	end      int        // of the body, from the object's start
 	size     int        // bytes, set when nothing more is added
+	unseen   int        // what its entries count for beyond their length; see Config.FullSize
 
 	entries []placed
 	drafts  []wal.Draft
@@ -38,6 +39,9 @@ func (b *batch) bytes() []byte { return b.slab.Fill(b.off, b.size) }
 
 // payload returns the bytes of its entries.
 func (b *batch) payload() int { return b.end - headerSize }
+
+// reached reports whether it has grown to limit bytes.
+func (b *batch) reached(limit int) bool { return b.end+b.unseen >= limit }
 
 // seal completes the object in memory: padding, table, checksums and, last, the header.
 func (b *batch) seal(id wal.Identity, chain uint32, durable uint64) {

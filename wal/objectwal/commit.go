@@ -99,7 +99,7 @@ func (l *Log) due() (at host.Time, possible bool) {
 	if len(b.entries) == 0 || len(l.flight) >= l.cfg.Parallel {
 		return 0, false
 	}
-	if l.closing || b.end >= l.cfg.Bytes {
+	if l.closing || b.reached(l.cfg.Bytes) {
 		return b.since, true
 	}
 	at, _ = l.pacer.due(b)

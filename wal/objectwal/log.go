@@ -30,6 +30,9 @@ type Config struct {
 	// no object is larger than a slab.
 	Linger time.Duration
 	Bytes  int
+	// FullSize, unless nil, returns how much an entry counts towards Bytes. It is for simulations in which a small
+	// record stands for a large one.
+	FullSize func(entry []byte) int64
 	// Commit decides when an object that is not full is put. The zero policy always waits for Linger. The adaptive one
 	// waits only for its budget, which is one PUT per Linger. The others ignore Linger. A Commit.Bytes above Bytes raises
 	// that.

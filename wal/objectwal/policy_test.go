@@ -221,6 +221,12 @@ func TestFullObjectsArePipelinedWithinTheSlabs(t *testing.T) {
 	}
 }
 
+func TestEntriesFillAnObjectByTheirFullSize(t *testing.T) {
+	cfg := objectwal.Config{Linger: time.Hour, FullSize: func([]byte) int64 { return 4 << 10 }}
+	r := runTrial(t, cfg, 30*ms, 0, openLoop(100, 10*ms))
+	require.EqualValues(t, 25, r.stats.Frames, "four entries count for 16 KiB")
+}
+
 func TestSmallObjectsTakeAtMostEightPUTs(t *testing.T) {
 	r := runTrial(t, immediate, 10*ms, 100*ms, openLoop(1000, ms))
 	require.Equal(t, 8, r.store.mostPutting)

@@ -37,7 +37,8 @@ type Config struct {
 	ObjectWAL   bool
 	WALCommit   wal.CommitPolicy
 	WALLinger   time.Duration
-	WALBudget   func() float64 // see objectwal.Config.Budget
+	WALBudget   func() float64     // see objectwal.Config.Budget
+	WALFullSize func([]byte) int64 // see objectwal.Config.FullSize
 	Stream      stream.Config
 	Merge       merge.Config
 	Bandwidth   int64
