@@ -383,6 +383,15 @@ figures: ## run or resume the measurements of docs/evidence/performance.md, and 
 figures-table: ## write that table and chart from the parts that have been measured
 	$(GO) run ./bench/figures publish docs/evidence/performance.md docs/images/compare.svg "$(FIGURES)" $(FIGURE_PARTS)
 
+REFERENCE_DAY = --zones 3 --keyed --zone-routing --wal object --controller-capacity 0.8 --prices usd --machine m6in.large \
+	--store-latency 30ms --byte-scale 65536
+.PHONY: reference-day
+reference-day: build ## simulate a whole day on the recommended cluster, and write its report and chart to docs; over an hour
+	GOMEMLIMIT=$${GOMEMLIMIT:-10GiB} bin/weir sim reference $(REFERENCE_DAY) --out bin/reference-day > bin/reference-day.txt || \
+		{ cat bin/reference-day.txt; exit 1; }
+	cp bin/reference-day.txt docs/evidence/reference-day.txt
+	cp bin/reference-day/chart.svg docs/images/reference-day.svg
+
 $(PROTOCOL_PARTS): figures-%: messaging-tools $(PEERS)
 	$(ISOLATED_BENCH) -test.bench Compare -window 5s -protocols $* -rows "$(ROWS)" $(BENCH)
 

@@ -219,7 +219,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"host", "internal/elastic/fleet", "internal/elastic/load", "metadata", "metadata/metadatapb",
 	}},
 	"internal/elastic/cost": {level: 39, may: []string{
-		"controller/api", "host", "internal/zone", "metadata", "objectstore", "rpc", "wal",
+		"controller/api", "host", "internal/elastic/machine", "internal/zone", "metadata", "objectstore", "rpc", "wal",
 	}},
 	"internal/elastic/cost/costfile": {level: 40, may: []string{
 		"internal/config/workloadfile", "internal/config/yamlfile", "internal/elastic/cost", "internal/usage",

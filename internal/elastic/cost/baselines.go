@@ -1,6 +1,9 @@
 package cost
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // defaultZones is the spread that Baselines shows for usage that was in one zone.
 const defaultZones = 3
@@ -26,6 +29,7 @@ type Baselines struct {
 type Baseline struct {
 	Name    string `json:"name"`
 	Brokers int    `json:"brokers,omitempty"` // of Kafka
+	Machine string `json:"machine,omitempty"` // of the brokers, if the price table names it
 	Bill    Bill   `json:"bill"`              // in one zone
 
 	OneZone     Total `json:"one_zone"`
@@ -68,7 +72,8 @@ func (p Prices) Baselines(u Usage, k Kafka, m Method) Baselines {
 			total := fetching.bill(p, spread, m).Total
 			b.RackAware = Total{total, share(total, weirSpread.Total)}
 		}
-		b.Brokers = setup.brokers(p, u.Traffic)
+		on := setup.onCheapest(p, u.Traffic)
+		b.Brokers, b.Machine = setup.brokers(on, u.Traffic), on.Machine
 		return b
 	}
 	b := Baselines{
@@ -82,7 +87,8 @@ func (p Prices) Baselines(u Usage, k Kafka, m Method) Baselines {
 		KafkaTraffic:            spread.Traffic.kafkaCrossZone(false),
 		FollowerFetchingTraffic: spread.Traffic.kafkaCrossZone(true),
 	}
-	b.Assumptions = b.assumptions(p, k)
+	b.Weir.Machine = p.Machine
+	b.Assumptions = append(b.machineAssumptions(p), b.assumptions(p, k)...)
 	if u.Traffic.Keyless {
 		b.Weir.RackAware = b.Weir.AcrossZones
 		b.Assumptions = append(b.Assumptions,
@@ -94,9 +100,21 @@ func (p Prices) Baselines(u Usage, k Kafka, m Method) Baselines {
 	return b
 }
 
+func (b Baselines) machineAssumptions(p Prices) (list []string) {
+	if len(p.Machines) > 0 {
+		list = append(list, fmt.Sprintf("weir runs on %s. Kafka gets its cheapest machine: %s, or with tiered storage %s.",
+			b.Weir.Machine, b.Published.Machine, b.Tiered.Machine))
+	}
+	if slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Cores > 0 }) {
+		list = append(list, fmt.Sprintf("Kafka needs %v of CPU for each MiB that it sends. Its disks are never the limit.",
+			KafkaCPUPerMiB))
+	}
+	return list
+}
+
 func (b Baselines) assumptions(p Prices, k Kafka) []string {
 	controllers := fmt.Sprintf("A controller-only node costs %g %s an hour, for weir and for Kafka. The published method "+
-		"gives Kafka's controllers a broker's instance, at %g.", p.Controller, p.Currency, p.OnDemand)
+		"gives Kafka's controllers a broker's instance.", p.Controller, p.Currency)
 	if p.Controller == p.OnDemand {
 		controllers = "A controller-only node costs as much as a broker; set controller-per-hour in the price table."
 	}
@@ -107,6 +125,7 @@ func (b Baselines) assumptions(p Prices, k Kafka) []string {
 		fmt.Sprintf("Across %d zones, traffic costs %g %s per GiB. Follower fetching lets Kafka's consumers read in their "+
 			"own zone; weir has no followers.", b.Zones, p.CrossZone, p.Currency),
 		"Kafka's replicas survive the loss of a zone. weir's newest records need a WAL in a regional bucket for that.",
+		"Requests carry no fee for encryption. SSE-KMS without a Bucket Key adds one to each, which can double weir's bill.",
 	}
 }
 

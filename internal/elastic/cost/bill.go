@@ -10,6 +10,12 @@ type Prices struct {
 	Currency   string  `json:"currency"`
 	MonthHours float64 `json:"hours_per_month"`
 
+	// Machines is what weir and Kafka can choose from. It is empty if the table has only the one machine below.
+	Machines []Machine `json:"machines,omitempty"`
+
+	// The machine of weir's brokers; see On.
+	Machine    string  `json:"machine,omitempty"`
+	Cores      int     `json:"cores,omitempty"`
 	OnDemand   float64 `json:"on_demand_per_hour"` // a broker, which may also be a controller
 	Spot       float64 `json:"spot_per_hour"`
 	Controller float64 `json:"controller_per_hour"`      // a controller-only node, on demand
@@ -174,6 +180,7 @@ type Comparison struct {
 	Weir         Bill    `json:"weir"`
 	Kafka        Bill    `json:"kafka"`
 	KafkaBrokers int     `json:"kafka_brokers"`
+	KafkaMachine string  `json:"kafka_machine,omitempty"`
 	Ratio        float64 `json:"kafka_to_weir"` // 0 if weir's total is 0
 }
 
@@ -181,6 +188,7 @@ type Comparison struct {
 // the same data. Baselines prices cheaper Kafka clusters too.
 func (p Prices) Compare(u Usage, k Kafka, m Method) Comparison {
 	c := Comparison{Method: m, Weir: p.Bill(u, m), Kafka: k.Bill(p, u, m), KafkaBrokers: k.Brokers(p, u.Traffic)}
+	c.KafkaMachine = kafkaSetup{Kafka: k}.onCheapest(p, u.Traffic).Machine
 	c.Ratio = share(c.Kafka.Total, c.Weir.Total)
 	return c
 }

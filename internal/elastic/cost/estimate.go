@@ -51,11 +51,11 @@ type Deployment struct {
 	ZonalRule   ZonalRule
 }
 
-// DefaultDeployment returns three controllers and spot brokers with the server's default settings, and the retention
-// and volume size of the published comparison.
+// DefaultDeployment returns three controllers that are brokers too, and spot brokers, with the server's default
+// settings. The retention and the volume size are those of the published comparison.
 func DefaultDeployment() Deployment {
 	return Deployment{
-		Retention: Day, Controllers: 3, ControllerCapacity: 1, Spot: true, Zones: 1, VolumeBytes: 20 * GiB,
+		Retention: Day, Controllers: 3, ControllerCapacity: 0.8, Spot: true, Zones: 1, VolumeBytes: 20 * GiB,
 		Target: 0.8, Lead: 2 * time.Minute, Cooldown: time.Minute,
 		UploadBytes: 64 << 20, UploadAge: 10 * time.Second, WALLinger: 100 * time.Millisecond,
 		WALCommit: wal.CommitPolicy{Adaptive: true}, WALPutTime: DefaultWALPutTime,
@@ -71,23 +71,28 @@ type Estimation struct {
 	Warnings               []string
 }
 
-// Estimate returns the usage of one day of a workload, on instances with the given network bytes per second. For
+// Estimate returns the usage of one day of a workload, on brokers that can send capacity bytes per second. For
 // storage, it assumes a store that began empty, and takes the day that ends when the store first reaches the largest
 // size that the retention allows.
-func Estimate(w Workload, d Deployment, network float64) Estimation {
-	m := newModel(w, d, network)
+func Estimate(w Workload, d Deployment, capacity float64) Estimation {
+	m := newModel(w, d, capacity)
 	return m.estimate(0, Day, w.Traffic(), m.stored())
 }
 
 // EstimatePeriod is Estimate for some whole minutes of the day, with a store that begins empty and keeps everything.
 // It leaves out the peaks, which only Kafka's bill needs.
-func EstimatePeriod(w Workload, d Deployment, network float64, from, to time.Duration) Estimation {
+func EstimatePeriod(w Workload, d Deployment, capacity float64, from, to time.Duration) Estimation {
 	var stored Size
 	for at := from; at < to; at += time.Minute {
 		stored.advance(time.Minute.Hours(), stored.FinalGiB+w.Bytes(at, at+time.Minute)/GiB)
 	}
 	traffic := Traffic{InGiB: stored.FinalGiB, OutGiB: stored.FinalGiB * float64(w.Subscriptions)}
-	return newModel(w, d, network).estimate(from, to, traffic, stored)
+	return newModel(w, d, capacity).estimate(from, to, traffic, stored)
+}
+
+// Brokers returns how many brokers Estimate runs besides the controllers at a produce rate.
+func Brokers(w Workload, d Deployment, capacity, byteRate float64) int {
+	return newModel(w, d, capacity).brokers(byteRate)
 }
 
 func (m model) estimate(from, to time.Duration, traffic Traffic, stored Size) Estimation {
@@ -102,10 +107,9 @@ func (m model) estimate(from, to time.Duration, traffic Traffic, stored Size) Es
 		brokers := m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute+d.Lead))
 		serving := brokers
 		if d.zoneAware() {
-			brokers = m.fillZones(brokers)
 			// With zones, timers cause most requests, so their number follows the brokers that serve. A broker that is still
 			// booting is paid for but makes none.
-			serving = m.fillZones(m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute)))
+			serving = m.brokers(w.peakBetween(at-d.Cooldown, at+time.Minute))
 			m.addZoneMinute(&u, w.ByteRate(at+time.Minute/2), serving)
 		}
 		e.MinBrokers, e.MaxBrokers = min(e.MinBrokers, brokers), max(e.MaxBrokers, brokers)
@@ -143,8 +147,8 @@ type model struct {
 	copies       float64 // the bytes that a fully loaded broker sends per produced byte
 }
 
-func newModel(w Workload, d Deployment, network float64) model {
-	m := model{Workload: w, Deployment: d, brokerEgress: network * d.Target}
+func newModel(w Workload, d Deployment, capacity float64) model {
+	m := model{Workload: w, Deployment: d, brokerEgress: capacity * d.Target}
 	m.copies = d.Egress(w) + m.secondCopyShare()
 	return m
 }
@@ -154,9 +158,32 @@ func (m model) partitionEgress(byteRate float64) float64 {
 	return byteRate * m.copies / float64(m.Partitions())
 }
 
-// brokers returns how many brokers a produce rate needs besides the controllers. A broker takes only whole partitions,
-// unless a single partition exceeds a broker; the load is then assumed to divide freely.
+// brokers returns how many brokers a produce rate needs besides the controllers.
 func (m model) brokers(byteRate float64) int {
+	brokers := m.packed(byteRate)
+	if !m.zoneAware() {
+		return brokers
+	}
+	if m.ZoneMinimum() == 1 {
+		brokers = max(brokers, m.survivingALoss(byteRate))
+	}
+	return m.fillZones(brokers)
+}
+
+// survivingALoss returns the fewest brokers with which all nodes but the largest carry a rate at their full capacity.
+func (m model) survivingALoss(byteRate float64) int {
+	m.brokerEgress /= m.Target
+	controllerLost := m
+	controllerLost.Controllers--
+	if controllerLost.packed(byteRate) == 0 {
+		return 0
+	}
+	return m.packed(byteRate) + 1
+}
+
+// packed returns how many brokers carry a produce rate together with the controllers. A broker takes only whole
+// partitions, unless a single partition exceeds a broker; the load is then assumed to divide freely.
+func (m model) packed(byteRate float64) int {
 	least := 0
 	if m.ControllerCapacity == 0 {
 		least = 1

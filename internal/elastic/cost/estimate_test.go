@@ -21,6 +21,7 @@ func steady(mibPerSecond float64, partitions, subscriptions int) cost.Workload {
 
 func TestEstimateOfTheReferenceDay(t *testing.T) {
 	prices, d := costfile.DefaultPrices(), cost.DefaultDeployment()
+	d.ControllerCapacity = 1
 	e := cost.Estimate(costfile.ReferenceWorkload(), d, prices.Network)
 	require.Empty(t, e.Warnings)
 	require.Equal(t, 0, e.MinBrokers)
@@ -55,6 +56,7 @@ func TestEstimateSizesTheFleet(t *testing.T) {
 		{"idle, dedicated controllers", steady(0, 1, 1), func(d *cost.Deployment) { d.ControllerCapacity = 0 }, 1},
 	} {
 		d := cost.DefaultDeployment()
+		d.ControllerCapacity = 1
 		if c.change != nil {
 			c.change(&d)
 		}
@@ -71,7 +73,7 @@ func TestEstimateSizesTheFleet(t *testing.T) {
 
 func TestEstimateWarnsOfAPartitionThatExceedsABroker(t *testing.T) {
 	e := cost.Estimate(steady(400, 2, 1), cost.DefaultDeployment(), 100*mib)
-	require.Equal(t, 7, e.MaxBrokers)
+	require.Equal(t, 8, e.MaxBrokers)
 	require.Len(t, e.Warnings, 1)
 	require.Contains(t, e.Warnings[0], "at least 10")
 }

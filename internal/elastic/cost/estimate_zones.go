@@ -9,10 +9,8 @@ import (
 // object store, in relay objects, which costs requests instead of cross-zone transfer.
 
 const (
-	// zoneBrokersMin is what the autoscaler keeps in each zone.
-	zoneBrokersMin = 2
-	// relayObjectBytes is the size at which a relay object is written without waiting for its interval.
-	relayObjectBytes = 8 << 20
+	// relayObjectBytes is the size at which a relay object is sealed. Otherwise that happens one interval after the last.
+	relayObjectBytes = 4 << 20
 	// readersPerZone is how many brokers in each other zone read a relay object. That is one if the writer's entry there
 	// (the broker that tunnels that zone's clients to it) is also its target, and otherwise two. The value is taken from
 	// simulated runs, which had 1 to 1.4.
@@ -72,11 +70,20 @@ func (d Deployment) Egress(w Workload) float64 {
 	return copies
 }
 
-// fillZones rounds a number of brokers up until all zones have equally many, and at least zoneBrokersMin. Controllers
+// ZoneMinimum returns the fewest brokers that the autoscaler keeps in each zone. One suffices if other zones can
+// recover its WAL, and no loss of a spot instance can empty the zone.
+func (d Deployment) ZoneMinimum() int {
+	if d.ObjectWAL && (!d.Spot || d.servingControllers() >= d.Zones) {
+		return 1
+	}
+	return 2
+}
+
+// fillZones rounds a number of brokers up until all zones have equally many, and at least their minimum. Controllers
 // that serve count towards the zones, but are in neither the argument nor the result.
 func (m model) fillZones(brokers int) int {
 	perZone := (brokers + m.servingControllers() + m.Zones - 1) / m.Zones
-	return max(zoneBrokersMin, perZone)*m.Zones - m.servingControllers()
+	return max(m.ZoneMinimum(), perZone)*m.Zones - m.servingControllers()
 }
 
 // addZoneMinute adds one minute's relay requests and traffic between zones to u.
@@ -93,7 +100,7 @@ func (m model) addZoneMinute(u *Usage, byteRate float64, brokers int) {
 		crossed.Consumers += gib * out
 		return
 	}
-	readers := readersPerZone * float64(m.Zones-1)
+	readers := min(readersPerZone*float64(m.Zones-1), senders-1)
 	messages := relayed / float64(m.MessageSize)
 	puts := min(messages, max(1/m.Routing.Interval.Seconds(), relayed/relayObjectBytes))
 	u.Relay = u.Relay.Add(Requests{Put: puts, Get: min(messages, puts*readers), Delete: puts}.Scale(60 * senders))

@@ -1,12 +1,19 @@
 package cost
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 // KafkaReplicas is the replication factor of the Kafka cluster that weir is compared with.
 const KafkaReplicas = 3
 
-// Kafka describes a cluster on on-demand instances, sized for the peak. Its methods follow the published comparison:
-// no tiered storage, and controllers on the brokers' instance type.
+// KafkaCPUPerMiB is the assumed CPU time of a Kafka broker for each MiB that it sends, with TLS. It is less than Kafka
+// was measured to need without TLS, so that the assumption favours Kafka.
+const KafkaCPUPerMiB = 2 * time.Millisecond
+
+// Kafka describes a cluster on the cheapest on-demand instances, sized for the peak. Its methods follow the published
+// comparison: no tiered storage, and controllers on the brokers' instance type.
 type Kafka struct {
 	Controllers int     `json:"controllers"` // dedicated instances
 	Target      float64 `json:"target"`      // network utilisation of a broker at the peak
@@ -19,7 +26,10 @@ type Kafka struct {
 func DefaultKafka() Kafka { return Kafka{Controllers: 3, Target: 0.8, DiskFill: 0.8, LocalHours: 1} }
 
 // Brokers returns the number of brokers that the peak needs, and at least one for each replica.
-func (k Kafka) Brokers(p Prices, t Traffic) int { return kafkaSetup{Kafka: k}.brokers(p, t) }
+func (k Kafka) Brokers(p Prices, t Traffic) int {
+	setup := kafkaSetup{Kafka: k}
+	return setup.brokers(setup.onCheapest(p, t), t)
+}
 
 // Bill prices the cluster for the period, traffic and stored data of u.
 func (k Kafka) Bill(p Prices, u Usage, m Method) Bill { return kafkaSetup{Kafka: k}.bill(p, u, m) }
@@ -30,20 +40,34 @@ type kafkaSetup struct {
 	smallControllers, tiered, followerFetching, rackAware bool
 }
 
+// onCheapest returns the table on the machine that carries t for the least.
+func (k kafkaSetup) onCheapest(p Prices, t Traffic) Prices {
+	return p.cheapest(func(on Prices) float64 { return k.instancesPerHour(on, t) })
+}
+
+// brokers returns how many of the machine that p is on are needed.
 func (k kafkaSetup) brokers(p Prices, t Traffic) int {
 	ingress := KafkaReplicas * t.PeakIn
 	egress := (KafkaReplicas-1)*t.PeakIn + t.PeakOut
 	if k.tiered {
 		egress += t.PeakIn // the leader uploads each segment
 	}
-	return max(KafkaReplicas, int(roundUp(max(ingress, egress)/(p.Network*k.Target))))
+	busy := max(ingress, egress) / p.Network // machines
+	if p.Cores > 0 {
+		busy = max(busy, egress/(1<<20)*KafkaCPUPerMiB.Seconds()/float64(p.Cores))
+	}
+	return max(KafkaReplicas, int(roundUp(busy/k.Target)))
 }
 
-func (k kafkaSetup) bill(p Prices, u Usage, m Method) Bill {
+func (k kafkaSetup) instancesPerHour(p Prices, t Traffic) float64 {
 	controller := p.OnDemand
 	if k.smallControllers {
 		controller = p.Controller
 	}
+	return float64(k.brokers(p, t))*p.OnDemand + float64(k.Controllers)*controller
+}
+
+func (k kafkaSetup) bill(p Prices, u Usage, m Method) Bill {
 	local := m.gibHours(u.Stored, u.Hours) - m.gibHours(u.Overhead, u.Hours)
 	remote := 0.0
 	if k.tiered {
@@ -55,7 +79,7 @@ func (k kafkaSetup) bill(p Prices, u Usage, m Method) Bill {
 		crossed.Producers = 0
 	}
 	return Bill{
-		OnDemand:  (float64(k.brokers(p, u.Traffic))*p.OnDemand + float64(k.Controllers)*controller) * u.Hours,
+		OnDemand:  k.instancesPerHour(k.onCheapest(p, u.Traffic), u.Traffic) * u.Hours,
 		Volumes:   local * KafkaReplicas / k.DiskFill * p.Volume / p.MonthHours,
 		Storage:   remote * p.Storage / p.MonthHours,
 		CrossZone: crossed.Total() * p.CrossZone,

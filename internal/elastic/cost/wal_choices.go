@@ -35,7 +35,7 @@ func EstimateWALChoices(w Workload, d Deployment, p Prices) []WALChoiceCost {
 		c := estimateWALs(w, other, p)
 		c.Choice = name
 		c.Current = other == d
-		c.Total = p.Bill(Estimate(w, other, p.Network).Usage, FinalBytes).Total
+		c.Total = p.Bill(Estimate(w, other, p.Capacity()).Usage, FinalBytes).Total
 		return c
 	}
 	choices := []WALChoiceCost{choice(WALOnVolumes, false, 0), choice(WALInBucket, true, 0)}
@@ -51,7 +51,7 @@ func estimateWALs(w Workload, d Deployment, p Prices) WALChoiceCost {
 		return WALChoiceCost{}
 	}
 	d.UploadBytes, d.UploadAge = math.MaxInt64, math.MaxInt64 // leaves only the WALs' PUTs
-	u := Estimate(w, d, p.Network).Usage
+	u := Estimate(w, d, p.Capacity()).Usage
 	puts := u.Requests.Put - u.Relay.Put - u.Zonal.Requests.Put
 	return WALChoiceCost{
 		BucketPutsPerSecond: puts / Day.Seconds(), ZonalPutsPerSecond: u.Zonal.Requests.Put / Day.Seconds(),

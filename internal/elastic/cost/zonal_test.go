@@ -86,6 +86,7 @@ func TestSecondZonalCopyNeedsBrokersOnlyWithoutABudget(t *testing.T) {
 	for budget, brokers := range map[float64]int{10: 12, math.Inf(1): 17} {
 		d := withZonalStores()
 		d.WALBudget = budget
+		d.ControllerCapacity = 1
 		require.Equal(t, brokers, cost.Estimate(steady(400, 1200, 1), d, 100*mib).MaxBrokers, "budget %v", budget)
 	}
 }

@@ -26,8 +26,8 @@ const (
 	walVolumeGiB  = 4
 	bootVolumeGiB = 16
 	tailCache     = 1536 << 20       // of --memory 4GiB
-	uploadSize    = 256 << 20        // --upload-size
-	uploadAge     = 30 * time.Second // --upload-age
+	uploadSize    = 256 << 20        // --upload-size with a volume WAL, as in the published comparison
+	uploadAge     = 30 * time.Second // --upload-age, likewise
 
 	// initialMargin is the growth that the first brokers have room for, as after the autoscaler's scale-in.
 	initialMargin = 1.05
@@ -95,7 +95,8 @@ func (c *cluster) add(s *server) {
 	c.servers = append(c.servers, s)
 	c.volumes.SetZone(s.machine, s.zone)
 	c.network.places[s.machine.Name()] = place{zone: s.zone}
-	s.machine.SetBandwidth(int64(c.o.Prices.Network))
+	// The simulator has no CPU, so the link is narrowed to what the cores can carry.
+	s.machine.SetBandwidth(int64(c.o.Prices.Capacity()))
 	c.boot(s)
 }
 
@@ -163,8 +164,9 @@ func (c *cluster) config(s *server, h host.Host) node.Config {
 	cfg.Join, cfg.AutoCreate = controllerAddrs(), false
 	cfg.Store, cfg.Volumes = c.store.wrap(c.w.Store(h)), c.volumes.On(h)
 	cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 64<<10, c.scale.frames(walSize), 32<<20
-	cfg.UploadAge, cfg.UploadBytes = uploadAge, c.scale.down(uploadSize)
-	cfg.ObjectBytes = c.scale.down(float64(max(cfg.ObjectBytes, uploadSize)))
+	d := c.o.deployment()
+	cfg.UploadAge, cfg.UploadBytes = d.UploadAge, c.scale.down(float64(d.UploadBytes))
+	cfg.ObjectBytes = c.scale.down(float64(max(cfg.ObjectBytes, d.UploadBytes)))
 	cfg.Merge = broker.Merge{
 		SmallRunBytes: uint64(c.scale.down(32 << 10)),
 		// Superseded checkpoints are most of a scaled object, but a negligible part of a real one. They must not make
@@ -173,17 +175,21 @@ func (c *cluster) config(s *server, h host.Host) node.Config {
 	}
 	cfg.Rack = s.zone
 	if c.o.ObjectWAL {
-		cfg.ObjectWAL, cfg.WALLinger = true, c.o.deployment().WALLinger
+		cfg.ObjectWAL, cfg.WALLinger = true, d.WALLinger
+		cfg.WALFullSize = c.scale.realSize
+	}
+	if !c.o.smallControllers() {
+		cfg.Listeners.BootstrapBrokers = []int32{1, 2, 3} // see bootstrap
 	}
 	if c.o.Routing {
 		cfg.Zones.Routing = zone.Routing{
 			Enabled: true, FirstPort: zone.DefaultFirstPort, Ports: zone.DefaultPorts,
-			MinRate: c.scale.down(float64(c.o.Prices.RelayBreakEven(zone.DefaultInterval))), Scale: c.scale,
+			MinRate: c.scale.down(float64(d.Routing.MinRate)), Scale: c.scale,
 		}
 	}
 	if i := s.instance; i != nil {
 		cfg.Roles, cfg.Instance, cfg.Spot = rpc.RoleBroker, i.ID, i.Market == fleet.Spot
-		cfg.Capacity = c.scale.down(c.o.Prices.Network)
+		cfg.Capacity = c.scale.down(c.o.Prices.Capacity())
 		return cfg
 	}
 	cfg.NodeID, cfg.Form = s.id, s.id == 1
@@ -194,7 +200,7 @@ func (c *cluster) config(s *server, h host.Host) node.Config {
 	if c.o.smallControllers() {
 		cfg.Roles = rpc.RoleController
 	} else {
-		cfg.Capacity = c.scale.down(c.o.Prices.Network * c.o.ControllerCapacity)
+		cfg.Capacity = c.scale.down(c.o.Prices.Capacity() * c.o.ControllerCapacity)
 	}
 	return cfg
 }
@@ -216,9 +222,13 @@ func (c *cluster) started() bool {
 	return !slices.ContainsFunc(c.servers, func(s *server) bool { return s.node == nil })
 }
 
-// bootstrap returns the address of a broker that is up, as a load balancer with health checks would, or "".
+// bootstrap returns the address of a broker that is up, as a load balancer with health checks would, or "". If the
+// controllers are brokers, it is one of theirs.
 func (c *cluster) bootstrap(attempt int) string {
 	up := c.brokers()
+	if !c.o.smallControllers() {
+		up = slices.DeleteFunc(up, func(s *server) bool { return s.instance != nil })
+	}
 	if len(up) == 0 {
 		return ""
 	}

@@ -42,9 +42,17 @@ func (c *conn) dial(sc *host.Scope) (err error) {
 		return nil
 	}
 	c.open, err = c.h.Network().Dial(sc, c.addr)
-	if err == nil && c.zone != "" {
+	if err != nil || !c.isApplication() {
+		return err
+	}
+	if c.zone != "" {
 		c.wire.ID = "zone=" + c.zone
 		sim.Label(c.open, c.label)
+	}
+	// Brokers choose their failover hints by this name.
+	hello := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.1.0"}
+	if err = c.exchange(hello, &kmsg.ApiVersionsResponse{}); err != nil {
+		c.close()
 	}
 	return err
 }

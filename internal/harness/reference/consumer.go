@@ -3,6 +3,7 @@ package reference
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,6 +85,7 @@ func (c *consumer) request(sc *host.Scope, conn *conn, partitions []int32) error
 		for i := range t.Partitions {
 			switch p := &t.Partitions[i]; {
 			case c.group != nil && c.group.assigned[p.Partition] >= called: // its position may have moved on
+			case len(p.RecordBatches) > 0 && c.overtaken(wanted, p.Partition):
 			case p.ErrorCode == 0:
 				if err := c.take(p, fetch{called: called, returned: conn.h.Now()}); err != nil {
 					return fmt.Errorf("fetch from partition %d: %w", p.Partition, err)
@@ -97,6 +99,13 @@ func (c *consumer) request(sc *host.Scope, conn *conn, partitions []int32) error
 		}
 	}
 	return retry
+}
+
+// overtaken reports whether another leader has delivered records of a partition since they were requested.
+func (c *consumer) overtaken(requested []kmsg.FetchRequestTopicPartition, partition int32) bool {
+	return slices.ContainsFunc(requested, func(p kmsg.FetchRequestTopicPartition) bool {
+		return p.Partition == partition && p.FetchOffset != c.position[partition-c.first]
+	})
 }
 
 // take verifies and delivers one partition's part of a response.

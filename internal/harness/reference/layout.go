@@ -71,6 +71,9 @@ func (o *Options) deployment() cost.Deployment {
 	d := cost.DefaultDeployment()
 	d.Zones, d.Affinity, d.Routing.Enabled, d.ObjectWAL = o.Zones, o.Affinity, o.Routing, o.ObjectWAL
 	d.ControllerCapacity, d.Lead, d.WALPutTime = o.ControllerCapacity, o.Cloud.lead(), o.StoreLatency
-	d.UploadBytes, d.UploadAge = uploadSize, uploadAge
+	d.Routing.MinRate = o.Prices.RelayBreakEven(d.Routing.Interval)
+	if !o.ObjectWAL {
+		d.UploadBytes, d.UploadAge = uploadSize, uploadAge
+	}
 	return d
 }

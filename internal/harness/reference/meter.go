@@ -64,8 +64,9 @@ type meter struct {
 
 	unbilled      time.Duration // spot instance time before start
 	backlog       backlog
-	brokerSeconds float64 // of serving brokers
-	readerSeconds float64 // of each relayReader
+	brokerSeconds float64        // of serving brokers
+	readerSeconds float64        // of each relayReader
+	extrapolation *extrapolation // nil if the run makes every request
 
 	// As of the last sample.
 	offered, delivered, expired int64
@@ -99,6 +100,7 @@ func (m *meter) timeOfDay() time.Duration { return m.cluster.o.From + m.cluster.
 func (m *meter) begin() {
 	m.start, m.moves = m.cluster.w.Now(), m.router.leaderChanges()
 	m.cluster.network.crossed = cost.CrossZone{}
+	clear(m.cluster.store.puts)
 	m.unbilled = m.cluster.fleet.Billed(fleet.Spot)
 	m.cluster.w.After(host.Time(time.Second), m.tick)
 }
@@ -115,7 +117,7 @@ func (m *meter) tick() {
 	m.backlog.tick(m.history)
 	now := m.timeOfDay()
 	if now%steadyLength == 0 {
-		m.readerSeconds += c.store.takeReaders() * steadyLength.Seconds()
+		m.countObjects()
 	}
 	if now%time.Minute == 0 {
 		m.sample(now)
@@ -130,6 +132,22 @@ func (m *meter) tick() {
 		u.ControllerHours = controllers * u.Hours
 	}
 	u.SpotHours = (c.fleet.Billed(fleet.Spot) - m.unbilled).Hours()
+}
+
+// countObjects accounts for the WAL and relay objects of the last steadyLength.
+func (m *meter) countObjects() {
+	store := m.cluster.store
+	defer clear(store.puts)
+	readers := store.takeReaders()
+	m.readerSeconds += readers * steadyLength.Seconds()
+	if m.extrapolation == nil {
+		return
+	}
+	var made []puts
+	for _, s := range m.cluster.brokers() {
+		made = append(made, store.puts[s.machine.Name()])
+	}
+	m.extrapolation.add(made, readers)
 }
 
 // overheadGiB returns how much more is stored than was produced.
@@ -158,7 +176,7 @@ func (m *meter) sample(now time.Duration) {
 		}
 		sent, received := server.machine.Transferred()
 		before := m.links[server.machine]
-		used := float64(max(sent-before.sent, received-before.received)) / time.Minute.Seconds() / c.o.Prices.Network
+		used := float64(max(sent-before.sent, received-before.received)) / time.Minute.Seconds() / c.o.Prices.Capacity()
 		m.utilisation, s.Utilisation = append(m.utilisation, used), max(s.Utilisation, used)
 		links[server.machine] = link{sent, received}
 	}
@@ -218,18 +236,10 @@ func (m *meter) fillLayout(r *Report) {
 		u.Traffic.Crossed, u.Traffic.Keyless = new(c.network.crossed), !c.o.Workload.Keyed
 	}
 	r.RelayReaders = m.readerSeconds / max(1, m.brokerSeconds)
-	if c.scale == byteScaleFine || r.Steady == nil {
+	if m.extrapolation == nil {
 		return
 	}
-	missing := func(rate, made cost.Requests) cost.Requests {
-		due := rate.Scale(m.brokerSeconds)
-		return cost.Requests{
-			Put: max(0, due.Put-made.Put), Get: max(0, due.Get-made.Get), Delete: max(0, due.Put-made.Delete),
-		}
-	}
-	rate := r.Steady.Relay
-	rate.Get *= r.RelayReaders / cmp.Or(r.Steady.Readers, 1) // scaling leaves other routes than a new cluster has
-	relay := missing(rate, c.store.relay)
-	r.Extrapolated = relay.Add(missing(r.Steady.WAL, c.store.wal))
+	relay, wal := m.extrapolation.missing(c.store.relay.Get)
+	r.Extrapolated = relay.Add(wal)
 	u.Relay, u.Requests = u.Relay.Add(relay), u.Requests.Add(r.Extrapolated)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"math/bits"
 	"slices"
 	"time"
@@ -20,12 +19,13 @@ type Options struct {
 	Seed     uint64
 	Workload cost.Workload // its topics are run as one, with all their partitions and clients
 	From, To time.Duration // the part of the day that is run, in whole minutes since 00:00
-	Prices   cost.Prices   // also gives each node's bandwidth
+	Prices   cost.Prices   // also gives each node's capacity
 	Cloud    Cloud
 	Bounds   Bounds
 
 	Layout
-	StoreLatency time.Duration // the mean of a request, without its transfer
+	Store        string        // RealisticStore or PlainStore
+	StoreLatency time.Duration // the mean of a request, without its transfer and the tail
 	Linger       time.Duration // linger.ms of the producers of a tuned run
 	Buffer       int64         // their buffer.memory; 0 = tunedBufferBytes
 
@@ -48,8 +48,9 @@ const FleetMax = 200
 const (
 	byteScaleMin  = 1 << 13 // memory and run time double with each halving
 	byteScaleFine = 1 << 10 // a record is a real batch of 128 KiB; only for tuned runs
-	byteScaleMax  = 1 << 16 // a producer's buffer holds four records
+	byteScaleMax  = 1 << 16 // a record stands for 8 MiB
 	bufferedMin   = 4       // with room for fewer, a run would show the size of its records more than that of the buffer
+	bufferedUsual = 16      // so that a few records for a moved partition do not block their producer
 
 	// Limits that keep a run within hours and some tens of GiB. recordsMax counts each subscription's copy.
 	partitionsMax, clientsMax, recordsMax, lossesMax = 4096, 256, 20_000_000, 1000
@@ -65,6 +66,7 @@ func Day() Options {
 		Seed: 1, Workload: costfile.ReferenceWorkload(), To: cost.Day, Prices: costfile.DefaultPrices(),
 		Cloud: quickCloud(), Bounds: Bounds{LagP99: 5 * time.Second, Lag: deliveryTimeout, Wait: deliveryTimeout},
 		SpotLosses: dayLosses, ByteScale: 1 << 15, Layout: Layout{Zones: 1}, StoreLatency: 40 * time.Millisecond,
+		Store: RealisticStore,
 	}
 }
 
@@ -104,12 +106,34 @@ func (o *Options) SetPeriod(from, to time.Duration) {
 	}
 }
 
+// FitByteScale lowers the byte scale until a record is small beside a producer's buffer, and no larger than a full WAL
+// or relay object.
+func (o *Options) FitByteScale() {
+	if !o.tuned() {
+		return
+	}
+	largest := o.producerBuffer() / bufferedUsual
+	if o.ObjectWAL || o.Routing {
+		largest = min(largest, fullObjectBytes)
+	}
+	for o.ByteScale > byteScaleFine && byteScale(o.ByteScale).recordBytes() > largest {
+		o.ByteScale /= 2
+	}
+}
+
+// ChooseMachine puts the nodes on the machine of the price table that has the lowest estimate for the whole day.
+func (o *Options) ChooseMachine() {
+	if o.validateSettings() == nil { // otherwise there is no estimate, and Validate says why
+		o.Prices = o.Prices.OnCheapest(o.Workload, o.deployment())
+	}
+}
+
 func (o *Options) fleetMin() int {
 	if o.smallControllers() {
 		return fleetMin * o.Zones
 	}
 	if o.Zones > 1 {
-		return fleetMin*o.Zones - controllers
+		return max(0, o.deployment().ZoneMinimum()*o.Zones-controllers)
 	}
 	return 0
 }
@@ -138,9 +162,8 @@ func (o *Options) egress(produced float64) float64 {
 
 // spotBrokers returns how many instances carry a multiple of the traffic at a time of day, at the target utilisation.
 func (o *Options) spotBrokers(at time.Duration, factor float64) int {
-	nodes := factor * o.egress(o.Workload.ByteRate(at)) / (targetUtilisation * o.Prices.Network)
-	perZone := math.Ceil((nodes - controllers*o.ControllerCapacity) / float64(o.Zones))
-	return max(o.fleetMin(), int(perZone)*o.Zones)
+	brokers := cost.Brokers(o.Workload, o.deployment(), o.Prices.Capacity(), factor*o.Workload.ByteRate(at))
+	return max(o.fleetMin(), (brokers+o.Zones-1)/o.Zones*o.Zones)
 }
 
 // isReference reports whether the traffic is that of the published comparison.
@@ -151,6 +174,13 @@ func (o *Options) isReference() bool {
 
 // Validate checks the options that a user can set. Its errors name the flags of weir sim reference.
 func (o *Options) Validate() error {
+	if err := o.validateSettings(); err != nil {
+		return err
+	}
+	return o.validateWorkload()
+}
+
+func (o *Options) validateSettings() error {
 	between := func(flag string, d, limit time.Duration) error {
 		if d < 0 || d > limit {
 			return fmt.Errorf("--%s %v: must be between 0s and %v", flag, d, limit)
@@ -170,6 +200,8 @@ func (o *Options) Validate() error {
 		return errors.New("--producer-linger needs several zones or --wal object")
 	case o.Buffer != 0 && !o.tuned():
 		return errors.New("--producer-buffer needs several zones or --wal object; other runs have Java's 32MiB")
+	case o.Store != RealisticStore && o.Store != PlainStore:
+		return fmt.Errorf("--store %.40q: must be %s or %s", o.Store, RealisticStore, PlainStore)
 	case o.StoreLatency < time.Millisecond || o.StoreLatency > time.Second:
 		return fmt.Errorf("--store-latency %v: must be between 1ms and 1s", o.StoreLatency)
 	case !o.smallControllers() && !(o.ControllerCapacity >= 0.1 && o.ControllerCapacity <= 1):
@@ -196,7 +228,7 @@ func (o *Options) Validate() error {
 		between("producer-linger", o.Linger, time.Second),
 		between("boot", o.Cloud.Boot, 30*time.Minute), between("attach", o.Cloud.Attach, time.Minute),
 		between("detach", o.Cloud.Detach, 10*time.Minute), between("max-lag-p99", o.Bounds.LagP99, cost.Day),
-		between("max-lag", o.Bounds.Lag, cost.Day), between("max-wait", o.Bounds.Wait, cost.Day), o.validateWorkload())
+		between("max-lag", o.Bounds.Lag, cost.Day), between("max-wait", o.Bounds.Wait, cost.Day))
 }
 
 func (o *Options) validateWorkload() error {
@@ -208,15 +240,15 @@ func (o *Options) validateWorkload() error {
 	for at := o.From; at <= o.To; at += time.Minute {
 		peak = max(peak, o.egress(w.ByteRate(at)))
 	}
-	room, recordBytes := targetUtilisation*o.Prices.Network, float64(byteScale(o.ByteScale).recordBytes())
+	room, recordBytes := targetUtilisation*o.Prices.Capacity(), float64(byteScale(o.ByteScale).recordBytes())
 	busiest, records := peak*cumulativeShares(o.partitions(), w.Skew)[0], w.Bytes(o.From, o.To)/recordBytes
 	switch clients := o.producers() + w.Subscriptions*o.consumers(); {
 	case clients > clientsMax:
 		return fmt.Errorf("--workload: %d producers and consumers in all; a run has at most %d", clients, clientsMax)
 	case busiest > room:
-		return fmt.Errorf("the busiest partition needs a bandwidth of %.4g MiB/s at the peak, but network-mib-per-second "+
-			"is %.4g; raise that in --prices, or give --workload more partitions or less skew",
-			busiest/targetUtilisation/mib, o.Prices.Network/mib)
+		return fmt.Errorf("the busiest partition needs %.4g MiB/s at the peak, but a broker carries %.4g; raise "+
+			"network-mib-per-second or cores in --prices, or give --workload more partitions or less skew",
+			busiest/targetUtilisation/mib, o.Prices.Capacity()/mib)
 	case peak > FleetMax*room:
 		return fmt.Errorf("--workload: the peak needs %.0f brokers; a run has at most %d", peak/room, FleetMax)
 	case records < 2:

@@ -1,8 +1,10 @@
 package reference
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,7 +19,7 @@ const (
 )
 
 // pipeline is one connection of a producer, with several requests in flight. One task writes them, and another reads
-// the responses while any are due.
+// the responses. The reader also notices when a broker closes the idle connection, which is a failover hint.
 type pipeline struct {
 	producer *producer
 	route    *route
@@ -32,6 +34,7 @@ type flight struct {
 	began       host.Time
 	correlation int32
 	records     map[int32]check.Value // by partition
+	question    *question             // of a Metadata request, until it is answered
 }
 
 // runPipelines sends to one broker, on one connection after another, for as long as it leads partitions.
@@ -41,7 +44,7 @@ func (p *producer) runPipelines(sc *host.Scope, rt *route) {
 		l := &pipeline{producer: p, route: rt, conn: conn{h: r.h, origin: r.origin}}
 		l.write(sc)
 		if l.conn.open != nil {
-			_ = l.conn.open.Close() // not conn.close: at the end of the run, the reader may still be using it
+			_ = l.conn.open.Close() // not conn.close: the reader may still be using it
 		}
 		if l.broken {
 			r.stale.Unpark()
@@ -52,8 +55,10 @@ func (p *producer) runPipelines(sc *host.Scope, rt *route) {
 
 func (l *pipeline) write(sc *host.Scope) {
 	p, rt, h := l.producer, l.route, l.conn.h
-	for sc.Err() == nil && (len(l.flights) > 0 || len(rt.partitions) > 0 && !l.broken) {
+	for sc.Err() == nil && !l.broken && (len(l.flights) > 0 || len(rt.partitions) > 0) {
 		switch picked := l.pick(); {
+		case rt.question != nil && len(l.flights) < inFlightMax:
+			l.launch(flight{question: rt.takeQuestion()}, metadataRequest())
 		case len(picked) == 0:
 			_ = rt.wake[p.slot].Park(sc, 0) // the loop checks sc
 		case h.Now() < l.retryAt:
@@ -61,12 +66,23 @@ func (l *pipeline) write(sc *host.Scope) {
 		case h.Now() < picked[0].admitted.Add(p.linger) && float64(len(picked))*p.recordBytes < requestBytes:
 			_ = rt.wake[p.slot].Park(sc, picked[0].admitted.Add(p.linger))
 		case l.conn.open == nil:
-			l.conn.addr, rt.sent[p.slot] = rt.addr, h.Now()
-			l.broken = l.conn.dial(sc) != nil
-			rt.sent[p.slot] = 0
+			l.connect(sc)
 		default:
-			l.send(sc, picked)
+			l.send(picked)
 		}
+	}
+}
+
+func (l *pipeline) connect(sc *host.Scope) {
+	p, rt, h := l.producer, l.route, l.conn.h
+	l.conn.addr = rt.addr
+	rt.sent[p.slot] = h.Now()
+	l.broken = l.conn.dial(sc) != nil
+	rt.sent[p.slot] = 0
+	if !l.broken {
+		rt.setConnection(l.conn.open)
+		l.watch()
+		h.Go(sc, "responses", l.read)
 	}
 }
 
@@ -78,7 +94,7 @@ type sendable struct {
 
 // pick returns the records of the next request: the oldest that wait, one for each partition.
 func (l *pipeline) pick() (picked []sendable) {
-	if l.broken || len(l.flights) == inFlightMax {
+	if len(l.flights) == inFlightMax {
 		return nil
 	}
 	p := l.producer
@@ -115,9 +131,9 @@ func (p *producer) inFlightAfter(at int) bool {
 	return false
 }
 
-func (l *pipeline) send(sc *host.Scope, picked []sendable) {
+func (l *pipeline) send(picked []sendable) {
 	p, h := l.producer, l.conn.h
-	f := flight{began: h.Now(), correlation: l.conn.wire.NextCorrelation(), records: map[int32]check.Value{}}
+	f := flight{records: map[int32]check.Value{}}
 	var batches []kmsg.ProduceRequestTopicPartition
 	for _, b := range picked {
 		records, err := p.encode(h, *b.buffered, b.as)
@@ -126,46 +142,85 @@ func (l *pipeline) send(sc *host.Scope, picked []sendable) {
 		}
 		batches = append(batches, kmsg.ProduceRequestTopicPartition{Partition: b.partition, Records: records})
 		b.via, f.records[b.partition] = l, b.value
-		p.history.sent(b.partition, b.value, b.as, f.began)
+		p.history.sent(b.partition, b.value, b.as, h.Now())
 	}
+	l.launch(f, produceRequest(batches))
+}
+
+func (l *pipeline) launch(f flight, req kmsg.Request) {
+	f.began = l.conn.h.Now()
+	f.correlation = l.conn.wire.NextCorrelation()
 	l.flights = append(l.flights, f)
+	l.route.requests = len(l.flights)
 	if len(l.flights) == 1 {
-		h.Go(sc, "responses", l.read)
+		l.watch()
 	}
-	_, _ = l.conn.open.Write(l.conn.wire.Frame(produceRequest(batches))) // the reader gets the error too
+	_, _ = l.conn.open.Write(l.conn.wire.Frame(req)) // the reader gets the error too
+}
+
+// watch gives the reader the timeout of the oldest request in flight, or none.
+func (l *pipeline) watch() {
+	var began, deadline host.Time
+	if len(l.flights) > 0 {
+		began = l.flights[0].began
+		deadline = began.Add(requestTimeout)
+	}
+	l.route.sent[l.producer.slot] = began
+	l.conn.open.SetDeadlines(deadline, 0)
 }
 
 func (l *pipeline) read(*host.Scope) {
-	p := l.producer
-	for ; len(l.flights) > 0; l.flights = l.flights[1:] {
-		f := l.flights[0]
-		l.route.sent[p.slot] = f.began
-		if !l.broken {
-			l.receive(f)
+	in := bufio.NewReader(l.conn.open)
+	for {
+		_, err := in.Peek(1)
+		if err != nil || len(l.flights) == 0 || l.receive(in) != nil {
+			break
 		}
-		for i := range p.buffer {
-			b := &p.buffer[i]
-			value, affected := f.records[b.partition]
-			if b.value == value {
-				b.via = nil
-			}
-			if affected {
-				p.router.notify(p.slot, b.partition) // it may have another leader by now
-			}
-		}
-		l.route.wake[p.slot].Unpark()
+		l.land()
 	}
-	l.route.sent[p.slot] = 0
+	l.broken = true
+	for len(l.flights) > 0 {
+		l.land()
+	}
+	l.route.setConnection(nil)
+	l.route.wake[l.producer.slot].Unpark()
 }
 
-func (l *pipeline) receive(f flight) {
-	p, h := l.producer, l.conn.h
-	deadline := f.began.Add(requestTimeout)
-	l.conn.open.SetDeadlines(deadline, 0)
+// land ends the oldest flight. Those of its records that are still in the buffer can be sent again.
+func (l *pipeline) land() {
+	p, f := l.producer, l.flights[0]
+	l.flights = l.flights[1:]
+	l.route.requests = len(l.flights)
+	l.watch()
+	if f.question != nil {
+		f.question.answer(nil, errDisconnected)
+	}
+	for i := range p.buffer {
+		b := &p.buffer[i]
+		value, affected := f.records[b.partition]
+		if b.value == value {
+			b.via = nil
+		}
+		if affected {
+			p.router.notify(p.slot, b.partition) // it may have another leader by now
+		}
+	}
+	l.route.wake[p.slot].Unpark()
+}
+
+// receive reads and applies the response to the oldest flight. It returns only errors of the connection.
+func (l *pipeline) receive(in io.Reader) error {
+	p, f, h := l.producer, l.flights[0], l.conn.h
+	if f.question != nil {
+		resp := &kmsg.MetadataResponse{Version: metadataVersion}
+		err := l.conn.wire.Receive(in, f.correlation, resp)
+		l.flights[0].question = nil
+		f.question.answer(resp, err)
+		return err
+	}
 	resp := kmsg.ProduceResponse{Version: produceVersion}
-	if l.conn.wire.Receive(l.conn.open, f.correlation, &resp) != nil {
-		l.broken = true
-		return
+	if err := l.conn.wire.Receive(in, f.correlation, &resp); err != nil {
+		return err
 	}
 	switch err := p.settle(&resp, f.records, h.Now()); {
 	case errors.Is(err, errRetry):
@@ -174,4 +229,5 @@ func (l *pipeline) receive(f flight) {
 	case err != nil:
 		p.router.fail(fmt.Errorf("%s: %w", l.conn.addr, err))
 	}
+	return nil
 }

@@ -203,7 +203,7 @@ func (p *producer) request(sc *host.Scope, c *conn, partitions []int32) error {
 	return p.settle(&resp, sent, c.h.Now())
 }
 
-const produceVersion = 8
+const produceVersion = 12 // by which brokers know a producer of Kafka 4
 
 func produceRequest(batches []kmsg.ProduceRequestTopicPartition) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{

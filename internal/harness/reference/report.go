@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/weirmq/weir/internal/elastic/cost"
@@ -37,6 +38,7 @@ type Report struct {
 	RecordBytes        int64       `json:"bytes_per_record"`
 	Prices             cost.Prices `json:"prices"`
 	Layout
+	Store        string  `json:"store"`
 	StoreLatency float64 `json:"store_latency_seconds"`
 	Linger       float64 `json:"producer_linger_seconds"`
 	Buffer       int64   `json:"producer_buffer_bytes"`
@@ -108,18 +110,31 @@ func (r *Report) finish(o *Options, v Verdict, losses []SpotLoss) {
 	r.Baselines = o.Prices.Baselines(r.Usage, cost.DefaultKafka(), cost.FinalBytes)
 	r.Total, r.KafkaTotal = r.Bill.Weir.Total, r.Bill.Kafka.Total
 	r.Layout, r.StoreLatency, r.Linger = o.Layout, o.StoreLatency.Seconds(), o.Linger.Seconds()
+	r.Store = o.Store
 	r.Buffer = o.producerBuffer()
 	if o.tuned() {
-		e := cost.EstimatePeriod(o.Workload, o.deployment(), o.Prices.Network, o.From, o.To)
+		e := cost.EstimatePeriod(o.Workload, o.deployment(), o.Prices.Capacity(), o.From, o.To)
 		r.Estimate = new(o.Prices.Bill(e.Usage, cost.FinalBytes))
 	}
-	if r.WholeDay() && o.Zones == 1 && o.isReference() && o.Prices == costfile.DefaultPrices() {
+	if r.WholeDay() && o.Zones == 1 && o.isReference() && reflect.DeepEqual(o.Prices, costfile.DefaultPrices()) {
 		published, _ := cost.Published()
 		r.Published = &published
 	}
 	for _, factor := range []float64{0, 1, 3, 10, 30, 100} {
 		bill := o.Prices.ScaleRequests(factor).Bill(r.Usage, cost.FinalBytes)
 		r.Sensitivity = append(r.Sensitivity, Sensitivity{factor, bill.Requests, bill.Total})
+	}
+}
+
+// Rival returns the total of the cheapest setup of Kafka with tiered storage in the run's zones.
+func (r *Report) Rival() cost.Total {
+	switch tiered := r.Baselines.Tiered; {
+	case r.Usage.Traffic.Keyless:
+		return tiered.RackAware
+	case r.Zones > 1:
+		return tiered.FollowerFetching
+	default:
+		return tiered.OneZone
 	}
 }
 

@@ -24,8 +24,8 @@ type client interface {
 
 var errRetry = errors.New("refresh metadata and retry")
 
-// router is the metadata cache of some clients. It hands each partition to the tasks of its leader, with at most one
-// request in flight per client and partition, unless the client is a producer with a pipeline.
+// router is the metadata cache of some clients. It hands each partition to the tasks of its leader. If several clients
+// share it, each has at most one request in flight for a partition.
 type router struct {
 	h         host.Host
 	bootstrap func(attempt int) string
@@ -39,6 +39,7 @@ type router struct {
 	leaders  []*route // by partition; nil = none
 	epochs   []int32  // by partition
 	stale    host.Parker
+	turn     int // for leastLoaded
 }
 
 // route is a broker that leads partitions. Its tasks end when it leads none.
@@ -48,6 +49,11 @@ type route struct {
 	partitions []int32
 	wake       []host.Parker // by client
 	sent       []host.Time   // by client, when its oldest request in flight began; 0 = there is none
+
+	// These are of use only to a router with one client.
+	open     host.Conn // nil while it is not connected
+	requests int       // in flight
+	question *question // that has not been sent
 }
 
 func newRouter(h host.Host, bootstrap func(int) string, partitions int, clients []client, fail func(error)) *router {
@@ -70,9 +76,14 @@ func (r *router) run(sc *host.Scope) {
 			c.close()
 			c.addr = addr
 		}
-		resp, err := fetchMetadata(sc, c)
+		resp, err := r.ask(sc, c)
 		if err != nil {
 			failures++
+		}
+		if err == nil && resp.ErrorCode == rebootstrapRequired {
+			c.close()
+			r.forget(sc)
+			err = errRetry
 		}
 		if err != nil || !r.update(sc, resp) {
 			r.stale.Unpark()
@@ -88,12 +99,6 @@ func (r *router) run(sc *host.Scope) {
 			return
 		}
 	}
-}
-
-func fetchMetadata(sc *host.Scope, c *conn) (*kmsg.MetadataResponse, error) {
-	req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(topic)}}}
-	resp := &kmsg.MetadataResponse{}
-	return resp, c.call(sc, req, resp)
 }
 
 // update applies a response and reports whether every partition has a leader.
@@ -172,13 +177,21 @@ func (r *router) serve(sc *host.Scope, rt *route, i int) {
 	defer c.close()
 	var picked []int32
 	for turn := 0; len(rt.partitions) > 0 && sc.Err() == nil; turn++ {
+		if q := rt.takeQuestion(); q != nil {
+			q.answer(fetchMetadata(sc, c))
+			rt.setConnection(c.open)
+			continue
+		}
 		if picked = r.pick(picked[:0], rt, i, turn); len(picked) == 0 {
 			_ = rt.wake[i].Park(sc, 0) // the loop checks sc
 			continue
 		}
 		c.addr, rt.sent[i] = rt.addr, r.h.Now()
+		rt.requests++
 		err := r.clients[i].request(sc, c, picked)
+		rt.requests--
 		rt.sent[i] = 0
+		rt.setConnection(c.open)
 		for _, p := range picked {
 			if r.inFlight[i][p] = false; r.leaders[p] != rt {
 				r.notify(i, p)
@@ -199,7 +212,8 @@ func (r *router) pick(picked []int32, rt *route, i, turn int) []int32 {
 	client, limit := r.clients[i], r.clients[i].batchLimit()
 	for k := 0; k < len(rt.partitions) && len(picked) < limit; k++ {
 		if p := rt.partitions[(turn+k)%len(rt.partitions)]; !r.inFlight[i][p] && client.ready(p) {
-			r.inFlight[i][p] = true
+			// Java's consumer fetches from a new leader at once, even if the old one still owes it a response.
+			r.inFlight[i][p] = !r.isApplication()
 			picked = append(picked, p)
 		}
 	}

@@ -36,6 +36,8 @@ type run struct {
 	meter     *meter
 	losses    []SpotLoss
 	report    *Report
+
+	readingBack bool
 }
 
 // Run runs the workload, checks every record and returns the bill. An error means that there is no verdict: the options
@@ -70,24 +72,32 @@ func (r *run) execute() (*Report, error) {
 
 func newRun(o *Options) *run {
 	scale := byteScale(o.ByteScale)
-	store := &storeMeter{scale: scale, sizes: map[string]int64{}, readers: map[relayReader]bool{}}
+	r := &run{o: o, report: &Report{}, history: newHistory(o.partitions(), o.producers(), o.Workload.Subscriptions)}
+	store := &storeMeter{
+		scale: scale, sizes: map[string]int64{}, readers: map[relayReader]bool{}, puts: map[string]puts{},
+	}
 	network := &zoneMeter{scale: scale, places: map[string]place{}}
 	cfg := sim.Config{
 		Seed: o.Seed, Log: o.Log, Limit: host.Time(o.To - o.From + readBackTimeout + time.Hour),
 		Epoch:    time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC).Add(o.From - o.Cloud.startTime()),
 		Net:      sim.NetConfig{Stall: tcpTimeout, DialWait: dialTimeout},
-		Store:    sim.StoreConfig{Latency: sim.Latency{Min: o.StoreLatency / 4, Max: o.StoreLatency * 3 / 4}}, // each way
+		Store:    o.storeConfig(),
 		Hooks:    sim.Hooks{OnPut: store.onPut, OnDelete: store.onDelete},
-		WireSize: scale.wireSize,
+		WireSize: r.wireSize,
 	}
 	if o.tuned() {
-		cfg.Smoothing, cfg.OnCall, cfg.OnSend = scale.smoothing(), store.onCall, network.onSend
+		cfg.Smoothing, cfg.OnCall, cfg.OnSend = scale.smoothing(o.deployment().UploadBytes), store.onCall, network.onSend
 	}
-	w := sim.New(cfg)
-	return &run{
-		o: o, w: w, cluster: newCluster(w, o, store, network), report: &Report{},
-		history: newHistory(o.partitions(), o.producers(), o.Workload.Subscriptions),
+	r.w = sim.New(cfg)
+	r.cluster = newCluster(r.w, o, store, network)
+	return r
+}
+
+func (r *run) wireSize(op sim.Op, p []byte) int64 {
+	if r.readingBack {
+		return int64(len(p))
 	}
+	return byteScale(r.o.ByteScale).wireSize(op, p)
 }
 
 // drive is the clients' main task.
@@ -98,6 +108,9 @@ func (r *run) drive(h host.Host, sc *host.Scope) error {
 		return fmt.Errorf("start the cluster: %w", err)
 	}
 	r.meter = &meter{cluster: r.cluster, history: r.history, router: r.router}
+	if r.report.Steady != nil && r.cluster.scale != byteScaleFine {
+		r.meter.extrapolation = newExtrapolation(r.report.Steady, r.cluster.scale)
+	}
 	r.meter.begin()
 	r.report.PlannedLosses = r.scheduleLosses()
 	if err := r.offer(h, sc); err != nil {
@@ -205,6 +218,7 @@ func (r *run) offer(h host.Host, sc *host.Scope) error {
 // readBack reads the whole topic again, now from the object store. Metering has ended, so it lifts the bandwidth limits
 // and keeps the autoscaler from launching instances for these reads.
 func (r *run) readBack(h host.Host, sc *host.Scope) error {
+	r.readingBack = true
 	r.cluster.fleet.SetUnavailable(true)
 	for _, s := range r.cluster.servers {
 		s.machine.SetBandwidth(0)

@@ -76,6 +76,7 @@ func TestInvalidOptions(t *testing.T) {
 		"--byte-scale 1:":          func(o *Options) { o.ByteScale = 1 },
 		"--from 24:00":             func(o *Options) { o.From = o.To },
 		"--detach -1s":             func(o *Options) { o.Cloud.Detach = -time.Second },
+		`--store "s3"`:             func(o *Options) { o.Store = "s3" },
 		"--zones 4":                func(o *Options) { o.Zones = 4 },
 		"need several zones":       func(o *Options) { o.Routing = true },
 		"--producer-linger":        func(o *Options) { o.Linger = time.Second },

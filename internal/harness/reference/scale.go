@@ -12,7 +12,8 @@ import (
 const (
 	mib = 1 << 20
 
-	getBytesMax = 8 * mib // of a merged GET in package stream
+	getBytesMax     = 8 * mib // of a merged GET in package stream
+	fullObjectBytes = 4 * mib // at which a WAL or relay object is written without waiting
 
 	// Each batch has one record, whose value is marker, a check.Value and zeros.
 	batchBytes = 128
@@ -57,8 +58,8 @@ func (s byteScale) Size(p []byte) int64 { return s.realSize(p) }
 
 // smoothing lets a record cross a link in the time of a real batch. Otherwise its size alone would make brokers hedge
 // the PUTs of WAL and relay objects. Uploads are as large at full scale, and are left alone.
-func (s byteScale) smoothing() sim.Smoothing {
-	return sim.Smoothing{Parts: int64(s / byteScaleFine), Largest: uploadSize / 4, Backlog: 3 * time.Second}
+func (s byteScale) smoothing(uploadBytes int64) sim.Smoothing {
+	return sim.Smoothing{Parts: int64(s / byteScaleFine), Largest: uploadBytes / 4, Backlog: 3 * time.Second}
 }
 
 func encodeValue(v check.Value) (p [valueBytes]byte) {

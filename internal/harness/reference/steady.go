@@ -20,7 +20,7 @@ func (o *Options) steadyWarmUp() time.Duration {
 	return 5 * time.Second
 }
 
-// Steady is a second, short simulation of the same cluster, at the period's mean rate and with batches of their real
+// Steady is a second, short simulation of the same cluster, at the period's base rate and with batches of their real
 // size. It measures what a few large records cannot show: latency, and the requests that timers pace. A broker that
 // gets three scaled records a second writes three WAL objects, where a real one writes ten.
 type Steady struct {
@@ -34,8 +34,18 @@ type Steady struct {
 	WAL             cost.Requests `json:"wal_requests_per_broker_second"`
 }
 
+// baseRate returns the period's lowest rate, at which timers and not sizes pace the most objects. It is at least a
+// quarter of the mean, because an idle hour would leave nothing to measure.
+func (o *Options) baseRate() float64 {
+	lowest := o.Workload.ByteRate(o.To)
+	for at := o.From; at < o.To; at += time.Minute {
+		lowest = min(lowest, o.Workload.ByteRate(at))
+	}
+	return max(lowest, o.Workload.Bytes(o.From, o.To)/(o.To-o.From).Seconds()/4)
+}
+
 func runSteady(o Options) (*Steady, error) {
-	s := &Steady{Rate: o.Workload.Bytes(o.From, o.To) / (o.To - o.From).Seconds()}
+	s := &Steady{Rate: o.baseRate()}
 	o.Workload.Rates = []cost.RatePoint{{Messages: s.Rate / float64(o.Workload.MessageSize)}}
 	o.To, o.ByteScale = o.From+o.steadyWarmUp()+steadyLength, byteScaleFine
 	r := newRun(&o)

@@ -3,6 +3,7 @@ package reference
 import (
 	"path"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/cost"
@@ -14,6 +15,31 @@ import (
 // getBytes is a data block at full scale, the least that a GET of records reads.
 const getBytes = 512 << 10
 
+// The realistic store resembles mems3.Realistic: a request for 4 MiB has a median of 82 ms and a p99 of about 400 ms if
+// one without a body takes 30 ms. The tail does not depend on the size, so it is harsher on small requests.
+const (
+	requestRate  = 80_000_000             // bytes per second of one request
+	tailRate     = sim.Always / 20        // of each of a request's two ways
+	tailDelayMax = 330 * time.Millisecond // beyond the usual time of that way
+	unlimited    = 1 << 60
+)
+
+// The kinds of simulated store.
+const (
+	RealisticStore = "realistic" // with a tail, and a speed limit for each request
+	PlainStore     = "plain"     // with neither
+)
+
+func (o *Options) storeConfig() sim.StoreConfig {
+	eachWay := sim.Latency{Min: o.StoreLatency / 4, Max: o.StoreLatency * 3 / 4}
+	if o.Store == PlainStore {
+		return sim.StoreConfig{Latency: eachWay, Rate: unlimited, ForgetDeleted: true}
+	}
+	eachWay.Tail = tailRate
+	eachWay.Worst = eachWay.Max + tailDelayMax
+	return sim.StoreConfig{Latency: eachWay, Rate: requestRate, ForgetDeleted: true}
+}
+
 // storeMeter measures the object store at full scale.
 type storeMeter struct {
 	scale      byteScale
@@ -23,7 +49,11 @@ type storeMeter struct {
 	extraGets  int64                // that reads of records would take at full scale
 	relay, wal cost.Requests        // for relay objects, and the PUTs and DELETEs of WAL objects
 	readers    map[relayReader]bool // since takeReaders
+	puts       map[string]puts      // by machine, since they were cleared
 }
+
+// puts counts the PUTs of one broker's relay and WAL objects.
+type puts struct{ relay, wal float64 }
 
 // relayReader is a machine that reads the relay objects of one broker.
 type relayReader struct{ machine, directory string }
@@ -48,15 +78,19 @@ func (m *storeMeter) onCall(c sim.Call) {
 	default:
 		return
 	}
+	made := m.puts[c.Machine]
 	switch {
 	case strings.HasPrefix(c.Target, zone.RelayPrefix):
+		made.relay += one.Put
 		m.relay = m.relay.Add(one)
 		if c.Op == sim.OpStoreGet {
 			m.readers[relayReader{c.Machine, path.Dir(c.Target)}] = true
 		}
 	case strings.HasPrefix(c.Target, walPrefix) && one.Get == 0:
+		made.wal += one.Put
 		m.wal = m.wal.Add(one)
 	}
+	m.puts[c.Machine] = made
 }
 
 func (m *storeMeter) onPut(key string, p []byte) {

@@ -57,6 +57,9 @@ func (r *Report) Notes() []string {
 				"Java's defaults"),
 			either(r.Keyed, "keys", "no keys"),
 			either(r.SingleThreaded, "one sending thread", "a thread for each record")),
+		fmt.Sprintf("A broker carries %.0f MiB/s each way. The object store takes %g ms, %s.", r.Prices.Capacity()/mib,
+			1000*r.StoreLatency, either(r.Store == PlainStore, "whatever the size",
+				fmt.Sprintf("with a tail and %d MB/s for each request", requestRate/1_000_000))),
 		fmt.Sprintf("Autoscaler: headroom %s, schedule %s.", r.Headroom, cmp.Or(r.Schedule, "none")),
 		strings.TrimSpace(fmt.Sprintf("Prices: %s. %s", r.Prices.Name, r.Prices.Note)),
 	}
@@ -154,6 +157,9 @@ func (r *Report) Facts() (facts []Fact) {
 		cost.KafkaReplicas-1+u.Traffic.PeakOut/cmp.Or(u.Traffic.PeakIn, 1))
 	add("object store", "%.0f GiB stored, %.3f bytes written per byte in", u.Stored.FinalGiB, r.WriteAmplification)
 	add("requests", "%.0f PUT and LIST, %.0f GET and HEAD, %.0f DELETE", u.Requests.Put, u.Requests.Get, u.Requests.Delete)
+	if u.Relay.Put > 0 {
+		add("  for relay objects", "%.0f PUT, %.0f GET", u.Relay.Put, u.Relay.Get)
+	}
 	add("brokers", "at most %d (Kafka: always %d); %d instances launched, %d scaled in",
 		r.PeakBrokers, r.Bill.KafkaBrokers, r.Launched, r.Terminated)
 	add("instance hours", "%.1f on demand (%.1f controller-only), %.1f spot", u.OnDemandHours, u.ControllerHours,

@@ -22,6 +22,9 @@ type place struct {
 // origin is what a client's connections say about it. The harness's own have none, and are not metered.
 type origin struct{ zone, label string }
 
+// isApplication reports whether it is that of one producer or consumer, which behaves as Java's does.
+func (o origin) isApplication() bool { return o.label != "" }
+
 // client registers the clients of one role in a zone.
 func (m *zoneMeter) client(role, zone string, account *float64) origin {
 	o := origin{zone, role + "-" + zone}

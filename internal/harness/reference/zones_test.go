@@ -71,6 +71,24 @@ func TestAProducerHoldsAsManyRecordsAsItsBufferAllows(t *testing.T) {
 	}
 }
 
+func TestTheDefaultScaleSuitsBuffersAndObjects(t *testing.T) {
+	for name, c := range map[string]struct {
+		layout         Layout
+		buffer, record int64
+	}{
+		"one zone":         {Layout{Zones: 1}, 0, 8 * mib},
+		"three zones":      {Layout{Zones: 3}, 0, 8 * mib},
+		"an object WAL":    {Layout{Zones: 1, ObjectWAL: true}, 0, 4 * mib},
+		"a default buffer": {Layout{Zones: 3, Routing: true}, bufferBytes, 2 * mib},
+		"a tiny buffer":    {Layout{Zones: 3}, 1, 128 << 10},
+	} {
+		o := zoned(c.layout, time.Minute)
+		o.Buffer = c.buffer
+		o.FitByteScale()
+		require.Equal(t, c.record, byteScale(o.ByteScale).recordBytes(), name)
+	}
+}
+
 func TestOnlyBytesBetweenZonesAreMetered(t *testing.T) {
 	m := &zoneMeter{scale: byteScaleMax, places: map[string]place{"1": {zone: "a"}, "2": {zone: "b"}}}
 	producer, value := m.client("producer", "a", &m.crossed.Producers), encodeValue(1)

@@ -25,7 +25,7 @@ const (
 
 // pricingFlags are shared by `weir cost` and `weir cost estimate`.
 type pricingFlags struct {
-	file           string
+	file, machine  string
 	asJSON         bool
 	kafka          cost.Kafka
 	localRetention time.Duration
@@ -34,6 +34,8 @@ type pricingFlags struct {
 func (p *pricingFlags) flags(f *pflag.FlagSet) {
 	kafka := cost.DefaultKafka()
 	f.StringVar(&p.file, "prices", "", "price table `FILE`, or cny (the default) or usd; see weir cost prices")
+	f.StringVar(&p.machine, "machine", "", "`NAME` of the machine in the price table on which weir's brokers run "+
+		"(default: the first, or in an estimate the cheapest)")
 	f.BoolVar(&p.asJSON, "json", false, "print JSON")
 	f.IntVar(&p.kafka.Controllers, "kafka-controllers", kafka.Controllers,
 		"dedicated controller instances of the Kafka cluster")
@@ -54,7 +56,20 @@ func (p *pricingFlags) load() (cost.Prices, error) {
 	if err != nil {
 		return cost.Prices{}, err
 	}
-	return costfile.LoadPrices(p.file)
+	return loadPrices(p.file, p.machine)
+}
+
+// loadPrices reads a price table, and puts weir on the machine of that name unless it is empty.
+func loadPrices(file, machine string) (cost.Prices, error) {
+	prices, err := costfile.LoadPrices(file)
+	if err != nil || machine == "" {
+		return prices, err
+	}
+	prices, err = prices.OnNamed(machine)
+	if err != nil {
+		return prices, fmt.Errorf("--machine %w", err)
+	}
+	return prices, nil
 }
 
 // flagBetween returns an error unless low <= value <= high, which NaN never is.

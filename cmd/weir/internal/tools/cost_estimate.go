@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/elastic/machine"
 )
 
 const estimateRetentionMax = 3650 * cost.Day
@@ -128,7 +129,8 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	workload.Keyed = workload.Keyed || c.keyed
 	c.Routing.MinRate = c.minRate.For(prices, c.Routing.Interval)
-	e := cost.Estimate(workload, c.Deployment, prices.Network)
+	prices = c.chooseMachine(prices, workload, c.Deployment)
+	e := cost.Estimate(workload, c.Deployment, prices.Capacity())
 	r := &estimateReport{
 		Workload: workload.Name, Partitions: workload.Partitions(), MinBrokers: e.MinBrokers, MaxBrokers: e.MaxBrokers,
 		pricedUsage: priceUsage("day", e.Usage, prices, c.kafka, cost.FinalBytes, cost.Integral),
@@ -140,7 +142,8 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 	if c.ControllerCapacity > 0 && prices.Controller < prices.OnDemand {
 		dedicated := c.Deployment
 		dedicated.ControllerCapacity = 0
-		b := prices.Baselines(cost.Estimate(workload, dedicated, prices.Network).Usage, c.kafka, cost.FinalBytes)
+		on := c.chooseMachine(prices, workload, dedicated)
+		b := on.Baselines(cost.Estimate(workload, dedicated, on.Capacity()).Usage, c.kafka, cost.FinalBytes)
 		r.SmallControllers = &b
 	}
 	r.WALPolicies = cost.EstimateWALPolicies(workload, c.Deployment, prices)
@@ -150,6 +153,14 @@ func (c *estimateFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	_, err = io.WriteString(cmd.OutOrStdout(), r.text())
 	return err
+}
+
+// chooseMachine puts weir on its cheapest machine, unless --machine has named one.
+func (c *estimateFlags) chooseMachine(prices cost.Prices, w cost.Workload, d cost.Deployment) cost.Prices {
+	if c.machine != "" {
+		return prices
+	}
+	return prices.OnCheapest(w, d)
 }
 
 func (c *estimateFlags) assumptions(e cost.Estimation, prices cost.Prices) []string {
@@ -175,9 +186,17 @@ func (c *estimateFlags) assumptions(e cost.Estimation, prices cost.Prices) []str
 		fmt.Sprintf("%s; uploads of up to %s after %s; %s of reads from the object store.",
 			wal, cli.ByteSize(c.UploadBytes), c.UploadAge, formatPercent(c.ColdReads)),
 		fmt.Sprintf("The workload repeats daily, uncompressed and even over its partitions. Retention is %s.", retention),
-		fmt.Sprintf("Instances are limited by their network, %s MiB/s each way, and not by CPU.",
-			cli.FormatAmount(prices.Network/(1<<20))),
+		describeCapacity(prices),
 	}
+}
+
+func describeCapacity(prices cost.Prices) string {
+	network := cli.FormatAmount(prices.Network / (1 << 20))
+	if prices.Cores == 0 {
+		return fmt.Sprintf("Instances are limited by their network, %s MiB/s each way, and not by CPU.", network)
+	}
+	return fmt.Sprintf("A broker of weir sends up to %.0f MiB/s, on a network of %s MiB/s and %d core(s). A MiB that is "+
+		"produced, routed and consumed takes %v of CPU.", prices.Capacity()/(1<<20), network, prices.Cores, machine.CPUPerMiB)
 }
 
 func (r *estimateReport) text() string {

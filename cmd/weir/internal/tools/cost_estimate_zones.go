@@ -55,8 +55,12 @@ func (c *estimateFlags) zoneAssumptions(w cost.Workload) (list []string) {
 			float64(c.Routing.MinRate)/(1<<20), c.Routing.Interval))
 	}
 	if len(list) > 0 {
-		list = append(list, fmt.Sprintf("Every zone has equally many brokers, at least two, and its share of each group's "+
-			"clients. Overhead between zones is %s of what would otherwise cross.", formatPercent(c.DirectShare())))
+		list = append(list, fmt.Sprintf("Every zone has equally many brokers, at least %d, and its share of each group's "+
+			"clients. Overhead between zones is %s of what would otherwise cross.", c.ZoneMinimum(),
+			formatPercent(c.DirectShare())))
+		if c.ZoneMinimum() == 1 {
+			list = append(list, "After the loss of any one broker, the others can carry the load at their full capacity.")
+		}
 	}
 	return list
 }

@@ -70,8 +70,18 @@ func TestCostEstimateShowsSmallControllersInEitherCurrency(t *testing.T) {
 	require.ErrorContains(t, err, "choose cny or usd")
 }
 
+func TestCostEstimateKeepsKafkaOnItsCheapestMachine(t *testing.T) {
+	cheapest := runCostJSON[estimateReport](t, "estimate", referenceWorkloadFile, "--prices=usd")
+	named := runCostJSON[estimateReport](t, "estimate", referenceWorkloadFile, "--prices=usd", "--machine=r6i.large")
+	require.InDelta(t, 72*0.126, named.Weir.OnDemand, 1e-9)
+	require.Less(t, cheapest.Weir.Total, named.Weir.Total)
+	require.Equal(t, "c6in.large", named.KafkaMachine)
+	require.Equal(t, cheapest.Kafka, named.Kafka)
+}
+
 func TestCostEstimateRefusesBadFlags(t *testing.T) {
 	for _, flag := range []string{
+		"--machine=m6in.large",
 		"--retention=unlimited", "--retention=4000d", "--controllers=0", "--controller-capacity=60", "--zones=0",
 		"--volume-size=20", "--scale-target=NaN", "--scale-lead=-1s", "--scale-cooldown=25h", "--wal=s3",
 		"--wal-linger=0s", "--upload-age=0s", "--upload-size=64", "--cold-reads=2", "--kafka-controllers=-1",

@@ -16,7 +16,6 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/elastic/scale"
 	"github.com/weirmq/weir/internal/harness/reference"
 	"github.com/weirmq/weir/internal/harness/reference/page"
@@ -31,7 +30,7 @@ type referenceFlags struct {
 	workload, from, to   string
 	profile, prices, out string
 	schedule             server.ScheduleSettings
-	wal                  string
+	wal, machine         string
 	keyed                bool
 	short, json, log     bool
 }
@@ -47,11 +46,11 @@ instances are reclaimed, half of them without notice. The bill is metered from t
 
 The command fails if a record is lost, duplicated or undelivered, or if the history is not linearizable. It also
 fails on service: producers have a limited buffer and Java's timeouts, and the --max flags bound expired records,
-producer waits and lag. The same seed and flags always give the same result. The whole day takes up to an hour and
-5 GiB of memory.`,
+producer waits and lag. The same seed and flags always give the same result. The whole day takes an hour or more, and
+5 GiB of memory. With zone routing it needs twice that memory; raise GOMEMLIMIT to match.`,
 		Example: `  weir sim reference --short
   weir sim reference --short --zones 3 --zone-affinity
-  weir sim reference --short --zones 3 --keyed --zone-routing --wal object --spot-losses 0
+  weir sim reference --short --zones 3 --keyed --zone-routing --wal object --controller-capacity 0.8 --prices usd
   weir sim reference --short --zones 3 --keyed --zone-routing --producer-buffer 32MiB --producer-linger 5ms
   weir sim reference --seed 7 --cloud slow --out day
   weir sim reference --workload step --from 08:55 --to 09:10 --scale-schedule 09:00-09:30=15`,
@@ -77,7 +76,9 @@ func (f *referenceFlags) register(flags *pflag.FlagSet) {
 		"(default: 30ms for each of --zone-routing and --wal object)")
 	flags.Var((*cli.ByteSize)(&o.Buffer), "producer-buffer", "buffer.memory of the producers, with several zones or "+
 		"--wal object (default: 128MiB; Java's is 32MiB)")
-	flags.DurationVar(&o.StoreLatency, "store-latency", day.StoreLatency, "mean time of an object store request")
+	flags.DurationVar(&o.StoreLatency, "store-latency", day.StoreLatency, "usual time of a small object store request")
+	flags.StringVar(&o.Store, "store", day.Store, "object store: realistic, with slow requests and 80 MB/s for each, "+
+		"or plain, with neither")
 	flags.BoolVar(&f.short, "short", false, "run 70 minutes with 6 spot losses, in a minute or two: one lower peak, or "+
 		"the steepest rise of --workload")
 	flags.StringVar(&f.from, "from", "00:00", "time of day, in UTC, at which the run begins")
@@ -100,8 +101,10 @@ func (f *referenceFlags) register(flags *pflag.FlagSet) {
 		"run full-size controllers that are brokers too, planned with this share of their bandwidth, from 0.1 to 1 "+
 			"(default: small controller-only nodes)")
 	flags.Int64Var(&o.ByteScale, "byte-scale", 0, fmt.Sprintf("real bytes per simulated byte; halving it doubles the "+
-		"records (default: %d, or %d for a part of the day)", day.ByteScale, reference.Short().ByteScale))
-	flags.StringVar(&f.prices, "prices", "", "price table FILE, also for each node's bandwidth (default: built in)")
+		"records (default: %d, or %d for a part of the day, or less to suit buffers and objects)",
+		day.ByteScale, reference.Short().ByteScale))
+	flags.StringVar(&f.prices, "prices", "", "price table FILE, or cny (the default) or usd; also gives the machines")
+	flags.StringVar(&f.machine, "machine", "", "NAME of the brokers' machine in the price table (default: the cheapest)")
 	flags.StringVar(&f.out, "out", "", "write index.html, chart.svg and result.json to this DIRECTORY, replacing them")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
 	flags.BoolVar(&f.log, "log", false, "print the nodes' logs to stderr, with virtual timestamps")
@@ -177,6 +180,9 @@ func (f *referenceFlags) options(stderr io.Writer) (reference.Options, error) {
 	if err := f.applyLayout(&o); err != nil {
 		return o, err
 	}
+	if f.given.ByteScale == 0 {
+		o.FitByteScale()
+	}
 	o.SpotLosses = givenOr(f.set, "spot-losses", o.SpotLosses, base.SpotLosses)
 	o.Cloud = reference.Cloud{
 		Boot:   givenOr(f.set, "boot", o.Cloud.Boot, cloud.Boot),
@@ -205,8 +211,11 @@ func (f *referenceFlags) options(stderr io.Writer) (reference.Options, error) {
 			_, _ = fmt.Fprintln(stderr, "reading every record back and checking the history")
 		}
 	}
-	if o.Prices, err = costfile.LoadPrices(f.prices); err != nil {
+	if o.Prices, err = loadPrices(f.prices, f.machine); err != nil {
 		return o, err
+	}
+	if f.machine == "" {
+		o.ChooseMachine()
 	}
 	return o, o.Validate()
 }

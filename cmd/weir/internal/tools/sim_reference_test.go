@@ -15,6 +15,8 @@ func TestSimReferenceRefusesBadFlagsBeforeItRuns(t *testing.T) {
 	for want, args := range map[string][]string{
 		"--controller-capacity NaN": {"--controller-capacity", "NaN"},
 		"--byte-scale 3":            {"--byte-scale", "3"},
+		"realistic or plain":        {"--store", "s3"},
+		"one of r6i.large, ":        {"--prices", "usd", "--machine", "m5.large"},
 		"quick or slow":             {"--cloud", "fast"},
 		"--boot 1h0m0s":             {"--cloud", "slow", "--boot", "1h"},
 		"step or skewed":            {"--workload", "stepp"},

@@ -1,17 +1,38 @@
 # A price table in US dollars. Select it with --prices usd, or copy it and enter your own prices.
-name: AWS us-east-1, r6i.large brokers, t3.micro controllers, gp3, S3 Standard, 2026-02-09
+name: AWS us-east-1, t3.micro controllers, gp3, S3 Standard, 2026-02-09
 note: The spot and request prices are unverified assumptions; `weir cost prices usd` names the sources of the others.
 currency: USD
 hours-per-month: 730
 
 # On-demand prices from the price list in AWS's Karpenter repository, generated on 2026-02-09:
 # https://github.com/aws/karpenter-provider-aws/blob/265ee0ba5b8e337dec6b82dde965b03021ccb418/pkg/providers/pricing/zz_generated.pricing_aws.go
-on-demand-per-hour: 0.126 # r6i.large
+# Baseline bandwidths, each way, are from the table of bandwidths in the same repository.
+# ASSUMED: spot instances are 60% off. Their prices change by the hour and the zone.
+#
+# An estimate gives weir and Kafka each its cheapest machine. A running cluster is priced on the first, unless --machine
+# names another.
+machines:
+  - name: r6i.large
+    cores: 2
+    network-mib-per-second: 100
+    on-demand-per-hour: 0.126
+    spot-per-hour: 0.0504
+  - name: m6in.large
+    cores: 2
+    network-mib-per-second: 372
+    on-demand-per-hour: 0.13923
+    spot-per-hour: 0.055692
+  - name: c6in.large
+    cores: 2
+    network-mib-per-second: 372
+    on-demand-per-hour: 0.1134
+    spot-per-hour: 0.04536
+  - name: c6in.xlarge
+    cores: 4
+    network-mib-per-second: 745
+    on-demand-per-hour: 0.2268
+    spot-per-hour: 0.09072
 controller-per-hour: 0.0104 # t3.micro
-network-mib-per-second: 100 # baseline bandwidth, each way, as in the default table
-
-# ASSUMED: 60% off. Spot prices change by the hour and the zone.
-spot-per-hour: 0.0504
 
 # AWS's list prices as quoted, without a date or region, by https://www.automq.com/kafka-cost-comparison
 # Discounts for large buckets are ignored.

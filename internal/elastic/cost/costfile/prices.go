@@ -84,8 +84,11 @@ func ParsePrices(file string, data []byte) (cost.Prices, error) {
 	if v := d.Optional("hours-per-month"); v.Present() {
 		p.MonthHours = d.Number(v, 28*24, 31*24)
 	}
-	readInstancePrices(d, &p)
-	p.Network = d.Number(d.Required("network-mib-per-second"), 1, 1e6) * (1 << 20)
+	machinesErr := readMachines(d, &p)
+	p.Controller = p.OnDemand
+	if v := d.Optional("controller-per-hour"); v.Present() {
+		p.Controller = price(d, v)
+	}
 	p.Volume = price(d, d.Required("volume-per-gib-month"))
 	p.Storage = price(d, d.Required("storage-per-gib-month"))
 	p.Put = price(d, d.Required("put-per-1000"))
@@ -94,25 +97,10 @@ func ParsePrices(file string, data []byte) (cost.Prices, error) {
 	p.CrossZone = price(d, d.Required("cross-zone-per-gib"))
 	readWALStorePrices(d, &p)
 	readZonalPrices(d, &p)
-	if err := d.Err(); err != nil {
+	if err := errors.Join(machinesErr, d.Err()); err != nil {
 		return cost.Prices{}, err
 	}
 	return p, nil
-}
-
-// readInstancePrices reads one price per role. Without a controller's price, controllers cost as much as brokers.
-func readInstancePrices(d *yamlfile.Document, p *cost.Prices) {
-	before := d.Errors()
-	p.OnDemand = price(d, d.Required("on-demand-per-hour"))
-	spot := d.Required("spot-per-hour")
-	p.Spot = price(d, spot)
-	if d.Errors() == before && p.Spot > p.OnDemand {
-		d.Fail(spot, fmt.Sprintf("%v is above on-demand-per-hour (%v)", p.Spot, p.OnDemand))
-	}
-	p.Controller = p.OnDemand
-	if v := d.Optional("controller-per-hour"); v.Present() {
-		p.Controller = price(d, v)
-	}
 }
 
 // readWALStorePrices reads the optional prices of a separate WAL store. A missing request price is that of the data

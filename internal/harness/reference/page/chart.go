@@ -61,22 +61,19 @@ func Chart(r *reference.Report) string {
 	c.printf("<title>%s: traffic and brokers</title>\n", html.EscapeString(r.Title()))
 	c.WriteString(`<rect width="100%" height="100%" rx="8" fill="#fff"/>` + "\n")
 	c.text(left, 32, textColour, `font-size="19" font-weight="600"`, r.Title())
-	zones, tiered := "One zone", r.Baselines.Tiered.OneZone
+	zones := "One zone"
 	if r.Zones > 1 {
-		zones, tiered = fmt.Sprint(r.Zones, " zones"), r.Baselines.Tiered.FollowerFetching
-	}
-	if r.Usage.Traffic.Keyless {
-		tiered = r.Baselines.Tiered.RackAware
+		zones = fmt.Sprint(r.Zones, " zones")
 	}
 	if r.OK {
 		c.text(left, 54, mutedColour, `font-size="14"`, fmt.Sprintf(
-			"%s, %s: weir %.2f, Kafka %.2f, tiered Kafka %.2f. %d spot losses, %d records lost, lag p99 %.1f s.",
-			zones, r.Prices.Currency, r.Total, r.KafkaTotal, tiered.Amount, r.SpotLosses, r.Lost, r.Lag.P99))
+			"%s, %s: weir %.2f, tiered Kafka %.2f (%.1f times as much). %d spot losses, %d records lost, lag p99 %.1f s.",
+			zones, r.Prices.Currency, r.Total, r.Rival().Amount, r.Rival().Ratio, r.SpotLosses, r.Lost, r.Lag.P99))
 	} else {
 		c.text(left, 54, lossColour, `font-size="14"`, r.Outcome())
 	}
 	c.traffic(newPanel(98, 258, r.Usage.Traffic.PeakIn/mib))
-	c.brokers(newPanel(306, 486, float64(max(r.PeakBrokers, r.Bill.KafkaBrokers))))
+	c.brokers(newPanel(306, 486, float64(max(r.PeakBrokers, r.Baselines.Tiered.Brokers))))
 	c.WriteString("</svg>\n")
 	return c.String()
 }
@@ -122,10 +119,10 @@ func (c *chart) brokers(p panel) {
 	}
 	c.axes(p, title)
 	c.area(p, brokerColour, func(s reference.Sample) float64 { return float64(s.Brokers) })
-	kafka := p.y(float64(c.r.Bill.KafkaBrokers))
+	kafka := p.y(float64(c.r.Baselines.Tiered.Brokers))
 	c.printf(`<path d="M%d %.1fH%d" stroke="%s" stroke-dasharray="6 4"/>`+"\n", left, kafka, right, mutedColour)
 	c.text(right, kafka+15, mutedColour, `text-anchor="end"`,
-		fmt.Sprintf("Kafka, sized for the peak: %d brokers", c.r.Bill.KafkaBrokers))
+		fmt.Sprintf("Tiered Kafka, sized for the peak: %d brokers", c.r.Baselines.Tiered.Brokers))
 	for _, loss := range c.r.Losses {
 		minute := int(loss.Second / 60)
 		s := c.r.Samples[min(minute-c.r.FromMinute, len(c.r.Samples)-1)]
