@@ -439,10 +439,11 @@ Resources:
           Overrides: [{InstanceType: !Ref InstanceType}]
 
 Outputs:
+  # weir init would copy the path in AWS_CA_BUNDLE to the instances, which do not have that file.
   InitCommand:
     Description: Writes the certificates, secrets and configuration of this cluster
     Value: !Sub
-      - "weir init ${Zone1}=${Network}.0.10 ${Zone2}=${Network}.16.10 ${Zone3}=${Network}.32.10 \
+      - "AWS_CA_BUNDLE= weir init ${Zone1}=${Network}.0.10 ${Zone2}=${Network}.16.10 ${Zone3}=${Network}.32.10 \
         --objstore-config 's3://${DataBucket}?region=${AWS::Region}' --zone-routing \
         --zone-subnets ${Zone1}=${Subnet1.CidrBlock},${Zone2}=${Subnet2.CidrBlock},${Zone3}=${Subnet3.CidrBlock} \
         --scale 0..30 --fleet-domain ${Domain} \

@@ -78,7 +78,7 @@ func (s *stack) createGroups() {
 		LaunchTemplateData: &ec2types.RequestLaunchTemplateData{ImageId: new("ami-12c6146b"), InstanceType: "m5.large"},
 	})
 	require.NoError(s.t, err)
-	for _, g := range s.template.groups() {
+	for _, g := range s.scalingGroups() {
 		mixed := &types.LaunchTemplate{LaunchTemplateSpecification: &types.LaunchTemplateSpecification{
 			LaunchTemplateName: new("launch"), Version: new("1"),
 		}}
@@ -118,7 +118,8 @@ func (s *stack) mustOperate(command string) string {
 
 func (s *stack) initialize() {
 	hosts := regexp.MustCompile(`(=[\d.]+) `)
-	s.mustOperate(hosts.ReplaceAllString(s.initCommand(), fmt.Sprintf("$1:%d ", 9092+portShift)))
+	command := hosts.ReplaceAllString(s.initCommand(), fmt.Sprintf("$1:%d ", 9092+portShift))
+	s.mustOperate("export AWS_CA_BUNDLE=/only/on/the/operators/machine; " + command)
 }
 
 // upload fills the setup bucket.
@@ -174,7 +175,7 @@ func (s *stack) node(resource string) *machine {
 // launched returns the instances of all groups by ID.
 func (s *stack) launched(t require.TestingT) map[string]groupProperties {
 	instances := map[string]groupProperties{}
-	for _, g := range s.template.groups() {
+	for _, g := range s.scalingGroups() {
 		in := &as.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{g.AutoScalingGroupName}}
 		out, err := as.NewFromConfig(s.session.cfg).DescribeAutoScalingGroups(s.t.Context(), in)
 		require.NoError(t, err)

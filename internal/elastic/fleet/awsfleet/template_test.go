@@ -187,7 +187,7 @@ func (g groupProperties) spot() bool {
 	return g.MixedInstancesPolicy.InstancesDistribution.OnDemandPercentageAboveBaseCapacity == "0"
 }
 
-func (p *template) groups() (list []groupProperties) {
+func (p *template) scalingGroups() (list []groupProperties) {
 	for _, id := range p.ofType("AWS::AutoScaling::AutoScalingGroup") {
 		list = append(list, properties[groupProperties](p, id))
 	}
@@ -286,7 +286,7 @@ func TestTemplateGrantsRightsOnlyOnItsOwnResources(t *testing.T) {
 func TestTemplateNamesEachGroupWithItsZoneAndMarket(t *testing.T) {
 	p := loadTemplate(t, testRegion, "10.90")
 	named := map[bool][]string{}
-	for _, g := range p.groups() {
+	for _, g := range p.scalingGroups() {
 		require.Len(t, g.VPCZoneIdentifier, 1)
 		named[g.spot()] = append(named[g.spot()], p.zoneOf(g.VPCZoneIdentifier[0])+"="+g.AutoScalingGroupName)
 		require.Equal(t, g.spot(), len(g.MixedInstancesPolicy.LaunchTemplate.Overrides) > 1, "several spot types")
