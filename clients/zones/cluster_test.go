@@ -110,8 +110,12 @@ func (c *cluster) client(id string, opts ...kgo.Opt) *kgo.Client {
 
 // createTopic returns the zone of each partition, and requires that every zone has some.
 func (c *cluster) createTopic(client *kgo.Client, topic string) map[int32]string {
+	return c.createTopicOf(client, topic, partitions)
+}
+
+func (c *cluster) createTopicOf(client *kgo.Client, topic string, partitions int) map[int32]string {
 	admin, placed := kadm.NewClient(client), map[int32]string{}
-	_, err := admin.CreateTopic(c.t.Context(), partitions, 1, nil, topic)
+	_, err := admin.CreateTopic(c.t.Context(), int32(partitions), 1, nil, topic)
 	check(c.t, err)
 	eventually(c.t, "leaders of "+topic+" in every zone", func() error {
 		topics, err := admin.ListTopics(c.t.Context(), topic)

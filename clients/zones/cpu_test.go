@@ -42,7 +42,7 @@ func BenchmarkRoutedCPU(b *testing.B) {
 		consumed += l.consumed.Load()
 	})
 	// A cluster that skipped the relay or left its consumers behind would look cheaper than it is.
-	if m.relayed() < 0.6*float64(acknowledged) || float64(consumed) < 0.95*float64(acknowledged) {
+	if m.relayed() < 1.25*float64(acknowledged) || float64(consumed) < 0.95*float64(acknowledged) {
 		b.Fatalf("of %d bytes, %.0f were relayed and %d consumed", acknowledged, m.relayed(), consumed)
 	}
 	mib := float64(acknowledged) / (1 << 20)

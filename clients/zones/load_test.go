@@ -20,6 +20,7 @@ import (
 
 const (
 	loadTopic       = "load"
+	loadPartitions  = 9
 	loadRecordBytes = 1 << 10
 	// loadLinger gives batches of the size that a busy producer sends.
 	loadLinger = 20 * time.Millisecond
@@ -29,7 +30,7 @@ const (
 )
 
 // keyedLoad is a producer with keys and a consumer in each zone of the recommended cluster, all with TLS. Two thirds of
-// the records are routed. Each consumer reads the partitions of its own zone, as a group with affinity does.
+// the records are routed on their way in, and two thirds on their way out, as for a group without affinity.
 type keyedLoad struct {
 	*cluster
 	acknowledged, consumed atomic.Int64 // bytes of values
@@ -42,16 +43,11 @@ func startKeyedLoad(t testing.TB, mibPerSecond int) *keyedLoad {
 	ca := tlstest.NewCA(t, "ca")
 	l := &keyedLoad{cluster: startRecommended(t, ca)}
 	dial := kgo.DialTLSConfig(&tls.Config{RootCAs: rootsOf(t, ca)})
-	placed := l.createTopic(l.client("admin", dial), loadTopic)
+	assigned := assignAcrossZones(l.createTopicOf(l.client("admin", dial), loadTopic, loadPartitions))
 	ctx, cancel := context.WithCancel(t.Context())
 	for _, zone := range zones {
-		local := map[int32]kgo.Offset{}
-		for p, in := range placed {
-			if in == zone {
-				local[p] = kgo.NewOffset().AtStart()
-			}
-		}
-		consumer := l.client("zone="+zone, dial, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{loadTopic: local}))
+		reads := map[string]map[int32]kgo.Offset{loadTopic: assigned[zone]}
+		consumer := l.client("zone="+zone, dial, kgo.ConsumePartitions(reads))
 		producer := l.client("zone="+zone, dial, kgo.DefaultProduceTopic(loadTopic), kgo.ProducerLinger(loadLinger),
 			kgo.MaxBufferedBytes(loadBufferBytes), kgo.MaxBufferedRecords(loadBufferBytes/loadRecordBytes))
 		l.awaitRoutes(producer, zone)
@@ -63,6 +59,20 @@ func startKeyedLoad(t testing.TB, mibPerSecond int) *keyedLoad {
 		l.tasks.Wait()
 	})
 	return l
+}
+
+// assignAcrossZones deals the partitions of each zone out to the consumers of all zones.
+func assignAcrossZones(placed map[int32]string) map[string]map[int32]kgo.Offset {
+	assigned := map[string]map[int32]kgo.Offset{}
+	for _, zone := range zones {
+		assigned[zone] = map[int32]kgo.Offset{}
+	}
+	dealt := map[string]int{}
+	for p, leader := range placed {
+		assigned[zones[dealt[leader]%len(zones)]][p] = kgo.NewOffset().AtStart()
+		dealt[leader]++
+	}
+	return assigned
 }
 
 // startRecommended starts one node in each zone that is both controller and broker, with the default lease, on a store
