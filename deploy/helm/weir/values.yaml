@@ -91,6 +91,7 @@ autoscaling:
   timeZone: UTC
   # A pool of brokers in each of these zones, such as [us-east-1a, us-east-1b, us-east-1c]. max must allow two in each.
   # Default: one pool, whose zones the scheduler chooses. The pods of a removed pool run until you delete them.
+  # A zone may shrink to one pod outside the spot pools, so broker.nodeSelector should select on-demand nodes.
   zones: []
   # Prefer pods on spot nodes, and fall back to the brokers' own placement while those are unschedulable.
   spot:

@@ -35,7 +35,9 @@ func (p *Planner) oneSuffices(s *section, pack *packing) bool {
 	if slices.ContainsFunc(s.pools, func(pool fleet.Pool) bool { return pool.Market == fleet.Spot }) {
 		return false
 	}
-	return slices.ContainsFunc(s.members.in(active), func(m *member) bool { return onDemand(m.broker) })
+	// Any instance may be the one that stays. If the only suitable one were drained, the zone would launch another.
+	members := s.members.in(active)
+	return len(members) > 0 && !slices.ContainsFunc(members, func(m *member) bool { return !onDemand(m.broker) })
 }
 
 // sizeForLoss returns the fewest fleet brokers with which the cluster still carries the traffic, at full capacity,

@@ -68,6 +68,22 @@ func TestAZoneThatLosesItsOnlyBrokerGetsTwoUntilItReturns(t *testing.T) {
 	r.expect([3]int{1, 1, 1}, evenly)
 }
 
+func TestAZoneKeepsTwoInstancesWhileOneRunsAnOlderRelease(t *testing.T) {
+	for older := range 2 {
+		r := leanRegion(t, Config{Min: 6, Max: 30})
+		r.machines = nil
+		r.noSpot = true
+		r.run(20 * time.Minute)
+		inZoneA := slices.DeleteFunc(slices.Clone(r.machines), func(m *machine) bool { return m.Rack != "a" })
+		inZoneA[older].OnDemand = false
+		launched := r.launched
+		r.planner.cfg.Min = 0
+		r.run(40 * time.Minute)
+		r.expect([3]int{2, 1, 1}, evenly)
+		require.Equal(t, launched, r.launched)
+	}
+}
+
 func TestSurvivorsCanCarryTheLoadOfAZonesOnlyBroker(t *testing.T) {
 	r := leanRegion(t, Config{Max: 30})
 	for _, step := range []struct {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// controllerShare is the part of its machine that a controller plans to use as a broker. At the default target, two
-	// such machines can then carry the load of three.
+	// controllerShare is the part of its machine that a controller plans to use as a broker. The rest leaves room for
+	// Raft and for the other brokers' requests to the controllers.
 	controllerShare = 0.8
 
 	gp3Throughput = 125 << 20 // bytes per second, without --ebs-throughput
