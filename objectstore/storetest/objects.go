@@ -40,12 +40,19 @@ func overwrite(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 }
 
 func missingKey(sc *host.Scope, _ host.Host, s objectstore.Store) error {
+	return missingBesideOne(sc, s, "nothing", "there/is/on", "there/is/two", "not/here/either")
+}
+
+func missingDirectoryKey(sc *host.Scope, _ host.Host, s objectstore.Store) error {
+	return missingBesideOne(sc, s, "there", "there/is", "there/is/one/more")
+}
+
+// missingBesideOne checks keys that have no object, in a store that has only there/is/one.
+func missingBesideOne(sc *host.Scope, s objectstore.Store, keys ...string) error {
 	if err := put(sc, s, "there/is/one", content(1, 10)); err != nil {
 		return err
 	}
-	for _, key := range []string{
-		"nothing", "there", "there/is", "there/is/on", "there/is/two", "there/is/one/more", "not/here/either",
-	} {
+	for _, key := range keys {
 		if err := gone(sc, s, key); err != nil {
 			return err
 		}
@@ -116,7 +123,7 @@ func largeBody(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 	return create(sc, s, "large/object", pieces(p), p)
 }
 
-func keyCharacters(sc *host.Scope, _ host.Host, s objectstore.Store) error {
+func keyCharacters(sc *host.Scope, h host.Host, s objectstore.Store) error {
 	var keys []string
 	for c := byte(0x20); c < 0x7f; c++ {
 		if c != '/' && c != '\\' {
@@ -126,7 +133,8 @@ func keyCharacters(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 	long := strings.Repeat("k", objectstore.MaxKeyPart)
 	deep := strings.Repeat("directory/", (objectstore.MaxKey-objectstore.MaxPrefix)/10) + "deep"
 	keys = append(keys, "c/%2F", "c/%zz", "c/a b+c", "c/a..b", "l/"+long, deep)
-	for i, key := range keys {
+	err := spread(sc, h, len(keys), func(sc *host.Scope, i int) error {
+		key := keys[i]
 		if err := first(put(sc, s, key, content(i, 50)), holds(sc, s, key, content(i, 50))); err != nil {
 			return err
 		}
@@ -138,13 +146,17 @@ func keyCharacters(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 		if err != nil || len(page) != 1 || page[0] != (objectstore.Info{Key: key, Size: 50}) {
 			return fmt.Errorf("list %q: got %v, %v", key, page, err)
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	for _, key := range keys {
-		if err := first(s.Delete(sc, key), gone(sc, s, key)); err != nil {
-			return fmt.Errorf("delete %q: %w", key, err)
+	return spread(sc, h, len(keys), func(sc *host.Scope, i int) error {
+		if err := first(s.Delete(sc, keys[i]), gone(sc, s, keys[i])); err != nil {
+			return fmt.Errorf("delete %q: %w", keys[i], err)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func badKeys(sc *host.Scope, _ host.Host, s objectstore.Store) error {

@@ -20,6 +20,19 @@ func race(sc *host.Scope, h host.Host, fn func(sc *host.Scope, i int) error) err
 	return g.Wait()
 }
 
+// spread calls fn for 0 to n-1 on racers tasks. A case with hundreds of independent requests would otherwise take more
+// than a minute on a distant bucket.
+func spread(sc *host.Scope, h host.Host, n int, fn func(sc *host.Scope, i int) error) error {
+	return race(sc, h, func(sc *host.Scope, task int) error {
+		for i := task; i < n; i += racers {
+			if err := fn(sc, i); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 func putIfAbsentRace(sc *host.Scope, h host.Host, s objectstore.Store) error {
 	for round := range 5 {
 		key := fmt.Sprintf("race/%d/key", round)

@@ -11,13 +11,15 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
-func ranges(sc *host.Scope, _ host.Host, s objectstore.Store) error {
+func ranges(sc *host.Scope, h host.Host, s objectstore.Store) error {
 	for _, size := range [...]int{0, 1, 10, 5000, 1<<20 + 17} {
 		p, key := content(size, size), fmt.Sprintf("r/%d", size)
 		if err := put(sc, s, key, p); err != nil {
 			return err
 		}
-		for _, off := range [...]int{0, 1, size / 2, size - 1, size, size + 1, -1, -size, -size - 1, 1 << 40} {
+		offsets := [...]int{0, 1, size / 2, size - 1, size, size + 1, -1, -size, -size - 1, 1 << 40}
+		err := spread(sc, h, len(offsets), func(sc *host.Scope, i int) error {
+			off := offsets[i]
 			for _, n := range [...]int{0, 1, size - off, size - off + 1, -off, size} {
 				if n < 0 || n > size+1 {
 					continue
@@ -26,6 +28,10 @@ func ranges(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 					return fmt.Errorf("object of %d bytes: %d bytes at %d: %w", size, n, off, err)
 				}
 			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -69,15 +75,22 @@ var listKeys = [...]string{
 	"ba/c", "ba/c0", "c/d/e/f", "c/d/e/g", "c/d-e", "c/d0", "c/d/e0", "d", "zz/z",
 }
 
-func list(sc *host.Scope, _ host.Host, s objectstore.Store) error {
-	var all []objectstore.Info
-	for i, key := range listKeys {
-		if err := put(sc, s, key, content(i, i)); err != nil {
-			return err
-		}
-		all = append(all, objectstore.Info{Key: key, Size: int64(i)})
-	}
-	slices.SortFunc(all, func(a, b objectstore.Info) int { return strings.Compare(a.Key, b.Key) })
+// pathKeys have the same order as keys and as paths, like those of a data store.
+var pathKeys = [...]string{
+	"0a/x/1/7/01", "0a/x/1/7/02", "0a/x/10/7/01", "0a/x/2/1/01", "c/x/e/1", "c/x/e/2", "c/x/m", "c/x/s/1-2", "c/x/s/s-1",
+	"c/y/m", "w/x/1", "w/x/2", "w/y/1",
+}
+
+func list(sc *host.Scope, h host.Host, s objectstore.Store) error {
+	prefixes := []string{"", "0a/x/1/", "c/", "c/x/e/", "c/x/m", "c/x/s/", "q/", "w/x/"}
+	afters := []string{"", "0a/x/1/7/01", "0a/x/10/7/01", "5b/x/1", "c/x/e/0", "c/x/e/2", "c/x/~", "w/x/1", "w/y/1"}
+	// As in weir's own listings, a start lies under its prefix, and that prefix is a directory.
+	return listPages(sc, h, s, pathKeys[:], slices.DeleteFunc(combine(prefixes, afters), func(l listing) bool {
+		return l.after != "" && !strings.HasPrefix(l.after, l.prefix)
+	}))
+}
+
+func listFlat(sc *host.Scope, h host.Host, s objectstore.Store) error {
 	prefixes := []string{
 		"", "a", "a-", "b", "b/", "b/1", "b/10", "b/10/", "b/10/x", "c/d", "c/d/", "c/d/e/", "a/x", "q", "zz/",
 	}
@@ -85,16 +98,44 @@ func list(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 		"", "a", "a-b", "a-b/c", "a-b/c-d", "b", "b/", "b/1", "b/10/x", "b/10/y", "b0", "c/d/e", "c/d/zz", "zz/z",
 		"~",
 	}
+	return listPages(sc, h, s, listKeys[:], combine(prefixes, afters))
+}
+
+// listing is the arguments of a List, except for its limit.
+type listing struct{ prefix, after string }
+
+func combine(prefixes, afters []string) []listing {
+	var listings []listing
 	for _, prefix := range prefixes {
 		for _, after := range afters {
-			for _, limit := range []int{1, 3, 1000} {
-				if err := onePage(sc, s, all, prefix, after, limit); err != nil {
-					return err
-				}
-			}
+			listings = append(listings, listing{prefix, after})
 		}
 	}
-	_, err := s.List(sc, "", "", 0)
+	return listings
+}
+
+// listPages puts keys, and checks the first page of each listing.
+func listPages(sc *host.Scope, h host.Host, s objectstore.Store, keys []string, listings []listing) error {
+	var all []objectstore.Info
+	for i, key := range keys {
+		if err := put(sc, s, key, content(i, i)); err != nil {
+			return err
+		}
+		all = append(all, objectstore.Info{Key: key, Size: int64(i)})
+	}
+	slices.SortFunc(all, func(a, b objectstore.Info) int { return strings.Compare(a.Key, b.Key) })
+	err := spread(sc, h, len(listings), func(sc *host.Scope, i int) error {
+		for _, limit := range []int{1, 3, 1000} {
+			if err := onePage(sc, s, all, listings[i].prefix, listings[i].after, limit); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	_, err = s.List(sc, "", "", 0)
 	return first(is("list with limit 0", err, objectstore.ErrTerminal), allPages(sc, s, all))
 }
 
