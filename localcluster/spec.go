@@ -34,6 +34,7 @@ type Spec struct {
 	NoGossip bool
 	// StoreConfig makes the file for --objstore-config of one node, given the address it shall use for the store;
 	// nil means a folder that all nodes share. StoreAddr is where that store listens: each node has a proxy to it.
+	// Without StoreAddr the nodes reach the store directly, as HTTPS needs, and StoreConfig is given "".
 	StoreConfig func(addr string) string
 	StoreAddr   string
 	// Args are flags that cannot stand in a file, by node.
@@ -169,7 +170,7 @@ func (s *Spec) plan() ([]*Node, error) {
 		if !s.ClientProxies {
 			n.kafkaBehind = n.Kafka
 		}
-		if s.StoreConfig == nil {
+		if s.StoreConfig == nil || s.StoreAddr == "" {
 			n.store = ""
 		}
 	}
