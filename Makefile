@@ -237,8 +237,8 @@ jepsen: bin/versitygw ## run a real cluster under load and faults: make jepsen J
 soak: bin/versitygw ## check that a real cluster's metadata and bucket level off under retention: make soak SOAK_TIME=1h
 	$(INTEGRATION) -tags integration,soak -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
 
-stores: bin/versitygw bin/azurite-blob ## run the object store tests on versitygw, Azurite and the GCS and OSS mocks
-	$(INTEGRATION) ./objectstore/... ./internal/store/thanosstore
+stores: bin/versitygw bin/azurite-blob ## run the object store tests and weir check on versitygw, Azurite and the GCS and OSS mocks
+	$(INTEGRATION) ./objectstore/... ./internal/store/thanosstore ./cmd/weir/internal/storecheck
 
 cloudformation: bin/cfn-lint ## lint the CloudFormation template
 	bin/cfn-lint --include-checks I --regions us-east-1 eu-west-1 --template deploy/aws/weir.yaml

@@ -23,7 +23,7 @@ For a cluster with TLS and logins, see weir init --help.`
 
 // commandGroups are the sections of weir --help. The remaining commands are listed as additional ones.
 var commandGroups = []struct{ title, commands string }{
-	{"Run weir", "server init dev"},
+	{"Run weir", "check server init dev"},
 	{"Work with topics and queues", "topic produce consume group queue exchange vhost import"},
 	{"Manage clients and their access", "connection session user acl quota tenant"},
 	{"Operate a server or a cluster", "cluster broker config cost bill"},

@@ -50,6 +50,7 @@ var libraries = map[string][]string{
 	},
 
 	"github.com/twmb/franz-go/pkg/kmsg": {
+		"cmd/weir/internal/storecheck",
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio",
 		"internal/importwire", "broker/internal/messaging/testrig",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
@@ -59,6 +60,7 @@ var libraries = map[string][]string{
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},
 	"github.com/twmb/franz-go/pkg/kgo": {
+		"cmd/weir/internal/storecheck",
 		"cmd/weir/internal/migrate/clientprops", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
@@ -66,6 +68,7 @@ var libraries = map[string][]string{
 		"cmd/weir/internal/server", "cmd/weir/internal/tools", "cmd/weir/internal/devrun",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
+		"cmd/weir/internal/storecheck",
 		"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/devrun",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",

@@ -318,6 +318,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"cmd/weir/internal/server":  {level: 72, below: true},
 	"cmd/weir/internal/tools":   {level: 73, below: true},
 
+	"cmd/weir/internal/storecheck": {level: 71, below: true},
+
 	"": {level: 0}, // the root has only the module's documentation
 
 	"internal/harness/launch":  {level: 0},

@@ -14,6 +14,12 @@ import (
 // ErrNotAtomic is wrapped by the error of a store that cannot fence.
 var ErrNotAtomic = errors.New("its conditional writes (If-None-Match) are not atomic")
 
+// UpgradeAdvice is the remedy for ErrNotAtomic that applies to every use of a store.
+const UpgradeAdvice = "Upgrade the store's server (SeaweedFS 4.18 is atomic, 4.09 is not)"
+
+// Keys is the number of keys for which Check lets writers race.
+const Keys = rounds
+
 // Every start of a broker pays for the test: 32 small PUTs, in the time of two rounds.
 const (
 	rounds           = 8

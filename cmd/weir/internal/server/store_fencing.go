@@ -64,7 +64,7 @@ func (c *serverConfig) fencesIn(role storeRole) bool {
 }
 
 func (c *serverConfig) fencingRemedy(role storeRole) string {
-	const upgrade = "Upgrade the store's server (SeaweedFS 4.18 is atomic, 4.09 is not)"
+	const upgrade = fenceprobe.UpgradeAdvice
 	switch {
 	case role == previousWALStore:
 		return "Stop brokers gracefully, and remove --" + previousWALStoreFlag + " once all have restarted"

@@ -8,5 +8,7 @@ import (
 
 // Commands returns the commands that set up, simulate, measure and price a cluster.
 func Commands(clouds server.Clouds) []*cobra.Command {
-	return []*cobra.Command{initCommand(clouds), devCommand(), simCommand(), benchCommand(), costCommand()}
+	return []*cobra.Command{
+		checkCommand(clouds), initCommand(clouds), devCommand(), simCommand(), benchCommand(), costCommand(),
+	}
 }

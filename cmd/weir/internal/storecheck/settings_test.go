@@ -1,0 +1,81 @@
+package storecheck
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func lifecycleOf(status, filter, action string) map[string]string {
+	return map[string]string{"lifecycle": "<LifecycleConfiguration><Rule><ID>old</ID><Status>" + status +
+		"</Status><Filter>" + filter + "</Filter>" + action + "</Rule></LifecycleConfiguration>"}
+}
+
+func TestSettingsThatCostMoneyOrRecordsAreReported(t *testing.T) {
+	const (
+		expiry     = "<Expiration><Days>30</Days></Expiration>"
+		encryption = "X-Amz-Server-Side-Encryption"
+		locked     = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>" +
+			"<Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
+		versioned = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+	)
+	moveTo := func(class string) string {
+		return "<Transition><Days>30</Days><StorageClass>" + class + "</StorageClass></Transition>"
+	}
+	type values = map[string]string
+	for name, c := range map[string]struct {
+		documents, headers values
+		status             Status
+		want               string
+	}{
+		"nothing is readable": {want: "unknown  Versioning"},
+		"default retention": {
+			documents: values{"object-lock": locked}, status: Failed, want: "locked for 30 days in compliance mode",
+		},
+		"versioning": {
+			documents: values{"versioning": versioned, "versions": noVersions}, want: "warning  Versioning",
+		},
+		"hidden versioning": {headers: values{"X-Amz-Version-Id": "7"}, status: NotRemoved, want: "list-object-versions"},
+		"expiry":            {documents: lifecycleOf("Enabled", "", expiry), status: Failed, want: `Rule "old" deletes`},
+		"hidden expiry": {
+			headers: values{"X-Amz-Expiration": `expiry-date="Sun, 23 Dec 2035 00:00:00 GMT", rule-id="old"`},
+			status:  Failed, want: `Rule "old" deletes`,
+		},
+		"disabled expiry": {documents: lifecycleOf("Disabled", "", expiry), want: "ok       Lifecycle"},
+		"expiry elsewhere": {
+			documents: lifecycleOf("Enabled", "<Prefix>teams/</Prefix>", expiry), want: "ok       Lifecycle",
+		},
+		"expiry of a part": {
+			documents: lifecycleOf("Enabled", "<Prefix>team/wal/</Prefix>", expiry), want: "warning  Lifecycle",
+		},
+		"expiry by a tag": {
+			documents: lifecycleOf("Enabled", "<Tag><Key>k</Key><Value>v</Value></Tag>", expiry), want: "ok       Lifecycle",
+		},
+		"archive":           {documents: lifecycleOf("Enabled", "", moveTo("GLACIER")), status: Failed, want: "cannot read"},
+		"infrequent access": {documents: lifecycleOf("Enabled", "", moveTo("STANDARD_IA")), want: "warning  Lifecycle"},
+		"SSE-S3":            {headers: values{encryption: "AES256"}, want: "SSE-S3, which has no fee"},
+		"SSE-KMS":           {headers: values{encryption: "aws:kms"}, want: "3 USD for a million"},
+		"a Bucket Key": {
+			headers: values{encryption: "aws:kms", encryption + "-Bucket-Key-Enabled": "true"}, want: "and a Bucket Key",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := startBucket(t, withSettings(c.documents, c.headers))
+			status, report := b.check(t.Context())
+			require.Equal(t, c.status, status, report)
+			require.Contains(t, report, c.want)
+			require.Empty(t, b.leftovers())
+			require.Equal(t, c.documents["object-lock"] != "", len(b.writes) == 0, "only a lock prevents all writes")
+		})
+	}
+}
+
+func TestTheExpectedLatencyAddsHalfOfTheBudgetsInterval(t *testing.T) {
+	const ms = time.Millisecond
+	near := expectLatency(30*ms, 80*ms, 100*ms)
+	require.Equal(t, ok, near.grade)
+	require.Contains(t, near.text, "30 ms on a quiet broker,\nand of 80 ms to 130 ms on a busy one")
+	require.Equal(t, warning, expectLatency(250*ms, 900*ms, 100*ms).grade)
+}

@@ -1,0 +1,108 @@
+package s3store
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+
+	"github.com/weirmq/weir/host"
+)
+
+// Region returns the region for which requests are signed: the configured one, or else the one that the server names.
+func (s *Store) Region(sc *host.Scope) (string, error) {
+	region, err := s.core.GetBucketLocation(sc, s.bucket)
+	return region, withCode(err)
+}
+
+// KeepsVersions reports whether versioning is enabled or suspended. In both states a delete leaves something behind.
+// It needs s3:GetBucketVersioning.
+func (s *Store) KeepsVersions(sc *host.Scope) (bool, error) {
+	config, err := s.core.GetBucketVersioning(sc, s.bucket)
+	if minio.ToErrorResponse(err).Code == "VersioningNotConfigured" { // versitygw without a directory for versions
+		return false, nil
+	}
+	return config.Enabled() || config.Suspended(), withCode(err)
+}
+
+// ObjectLock is a bucket's Object Lock configuration.
+type ObjectLock struct {
+	Enabled bool
+	// Retention is the default for new objects, such as "30 days in compliance mode", or "" if there is none.
+	Retention string
+}
+
+// ObjectLock needs s3:GetBucketObjectLockConfiguration.
+func (s *Store) ObjectLock(sc *host.Scope) (ObjectLock, error) {
+	status, mode, validity, unit, err := s.core.GetObjectLockConfig(sc, s.bucket)
+	if minio.ToErrorResponse(err).Code == "ObjectLockConfigurationNotFoundError" {
+		return ObjectLock{}, nil
+	}
+	lock := ObjectLock{Enabled: status == "Enabled"}
+	if validity != nil && *validity > 0 {
+		lock.Retention = strings.ToLower(fmt.Sprintf("%d %s in %s mode", *validity, *unit, *mode))
+	}
+	return lock, withCode(err)
+}
+
+// LifecycleRule is what an enabled rule does to the objects under its prefix.
+type LifecycleRule struct {
+	ID, Prefix      string
+	Expires         bool   // it deletes current objects
+	ExpiresVersions bool   // it deletes noncurrent versions
+	StorageClass    string // to which it moves current objects last, or ""
+}
+
+// LifecycleRules returns the enabled rules, except those that select by tags, which weir's objects do not have. It
+// needs s3:GetLifecycleConfiguration.
+func (s *Store) LifecycleRules(sc *host.Scope) ([]LifecycleRule, error) {
+	config, err := s.core.GetBucketLifecycle(sc, s.bucket)
+	if minio.ToErrorResponse(err).Code == "NoSuchLifecycleConfiguration" {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, withCode(err)
+	}
+	var rules []LifecycleRule
+	for _, rule := range config.Rules {
+		if rule.Status == "Enabled" && rule.RuleFilter.Tag.IsEmpty() && len(rule.RuleFilter.And.Tags) == 0 {
+			rules = append(rules, summarize(rule))
+		}
+	}
+	return rules, nil
+}
+
+func summarize(rule lifecycle.Rule) LifecycleRule {
+	return LifecycleRule{
+		ID:              rule.ID,
+		Prefix:          cmp.Or(rule.RuleFilter.Prefix, rule.RuleFilter.And.Prefix, rule.Prefix),
+		Expires:         !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull(),
+		ExpiresVersions: !rule.NoncurrentVersionExpiration.IsDaysNull(),
+		StorageClass:    rule.Transition.StorageClass,
+	}
+}
+
+// Treatment is what the bucket has done with one object. It shows the effect of settings that the credentials may not
+// read.
+type Treatment struct {
+	Encryption string // AES256, aws:kms, aws:kms:dsse, or "" if the server names none
+	BucketKey  bool
+	Versioned  bool
+	ExpiryRule string // the id of the lifecycle rule that will delete the object, or ""
+}
+
+// Treatment needs only the right to read the object.
+func (s *Store) Treatment(sc *host.Scope, key string) (Treatment, error) {
+	info, err := s.core.StatObject(sc, s.bucket, key, s.readOptions())
+	return Treatment{
+		Encryption: info.Metadata.Get("X-Amz-Server-Side-Encryption"),
+		BucketKey:  strings.EqualFold(info.Metadata.Get("X-Amz-Server-Side-Encryption-Bucket-Key-Enabled"), "true"),
+		Versioned:  info.VersionID != "" && info.VersionID != "null",
+		ExpiryRule: info.ExpirationRuleID,
+	}, withCode(err)
+}
+
+// withCode adds the server's error code, if err has one.
+func withCode(err error) error { return describe(minio.ToErrorResponse(err), err) }
