@@ -42,7 +42,11 @@ func (s *Store) ObjectLock(sc *host.Scope) (ObjectLock, error) {
 	}
 	lock := ObjectLock{Enabled: status == "Enabled"}
 	if validity != nil && *validity > 0 {
-		lock.Retention = strings.ToLower(fmt.Sprintf("%d %s in %s mode", *validity, *unit, *mode))
+		units := unit.String()
+		if *validity == 1 {
+			units = strings.TrimSuffix(units, "S")
+		}
+		lock.Retention = strings.ToLower(fmt.Sprintf("%d %s in %s mode", *validity, units, *mode))
 	}
 	return lock, withCode(err)
 }

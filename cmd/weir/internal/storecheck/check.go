@@ -72,8 +72,8 @@ type checker struct {
 	hasWritten  bool
 	versioning  versioning
 	cannotFence bool
-	localDir    string // of the local cluster; "" until there is one
-	nodeUsage   map[int]usage
+	localDir    string          // of the local cluster; "" until there is one
+	nodeMetrics map[int]metrics // the latest of each of its nodes
 }
 
 // Run checks a store and prints the report. When ctx ends, it stops the check and cleans up. An error means that the
@@ -98,7 +98,7 @@ func newChecker(cfg Config) (*checker, error) {
 			(*checker).reach, (*checker).readObjectLock, (*checker).probe, (*checker).readSettings, (*checker).raceWrites,
 			(*checker).runSuite, (*checker).timeRequests, (*checker).runCluster,
 		},
-		suite: wholeSuite(), settle: 2 * time.Second, nodeUsage: map[int]usage{},
+		suite: wholeSuite(), settle: 2 * time.Second, nodeMetrics: map[int]metrics{},
 	}
 	if prefix := strings.Trim(cfg.File.Prefix, "/"); prefix != "" {
 		c.userPrefix = prefix + "/"

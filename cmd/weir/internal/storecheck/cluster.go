@@ -14,8 +14,9 @@ import (
 	"github.com/weirmq/weir/localcluster"
 )
 
-// The nodes of the local cluster. Node 1 is its controller.
+// The nodes of the local cluster.
 const (
+	controller   = 1
 	killedBroker = 2
 	frozenBroker = 3
 	steadyBroker = 4
@@ -27,6 +28,8 @@ const (
 	uploadAge = 2 * time.Second
 	// recoveryTimeout is many times the lease, after which a failover begins.
 	recoveryTimeout = 45 * time.Second
+
+	failoverRemedy = "Use another store, and send this report to weir's maintainers, because the fault may be weir's."
 )
 
 // runCluster kills one broker and freezes another under load, and verifies every record.
@@ -40,14 +43,18 @@ func (c *checker) runCluster(sc *host.Scope) bool {
 		return false
 	}
 	summary, err := c.exercise(sc, cluster)
-	c.stopCluster(cluster)
+	c.noteMetrics(cluster)
+	stopCluster(cluster)
 	switch {
 	case errors.Is(err, errWrongRecords):
-		c.report.add(finding{
-			grade: failed, subject: "Failover", cause: err,
-			remedy: "Use another store, and send this report to weir's maintainers, because the fault may be weir's.",
-		})
+		c.report.add(finding{grade: failed, subject: "Failover", cause: err, remedy: failoverRemedy})
 		return false
+	case err != nil && c.nodeMetrics[controller].hasOfflinePartitions():
+		// A broker that finds a loss takes the partition offline, so the load itself sees only a timeout.
+		return c.fail(sc, finding{
+			grade: failed, subject: "Failover", text: "Partitions have stayed offline.",
+			cause: errors.Join(err, lastComplaints(cluster)), remedy: failoverRemedy,
+		})
 	case err != nil:
 		return c.fail(sc, finding{
 			grade: undecided, subject: "Failover", cause: errors.Join(err, lastComplaints(cluster)),
@@ -104,7 +111,7 @@ func (c *checker) exercise(ctx context.Context, cluster *localcluster.Cluster) (
 		return "", fmt.Errorf("before the first fault: %w", err)
 	}
 
-	c.readUsage(ctx, cluster.Nodes()[killedBroker-1])
+	c.noteMetrics(cluster)
 	afterKill, err := failOver(ctx, load, killedBroker, cluster.Kill)
 	if err == nil {
 		err = load.runFor(ctx, loadTime)
@@ -160,13 +167,20 @@ func await(ctx context.Context, problem string, done func(context.Context) bool)
 	return nil
 }
 
-// stopCluster kills the nodes, because a drain would only write more objects.
-func (c *checker) stopCluster(cluster *localcluster.Cluster) {
-	for i, status := range cluster.Status() {
-		if status.Phase == localcluster.Ready {
-			c.readUsage(c.root, cluster.Nodes()[i])
+// noteMetrics reads those of the running nodes. If one does not respond, the price lacks its latest requests.
+func (c *checker) noteMetrics(cluster *localcluster.Cluster) {
+	for _, node := range cluster.Status() {
+		if node.Phase != localcluster.Ready {
+			continue
+		}
+		if values, err := scrape(c.root, node.HTTP); err == nil {
+			c.nodeMetrics[node.ID] = values
 		}
 	}
+}
+
+// stopCluster kills the nodes, because a drain would only write more objects.
+func stopCluster(cluster *localcluster.Cluster) {
 	for _, id := range cluster.Running() {
 		_ = cluster.Kill(id) // it may have ended meanwhile
 	}

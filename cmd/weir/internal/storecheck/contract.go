@@ -133,9 +133,13 @@ func (c *checker) runSuite(sc *host.Scope) bool {
 		return nil
 	})
 	if err := cmp.Or(errors.Join(failures[:len(required)]...), err, sc.Err()); err != nil {
+		remedy := contractRemedy
+		if c.versioning == versioningOn { // versitygw takes a delete marker for an object when it checks a condition
+			remedy = "Try a bucket without versioning. " + contractRemedy
+		}
 		return c.fail(sc, finding{
 			grade: failed, subject: "Conformance", text: "The store does not behave as weir needs:", cause: err,
-			remedy: contractRemedy,
+			remedy: remedy,
 		})
 	}
 	c.report.pass("Conformance", "The store passes the %d cases of reads, writes, listings and deletes that weir needs.",

@@ -13,6 +13,7 @@
 //	cluster.go   a local cluster that loses brokers
 //	load.go      its producer and consumer
 //	ledger.go    what was acknowledged, and the comparison with what was read
+//	metrics.go   what its nodes count
 //	price.go     what the check has cost
 //	cleanup.go   the removal of what it wrote
 //

@@ -127,7 +127,7 @@ func newTestChecker(t *testing.T, h *oshost.Host, text string, steps ...step) (*
 func refuse(w http.ResponseWriter, r *http.Request, code, message string) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	w.WriteHeader(http.StatusForbidden)
-	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
+	_, _ = fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
 }
 
 // denying refuses the requests that match.

@@ -100,7 +100,7 @@ func TestTheBinaryNoticesAStoreThatDropsWALObjects(t *testing.T) {
 	})
 	status, report := runWeir(t, b.config(), func(*os.Process) {})
 	require.Equal(t, Failed, status, report)
-	require.Contains(t, report, errWrongRecords.Error())
+	require.Contains(t, report, "Partitions have stayed offline")
 	require.Empty(t, b.leftovers())
 }
 

@@ -19,7 +19,7 @@ weir server --objstore-config. Run the check where the brokers will run, and wit
 
 The check reads the bucket's settings, races conditional writes, runs the conformance suite, and times
 PUTs and GETs. It then starts a local cluster on the store, kills one broker and freezes another under
-load, and verifies every record. That takes up to two minutes, and about 0.02 USD of requests on S3.
+load, and verifies every record. That takes up to two minutes, and about 0.01 USD of requests on S3.
 
 It writes only under a new random prefix, so a running cluster may use the same bucket. It removes that
 prefix at the end, and also after Ctrl-C. The report contains no credentials.
