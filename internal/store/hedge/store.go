@@ -57,17 +57,17 @@ func (s *Store) GetRange(sc *host.Scope, key string, off int64, dst []byte) erro
 	if sc == nil {
 		return s.Store.GetRange(sc, key, off, dst)
 	}
-	data, err := s.ReadRange(sc, key, off, int64(len(dst)))
+	data, err := s.ReadRange(sc, key, off, len(dst), func(size int) []byte { return make([]byte, size) })
 	copy(dst, data)
 	return err
 }
 
-// ReadRange is GetRange without a copy: it returns the buffer of the attempt that has won. Each attempt has its own,
-// because a loser outlives the call.
-func (s *Store) ReadRange(sc *host.Scope, key string, off, size int64) ([]byte, error) {
-	r := &race{h: s.h, policy: &s.policy, latencies: &s.policy.gets, size: size}
+// ReadRange is GetRange without a copy: it returns the buffer of the attempt that has won. Each attempt allocates
+// its own, because a loser outlives the call.
+func (s *Store) ReadRange(sc *host.Scope, key string, off int64, size int, allocate func(int) []byte) ([]byte, error) {
+	r := &race{h: s.h, policy: &s.policy, latencies: &s.policy.gets, size: int64(size)}
 	r.send = func(sc *host.Scope) ([]byte, error) {
-		buf := make([]byte, size)
+		buf := allocate(size)
 		return buf, s.Store.GetRange(sc, key, off, buf)
 	}
 	return r.run(sc)

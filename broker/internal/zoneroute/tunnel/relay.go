@@ -49,8 +49,9 @@ var errChecksum = errors.New("the checksum does not match")
 // the segments directly, and the receiver drops the duplicates. So a fault of the store costs time and money, but never
 // bytes (rule 102). Mux.mu guards the relay, and is not held during a PUT or a GET.
 type relay struct {
-	m     *Mux
-	store *hedge.Store
+	m       *Mux
+	store   *hedge.Store
+	buffers bufferPool
 
 	open      []*peerRange // the next object
 	openBytes int
@@ -160,6 +161,7 @@ func (r *relay) send(sc *host.Scope, sequence uint64, ranges []*peerRange, size 
 	defer cancel()
 	key := zone.RelayKey(r.m.cluster, r.m.self.Epoch, sequence)
 	putErr := r.put(sc, key, object)
+	r.buffers.put(object) // hedges that are still running can no longer read it
 	notices := host.NewGroup(r.m.h, sc)
 	for _, part := range ranges {
 		notices.Go("tunnel.notify", func(sc *host.Scope) error {
@@ -184,7 +186,7 @@ func (r *relay) wireSize(data []byte) int64 {
 
 // layOut returns the bytes of an object, and fills in the notices.
 func (r *relay) layOut(sequence uint64, ranges []*peerRange, size int) []byte {
-	object := make([]byte, 0, size)
+	object := r.buffers.get(size)[:0]
 	for _, part := range ranges {
 		var messages []message
 		for _, l := range part.links {
@@ -205,7 +207,8 @@ func (r *relay) layOut(sequence uint64, ranges []*peerRange, size int) []byte {
 func (r *relay) put(sc *host.Scope, key string, object []byte) error {
 	r.m.cfg.Memory.Add(int64(len(object)))
 	defer r.m.cfg.Memory.Add(-int64(len(object)))
-	err := r.store.PutIfAbsent(sc, key, objectstore.BytesBody(object))
+	body := summedBody{Body: objectstore.BytesBody(object), sum: crc32.Checksum(object, castagnoli)}
+	err := r.store.PutIfAbsent(sc, key, body)
 	if errors.Is(err, objectstore.ErrExists) {
 		return nil // an earlier attempt; the readers verify the bytes
 	}
@@ -242,7 +245,8 @@ func (r *relay) serveNotice(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte
 		return nil, refuse("the broker is starting")
 	}
 	key := zone.RelayKey(r.m.cluster, n.epoch, n.sequence)
-	encoded, err := r.store.ReadRange(sc, key, n.offset, n.length) // the streams' credit covers its memory
+	encoded, err := r.store.ReadRange(sc, key, n.offset, int(n.length), r.buffers.get) // the streams' credit covers it
+	defer r.buffers.put(encoded)                                                       // decoding copies the segments
 	if err == nil && crc32.Checksum(encoded, castagnoli) != n.checksum {
 		err = errChecksum
 	}
