@@ -19,6 +19,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/storetest"
 )
 
@@ -96,7 +97,7 @@ func TestTheVerdictNamesTheFaultAndNothingIsLeft(t *testing.T) {
 	}{
 		"a good store": {
 			noQuirk, []step{(*checker).raceWrites, listingCases, (*checker).timeRequests}, Passed,
-			[]string{"never had two winners", "8 MiB", "expect a median acknowledgement", "USD", "The store passes.\n"},
+			[]string{"never had two winners", "8 MiB", "expect a median acknowledgement", "USD", "The store passes."},
 		},
 		"wrong keys": {wrongKeys, nil, NoVerdict, []string{"check access_key and secret_key", "wrote no object"}},
 		"no deletes": {denying(isDelete), nil, Failed, []string{"refuses deletes", "s3:DeleteObject", "wrote no object"}},
@@ -239,4 +240,14 @@ func TestNoSourceOfCredentialsReachesTheReport(t *testing.T) {
 	r := newReport(io.Discard, file, []string{"AWS_SESSION_TOKEN=Planted3", "AWS_REGION=kept"})
 	require.Equal(t, "kept REDACTED REDACTED REDACTED Credential=REDACTED, ?sig=REDACTED&kept",
 		r.redact("kept Planted1 Planted2== Planted3 Credential=Planted4/s3, ?sig=Planted5&kept"))
+}
+
+func TestAPrefixWithAClusterGetsNoKeysThatCouldBreakItsListings(t *testing.T) {
+	b := startBucket(t, rewritingListings(inPathOrder))
+	const marker = "team/clusters/1/marker"
+	require.NoError(t, b.direct.Put(b.host.Root(), marker, objectstore.BytesBody(nil)))
+	status, report := b.check(t.Context(), listingCases)
+	require.Equal(t, Passed, status, report)
+	require.Contains(t, report, "unknown  Key names")
+	require.NotContains(t, report, "warning  Key names")
 }

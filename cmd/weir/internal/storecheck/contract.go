@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	storebucket "github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/internal/store/fenceprobe"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/storetest"
@@ -116,10 +117,27 @@ type suite struct{ core, flatKeys []storetest.Case }
 
 func wholeSuite() suite { return suite{storetest.CoreCases(), storetest.FlatKeyCases()} }
 
+// mayHoldCluster reports whether the user's prefix is the data store or the WAL store of a cluster, or cannot be listed.
+func (c *checker) mayHoldCluster(sc *host.Scope) bool {
+	store := objectstore.WithRetry(c.h, c.meter, briefRetries)
+	return slices.ContainsFunc([]string{storebucket.Prefix, storebucket.WALPrefix}, func(marks string) bool {
+		found, err := store.List(sc, c.userPrefix+marks, "", 1)
+		return err != nil || len(found) > 0
+	})
+}
+
 // runSuite runs the conformance cases at the same time, because they mostly wait for the store.
 func (c *checker) runSuite(sc *host.Scope) bool {
 	required := c.suite.core
 	cases := slices.Concat(required, c.suite.flatKeys)
+	// In a store that treats keys as paths, the keys of those cases would break the cluster's listings of its prefix.
+	if c.mayHoldCluster(sc) {
+		cases = required
+		c.report.add(finding{
+			grade: unknown, subject: "Key names",
+			text: "The check skips the cases with unusual keys, because a cluster may be using this prefix.",
+		})
+	}
 	failures := make([]error, len(cases))
 	err := fanout.Each(sc, c.h, len(cases), len(cases), func(sc *host.Scope, i int) error {
 		retries := patientRetries

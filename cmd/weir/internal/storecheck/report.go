@@ -132,6 +132,9 @@ func (r *report) conclude(interrupted, walStoreOnly bool) Status {
 	if r.counts[warning] > 0 && (status == Passed || status == VolumeWALOnly) {
 		text += " Read the warnings above."
 	}
+	if r.counts[unknown] > 0 && (status == Passed || status == VolumeWALOnly) {
+		text += " Verify by other means what is marked unknown above."
+	}
 	if r.counts[leftover] > 0 {
 		text += " Remove what the check has left."
 		status = cmp.Or(status, NotRemoved)

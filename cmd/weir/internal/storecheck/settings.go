@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	storebucket "github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/objectstore/s3store"
 )
 
@@ -186,12 +188,21 @@ func judgeRule(rule s3store.LifecycleRule, prefix string) finding {
 	switch {
 	case strings.HasPrefix(prefix, rule.Prefix):
 		return f
-	case strings.HasPrefix(rule.Prefix, prefix): // it may be meant for the keys of another program
-		f.grade = warning
-		f.text += fmt.Sprintf(" It applies only to keys that begin with %q.", rule.Prefix)
+	case strings.HasPrefix(rule.Prefix, prefix) && mayBeginKey(strings.TrimPrefix(rule.Prefix, prefix)):
+		f.text += fmt.Sprintf(" It applies to keys that begin with %q, as some of weir's do.", rule.Prefix)
 		return f
 	}
 	return finding{}
+}
+
+// hashedKeyStart matches what the key of a data object can begin with: its hash has eight hexadecimal digits.
+var hashedKeyStart = regexp.MustCompile(`^([0-9a-f]{0,8}$|[0-9a-f]{8}/)`)
+
+// mayBeginKey reports whether the key of an object that a cluster needs can begin with start.
+func mayBeginKey(start string) bool {
+	overlaps := func(dir string) bool { return strings.HasPrefix(dir, start) || strings.HasPrefix(start, dir) }
+	dirs := []string{storebucket.Prefix, storebucket.WALPrefix, "wal/"}
+	return hashedKeyStart.MatchString(start) || slices.ContainsFunc(dirs, overlaps)
 }
 
 func judgeEncryption(sample s3store.Treatment, readErr error) finding {

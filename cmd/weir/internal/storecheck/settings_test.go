@@ -30,6 +30,7 @@ func TestSettingsThatCostMoneyOrRecordsAreReported(t *testing.T) {
 		want               string
 	}{
 		"nothing is readable": {want: "unknown  Versioning"},
+		"the verdict says so": {want: "The store passes. Verify by other means what is marked unknown above."},
 		"default retention": {
 			documents: values{"object-lock": locked}, status: Failed, want: "locked for 30 days in compliance mode",
 		},
@@ -46,8 +47,14 @@ func TestSettingsThatCostMoneyOrRecordsAreReported(t *testing.T) {
 		"expiry elsewhere": {
 			documents: lifecycleOf("Enabled", "<Prefix>teams/</Prefix>", expiry), want: "ok       Lifecycle",
 		},
-		"expiry of a part": {
-			documents: lifecycleOf("Enabled", "<Prefix>team/wal/</Prefix>", expiry), want: "warning  Lifecycle",
+		"expiry of the WALs": {
+			documents: lifecycleOf("Enabled", "<Prefix>team/wal/</Prefix>", expiry), status: Failed, want: "some of weir's",
+		},
+		"expiry of some hashes": {
+			documents: lifecycleOf("Enabled", "<Prefix>team/2027</Prefix>", expiry), status: Failed, want: "some of weir's",
+		},
+		"expiry of a neighbour": {
+			documents: lifecycleOf("Enabled", "<Prefix>team/logs/</Prefix>", expiry), want: "ok       Lifecycle",
 		},
 		"expiry by a tag": {
 			documents: lifecycleOf("Enabled", "<Tag><Key>k</Key><Value>v</Value></Tag>", expiry), want: "ok       Lifecycle",
