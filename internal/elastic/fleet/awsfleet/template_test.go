@@ -179,7 +179,9 @@ type groupProperties struct {
 	NewInstancesProtectedFromScaleIn bool  `json:",string"`
 	MixedInstancesPolicy             struct {
 		InstancesDistribution struct{ OnDemandPercentageAboveBaseCapacity string }
-		LaunchTemplate        struct{ Overrides []struct{ InstanceType string } }
+		LaunchTemplate        struct {
+			Overrides []struct{ InstanceType string }
+		}
 	}
 }
 
