@@ -342,6 +342,9 @@ verify-dev-run: build bin/python-example ## verify: weir dev run with the exampl
 bench-messaging: bin/mosquitto bin/elasticmq/pom.xml bin/rabbitmq bin/perftest/pom.xml ## measure the other protocols beside their usual servers; one of them: BENCH='-bench SQS'
 	$(MESSAGING) -run '^$$' -bench . -skip Compare -benchtime 1x $(BENCH)
 
+bench-routed-cpu: ## measure the brokers' CPU time for each MiB on a routed cluster with TLS
+	cd clients && $(GO) test -tags integration,kafka -run '^$$' -bench RoutedCPU -benchtime 1x ./zones $(BENCH)
+
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
 	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
 

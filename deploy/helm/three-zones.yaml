@@ -8,7 +8,7 @@ controller:
   cpu: 1500m
   nodeSelector: {eks.amazonaws.com/capacityType: ON_DEMAND}
   # 80% of the brokers' capacity.
-  settings: {capacity: 276MiB}
+  settings: {capacity: 298MiB}
   topologySpreadConstraints:
     - topologyKey: topology.kubernetes.io/zone
       maxSkew: 1
@@ -24,7 +24,7 @@ broker:
   # Where the autoscaler's pods run while there are no spot nodes.
   nodeSelector: {eks.amazonaws.com/capacityType: ON_DEMAND}
   # What one pod can send in a second; see Capacity in docs/operate/scaling.md.
-  settings: {capacity: 345MiB}
+  settings: {capacity: 372MiB}
 
 autoscaling:
   enabled: true

@@ -3,7 +3,8 @@ package machine
 import "time"
 
 // CPUPerMiB is the brokers' CPU time for each MiB that is produced, routed between zones and consumed once, with TLS.
-const CPUPerMiB = 25 * time.Millisecond
+// BenchmarkRoutedCPU in clients/zones measures it.
+const CPUPerMiB = 21 * time.Millisecond
 
 // sentPerProduced is the bytes that brokers send for each produced byte in the workload of CPUPerMiB. One copy each
 // goes to the WAL, to a data object and to the consumer. In three zones, two thirds of the records also pass through a
