@@ -117,7 +117,7 @@ type suite struct{ core, flatKeys []storetest.Case }
 
 func wholeSuite() suite { return suite{storetest.CoreCases(), storetest.FlatKeyCases()} }
 
-// mayHoldCluster reports whether the user's prefix is the data store or the WAL store of a cluster, or cannot be listed.
+// mayHoldCluster reports whether the user's prefix is a cluster's data store or WAL store, or cannot be listed.
 func (c *checker) mayHoldCluster(sc *host.Scope) bool {
 	store := objectstore.WithRetry(c.h, c.meter, briefRetries)
 	return slices.ContainsFunc([]string{storebucket.Prefix, storebucket.WALPrefix}, func(marks string) bool {
