@@ -47,9 +47,10 @@
 //  4. Above MAX, the zones go short by equal numbers.
 //
 // A zone's minimum is two brokers. It is one if no WAL there is on a volume, and the zone has an on-demand broker that
-// will stay: one outside the fleet, or an instance in a zone without a spot pool. Brokers report whether they are on
-// demand, and one that has not, or that runs an older release, does not count. While any zone's minimum is one, the
-// cluster must also be able to carry the forecast without its largest broker, at the full capacity of the others.
+// will stay. That is one outside the fleet. In a zone that has neither a broker outside the fleet nor a spot pool, it
+// is enough that all instances are on demand. Brokers report whether they are, and one that runs an older release does
+// not count. While any zone's minimum is one, the cluster must also be able to carry the forecast without its largest
+// broker, at the full capacity of the others.
 //
 // Spot fallback and the cooldown apply to each zone. A surplus broker stays while another zone waits for launches.
 //

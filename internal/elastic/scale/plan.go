@@ -118,7 +118,7 @@ func (p *Planner) uncertain() string {
 		switch {
 		case b.Stalled:
 			return fmt.Sprintf("the uploads of broker %d are stalled", b.ID)
-		case !b.Reported && !b.Empty:
+		case isAwaited(b):
 			return fmt.Sprintf("broker %d has not reported its load", b.ID)
 		}
 	}
@@ -132,6 +132,9 @@ func (p *Planner) uncertain() string {
 	}
 	return ""
 }
+
+// isAwaited reports whether a broker may have load, and has not reported it.
+func isAwaited(b load.Broker) bool { return !b.Reported && !b.Empty }
 
 // maxUnmeasuredShare lets the fleet shrink while topics are being created. It is within scaleInMargin.
 const maxUnmeasuredShare = 0.04

@@ -27,9 +27,14 @@ func (p *Planner) oneSuffices(s *section, pack *packing) bool {
 	if p.view.HasVolumes[s.zone] {
 		return false
 	}
-	onDemand := func(b load.Broker) bool { return b.Rack == s.zone && b.ObjectWAL && b.OnDemand }
-	if slices.ContainsFunc(pack.outside, onDemand) {
-		return true
+	inZone := func(b load.Broker) bool { return b.Rack == s.zone }
+	onDemand := func(b load.Broker) bool {
+		// Otherwise one late load report would launch an instance. Nothing is drained until that report arrives.
+		return inZone(b) && b.ObjectWAL && (b.OnDemand || isAwaited(b))
+	}
+	// A broker outside the fleet fills a minimum of one by itself, so all instances could be drained from beside it.
+	if slices.ContainsFunc(pack.outside, inZone) {
+		return slices.ContainsFunc(pack.outside, onDemand)
 	}
 	// Beside a spot pool, an on-demand instance stays only until a spot instance replaces it.
 	if slices.ContainsFunc(s.pools, func(pool fleet.Pool) bool { return pool.Market == fleet.Spot }) {

@@ -43,6 +43,10 @@ func TestAZoneKeepsOneBrokerOnlyIfThatIsSafe(t *testing.T) {
 			r.machines = nil
 			r.noSpot = true
 		}, [3]int{1, 1, 1}},
+		"only on-demand pools beside a spot broker": {func(r *region) {
+			r.machines[1].OnDemand = false
+			r.noSpot = true
+		}, [3]int{1, 2, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := leanRegion(t, Config{Max: 30})
@@ -66,6 +70,20 @@ func TestAZoneThatLosesItsOnlyBrokerGetsTwoUntilItReturns(t *testing.T) {
 	r.machines = slices.Insert(r.machines, 2, only)
 	r.run(10 * time.Minute)
 	r.expect([3]int{1, 1, 1}, evenly)
+}
+
+func TestALateLoadReportLaunchesNothing(t *testing.T) {
+	r := leanRegion(t, Config{Max: 30})
+	r.offer(30)
+	r.run(10 * time.Minute)
+	late := r.machines[1]
+	late.Reported = false
+	late.OnDemand = false
+	r.run(10 * time.Second)
+	late.Reported = true
+	late.OnDemand = true
+	r.run(10 * time.Minute)
+	require.Zero(t, r.launched)
 }
 
 func TestAZoneKeepsTwoInstancesWhileOneRunsAnOlderRelease(t *testing.T) {
