@@ -7,25 +7,37 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
-// bufferPool recycles the memory of relay objects, by sizes that are powers of two. Allocating one buffer for each PUT
-// and GET would cost a busy broker more CPU, in page faults and garbage collections, than their checksums do.
+// sizeStepBits gives buffers eight sizes for each doubling, so that one wastes less than an eighth. A full object is a
+// little larger than a power of two, and would waste half of the next one.
+const sizeStepBits = 3
+
+// bufferPool recycles the memory of relay objects. Allocating one buffer for each PUT and GET would cost a busy broker
+// more CPU, in page faults and garbage collections, than their checksums do.
 type bufferPool struct {
-	classes [bits.UintSize]sync.Pool // class i holds *[]byte with a capacity of 1<<i
+	classes [bits.UintSize << sizeStepBits]sync.Pool // of *[]byte; see sizeClass
+}
+
+// sizeClass returns the capacity of a buffer for size bytes, and the index of its pool.
+func sizeClass(size int) (capacity, class int) {
+	last := max(size, 1) - 1
+	shift := max(0, bits.Len(uint(last))-sizeStepBits-1)
+	steps := last>>shift + 1
+	return steps << shift, shift<<sizeStepBits + steps
 }
 
 // get returns size bytes with any content.
 func (p *bufferPool) get(size int) []byte {
-	class := bits.Len(uint(max(size, 1) - 1))
+	capacity, class := sizeClass(size)
 	if buf, ok := p.classes[class].Get().(*[]byte); ok {
 		return (*buf)[:size]
 	}
-	return make([]byte, size, 1<<class)
+	return make([]byte, size, capacity)
 }
 
-// put takes back a buffer that nobody uses any more.
+// put takes back a buffer that nobody uses any more. One that append has grown may fit no class, and is dropped.
 func (p *bufferPool) put(buf []byte) {
-	if cap(buf) > 0 {
-		p.classes[bits.Len(uint(cap(buf)))-1].Put(&buf)
+	if capacity, class := sizeClass(cap(buf)); capacity == cap(buf) {
+		p.classes[class].Put(&buf)
 	}
 }
 

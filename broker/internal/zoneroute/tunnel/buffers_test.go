@@ -13,8 +13,8 @@ func TestARecycledBufferHasTheRequestedSize(t *testing.T) {
 		for _, size := range rapid.SliceOf(rapid.IntRange(0, 5000)).Draw(t, "sizes") {
 			buf := pool.get(size)
 			require.Len(t, buf, size)
-			require.LessOrEqual(t, cap(buf), 4*size+1)
-			pool.put(append(buf, 0)) // which may have grown to any capacity
+			require.LessOrEqual(t, cap(buf), max(1, size+size/8))
+			pool.put(append(buf, make([]byte, size%2)...)) // which may have grown to any capacity
 		}
 	})
 }

@@ -205,8 +205,8 @@ func (r *relay) layOut(sequence uint64, ranges []*peerRange, size int) []byte {
 }
 
 func (r *relay) put(sc *host.Scope, key string, object []byte) error {
-	r.m.cfg.Memory.Add(int64(len(object)))
-	defer r.m.cfg.Memory.Add(-int64(len(object)))
+	r.m.cfg.Memory.Add(int64(cap(object)))
+	defer r.m.cfg.Memory.Add(-int64(cap(object)))
 	body := summedBody{Body: objectstore.BytesBody(object), sum: crc32.Checksum(object, castagnoli)}
 	err := r.store.PutIfAbsent(sc, key, body)
 	if errors.Is(err, objectstore.ErrExists) {
