@@ -92,6 +92,7 @@ autoscaling:
   # A pool of brokers in each of these zones, such as [us-east-1a, us-east-1b, us-east-1c]. max must allow two in each.
   # Default: one pool, whose zones the scheduler chooses. The pods of a removed pool run until you delete them.
   # A zone may shrink to one pod outside the spot pools, so broker.nodeSelector should select on-demand nodes.
+  # So should controller.nodeSelector, if the controllers are brokers too.
   zones: []
   # Prefer pods on spot nodes, and fall back to the brokers' own placement while those are unschedulable.
   spot:
