@@ -96,7 +96,7 @@ VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
 .PHONY: help-all test-core core gaps catches test-cloud fresh-seeds image vulncheck actionlint
-.PHONY: stock targets stock-tools
+.PHONY: stock targets compare-release stock-tools clientbench
 .PHONY: compare bench-import bench-rocketmq bench-transactions bench-messaging api-table reference overlay mutation soak stores cloudformation aws kubernetes chromium smoke golangci apidiff baseline verify verify-worlds $(VERIFY)
 
 MAIN_TARGETS = build test-core test sim lint jepsen report-quick figures verify help-all
@@ -423,7 +423,12 @@ stock: $(if $(WEIR_BIN),,build) stock-tools ## measure clients with default sett
 targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL under fixed loads in about 5 minutes; less: BENCH='-rows sparse,full-1'
 	@bin/clientbench targets $(BENCH)
 
-stock-tools: bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modules/kafkajs
+compare-release: $(if $(WEIR_BIN),,build) clientbench ## measure this tree beside the latest release in about 8 minutes; less: BENCH='-rows produce,backlog -wals volume'
+	@bin/clientbench release -release $(lastword $(RELEASES)) $(BENCH)
+
+stock-tools: clientbench bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modules/kafkajs
+
+clientbench:
 	@cd clients && $(GO) build -o ../bin/clientbench ./bench
 
 .PHONY: bench-failover verify-failover failover-tools

@@ -32,7 +32,7 @@ const (
 func (t *targetsTable) idleGroups(ctx context.Context, _ string) (outcome, error) {
 	store := mems3.Start(t.store)
 	defer store.Close()
-	cluster, err := t.newCluster(store)
+	cluster, err := t.newCluster(t.binary(), "object", store)
 	if err != nil {
 		return "", err
 	}
@@ -60,15 +60,16 @@ func (t *targetsTable) idleGroups(ctx context.Context, _ string) (outcome, error
 	return outcome(text), errors.Join(err, res.Err())
 }
 
-func (t *targetsTable) newCluster(store *mems3.Store) (*localcluster.Cluster, error) {
-	dir, err := os.MkdirTemp(t.dir, "cluster-")
+// newCluster plans three nodes, which are both controllers and brokers.
+func (b *bench) newCluster(binary, wal string, store *mems3.Store) (*localcluster.Cluster, error) {
+	dir, err := os.MkdirTemp(b.dir, "cluster-")
 	if err != nil {
 		return nil, err
 	}
-	flags := strings.Fields(t.serverFlags)
+	flags := strings.Fields(b.serverFlags)
 	return localcluster.New(localcluster.Spec{
-		Binary: t.binary(), Dir: dir, Controllers: 3, Brokers: 3, StoreAddr: store.Addr(), StoreConfig: mems3.Config,
-		Set: map[string]string{"wal": "object", "memory": "1GiB"}, Args: map[int][]string{1: flags, 2: flags, 3: flags},
+		Binary: binary, Dir: dir, Controllers: 3, Brokers: 3, StoreAddr: store.Addr(), StoreConfig: mems3.Config,
+		Set: map[string]string{"wal": wal, "memory": "1GiB"}, Args: map[int][]string{1: flags, 2: flags, 3: flags},
 	}, func(string, ...any) {})
 }
 

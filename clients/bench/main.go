@@ -1,7 +1,8 @@
-// Command bench measures weir's object WAL on a store with latency, and prints Markdown tables.
+// Command bench measures weir on a store with latency, and prints Markdown tables.
 //
 //	bench stock      client libraries with no setting changed: make stock
 //	bench targets    latency, throughput, restarts and cost under fixed loads: make targets
+//	bench release    this tree beside an earlier release, on both WALs: make compare-release
 //
 // WEIR_BIN names the server's binary. Each row is printed as soon as it is measured, and a row that fails costs only
 // itself. docs/evidence/benchmarking.md has the method.
@@ -27,7 +28,7 @@ import (
 	"github.com/weirmq/weir/internal/harness/rig"
 )
 
-// bench is what both commands share: their common flags and their tools.
+// bench is what the commands share: their common flags and their tools.
 type bench struct {
 	bin, stores, serverFlags string
 	window, drain            time.Duration
@@ -54,9 +55,9 @@ func main() {
 }
 
 func run(args []string) (err error) {
-	commands := map[string]command{"stock": &stockTable{}, "targets": &targetsTable{}}
+	commands := map[string]command{"stock": &stockTable{}, "targets": &targetsTable{}, "release": &releaseTable{}}
 	if len(args) == 0 || commands[args[0]] == nil {
-		return errors.New("the first argument must be stock or targets; -h after it lists the flags")
+		return errors.New("the first argument must be stock, targets or release; -h after it lists the flags")
 	}
 	b, cmd := &bench{}, commands[args[0]]
 	stores, err := b.parse(cmd, args)

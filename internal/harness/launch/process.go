@@ -71,6 +71,22 @@ func CPUTimeOf(pid int) (total time.Duration, _ error) {
 	return total, nil
 }
 
+// Memory is the resident set size of a process, in bytes.
+type Memory struct{ Resident, Peak int64 }
+
+// Memory returns that of the running process. It needs Linux.
+func (p *Process) Memory() (m Memory, _ error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	if err != nil {
+		return m, err
+	}
+	_, sizes, _ := strings.Cut(string(status), "VmHWM:")
+	if _, err := fmt.Sscanf(sizes, "%d kB\nVmRSS: %d kB", &m.Peak, &m.Resident); err != nil {
+		return m, fmt.Errorf("read the memory of process %d: %w", p.PID(), err)
+	}
+	return Memory{Resident: m.Resident << 10, Peak: m.Peak << 10}, nil
+}
+
 // Signal sends a signal to the process.
 func (p *Process) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
 

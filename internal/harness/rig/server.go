@@ -115,8 +115,11 @@ func (s *Server) Addr(protocol string) string {
 }
 
 // Metric returns the value of a metric without labels. It is 0 if the server does not have that metric.
-func (s *Server) Metric(name string) (float64, error) {
-	resp, err := (&http.Client{Timeout: scrapeTimeout}).Get("http://" + s.http + "/metrics")
+func (s *Server) Metric(name string) (float64, error) { return Metric(s.http, name) }
+
+// Metric is Server.Metric for any node, given its HTTP address.
+func Metric(addr, name string) (float64, error) {
+	resp, err := (&http.Client{Timeout: scrapeTimeout}).Get("http://" + addr + "/metrics")
 	if err != nil {
 		return 0, err
 	}
