@@ -38,8 +38,18 @@ var kafkaCures = []struct{ marker, cure string }{
 		"Leave maxInFlightRequests unset."},
 }
 
-const librdkafkaCure = "Raise linger.ms, and do not flush after each record. Each request carries one partition, so " +
-	"raise sticky.partitioning.linger.ms for records without a key. enable.idempotence limits max.in.flight to 5."
+const librdkafkaCure = "Raise linger.ms and max.in.flight, and do not flush after each record. Each request carries " +
+	"one partition, so raise sticky.partitioning.linger.ms for records without a key."
+
+// idempotentWindow is the most requests that an idempotent Kafka producer has in flight.
+const idempotentWindow = 5
+
+// idempotentLibrdkafkaCure is for a client whose partitions take turns. Neither lingering nor a higher budget gives it
+// the latency of other clients.
+const idempotentLibrdkafkaCure = "With enable.idempotence, librdkafka writes only five partitions of a broker at a " +
+	"time, and the others wait for their turn. Set enable.idempotence=false, if a retry may duplicate or reorder " +
+	"records. Otherwise use a client that puts all partitions in one request, such as Java's or franz-go, or give " +
+	"each producer fewer partitions. For records without a key, raising sticky.partitioning.linger.ms does that."
 
 // cures are by protocol.
 var cures = map[string]string{
@@ -72,6 +82,9 @@ func (c Client) cure() string {
 // Advise says in whole sentences why a client is held back and what to change, or nothing if it is not. The text
 // contains nothing that the client has sent.
 func Advise(r Report, client Client, budget Budget) string {
+	if r.Window == idempotentWindow && client.cure() == librdkafkaCure {
+		return describeWindow(r.Window) + " " + idempotentLibrdkafkaCure
+	}
 	switch r.Cause {
 	case ClientWindow:
 		return describeWindow(r.Window) + " " + client.cure()

@@ -165,6 +165,17 @@ func TestAdviceNamesTheSettingsOfTheClientsLibrary(t *testing.T) {
 	}
 }
 
+func TestIdempotentLibrdkafkaIsNotAdvisedToLingerOrToPayMore(t *testing.T) {
+	client := Client{Protocol: "Kafka", Name: "rdkafka"}
+	for _, cause := range []Cause{ClientWindow, WALBudget} {
+		advice := Advise(Report{Cause: cause, Window: 5}, client, Budget{PutsPerSecond: 10})
+		assert.Contains(t, advice, "Set enable.idempotence=false, if a retry may duplicate or reorder records.")
+		assert.NotContains(t, advice, "Raise linger.ms")
+		assert.NotContains(t, advice, "weir.wal.budget")
+	}
+	assert.Contains(t, Advise(Report{Cause: ClientWindow, Window: 1}, client, Budget{}), "do not flush after each record")
+}
+
 func TestAdviceGivesThePriceOfAHigherBudget(t *testing.T) {
 	prices := costfile.USDPrices()
 	assert.InDelta(t, prices.Put/1000*3600*prices.MonthHours, usdPerMonth, 0.005)
