@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// reclaimStep bytes are freed at a time, with reclaimPause after each step. Smaller files are simply removed.
-	reclaimStep  = 1 << 20
-	reclaimPause = 5 * time.Millisecond
+	// reclaimStep bytes are freed at a time, with reclaimPause after each step. Smaller files are simply removed. A WAL
+	// sync on the same disk may wait for one step, and a step of this size takes little longer than a sync.
+	reclaimStep  = 256 << 10
+	reclaimPause = 2 * time.Millisecond
 	// A step grows by one byte for each lagPerStep bytes by which the volume's free space has fallen since its peak. The
 	// pace thus rises until it matches that of all writers to the volume, in any process.
 	lagPerStep = 256

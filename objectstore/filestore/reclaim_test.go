@@ -19,7 +19,10 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-const largeObject = 4 << 20
+const (
+	stepBytes   = 256 << 10
+	largeObject = 4 * stepBytes
+)
 
 // deleteRig is a simulated store with large objects.
 type deleteRig struct {
@@ -85,8 +88,8 @@ func TestABatchSyncsEachDirectoryOnceAndFreesInSteps(t *testing.T) {
 	steps := r.callsOf(sim.OpResize)
 	require.Len(t, steps, 6*3)
 	for i := 1; i < len(steps); i++ {
-		require.EqualValues(t, (3-i%3)<<20, steps[i].Off)
-		require.GreaterOrEqual(t, steps[i].At.Sub(steps[i-1].At), 5*time.Millisecond)
+		require.EqualValues(t, (3-i%3)*stepBytes, steps[i].Off)
+		require.GreaterOrEqual(t, steps[i].At.Sub(steps[i-1].At), 2*time.Millisecond)
 	}
 	require.Zero(t, r.used())
 }
