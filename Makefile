@@ -367,24 +367,29 @@ bench-rocketmq: messaging-tools bin/rocketmq-server/pom.xml ## measure RocketMQ'
 compare: messaging-tools $(PEERS) ## measure each protocol beside its peer in about 30 minutes (needs unshare and ip); less: BENCH='-protocols sqs,mqtt -window 2s'
 	$(ISOLATED_BENCH) -test.bench Compare -window 5s $(BENCH)
 
-# The parts of the published table, in its order. Each saves its rows in FIGURES, under the name of its target.
+# The parts of make figures. Each saves its results in FIGURES, under the name of its target. PEER_PARTS make up the
+# table of peers, in its order. Each of TABLE_PARTS has a table of its own, between markers with its name.
 FIGURES ?= bin/figures
 PROTOCOL_PARTS = $(addprefix figures-,kafka mqtt amqp sqs rocketmq remoting)
-FIGURE_PARTS = figures-one-node figures-three-nodes $(PROTOCOL_PARTS) figures-fan-out figures-deletion figures-partitions
+PEER_PARTS = figures-one-node figures-three-nodes $(PROTOCOL_PARTS) figures-deletion figures-partitions
+TABLE_PARTS = $(addprefix figures-,release stock-30ms stock-realistic object-wal zonal delayed-store backlog-reader \
+	routed-cpu fan-out bulk-topics controllers-small controllers-large simulator)
+FIGURE_PARTS = $(PEER_PARTS) $(TABLE_PARTS)
 ROWS = $(abspath $(FIGURES))/$@.json
 BENCH_PART = WEIR_BIN="$(CURDIR)/bin/weir" $(GO) run ./bench --rows "$(ROWS)"
 # Kafka takes longer to create and delete 1,000 partitions than a run lasts, so that load is left to `make bench`.
 KAFKA_PART = $(BENCH_PART) --kafka-jars bin/kafka --skip '1,000 partitions'
-.PHONY: messaging-tools figures figures-table $(FIGURE_PARTS)
+RECORD = WEIR_BIN="$(CURDIR)/bin/weir" bin/figures-tool record "$(ROWS)"
+.PHONY: messaging-tools figures figures-table figures-tool $(FIGURE_PARTS)
 
-figures: ## run or resume the measurements of docs/evidence/performance.md, and write its table and chart; about 70 minutes on an idle machine
-	@test -z "$$(git status --porcelain)" || { echo "the table names a commit: commit or stash your changes first"; exit 1; }
+figures: ## run or resume the measurements of docs/evidence/performance.md, and write its tables and chart; about 95 minutes on an idle machine
+	@test -z "$$(git status --porcelain)" || { echo "the page names a commit: commit or stash your changes first"; exit 1; }
 	@.ci/verify "$(FIGURES)" $(FIGURE_PARTS) || \
 		{ echo "make figures repeats the failed parts; make figures-table publishes failed cells as such"; exit 1; }
 	@$(MAKE) --no-print-directory figures-table
 
-figures-table: ## write that table and chart from the parts that have been measured
-	$(GO) run ./bench/figures publish docs/evidence/performance.md docs/images/compare.svg "$(FIGURES)" $(FIGURE_PARTS)
+figures-table: ## write those tables, the chart and the README's headline table from the parts that have been measured
+	$(GO) run ./bench/figures publish . "$(FIGURES)" $(FIGURE_PARTS)
 
 REFERENCE_DAY = --zones 3 --keyed --zone-routing --wal object --controller-capacity 0.8 --prices usd --machine m6in.large \
 	--store-latency 30ms --byte-scale 65536
@@ -410,17 +415,62 @@ figures-deletion: build
 figures-partitions: build
 	$(BENCH_PART) --only 'idle partitions, 1000000 ' --short $(BENCH)
 
-# The recorder is built first, so that the compiler does not run beside the benchmark.
-figures-fan-out: messaging-tools
+$(TABLE_PARTS): build figures-tool
+
+figures-tool:
 	$(GO) build -o bin/figures-tool ./bench/figures
-	($(ISOLATED_BENCH) -test.bench '^BenchmarkFanOut$$' -test.count 3) | \
-		bin/figures-tool record "$(ROWS)" 'AMQP, bursts of 1,000 fanned out to 100 queues' cpu-µs/copy
+
+figures-release: clientbench
+	$(RECORD) bin/clientbench release -release $(lastword $(RELEASES)) -allow-losses $(BENCH)
+
+figures-stock-30ms: stock-tools
+	$(RECORD) bin/clientbench stock -stores 30ms -keys yes $(BENCH)
+
+figures-stock-realistic: stock-tools
+	$(RECORD) bin/clientbench stock -stores realistic -keys yes -partitions 64 $(BENCH)
+
+figures-object-wal: stock-tools
+	$(RECORD) bin/clientbench targets -zonal no $(BENCH)
+
+figures-zonal: clientbench
+	$(RECORD) bin/clientbench targets -zonal yes $(BENCH)
+
+figures-delayed-store:
+	$(RECORD) $(GO) run ./bench --only 'delayed store, 128' $(BENCH)
+
+figures-backlog-reader: bin/kafka/pom.xml
+	$(RECORD) $(GO) run ./bench --only isolation --kafka-jars bin/kafka $(BENCH)
+
+figures-routed-cpu:
+	$(RECORD) $(GO) -C clients test -tags integration,kafka -vet=off -run '^$$' -bench RoutedCPU -benchtime 1x ./zones $(BENCH)
+
+figures-fan-out: messaging-tools
+	$(RECORD) env -C clients/messaging ../../bin/messaging.test -test.run '^$$' -test.bench '^BenchmarkFanOut$$' \
+		-test.benchtime 1x -test.count 3 $(BENCH)
+
+figures-bulk-topics:
+	$(RECORD) $(GO) test -tags integration -vet=off -run '^$$' -bench BulkTopics -benchtime 3x ./jepsen $(BENCH)
+
+CONTROLLERS = $(GO) run ./bench/controllers --binary "$(CURDIR)/bin/weir" --dir /dev/shm --window 15s
+
+figures-controllers-small:
+	$(RECORD) $(CONTROLLERS) $(BENCH)
+
+figures-controllers-large:
+	$(RECORD) $(CONTROLLERS) --metadata-mib 24 --partitions 10000 --weir '--memory 1248MiB' $(BENCH)
+
+# sed turns the sweep's line about its speed into a table.
+figures-simulator: SPEED = ^time: .*: (\S+)x real, .* (\S+) events.s, (\S+) operations.s.*
+figures-simulator: TABLE = | Times real time | Events/s | Operations/s |\n| --- | --- | --- |\n| \1 | \2 | \3 |
+figures-simulator:
+	$(RECORD) bash -o pipefail -c \
+		"bin/weir sim sweep --load S --double=false --seeds 1..12 $(BENCH) | sed -E 's#$(SPEED)#$(TABLE)#'"
 
 # Tables of the object WAL on a store with latency. With WEIR_BIN they measure that binary, and weir is not built.
 stock: $(if $(WEIR_BIN),,build) stock-tools ## measure clients with default settings, in about 5 minutes a store; less: BENCH='-stores 30ms -clients java,sqs'
 	@bin/clientbench stock $(BENCH)
 
-targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL under fixed loads in about 5 minutes; less: BENCH='-rows sparse,full-1'
+targets: $(if $(WEIR_BIN),,build) stock-tools ## measure the object WAL under fixed loads in about 7 minutes; less: BENCH='-rows sparse,full-1'
 	@bin/clientbench targets $(BENCH)
 
 compare-release: $(if $(WEIR_BIN),,build) clientbench ## measure this tree beside the latest release in about 8 minutes; less: BENCH='-rows produce,backlog -wals volume'

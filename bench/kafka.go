@@ -27,6 +27,10 @@ func oneInFlight() omb.TunedLoad {
 	return omb.TunedLoad{Name: "1 KiB, one in flight", Size: 1024, Partitions: 1, Producers: 1, InFlight: 1}
 }
 
+func smallBatched() omb.TunedLoad {
+	return omb.TunedLoad{Name: "100 B batched, 16 partitions", Size: 100, Partitions: 16, Producers: 1}
+}
+
 func largeBatched() omb.TunedLoad {
 	return omb.TunedLoad{Name: "4 KiB batched, 128 partitions", Size: 4096, Partitions: 128, Producers: 1}
 }
@@ -36,10 +40,15 @@ func largeBatched() omb.TunedLoad {
 func kafkaLoads() []omb.TunedLoad {
 	return []omb.TunedLoad{
 		oneInFlight(),
-		{Name: "100 B batched, 16 partitions", Size: 100, Partitions: 16, Producers: 1},
+		smallBatched(),
 		largeBatched(),
 		{Name: "1 KiB batched, 1,000 partitions", Size: 1024, Partitions: 1000, Producers: 1},
 	}
+}
+
+// hasStoreElsewhere reports whether a load on one node is also measured with weir's store on another file system.
+func hasStoreElsewhere(l omb.TunedLoad) bool {
+	return l.Name == smallBatched().Name || l.Name == largeBatched().Name
 }
 
 // selectLoads returns the loads of a profile that o selects. Without Kafka's jars there are none.
@@ -98,7 +107,7 @@ func runKafkaProfile(o options, dir string) error {
 		},
 	}
 	method := "These are the rows of producing on one node. A run of consuming reads 1 GiB."
-	if slices.ContainsFunc(loads, func(l omb.TunedLoad) bool { return l.Name == largeBatched().Name }) {
+	if slices.ContainsFunc(loads, hasStoreElsewhere) {
 		store, err := makeDirElsewhere(o.storeDir, dir)
 		if err != nil {
 			return fmt.Errorf("--store-dir: %w", err)

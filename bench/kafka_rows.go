@@ -18,7 +18,7 @@ const (
 	weirIndex = iota
 	kafkaIndex
 	fsyncIndex
-	elsewhereIndex // weir with its store on another file system; it runs only largeBatched
+	elsewhereIndex // weir with its store on another file system; see hasStoreElsewhere
 )
 
 // diskCopies is how often weir writes a record to a disk that has both its WAL and its store.
@@ -92,20 +92,32 @@ func (c comparison) produceRows(ctx context.Context, load omb.TunedLoad) []bench
 	}
 
 	c.warm = true // by the runs above
-	slower := min(rates.Volume.Median(), rates.Peer.Median())
-	half := c.inTurn(ctx, contenders[:fsyncIndex], func(on contender) (figures, error) {
-		if slower == 0 {
-			return figures{}, errors.New("half the load is unknown, because the unthrottled runs have failed")
-		}
-		return c.produceAndSettle(ctx, on, load, int(slower/2)+1)
-	})
+	half := c.halfLoadRuns(ctx, load, min(rates.Volume.Median(), rates.Peer.Median()))
 	rows = append(rows,
 		c.row(name, cpuPerRecord, peak, weirIndex, kafkaIndex), c.row(name, halfLoadP99, half, weirIndex, kafkaIndex))
-	if len(contenders) > elsewhereIndex { // not a cluster, whose WALs can hold a whole run without any upload
-		rows = append(rows,
-			c.sustainedRow(ctx, load), c.row(name+", store elsewhere", recordRate, peak, elsewhereIndex, kafkaIndex))
+	elsewhere := name + ", store elsewhere"
+	if len(peak) > elsewhereIndex { // not a cluster, whose WALs can hold a whole run without any upload
+		rows = append(rows, c.sustainedRow(ctx, load), c.row(elsewhere, recordRate, peak, elsewhereIndex, kafkaIndex))
+	}
+	if len(half) > elsewhereIndex {
+		rows = append(rows, c.row(elsewhere, halfLoadP99, half, elsewhereIndex, kafkaIndex))
 	}
 	return rows
+}
+
+// halfLoadRuns offers every contender half of the same rate. Kafka with fsync takes no part, and has no runs.
+func (c comparison) halfLoadRuns(ctx context.Context, load omb.TunedLoad, peakRate float64) [][]figures {
+	among := slices.Clone(c.contenders[:fsyncIndex])
+	if len(c.contenders) > elsewhereIndex && hasStoreElsewhere(load) {
+		among = append(among, c.contenders[elsewhereIndex])
+	}
+	runs := c.inTurn(ctx, among, func(on contender) (figures, error) {
+		if peakRate == 0 {
+			return figures{}, errors.New("half the load is unknown, because the unthrottled runs have failed")
+		}
+		return c.produceAndSettle(ctx, on, load, int(peakRate/2)+1)
+	})
+	return slices.Insert(runs, fsyncIndex, nil)
 }
 
 func (c comparison) peakRuns(ctx context.Context, among []contender, load omb.TunedLoad) [][]figures {

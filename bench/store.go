@@ -203,8 +203,9 @@ func printStoreTable(runs []*storeRun) {
 	}
 	fmt.Printf("\nS3 behind %v to first byte and %.0f MB/s per request. %d processors for clients, weir and store.\n\n",
 		firstByte, requestRate/1e6, runtime.NumCPU())
-	fmt.Println("| partitions | sustained write | disk, synced | share of the disk | write p99 | write amplification " +
-		"| catch-up | GETs per GiB | producer p99, catch-up / baseline | tail consumer p99, catch-up / baseline |")
+	fmt.Println("| Partitions | Sustained write | The disk, synced | Share of the disk | Write p99 " +
+		"| Write amplification | Catch-up | GETs per GiB " +
+		"| A producer's p99, with / without a catch-up | A tail consumer's p99 |")
 	fmt.Println(strings.Repeat("| --- ", 10) + "|")
 	for _, r := range runs {
 		disturbed, baseline := loadgen.Combine(r.disturbed), loadgen.Combine(r.baseline)
@@ -212,5 +213,4 @@ func printStoreTable(runs []*storeRun) {
 			diskShare(r.writeRate, r.diskBandwidth), r.writeP99Millis, r.amplification, r.readRate/1e6, r.getsPerGiB,
 			against(disturbed.Publish, baseline.Publish), against(disturbed.EndToEnd, baseline.EndToEnd))
 	}
-	fmt.Println("| target | ≥ 160 MB/s | | | | ≤ 1.05 | ≥ 200 MB/s | ≤ 300 | ≤ 1.2 x | ≤ 1.2 x |")
 }

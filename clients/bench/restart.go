@@ -83,7 +83,7 @@ func (t *targetsTable) restartPending(ctx context.Context, _ string) (outcome, e
 	if err := awaitPending(ctx, server, pending/10); err != nil {
 		return "", err
 	}
-	text := fmt.Sprintf("ready in %.1f s; %.0f MB were pending, and nine tenths were uploaded after %.1f s and %d GETs",
+	text := fmt.Sprintf("Ready in %.1f s; %.0f MB were pending, and nine tenths were uploaded after %.1f s and %d GETs",
 		ready.Seconds(), pending/1e6, time.Since(began).Seconds(), server.Store.Counts().Since(before).Of(mems3.Get).Requests)
 	return outcome(text), nil
 }

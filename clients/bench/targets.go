@@ -16,21 +16,24 @@ import (
 	"github.com/weirmq/weir/internal/harness/rig"
 )
 
-// targetsTable is the command targets. It prints the figures of its loads, and then the main figure of each case.
+// targetsTable is the command targets. It prints a table of loads, and then one of the cases that are more than a load.
 type targetsTable struct {
 	*bench
-	names   string
-	targets []target
-	store   mems3.Latency // that is being measured
+	names, zonal string
+	targets      []target
+	store        mems3.Latency // that is being measured
 }
 
-// target is one row of the second table. Each has servers of its own.
+// target is a load or a case. Each has servers of its own.
 type target struct {
 	name, label string
-	measure     func(ctx context.Context, label string) (outcome, error)
+	measure     measureFunc
 }
 
-// outcome is the main figure of a case, as the second table prints it.
+// measureFunc prints the rows of a target's loads, and returns what else it has found.
+type measureFunc func(ctx context.Context, label string) (outcome, error)
+
+// outcome is the result of a case, as the second table prints it. It is empty for a plain load.
 type outcome string
 
 func (t *targetsTable) declare(b *bench, flags *flag.FlagSet) {
@@ -41,32 +44,56 @@ func (t *targetsTable) declare(b *bench, flags *flag.FlagSet) {
 		"keyed-2k,keyed-50k,sparse,sync,sync-no-budget,java,java-no-budget,full-1,full-8,"+
 		"restart-idle,restart-pending,idle-groups,"+
 		"zonal-sparse,zonal-dead,zonal-keyed,zonal-keyed-25,zonal-steady,zonal-steady-25,zonal-sync,zonal-sync-no-budget")
+	flags.StringVar(&t.zonal, "zonal", "no,yes", "whether the rows have zonal stores: no, yes or both")
 }
 
-func (t *targetsTable) check() (err error) {
+func (t *targetsTable) check() error {
+	withZonal, err := choose("-zonal", t.zonal, []bool{false, true}, yesOrNo)
+	if err != nil {
+		return err
+	}
+	var offered []target
+	if slices.Contains(withZonal, false) {
+		offered = t.bucketTargets()
+	}
+	if slices.Contains(withZonal, true) {
+		offered = append(offered, t.zonalTargets()...)
+	}
+	t.targets, err = choose("-rows", t.names, offered, func(row target) string { return row.name })
+	return err
+}
+
+// bucketTargets are the rows of a server without zonal stores.
+func (t *targetsTable) bucketTargets() []target {
+	const unthrottled = 0
 	noBudget := []string{"--wal-budget", "none"}
-	t.targets, err = choose("-rows", t.names, append([]target{
-		{"keyed-2k", "Default librdkafka, 64 partitions, keyed 100 B, 2,000 a second", t.keyed(2000)},
-		{"keyed-50k", "Default librdkafka, 64 partitions, keyed 100 B, 50,000 a second", t.keyed(50_000)},
-		{"sparse", "3 random messages a second", t.sparse},
-		{"sync", omb.Synchronous().Name, t.synchronous()},
-		{"sync-no-budget", omb.Synchronous().Name + ", no budget", t.synchronous(noBudget...)},
-		{"java", "Default Java producer, one partition, 1 KiB", t.java()},
-		{"java-no-budget", "Default Java producer, one partition, 1 KiB, no budget", t.java(noBudget...)},
+	keyed := func(rate int) load {
+		return t.stockLoad(stock.Librdkafka, stock.Topic{Partitions: 64, Keyed: true, Size: 100}, rate)
+	}
+	sparse := tuned(sparseLoad(), 3*t.window) // one window has too few messages for a median
+	sync := tuned(omb.Synchronous(), t.window)
+	java := t.stockLoad(t.tools.Java, stock.Topic{Partitions: 1, Size: 1024}, unthrottled)
+	return []target{
+		{"keyed-2k", "Default librdkafka, 64 partitions, keyed 100 B, 2,000 a second", t.load(keyed(2000))},
+		{"keyed-50k", "Default librdkafka, 64 partitions, keyed 100 B, 50,000 a second", t.load(keyed(50_000))},
+		{"sparse", "3 random messages a second", t.load(sparse)},
+		{"sync", omb.Synchronous().Name, t.load(sync)},
+		{"sync-no-budget", omb.Synchronous().Name + ", no budget", t.load(sync, noBudget...)},
+		{"java", "Default Java producer, one partition, 1 KiB", t.load(java)},
+		{"java-no-budget", "Default Java producer, one partition, 1 KiB, no budget", t.load(java, noBudget...)},
 		{"full-1", "One producer of 4 KiB at full speed", t.fullSpeed(1)},
 		{"full-8", "Eight producers of 4 KiB at full speed", t.fullSpeed(8)},
 		{"restart-idle", "Restart with idle partitions and nothing pending", t.restartIdle},
 		{"restart-pending", "Restart with 150 MB pending", t.restartPending},
 		{"idle-groups", "25 idle groups on three nodes", t.idleGroups},
-	}, t.zonalTargets()...), func(row target) string { return row.name })
-	return err
+	}
 }
 
 func (t *targetsTable) measure(ctx context.Context, store mems3.Latency) {
 	t.store = store
 	fmt.Printf("The object WAL on the %s store: windows of %s, %d processors.\n\n", store.Name, t.window, runtime.NumCPU())
 	fmt.Print(loadgen.Header(slices.Concat([]string{"Load"}, rig.Columns())...))
-	summary := loadgen.Header("Case", "Measured")
+	var cases string
 	for _, row := range t.targets {
 		got, err := row.measure(ctx, row.label)
 		if ctx.Err() != nil {
@@ -75,21 +102,34 @@ func (t *targetsTable) measure(ctx context.Context, store mems3.Latency) {
 		if err != nil {
 			got = outcome(t.failed(row.label, err))
 		}
-		summary += loadgen.Row(row.label, string(got))
+		if got != "" {
+			cases += loadgen.Row(row.label, string(got))
+		}
 	}
-	fmt.Print("\n", summary)
+	if cases != "" {
+		fmt.Print("\n", loadgen.Header("Case", "Result"), cases)
+	}
 }
 
 // load returns the plan and the driver for a server that has just started.
 type load func(*rig.Server) (loadgen.Plan, loadgen.Driver, error)
 
-// measureLoad runs a load on a new server, and prints its row of the first table.
-func (t *targetsTable) measureLoad(
-	ctx context.Context, label string, prepare load, flags ...string,
-) (rig.Measurement, error) {
-	return t.measureOn(ctx, t.spec(t.store, flags...), label, prepare)
+// load measures a plain load on a server with these flags.
+func (t *targetsTable) load(prepare load, flags ...string) measureFunc {
+	return t.loadOn(mems3.Latency{}, prepare, flags...)
 }
 
+// loadOn is load on a server whose zonal stores have a latency. With the zero value it has none.
+func (t *targetsTable) loadOn(zonal mems3.Latency, prepare load, flags ...string) measureFunc {
+	return func(ctx context.Context, label string) (outcome, error) {
+		spec := t.spec(t.store, flags...)
+		spec.Zonal = zonal
+		_, err := t.measureOn(ctx, spec, label, prepare)
+		return "", err
+	}
+}
+
+// measureOn runs a load on a new server, and prints its row of the first table.
 func (t *targetsTable) measureOn(ctx context.Context, spec rig.Spec, label string, prepare load) (rig.Measurement, error) {
 	server, err := rig.Start(spec)
 	if err != nil {
@@ -125,47 +165,11 @@ func tuned(l omb.TunedLoad, window time.Duration) load {
 	}
 }
 
-func (t *targetsTable) keyed(rate int) func(context.Context, string) (outcome, error) {
-	return func(ctx context.Context, label string) (outcome, error) {
-		topic := stock.Topic{Partitions: 64, Keyed: true, Size: 100}
-		m, err := t.measureLoad(ctx, label, t.stockLoad(stock.Librdkafka, topic, rate))
-		return p99Of(m), err
-	}
-}
-
-// p99Of gives the p99 of a load's sends, and says if a longer window would have raised it.
-func p99Of(m rig.Measurement) outcome {
-	text := fmt.Sprintf("p99 %s ms", loadgen.Number(m.Publish.P99))
-	if m.BackedUp {
-		text += " and rising: it backed up"
-	}
-	return outcome(text)
-}
-
-// sparse has a client without a linger, and three windows, because one has too few messages for a median.
-func (t *targetsTable) sparse(ctx context.Context, label string) (outcome, error) {
+// sparseLoad has a client without a linger.
+func sparseLoad() omb.TunedLoad {
 	l := omb.TunedLoad{Size: 100, Partitions: 1, Producers: 1, Rate: loadgen.FixedRate(3)}
 	l.Rate.Random = true
-	m, err := t.measureLoad(ctx, label, tuned(l, 3*t.window))
-	text := fmt.Sprintf("median %s ms, of %d messages", loadgen.Number(m.Publish.P50), m.Publish.Count)
-	return outcome(text), err
-}
-
-func (t *targetsTable) synchronous(flags ...string) func(context.Context, string) (outcome, error) {
-	return func(ctx context.Context, label string) (outcome, error) {
-		m, err := t.measureLoad(ctx, label, tuned(omb.Synchronous(), t.window), flags...)
-		return outcome(loadgen.Number(m.PublishRate) + " a second"), err
-	}
-}
-
-func (t *targetsTable) java(flags ...string) func(context.Context, string) (outcome, error) {
-	return func(ctx context.Context, label string) (outcome, error) {
-		const unthrottled = 0
-		topic := stock.Topic{Partitions: 1, Size: 1024}
-		m, err := t.measureLoad(ctx, label, t.stockLoad(t.tools.Java, topic, unthrottled), flags...)
-		megabytes := m.PublishRate * float64(topic.Size) / 1e6
-		return outcome(loadgen.Number(megabytes) + " MB/s"), err
-	}
+	return l
 }
 
 // fullSpeedLoad returns the load with which so many producers send the most bytes.
@@ -175,7 +179,7 @@ func fullSpeedLoad(producers int) omb.TunedLoad {
 
 // fullSpeed measures both WALs on the same kind of store. Each first takes as many bytes as the volume holds, so that
 // the volume is past its first lap and neither WAL can hide uploads that do not keep up.
-func (t *targetsTable) fullSpeed(producers int) func(context.Context, string) (outcome, error) {
+func (t *targetsTable) fullSpeed(producers int) measureFunc {
 	const walBytes, reservedPerSecond = 512 << 20, 400e6
 	l := fullSpeedLoad(producers)
 	lapped := func(s *rig.Server) (loadgen.Plan, loadgen.Driver, error) {
@@ -190,9 +194,9 @@ func (t *targetsTable) fullSpeed(producers int) func(context.Context, string) (o
 		if err := mems3.Reserve(walBytes + int64(reservedPerSecond*t.window.Seconds())); err != nil {
 			return "", err
 		}
-		object, objectErr := t.measureLoad(ctx, label+", object WAL", lapped)
-		volume, volumeErr := t.measureLoad(ctx, label+", volume WAL", lapped,
-			"--wal", "volume", "--wal-size", fmt.Sprint(walBytes>>20, "MiB"))
+		onVolume := t.spec(t.store, "--wal", "volume", "--wal-size", fmt.Sprint(walBytes>>20, "MiB"))
+		object, objectErr := t.measureOn(ctx, t.spec(t.store), label+", object WAL", lapped)
+		volume, volumeErr := t.measureOn(ctx, onVolume, label+", volume WAL", lapped)
 		if err := errors.Join(objectErr, volumeErr); err != nil {
 			return "", err
 		}
@@ -200,8 +204,6 @@ func (t *targetsTable) fullSpeed(producers int) func(context.Context, string) (o
 			return "", errors.New("the volume WAL acknowledged nothing in the window; raise -window")
 		}
 		ratio := object.PublishRate / volume.PublishRate
-		text := fmt.Sprintf("%.2f ×: %.0f and %.0f MB/s", ratio,
-			object.PublishRate*float64(l.Size)/1e6, volume.PublishRate*float64(l.Size)/1e6)
-		return outcome(text), nil
+		return outcome(fmt.Sprintf("The object WAL has %.2f× the volume WAL's rate", ratio)), nil
 	}
 }

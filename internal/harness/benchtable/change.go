@@ -19,7 +19,8 @@ type Change struct {
 
 // ChangeHeader returns the first two lines of a table of changes.
 func ChangeHeader(release string) string {
-	return loadgen.Header("Case", "WAL", "Measure", "Now", "Release `"+release+"`", "Now ÷ release", "Loss of over a tenth")
+	before := "Release `" + release + "`"
+	return loadgen.Header("Case", "WAL", "Measure", "Now", before, "Now ÷ release", "Loss of over a tenth")
 }
 
 // Line returns the change as a line of that table.
@@ -45,7 +46,7 @@ func (c Change) isLoss() bool {
 	return c.Now.Median() < c.Before.Median()*(1-tolerance)
 }
 
-// IsClearLoss reports whether the median is worse by over a tenth, and every run is worse than every run of the release.
+// IsClearLoss reports whether the median is worse by over a tenth, and every run is worse than all of the release.
 func (c Change) IsClearLoss() bool {
 	switch {
 	case !c.isLoss():

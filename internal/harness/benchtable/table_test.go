@@ -78,29 +78,24 @@ func TestTheTableShowsWinsLossesAndFailures(t *testing.T) {
 }
 
 func TestOnlyTheTextBetweenTheMarkersIsReplaced(t *testing.T) {
-	p := finished("", "a")
-	page, err := p.Splice("above\n" + beginMarker + "\nold\n" + endMarker + "\nbelow\n")
+	outputs := map[string]Output{"figures-b": {Text: "| B |\n| --- |\n| 1 |\n"}}
+	results := Results{Part: *finished("", "a"), Outputs: outputs}
+	marked := func(name, text string) string { return beginMarker(name) + text + endMarker(name) + "\nprose\n" }
+	origin, peers := marked(originBlock, "old"), marked(peersBlock, "old")
+	page, err := results.Splice(origin + peers + marked("figures-b", "old"))
 	require.NoError(t, err)
-	require.Equal(t, "above\n"+beginMarker+"\n\n"+p.Markdown()+"\n"+endMarker+"\nbelow\n", page)
-	for _, bad := range []string{"", beginMarker, endMarker + beginMarker, page + page} {
-		_, err := p.Splice(bad)
-		require.ErrorContains(t, err, beginMarker)
+	require.Equal(t,
+		marked(originBlock, "\n\nEvery measured table on this page is from commit `c1` on one machine: 2 cores.\n\n")+
+			marked(peersBlock, "\n\n"+results.Markdown()+"\n")+marked("figures-b", "\n\n| B |\n| --- |\n| 1 |\n\n"), page)
+
+	for _, test := range []struct{ name, page, want string }{
+		{"a part without a block", origin + peers, "needs one line " + beginMarker("figures-b")},
+		{"a block without a part", page + marked("figures-c", "old"), "no part has the results for"},
+		{"a block twice", page + peers, "needs one line " + beginMarker(peersBlock)},
+		{"no end", origin + peers + beginMarker("figures-b"), endMarker("figures-b")},
+		{"a block in a block", origin + marked("figures-b", peers), endMarker("figures-b")},
+	} {
+		_, err := results.Splice(test.page)
+		require.ErrorContains(t, err, test.want, test.name)
 	}
-
-	published, err := os.ReadFile("../../../docs/evidence/performance.md")
-	require.NoError(t, err)
-	_, err = p.Splice(string(published))
-	require.NoError(t, err)
-}
-
-func TestRowsFromAGoBenchmark(t *testing.T) {
-	rows := FromBenchmark(`BenchmarkX/stored-2   1   9000 copies/s   21.50 cpu-µs/copy
-BenchmarkX/stored-2   1   8000 copies/s   22.50 cpu-µs/copy
-BenchmarkX/stored-2   --- FAIL: BenchmarkX/stored-2
---- FAIL: BenchmarkX/consumed
---- FAIL: BenchmarkX
-`, "Fan-out", "cpu-µs/copy")
-	require.Equal(t, `| Fan-out, stored | cpu-µs/copy | Volume | 22 (21.5–22.5), **1 failed** |  |  |
-| Fan-out, consumed | cpu-µs/copy | Volume | **failed** |  |  |
-`, Lines(rows))
 }
