@@ -43,7 +43,7 @@ type AWS interface {
 	EBS(h *oshost.Host, spec ebsspec.VolumeSpec, dir string, timeout time.Duration) (host.Volumes, error)
 	// Instance describes the instance that this process runs on.
 	Instance() (id, zone string, spot bool)
-	// Bandwidth returns the bytes per second that the instance can sustain each way.
+	// Bandwidth returns the bytes per second that the instance can sustain each way. It retries for a while.
 	Bandwidth(ctx context.Context) (int64, error)
 	// Notice returns the instance's pending termination notice, or nil.
 	Notice(ctx context.Context) (*TerminationNotice, error)

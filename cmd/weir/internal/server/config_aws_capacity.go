@@ -27,10 +27,13 @@ func (a *awsSettings) capacity(ctx context.Context, log *slog.Logger, c *serverC
 		return 0
 	}
 	bandwidth, err := a.session.Bandwidth(ctx)
-	if err != nil { // the IAM policies of older releases lack the right, and their clusters must still start
-		log.Warn("cannot read this instance's bandwidth, so the broker is planned with the default capacity; "+
-			"allow ec2:DescribeInstanceTypes, or set --capacity", "capacity", cli.ByteSize(load.DefaultCapacity).String(),
-			"error", err)
+	// The broker starts anyway. The IAM policies of older releases lack the right, and a cluster that has lost a spot
+	// instance needs its replacement more than an exact plan.
+	if err != nil {
+		log.Warn("cannot read this instance's bandwidth, so the broker has the default capacity until it restarts, and "+
+			"the autoscaler may launch too many brokers; allow ec2:DescribeInstanceTypes and a route to EC2's API, or "+
+			"set --capacity, and restart the broker",
+			"capacity", cli.ByteSize(load.DefaultCapacity).String(), "error", err)
 		return 0
 	}
 	capacity := machine.Type{Cores: cores, Bandwidth: bandwidth}.Capacity()

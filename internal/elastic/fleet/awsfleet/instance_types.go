@@ -11,19 +11,28 @@ import (
 )
 
 const (
-	// bandwidthTimeout is short because a start waits for it, also in a subnet that has no route to the EC2 API.
-	bandwidthTimeout = 10 * time.Second
-	bytesPerGigabit  = 1e9 / 8
+	// bandwidthRetry is the pause between two rounds of the SDK's own attempts, which have backoff and jitter.
+	bandwidthRetry  = time.Second
+	bytesPerGigabit = 1e9 / 8
 )
 
 // Bandwidth returns the bytes per second that this instance can sustain each way: the baseline of its type, without
-// bursts. It needs the instance metadata and the right ec2:DescribeInstanceTypes.
-func (s *Session) Bandwidth(ctx context.Context) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, bandwidthTimeout)
+// bursts. It needs the instance metadata and the right ec2:DescribeInstanceTypes. It retries throttled and lost
+// requests for up to 30 s, because a broker asks only once, and many of them start at the same time.
+func (s *Session) Bandwidth(ctx context.Context) (bandwidth int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	err = poll(ctx, bandwidthRetry, func() (err error) {
+		bandwidth, err = s.describeBandwidth(ctx)
+		return err
+	})
+	return bandwidth, err
+}
+
+func (s *Session) describeBandwidth(ctx context.Context) (int64, error) {
 	name, err := s.Metadata.get(ctx, "instance-type")
 	if err != nil {
-		return 0, err
+		return 0, classify(err)
 	}
 	if name == "" {
 		return 0, fmt.Errorf("instance metadata instance-type: unexpected value %q", name)
@@ -31,7 +40,7 @@ func (s *Session) Bandwidth(ctx context.Context) (int64, error) {
 	request := &ec2.DescribeInstanceTypesInput{InstanceTypes: []types.InstanceType{types.InstanceType(name)}}
 	out, err := ec2.NewFromConfig(s.cfg).DescribeInstanceTypes(ctx, request)
 	if err != nil {
-		return 0, fmt.Errorf("describe instance type %q: %w", name, err)
+		return 0, fmt.Errorf("describe instance type %q: %w", name, classify(err))
 	}
 	for _, described := range out.InstanceTypes {
 		if gigabits := baselineGigabits(described.NetworkInfo); gigabits > 0 {

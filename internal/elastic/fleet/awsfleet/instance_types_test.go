@@ -1,8 +1,12 @@
 package awsfleet
 
 import (
+	"context"
+	"net/http"
 	"net/url"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -45,4 +49,56 @@ func TestBandwidthIsTheBaselineOfTheInstanceType(t *testing.T) {
 			require.Equal(t, c.want, got)
 		})
 	}
+}
+
+func TestBandwidthRetriesOnlyWhatMayPass(t *testing.T) {
+	described := element("instanceTypeSet", element("item", element("networkInfo",
+		element("networkCards", element("item", element("baselineBandwidthInGbps", "8"))))))
+	for code, retried := range map[string]bool{
+		"RequestLimitExceeded": true, "InternalError": true, "UnauthorizedOperation": false,
+	} {
+		t.Run(code, func(t *testing.T) {
+			var failed atomic.Bool
+			api := serveQuery(t, func(string, url.Values) (string, string) {
+				if failed.Swap(true) {
+					return described, ""
+				}
+				return "", code
+			})
+			s := openSession(t, api, newMetadataStub(t, here, map[string]string{"instance-type": "m6in.large"}))
+			got, err := s.Bandwidth(t.Context())
+			if !retried {
+				require.ErrorContains(t, err, code)
+				return
+			}
+			require.NoError(t, err)
+			require.EqualValues(t, 1e9, got)
+		})
+	}
+}
+
+func TestBandwidthOutlastsAFailureOfTheMetadataService(t *testing.T) {
+	api := serveQuery(t, func(string, url.Values) (string, string) { return "", "UnauthorizedOperation" })
+	metadata := newMetadataStub(t, here, map[string]string{"instance-type": "m6in.large"})
+	s := openSession(t, api, metadata)
+	metadata.update(func() { metadata.status = http.StatusTooManyRequests })
+	time.AfterFunc(bandwidthRetry/2, func() { metadata.update(func() { metadata.status = 0 }) })
+	_, err := s.Bandwidth(t.Context())
+	require.ErrorContains(t, err, "UnauthorizedOperation", "it got as far as EC2")
+}
+
+func TestBandwidthNamesTheThrottlingWhenItGivesUp(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var requests atomic.Int32
+	api := serveQuery(t, func(string, url.Values) (string, string) {
+		if requests.Add(1) == 2 {
+			cancel()
+		}
+		return "", "RequestLimitExceeded"
+	})
+	s := openSession(t, api, newMetadataStub(t, here, map[string]string{"instance-type": "m6in.large"}))
+	_, err := s.Bandwidth(ctx)
+	require.ErrorContains(t, err, "RequestLimitExceeded")
+	require.EqualValues(t, 2, requests.Load())
 }
