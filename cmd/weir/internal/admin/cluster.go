@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/balance"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
 )
 
 func clusterCommand() *cobra.Command {
@@ -97,37 +96,6 @@ func LookAtCluster(target cli.AdminTarget) (*clusterView, error) {
 		}
 		return viewOf(first, answers), nil
 	})
-}
-
-// askAll asks the controller at addr for its status, and then each controller that it names: nil stands for one that
-// does not answer.
-func askAll(sc *host.Scope, h host.Host, addr string) (*api.StatusAnswer, []*api.StatusAnswer, error) {
-	pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}})
-	ask := func(sc *host.Scope, at string) (api.StatusAnswer, error) {
-		p, err := pool.Call(sc, at, api.Status, api.StatusRequest{Brokers: true}.Encode(), cli.ClusterAsk)
-		if err != nil {
-			return api.StatusAnswer{}, err
-		}
-		return api.DecodeStatus(p)
-	}
-	first, err := ask(sc, addr)
-	if err != nil {
-		return nil, nil, cli.ContactError(addr, err)
-	}
-	answers := make([]*api.StatusAnswer, len(first.Members))
-	g := host.NewGroup(h, sc)
-	for i, m := range first.Members {
-		if m.Addr == "" {
-			continue
-		}
-		g.Go("status", func(sc *host.Scope) error {
-			if a, err := ask(sc, m.Addr); err == nil && a.Self.ID == m.ID {
-				answers[i] = &a
-			}
-			return nil
-		})
-	}
-	return &first, answers, g.Wait()
 }
 
 // viewOf puts together what controllers say; answers are those of first's members.

@@ -23,14 +23,19 @@ type leaderCall func(method rpc.Method, request []byte) ([]byte, error)
 // calling fn again if that returns errNoLeader.
 func withLeader(target cli.AdminTarget, fn func(*clusterView, leaderCall) error) error {
 	_, err := cli.WithControllers(target, func(sc *host.Scope, h host.Host) (struct{}, error) {
-		for until := h.Now().Add(leaderWait); ; {
-			err := tryLeader(sc, h, target.Addr, fn)
-			if !errors.Is(err, errNoLeader) || h.Now() >= until || h.Sleep(sc, 500*time.Millisecond) != nil {
-				return struct{}{}, err
-			}
-		}
+		return struct{}{}, awaitLeader(sc, h, func() error { return tryLeader(sc, h, target.Addr, fn) })
 	})
 	return err
+}
+
+// awaitLeader repeats try while it returns errNoLeader, for up to leaderWait.
+func awaitLeader(sc *host.Scope, h host.Host, try func() error) error {
+	for until := h.Now().Add(leaderWait); ; {
+		err := try()
+		if !errors.Is(err, errNoLeader) || h.Now() >= until || h.Sleep(sc, 500*time.Millisecond) != nil {
+			return err
+		}
+	}
 }
 
 func tryLeader(sc *host.Scope, h host.Host, addr string, fn func(*clusterView, leaderCall) error) error {

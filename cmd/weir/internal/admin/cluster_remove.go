@@ -48,7 +48,16 @@ that is still reachable cannot be removed: stop its node first, if a majority re
 
 // removeLost removes the controllers of a node that do not answer, and returns those that it did.
 func removeLost(sc *host.Scope, h host.Host, addr string, node int32) ([]api.Member, error) {
-	first, answers, err := askAll(sc, h, addr)
+	var first *api.StatusAnswer
+	var answers []*api.StatusAnswer
+	// Only the leader's list of members is current. By another, a controller could seem to be none, or to be running.
+	err := awaitLeader(sc, h, func() (err error) {
+		first, answers, err = askAll(sc, h, addr)
+		if err == nil && !first.Leads && leaderAmong(answers) == nil {
+			return errNoLeader
+		}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
