@@ -75,7 +75,8 @@ type Options struct {
 	Quick bool
 	// Diskless reads the metadata from the journal in the bucket, and no volume.
 	Diskless bool
-	// WALBuckets are the separate stores of object WALs, in any order.
+	// WALBuckets are the separate stores of object WALs, in any order. The listings of these and of ZonalBuckets need
+	// only the keys under "wal/".
 	WALBuckets []Bucket
 	// ZonalBuckets are the zonal stores of object WALs, in any order. A WAL that has objects only there can be checked
 	// with all of its stores but one.

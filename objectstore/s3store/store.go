@@ -256,7 +256,8 @@ func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objects
 		}
 		if obj.Key <= after {
 			return nil, objectstore.Terminal(fmt.Errorf("list %s in %s: the server lists %q after %q; use a store that lists "+
-				"in key order", prefix, s.Name(), obj.Key, after))
+				"in key order, or if it treats keys as paths, as SeaweedFS does, keep other objects out of weir's prefix",
+				prefix, s.Name(), obj.Key, after))
 		}
 		after = obj.Key
 		if objectstore.CheckKey(obj.Key) != nil {

@@ -87,7 +87,7 @@ func TestNocloudHasOnlyS3AndDirectories(t *testing.T) {
 		none.warnAboutBucket(h.Log(), file)
 		_, loadErr := settings(t, "", "--objstore-config", name)
 		_, checkErr := none.CheckStoreFile(file)
-		_, openErr := none.openBucketFile(h, name)
+		_, openErr := none.openBucketWithin(h, name, "", bucketCallMax)
 		for _, err := range []error{loadErr, checkErr, openErr} {
 			if name == "s3.yaml" || name == "dir.yaml" {
 				require.NoError(t, err, name)

@@ -141,7 +141,7 @@ func (s *walStoreSettings) buckets(h *oshost.Host, clouds Clouds) (list []fsck.B
 		if path == "" {
 			continue
 		}
-		bucket, err := clouds.openBucketFile(h, path)
+		bucket, err := clouds.openWALBucket(h, path, bucketCallMax)
 		if err != nil {
 			return nil, err
 		}

@@ -116,7 +116,7 @@ func (s *zonalSettings) buckets(h *oshost.Host, clouds Clouds) (list []fsck.Buck
 		return nil, fmt.Errorf("--%s: %w", zonalFlag, err)
 	}
 	for _, store := range file.Stores {
-		bucket, err := clouds.openBucketWithin(h, store.Source, zonalCallMax)
+		bucket, err := clouds.openWALBucket(h, store.Source, zonalCallMax)
 		if err != nil {
 			return nil, fmt.Errorf("--%s: the store of zone %q: %w", zonalFlag, store.Zone, err)
 		}

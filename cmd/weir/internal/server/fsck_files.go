@@ -103,8 +103,9 @@ func (b dirBucket) Get(key string) ([]byte, error) {
 
 // storeBucket is an object store behind a network.
 type storeBucket struct {
-	h     *oshost.Host
-	store objectstore.Store
+	h      *oshost.Host
+	store  objectstore.Store
+	listed string // the prefix of the keys that List returns
 }
 
 // listPage is how many keys are asked for at a time.
@@ -118,7 +119,7 @@ func (b storeBucket) List() ([]fsck.Object, error) {
 	return cli.OnHost(b.h, func(sc *host.Scope) ([]fsck.Object, error) {
 		var list []fsck.Object
 		for after := ""; ; {
-			page, err := b.store.List(sc, "", after, listPage)
+			page, err := b.store.List(sc, b.listed, after, listPage)
 			if err != nil {
 				return nil, err
 			}
@@ -161,15 +162,18 @@ func (c *serverConfig) openBucket(h *oshost.Host, o *fsck.Options) (_ fsck.Bucke
 	if c.ObjStore == "" {
 		return dirBucket{root: filepath.Join(c.Data, "store", "objects", "objects")}, nil
 	}
-	return c.clouds.openBucketFile(h, c.ObjStore)
+	return c.clouds.openBucketWithin(h, c.ObjStore, "", bucketCallMax)
 }
 
-func (c Clouds) openBucketFile(h *oshost.Host, path string) (fsck.Bucket, error) {
-	return c.openBucketWithin(h, path, bucketCallMax)
+// openWALBucket opens a WAL store or a zonal store, of which fsck lists only the WALs. A listing of the whole store
+// would fail on SeaweedFS, which treats keys as paths and so puts "wal/" before "wal-stores/", against key order.
+func (c Clouds) openWALBucket(h *oshost.Host, path string, callMax time.Duration) (fsck.Bucket, error) {
+	return c.openBucketWithin(h, path, walObjects, callMax)
 }
 
-// openBucketWithin returns a bucket that gives up on a call after callMax.
-func (c Clouds) openBucketWithin(h *oshost.Host, path string, callMax time.Duration) (fsck.Bucket, error) {
+// openBucketWithin returns a bucket that gives up on a call after callMax. It may omit the keys that do not begin with
+// listed from its listing.
+func (c Clouds) openBucketWithin(h *oshost.Host, path, listed string, callMax time.Duration) (fsck.Bucket, error) {
 	cfg, err := readStoreFile(h, path, false)
 	if err != nil {
 		return nil, err
@@ -186,5 +190,5 @@ func (c Clouds) openBucketWithin(h *oshost.Host, path string, callMax time.Durat
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	store = objectstore.WithRetry(h, store, objectstore.Policy{Total: callMax})
-	return storeBucket{h, store}, nil
+	return storeBucket{h, store, listed}, nil
 }
