@@ -2,7 +2,9 @@ package s3store
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -17,14 +19,38 @@ func (s *Store) Region(sc *host.Scope) (string, error) {
 	return region, withCode(err)
 }
 
-// KeepsVersions reports whether versioning is enabled or suspended. In both states a delete leaves something behind.
-// It needs s3:GetBucketVersioning.
-func (s *Store) KeepsVersions(sc *host.Scope) (bool, error) {
+// Versioning is a bucket's versioning state.
+type Versioning int
+
+// The states. A bucket that has had versioning can never return to VersioningOff.
+const (
+	VersioningOff       Versioning = iota
+	VersioningSuspended            // a delete frees the bytes of an object written in this state, and leaves a marker
+	VersioningEnabled              // a delete keeps the object as a noncurrent version, and leaves a marker
+)
+
+// Versioning needs s3:GetBucketVersioning.
+func (s *Store) Versioning(sc *host.Scope) (Versioning, error) {
 	config, err := s.core.GetBucketVersioning(sc, s.bucket)
-	if minio.ToErrorResponse(err).Code == "VersioningNotConfigured" { // versitygw without a directory for versions
-		return false, nil
+	switch {
+	case minio.ToErrorResponse(err).Code == "VersioningNotConfigured": // versitygw without a directory for versions
+		return VersioningOff, nil
+	case config.Enabled():
+		return VersioningEnabled, nil
+	case config.Suspended():
+		return VersioningSuspended, nil
 	}
-	return config.Enabled() || config.Suspended(), withCode(err)
+	return VersioningOff, withCode(err)
+}
+
+// HasDeleteMarker reports whether the server says that a delete has left a marker at key. It needs only the rights to
+// read and list objects.
+func (s *Store) HasDeleteMarker(sc *host.Scope, key string) (bool, error) {
+	info, err := s.core.StatObject(sc, s.bucket, key, s.readOptions())
+	if info.IsDeleteMarker || minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return info.IsDeleteMarker, nil
+	}
+	return false, withCode(err)
 }
 
 // ObjectLock is a bucket's Object Lock configuration.
@@ -55,7 +81,8 @@ func (s *Store) ObjectLock(sc *host.Scope) (ObjectLock, error) {
 type LifecycleRule struct {
 	ID, Prefix      string
 	Expires         bool   // it deletes current objects
-	ExpiresVersions bool   // it deletes noncurrent versions
+	ExpiresVersions bool   // it deletes all noncurrent versions
+	ExpiresMarkers  bool   // it deletes the delete markers that hide no version
 	StorageClass    string // to which it moves current objects last, or ""
 }
 
@@ -79,11 +106,13 @@ func (s *Store) LifecycleRules(sc *host.Scope) ([]LifecycleRule, error) {
 }
 
 func summarize(rule lifecycle.Rule) LifecycleRule {
+	noncurrent := rule.NoncurrentVersionExpiration
 	return LifecycleRule{
 		ID:              rule.ID,
 		Prefix:          cmp.Or(rule.RuleFilter.Prefix, rule.RuleFilter.And.Prefix, rule.Prefix),
 		Expires:         !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull(),
-		ExpiresVersions: !rule.NoncurrentVersionExpiration.IsDaysNull(),
+		ExpiresVersions: !noncurrent.IsDaysNull() && noncurrent.NewerNoncurrentVersions == 0,
+		ExpiresMarkers:  rule.Expiration.DeleteMarker.IsEnabled(),
 		StorageClass:    rule.Transition.StorageClass,
 	}
 }
@@ -108,5 +137,11 @@ func (s *Store) Treatment(sc *host.Scope, key string) (Treatment, error) {
 	}, withCode(err)
 }
 
-// withCode adds the server's error code, if err has one.
-func withCode(err error) error { return describe(minio.ToErrorResponse(err), err) }
+// withCode adds the server's error code, if err has one, and errors.ErrUnsupported if the server lacks the operation.
+func withCode(err error) error {
+	response := minio.ToErrorResponse(err)
+	if response.StatusCode == http.StatusNotImplemented {
+		err = fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	}
+	return describe(response, err)
+}

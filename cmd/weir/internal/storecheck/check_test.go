@@ -243,11 +243,19 @@ func TestNoSourceOfCredentialsReachesTheReport(t *testing.T) {
 }
 
 func TestAPrefixWithAClusterGetsNoKeysThatCouldBreakItsListings(t *testing.T) {
-	b := startBucket(t, rewritingListings(inPathOrder))
-	const marker = "team/clusters/1/marker"
-	require.NoError(t, b.direct.Put(b.host.Root(), marker, objectstore.BytesBody(nil)))
-	status, report := b.check(t.Context(), listingCases)
-	require.Equal(t, Passed, status, report)
-	require.Contains(t, report, "unknown  Key names")
-	require.NotContains(t, report, "warning  Key names")
+	for marker, skips := range map[string]bool{
+		"team/trial/clusters/1/marker": true, "team/clusters/1/marker": true, "clusters/1/marker": true,
+		"team/wal-stores/1/marker": true, "team/other/clusters/1/marker": false,
+	} {
+		t.Run(marker, func(t *testing.T) {
+			t.Parallel()
+			b := startBucket(t, rewritingListings(inPathOrder))
+			b.prefix = "team/trial"
+			require.NoError(t, b.direct.Put(b.host.Root(), marker, objectstore.BytesBody(nil)))
+			status, report := b.check(t.Context(), listingCases)
+			require.Equal(t, Passed, status, report)
+			require.Equal(t, skips, strings.Contains(report, "unknown  Key names"), report)
+			require.Equal(t, !skips, strings.Contains(report, "warning  Key names"), report)
+		})
+	}
 }

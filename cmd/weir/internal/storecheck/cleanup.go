@@ -122,13 +122,16 @@ func (c *checker) removeVersions(sc *host.Scope) {
 		func() ([]s3store.Version, error) { return c.s3.ListVersions(sc, prefix) },
 		func(versions []s3store.Version) error { return c.s3.DeleteVersions(sc, versions) },
 	)
-	if err == nil && len(left) == 0 {
+	// Credentials with a broker's rights cannot list versions. That alone must not fail a bucket that showed none.
+	if len(left) == 0 && (err == nil || c.versioning == versioningUnseen) {
 		return
 	}
 	text := "Old versions and delete markers are"
 	switch {
 	case len(left) > 0:
 		text = cli.Count(len(left), "version or delete marker is", "versions and delete markers are")
+	case c.versioning == versioningSuspended:
+		text = "Delete markers are"
 	case c.versioning == versioningUnknown:
 		text = "If the bucket has versioning, old versions and delete markers are"
 	}

@@ -44,15 +44,17 @@ func (c *checker) runCluster(sc *host.Scope) bool {
 	}
 	summary, err := c.exercise(sc, cluster)
 	c.noteMetrics(cluster)
+	// A broker that finds a loss takes the partition offline, so the load itself sees only a timeout. But so it does if
+	// a broker runs out of memory or a recovery is slow, which says nothing about the store.
+	lostRecords := err != nil && !isInterrupted(sc) && c.hasRecordedLoss(cluster)
 	stopCluster(cluster)
 	switch {
 	case errors.Is(err, errWrongRecords):
 		c.report.add(finding{grade: failed, subject: "Failover", cause: err, remedy: failoverRemedy})
 		return false
-	case err != nil && c.nodeMetrics[controller].hasOfflinePartitions():
-		// A broker that finds a loss takes the partition offline, so the load itself sees only a timeout.
+	case lostRecords:
 		return c.fail(sc, finding{
-			grade: failed, subject: "Failover", text: "Partitions have stayed offline.",
+			grade: failed, subject: "Failover", text: "The cluster has found that acknowledged records are lost.",
 			cause: errors.Join(err, lastComplaints(cluster)), remedy: failoverRemedy,
 		})
 	case err != nil:

@@ -117,13 +117,24 @@ type suite struct{ core, flatKeys []storetest.Case }
 
 func wholeSuite() suite { return suite{storetest.CoreCases(), storetest.FlatKeyCases()} }
 
-// mayHoldCluster reports whether the user's prefix is a cluster's data store or WAL store, or cannot be listed.
+// mayHoldCluster reports whether the user's prefix, or one that contains it, is a cluster's data store or WAL store, or
+// cannot be listed. A cluster lists all keys under its prefix, however deep.
 func (c *checker) mayHoldCluster(sc *host.Scope) bool {
 	store := objectstore.WithRetry(c.h, c.meter, briefRetries)
-	return slices.ContainsFunc([]string{storebucket.Prefix, storebucket.WALPrefix}, func(marks string) bool {
-		found, err := store.List(sc, c.userPrefix+marks, "", 1)
-		return err != nil || len(found) > 0
-	})
+	prefixes := []string{""}
+	for i, char := range c.userPrefix {
+		if char == '/' {
+			prefixes = append(prefixes, c.userPrefix[:i+1])
+		}
+	}
+	for _, prefix := range prefixes {
+		for _, marks := range []string{storebucket.Prefix, storebucket.WALPrefix} {
+			if found, err := store.List(sc, prefix+marks, "", 1); err != nil || len(found) > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // runSuite runs the conformance cases at the same time, because they mostly wait for the store.
@@ -135,7 +146,7 @@ func (c *checker) runSuite(sc *host.Scope) bool {
 		cases = required
 		c.report.add(finding{
 			grade: unknown, subject: "Key names",
-			text: "The check skips the cases with unusual keys, because a cluster may be using this prefix.",
+			text: "The check skips the cases with unusual keys, because a cluster may be using this prefix or one above it.",
 		})
 	}
 	failures := make([]error, len(cases))
@@ -152,8 +163,8 @@ func (c *checker) runSuite(sc *host.Scope) bool {
 	})
 	if err := cmp.Or(errors.Join(failures[:len(required)]...), err, sc.Err()); err != nil {
 		remedy := contractRemedy
-		if c.versioning == versioningOn { // versitygw takes a delete marker for an object when it checks a condition
-			remedy = "Try a bucket without versioning. " + contractRemedy
+		if c.versioning.leavesMarkers() { // versitygw takes a delete marker for an object when it checks a condition
+			remedy = "Try a bucket that has never had versioning. " + contractRemedy
 		}
 		return c.fail(sc, finding{
 			grade: failed, subject: "Conformance", text: "The store does not behave as weir needs:", cause: err,
@@ -164,10 +175,10 @@ func (c *checker) runSuite(sc *host.Scope) bool {
 		len(required))
 	if err := errors.Join(failures[len(required):]...); err != nil {
 		c.report.add(finding{
-			grade: warning, subject: "Key names", text: "The store treats keys as paths, which a data store tolerates:",
+			grade: warning, subject: "Key names", text: "The store treats keys as paths, which weir tolerates:",
 			cause: err,
-			remedy: "Keep other programs' objects out of weir's prefix, because they could break its listings. Do not use " +
-				"the store as a separate WAL store, which weir fsck could not list.",
+			remedy: "Keep other objects out of the data store's prefix, because they could break its listings. That includes " +
+				"those of a separate WAL store or a zonal store.",
 		})
 	}
 	return true

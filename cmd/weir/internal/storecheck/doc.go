@@ -5,17 +5,19 @@
 //
 // # Files
 //
-//	check.go     the order of the steps, and interruptions
-//	report.go    findings, the verdict, and the removal of secrets
-//	contract.go  access, fencing and the conformance suite
-//	settings.go  the bucket's settings
-//	latency.go   the times of PUTs and GETs
-//	cluster.go   a local cluster that loses brokers
-//	load.go      its producer and consumer
-//	ledger.go    what was acknowledged, and the comparison with what was read
-//	metrics.go   what its nodes count
-//	price.go     what the check has cost
-//	cleanup.go   the removal of what it wrote
+//	check.go       the order of the steps, and interruptions
+//	report.go      findings, the verdict, and the removal of secrets
+//	contract.go    access, fencing and the conformance suite
+//	settings.go    the bucket's settings
+//	versioning.go  what a delete leaves in the bucket
+//	latency.go     the times of PUTs and GETs
+//	cluster.go     a local cluster that loses brokers
+//	load.go        its producer and consumer
+//	ledger.go      what was acknowledged, and the comparison with what was read
+//	loss.go        the losses that it has recorded
+//	metrics.go     what its nodes count
+//	price.go       what the check has cost
+//	cleanup.go     the removal of what it wrote
 //
 // # Invariants
 //

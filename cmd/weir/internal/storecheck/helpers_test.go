@@ -44,6 +44,7 @@ type bucket struct {
 	host   *oshost.Host
 	front  *httptest.Server
 	direct *s3store.Store
+	prefix string // that the user checks
 
 	mu     sync.Mutex
 	writes []string // the targets of all requests that may change something
@@ -61,7 +62,7 @@ func startBucket(t *testing.T, misbehave quirk) *bucket {
 	t.Cleanup(memory.Close)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: memory.Addr()})
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // the suite breaks off uploads
-	b := &bucket{t: t, host: newHost(t)}
+	b := &bucket{t: t, host: newHost(t), prefix: "team"}
 	b.front = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			b.mu.Lock()
@@ -80,8 +81,8 @@ func startBucket(t *testing.T, misbehave quirk) *bucket {
 }
 
 func (b *bucket) config() string {
-	return fmt.Sprintf("type: S3\nprefix: team\nconfig:\n  bucket: weir\n  endpoint: %s\n  region: us-east-1\n"+
-		"  access_key: %s\n  secret_key: %s\n  insecure: true\n", b.front.Listener.Addr(), accessKey, secretKey)
+	return fmt.Sprintf("type: S3\nprefix: %s\nconfig:\n  bucket: weir\n  endpoint: %s\n  region: us-east-1\n"+
+		"  access_key: %s\n  secret_key: %s\n  insecure: true\n", b.prefix, b.front.Listener.Addr(), accessKey, secretKey)
 }
 
 // check runs the steps, after those that come before the race of writes, and checks the package's invariants.

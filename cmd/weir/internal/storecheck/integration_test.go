@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -100,7 +101,26 @@ func TestTheBinaryNoticesAStoreThatDropsWALObjects(t *testing.T) {
 	})
 	status, report := runWeir(t, b.config(), func(*os.Process) {})
 	require.Equal(t, Failed, status, report)
-	require.Contains(t, report, "Partitions have stayed offline")
+	require.Contains(t, report, "acknowledged records are lost")
+	require.Empty(t, b.leftovers())
+}
+
+func TestTheBinaryDoesNotFailAStoreForASlowRecovery(t *testing.T) {
+	t.Parallel()
+	var hasRecords sync.Map // by the path of a WAL object; only a recovery reads those
+	b := startBucket(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/cluster/wal/") && r.ContentLength > recordBytes {
+			hasRecords.Store(r.URL.Path, true)
+		}
+		if _, hangs := hasRecords.Load(r.URL.Path); hangs && r.Method == http.MethodGet {
+			<-r.Context().Done()
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+	status, report := runWeir(t, b.config(), func(*os.Process) {})
+	require.Equal(t, NoVerdict, status, report)
+	require.Contains(t, report, "after a broker was killed")
 	require.Empty(t, b.leftovers())
 }
 

@@ -49,5 +49,3 @@ func (m metrics) requests() cost.Requests {
 func (m metrics) readBytes() float64 {
 	return m[`weir_store_bytes_total{op="get"}`] + m[`weir_wal_store_bytes_total{op="get"}`]
 }
-
-func (m metrics) hasOfflinePartitions() bool { return m["weir_offline_partitions"] > 0 }

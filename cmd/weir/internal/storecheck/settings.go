@@ -17,15 +17,6 @@ import (
 // settingsTimeout bounds the requests for settings in one step. They are not retried, because the check can do without.
 const settingsTimeout = 15 * time.Second
 
-// versioning is what the check knows of whether a delete leaves a version behind.
-type versioning int
-
-const (
-	versioningUnknown versioning = iota
-	versioningOff
-	versioningOn
-)
-
 // hasS3Settings is false for a directory bucket, which has neither versions nor locks.
 func (c *checker) hasS3Settings() bool { return c.s3 != nil && !c.file.S3.IsDirectoryBucket() }
 
@@ -41,7 +32,8 @@ func (c *checker) readObjectLock(sc *host.Scope) bool {
 	case isInterrupted(sc):
 		return false
 	case err != nil:
-		c.report.add(unreadable("Object lock", "s3:GetBucketObjectLockConfiguration", err))
+		c.report.add(unverified("Object lock", "s3:GetBucketObjectLockConfiguration", err,
+			"the bucket has no default retention, under which weir's deletes would free no space"))
 	case lock.Retention != "":
 		c.report.add(finding{
 			grade: failed, subject: "Object lock",
@@ -63,6 +55,20 @@ func unreadable(subject, right string, err error) finding {
 	}
 }
 
+// unverified is the finding for an unreadable setting that could cost money or lose records. A server that lacks the
+// request gets no warning, because no right would clear it.
+func unverified(subject, right string, err error, harmless string) finding {
+	if errors.Is(err, errors.ErrUnsupported) {
+		return finding{
+			grade: unknown, subject: subject, text: "The store does not offer this setting through its S3 API.", cause: err,
+		}
+	}
+	return finding{
+		grade: warning, subject: subject, text: "The check cannot read it.", cause: err,
+		remedy: "Make sure that " + harmless + ".\nOr run the check again with the right to read it: on AWS, " + right + ".",
+	}
+}
+
 // readSettings reports the settings that cost money or lose records.
 func (c *checker) readSettings(sc *host.Scope) bool {
 	sc, cancel := sc.Child(c.h.Now().Add(settingsTimeout))
@@ -73,9 +79,9 @@ func (c *checker) readSettings(sc *host.Scope) bool {
 		findings = c.s3Settings(sc)
 	case c.s3 != nil:
 		sample, err := c.s3.Treatment(sc, c.file.Prefix+"/"+sampleKey)
+		noRules := fmt.Errorf("%w at a zonal endpoint", errors.ErrUnsupported)
 		findings = []finding{
-			c.judgeRegion(sc), judgeLifecycle(nil, errors.New("a zonal endpoint does not tell"), sample, c.userPrefix),
-			judgeEncryption(sample, err),
+			c.judgeRegion(sc), judgeLifecycle(nil, noRules, sample, c.userPrefix), judgeEncryption(sample, err),
 		}
 	case !c.isDirectory():
 		findings = c.otherSettings(sc)
@@ -91,16 +97,12 @@ func (c *checker) readSettings(sc *host.Scope) bool {
 
 func (c *checker) s3Settings(sc *host.Scope) []finding {
 	sample, sampleErr := c.s3.Treatment(sc, c.file.Prefix+"/"+sampleKey)
-	keepsVersions, versioningErr := c.s3.KeepsVersions(sc)
 	rules, rulesErr := c.s3.LifecycleRules(sc)
-	switch {
-	case keepsVersions || sample.Versioned:
-		c.versioning = versioningOn
-	case versioningErr == nil || sampleErr == nil:
-		c.versioning = versioningOff
-	}
+	var versioningErr error
+	c.versioning, versioningErr = c.findVersioning(sc, sample)
 	return []finding{
-		c.judgeRegion(sc), c.judgeVersioning(versioningErr, rules), judgeLifecycle(rules, rulesErr, sample, c.userPrefix),
+		c.judgeRegion(sc), c.judgeVersioning(versioningErr, rules, rulesErr),
+		judgeLifecycle(rules, rulesErr, sample, c.userPrefix),
 		judgeEncryption(sample, sampleErr),
 	}
 }
@@ -129,30 +131,12 @@ func (c *checker) judgeRegion(sc *host.Scope) finding {
 	return finding{subject: "Region", text: "The store accepts requests for " + region + "."}
 }
 
-func (c *checker) judgeVersioning(readErr error, rules []s3store.LifecycleRule) finding {
-	const subject = "Versioning"
-	expiry := slices.IndexFunc(rules, func(rule s3store.LifecycleRule) bool {
-		return rule.ExpiresVersions && strings.HasPrefix(c.userPrefix, rule.Prefix)
-	})
-	switch {
-	case c.versioning == versioningOn && expiry >= 0:
-		return finding{subject: subject, text: fmt.Sprintf("It is on, and rule %q expires old versions.", rules[expiry].ID)}
-	case c.versioning == versioningOn:
-		return finding{
-			grade: warning, subject: subject, text: "The bucket keeps and bills versions of the objects that weir deletes.",
-			remedy: "Use a bucket without versioning, or expire noncurrent versions and delete markers after a day.",
-		}
-	case readErr != nil:
-		return unreadable(subject, "s3:GetBucketVersioning", readErr)
-	}
-	return finding{subject: subject, text: "It is off."}
-}
-
 // judgeLifecycle returns the finding of the most harmful rule.
 func judgeLifecycle(rules []s3store.LifecycleRule, readErr error, sample s3store.Treatment, prefix string) finding {
 	worst := finding{subject: "Lifecycle", text: "No rule deletes or moves weir's objects."}
 	if readErr != nil {
-		worst = unreadable("Lifecycle", "s3:GetLifecycleConfiguration", readErr)
+		worst = unverified("Lifecycle", "s3:GetLifecycleConfiguration", readErr,
+			"no rule deletes or archives weir's objects")
 		if sample.ExpiryRule != "" {
 			rules = []s3store.LifecycleRule{{ID: sample.ExpiryRule, Expires: true}}
 		}

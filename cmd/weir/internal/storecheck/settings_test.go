@@ -1,6 +1,7 @@
 package storecheck
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
@@ -18,7 +19,6 @@ func TestSettingsThatCostMoneyOrRecordsAreReported(t *testing.T) {
 		encryption = "X-Amz-Server-Side-Encryption"
 		locked     = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>" +
 			"<Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
-		versioned = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 	)
 	moveTo := func(class string) string {
 		return "<Transition><Days>30</Days><StorageClass>" + class + "</StorageClass></Transition>"
@@ -29,16 +29,12 @@ func TestSettingsThatCostMoneyOrRecordsAreReported(t *testing.T) {
 		status             Status
 		want               string
 	}{
-		"nothing is readable": {want: "unknown  Versioning"},
+		"nothing is offered":  {want: "unknown  Versioning"},
 		"the verdict says so": {want: "The store passes. Verify by other means what is marked unknown above."},
 		"default retention": {
 			documents: values{"object-lock": locked}, status: Failed, want: "locked for 30 days in compliance mode",
 		},
-		"versioning": {
-			documents: values{"versioning": versioned, "versions": noVersions}, want: "warning  Versioning",
-		},
-		"hidden versioning": {headers: values{"X-Amz-Version-Id": "7"}, status: NotRemoved, want: "list-object-versions"},
-		"expiry":            {documents: lifecycleOf("Enabled", "", expiry), status: Failed, want: `Rule "old" deletes`},
+		"expiry": {documents: lifecycleOf("Enabled", "", expiry), status: Failed, want: `Rule "old" deletes`},
 		"hidden expiry": {
 			headers: values{"X-Amz-Expiration": `expiry-date="Sun, 23 Dec 2035 00:00:00 GMT", rule-id="old"`},
 			status:  Failed, want: `Rule "old" deletes`,
@@ -77,6 +73,28 @@ func TestSettingsThatCostMoneyOrRecordsAreReported(t *testing.T) {
 			require.Equal(t, c.documents["object-lock"] != "", len(b.writes) == 0, "only a lock prevents all writes")
 		})
 	}
+}
+
+// deniesSettings is a bucket whose credentials have only the rights of a broker.
+func deniesSettings(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	denying(func(r *http.Request) bool {
+		query := r.URL.Query()
+		return query.Has("object-lock") || query.Has("versioning") || query.Has("lifecycle") || query.Has("versions")
+	})(w, r, next)
+}
+
+func TestSettingsThatMayNotBeReadAreWarnings(t *testing.T) {
+	t.Parallel()
+	b := startBucket(t, deniesSettings)
+	status, report := b.check(t.Context())
+	require.Equal(t, Passed, status, report)
+	for _, want := range []string{
+		"warning  Object lock", "s3:GetBucketObjectLockConfiguration", "warning  Versioning", "s3:GetBucketVersioning",
+		"probably off", "warning  Lifecycle", "s3:GetLifecycleConfiguration", "Read the warnings above.",
+	} {
+		require.Contains(t, report, want)
+	}
+	require.Empty(t, b.leftovers())
 }
 
 func TestTheExpectedLatencyAddsHalfOfTheBudgetsInterval(t *testing.T) {
