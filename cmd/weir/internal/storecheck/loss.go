@@ -30,7 +30,7 @@ func (c *checker) hasRecordedLoss(cluster *localcluster.Cluster) bool {
 	if err != nil {
 		return false
 	}
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	if _, err := client.Sync(sc); err != nil {
 		return false
 	}
