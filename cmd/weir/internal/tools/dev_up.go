@@ -173,9 +173,10 @@ func devUp(ctx context.Context, out io.Writer, spec localcluster.Spec) error {
 	}
 	cancel()
 	if err == nil && !ended {
-		control.Ready()
 		say("the cluster is up after %s\n", time.Since(begin).Round(time.Millisecond))
 		err = errors.Join(devTable(out, c.Status()), devNext(out, spec, c))
+		// --detach copies this output as soon as the cluster is ready, and would otherwise miss the end of it.
+		control.Ready()
 		select {
 		case <-signals:
 		case <-control.Ordered():
