@@ -394,7 +394,7 @@ figures-table: ## write those tables, the chart and the README's headline table 
 REFERENCE_DAY = --zones 3 --keyed --zone-routing --wal object --controller-capacity 0.8 --prices usd --machine m6in.large \
 	--store-latency 30ms --byte-scale 65536
 .PHONY: reference-day
-reference-day: build ## simulate a whole day on the recommended cluster, and write its report and chart to docs; over an hour
+reference-day: build ## simulate a whole day on the recommended cluster, and write its report and chart to docs; about three hours
 	GOMEMLIMIT=$${GOMEMLIMIT:-10GiB} bin/weir sim reference $(REFERENCE_DAY) --out bin/reference-day > bin/reference-day.txt || \
 		{ cat bin/reference-day.txt; exit 1; }
 	cp bin/reference-day.txt docs/evidence/reference-day.txt
