@@ -193,23 +193,10 @@ func (a *readAhead) locate(t *track) {
 // expand finds t's next n locations within a manifest. It does so in a new task, because it may have to read the store.
 func (a *readAhead) expand(t *track, manifest Location, n int) {
 	a.lookups++
-	from, h := t.located, a.r.e.h
-	until := h.Now().Add(lookupWait) // the first locations must not wait for a long walk to the last
+	from := t.located
+	until := a.r.e.h.Now().Add(lookupWait) // the first locations must not wait for a long walk to the last
 	a.r.spawn(t, "stream.locate", 0, func(sc *host.Scope) func(bool) {
-		var found []Location
-		for from < manifest.End && len(found) < n && (len(found) == 0 || h.Now() < until) {
-			loc, siblings, err := a.r.e.resolveWithSiblings(sc, t.id, manifest, from)
-			if err != nil || loc.Start > from || loc.End <= from {
-				break
-			}
-			found, from = append(found, loc), loc.End
-			for _, next := range siblings { // spares a descent from the root for each
-				if next.Manifest || next.Start != from || next.End <= from || from >= manifest.End || len(found) == n {
-					break
-				}
-				found, from = append(found, next), next.End
-			}
-		}
+		found := a.r.e.locateRun(sc, t.id, manifest, from, n, until)
 		return func(current bool) {
 			if a.lookups--; !current {
 				return

@@ -138,8 +138,9 @@ func (h *header) decodePages(p []byte) (m Manifest, first error) {
 	m.Children = h.children
 	for _, pg := range h.pages {
 		before := len(m.Extents)
-		err := h.decodePage(pg, p[pg.position:][:pg.size], func(x metadata.Extent, _ *Child) {
+		err := h.decodePage(pg, p[pg.position:][:pg.size], func(x metadata.Extent, _ *Child) bool {
 			m.Extents = append(m.Extents, x)
+			return true
 		})
 		if err != nil {
 			m.Extents, first = m.Extents[:before], cmp.Or(first, err)
@@ -206,8 +207,9 @@ func (pg page) verify(p []byte) error {
 	return nil
 }
 
-// decodePage visits the extents of a page. After an error, what was visited must be discarded.
-func (h *header) decodePage(pg page, p []byte, visit func(metadata.Extent, *Child)) error {
+// decodePage visits the extents of a page, which are in the order of their streams, until visit returns false. After an
+// error, what was visited must be discarded.
+func (h *header) decodePage(pg page, p []byte, visit func(metadata.Extent, *Child) bool) error {
 	if err := pg.verify(p); err != nil {
 		return err
 	}
@@ -220,7 +222,9 @@ func (h *header) decodePage(pg page, p []byte, visit func(metadata.Extent, *Chil
 		x.Bytes = r.Unsigned(math.MaxUint64)
 		child := &h.children[r.Unsigned(uint64(len(h.children)-1))]
 		x.Object = child.ID
-		visit(x, child)
+		if !visit(x, child) {
+			break
+		}
 	}
 	if r.Failed() {
 		return fmt.Errorf("%w: malformed page at byte %d", ErrCorrupt, pg.position)

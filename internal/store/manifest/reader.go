@@ -62,10 +62,11 @@ func (r *Reader) Stream(sc *host.Scope, m Child, stream uint64) ([]Placement, er
 		return nil, err
 	}
 	var list []Placement
-	err = head.header.decodePage(pg, body.bytes, func(x metadata.Extent, c *Child) {
+	err = head.header.decodePage(pg, body.bytes, func(x metadata.Extent, c *Child) bool {
 		if x.Stream == stream {
 			list = append(list, Placement{x, *c})
 		}
+		return x.Stream <= stream
 	})
 	if err != nil {
 		return nil, err
