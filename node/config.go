@@ -169,6 +169,9 @@ type Config struct {
 	WALPutPrice broker.PutPrice
 	// WALFullSize is nil except in a simulation with scaled records; see objectwal.Config.FullSize.
 	WALFullSize func(entry []byte) int64
+	// IndexMemory, unless 0, replaces the index cache's share of Memory, and manifests get half as much again. A
+	// simulation with scaled records needs it, because indexes and manifests do not shrink with the records.
+	IndexMemory int64
 	// Waits, unless nil, is told what the node waits for, so that its owner can report that before Start returns.
 	Waits *health.Waits
 	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage.

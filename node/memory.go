@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
 )
@@ -51,9 +53,9 @@ func (c *Config) scaled(size int64) int64 {
 func (c *Config) embeddedBudget() memoryBudget {
 	m := c.Memory
 	return memoryBudget{
-		slabs: max(slabsMin, int(m/2/int64(c.SlabBytes))), requests: 128 << 20, blocks: m / 8, indexes: m / 16,
-		cold: max(m/8, 16<<20), uploadBytes: c.UploadBytes, clients: broker.ClientMemory{Bytes: c.ClientMemory},
-		producers: processMemoryMin / producerShare,
+		slabs: max(slabsMin, int(m/2/int64(c.SlabBytes))), requests: 128 << 20, blocks: m / 8,
+		indexes: cmp.Or(c.IndexMemory, m/16), cold: max(m/8, 16<<20), uploadBytes: c.UploadBytes,
+		clients: broker.ClientMemory{Bytes: c.ClientMemory}, producers: processMemoryMin / producerShare,
 	}
 }
 
@@ -65,7 +67,7 @@ func (c *Config) memoryBudget() memoryBudget {
 	program := c.scaled(programMemory)
 	slabs := max(slabsMin, (m/8*3-program)/slab)
 	b := memoryBudget{
-		slabs: int(slabs), requests: m / 8, blocks: m / 8, indexes: m / 32, cold: m / 16,
+		slabs: int(slabs), requests: m / 8, blocks: m / 8, indexes: cmp.Or(c.IndexMemory, m/32), cold: m / 16,
 		producers:   m / producerShare,
 		transit:     min(m/16, c.scaled(transitMax)),
 		entries:     int(min(m/memoryPerEntry, 1<<20)),

@@ -26,6 +26,7 @@ const (
 	walVolumeGiB  = 4
 	bootVolumeGiB = 16
 	tailCache     = 1536 << 20       // of --memory 4GiB
+	indexCache    = 128 << 20        // likewise
 	uploadSize    = 256 << 20        // --upload-size with a volume WAL, as in the published comparison
 	uploadAge     = 30 * time.Second // --upload-age, likewise
 
@@ -160,6 +161,7 @@ func (c *cluster) shutDown(i *simfleet.Instance, _ time.Duration) {
 // config returns weir's defaults and the settings above, with every size converted to the byte scale.
 func (c *cluster) config(s *server, h host.Host) node.Config {
 	cfg := node.Default(2 * c.scale.frames(tailCache)) // a node this small gives half its memory to the tail cache
+	cfg.IndexMemory = indexCache
 	cfg.Listen, cfg.ClusterListen = s.machine.Name()+kafkaPort, s.machine.Name()+clusterPort
 	cfg.Join, cfg.AutoCreate = controllerAddrs(), false
 	cfg.Store, cfg.Volumes = c.store.wrap(c.w.Store(h)), c.volumes.On(h)
