@@ -216,6 +216,19 @@ func (ts *Topics) awaitIndex(sc *host.Scope, index uint64, until host.Time) erro
 	return nil
 }
 
+// AwaitLive waits until Live returns the topic of that name, until a time, or until sc ends.
+func (ts *Topics) AwaitLive(sc *host.Scope, name string, until host.Time) error {
+	for {
+		seen := ts.appliedIndex()
+		if ts.Live(name) != nil {
+			return nil
+		}
+		if err := ts.awaitIndex(sc, seen+1, until); err != nil {
+			return err
+		}
+	}
+}
+
 // AwaitGone waits until requests do not see the topic any more, or sc ends.
 func (ts *Topics) AwaitGone(sc *host.Scope, id metadata.UUID) error {
 	ts.mu.Lock()

@@ -101,7 +101,9 @@ type Scan struct {
 	WakeAt int64
 	// WantsMoveDelayed means that the Scan has stopped for lack of Policy.MoveDelayed.
 	WantsMoveDelayed bool
-	Limit            Limit
+	// AwaitsMove means that the Scan has stopped at a record that cannot move until another move has ended.
+	AwaitsMove bool
+	Limit      Limit
 	// Behind means that the Scan has left a part of the backlog unread. Unordered means that it has ignored priorities
 	// for lack of memory.
 	Behind, Unordered bool
@@ -413,7 +415,8 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 		return
 	}
 	if !d.canMove(s) {
-		s.stopped = true // until a move ends
+		s.AwaitsMove = true
+		s.stopped = true
 		return
 	}
 	if d.moving == nil {

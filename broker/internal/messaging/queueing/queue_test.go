@@ -3,6 +3,7 @@ package queueing_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -209,6 +210,31 @@ func TestQueueDelaysBeyondTheLedgerWaitInTheDelayTopic(t *testing.T) {
 	q.Purge()
 	require.Empty(t, q.Drain(time.Minute), "a purge covers the delay topic")
 	require.NotZero(t, q.Partition(queuedef.DelayTopic, 4).LogStart)
+}
+
+func TestAShortPollFindsAMessageBehindDelayedOnes(t *testing.T) {
+	for _, row := range []struct {
+		name         string
+		beyond, size int // how many delayed messages do not fit in the ledger, and their size
+	}{
+		{"the delay topic does not exist yet", 1, 1},
+		{"they cannot all move at once", 100, 200 << 10},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			q := testrig.NewQueueCluster(t, 1)
+			q.Declare(testrig.Topic, nil)
+			bodies := testrig.Numbered(queue.DelayRunsMax)
+			bodies = append(bodies, slices.Repeat([]string{strings.Repeat("x", row.size)}, row.beyond)...)
+			for chunk := range slices.Chunk(testrig.Messages(bodies...), 2) {
+				for i := range chunk { // neighbors differ, so that their entries do not merge
+					chunk[i].Delay = new(time.Duration(10+i) * time.Minute)
+				}
+				q.Send(chunk...)
+			}
+			q.SendBodies("behind them")
+			q.Receive(1, time.Minute, "behind them")
+		})
+	}
 }
 
 func TestDeadLettersMoveWithoutAConsumer(t *testing.T) {

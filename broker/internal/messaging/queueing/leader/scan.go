@@ -227,7 +227,9 @@ func (pq *partitionQueue) endScan(s *search, scan *queue.Scan) {
 		pq.cluster.NoteStall(s.name, "has too long a backlog to order by priority, and delivers its oldest messages first")
 	}
 	wakeAt := scan.WakeAt
+	s.awaitsMove = s.awaitsMove || scan.AwaitsMove
 	if scan.WantsMoveDelayed {
+		s.awaitsDelayTopic = true
 		pq.cluster.CreateDelayTopic(s.names)
 		wakeAt = pq.cluster.Wall() + promptVisitMs
 	}

@@ -17,8 +17,8 @@ const (
 	// fillTimeout is how long a request that has found a message goes on to find more. It is short because the lease of
 	// the first message is already running.
 	fillTimeout = 50 * time.Millisecond
-	// moveWait is how long a receive that finds nothing waits for dead letters that are moving, so that its client finds
-	// them in the dead-letter queue afterwards.
+	// moveWait is how long a receive that finds nothing waits for records to move. Its client then finds the dead letters
+	// in their queue, and gets the messages that were behind delayed ones.
 	moveWait = time.Second
 )
 
@@ -47,6 +47,9 @@ type search struct {
 	limit      queue.Limit // the limit that has kept it from finding any record
 	moves      int         // how many moves it has planned
 	wakeAt     int64       // see queue.Scan
+
+	// A scan has stopped at a record that must move first, and that waits for the delay topic or for another move.
+	awaitsDelayTopic, awaitsMove bool
 }
 
 func (c *leaderCall) newSearch(mode queue.Mode, want queuerpc.Receive) *search {
@@ -103,9 +106,17 @@ func (c *leaderCall) receive(sc *host.Scope, s *search) (queuerpc.ReceiveReply, 
 		return queuerpc.ReceiveReply{}, err
 	}
 	sources, err := s.run(sc, queues)
-	isEmpty := err == nil && len(sources) == 0 && s.withheld == 0
-	if isEmpty && s.MaxCount > 0 && awaitMoves(sc, queues, c.cluster.Now().Add(moveWait)) {
-		sources, err = s.run(sc, queues) // the dead letters no longer block later messages of their keys
+	isEmpty := func() bool { return err == nil && len(sources) == 0 && s.withheld == 0 }
+	until := c.cluster.Now().Add(moveWait)
+	// Without these waits, a receive that does not poll would report an empty queue although messages are visible.
+	if isEmpty() && s.awaitsDelayTopic && c.cluster.Topics.AwaitLive(sc, c.cluster.DelayTopicOf(s.names), until) == nil {
+		s.policy = c.policy()
+		sources, err = s.run(sc, queues)
+	}
+	s.awaitsMove = s.awaitsMove || s.MaxCount > 0 // a dead letter blocks the later messages of its key
+	for isEmpty() && s.awaitsMove && awaitMoves(sc, queues, until) {
+		s.awaitsMove = false
+		sources, err = s.run(sc, queues)
 	}
 	switch {
 	case err != nil:
