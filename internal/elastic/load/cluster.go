@@ -34,12 +34,14 @@ type Broker struct {
 	Zonal     bool // its object WAL has zonal stores
 	// ZonalShare is the part of its records that it is expected to write to those, which take two copies instead of one.
 	ZonalShare float64
+	// OnDemand says that its machine is not a spot instance. It is false until the broker has responded to one of this
+	// leader's polls, and for brokers of older releases.
+	OnDemand bool
 
 	// Reported says that the broker has responded to a recent poll. The fields below are zero otherwise.
 	Reported bool
 	Capacity float64 // network bytes per second, each way
 	Stalled  bool    // its uploads make no progress
-	OnDemand bool    // its machine is not a spot instance; false for brokers of older releases
 	// Backlogged says that it delays appends because its WAL is filling with pending uploads. Those use its network, so
 	// it is busier than its partitions' rates show.
 	Backlogged bool

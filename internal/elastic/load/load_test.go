@@ -44,6 +44,23 @@ func TestTrackerKeepsRatesAcrossAMoveAndExpiresThem(t *testing.T) {
 	require.Empty(t, tr.partitions)
 }
 
+func TestABrokerStaysOnDemandUntilItRestarts(t *testing.T) {
+	tr := newTracker()
+	annotated := func(epoch int64) Broker {
+		view := &Cluster{Brokers: []Broker{{ID: 1, Epoch: epoch}}}
+		tr.annotate(view)
+		return view.Brokers[0]
+	}
+	tr.track(0, time.Time{}, []*polled{{broker: 1, Report: &Report{Epoch: 7, Capacity: 1, OnDemand: true}}})
+	for range reportExpiry {
+		tr.track(0, time.Time{}, nil)
+	}
+	require.False(t, annotated(7).Reported)
+	require.True(t, annotated(7).OnDemand)
+	require.False(t, annotated(8).OnDemand)
+	require.Empty(t, tr.onDemand)
+}
+
 func TestReportEncoding(t *testing.T) {
 	report := &Report{Epoch: 1, At: 2, Capacity: 300, Stalled: true, Partitions: []Counters{{4, 5, 6, 7, 8, 0}}}
 	encoded := []byte{1, 2, 0xac, 2, 1, 1, 4, 5, 6, 7, 8}

@@ -36,6 +36,9 @@ type tracker struct {
 	brokers    map[int32]brokerSample
 	partitions map[uint64]*partitionSample
 	active     []*partitionSample // those that are not asleep
+	// onDemand has the epoch of each broker that has said so. It outlasts the report, because a zone would otherwise
+	// launch an instance whenever the report of its only broker is late.
+	onDemand map[int32]int64
 }
 
 type brokerSample struct {
@@ -47,7 +50,6 @@ type brokerSample struct {
 	partial             bool
 	clients             clientSample
 	zonal               zonalSample
-	onDemand            bool
 }
 
 type partitionSample struct {
@@ -73,7 +75,9 @@ type stampSample struct {
 }
 
 func newTracker() *tracker {
-	return &tracker{brokers: map[int32]brokerSample{}, partitions: map[uint64]*partitionSample{}}
+	return &tracker{
+		brokers: map[int32]brokerSample{}, partitions: map[uint64]*partitionSample{}, onDemand: map[int32]int64{},
+	}
 }
 
 // track takes the reports of a poll, by broker. It returns the streams whose rates have become unknown.
@@ -89,7 +93,10 @@ func (t *tracker) track(now host.Time, wall time.Time, reports []*polled) (expir
 	for _, r := range reports {
 		t.brokers[r.broker] = brokerSample{
 			t.poll, r.Epoch, float64(r.Capacity), r.Stalled, r.Backlogged, r.At, r.partial, t.sampleClients(r),
-			t.sampleZonal(r), r.OnDemand,
+			t.sampleZonal(r),
+		}
+		if r.OnDemand {
+			t.onDemand[r.broker] = r.Epoch
 		}
 		for _, c := range r.Partitions {
 			t.observe(r.broker, r.At, c)
@@ -229,14 +236,19 @@ func (t *tracker) sampleStamps(p *partitionSample, c Counters) {
 
 // annotate adds the measurements to a view that describe returned.
 func (t *tracker) annotate(c *Cluster) {
+	onDemand := map[int32]int64{} // without the brokers that have left or restarted
 	for i := range c.Brokers {
 		b := &c.Brokers[i]
+		if epoch, found := t.onDemand[b.ID]; found && epoch == b.Epoch {
+			b.OnDemand = true
+			onDemand[b.ID] = epoch
+		}
 		if s, found := t.brokers[b.ID]; found && s.epoch == b.Epoch {
 			b.Reported, b.Capacity, b.Stalled, b.Backlogged = true, s.capacity, s.stalled, s.backlogged
-			b.OnDemand = s.onDemand
 			c.setClients(b.ID, s.clients.load)
 		}
 	}
+	t.onDemand = onDemand
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		if s := t.partitions[p.Stream]; s != nil && s.samples > 0 {

@@ -29,7 +29,7 @@ func (p *Planner) oneSuffices(s *section, pack *packing) bool {
 	}
 	inZone := func(b load.Broker) bool { return b.Rack == s.zone }
 	onDemand := func(b load.Broker) bool {
-		// Otherwise one late load report would launch an instance. Nothing is drained until that report arrives.
+		// Otherwise a late first report to a new leader would launch an instance. Nothing is drained until it arrives.
 		return inZone(b) && b.ObjectWAL && (b.OnDemand || isAwaited(b))
 	}
 	// A broker outside the fleet fills a minimum of one by itself, so all instances could be drained from beside it.
