@@ -113,8 +113,11 @@ func (c *leaderCall) receive(sc *host.Scope, s *search) (queuerpc.ReceiveReply, 
 		s.policy = c.policy()
 		sources, err = s.run(sc, queues)
 	}
-	s.awaitsMove = s.awaitsMove || s.MaxCount > 0 // a dead letter blocks the later messages of its key
-	for isEmpty() && s.awaitsMove && awaitMoves(sc, queues, until) {
+	if isEmpty() && s.MaxCount > 0 && awaitMoves(sc, queues, until) {
+		sources, err = s.run(sc, queues) // the dead letters no longer block later messages of their keys
+	}
+	for isEmpty() && s.awaitsMove && sc.Err() == nil && c.cluster.Now() < until {
+		awaitMoves(sc, queues, until) // they may have ended already, while the search was in other partitions
 		s.awaitsMove = false
 		sources, err = s.run(sc, queues)
 	}
