@@ -394,8 +394,8 @@ figures-table: ## write those tables, the chart and the README's headline table 
 REFERENCE_DAY = --zones 3 --keyed --zone-routing --wal object --controller-capacity 0.8 --prices usd --machine m6in.large \
 	--store-latency 30ms --byte-scale 65536
 .PHONY: reference-day
-reference-day: build ## simulate a whole day on the recommended cluster, and write its report and chart to docs; about three hours
-	GOMEMLIMIT=$${GOMEMLIMIT:-10GiB} bin/weir sim reference $(REFERENCE_DAY) --out bin/reference-day > bin/reference-day.txt || \
+reference-day: build ## simulate a whole day on the recommended cluster, and write its report and chart to docs; about two hours
+	GOMEMLIMIT=$${GOMEMLIMIT:-13GiB} bin/weir sim reference $(REFERENCE_DAY) --out bin/reference-day > bin/reference-day.txt || \
 		{ cat bin/reference-day.txt; exit 1; }
 	cp bin/reference-day.txt docs/evidence/reference-day.txt
 	cp bin/reference-day/chart.svg docs/images/reference-day.svg
