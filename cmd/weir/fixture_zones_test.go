@@ -53,10 +53,14 @@ func (o openFixture) requireRouting(t *testing.T) {
 
 // dial reaches the nodes' Kafka listeners and routing ports, and no other address.
 func (o openFixture) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if actual, isAlias := o.addresses.Load(address); isAlias {
-		address = actual.(string)
-	} else if !slices.ContainsFunc(o.nodes, func(n *node.Node) bool { return n.Advertised() == address }) {
+	// The kernel may give a Kafka listener the very port that the fixture has recorded as a cluster address. Looking
+	// up the alias first would then lead the client to a cluster listener, for ever.
+	if slices.ContainsFunc(o.nodes, func(n *node.Node) bool { return n.Advertised() == address }) {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	actual, isAlias := o.addresses.Load(address)
+	if !isAlias {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: fmt.Errorf("no node listens on %s yet", address)}
 	}
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return new(net.Dialer).DialContext(ctx, network, actual.(string))
 }
