@@ -88,10 +88,15 @@ SMOKE_TESTS = TestKillUnderLoadWithEverythingInTheWAL TestACleanStopLeavesEveryt
 SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=clients --exclude-dir=examples \
 	'testtier\.|testing\.Short\b|rapid\.(Make)?Check' .)))
 
-VERIFY = verify-test verify-seeds verify-kafka-worlds verify-other-worlds timed mutants verify-race \
-	verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq verify-messaging \
-	verify-delivery verify-model verify-stock-clients verify-dev-run verify-zones verify-failover verify-crash \
-	verify-cluster verify-fuzz verify-dist
+# Tests of real processes spend much of their time waiting, so `make verify` runs the simulations beside them, at a
+# low priority. The targets of VERIFY_ALONE then get the whole machine: they need it all, or bound time or memory.
+VERIFY_REAL = verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq \
+	verify-messaging verify-delivery verify-model verify-dev-run verify-zones verify-failover verify-cluster
+VERIFY_SIMULATED = verify-test verify-seeds verify-kafka-worlds verify-other-worlds mutants verify-stock-clients
+VERIFY_ALONE = timed verify-crash verify-race verify-fuzz verify-dist
+VERIFY = $(VERIFY_REAL) $(VERIFY_SIMULATED) $(VERIFY_ALONE)
+# The wall-clock time for one seed, which may get only a small part of a core there.
+BACKGROUND_TIMEOUT = --timeout 15m
 
 .DEFAULT_GOAL := help
 .PHONY: help build dist test race stalled sim sweep clusters coverage mutants evidence report report-quick fuzz bench real jepsen integration clients tools lint vet generate clean
@@ -191,12 +196,12 @@ bin/weir-mutants: overlay
 CAUGHT = internal/mutant/caught.txt
 mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with its last seed or within 200 others
 	mkdir -p bin/mutants && cp $(CAUGHT) bin/mutants/caught.txt
-	bin/weir-mutants sim mutants --jobs 2 --most 200 --caught bin/mutants/caught.txt --out bin/mutants
+	bin/weir-mutants sim mutants --jobs 2 --most 200 $(BACKGROUND_TIMEOUT) --caught bin/mutants/caught.txt --out bin/mutants
 	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
-	$(GO) test $(WITH_MUTANTS) -count=1 -run TestKeptPlansPass ./sim/run
-	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
-	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test $(WITH_MUTANTS) -count=1 -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestKeptPlansPass ./sim/run
+	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
+	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestEachPlantedBugIsFound ./wal/objectwal
+	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)
@@ -256,17 +261,20 @@ smoke: build bin/python bin/python-rocketmq bin/java bin/versitygw ## run the ex
 	cd examples && $(GO) test -count=1 ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
+verify: CHOSEN = $(or $(ONLY),$(VERIFY))
 verify: ## run or resume the long and timed checks (needs an idle machine, root, micromamba and .ci/packages verify); some: ONLY="timed mutants"
-	@.ci/verify bin/verify $(or $(ONLY),$(VERIFY))
+	@.ci/verify bin/verify $(filter $(VERIFY_REAL),$(CHOSEN)) --background $(filter $(VERIFY_SIMULATED),$(CHOSEN)) \
+		--then $(filter-out $(VERIFY_REAL) $(VERIFY_SIMULATED),$(CHOSEN))
 
 verify-test: ## verify: the tests whose exhaustive loops the gate only samples
 	@selection=$$($(SELECT) sampled $(SAMPLED_PKGS)) && $(GO) test -count=1 -tags nocloud -vet=off -timeout 60m \
 		-skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) $$selection
 
+verify-seeds: SWEEP = bin/weir sim sweep --double-every 4 --canary=false $(BACKGROUND_TIMEOUT)
 verify-seeds: build ## verify: seeds of each topology that the gate does not run, one in four in two processes
-	bin/weir sim sweep --seeds 1001..1080 --double-every 4 --canary=false
-	bin/weir sim sweep --seeds 1001..1085 --double-every 4 --canary=false --cluster
-	bin/weir sim sweep --seeds 1001..1100 --double-every 4 --canary=false --core --require-coverage
+	$(SWEEP) --seeds 1001..1080
+	$(SWEEP) --seeds 1001..1085 --cluster
+	$(SWEEP) --seeds 1001..1100 --core --require-coverage
 
 # A process runs one world at a time, so two processes share the setups whose protocol matches a pattern.
 setups = set -o pipefail; bin/weir sim worlds --list | awk '$$1 ~ /$(1)/ { print $$2 }'
