@@ -121,8 +121,10 @@ func (c *chart) brokers(p panel) {
 	c.area(p, brokerColour, func(s reference.Sample) float64 { return float64(s.Brokers) })
 	kafka := p.y(float64(c.r.Baselines.Tiered.Brokers))
 	c.printf(`<path d="M%d %.1fH%d" stroke="%s" stroke-dasharray="6 4"/>`+"\n", left, kafka, right, mutedColour)
-	c.text(right, kafka+15, mutedColour, `text-anchor="end"`,
-		fmt.Sprintf("Tiered Kafka, sized for the peak: %d brokers", c.r.Baselines.Tiered.Brokers))
+	// On one line, the label would reach into the evening peak of the reference day.
+	c.text(right, kafka-6, mutedColour, `text-anchor="end"`,
+		fmt.Sprintf("Tiered Kafka: %d brokers,", c.r.Baselines.Tiered.Brokers))
+	c.text(right, kafka+15, mutedColour, `text-anchor="end"`, "sized for the peak")
 	for _, loss := range c.r.Losses {
 		minute := int(loss.Second / 60)
 		s := c.r.Samples[min(minute-c.r.FromMinute, len(c.r.Samples)-1)]
