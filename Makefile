@@ -390,7 +390,7 @@ KAFKA_PART = $(BENCH_PART) --kafka-jars bin/kafka --skip '1,000 partitions'
 RECORD = WEIR_BIN="$(CURDIR)/bin/weir" bin/figures-tool record "$(ROWS)"
 .PHONY: messaging-tools figures figures-table figures-tool $(FIGURE_PARTS)
 
-figures: ## run or resume the measurements of docs/evidence/performance.md, and write its tables and chart; about 95 minutes on an idle machine
+figures: ## run or resume the measurements of docs/evidence/performance.md, and write its tables and chart; about 110 minutes on an idle machine
 	@test -z "$$(git status --porcelain)" || { echo "the page names a commit: commit or stash your changes first"; exit 1; }
 	@.ci/verify "$(FIGURES)" $(FIGURE_PARTS) || \
 		{ echo "make figures repeats the failed parts; make figures-table publishes failed cells as such"; exit 1; }
