@@ -91,9 +91,9 @@ SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-di
 # Tests of real processes spend much of their time waiting, so `make verify` runs the simulations beside them, at a
 # low priority. The targets of VERIFY_ALONE then get the whole machine: they need it all, or bound time or memory.
 VERIFY_REAL = verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq \
-	verify-messaging verify-delivery verify-model verify-dev-run verify-zones verify-failover verify-cluster
+	verify-messaging verify-delivery verify-model verify-dev-run verify-zones verify-failover
 VERIFY_SIMULATED = verify-test verify-seeds verify-kafka-worlds verify-other-worlds mutants verify-stock-clients
-VERIFY_ALONE = timed verify-crash verify-race verify-fuzz verify-dist
+VERIFY_ALONE = timed verify-crash verify-cluster verify-race verify-fuzz verify-dist
 VERIFY = $(VERIFY_REAL) $(VERIFY_SIMULATED) $(VERIFY_ALONE)
 # The wall-clock time for one seed, which may get only a small part of a core there.
 BACKGROUND_TIMEOUT = --timeout 15m
@@ -261,8 +261,9 @@ smoke: build bin/python bin/python-rocketmq bin/java bin/versitygw ## run the ex
 	cd examples && $(GO) test -count=1 ./...
 	$(INTEGRATION) -p 1 -parallel 4 -run $(call names,$(SMOKE_TESTS)) $(call packages,$(SMOKE_TESTS))
 
+# weir is built first, or two groups could link it at the same time.
 verify: CHOSEN = $(or $(ONLY),$(VERIFY))
-verify: ## run or resume the long and timed checks (needs an idle machine, root, micromamba and .ci/packages verify); some: ONLY="timed mutants"
+verify: build ## run or resume the long and timed checks (needs an idle machine, root, micromamba and .ci/packages verify); some: ONLY="timed mutants"
 	@.ci/verify bin/verify $(filter $(VERIFY_REAL),$(CHOSEN)) --background $(filter $(VERIFY_SIMULATED),$(CHOSEN)) \
 		--then $(filter-out $(VERIFY_REAL) $(VERIFY_SIMULATED),$(CHOSEN))
 
