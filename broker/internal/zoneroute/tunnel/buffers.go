@@ -7,8 +7,8 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
-// sizeStepBits gives buffers eight sizes for each doubling, so that one wastes less than an eighth. A full object is a
-// little larger than a power of two, and would waste half of the next one.
+// sizeStepBits gives the buffers of full objects eight sizes for each doubling, so that one wastes less than an eighth.
+// A full object is a little larger than a power of two, and would waste half of the next one.
 const sizeStepBits = 3
 
 // bufferPool recycles the memory of relay objects. Allocating one buffer for each PUT and GET would cost a busy broker
@@ -20,7 +20,13 @@ type bufferPool struct {
 // sizeClass returns the capacity of a buffer for size bytes, and the index of its pool.
 func sizeClass(size int) (capacity, class int) {
 	last := max(size, 1) - 1
-	shift := max(0, bits.Len(uint(last))-sizeStepBits-1)
+	if size <= objectBytes {
+		// These sizes vary with the traffic. With finer classes, most would be used so rarely that the garbage collector
+		// empties their pools in between.
+		class = bits.Len(uint(last))
+		return 1 << class, class
+	}
+	shift := bits.Len(uint(last)) - sizeStepBits - 1
 	steps := last>>shift + 1
 	return steps << shift, shift<<sizeStepBits + steps
 }
