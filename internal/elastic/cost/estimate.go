@@ -14,8 +14,8 @@ const (
 	dayMinutes = int(Day / time.Minute)
 	// walObjectBytes is the size at which an object WAL writes without waiting for its budget.
 	walObjectBytes = 4 << 20
-	// getsPerGiB is the measured cost of a catch-up read; see docs/evidence/performance.md.
-	getsPerGiB = 160
+	// getsPerGiB is the measured cost of a catch-up read, rounded; see docs/evidence/performance.md.
+	getsPerGiB = 200
 	// partitionsMeasured is the largest cluster for which weir has measurements.
 	partitionsMeasured = 10_000
 )

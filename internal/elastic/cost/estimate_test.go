@@ -86,7 +86,7 @@ func TestEstimateCountsRequests(t *testing.T) {
 	require.InEpsilon(t, 0.1, puts(steady(1, 1, 1)), 1e-3, "one node has the partition")
 	d.ObjectWAL, d.ColdReads = true, 0.5
 	require.InEpsilon(t, 1+30, puts(steady(64, 30, 1)), 1e-3, "each node writes its WAL every 100 ms")
-	require.InEpsilon(t, 86400*160, cost.Estimate(steady(1024, 300, 2), d, 100*mib).Usage.Requests.Get, 1e-9)
+	require.InEpsilon(t, 86400*200, cost.Estimate(steady(1024, 300, 2), d, 100*mib).Usage.Requests.Get, 1e-9)
 }
 
 func TestEstimateStoresWhatRetentionKeeps(t *testing.T) {
