@@ -106,6 +106,11 @@ func (h *Hold) grow(sc *host.Scope, full []byte, body *Body) ([]byte, error) {
 		copy(larger, full)
 		return larger, nil
 	}
+	if cap(full) >= size {
+		// The pool has lent a larger buffer than was asked for. Taking another would make one body hold two of that size,
+		// although only one is admitted.
+		return full[:size], nil
+	}
 	larger := body.Buffers.Get(size)
 	if copy(larger, full) > 0 {
 		body.Buffers.Put(full)

@@ -157,3 +157,26 @@ func TestOnlyAnOpenEndedBodyMayEndEarly(t *testing.T) {
 		assert.ErrorIs(t, err, io.EOF)
 	})
 }
+
+// generousPool lends buffers of one capacity, whatever size is asked for.
+type generousPool struct{ capacity, lent int }
+
+func (p *generousPool) Get(size int) []byte {
+	p.lent++
+	return make([]byte, size, p.capacity)
+}
+
+func (*generousPool) Put([]byte) {}
+
+func TestABodyGrowsWithinABufferThatHasRoom(t *testing.T) {
+	const size = 300_001
+	simulate(t, func(r *rig) {
+		pool := &generousPool{capacity: size}
+		hold := r.budget.NewHold("a", transfer.NewPeer(r.h, transfer.Patience, nil))
+		got, err := hold.Read(r.sc, bytes.NewReader(text[:size]), transfer.Body{Size: size, Buffers: pool})
+		assert.NoError(t, err)
+		assert.Equal(t, text[:size], got)
+		assert.Equal(t, 1, pool.lent)
+		assert.EqualValues(t, size, r.budget.Used(), "the whole size is still admitted")
+	})
+}
