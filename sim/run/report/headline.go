@@ -92,23 +92,36 @@ func trusted(s *run.SweepFile, seeds []run.Result) []run.Result {
 }
 
 func firstRunLine(e *Evidence, r *recorded) string {
-	now := "This report's seeds may have been run before, so they do not count."
-	if isFresh(e) {
-		seeds := 0
-		for _, s := range ranSweeps(e) {
-			seeds += s.Count
-		}
-		now = fmt.Sprintf("In this run, %s of %s fresh seeds failed.", count(len(failedSeeds(e))), count(seeds))
+	pool := r.pooled()
+	if !isFresh(e) {
+		return pooledRate(r.Release, pool) + " This report's seeds may have been run before, so they do not count."
 	}
-	return pooledRate(r) + " " + now
+	own := firstRunOf(e)
+	// A report that is built again after its run was recorded would otherwise count these seeds twice.
+	if !slices.ContainsFunc(r.FirstRuns, func(f firstRun) bool { return f.Standalone == own.Standalone }) {
+		pool.add(own)
+	}
+	return fmt.Sprintf("%s It includes this run, in which %s of %s fresh seeds failed.",
+		pooledRate(r.Release, pool), count(own.Failed), count(own.seeds.total()))
 }
 
-// pooledRate gives the first-run failure rate of the current release, with the size of its sample.
-func pooledRate(r *recorded) string {
-	p := r.pooled()
+// firstRunOf returns the outcome of a quick report's sweeps. Nobody has diagnosed their failures yet.
+func firstRunOf(e *Evidence) firstRun {
+	f := firstRun{Standalone: e.Sweep.Seeds, seeds: seedCounts{standalone: e.Sweep.Count, cluster: e.Clusters.Count}}
+	if e.Core != nil {
+		f.seeds.core = e.Core.Count
+	}
+	for _, s := range ranSweeps(e) {
+		f.Failed += len(s.Failed)
+	}
+	return f
+}
+
+// pooledRate gives the first-run failure rate of a release, with the size of its sample.
+func pooledRate(release string, p pooledRuns) string {
 	total := p.seeds.total()
 	if total == 0 {
-		return fmt.Sprintf("**First-run failure rate: unknown.** No fresh seeds are recorded for version %s.", r.Release)
+		return fmt.Sprintf("**First-run failure rate: unknown.** No fresh seeds are recorded for version %s.", release)
 	}
 	causes := ""
 	if p.failed > 0 {
@@ -116,9 +129,9 @@ func pooledRate(r *recorded) string {
 			count(p.productBugs), count(p.falseAlarms), count(p.failed-p.productBugs-p.falseAlarms))
 	}
 	percent := 100 * float64(p.failed) / float64(total)
-	return fmt.Sprintf("**First-run failure rate: %s%%.** In the sweeps recorded for version %s, "+
+	return fmt.Sprintf("**First-run failure rate: %s%%.** In the sweeps of version %s, "+
 		"%s of %s fresh seeds failed%s. That sample has %s standalone, %s cluster and %s core seeds.",
-		short(percent), r.Release, count(p.failed), count(total), causes,
+		short(percent), release, count(p.failed), count(total), causes,
 		count(p.seeds.standalone), count(p.seeds.cluster), count(p.seeds.core))
 }
 

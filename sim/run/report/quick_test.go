@@ -64,7 +64,7 @@ var quickCases = []struct {
 	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
 		"PASS: 46 of 47", "corruption", "not exercised", "did not exercise the other 1"},
 	{"failed seed", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "history:NotLinear"}} },
-		"FAIL: Failed seeds: 1.", "reads", "fail", "In this run, 1 of 3 fresh seeds failed."},
+		"FAIL: Failed seeds: 1.", "reads", "fail", "this run, in which 1 of 3 fresh seeds failed."},
 	{"canary accepted", func(e *Evidence) { e.Clusters.Canary.Failed = false },
 		"FAIL: The cluster sweep did not reject", "spot", "not exercised", "spot releases: 0"},
 	{"given seeds", func(e *Evidence) { e.Sweep.Fresh = false },
@@ -96,7 +96,7 @@ func TestTheFirstScreenOfEveryForm(t *testing.T) {
 		require.True(t, found, name)
 		for _, want := range []string{
 			"standalone 1..2 and cluster 1..1", "Linearizability through crashes, spot releases and reassignments",
-			"Transactions", "First-run failure rate", "recorded for version", "Planted bugs found",
+			"Transactions", "First-run failure rate", "sweeps of version", "Planted bugs found",
 			"recorded separately", "Not covered",
 		} {
 			_, rest, found = strings.Cut(rest, want)

@@ -132,17 +132,20 @@ func (c seedCounts) total() int { return c.standalone + c.cluster + c.core }
 func (r *recorded) pooled() pooledRuns {
 	var sum pooledRuns
 	for _, f := range r.FirstRuns {
-		if f.Release != r.Release {
-			continue
+		if f.Release == r.Release {
+			sum.add(f)
 		}
-		sum.seeds.standalone += f.seeds.standalone
-		sum.seeds.cluster += f.seeds.cluster
-		sum.seeds.core += f.seeds.core
-		sum.failed += f.Failed
-		sum.productBugs += f.ProductBugs
-		sum.falseAlarms += f.FalseAlarms
 	}
 	return sum
+}
+
+func (p *pooledRuns) add(f firstRun) {
+	p.seeds.standalone += f.seeds.standalone
+	p.seeds.cluster += f.seeds.cluster
+	p.seeds.core += f.seeds.core
+	p.failed += f.Failed
+	p.productBugs += f.ProductBugs
+	p.falseAlarms += f.FalseAlarms
 }
 
 // Kind says what Command relies on; realBugsNote explains the kinds.
