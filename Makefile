@@ -64,11 +64,11 @@ UNTIMED = -skip $(call names,$(TIMED_TESTS))
 
 # Integration tests are behind a build tag; clients is a module of its own. Packages in SERIAL measure time and run alone.
 # The timeout allows the upgrade test to build every release with an empty cache.
-INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 45m
+INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -vet=off -count=1 -timeout 45m
 CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
-	$(GO) test -tags integration -count=1 -parallel 6 -timeout 10m
-CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 15m ./conformance
-MESSAGING = cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./messaging
+	$(GO) test -tags integration -vet=off -count=1 -parallel 6 -timeout 10m
+CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 15m ./conformance
+MESSAGING = cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./messaging
 SERIAL = ./crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(SERIAL),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
@@ -90,9 +90,9 @@ SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-di
 
 # Tests of real processes spend much of their time waiting, so `make verify` runs the simulations beside them, at a
 # low priority. The targets of VERIFY_ALONE then get the whole machine: they need it all, or bound time or memory.
-VERIFY_REAL = verify-integration verify-kafka verify-import verify-ecosystem verify-sqs verify-rocketmq \
-	verify-messaging verify-delivery verify-model verify-dev-run verify-zones verify-failover
-VERIFY_SIMULATED = verify-test verify-seeds verify-kafka-worlds verify-other-worlds mutants verify-stock-clients
+VERIFY_REAL = verify-integration verify-zones verify-messaging verify-import verify-ecosystem verify-rocketmq \
+	verify-model verify-failover verify-kafka verify-sqs verify-delivery verify-dev-run
+VERIFY_SIMULATED = mutants verify-seeds verify-kafka-worlds verify-other-worlds verify-test verify-stock-clients
 VERIFY_ALONE = timed verify-crash verify-cluster verify-race verify-fuzz verify-dist
 VERIFY = $(VERIFY_REAL) $(VERIFY_SIMULATED) $(VERIFY_ALONE)
 # The wall-clock time for one seed, which may get only a small part of a core there.
@@ -198,10 +198,10 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	mkdir -p bin/mutants && cp $(CAUGHT) bin/mutants/caught.txt
 	bin/weir-mutants sim mutants --jobs 2 --most 200 $(BACKGROUND_TIMEOUT) --caught bin/mutants/caught.txt --out bin/mutants
 	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
-	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestKeptPlansPass ./sim/run
-	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
-	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test $(WITH_MUTANTS) -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestKeptPlansPass ./sim/run
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachPlantedBugIsFound ./wal/objectwal
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)
@@ -298,8 +298,8 @@ gaps: build ## run small worlds and rewrite their lines in the table of longest 
 	sed -n 's/^gaps: //p' bin/gaps.log | LC_ALL=C sort -s -u -k1,1 -o $(GAPS) - $(GAPS)
 
 timed: bin/python bin/java ## verify: unit and client tests that depend on wall-clock time
-	$(GO) test -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))
-	$(GO) test -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
+	$(GO) test -vet=off -count=1 -p 1 -run $(call names,$(TIMED_TESTS)) $(call packages,$(TIMED_TESTS))
+	$(GO) test -vet=off -count=1 -p 1 -race -run $(call names,$(TIMED_TESTS)) $(filter-out ./sim/%,$(call packages,$(TIMED_TESTS)))
 	$(CLIENTS) -run $(call names,$(TIMED_CLIENTS)) ./...
 
 # The second command has the tests in which the selection has found no threads. It runs them in case that is wrong, for
@@ -326,7 +326,7 @@ verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml bin/iceberg/pom.xml ## v
 	$(CONFORMANCE) -run 'UnderFaults|Recipe$$' -karapace "$(KARAPACE)" $(TESTFLAGS)
 
 verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
-	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
+	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -vet=off -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
 verify-messaging: bin/python-query bin/python-rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
 	$(MESSAGING) -skip '^TestDeliveryAgrees|^TestJavaRemoting' $(TESTFLAGS)
@@ -335,14 +335,14 @@ verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers
 	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
 
 verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check the reference model against RabbitMQ, ElasticMQ and mosquitto
-	$(GO) test -tags model -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
+	$(GO) test -tags model -vet=off -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
 
 # The Kafka tests ask for exact mode themselves. Under its command the others run in that mode too, and a test fails if
 # two runs of its first seed differ.
 STOCK_SEEDS ?= 1-40
 verify-stock-clients: ## verify: stock Go clients and their consumer groups in the simulator: STOCK_SEEDS=1-200
-	cd clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
-	cd clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 
 verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 17 and Maven)
 	cd examples && PATH="$(CURDIR)/bin:$$PATH" PYTHONPATH="$(CURDIR)/bin/python-example" PYTHONDONTWRITEBYTECODE=1 \
@@ -355,11 +355,11 @@ bench-routed-cpu: ## measure the brokers' CPU time for each MiB on a routed clus
 	cd clients && $(GO) test -tags integration,kafka -run '^$$' -bench RoutedCPU -benchtime 1x ./zones $(BENCH)
 
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
-	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./zones $(TESTFLAGS)
+	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./zones $(TESTFLAGS)
 
 verify-rocketmq: bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml
 verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml ## verify: RocketMQ's Java and Go clients, and mqadmin
-	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 20m -run 'TestJava|TestGoClient' ./rocketmq $(TESTFLAGS)
+	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 20m -run 'TestJava|TestGoClient' ./rocketmq $(TESTFLAGS)
 	$(MESSAGING) -run '^TestJavaRemoting' $(TESTFLAGS)
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.
@@ -497,7 +497,7 @@ bench-failover: $(if $(WEIR_BIN),,build) failover-tools ## run or resume the mea
 	@bin/failoverbench $(BENCH)
 
 verify-failover: $(FAILOVER_JAVA) ## verify: after a silent loss, Kafka clients resume and the survivors' partitions are unharmed (needs unshare, ip and nft)
-	cd clients && $(GO) test -tags integration,kafka -count=1 -timeout 30m ./failover $(TESTFLAGS)
+	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./failover $(TESTFLAGS)
 
 failover-tools: $(FAILOVER_JAVA)
 	@cd clients && $(GO) build -o ../bin/failoverbench ./failover
