@@ -97,12 +97,13 @@ func firstRunLine(e *Evidence, r *recorded) string {
 		return pooledRate(r.Release, pool) + " This report's seeds may have been run before, so they do not count."
 	}
 	own := firstRunOf(e)
+	outcome := fmt.Sprintf("%s of %s fresh seeds failed.", count(own.Failed), count(own.seeds.total()))
 	// A report that is built again after its run was recorded would otherwise count these seeds twice.
-	if !slices.ContainsFunc(r.FirstRuns, func(f firstRun) bool { return f.Standalone == own.Standalone }) {
-		pool.add(own)
+	if slices.ContainsFunc(r.FirstRuns, func(f firstRun) bool { return f.Standalone == own.Standalone }) {
+		return pooledRate(r.Release, pool) + " In this run, " + outcome
 	}
-	return fmt.Sprintf("%s It includes this run, in which %s of %s fresh seeds failed.",
-		pooledRate(r.Release, pool), count(own.Failed), count(own.seeds.total()))
+	pool.add(own)
+	return pooledRate(r.Release, pool) + " It includes this run, in which " + outcome
 }
 
 // firstRunOf returns the outcome of a quick report's sweeps. Nobody has diagnosed their failures yet.
@@ -129,7 +130,7 @@ func pooledRate(release string, p pooledRuns) string {
 			count(p.productBugs), count(p.falseAlarms), count(p.failed-p.productBugs-p.falseAlarms))
 	}
 	percent := 100 * float64(p.failed) / float64(total)
-	return fmt.Sprintf("**First-run failure rate: %s%%.** In the sweeps of version %s, "+
+	return fmt.Sprintf("**First-run failure rate: %s%%.** In the sweeps recorded for version %s, "+
 		"%s of %s fresh seeds failed%s. That sample has %s standalone, %s cluster and %s core seeds.",
 		short(percent), release, count(p.failed), count(total), causes,
 		count(p.seeds.standalone), count(p.seeds.cluster), count(p.seeds.core))

@@ -96,7 +96,7 @@ func TestTheFirstScreenOfEveryForm(t *testing.T) {
 		require.True(t, found, name)
 		for _, want := range []string{
 			"standalone 1..2 and cluster 1..1", "Linearizability through crashes, spot releases and reassignments",
-			"Transactions", "First-run failure rate", "sweeps of version", "Planted bugs found",
+			"Transactions", "First-run failure rate", "recorded for version", "Planted bugs found",
 			"recorded separately", "Not covered",
 		} {
 			_, rest, found = strings.Cut(rest, want)

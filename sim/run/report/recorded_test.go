@@ -46,7 +46,7 @@ func TestRealBugsNameKeptPlansThatCatchTheirMutants(t *testing.T) {
 func TestRecordedResultsAreSummedAndGiveCommands(t *testing.T) {
 	r, err := parseRecorded([]byte(someRecorded))
 	require.NoError(t, err)
-	require.Contains(t, firstRunLine(&Evidence{}, r), "1.50%.** In the sweeps of version 2.0, "+
+	require.Contains(t, firstRunLine(&Evidence{}, r), "1.50%.** In the sweeps recorded for version 2.0, "+
 		"3 of 200 fresh seeds failed (product bugs: 1, errors of a checker or the simulator: 1, undiagnosed: 1). "+
 		"That sample has 100 standalone, 60 cluster and 40 core seeds.")
 	for i, want := range []string{
@@ -71,10 +71,10 @@ func TestTheRateIncludesAReportsFreshSeedsOnce(t *testing.T) {
 	r, err := parseRecorded([]byte(someRecorded))
 	require.NoError(t, err)
 	e := quickRun() // two standalone seeds and one cluster seed
-	e.Clusters.Failed = []run.Brief{{Oracle: "history:NotLinear"}}
+	e.Core = &run.SweepFile{Quick: true, Fresh: true, Count: 5, Failed: []run.Brief{{Oracle: "history:NotLinear"}}}
 	require.Contains(t, firstRunLine(e, r),
-		"4 of 203 fresh seeds failed (product bugs: 1, errors of a checker or the simulator: 1, undiagnosed: 2). "+
-			"That sample has 102 standalone, 61 cluster and 40 core seeds.")
+		"4 of 208 fresh seeds failed (product bugs: 1, errors of a checker or the simulator: 1, undiagnosed: 2). "+
+			"That sample has 102 standalone, 61 cluster and 45 core seeds.")
 
 	e.Sweep.Seeds = "1..100"
 	require.Contains(t, firstRunLine(e, r), "3 of 200 fresh seeds failed", "that run is already recorded")
