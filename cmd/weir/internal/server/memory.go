@@ -103,6 +103,7 @@ func goMemoryLimit(total, outside, live cli.ByteSize) (limit cli.ByteSize, fits 
 // program's code, until h is closed. GOMEMLIMIT overrides it.
 func limitMemory(h *oshost.Host, total cli.ByteSize) {
 	const interval, warnInterval = 250 * time.Millisecond, 10 * time.Minute
+	unmapStartupPages()
 	root := os.DirFS("/")
 	if limit := cgroupLimit(root); total > limit {
 		h.Log().Warn("--memory exceeds the cgroup limit, so the kernel may kill the server; lower --memory or raise "+

@@ -28,6 +28,7 @@ func unmapStartupPages() {
 	code := reflect.ValueOf(unmapStartupPages).Pointer()
 	for _, m := range reloadableMappings(parseMappings(smaps), code) {
 		// If this fails, as for locked memory, the pages stay resident and limitMemory counts them.
+		//nolint:staticcheck // macOS deprecates direct system calls, but has no smaps and never gets here
 		_, _, _ = unix.Syscall(unix.SYS_MADVISE, m.start, m.end-m.start, unix.MADV_DONTNEED)
 	}
 }

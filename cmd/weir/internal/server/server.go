@@ -91,7 +91,6 @@ func runServer(c *serverConfig) error {
 	if err := c.refuseNetworkFS(); err != nil {
 		return err
 	}
-	unmapStartupPages()
 	limitMemory(real, c.Memory)
 	releaseIdleMemory(real)
 	if err := c.eachSection(func(s configSection) error { return s.provide(real, c, &cfg) }); err != nil {
