@@ -18,6 +18,10 @@ const (
 	delayedName = "later"
 	// gateName is that of a dead-letter exchange which is declared late, and of the short queue that is bound to it.
 	gateName = "gate"
+	// gateLength is the length limit of that queue.
+	gateLength = 3
+	// floodName is that of a queue whose messages all become dead letters for the gate at once.
+	floodName = "flood"
 	// deadKey differs from every key of a publisher, so that a routing key shows whether the CC header still applies.
 	deadKey = "b.dead"
 	// drainPrefetch is more than a queue usually holds.
@@ -245,11 +249,31 @@ func (s *amqpState[T]) nextGateOp() (AMQPOp, bool) {
 	case find(s.queues, func(q *Queue) bool { return s.effective(q).DeadExchange == name }) == nil:
 		return AMQPOp{}, false
 	case s.queue(name) == nil:
-		return AMQPOp{Kind: DeclareQueue, Queue: Queue{Name: name, MaxLength: 3, Overflow: rejectPublish}}, true
+		return AMQPOp{Kind: DeclareQueue, Queue: Queue{Name: name, MaxLength: gateLength, Overflow: rejectPublish}}, true
 	case s.exchange(name) == nil:
 		return AMQPOp{Kind: DeclareExchange, Exchange: Exchange{Name: name, Type: "fanout"}}, true
 	}
 	return AMQPOp{Kind: Bind, Binding: b}, !slices.Contains(s.bindings, b)
+}
+
+// floodGate sends the gate more dead letters than its queue holds, once in a program that has a gate. Random bursts
+// show the loss of such a dead letter in only about one seed of 200.
+func (s *amqpState[T]) floodGate(yield func(AMQPOp) bool) {
+	source := Queue{
+		Name: s.Prefix + floodName, Quorum: true, TTL: TTLZero, Overflow: rejectPublish,
+		DeadLetters: true, AtLeastOnce: true, DeadExchange: s.Prefix + gateName,
+	}
+	if s.queue(s.Prefix+gateName) == nil || s.queue(source.Name) != nil {
+		return
+	}
+	if !yield(AMQPOp{Kind: DeclareQueue, Queue: source}) {
+		return
+	}
+	burst := AMQPOp{Kind: Publish}
+	for i := range 2 * gateLength {
+		burst.Messages = append(burst.Messages, Message{ID: s.published + 1 + i, Key: source.Name})
+	}
+	yield(burst)
 }
 
 // nextDrainOp returns the operation that continues to empty the queues after the previous one. It reports false when

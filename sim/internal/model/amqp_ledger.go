@@ -140,6 +140,7 @@ func (op *AMQPOp) conflictsWith(late AMQPOp) bool {
 }
 
 // Drain yields operations that consume from every queue once. Client 0 must begin without a connection.
+// The first call can end with a publish, so the caller repeats it while anything is Owed.
 func (l *AMQPLedger) Drain(yield func(AMQPOp) bool) {
 	if l.unconfirmed != nil && (!yield(*l.unconfirmed) || l.unconfirmed != nil) {
 		return
@@ -150,10 +151,16 @@ func (l *AMQPLedger) Drain(yield func(AMQPOp) bool) {
 		}
 	}
 	for visited := 0; ; {
-		if op, more := l.nextDrainOp(&visited); !more || !yield(op) {
+		op, more := l.nextDrainOp(&visited)
+		if !more {
+			break
+		}
+		if !yield(op) {
 			return
 		}
 	}
+	// The flood comes last, where no consumer makes room for it and no later purge or policy could excuse its loss.
+	l.floodGate(yield)
 }
 
 // Begin notes all that an operation may do.
