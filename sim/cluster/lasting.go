@@ -20,8 +20,9 @@ import (
 // direction or both. Clients keep their links, and half of them need a link that is cut. In a quarter of the runs all
 // nodes are first cut from each other, and only the links that stay are healed. If a controller then relays traffic and
 // the core can spare it, it is cut off next. With cluster.firewall, in a sixth of these runs, the nodes outside the
-// core can still dial out, but no node can connect to them. Disks have no slow syncs in this phase, because each would
-// cost a bare majority its leader.
+// core can still dial out, but no node can connect to them. With cluster.store_cut, in a sixth of the others, one
+// broker loses only the store. Disks have no slow syncs in this phase, because each would cost a bare majority its
+// leader.
 //
 // The applications keep a connection that responds, and Kafka's refresh their metadata only when Java and librdkafka
 // would. Two checks apply:
@@ -76,9 +77,12 @@ func (r *run) cutForGood() error {
 	if len(p.outside) == 0 {
 		return nil
 	}
-	if r.set.Cluster.Firewall {
+	switch {
+	case r.set.Cluster.Firewall:
 		p.walled = p.outside
-	} else {
+	case r.set.Cluster.StoreCut && p.strandsBroker():
+		p.drawStoreCut(p.rng)
+	default:
 		p.drawCuts(p.rng)
 	}
 	p.brokers = brokersOf(slices.Concat(p.core, p.outside))

@@ -16,6 +16,7 @@ func drawLasting(rng *rand.Rand, s *workload.Settings) {
 	}
 	s.Cluster.Lasting = rng.Uint64() | 1
 	s.Cluster.Firewall = workload.Stream(s.Cluster.Lasting, "firewall", 0).IntN(6) == 0
+	s.Cluster.StoreCut = workload.Stream(s.Cluster.Lasting, "store cut", 0).IntN(6) == 0
 	s.Mistakes.CopyAt, s.Mistakes.RestoreAt, s.Loss = 0, 0, nil
 }
 
@@ -106,6 +107,13 @@ func (l *lastingCuts) drawCuts(rng *rand.Rand) {
 			l.add(directions, n.Name, workload.StoreSide)
 		}
 	}
+}
+
+// drawStoreCut takes the store from a broker that keeps its other links. With one of those cut as well, the broker
+// would mostly be fenced before it has to give up its lease by itself (rule 54).
+func (l *lastingCuts) drawStoreCut(rng *rand.Rand) {
+	n := pick(rng, brokersOf(l.outside)...)
+	l.add(rng.IntN(3), n.Name, workload.StoreSide)
 }
 
 // preferFollowingBrokers mostly keeps only the brokers that do not lead the controllers. A failed link between two of

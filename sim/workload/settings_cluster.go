@@ -43,6 +43,8 @@ type ClusterSettings struct {
 	ZoneLoss ZoneLoss `json:"zone_loss,omitempty"`
 	// Firewall replaces those cuts: the nodes outside the core can dial out, and no node can connect to them.
 	Firewall bool `json:"firewall,omitempty"`
+	// StoreCut replaces those cuts, unless Firewall does: one broker outside the core loses the store and nothing else.
+	StoreCut bool `json:"store_cut,omitempty"`
 	// DrainDelay is node.Config.DrainDelay.
 	DrainDelay time.Duration `json:"drain_delay_ns,omitempty"`
 }
