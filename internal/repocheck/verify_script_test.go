@@ -60,6 +60,18 @@ func TestVerifyRepeatsOnlyWhatHasNotPassedOnThisSource(t *testing.T) {
 	require.Contains(t, out, "ran first", "the source has changed")
 }
 
+func TestVerifyFailsIfTheSourceChangesDuringTheRun(t *testing.T) {
+	c := newVerifiedClone(t)
+	c.writeMakefile("before:\n\t@true\nedit:\n\t@echo text >new-file\nafter:\n\t@true\n")
+	out, err := c.verify("before", "edit", "after")
+	require.Error(t, err, out)
+	require.Contains(t, out, "the source has changed since these began: before edit;")
+
+	out, err = c.verify("before", "edit", "after")
+	require.NoError(t, err, "the second edit leaves the file as it is: %s", out)
+	require.Contains(t, out, "make after has passed")
+}
+
 func TestVerifyRunsTheLastTargetsAfterBothGroups(t *testing.T) {
 	c := newVerifiedClone(t)
 	// Each of the first two waits for the other, so they end only if they run at the same time.
