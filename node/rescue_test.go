@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/fault"
@@ -13,6 +14,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/wal"
 )
 
 // TestARescueBesideAHoleClosesTheOthers (rule 15): the WAL dies while a hole in it has no copy yet, and its volume is
@@ -65,4 +67,22 @@ func TestARescueBesideAHoleClosesTheOthers(t *testing.T) {
 		require.Len(t, values, rescued)
 		return err
 	})
+}
+
+// The opening of a new partition fails with the WAL, and must not end the broker before it has uploaded what it
+// acknowledged: the failed volume may never be readable again.
+func TestAnOpeningThatFailsWithTheWALLetsTheBrokerUploadFirst(t *testing.T) {
+	r := startWithTopic(t, func(c *node.Config) { c.UploadAge = time.Hour })
+	r.appendValues("acknowledged")
+	r.elapse(time.Second) // until no superblock is due
+	require.Empty(t, r.objectWith("acknowledged"))
+
+	r.m.Detach("wal")
+	r.client(func(c *client) error {
+		assert.Error(t, c.createTopic("another", 1))
+		return nil
+	})
+	require.NoError(t, r.w.Run(func() bool { return r.ended != nil }))
+	require.ErrorIs(t, r.ended, wal.ErrDead)
+	require.NotEmpty(t, r.objectWith("acknowledged"))
 }

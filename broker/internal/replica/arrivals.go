@@ -144,9 +144,8 @@ func (ts *Topics) openPublished(sc *host.Scope, r *Replica, sup *supervisor.Supe
 	switch err := r.open(sc, store); {
 	case r.IsBroken():
 		ts.showBroken(r)
-	case err != nil && store.Log.Err() != nil: // the broker fails once it has uploaded what it acknowledged (rule 15)
-	case err != nil && !r.isClosed() && sc.Err() == nil && !sup.Draining():
-		sup.Fail(err)
+	case err != nil && !r.isClosed():
+		failUnlessEnding(sc, sup, store, err)
 	}
 	ts.arrived()
 }

@@ -27,9 +27,7 @@ func (mgr *Manager) follow(sc *host.Scope) error {
 			reopenAt = mgr.h.Now().Add(reopenEvery)
 		}
 		if err != nil {
-			if sc.Err() == nil && !mgr.sup.Draining() { // a stop closes the WAL under a partition that is being opened
-				mgr.sup.Fail(err)
-			}
+			failUnlessEnding(sc, mgr.sup, mgr.storage, err)
 			return nil
 		}
 	}

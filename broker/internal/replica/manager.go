@@ -118,6 +118,15 @@ func (mgr *Manager) serveReady(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
 	return nil, mgr.storage.CheckReady()
 }
 
+// failUnlessEnding fails the broker because it could not open or delete a partition, unless the broker is about to end
+// anyway. A stop closes the WAL under such work. A broker whose WAL has failed first uploads the records that it has
+// acknowledged (rule 15), and failing it now would leave them only in that WAL.
+func failUnlessEnding(sc *host.Scope, sup *supervisor.Supervisor, store *storage.Storage, err error) {
+	if sc.Err() == nil && !sup.Draining() && store.Log.Err() == nil {
+		sup.Fail(err)
+	}
+}
+
 // closeSyncMax bounds how long a stop waits for appends in flight, which cannot finish without a lease.
 const closeSyncMax = time.Second
 

@@ -68,8 +68,8 @@ func (mgr *Manager) beginDeleting(t *Topic) *topicNews {
 	news.changed.Init(mgr.h, &news.mu)
 	mgr.deleting[t.ID] = news
 	mgr.sup.Go("broker.delete", func(sc *host.Scope) error {
-		if err := mgr.deleteTopic(sc, t, news); err != nil && sc.Err() == nil && !mgr.sup.Draining() {
-			mgr.sup.Fail(err)
+		if err := mgr.deleteTopic(sc, t, news); err != nil {
+			failUnlessEnding(sc, mgr.sup, mgr.storage, err)
 		}
 		return nil
 	})
