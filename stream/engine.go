@@ -65,6 +65,7 @@ type Engine struct {
 	waitAt         host.Time    // it is not said again before what openings wait for
 	rescue         host.Time    // when Rescue was called; 0 = it was not
 	closed         bool
+	opensStopped   bool  // StopOpening was called
 	dead           error // why nothing is appended any more
 	fenced         error // why nothing is committed any more
 	stats          Stats
@@ -168,6 +169,13 @@ func (e *Engine) Open(sc *host.Scope, o OpenRange) (*Stream, error) {
 	return &Stream{e: e, r: d.r}, nil
 }
 
+// StopOpening makes every later Open fail with ErrClosed. Ranges that are open stay so, and uploads go on.
+func (e *Engine) StopOpening() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.opensStopped = true
+}
+
 // openPatience is how long openings wait for room in the log until it is said why there is none.
 const openPatience = 10 * time.Second
 
@@ -229,7 +237,7 @@ func (e *Engine) tellWait() {
 func (e *Engine) install(r *rangeLog, o OpenRange) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.closed {
+	if e.closed || e.opensStopped {
 		return ErrClosed
 	}
 	st := e.streams[o.ID]

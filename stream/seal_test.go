@@ -152,3 +152,21 @@ func TestWhatAnotherLogOwesIsReadFromItsHolder(t *testing.T) {
 		return r.stop(sc)
 	})
 }
+
+// A broker whose WAL has failed seals its ranges in metadata while they are still open in the engine.
+func TestNoRangeOpensAfterStopOpening(t *testing.T) {
+	r := newRig(t, sim.Config{Seed: 9}, 1)
+	r.do(func(h host.Host, sc *host.Scope) error {
+		require.NoError(r, r.boot(h, sc))
+		x := r.streams[0]
+		require.NoError(r, r.append(sc, x, 100, true))
+		r.e.StopOpening()
+
+		next := stream.OpenRange{ID: x.id, Epoch: r.cat.streams[x.id].last().epoch + 1, Start: x.acked}
+		_, err := r.e.Open(sc, next)
+		require.ErrorIs(r, err, stream.ErrClosed)
+		require.NoError(r, r.e.Flush(sc))
+		require.Equal(r, x.acked, r.cat.streams[x.id].last().committed)
+		return r.stop(sc)
+	})
+}

@@ -46,6 +46,9 @@ func (own *Storage) unownedRanges() (opens []*metadatapb.OpenRange) {
 // lost WAL volume loses nothing. It leaves two kinds of ranges to a recovery: those of an earlier run, and those with
 // durable records above their committed end.
 func (own *Storage) sealAll(sc *host.Scope) error {
+	// This broker is live until it exits, so the controllers may give it the next range of a partition that is sealed
+	// here. That range must not open behind one whose replica has not been closed yet.
+	own.Engine.StopOpening()
 	ends := own.streams.DurableEnds()
 	seals := own.uploadedRanges(ends)
 	if own.level() >= metadata.LevelSafeguards {
