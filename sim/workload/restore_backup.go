@@ -262,13 +262,14 @@ func consecutiveFrom(numbers []uint64, first uint64) bool {
 
 // contents is what the bytes of a backup show to be restorable.
 type contents struct {
-	values  map[check.Value]bool
-	commits map[int64]bool // committed offsets of the judged topic; no two commits have the same one
+	values   map[check.Value]bool
+	uploaded map[check.Value]bool // the values that are in a data object, and not only in a WAL
+	commits  map[int64]bool       // committed offsets of the judged topic; no two commits have the same one
 }
 
 // scan searches the data objects, and the object WALs that the snapshot knows.
 func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
-	found := contents{map[check.Value]bool{}, map[int64]bool{}}
+	found := contents{values: map[check.Value]bool{}, uploaded: map[check.Value]bool{}, commits: map[int64]bool{}}
 	fenced := map[wal.UUID]bool{} // nothing behind a tombstone was acknowledged
 	objects := b.zonal.AsOneBucket(b.objects)
 	whole := b.hasWholeWALs(snapshot)
@@ -287,6 +288,9 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 		for v := range tokens(data) {
 			if !isWAL || !abandoned[walCopy{metadata.UUID(id), v}] {
 				found.values[v] = true
+			}
+			if !isWAL {
+				found.uploaded[v] = true
 			}
 		}
 		// In a WAL, the state with which a coordinator opened has commits too, whose own records may be lost.

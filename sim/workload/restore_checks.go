@@ -183,7 +183,7 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 			case got == want:
 				d.c.exercised.Add(WorkRestoredRecords, 1)
 			case d.removed.allow(log.Partition, at, want):
-			case got != 0 || d.stopped || d.stored.values[want] || !reported:
+			case got != 0 || d.stopped || d.isRestorable(log, at, want) || !reported:
 				return fmt.Errorf("%s was acknowledged at offset %d of %s (in the bucket: %t), which now has %s; the log "+
 					"starts at %d", want, at, log.Partition, d.stored.values[want], got, log.start)
 			case d.report.Whole && d.lostNew:
@@ -202,6 +202,17 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 		}
 	}
 	return nil
+}
+
+// isRestorable reports whether the backup has a record where a restore must take it from. After the loss of uploads, a
+// transaction that is still open may have had its abort in them, so the restore may leave out what only a WAL has of
+// that partition (rule 61). The marker that ends such a transaction then lies past the records that were left out.
+func (d *restoreDrill) isRestorable(log *restoredLog, offset int64, v check.Value) bool {
+	hadOpenTransaction := slices.ContainsFunc(log.markers, func(m check.TxnMarker) bool { return m.Offset > offset })
+	if d.lost != nil && hadOpenTransaction && !d.stored.uploaded[v] {
+		return false
+	}
+	return d.stored.values[v]
 }
 
 // checkNextOffset writes a record. It must get a new offset and leader epoch, and reach the consumer of log.

@@ -25,10 +25,11 @@ import (
 // is copied once more if an upload leaves it with only a part of a committed transaction, because another broker has
 // not uploaded the rest.
 //
-// A record may be missing only if a client allowed its removal, or if the bucket lacks it and the restore reported its
-// offset. Consumers must reach the end before anyone writes, and whole object WALs must leave no gap. Every transaction
-// must have ended, and be whole, invisible or listed. Topics, settings, queues, group offsets, producer ids and epochs
-// are checked too. After a clean stop, every feature repeats its read-back.
+// A record may be missing only if a client allowed its removal, or if the restore reported its offset and could not
+// have taken it from the bucket (see isRestorable). Consumers must reach the end before anyone writes, and whole object
+// WALs must leave no gap. Every transaction must have ended, and be whole, invisible or listed. Topics, settings,
+// queues, group offsets, producer ids and epochs are checked too. After a clean stop, every feature repeats its
+// read-back.
 
 // The names in Result.Work of what the restore drill does.
 const (

@@ -70,26 +70,38 @@ func TestRestoreDrillRejectsFalsifiedObservations(t *testing.T) {
 func TestCrashRestoreMayLoseOnlyReportedRecordsOutsideTheBucket(t *testing.T) {
 	r, final := stoppedRun(t)
 	orders, gap := check.Partition{Topic: topicName}, []node.Gap{{Topic: topicName, From: 5, To: 6}}
+	lost := []byte("an upload")
+	ending := []check.TxnMarker{{Offset: 6}}
 	for _, x := range []struct {
 		name    string
 		gaps    []node.Gap
 		stored  bool
 		start   int64
 		deleted int64
-		want    string
+		// For the loss of uploads: whether any was lost, whether another has the record, and the partition's markers.
+		lost     []byte
+		uploaded bool
+		markers  []check.TxnMarker
+		want     string
 	}{
 		{name: "only in the WAL", gaps: gap},
 		{name: "not reported", want: "was acknowledged"},
 		{name: "in the bucket", gaps: gap, stored: true, want: "was acknowledged"},
 		{name: "below the restored log start offset", stored: true, start: 6, want: "was acknowledged"},
 		{name: "deleted by a client", stored: true, start: 6, deleted: 6},
+		{name: "in an object WAL after lost uploads", gaps: gap, stored: true, lost: lost, want: "was acknowledged"},
+		{name: "there, in a partition with an open transaction", gaps: gap, stored: true, lost: lost, markers: ending},
+		{name: "there, but not reported", stored: true, lost: lost, markers: ending, want: "was acknowledged"},
+		{name: "there, but no upload was lost", gaps: gap, stored: true, markers: ending, want: "was acknowledged"},
+		{name: "in a later upload", gaps: gap, stored: true, lost: lost, uploaded: true, markers: ending,
+			want: "was acknowledged"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			d := &restoreDrill{c: &r.Crowd, snapshot: newestSnapshot(final.objects), report: node.Restored{Gaps: x.gaps},
-				stored: contents{values: map[check.Value]bool{1: x.stored}}}
+				stored: contents{values: map[check.Value]bool{1: x.stored}, uploaded: map[check.Value]bool{1: x.uploaded}}}
 			d.backup = &backup{acked: []ackedBatch{{orders, 5, []check.Value{1}}}, streams: final.streams,
-				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}}
-			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start}))
+				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}, lost: x.lost}
+			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start, markers: x.markers}))
 		})
 	}
 }
