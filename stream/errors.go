@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ErrClosed is returned by appends to a stream that was closed and by a closed engine.
+	// ErrClosed is returned by appends to a stream that was closed, by a closed engine, and by Open after StopOpening.
 	ErrClosed = errors.New("stream: closed")
 	// ErrGone is returned when the stream was deleted or is not known here.
 	ErrGone = errors.New("stream: no such stream")

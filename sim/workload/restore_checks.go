@@ -171,7 +171,7 @@ func (d *restoreDrill) ackedIn(p check.Partition) []ackedBatch {
 }
 
 // judgeRecords requires every acknowledged record at its offset. One may be missing if a client had allowed its
-// removal, or if a crash kept it from the bucket and the restore reported its offset.
+// removal, or if it is not restorable after a crash and the restore reported its offset.
 func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 	for _, b := range d.ackedIn(log.Partition) {
 		for i, want := range b.values {
@@ -204,15 +204,32 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 	return nil
 }
 
-// isRestorable reports whether the backup has a record where a restore must take it from. After the loss of uploads, a
-// transaction that is still open may have had its abort in them, so the restore may leave out what only a WAL has of
-// that partition (rule 61). The marker that ends such a transaction then lies past the records that were left out.
+// isRestorable reports whether the backup has a record where a restore must take it from. That is any data object, and
+// an object WAL up to a cut. A restore may cut a partition only after a gap and with a transaction open, whose abort
+// the gap may have held (docs/reference/limits.md). It then ends that transaction with a marker past the cut.
 func (d *restoreDrill) isRestorable(log *restoredLog, offset int64, v check.Value) bool {
-	hadOpenTransaction := slices.ContainsFunc(log.markers, func(m check.TxnMarker) bool { return m.Offset > offset })
-	if d.lost != nil && hadOpenTransaction && !d.stored.uploaded[v] {
-		return false
+	cut, warned := d.reportedCut(log.Partition)
+	if d.objects[d.report.Snapshot] == nil { // an attempt that failed after it had stored its snapshot had the warning
+		cut = offset
+		warned = true
 	}
-	return d.stored.values[v]
+	followsGap := slices.ContainsFunc(d.report.Gaps, func(g node.Gap) bool {
+		return g.Topic == log.Topic && g.Partition == log.Index && g.From < cut
+	})
+	wasOpen := slices.ContainsFunc(log.markers, func(m check.TxnMarker) bool { return m.Offset > offset })
+	isCutOff := warned && offset >= cut && followsGap && wasOpen
+	return d.stored.values[v] && (d.stored.uploaded[v] || !isCutOff)
+}
+
+// reportedCut returns the offset at which the restore has warned that it ended a partition.
+func (d *restoreDrill) reportedCut(p check.Partition) (offset int64, warned bool) {
+	format := fmt.Sprintf("%s-%d is restored only below offset %%d", p.Topic, p.Index)
+	for _, warning := range d.report.Warnings {
+		if _, err := fmt.Sscanf(warning, format, &offset); err == nil {
+			return offset, true
+		}
+	}
+	return 0, false
 }
 
 // checkNextOffset writes a record. It must get a new offset and leader epoch, and reach the consumer of log.

@@ -70,38 +70,63 @@ func TestRestoreDrillRejectsFalsifiedObservations(t *testing.T) {
 func TestCrashRestoreMayLoseOnlyReportedRecordsOutsideTheBucket(t *testing.T) {
 	r, final := stoppedRun(t)
 	orders, gap := check.Partition{Topic: topicName}, []node.Gap{{Topic: topicName, From: 5, To: 6}}
-	lost := []byte("an upload")
-	ending := []check.TxnMarker{{Offset: 6}}
 	for _, x := range []struct {
 		name    string
 		gaps    []node.Gap
 		stored  bool
 		start   int64
 		deleted int64
-		// For the loss of uploads: whether any was lost, whether another has the record, and the partition's markers.
-		lost     []byte
-		uploaded bool
-		markers  []check.TxnMarker
-		want     string
+		want    string
 	}{
 		{name: "only in the WAL", gaps: gap},
 		{name: "not reported", want: "was acknowledged"},
 		{name: "in the bucket", gaps: gap, stored: true, want: "was acknowledged"},
 		{name: "below the restored log start offset", stored: true, start: 6, want: "was acknowledged"},
 		{name: "deleted by a client", stored: true, start: 6, deleted: 6},
-		{name: "in an object WAL after lost uploads", gaps: gap, stored: true, lost: lost, want: "was acknowledged"},
-		{name: "there, in a partition with an open transaction", gaps: gap, stored: true, lost: lost, markers: ending},
-		{name: "there, but not reported", stored: true, lost: lost, markers: ending, want: "was acknowledged"},
-		{name: "there, but no upload was lost", gaps: gap, stored: true, markers: ending, want: "was acknowledged"},
-		{name: "in a later upload", gaps: gap, stored: true, lost: lost, uploaded: true, markers: ending,
-			want: "was acknowledged"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			d := &restoreDrill{c: &r.Crowd, snapshot: newestSnapshot(final.objects), report: node.Restored{Gaps: x.gaps},
-				stored: contents{values: map[check.Value]bool{1: x.stored}, uploaded: map[check.Value]bool{1: x.uploaded}}}
+				stored: contents{values: map[check.Value]bool{1: x.stored}}}
 			d.backup = &backup{acked: []ackedBatch{{orders, 5, []check.Value{1}}}, streams: final.streams,
-				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}, lost: x.lost}
-			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start, markers: x.markers}))
+				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}}
+			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start}))
+		})
+	}
+}
+
+// TestCrashRestoreMayCutOnlyAnOpenTransactionAfterAGap judges value 1 at offset 5, which the bucket has.
+func TestCrashRestoreMayCutOnlyAnOpenTransactionAfterAGap(t *testing.T) {
+	const warning = "orders-0 is restored only below offset 4: later records could expose a transaction"
+	for _, x := range []struct {
+		name       string
+		change     func(*restoreDrill, *restoredLog)
+		restorable bool
+	}{
+		{"past the cut", func(*restoreDrill, *restoredLog) {}, false},
+		{"in a data object", func(d *restoreDrill, _ *restoredLog) { d.stored.uploaded[1] = true }, true},
+		{"without a warning", func(d *restoreDrill, _ *restoredLog) { d.report.Warnings = nil }, true},
+		{"in another partition", func(_ *restoreDrill, log *restoredLog) { log.Index = 1 }, true},
+		{"without a gap before the cut", func(d *restoreDrill, _ *restoredLog) { d.report.Gaps[0].From = 4 }, true},
+		{"without an open transaction", func(_ *restoreDrill, log *restoredLog) { log.markers[0].Offset = 1 }, true},
+		{"below the cut", func(d *restoreDrill, _ *restoredLog) {
+			d.report.Warnings[0] = "orders-0 is restored only below offset 6"
+		}, true},
+		{"in a repeated restore, which has no warning", func(d *restoreDrill, _ *restoredLog) {
+			d.report.Snapshot = "the first attempt's"
+			d.report.Warnings = nil
+		}, false},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			d := &restoreDrill{
+				backup: &backup{objects: map[string][]byte{"snapshot": {1}}},
+				stored: contents{values: map[check.Value]bool{1: true}, uploaded: map[check.Value]bool{}},
+				report: node.Restored{
+					Snapshot: "snapshot", Warnings: []string{warning}, Gaps: []node.Gap{{Topic: "orders", From: 2, To: 9}},
+				},
+			}
+			log := &restoredLog{Partition: check.Partition{Topic: "orders"}, markers: []check.TxnMarker{{Offset: 9}}}
+			x.change(d, log)
+			require.Equal(t, x.restorable, d.isRestorable(log, 5, 1))
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // follow is the task "broker.follow", which keeps the broker's topics in step with metadata. It opens the partitions
 // that this broker is to lead, closes those that it has lost or whose topic is being deleted, and forgets deleted
-// topics. An error fails the broker, which would otherwise go on serving from an outdated view.
+// topics. An error ends the task and the broker, which would otherwise go on serving from an outdated view.
 func (mgr *Manager) follow(sc *host.Scope) error {
 	seen, reopenAt := mgr.topics.appliedIndex(), mgr.h.Now().Add(reopenEvery)
 	for {
