@@ -166,6 +166,10 @@ func (r *interopRun) settle() error {
 	if err := r.eventually("write over every protocol", interop.Finisher.WriteLast); err != nil {
 		return err
 	}
+	// A long backlog would use up the time of the next step, and leave its AMQP connection without heartbeats.
+	if err := r.eventually("read the backlog over every protocol", interop.Finisher.Drain); err != nil {
+		return err
+	}
 	for i := range wakeUpsChecked {
 		step := func(k interop.Finisher) error { return k.RequireWakeUp(int(r.c.plan.Seed%1000)*wakeUpsChecked + i) }
 		if err := r.eventually("wake a reader that waits", step); err != nil {
