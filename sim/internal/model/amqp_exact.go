@@ -358,7 +358,7 @@ func (s *server) release(kind Kind, list []holding[entry]) {
 	for _, h := range list {
 		s.touched = append(s.touched, h.queue)
 	}
-	for _, h := range list {
+	for _, h := range s.inOrderOfRelease(list) {
 		q, e := h.queue, h.message
 		switch limit := s.effective(q).DeliveryLimit; {
 		case kind == Ack:
@@ -385,6 +385,16 @@ func (s *server) release(kind Kind, list []holding[entry]) {
 		}
 		s.run(h.queue)
 	}
+}
+
+// inOrderOfRelease returns deliveries in the order in which the server handles them, and so makes dead letters of them.
+func (s *server) inOrderOfRelease(list []holding[entry]) []holding[entry] {
+	if !s.DeadLettersInPublishOrder {
+		return list
+	}
+	return slices.SortedStableFunc(slices.Values(list), func(a, b holding[entry]) int {
+		return cmp.Compare(a.message.position, b.message.position)
+	})
 }
 
 func (s *server) disconnect(client int) {

@@ -201,3 +201,32 @@ func TestExactProgramsLeaveOutAnExpiryBehindAMoreUrgentMessage(t *testing.T) {
 		require.Equal(t, row.drawn, publish(2, row.second), "%+v", row)
 	}
 }
+
+func TestTheOrderOfMessagesThatAreRejectedTogether(t *testing.T) {
+	for _, row := range []struct {
+		server  string
+		dialect Dialect
+		want    []int
+	}{{"RabbitMQ", Dialect{}, []int{2, 1}}, {"weir", Weir(), []int{1, 2}}} {
+		g := &generator{rules: Rules{Dialect: row.dialect}}
+		g.replay()
+		work := Queue{Name: "work", MaxPriority: 2, DeadLetters: true, DeadKey: "dead"}
+		dead := Queue{Name: "dead"}
+		for _, op := range []AMQPOp{
+			{Kind: DeclareQueue, Queue: work},
+			{Kind: DeclareQueue, Queue: dead},
+			{Kind: Publish, Messages: []Message{{ID: 1, Key: "work", Priority: 1}}},
+			{Kind: Publish, Messages: []Message{{ID: 2, Key: "work", Priority: 2}}},
+			{Kind: Get, Queue: work},
+			{Kind: Get, Queue: work},
+			{Kind: Reject, Index: 1, Multiple: true},
+		} {
+			require.True(t, g.try(op), "%s: %+v", row.server, op)
+		}
+		for _, id := range row.want {
+			deliveries := g.server.apply(AMQPOp{Kind: Get, Queue: dead}).Want.Deliveries
+			require.Len(t, deliveries, 1, row.server)
+			require.Equal(t, id, deliveries[0].ID, row.server)
+		}
+	}
+}

@@ -63,6 +63,9 @@ type Dialect struct {
 	// AtomicPolicies means that a queue gets all keys of a policy at once. RabbitMQ gives a classic queue its new length
 	// limit before its new overflow, so the old overflow decides about the excess.
 	AtomicPolicies bool
+	// DeadLettersInPublishOrder means that messages which one operation rejects become dead letters in the order in which
+	// they entered their queue. RabbitMQ keeps the order of their deliveries.
+	DeadLettersInPublishOrder bool
 	// OperatorRedrive is the command weir queue redrive.
 	OperatorRedrive bool
 	// ReceiveAttempts is SQS's ReceiveRequestAttemptId. ElasticMQ counts a repetition as a receive, and fails with an
@@ -76,7 +79,7 @@ type Dialect struct {
 func Weir() Dialect {
 	return Dialect{
 		DelayedExchange: true, ConsumerTimeout: true, QuorumAsClassic: true, AtomicPolicies: true,
-		OperatorRedrive: true, ReceiveAttempts: true, OneCopy: true,
+		DeadLettersInPublishOrder: true, OperatorRedrive: true, ReceiveAttempts: true, OneCopy: true,
 	}
 }
 
