@@ -99,8 +99,7 @@ func overdue(c *Crowd) bool {
 // broker is down.
 func produceOn(sc *host.Scope, a *actor) {
 	c := a.c
-	mayRunOut := c.settings.SmallWorld != nil || c.settings.Core || c.settings.Outage.Length > 0
-	if a.role != RoleProducer || len(a.ops) == 0 || !mayRunOut || c.plan.isShort() {
+	if a.role != RoleProducer || len(a.ops) == 0 || c.plan.isShort() {
 		return
 	}
 	for i := 0; c.produced < producedLeast && !c.over && !c.damaged && a.h.Sleep(sc, 50*time.Millisecond) == nil; i++ {
