@@ -378,6 +378,10 @@ func (a *actor) behind(sc *host.Scope, p int32, at int64) (next, end int64, err 
 	}
 	for _, from := range starts {
 		r, err := a.sendFetch(sc, topicName, p, from, 1, 100)
+		// Without a leader the client asks the nodes in turn, so a lost node would end every search of several probes.
+		for retries := len(a.c.lead); err != nil && retries > 0; retries-- {
+			r, err = a.sendFetch(sc, topicName, p, from, 1, 100)
+		}
 		if err != nil {
 			return 0, 0, err
 		}
