@@ -9,7 +9,8 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-func TestAReaderThatIsDoneBeforeTheFirstRecordReadsOn(t *testing.T) {
+// planWithOneLateWrite returns a plan whose reader uses up its operations before the producer's only one begins.
+func planWithOneLateWrite() Plan {
 	const producer, reader, patience = 1, 11, host.Time(time.Second)
 	p := Plan{Format: planFormat, Seed: 1, Settings: Plain()}
 	for range opsLeast {
@@ -17,7 +18,18 @@ func TestAReaderThatIsDoneBeforeTheFirstRecordReadsOn(t *testing.T) {
 	}
 	p.Ops = append(p.Ops, Op{Client: producer, At: host.Time(time.Minute), Kind: OpProduce, Patience: patience,
 		Batches: []Batch{{Records: []int{5}}}})
-	r := Replay(p, Options{})
+	return p
+}
+
+func TestAReaderThatIsDoneBeforeTheFirstRecordReadsOn(t *testing.T) {
+	r := Replay(planWithOneLateWrite(), Options{})
 	require.NoError(t, r.Err)
-	require.Equal(t, 1, r.Verdict.Counts.ReadRecords)
+	// The producer repeats its write, so the reader's first successful fetch can return several records.
+	require.Positive(t, r.Verdict.Counts.ReadRecords)
+}
+
+func TestAProducerThatIsDoneWithTooFewAcknowledgementsProducesOn(t *testing.T) {
+	r := Replay(planWithOneLateWrite(), Options{})
+	require.NoError(t, r.Err)
+	require.GreaterOrEqual(t, r.Verdict.Counts.Acked, producedLeast)
 }
