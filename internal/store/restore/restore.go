@@ -77,7 +77,9 @@ func Run(sc *host.Scope, stores *bucket.WALStores, disk metadata.UUID, end EndFu
 			err = errors.Join(err, log.Close(sc))
 		}
 	}()
-	steps := []func(*host.Scope) error{r.load, r.findWALStores, r.findZonalStores, r.fence, r.salvage, r.findEnds}
+	steps := []func(*host.Scope) error{
+		r.load, r.findWALStores, r.findZonalStores, r.fence, r.warnIfRepeated, r.salvage, r.findEnds,
+	}
 	for _, step := range steps {
 		if err := step(sc); err != nil {
 			return Result{}, err
@@ -91,7 +93,42 @@ func Run(sc *host.Scope, stores *bucket.WALStores, disk metadata.UUID, end EndFu
 			return Result{}, err
 		}
 	}
+	r.logLosses()
 	return r.Result, r.Save(sc, r.State, saveTimeout)
+}
+
+// logLosses logs what may be missing. Once the snapshot is stored, a repeated restore starts from it and cannot find
+// these losses again, so the operator would never learn of them if this restore failed before it returned.
+func (r *run) logLosses() {
+	log := r.Host.Log()
+	if !r.Clean {
+		log.Warn("the cluster did not stop cleanly, so its last changes may be missing", "object_wals_whole", r.Whole)
+	}
+	for _, warning := range r.Warnings {
+		log.Warn("the restore may be incomplete", "reason", warning)
+	}
+	for _, p := range r.Partial {
+		log.Warn("committed transactions may be partial", "transactional_id", p.TransactionalID,
+			"producer", p.ProducerID, "count", p.Count, "partitions", p.Partitions)
+	}
+}
+
+// warnIfRepeated warns if an earlier restore stored the snapshot, and no broker has run since. Such a snapshot looks
+// like that of a clean stop, so without the warning this restore would report that nothing is missing.
+func (r *run) warnIfRepeated(sc *host.Scope) error {
+	if r.ranEpoch != 0 {
+		return nil
+	}
+	claim, err := r.Claim(sc, r.base.Progress().Epoch)
+	if err != nil && !bucket.Unusable(err) {
+		return err
+	}
+	if claim.Restore {
+		// The bucket is not damaged, so this does not use warnf.
+		r.Warnings = append(r.Warnings, "an earlier restore stored this snapshot; only that restore's output says "+
+			"whether the cluster had stopped cleanly, and has all the warnings")
+	}
+	return nil
 }
 
 func (r *run) rebuild(*host.Scope) (err error) {

@@ -181,11 +181,6 @@ func (r *run) endTransactions(sc *host.Scope) error {
 		return r.endTransactions(sc)
 	}
 	r.Transactions, r.Warnings = ending.Transactions, append(r.Warnings, ending.Warnings...)
-	// Once the snapshot is stored, a repeated restore finds these transactions ended and cannot list them again.
-	for _, p := range r.Partial {
-		r.Host.Log().Warn("committed transactions may be partial", "transactional_id", p.TransactionalID,
-			"producer", p.ProducerID, "count", p.Count, "partitions", p.Partitions)
-	}
 	if len(ending.Appended) == 0 {
 		return nil
 	}
