@@ -22,6 +22,10 @@ func TestARestoreThatFailsAfterStoringItsSnapshotHidesNoLoss(t *testing.T) {
 		logged string
 	}{
 		{"a crash with a whole object WAL", func(r *rig) { r.m.Kill() }, "the cluster did not stop cleanly"},
+		{"an open transaction", func(r *rig) {
+			require.Zero(r.t, r.newTransactor("open", false).write("b"))
+			require.NoError(r.t, r.stop())
+		}, "the restore ended unfinished transactions"},
 		{"a corrupt snapshot", func(r *rig) {
 			require.NoError(r.t, r.stop())
 			r.w.FlipObject(slices.Max(snapshotKeys(r.w)), 40, 1)
@@ -51,7 +55,7 @@ func TestARestoreThatFailsAfterStoringItsSnapshotHidesNoLoss(t *testing.T) {
 			require.NoError(t, err)
 			require.Contains(t, strings.Join(report.Warnings, "\n"), repeatedRestoreWarning)
 			require.NoError(t, r.boot())
-			require.Equal(t, []string{"a"}, r.valuesFrom(0))
+			require.Equal(t, []string{"a"}, r.committedValues())
 		})
 	}
 }

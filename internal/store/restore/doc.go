@@ -8,7 +8,8 @@
 //
 //  1. Run deletes no data and overwrites none, so it can be repeated after a failure at any point.
 //  2. The result is in the bucket before a node starts with it, so a later restore skips past its epochs and offsets.
-//  3. Run logs its warnings before it stores the result, because a restore that starts from that result sees no loss.
+//  3. Run logs its warnings before it stores the result, because a restore that starts from that result cannot
+//     find their causes again.
 //
 // Concurrency: Run is called by one task, and reads objects with several.
 //

@@ -107,6 +107,9 @@ func (r *run) logLosses() {
 	for _, warning := range r.Warnings {
 		log.Warn("the restore may be incomplete", "reason", warning)
 	}
+	if r.Committed+r.Aborted > 0 {
+		log.Info("the restore ended unfinished transactions", "committed", r.Committed, "aborted", r.Aborted)
+	}
 	for _, p := range r.Partial {
 		log.Warn("committed transactions may be partial", "transactional_id", p.TransactionalID,
 			"producer", p.ProducerID, "count", p.Count, "partitions", p.Partitions)
