@@ -86,6 +86,8 @@ func (c *Config) memoryBudget() memoryBudget {
 	b.clients.TransitSlabs = min(b.slabs/4, b.slabs-slabsKept-b.clients.Slabs)
 	if c.ScaleMemory {
 		b.clients.Limit = c.ClientMemory
+		// A producer's state does not shrink with the model, so a few hundred producers would fill the scaled share.
+		b.producers = max(b.producers, c.ClientMemory/producerShare)
 	}
 	return b
 }

@@ -57,3 +57,13 @@ func TestAScaleModelHasTheSharesOfItsServer(t *testing.T) {
 		}
 	}
 }
+
+func TestAScaleModelWithAHigherClientLimitHasRoomForMoreProducers(t *testing.T) {
+	const scale = 256
+	model := Default(256 << 20 / scale)
+	model.SlabBytes /= scale
+	model.ScaleMemory = true
+	require.EqualValues(t, 64<<10, model.memoryBudget().producers)
+	model.ClientMemory = 8 << 20
+	require.EqualValues(t, 512<<10, model.memoryBudget().producers)
+}
