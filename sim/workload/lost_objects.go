@@ -235,6 +235,11 @@ func (d *lossDrill) round(accept bool) error {
 	if err := d.awaitHealth(accept || d.rng.IntN(4) > 0); err != nil {
 		return err
 	}
+	if accept {
+		if err := d.acceptUncovered(); err != nil {
+			return err
+		}
+	}
 	d.c.objectsLost = false
 	if err := d.consume(); err != nil {
 		return err

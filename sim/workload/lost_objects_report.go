@@ -56,6 +56,21 @@ func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int, canRecord bool)
 	})
 }
 
+// acceptUncovered waits for the report of the damaged objects that are still needed after an acceptance, and accepts
+// their loss too. A deleted manifest hides the objects below it from fsck. If a merge had already read that manifest,
+// it writes a replacement, and consumers would stop at a corrupt block for which the drill has not waited.
+func (d *lossDrill) acceptUncovered() error {
+	report := d.t.Look(fsck.Options{})
+	isDamaged := func(key string) bool { return d.originals[key] != nil }
+	if !slices.ContainsFunc(namedIn(report), isDamaged) {
+		return nil
+	}
+	if err := d.awaitReport(report, len(d.t.Running()), true); err != nil {
+		return err
+	}
+	return d.awaitHealth(true)
+}
+
 // foundObsolete reports whether a broker has found the loss of an object that holds only replaced checkpoints. That is
 // no outage, but metadata that cannot record losses keeps the references, so fsck still names the object.
 func (d *lossDrill) foundObsolete(key string) (obsolete bool) {
