@@ -152,10 +152,13 @@ func mistakenServices(outer *testing.T) map[string]weirtest.App {
 		// A testify suite asserts on the enclosing test.
 		"suite": instance(func(context.Context) { require.Fail(outer, "planted in a suite") }),
 		"shared channel": quiet(weirtest.App{Run: func() func(testing.TB, *weirtest.World) {
+			outside := make(chan struct{})
 			go func() { close(<-shared) }()
 			return func(testing.TB, *weirtest.World) {
 				shared <- make(chan struct{})
-				waitForNothing()
+				// A wait for an outside channel stops virtual time. Otherwise the run could time out before
+				// the other goroutine has been scheduled.
+				<-outside
 			}
 		}()}),
 		"no TLS":    quiet(weirtest.App{Run: distrustful}),
