@@ -24,7 +24,7 @@ include .ci/tools.mk
 
 # The Go API stays compatible with every released commit. The files of the first are exempt from golangci-lint.
 BASELINE := 452693c
-RELEASES := $(BASELINE) 4b0234f b5745262 a30e20fe 09019e9d
+RELEASES := $(BASELINE) 4b0234f b5745262 a30e20fe 09019e9d 77278726
 
 # The tests in some files, as -run takes them.
 tests = '^($(shell grep -hoE '^func Test[A-Za-z0-9_]+' $(1) | cut -c6- | paste -sd'|'))$$'

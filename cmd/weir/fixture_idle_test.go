@@ -15,8 +15,9 @@ const (
 	idleStep = 7
 )
 
-// hasDormant reports whether the release left partitions of idleTopic dormant, after a stop and after a crash.
-func (f fixture) hasDormant() bool { return f.hasSafeguards() && f.nodes == 1 }
+// hasDormant reports whether the release left partitions of idleTopic dormant, after a stop and after a crash. Later
+// releases open them in the background.
+func (f fixture) hasDormant() bool { return f.commit == "09019e9d" && f.nodes == 1 }
 
 // produceIdle appends the records of one offset. They are too old to keep their partitions from being dormant.
 func (c eventsClient) produceIdle(offset int64) (count int) {

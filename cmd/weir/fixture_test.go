@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,6 +48,8 @@ import (
 //     now count as one.
 //   - On a standalone server, partitions that were dormant through a stop and a crash.
 //
+// A release that adds no format, such as version 0.6.0, has only two crashed fixtures, one with each kind of WAL.
+//
 // The expected values are in each archive's expected.json, recorded from what the release acknowledged to its clients.
 // The tests set the nodes' wall clocks to the time of writing, because the open transactions would otherwise have timed
 // out.
@@ -77,6 +80,13 @@ var releases = []release{
 	{"b5745262", metadata.LevelRecovery},
 	{"a30e20fe", metadata.LevelDelivery},
 	{"09019e9d", metadata.LevelSafeguards},
+	{"77278726", metadata.LevelSafeguards},
+}
+
+// addsFormats reports whether the release is the first with its feature level.
+func (r release) addsFormats() bool {
+	first := slices.IndexFunc(releases, func(other release) bool { return other.level == r.level })
+	return releases[first] == r
 }
 
 // hasFeatures reports whether the release has what a featureState describes.
@@ -100,6 +110,12 @@ func fixtures() (all []fixture) {
 }
 
 func (r release) fixtures() (all []fixture) {
+	if !r.addsFormats() {
+		return []fixture{
+			{release: r, nodes: 1, wal: walOnVolume, crashed: true},
+			{release: r, nodes: 3, wal: walOfObjects, crashed: true},
+		}
+	}
 	for _, nodes := range []int{1, 3} {
 		for _, wal := range []string{walOnVolume, walOfObjects} {
 			sharesSite := r.commit == "09019e9d" && nodes == 1 && wal == walOfObjects // no other release accepts that

@@ -96,6 +96,10 @@ func protocolFixtures() (all []protocolFixture) {
 		if r.level < metadata.LevelRecovery {
 			continue
 		}
+		if !r.addsFormats() {
+			all = append(all, protocolFixture{release: r, diskless: true, crashed: true})
+			continue
+		}
 		for _, diskless := range []bool{false, true} {
 			all = append(all, protocolFixture{r, diskless, false}, protocolFixture{r, diskless, true})
 		}
