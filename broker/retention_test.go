@@ -164,6 +164,35 @@ func TestRetentionByAge(t *testing.T) {
 	})
 }
 
+func TestRetentionByAgeLeavesConsumersTimeToReadATransaction(t *testing.T) {
+	for name, restart := range map[string]bool{"one leader": false, "a crash after the commit": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newWorld(t)
+			r.do(func(c *wire) {
+				c.topic(wireTopic, 1, "retention.ms", "604800000")
+				c.values("before") // written in 1970, like the others
+				w := c.newTxnWriter("replay")
+				for _, value := range []string{"a", "b", "c"} {
+					w.write(c, value)
+					c.idle(time.Minute)
+				}
+				assert.Equal(t, 1, c.offsetAt(-2), "retention stops at the open transaction")
+				w.end(c, true)
+			})
+			if restart {
+				r.kill()
+			}
+			r.do(func(c *wire) {
+				c.idle(55 * time.Second)
+				assert.Equal(t, 1, c.offsetAt(-2), "the whole transaction can still be read")
+				assert.Contains(t, committedValues(c.fetched(committedFetchOf(1))), "a")
+				c.idle(2 * retentionPass)
+				assert.Equal(t, 4, c.offsetAt(-2), "only the marker is young")
+			})
+		})
+	}
+}
+
 func TestRetentionBySize(t *testing.T) {
 	r := newWorld(t)
 	write := func(c *wire) {

@@ -164,6 +164,10 @@ func (c *keyedChecker) checkTrimmed(read *KeyedRead, from int64) {
 			c.v.add(Lost, read.Partition, nil, "the log starts at offset %d, but no retention limit or DeleteRecords "+
 				"request covers offset %d", read.LogStart, e.offset)
 			return
+		case e.write.Transactional && read.Return-e.write.Call < c.ReadTime:
+			c.v.add(Lost, read.Partition, nil, "the log starts at offset %d, but consumers have had no time to read "+
+				"the transaction at offset %d", read.LogStart, e.offset)
+			return
 		case read.Return+read.ClockError-e.write.Timestamp >= c.Retention:
 			c.count(e, WorkCompactedExpired)
 		default:

@@ -6,6 +6,8 @@ type KeyedHistory struct {
 	DeleteRetention int64 `json:"delete_retention"`    // delete.retention.ms
 	MinLag          int64 `json:"min_lag,omitempty"`   // min.compaction.lag.ms
 	Retention       int64 `json:"retention,omitempty"` // retention.ms if cleanup.policy includes delete; 0: unlimited
+	// ReadTime is how long retention must keep a transaction after its commit.
+	ReadTime int64 `json:"read_time,omitempty"`
 	// Disabled are the periods, in order, during which cleanup.policy certainly lacked compact.
 	Disabled []Span `json:"disabled,omitempty"`
 
@@ -25,6 +27,8 @@ type KeyedWrite struct {
 	// was never asked to commit has Failed.
 	Outcome Outcome `json:"outcome"`
 	Call    int64   `json:"call"`
+
+	Transactional bool `json:"transactional,omitempty"`
 }
 
 // KeyedRecord is one record of a KeyedWrite. A tombstone carries its Value in a header.

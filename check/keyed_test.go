@@ -79,6 +79,11 @@ func TestKeyedChecker(t *testing.T) {
 		{"trimmed within retention", keyedRead(50, 3), func(k *history) {
 			k.Retention, k.Reads[0].From, k.Reads[0].LogStart = 30, 3, 3
 		}, check.LatestValueLost},
+		{"expired just after its commit", keyedRead(70, 3), func(k *history) {
+			k.Retention, k.Reads[0].From, k.Reads[0].LogStart = 30, 3, 3
+			k.ReadTime = 50
+			k.Writes[2].Transactional = true
+		}, check.Lost},
 		{"expired", keyedRead(70, 3), func(k *history) {
 			k.Retention, k.Reads[0].From, k.Reads[0].LogStart = 30, 3, 3
 		}, ""},

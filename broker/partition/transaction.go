@@ -164,6 +164,16 @@ func (s *State) LastMarkers() (list []LastMarker) {
 	return list
 }
 
+// HasMarkers reports whether LastMarkers lists any.
+func (s *State) HasMarkers() bool {
+	for p := s.producers.newest; p != nil; p = p.older {
+		if p.marker >= 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // LastStable is the first offset of the oldest open transaction, or End if there is none.
 func (s *State) LastStable() int64 {
 	if open := s.producers.open; len(open) > 0 {

@@ -9,6 +9,7 @@ const (
 	CompactionNeverDue       ID = "compaction-never-due"
 	RetentionTooEager        ID = "retention-too-eager"
 	RetentionNeverDue        ID = "retention-never-due"
+	RetentionTearsTxn        ID = "retention-tears-txn"
 	TrimUnderOldLimit        ID = "trim-under-old-limit"
 	MergeTrimsLive           ID = "merge-trims-live"
 )
@@ -23,6 +24,7 @@ func compaction() []Bug {
 		{CompactionNeverDue, cleaner, "progress", "segment.ms never starts a compaction"},
 		{RetentionTooEager, retention, "rule 36", "scheduled expiries ignore retention.ms"},
 		{RetentionNeverDue, retention, "progress", "retention.bytes is never checked"},
+		{RetentionTearsTxn, retention, "rule 36", "retention.ms deletes a transaction before consumers can read it"},
 		{TrimUnderOldLimit, "metadata", "rule 36", "a trim that was decided under replaced limits is applied"},
 		{MergeTrimsLive, "internal/store/merge", "rule 43", "a merge drops the batch at the log start offset"},
 	}

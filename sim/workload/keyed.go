@@ -35,6 +35,8 @@ const (
 	keyedTopic          = "profiles"
 	keyedPartitions     = 2
 	codePolicyViolation = 44
+	// transactionReadTime is the 10 s for which retention keeps a committed transaction, on a clock that runs 50% fast.
+	transactionReadTime = 6600 * time.Millisecond
 )
 
 func keyedFeature() *feature {
@@ -203,6 +205,7 @@ func (k *keyedRun) createTopic(a *actor, sc *host.Scope) bool {
 		k.history = &check.KeyedHistory{DeleteRetention: int64(k.deleteRetention), MinLag: int64(k.minLag)}
 		if k.deletes {
 			k.history.Retention = int64(k.retention)
+			k.history.ReadTime = int64(transactionReadTime)
 		}
 		k.c.history.Features.Keyed = k.history
 	}

@@ -89,7 +89,7 @@ func (k *keyedRun) build(a *actor, op *Op) (index int, records []batch.Record) {
 	timestamp := k.c.w.Wall().UnixMilli()
 	// The timestamp is rounded down to milliseconds, and so is a broker's clock.
 	w := check.KeyedWrite{Partition: keyedPartition(op.Partition), Offset: -1, Outcome: check.Failed, Call: a.now(),
-		Timestamp: a.now() - int64(time.Millisecond)}
+		Timestamp: a.now() - int64(time.Millisecond), Transactional: op.Ending != ""}
 	for _, pad := range op.Batches[0].Records {
 		// Some keys are rare, so that their records stay the latest for many cleanings.
 		key := strconv.Itoa(choices.IntN(k.keys << (2 * choices.IntN(2))))

@@ -322,6 +322,10 @@ func (a *Append) Durable(err error) {
 	defer p.mu.Unlock()
 	p.log.Durable(a.end)
 	p.appended += int64(a.size)
+	_, marker := a.Done.(markerDone)
+	if marker {
+		p.noteMarkerLocked()
+	}
 	p.wakeTask(retentionAgenda)
 	p.noteQueueAppendLocked()
 	if p.commit != nil {
@@ -329,7 +333,7 @@ func (a *Append) Durable(err error) {
 	}
 	p.wakeLocked()
 	// A shutdown may have sealed the range below a transaction marker, so its outcome is unknown.
-	if _, marker := a.Done.(markerDone); marker && p.closed != nil {
+	if marker && p.closed != nil {
 		a.fail(classify(ErrUnknownOutcome, p.closed))
 		return
 	}

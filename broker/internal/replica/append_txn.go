@@ -65,6 +65,9 @@ func (p *Partition) WriteMarker(sc *host.Scope, until host.Time, m partition.Mar
 	a.Submit(sc, until)
 }
 
+// noteMarkerLocked starts the time that retention leaves consumers to read the records that a marker has made stable.
+func (p *Partition) noteMarkerLocked() { p.marked = max(p.ps.h.Now(), 1) }
+
 func (p *Partition) markerBatch(m partition.Marker) (batch.Batch, error) {
 	if !p.IsOpen() {
 		return nil, ErrNotLeader

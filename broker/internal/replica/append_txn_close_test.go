@@ -18,7 +18,7 @@ func TestAMarkerThatBecomesDurableAfterCloseIsNotAcknowledged(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		p := &Partition{Replica: &Replica{}, ps: &Partitions{}, log: log, config: &topicConfig{}}
+		p := &Partition{Replica: &Replica{}, ps: &Partitions{h: h}, log: log, config: &topicConfig{}}
 		p.mu.Init(h)
 		done := markerDone(func(err error) { results = append(results, err) })
 		(&Append{Done: done, part: p}).Durable(nil)

@@ -52,6 +52,7 @@ type Partition struct {
 	producers producerAccount
 
 	appended    int64             // bytes made durable since it opened
+	marked      host.Time         // of the latest durable marker, or of the opening if it had one by then; else 0
 	unconfirmed []unconfirmedTrim // trims that were proposed with an unknown outcome
 	queueVisit  int64             // its deadline in the queue agenda; 0 if it has none
 	traffic     traffic
@@ -131,6 +132,9 @@ func (p *Partition) Restore(snapshot []byte) ([]byte, error) {
 		return nil, err
 	}
 	p.log.SetGapEnd(gapEnd)
+	if state.HasMarkers() { // consumers may have had no leader to read the last transaction from
+		p.noteMarkerLocked()
+	}
 	if p.closed != nil {
 		p.log.Fail()
 	}

@@ -179,7 +179,11 @@ func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
 		return false
 	}
 	agenda := &p.ps.agendas[retentionAgenda]
-	view := retention.View{Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended, Now: now}
+	view := retention.View{
+		Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended,
+		Now: now, Steady: p.ps.h.Now().Sub(0).Milliseconds(),
+		Stable: p.log.LastStable(), Transactional: p.marked != 0, Marked: p.marked.Sub(0).Milliseconds(),
+	}
 	held := metadata.HeldFrom(p.config.imported, p.Index) // setConfig wakes the task when that moves
 	if view.Start >= min(view.End, held) || limits.ms < 0 && limits.bytes < 0 {
 		p.retention = nil
@@ -195,6 +199,9 @@ func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
 	if tracker.Advance(view) || tracker.Target() > view.Start {
 		agenda.wake(p)
 		return true
+	}
+	if tracker.AwaitsReaders() {
+		agenda.wake(p)
 	}
 	agenda.deferLocked(p, tracker.NextExpiry())
 	return false

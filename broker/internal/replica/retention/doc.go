@@ -11,9 +11,11 @@
 // whole batches from the start of the log.
 //
 //   - By age, the broker deletes up to the first batch with a timestamp inside the limit. An idle partition becomes
-//     empty and keeps its end offset.
+//     empty and keeps its end offset. Deletion stops at the last stable offset, and follows it only after consumers
+//     have had time to read the transactions that ended: retention.ms, but from 10 to 60 seconds. A new leader cannot
+//     tell when that time began, so it starts it again.
 //   - By size, the broker deletes as many batches as it can while at least retention.bytes remain, counted at their
-//     stored size.
+//     stored size. This limit protects the store, so no transaction holds it back.
 //
 // Idempotent producers keep their sequence numbers even if all their records are deleted.
 //

@@ -20,6 +20,11 @@ type View struct {
 	Start, End int64 // log start offset and high watermark
 	Appended   int64 // running total of the bytes that the owner has made durable
 	Now        int64 // Unix milliseconds
+	Steady     int64 // milliseconds on the owner's monotonic clock
+
+	Stable        int64 // last stable offset
+	Transactional bool  // the partition has had a transaction marker
+	Marked        int64 // Steady when the latest one became durable, or when the partition opened
 }
 
 // Tracker works out how far retention may trim one partition. Its limits are fixed: when the topic's settings change,
@@ -31,18 +36,26 @@ type View struct {
 type Tracker struct {
 	age  ageLimit
 	size sizeLimit
+	hold transactionHold
 }
 
 // NewTracker returns a tracker for retention.ms and retention.bytes. A negative limit is unlimited.
 func NewTracker(ms, bytes int64) *Tracker {
-	return &Tracker{age: ageLimit{ms: ms}, size: sizeLimit{bytes: bytes, checkAt: -1}}
+	return &Tracker{age: ageLimit{ms: ms}, size: sizeLimit{bytes: bytes, checkAt: -1}, hold: newTransactionHold(ms)}
 }
 
 // Target is the offset below which every record is outside the limits. It never falls.
-func (t *Tracker) Target() int64 { return max(t.age.target, t.size.target) }
+func (t *Tracker) Target() int64 { return max(min(t.age.target, t.hold.released), t.size.target) }
+
+// AwaitsReaders reports whether expired records are kept for the consumers of a transaction that has ended. A later
+// Advance then raises the target although nothing is appended.
+func (t *Tracker) AwaitsReaders() bool { return t.age.target > t.Target() && len(t.hold.waiting) > 0 }
 
 // Advance raises the target from memory alone, and reports whether Scan could raise it further.
-func (t *Tracker) Advance(v View) (scan bool) { return t.age.advance(v) || t.size.due(v) }
+func (t *Tracker) Advance(v View) (scan bool) {
+	t.hold.advance(v)
+	return t.age.advance(v) || t.size.due(v)
+}
 
 // Scan raises the target by reading the log. It blocks. The target remains valid after an error.
 func (t *Tracker) Scan(sc *host.Scope, log Log, v View) (err error) {
@@ -74,7 +87,7 @@ func (t *Tracker) TimestampAt(offset int64) int64 {
 }
 
 // NextExpiry returns the Unix milliseconds from which Advance can raise the target although nothing is appended or
-// trimmed, or math.MaxInt64. It is valid after an Advance that asked for no scan.
+// trimmed, or math.MaxInt64. It is valid after an Advance that asked for no scan, unless AwaitsReaders.
 func (t *Tracker) NextExpiry() int64 {
 	oldest := int64(math.MaxInt64)
 	for _, s := range []schedule{t.age.upcoming, t.age.unstamped} {

@@ -29,6 +29,7 @@ type treeLog struct {
 func (l *treeLog) append(timestamp, bytes int64) {
 	l.batches = append(l.batches, stream.Extent{MaxTimestamp: timestamp, Bytes: bytes})
 	l.view.End += batchRecords
+	l.view.Stable = l.view.End
 	l.view.Appended += bytes
 }
 
@@ -182,4 +183,33 @@ func TestMissingAndFutureTimestamps(t *testing.T) {
 			require.Equal(t, step[1]*batchRecords, l.view.Start, "%s at %d", name, step[0])
 		}
 	}
+}
+
+func TestAgeTrailsAFlowOfTransactionsByTheReadTime(t *testing.T) {
+	const week, check, checksToRead = 7 * 24 * 3_600_000, 5000, 13
+	tr, l := NewTracker(week, -1), &treeLog{root: 4, fanout: 2, run: 2, view: View{Now: 5 * week, Transactional: true}}
+	for n := range int64(100) {
+		l.view.Steady += check
+		l.append(1, 1)
+		l.view.Stable = n * batchRecords // the newest batch is in an open transaction
+		l.view.Marked = l.view.Steady
+		require.NoError(t, l.pass(tr))
+		require.Equal(t, max(n-checksToRead, 0)*batchRecords, l.view.Start)
+		require.LessOrEqual(t, len(tr.hold.waiting), checksToRead)
+	}
+	require.True(t, tr.AwaitsReaders())
+	l.view.Steady += week
+	require.NoError(t, l.pass(tr))
+	require.Equal(t, l.view.Stable, l.view.Start)
+	require.False(t, tr.AwaitsReaders(), "only a marker ends this wait")
+}
+
+func TestSizePassesAnOpenTransaction(t *testing.T) {
+	tr, l := NewTracker(1000, 100), &treeLog{root: 4, fanout: 2, run: 2, view: View{Now: 1e6}}
+	for range 4 {
+		l.append(1, 100)
+	}
+	l.view.Stable = 0
+	require.NoError(t, l.pass(tr))
+	require.EqualValues(t, 3*batchRecords, l.view.Start)
 }
