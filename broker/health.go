@@ -25,6 +25,7 @@ func (b *Broker) HealthFacts() health.Facts {
 	stuck := b.txns.Stuck()
 	f.StuckTransactions, f.StuckExample = stuck.Count, stuck.Example
 	f.QueueStall = b.messaging.Queues.Stall()
+	f.ProducerRefusal = b.partitions.ProducerRefusal()
 	if b.router != nil {
 		f.ZoneRouting = b.router.Problem()
 	}

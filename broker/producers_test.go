@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
@@ -197,6 +199,29 @@ func TestNewProducersWaitForIdleOnesToExpire(t *testing.T) {
 		c.requireRetry(fit, fit+2)
 	})
 	require.Zero(t, from.b.Counters().ProducerStateBytes.Load())
+}
+
+func TestAClientThatFillsTheProducerMemoryLocksOutNoOtherAndHealthNamesIt(t *testing.T) {
+	const notEnoughReplicas = 19
+	r := expiringCluster(t, 64<<10)
+	owner := r.owner()
+	report := func() health.Report { return health.Evaluate(owner.b.HealthFacts()) }
+	r.do(owner, func(c *wire) {
+		id, code := int64(0), int16(0)
+		for ; code == 0 && id < 10_000; id++ {
+			c.clientID = fmt.Sprintf("producer-sink-%d-%d", id%12, id/12)
+			code = c.produced(keyedBy(id, 0)).ErrorCode
+		}
+		assert.EqualValues(t, notEnoughReplicas, code)
+		c.clientID = "billing"
+		assert.Zero(t, c.produced(keyedBy(id, 0)).ErrorCode, "another client on the same host, to the same topic")
+		c.clientID = "producer-sink-0-999"
+		assert.EqualValues(t, notEnoughReplicas, c.produced(keyedBy(id+1, 0)).ErrorCode)
+	})
+	require.True(t, report().Has(health.ProducersRefused) && report().Outage())
+	require.Regexp(t, `client "producer-sink-\d+-\d+" of User:\w+ at .* topic orders`, report().Problems[0].Message)
+	r.do(owner, func(c *wire) { c.idle(6 * time.Minute) })
+	require.False(t, report().Outage())
 }
 
 // Below level 6, expiry leaves MaxProducers, so a partition that has so many would never get room again.

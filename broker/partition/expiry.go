@@ -34,11 +34,7 @@ func (s *State) Stamp(now Clock) {
 	for p := s.producers.oldest; p != nil; p = p.newer {
 		p.seen = now.Steady
 	}
-	others := s.producers.packed.all()
-	for _, p := range others {
-		p.seen = now.Steady
-	}
-	s.producers.packed = pack(others)
+	s.producers.packed.repack(func(p *producer) { p.seen = now.Steady })
 }
 
 // StampNewest restarts the expiry of the producer that wrote last. Call it after each append with a producer id.
@@ -62,7 +58,7 @@ func (l *Log) Expire(e Expiry) (dropped int, earliest int64) {
 	t := &l.state.producers
 	earliest = math.MaxInt64
 	mayHaveEvicted := t.count() >= MaxProducers && t.expired.last == noOffset
-	for _, p := range t.list(l.state.end) {
+	for p := range t.list(l.state.end) {
 		idle := p.timestamp <= e.IdleSince.Wall && p.seen <= e.IdleSince.Steady
 		needed := p.txnFirst != noOffset || t.shadow != nil && p.last >= t.shadow.end
 		if !idle || needed || e.Compatible && t.count() <= MaxProducers {
@@ -77,9 +73,7 @@ func (l *Log) Expire(e Expiry) (dropped int, earliest int64) {
 		}
 		dropped++
 	}
-	if t.packed.count < len(t.packed.starts) {
-		t.packed = pack(t.packed.all())
-	}
+	t.packed.shrink()
 	if mayHaveEvicted && dropped > 0 && !e.Compatible { // below level 6, only the size of the table showed that
 		t.expired.markedID = math.MaxInt64
 	}

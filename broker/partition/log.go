@@ -139,7 +139,7 @@ func (l *Log) SharesProducerID(b batch.Batch) bool {
 	}
 	p := l.state.producers.get(b.ProducerID())
 	if !b.Transactional() {
-		return p != nil && !p.packable()
+		return p != nil && p.transactional()
 	}
 	// A marker that keeps the epoch also keeps the sequences, so an earlier transaction does not prove them its own.
 	original, repeats := p.find(b)

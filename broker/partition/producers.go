@@ -1,8 +1,8 @@
 package partition
 
 import (
-	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -65,6 +65,9 @@ func (p *producer) memory() int64 {
 	}
 	return producerBytes
 }
+
+// transactional reports whether the producer has begun or ended a transaction.
+func (p *producer) transactional() bool { return p.marker >= 0 || p.txnFirst != noOffset }
 
 // newestBatch must not be called without batches.
 func (p *producer) newestBatch() appended { return p.batches[len(p.batches)-1] }
@@ -188,15 +191,15 @@ func (t *producers) get(id int64) *producer {
 
 func (t *producers) count() int { return len(t.byID) + t.packed.count }
 
-// list returns the producers that last wrote below an offset, in that order.
-func (t *producers) list(below int64) []*producer {
+// list yields the producers that last wrote below an offset, in that order. Each is valid until the next.
+func (t *producers) list(below int64) iter.Seq[*producer] {
+	return t.packed.mergedWith(t.listUnpacked(below), below)
+}
+
+func (t *producers) listUnpacked(below int64) []*producer {
 	list := make([]*producer, 0, len(t.byID))
 	for p := t.oldest; p != nil && p.last < below; p = p.newer {
 		list = append(list, p)
-	}
-	if t.packed.count > 0 {
-		list = append(list, slices.DeleteFunc(t.packed.all(), func(p *producer) bool { return p.last >= below })...)
-		slices.SortFunc(list, func(a, b *producer) int { return cmp.Compare(a.last, b.last) })
 	}
 	return list
 }
@@ -314,7 +317,7 @@ type Producer struct {
 // Producers lists the producers remembered, the one that wrote longest ago first.
 func (s *State) Producers() []Producer {
 	out := make([]Producer, 0, s.producers.count())
-	for _, p := range s.producers.list(s.end) {
+	for p := range s.producers.list(s.end) {
 		seq := int32(-1)
 		if len(p.batches) > 0 {
 			seq = p.newestBatch().lastSequence()

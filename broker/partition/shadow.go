@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -49,7 +50,7 @@ func (s *Shadow) Reset(at int64, snapshot []byte) error {
 	s.release(0)
 	// After a loss the snapshot may disagree with the leader about a shared producer.
 	own.producers.open = nil
-	for _, p := range s.producers() {
+	for p := range s.producers() {
 		if p.txnFirst != noOffset {
 			own.producers.open = append(own.producers.open, p.txnFirst)
 		}
@@ -75,10 +76,10 @@ func (s *Shadow) release(from int64) {
 }
 
 // producers lists the producers of a shadow from Log.Shadow, by last offset.
-func (s *Shadow) producers() []*producer {
-	list := append(s.leader.list(s.state.end), s.state.producers.list(s.state.end)...)
+func (s *Shadow) producers() iter.Seq[*producer] {
+	list := append(s.leader.listUnpacked(s.state.end), s.state.producers.listUnpacked(s.state.end)...)
 	slices.SortFunc(list, func(a, b *producer) int { return cmp.Compare(a.last, b.last) })
-	return list
+	return s.leader.packed.mergedWith(list, s.state.end) // only a Log packs
 }
 
 // NewShadow begins at the snapshot given, usually the one that its range opened with.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"slices"
 )
 
@@ -26,13 +27,17 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // version is the lowest format version that holds the state with these producers. Brokers below the feature level of
 // transactions read only version 1.
-func (s *State) version(list []*producer) byte {
-	transactional := func(p *producer) bool { return p.marker >= 0 || p.txnFirst != noOffset }
+func (s *State) version(list iter.Seq[*producer]) byte {
 	switch {
 	case s.producers.expired.last != noOffset:
 		return stateVersionExpiry
-	case s.aborts.size() > 0 || slices.ContainsFunc(list, transactional):
+	case s.aborts.size() > 0:
 		return stateVersionTxn
+	}
+	for p := range list {
+		if p.transactional() {
+			return stateVersionTxn
+		}
 	}
 	return stateVersion
 }
@@ -51,7 +56,7 @@ func (s *State) Snapshot() []byte {
 }
 
 // encode writes the state with the given producers, which are sorted by last offset.
-func (s *State) encode(list []*producer, size int) []byte {
+func (s *State) encode(list iter.Seq[*producer], size int) []byte {
 	be := binary.BigEndian
 	p := append(make([]byte, 0, size), stateMagic...)
 	version := s.version(list)
@@ -60,7 +65,8 @@ func (s *State) encode(list []*producer, size int) []byte {
 	p = be.AppendUint64(p, uint64(s.maxTimestamp))
 	p = be.AppendUint64(p, uint64(s.maxTimestampBase))
 	p = be.AppendUint32(p, uint32(len(s.epochs)))
-	p = be.AppendUint32(p, uint32(len(list)))
+	countAt := len(p)
+	p = be.AppendUint32(p, 0)
 	p = be.AppendUint32(p, uint32(s.aborts.size()))
 	if version == stateVersionExpiry {
 		p = be.AppendUint64(p, uint64(s.producers.expired.last))
@@ -70,9 +76,12 @@ func (s *State) encode(list []*producer, size int) []byte {
 		p = be.AppendUint32(p, uint32(e.Epoch))
 		p = be.AppendUint64(p, uint64(e.Start))
 	}
-	for _, x := range list {
+	var count uint32
+	for x := range list {
 		p = x.encode(p, version)
+		count++
 	}
+	be.PutUint32(p[countAt:], count)
 	for level, spans := range s.aborts.levels() {
 		for _, span := range spans {
 			p = span.encode(append(p, byte(level)))

@@ -156,7 +156,7 @@ type LastMarker struct {
 
 // LastMarkers lists the producers that have had a marker, the one that wrote longest ago first.
 func (s *State) LastMarkers() (list []LastMarker) {
-	for p := s.producers.oldest; p != nil; p = p.newer {
+	for p := range s.producers.list(s.end) {
 		if p.marker >= 0 {
 			list = append(list, LastMarker{p.id, p.epoch, p.marker, p.lastTimestamp()})
 		}
@@ -166,7 +166,7 @@ func (s *State) LastMarkers() (list []LastMarker) {
 
 // HasMarkers reports whether LastMarkers lists any.
 func (s *State) HasMarkers() bool {
-	for p := s.producers.newest; p != nil; p = p.older {
+	for p := range s.producers.list(s.end) {
 		if p.marker >= 0 {
 			return true
 		}

@@ -51,6 +51,12 @@ groups:
         annotations:
           summary: "The task {{ $labels.task }} keeps failing on {{ $labels.instance }}"
           runbook: weir cluster status gives the consequence. Search the node's log for "keeps failing" to find the error.
+      - alert: WeirProducersRefused
+        expr: weir_health_problem{cause="producers_refused"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for a client's new producers"
+          runbook: weir cluster status names the client. Have it reuse producers, raise --memory, or lower --producer-id-expiration.
       - alert: WeirQueueStalled
         expr: weir_health_problem{cause="queue_stalled"} == 1
         for: 5m

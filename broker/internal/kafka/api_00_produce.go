@@ -54,6 +54,7 @@ type produceCall struct {
 	until  host.Time // the end of the request's timeout
 
 	fromZero bool // see replica.Append.FromZero
+	sender   replica.Sender
 
 	recordErrors int // the invalid records that all items so far report; reader task, and then heldBatches
 
@@ -123,6 +124,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	p.pipeline, p.memory, p.overhead = &c.conn.client.Pipeline, c.memory, c.overhead
 	p.references.Store(1)
 	p.fromZero = req.TransactionID == nil && c.conn.hints.mayOvertake()
+	p.sender = replica.Sender{Principal: c.identity.Principal, Host: c.identity.Host, ClientID: c.clientID}
 	c.produce = p
 	p.pending = 1
 	for i := range req.Topics {
@@ -367,6 +369,7 @@ func (it *produceItem) prepare(sc *host.Scope, to *replica.Partition, code Code,
 	}
 	it.append.Done, it.append.NoWait = it, it.call.acks == 0
 	it.append.FromZero = it.call.fromZero
+	it.append.Sender = &it.call.sender
 	it.append.MaxRecordErrors = recordErrorsMax - it.call.recordErrors
 	it.prepared = it.append.Prepare(sc, it.until(), to, records, rules)
 	if !it.prepared {

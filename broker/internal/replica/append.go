@@ -44,6 +44,8 @@ type Append struct {
 	FromZero bool
 	// MaxRecordErrors is how many records a *RecordErrors may list.
 	MaxRecordErrors int
+	// Sender is whose allowance a new producer takes when the memory for producers is full.
+	Sender *Sender
 
 	imported bool // the batch is part of an Import, and has its offsets already
 
@@ -222,7 +224,7 @@ func (a *Append) refuse(ps *Partitions, sc *host.Scope) {
 	}
 	full := errors.Is(a.refused, ErrProducerLimit)
 	if full {
-		ps.producers.noteRefusal(a.part, a.refused)
+		ps.producers.noteRefusal(a.part, a.Sender, a.refused)
 	}
 	if full || errors.Is(a.refused, partition.ErrTransactionRetry) || errors.Is(a.refused, errEarlierBatchesMissing) {
 		a.Defer()
@@ -265,7 +267,7 @@ func (a *Append) Place(dst []byte) (stream.Meta, error) {
 		return stream.Meta{}, errNotAppended
 	}
 	if err == nil && d.Unknown {
-		err = p.ps.producers.admitLocked(p, a.data.ProducerID())
+		err = p.ps.producers.admitLocked(p, a.data.ProducerID(), a.Sender)
 	}
 	if err == nil && d.Unknown {
 		err = p.ps.skipped.admits(p, a.data, p.ps.h.Now())

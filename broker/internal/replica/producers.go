@@ -25,6 +25,15 @@ const (
 	// compatibleAdmitted is how many producers a partition admits below feature level 6, whatever their memory. At those
 	// levels expiry never reduces a partition below MaxProducers, so newcomers need room above those.
 	compatibleAdmitted = 2 * partition.MaxProducers
+	// refusalReportedFor is how long health reports a refusal. It outlasts the restart of a job that the refusal failed.
+	refusalReportedFor = 5 * time.Minute
+
+	// The approximate memory of a producer.
+	packedBytes, unpackedBytes = 40, 160
+	// reservePart says that the producerReserve is 1/16 of the memory for producers, and of a partition's maximum.
+	reservePart = 16
+	// partitionFloor is how many producers a partition may have besides those that would fit the memory unpacked.
+	partitionFloor = 1 << 15
 )
 
 var (
@@ -36,7 +45,7 @@ var (
 
 // producerKeeper bounds the memory that the idempotent producers of a broker's partitions take. It forgets a producer
 // only by age, never to make room, because the retry of a forgotten producer would be stored as a duplicate. At the
-// memory limit it refuses new producers instead (rule 64).
+// memory limit it refuses new producers instead (rule 64), unless the reserve admits them.
 //
 // Appends call admitLocked and chargeLocked under Partition.mu. The retention task calls expire. A partition with
 // producers waits in a queue until its earliest one can expire, so a pass does not visit the others. Lock order:
@@ -52,7 +61,11 @@ type producerKeeper struct {
 	mu      host.Mutex // guards the fields below
 	queue   sweepQueue
 	ordered expiryPolicy // that the queue was ordered under
+	reserve producerReserve
 	warnAt  host.Time
+
+	refusal      string // describes the latest one
+	refusalUntil host.Time
 }
 
 type expiryPolicy struct {
@@ -82,32 +95,69 @@ func (k *producerKeeper) clock() partition.Clock {
 // refreshLimits reads the feature level, so no partition's mutex may be held.
 func (k *producerKeeper) refreshLimits() {
 	k.ps.meta.Read(func(s *metadata.State) { k.compatible.Store(s.Level() < metadata.LevelRecovery) })
-	k.partitionMax.Store(int64(partition.ProducersThatFit(k.ps.storage.MaxState())))
+	// The next leader decodes all of a partition's producers before it packs them, and must have the memory for that.
+	decodable := k.memory.Limit()/unpackedBytes + partitionFloor
+	k.partitionMax.Store(min(int64(partition.ProducersThatFit(k.ps.storage.MaxState())), decodable))
 }
 
 // admitLocked returns an ErrProducerLimit if a producer is new to p and there is no room for it. p.mu is held.
-func (k *producerKeeper) admitLocked(p *Partition, id int64) error {
+func (k *producerKeeper) admitLocked(p *Partition, id int64, sender *Sender) error {
 	state := p.log.State()
+	count := int64(state.ProducerCount())
+	most := k.partitionMax.Load()
 	switch {
 	case state.HasProducer(id):
-	case k.compatible.Load() && state.ProducerCount() < compatibleAdmitted:
-	case !p.PartOf(k.memory).Fits(1):
-		return errProducerMemory
-	case int64(state.ProducerCount()) >= k.partitionMax.Load():
+	case k.compatible.Load() && count < compatibleAdmitted:
+	case count >= most:
 		return errPartitionProducers
+	case count >= most-most/reservePart:
+		// One client's allowance for the whole broker could fill the rest of this partition.
+		return k.admitToReserve(sender, min(k.memory.Limit()/packedBytes, most), errPartitionProducers)
+	case !p.PartOf(k.memory).Fits(1):
+		return k.admitToReserve(sender, k.memory.Limit()/packedBytes, errProducerMemory)
 	}
 	return nil
 }
 
-func (k *producerKeeper) noteRefusal(p *Partition, why error) {
+// admitToReserve returns full unless sender has some allowance left. capacity is how many producers the full room has.
+func (k *producerKeeper) admitToReserve(sender *Sender, capacity int64, full error) error {
+	// The markers of refused transactions add producers too, so the limit itself would let their client block the reserve.
+	if k.ps.counters.ProducerStateBytes.Load()/2 >= k.memory.Limit() {
+		return full
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.reserve.take(k.ps.h.Now(), sender, capacity/reservePart/reserveAllowances) {
+		return full
+	}
+	return nil
+}
+
+func (k *producerKeeper) noteRefusal(p *Partition, sender *Sender, why error) {
 	k.ps.counters.ProducersRefused.Add(1)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now := k.ps.h.Now(); now >= k.warnAt {
-		k.warnAt = now.Add(refusalWarningEvery)
-		k.ps.h.Log().Warn("refusing new idempotent producers until idle ones expire", "topic", p.name, "partition", p.Index,
-			"state_bytes", k.ps.counters.ProducerStateBytes.Load(), "limit_bytes", k.memory.Limit(), "error", why)
+	now := k.ps.h.Now()
+	k.refusalUntil = now.Add(refusalReportedFor)
+	if now < k.warnAt {
+		return
 	}
+	k.warnAt = now.Add(refusalWarningEvery)
+	k.refusal = fmt.Sprintf("%v cannot start producers on topic %s: %v", sender, p.name, why)
+	k.ps.h.Log().Warn("refusing new idempotent producers until idle ones expire", "topic", p.name, "partition", p.Index,
+		"client", sender.String(), "state_bytes", k.ps.counters.ProducerStateBytes.Load(),
+		"limit_bytes", k.memory.Limit(), "error", why)
+}
+
+// ProducerRefusal says whose new producer the broker has refused lately, and why. It is empty if there is none.
+func (ps *Partitions) ProducerRefusal() string {
+	k := &ps.producers
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if ps.h.Now() >= k.refusalUntil {
+		return ""
+	}
+	return k.refusal
 }
 
 // chargeLocked accounts for p's producers after they have changed or were loaded. It never refuses. p.mu is held.
@@ -181,9 +231,16 @@ func (k *producerKeeper) expire(expiration time.Duration) {
 	for _, p := range k.due(policy) {
 		k.sweep(p, policy)
 	}
+	k.renewReserve(expiration)
 	if k.isShort() {
 		k.packQuiet()
 	}
+}
+
+func (k *producerKeeper) renewReserve(expiration time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.reserve.renew(k.ps.h.Now(), expiration)
 }
 
 // due takes partitions out of the queue: all of them if the policy has changed.

@@ -42,7 +42,7 @@ var Causes = []Cause{
 	WALFull, WALStalled, OfflinePartitions, DNSFailing,
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing, StoreCannotFence,
 	ZonalStoreFailing, ZonalStoreRefused, ZonalStoreMissing,
-	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded,
+	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded, ProducersRefused,
 	Isolated, LinkFailed, PeerUnreachable, TaskFailing,
 }
 
@@ -80,6 +80,7 @@ type Facts struct {
 	StuckTransactions int
 	StuckExample      string // what one of them waits for
 	QueueStall        string // why a queue keeps messages back
+	ProducerRefusal   string // whose new producers get no room, and why
 	ZoneRouting       string // why records cross zones although routing is on
 
 	OfflinePartitions int
@@ -173,6 +174,7 @@ func Evaluate(f Facts) Report {
 	outage(f.UploadStall > uploadStallMax, UploadsStalled, "pending uploads are making no progress")
 	outage(f.WALFull, WALFull, "the WAL is full; producers are blocked until uploads free space")
 	outage(f.StuckTransactions > 0, StuckTransactions, stuckMessage(f))
+	outage(f.ProducerRefusal != "", ProducersRefused, f.ProducerRefusal)
 	outage(walStalled, WALStalled, "a WAL write is not completing; producers are blocked")
 	if r.OfflinePartitions = f.OfflinePartitions; failing {
 		r.OfflinePartitions += f.OpeningPartitions // their state is in the store
