@@ -112,20 +112,6 @@ func (f *frame) blockSum(b []byte, i int) (uint32, int) {
 	return crcMore(crc(b[from:cut]), b[end:to]), to - from - (end - cut)
 }
 
-// covered turns an index into what a block's checksum covers into an index into the frame.
-func (f *frame) covered(i, at int) int {
-	from := i * blockSize
-	if i == 0 {
-		from = frameHeader
-	}
-	if at += from; at >= int(f.place) {
-		if end := int(f.place + f.trailer); from < end {
-			at += end - max(int(f.place), from)
-		}
-	}
-	return at
-}
-
 // storedSum is the checksum that frame b's trailer has for block i.
 func (f *frame) storedSum(b []byte, i int) uint32 {
 	return binary.LittleEndian.Uint32(b[int(f.place)+int(f.entries)*tableEntry+4*i:])

@@ -2,6 +2,7 @@ package fsck
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"testing"
@@ -40,12 +41,13 @@ func TestGoldenFrame(t *testing.T) {
 		require.False(t, x.missing, "byte %d: one changed byte is no missing write", at)
 		b[at] ^= 0x11
 	}
-	// An earlier lap's bytes lie behind a tear: the last byte of a sector that is not zero may have been torn off alone.
+	// An earlier lap's bytes lie behind a tear, and may differ from the frame's in any way.
 	lap = 1 << 20
 	for at := frameHeader; at < len(b); at += testtier.Stride(17) {
-		last := b[at] != 0 && blank(b[at+1:(at/sector+1)*sector])
 		b[at] ^= 0x11
-		require.Equal(t, last, look().missing, "byte %d", at)
+		x := look()
+		require.True(t, x.missing, "byte %d", at)
+		require.Contains(t, x.why, "single changed byte", "byte %d", at)
 		b[at] ^= 0x11
 	}
 	for at := range frameHeader {
@@ -56,6 +58,29 @@ func TestGoldenFrame(t *testing.T) {
 		require.True(t, ok, "byte %d", at)
 		require.Equal(t, f.pos, fixed.pos)
 		b[at] ^= 0x11
+	}
+}
+
+// Among so many torn sectors, some happen to be one changed byte away from their block's checksum.
+func TestATornSectorIsAlwaysAMissingWrite(t *testing.T) {
+	const place = 3 * sector
+	rng := rand.NewChaCha8([32]byte{})
+	for coincidences := 0; coincidences < 4; {
+		x := &seen{f: frame{length: blockSize, entries: 1, place: place, trailer: tableEntry + 4}}
+		x.b = make([]byte, blockSize)
+		binary.LittleEndian.PutUint32(x.b[place+32:], frameHeader)
+		binary.LittleEndian.PutUint32(x.b[place+36:], place-frameHeader)
+		x.b[place+40] = 1 // a data entry
+		_, _ = rng.Read(x.b[frameHeader:place])
+		sum, _ := x.f.blockSum(x.b, 0)
+		binary.LittleEndian.PutUint32(x.b[place+tableEntry:], sum)
+		x.f.sum = crc(x.b[place:][:x.f.trailer])
+		clear(x.b[sector : 2*sector])
+		(&scan{ring: &ring{capacity: 1 << 20}}).inspect(x)
+		require.True(t, x.missing, x.why)
+		if strings.Contains(x.why, "single changed byte") {
+			coincidences++
+		}
 	}
 }
 

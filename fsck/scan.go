@@ -141,9 +141,8 @@ func (s *scan) inspect(x *seen) {
 	if got := crc(trailer); got != f.sum {
 		x.why = "its trailer checksum is wrong"
 		x.missing = s.mayMiss(f.pos+uint64(f.place), trailerSpan(x))
-		if at, bits, ok := changedByte(f.sum, got, len(trailer)); ok && at < len(trailer) && !s.unwritten(x,
-			int(f.place)+at, int(f.place+f.trailer), bits) {
-			x.why, x.missing = x.why+", consistent with a single changed byte", false
+		if at, _, ok := changedByte(f.sum, got, len(trailer)); ok && at < len(trailer) {
+			s.noteOneByte(x, int(f.place), int(f.place+f.trailer))
 		}
 		return
 	}
@@ -165,8 +164,7 @@ func (s *scan) inspect(x *seen) {
 		}
 		x.bad[i] = true
 		bad++
-		at, bits, ok := changedByte(want, got, n)
-		flipped = ok && (at == n || !s.unwritten(x, f.covered(i, at), len(x.b), bits))
+		_, _, flipped = changedByte(want, got, n)
 		missing = missing || s.mayMiss(f.pos+uint64(i*blockSize), x.b[i*blockSize:][:blockSize])
 	}
 	if bad == 0 {
@@ -175,7 +173,8 @@ func (s *scan) inspect(x *seen) {
 	x.why = fmt.Sprintf("%d of its %d blocks do not match their checksums", bad, f.length/blockSize)
 	x.missing = missing
 	if bad == 1 && flipped {
-		x.why, x.missing = x.why+", consistent with a single changed byte", false
+		from := slices.Index(x.bad, true) * blockSize
+		s.noteOneByte(x, from, min(from+blockSize, int(f.place)))
 	}
 }
 
@@ -203,11 +202,15 @@ func (s *scan) mayMiss(pos uint64, b []byte) bool {
 	return false
 }
 
-// unwritten reports whether byte at of x, which alone is wrong, by bits, and the rest of its sector may have been torn
-// off: then it was to be the last one there that is not zero, among those below end that the checksum covers.
-func (s *scan) unwritten(x *seen, at, end int, bits byte) bool {
-	rest := x.b[at:min((at/sector+1)*sector, end)]
-	return rest[0] != bits && blank(rest[1:]) && (rest[0] == 0 || x.f.pos+uint64(at) >= s.ring.capacity)
+// noteOneByte notes that one changed byte explains the checksum of a block or trailer whose content, without padding, is
+// x.b[from:to]. A torn write does that by chance too, so it rules a missing write out only on the first lap, and only if
+// the content of no sector ends in zeros.
+func (s *scan) noteOneByte(x *seen, from, to int) {
+	x.why += ", consistent with a single changed byte"
+	x.missing = x.f.pos+uint64(max(from, to-1)) >= s.ring.capacity
+	for end := from/sector*sector + sector; end-sector < to; end += sector {
+		x.missing = x.missing || blank(x.b[min(end, to)-1:end])
+	}
 }
 
 // accept takes a whole frame.

@@ -222,8 +222,8 @@ func (s *scanner) inspect(o *sight) {
 	if sum := crc32.Checksum(trailer, castagnoli); sum != h.trailerCRC {
 		o.body = bodyMissing
 		at, bits, ok := changedByte(h.trailerCRC, sum, len(trailer))
-		if ok && !s.unwritten(f[:h.place+h.trailer], int(h.place)+at, bits) {
-			o.body = bodyFlipped
+		if ok {
+			o.body = s.oneByteOff(f, int(h.place), int(h.place+h.trailer))
 			trailer[at] ^= bits // in our copy, so that the loss can be listed
 			o.table = h.tabled(trailer)
 		} else if s.virgin(s.pos+Position(h.length)-1) && !s.missing(f, int(h.place), int(h.trailer)) {
@@ -237,6 +237,7 @@ func (s *scanner) inspect(o *sight) {
 	}
 	o.body = bodyWhole
 	bad, flipped, missing, hidden := 0, false, false, false
+	lastBad := 0
 	for i := range int(h.length) / BlockSize {
 		stored := h.storedSum(f, i)
 		got, n := h.blockSum(f, i)
@@ -250,9 +251,8 @@ func (s *scanner) inspect(o *sight) {
 		bad++
 		hidden = hidden || s.hidden(s.pos+Position(i*BlockSize), BlockSize)
 		missed := s.missing(f, i*BlockSize, BlockSize)
-		if at, bits, ok := flippedAt(h, i, stored, got, n); ok && !s.unwritten(f, at, bits) {
-			flipped = true
-		}
+		_, _, flipped = changedByte(stored, got, n)
+		lastBad = i
 		missing = missing || missed || !s.virgin(s.pos+Position(i*BlockSize))
 	}
 	switch {
@@ -260,25 +260,12 @@ func (s *scanner) inspect(o *sight) {
 	case hidden:
 		o.body = bodyUnread
 	case bad == 1 && flipped:
-		o.body = bodyFlipped
+		o.body = s.oneByteOff(f, lastBad*BlockSize, min((lastBad+1)*BlockSize, int(h.place)))
 	case missing:
 		o.body = bodyMissing
 	default:
 		o.body = bodyStrange
 	}
-}
-
-// flippedAt returns where in the frame one changed byte explains block i's checksum, and which bits of it.
-func flippedAt(h *header, i int, stored, got uint32, n int) (int, byte, bool) {
-	at, bits, ok := changedByte(stored, got, n)
-	if !ok {
-		return 0, 0, false
-	}
-	a, b, c, _ := h.hashed(i)
-	if at < b-a {
-		return a + at, bits, true
-	}
-	return c + at - (b - a), bits, true
 }
 
 // sector is the least that a disk writes or does not write as a whole; some tear even that.
@@ -295,16 +282,21 @@ func (s *scanner) missing(f []byte, off, n int) bool {
 	return false
 }
 
-// unwritten reports whether the sector with the byte at off may be one that was not written from there on, although
-// that byte alone is wrong, by bits: it should be the last one in it that is not zero. Where no lap wrote before it is
-// zero now. A byte that should be zero, as all that a frame is padded with, says nothing of that: it was changed. f is
-// the frame up to the end of what the checksum covers: behind that an earlier lap may have left anything.
-func (s *scanner) unwritten(f []byte, off int, bits byte) bool {
-	end := min((off/sector+1)*sector, len(f))
-	if f[off] == bits || f[off] != 0 && s.virgin(s.pos+Position(off)) {
-		return false
+// oneByteOff judges a block or the trailer of frame f that is one changed byte away from its checksum. Its content is
+// f[from:to]; a block may have padding besides.
+//
+// About one torn block in 4,000 is that close by chance, and more of the long trailers. So the checksum proves a change
+// only where no write can be missing, or a power loss would now and then take partitions offline.
+func (s *scanner) oneByteOff(f []byte, from, to int) bodySeen {
+	if !s.virgin(s.pos + Position(max(from, to-1))) { // an earlier lap may have left anything, also in the padding
+		return bodyDoubtful
 	}
-	return allZero(f[off+1 : end])
+	for at := from / sector * sector; at < to; at += sector {
+		if allZero(f[min(at+sector, to)-1 : at+sector]) { // what was not written is zero, to the sector's end
+			return bodyDoubtful
+		}
+	}
+	return bodyFlipped
 }
 
 // accept takes the frame in o into the log.

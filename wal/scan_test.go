@@ -2,6 +2,8 @@ package wal
 
 import (
 	"bytes"
+	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -76,18 +78,58 @@ func TestAStaleFrameIsNotNext(t *testing.T) {
 	require.Empty(t, found)
 }
 
-// TestOneChangedByteIsDamage (rule 17): the last frame was acknowledged, and nothing else says so yet. What may be a
-// sector that was torn before its last byte cannot be told from it; but most of a small frame is padding.
+// TestOneChangedByteIsDamage (rule 17), unless a torn write may have left the same bytes and nothing says that the frame
+// was durable. Even then the scan says that it may have been a changed byte.
 func TestOneChangedByteIsDamage(t *testing.T) {
 	for _, pos := range []Position{0, 3 * 16 * BlockSize} {
 		f := sealed(uuid(0x50), pos, 6, 77, 1)
+		trim := mark{pos: pos, chain: 77, epoch: 5}
 		for at := range BlockSize {
 			file := ringOf(16, f)
-			b := file[int(pos)%len(file):][:BlockSize]
-			last := pos > 0 && at >= headerSize && b[at] != 0 && allZero(b[at+1:(at/sector+1)*sector])
-			b[at] ^= 0x11
+			file[int(pos)%len(file)+at] ^= 0x11
+			s, _ := scanOf(t, file, trim, pos+BlockSize)
+			require.Len(t, s.rec.Damage, 1, "byte %d at %d", at, pos)
+			s, _ = scanOf(t, file, trim, 0)
+			if pos == 0 || at < headerSize {
+				require.Len(t, s.rec.Damage, 1, "byte %d at %d", at, pos)
+			} else {
+				require.Contains(t, s.rec.Torn.Why, "one byte of it changed", "byte %d at %d", at, pos)
+			}
+		}
+	}
+}
+
+// Among so many torn writes, some happen to be one changed byte away from their checksum.
+func TestNoTornWriteIsDamage(t *testing.T) {
+	const blocks, entries, entryBytes = 4, 40, 48
+	for _, pos := range []Position{0, 3 * blocks * BlockSize} {
+		rng := rand.NewChaCha8([32]byte{})
+		for coincidences := 0; coincidences < 4; {
+			f := &frame{slab: &Slab{mem: make([]byte, BlockSize)}, pos: pos, end: headerSize, size: BlockSize}
+			for n := range int64(entries) {
+				entry := Entry{Stream: 1, Epoch: 1, Kind: KindData, Base: n, Count: 1, Length: entryBytes}
+				f.entries = append(f.entries, placed{entry, uint32(f.end)})
+				f.end += entryBytes
+			}
+			_, _ = rng.Read(f.slab.mem[headerSize:f.end])
+			f.seal(uuid(0x50), 6, 77, pos)
+			file, old := ringOf(blocks, f), make([]byte, sector)
+			if pos > 0 {
+				_, _ = rng.Read(old)
+			}
+			tear := headerSize + int(rng.Uint64()%(BlockSize-headerSize))
+			copy(file[tear:], old[tear%sector:])
 			s, _ := scanOf(t, file, mark{pos: pos, chain: 77, epoch: 5}, 0)
-			require.Equal(t, last, len(s.rec.Damage) == 0, "byte %d at %d", at, pos)
+			require.Empty(t, s.rec.Damage, "torn at byte %d of position %d", tear, pos)
+			changed := 0
+			for at, b := range f.buf() {
+				if b != file[at] {
+					changed++
+				}
+			}
+			if changed > 1 && strings.Contains(s.rec.Torn.Why, "one byte of it changed") {
+				coincidences++
+			}
 		}
 	}
 }

@@ -16,12 +16,13 @@ const (
 type bodySeen uint8
 
 const (
-	bodyWhole   bodySeen = iota // trailer and all blocks match their checksums
-	bodyFlipped                 // one block or the trailer is one changed byte away from matching
-	bodyMissing                 // what does not match may be a write that did not happen
-	bodyStrange                 // contradicts its table and does not look like a missing write
-	bodyUnread                  // a block of it cannot be read
-	bodyUnknown                 // there is no header to say what the body is
+	bodyWhole    bodySeen = iota // trailer and all blocks match their checksums
+	bodyFlipped                  // one block or the trailer is one changed byte away from matching
+	bodyDoubtful                 // one changed byte explains what does not match, but so does a write that did not happen
+	bodyMissing                  // what does not match may be a write that did not happen
+	bodyStrange                  // contradicts its table and does not look like a missing write
+	bodyUnread                   // a block of it cannot be read
+	bodyUnknown                  // there is no header to say what the body is
 	bodiesSeen
 )
 
@@ -54,6 +55,8 @@ var decisions = [headersSeen][bodiesSeen][evidences]verdict{
 		bodyMissing: {evidenceNone: verdictTorn, evidenceDurable: verdictDamage},
 		bodyStrange: {evidenceNone: verdictDamage, evidenceDurable: verdictDamage},
 		bodyUnread:  {evidenceNone: verdictDamage, evidenceDurable: verdictDamage},
+
+		bodyDoubtful: {evidenceNone: verdictTorn, evidenceDurable: verdictDamage},
 	},
 	headerFlipped: { // a sector that was torn within the header lacks what follows, too
 		bodyWhole:   {evidenceNone: verdictDamage, evidenceDurable: verdictDamage},
@@ -61,6 +64,8 @@ var decisions = [headersSeen][bodiesSeen][evidences]verdict{
 		bodyMissing: {evidenceNone: verdictTorn, evidenceDurable: verdictDamage},
 		bodyStrange: {evidenceNone: verdictDamage, evidenceDurable: verdictDamage},
 		bodyUnread:  {evidenceNone: verdictDamage, evidenceDurable: verdictDamage},
+
+		bodyDoubtful: {evidenceNone: verdictTorn, evidenceDurable: verdictDamage},
 	},
 	headerOther: {
 		bodyUnknown: {evidenceNone: verdictEnd, evidenceDurable: verdictDamage},
@@ -88,6 +93,8 @@ var bodyText = [bodiesSeen]string{
 	bodyStrange: "body does not match its checksums",
 	bodyUnread:  "part of the body cannot be read",
 	bodyUnknown: "body state is unknown",
+
+	bodyDoubtful: "part of the body is missing, or one byte of it changed",
 }
 
 // reason says in words why a verdict fell.
