@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
@@ -40,6 +41,9 @@ type Collector struct {
 	store objectstore.Store
 	books Books
 	may   func() bool // asked before each call that deletes
+
+	clock stamp.Clock
+	seen  map[uint64]stamp.Seen // by the index at which objects were destroyed
 
 	relays   relayObjects
 	walsOnly bool // the store is a separate WAL store, which has no data objects
@@ -97,12 +101,8 @@ func (c *Collector) Destroyed(sc *host.Scope) error {
 		list = s.Deletable()
 		cluster, _ = s.Cluster()
 	})
-	until := c.h.Wall().Add(-c.cfg.Grace).UnixMilli()
 	var due []manifest.Child
-	for _, d := range list {
-		if d.WallMs > until {
-			continue // the wall clock only delays here; rule 34 decides what may go
-		}
+	for _, d := range c.pastGrace(list) {
 		due = append(due, manifest.Child{ID: d.ID, Size: d.Size, Manifest: d.Manifest})
 		if host.Buggify(c.h, "collector.forget") {
 			break
@@ -121,6 +121,19 @@ func (c *Collector) Destroyed(sc *host.Scope) error {
 		first = cmp.Or(first, err)
 	}
 	return first
+}
+
+// pastGrace filters list. The clocks only delay here; rule 34 decides what may go.
+func (c *Collector) pastGrace(list []metadata.Destroyed) []metadata.Destroyed {
+	now := c.clock.Read(c.h.Wall().UnixMilli(), c.h.Now().Sub(0).Milliseconds())
+	earlier := c.seen
+	c.seen = map[uint64]stamp.Seen{}
+	return slices.DeleteFunc(list, func(d metadata.Destroyed) bool {
+		seen := earlier[d.Index]
+		destroyed := now.Correct(d.WallMs, &seen)
+		c.seen[d.Index] = seen
+		return destroyed > now.Wall-c.cfg.Grace.Milliseconds()
+	})
 }
 
 // forget has metadata forget objects whose bytes are gone.

@@ -127,6 +127,23 @@ func TestWhatIsDestroyedGoesAndIsForgottenAndGarbageIsSwept(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
+func TestAClockThatWasAheadDoesNotProlongTheGrace(t *testing.T) {
+	w := sim.New(sim.Config{Seed: 1})
+	b := newBooks(t, w)
+	m := w.Machine("m")
+	m.SetWall(time.UnixMilli(b.s.Destroyed()[0].WallMs).Sub(w.Wall()) - 24*time.Hour)
+	require.NoError(t, w.Do(m, func(h host.Host, sc *host.Scope) error {
+		c := collector.New(h, collector.Config{Grace: 10 * time.Second}, w.Store(h), b)
+		for _, kept := range []bool{true, true, true, false} {
+			require.NoError(t, c.Destroyed(sc))
+			require.Equal(t, kept, there(w)[key(1)])
+			require.NoError(t, h.Sleep(sc, 4*time.Second))
+		}
+		return nil
+	}))
+	require.NoError(t, w.Close())
+}
+
 func TestOnlyWhoLeadsCollects(t *testing.T) {
 	w := sim.New(sim.Config{Seed: 2})
 	b := newBooks(t, w)

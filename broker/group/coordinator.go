@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // Coordinator is all groups of one coordinator partition.
@@ -28,6 +29,7 @@ type Coordinator struct {
 	skipsRepeats    bool  // see AllowRepeats
 	began           host.Time
 	beganWall       int64 // Unix milliseconds
+	clock           stamp.Clock
 }
 
 // NewCoordinator takes the partition's groups over, with the store at the end of its log, which it then

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // ExpiryInterval is how often Expire should be called: Kafka's offsets.retention.check.interval.ms.
@@ -19,6 +20,7 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 	if now.Time.Sub(c.began) >= 2*ExpiryInterval { // members may take a while to return after an outage
 		emptyHorizon = max(horizon, now.Wall-ExpiryInterval.Milliseconds())
 	}
+	clock := c.clock.Read(now.Wall, now.Time.Sub(0).Milliseconds())
 	for _, id := range c.store.Groups() {
 		s, g := c.store.groups[id], c.groups[id]
 		if g != nil && !isSettled(g) || s.isShare() {
@@ -32,8 +34,9 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 		} else if g == nil && s.streams != nil {
 			emptySince = s.streams.Updated()
 		}
+		emptySince = s.emptied.Correct(clock, emptySince)
 		old := s.parts(func(p Part) bool {
-			o := c.lastCommit(s, p)
+			o := c.correctedCommit(clock, s, p)
 			due := hasExpiry(o) && o.Expires <= now.Wall || !hasExpiry(o) && max(o.Committed, emptySince) <= horizon
 			return due && len(s.pending[p]) == 0
 		})
@@ -52,6 +55,20 @@ func (c *Coordinator) Expire(now Now, out []Effect) []Effect {
 		}
 	}
 	return out
+}
+
+// correctedCommit is lastCommit without the error of a wall clock that was ahead.
+func (c *Coordinator) correctedCommit(now stamp.Now, g *stored, p Part) Offset {
+	o := c.lastCommit(g, p)
+	if _, found := g.offsets.get(p); !found { // only a transaction has one
+		return o
+	}
+	ahead := o.Committed - now.Correct(o.Committed, &g.offsets.entry(p).seen)
+	o.Committed -= ahead
+	if hasExpiry(o) {
+		o.Expires = max(o.Expires-ahead, 1) // 0 would be no expiry time
+	}
+	return o
 }
 
 // DropTopic forgets what all groups committed for the partitions of a topic that was deleted, and what was committed

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/host"
 )
 
 const day = 24 * time.Hour
@@ -102,4 +104,28 @@ func TestAnEmptyGroupWithoutOffsetsExpiresWithinMinutes(t *testing.T) {
 	require.Equal(t, []string{"g", "kept"}, r.c.Store().Groups())
 	r.topicsAfter(ExpiryInterval)
 	require.Equal(t, []string{"kept"}, r.c.Store().Groups())
+}
+
+func TestACorrectedClockDoesNotProlongTheRetention(t *testing.T) {
+	const ahead = 3 * day
+	a := activeGroup(t, "consumer", subscribing("t"))
+	a.now.Wall += ahead.Milliseconds()
+	a.step("g", Commit{MemberID: "a", Generation: 1, Offsets: []Offset{
+		{Topic: "t", TopicID: idT}, {Topic: "u"}, {Topic: "own", Expires: a.now.Wall + day.Milliseconds()},
+	}})
+	a.step("g", Leave{Members: []Leaver{{MemberID: "a"}}})
+	after := func(age time.Duration) []string {
+		a.now.Time = host.Time(age + 1)
+		return a.topicsAfter(age)
+	}
+	require.Len(t, after(0), 3)
+	require.Len(t, after(day-time.Second), 3)
+	require.Equal(t, []string{"t", "u"}, after(day))
+	a.now.Wall += ahead.Milliseconds() // and wrong again
+	a.step("g", Commit{Generation: -1, Offsets: []Offset{{Topic: "u", Offset: 1}}})
+	require.Len(t, after(2*day), 2)
+	require.Len(t, after(7*day-time.Second), 2)
+	require.Equal(t, []string{"u"}, after(7*day))
+	require.Empty(t, after(9*day))
+	require.Empty(t, a.c.Store().Groups())
 }

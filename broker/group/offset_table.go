@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // offsetTable holds the committed offsets of one group, sorted by topic name and id. Most groups have few offsets, for
@@ -22,6 +24,7 @@ type partitionOffset struct {
 	metadata                   string
 	// repeatedAfter is the milliseconds from committed to the latest repeated commit. No record or snapshot has it.
 	repeatedAfter int32
+	seen          stamp.Seen // by Expire, since the latest commit
 }
 
 func (t offsetTable) findTopic(p Part) (int, bool) {
@@ -70,7 +73,7 @@ func (t *offsetTable) put(o Offset) (old Offset, replaced bool) {
 		*t = slices.Insert(*t, i, topicOffsets{name: o.Topic, id: o.TopicID})
 	}
 	topic := &(*t)[i]
-	x := partitionOffset{o.Partition, o.LeaderEpoch, o.Offset, o.Committed, o.Expires, o.Metadata, 0}
+	x := partitionOffset{o.Partition, o.LeaderEpoch, o.Offset, o.Committed, o.Expires, o.Metadata, 0, 0}
 	j, found := topic.find(o.Partition)
 	if !found {
 		topic.partitions = slices.Insert(topic.partitions, j, x)

@@ -163,7 +163,9 @@ func (s *Store) repeat(id string, parts []Part, wall int64) {
 				id, p.Topic, p.Partition)
 		}
 		repeated := o.RepeatedAt(wall)
-		s.groups[id].offsets.entry(p).repeatedAfter = int32(repeated.Committed - o.Committed)
+		entry := s.groups[id].offsets.entry(p)
+		entry.repeatedAfter = int32(repeated.Committed - o.Committed)
+		entry.seen = 0
 		s.notify(Change{Kind: OffsetCommitted, Group: id, Offset: repeated})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/streamsgroup"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // Store is the durable state of one coordinator partition: what the records applied so far tell.
@@ -37,6 +38,7 @@ type stored struct {
 	offsets    offsetTable
 	expiring   int                      // how many offsets have their own expiry time
 	pending    map[Part][]pendingOffset // in log order; nil if there are none
+	emptied    stamp.Watch              // for Expire; no record or snapshot has it
 }
 
 // NewStore is the state before the first record.

@@ -46,6 +46,9 @@ func (l *Log) StampNewest(now Clock) {
 
 // Expiry says which producers to drop.
 type Expiry struct {
+	// Now, unless it is zero, lowers each stamp to when its producer last wrote or the partition opened, as Steady tells.
+	// A wall clock that was ahead then keeps no producer for longer.
+	Now Clock
 	// IdleSince is the latest stamp that expires. Both clocks must agree.
 	IdleSince Clock
 	// Compatible keeps the state in the formats of feature level 5, by leaving MaxProducers.
@@ -59,10 +62,14 @@ func (l *Log) Expire(e Expiry) (dropped int, earliest int64) {
 	earliest = math.MaxInt64
 	mayHaveEvicted := t.count() >= MaxProducers && t.expired.last == noOffset
 	for p := range t.list(l.state.end) {
-		idle := p.timestamp <= e.IdleSince.Wall && p.seen <= e.IdleSince.Steady
+		stamped := p.timestamp
+		if e.Now != (Clock{}) {
+			stamped = min(stamped, e.Now.Wall-(e.Now.Steady-p.seen))
+		}
+		idle := stamped <= e.IdleSince.Wall && p.seen <= e.IdleSince.Steady
 		needed := p.txnFirst != noOffset || t.shadow != nil && p.last >= t.shadow.end
 		if !idle || needed || e.Compatible && t.count() <= MaxProducers {
-			earliest = min(earliest, p.timestamp)
+			earliest = min(earliest, stamped)
 			continue
 		}
 		probe.Hit(probe.PartitionForgotten)

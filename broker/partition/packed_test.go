@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/internal/testtier"
 )
 
 func TestPackingChangesNoDecisionAndNoSnapshot(t *testing.T) {
@@ -74,7 +75,9 @@ func TestPackingChangesNoDecisionAndNoSnapshot(t *testing.T) {
 
 // A job with 120 subtasks takes a new transactional id for each at every minute's checkpoint.
 func TestADayOfEndedTransactionsCostsNoMoreThanIdempotentProducers(t *testing.T) {
-	const count, wall, apartMs = 120 * 1440, 1_800_000_000_000, 500
+	const day, wall = 86_400_000, 1_800_000_000_000
+	count := 120 * 1440 / testtier.Stride(10)
+	apartMs := int64(day / count)
 	idempotent, transactional := empty(t), empty(t)
 	most := int64(0)
 	for n := range int64(count) {
@@ -97,8 +100,8 @@ func TestADayOfEndedTransactionsCostsNoMoreThanIdempotentProducers(t *testing.T)
 		most = max(most, transactional.State().ProducerMemory())
 	}
 	require.LessOrEqual(t, transactional.State().ProducerMemory(), idempotent.State().ProducerMemory())
-	require.LessOrEqual(t, most/count, int64(32), "bytes for each producer")
+	require.LessOrEqual(t, most/int64(count), int64(32), "bytes for each producer")
 	require.Len(t, transactional.State().LastMarkers(), count)
-	transactional.Expire(Expiry{IdleSince: Clock{2 * wall, count * apartMs}})
+	transactional.Expire(Expiry{IdleSince: Clock{2 * wall, day}})
 	require.Zero(t, transactional.State().ProducerMemory())
 }

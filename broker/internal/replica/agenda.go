@@ -34,6 +34,7 @@ type agenda struct {
 	mu       host.Mutex // guards the fields below
 	woken    []*Partition
 	deferred deadlineQueue
+	takenAt  int64 // the time of the latest take
 }
 
 // agendaEntry is a partition's place in one agenda.
@@ -92,7 +93,10 @@ func (a *agenda) pop(now int64) []*Partition {
 	defer a.mu.Unlock()
 	parts, q := a.woken, &a.deferred
 	a.woken = nil
-	for len(q.parts) > 0 && q.entry(q.parts[0]).deadline <= now {
+	// A deadline that was set while the wall clock was ahead would wait for that error too. The visit sets it again.
+	steppedBack := now < a.takenAt
+	a.takenAt = now
+	for len(q.parts) > 0 && (steppedBack || q.entry(q.parts[0]).deadline <= now) {
 		parts = append(parts, heap.Pop(q).(*Partition))
 	}
 	for _, p := range parts {

@@ -23,6 +23,8 @@ const (
 	// idleAfter is how old the newest record of an idle partition is. A younger one suggests a producer that will go on
 	// after the failover, and whose requests would wake one topic after the other.
 	idleAfter = time.Minute
+	// futureWakesMs is how far ahead of the clock a broker's timestamp must be to wake its partition.
+	futureWakesMs = 60_000
 
 	// wakeWait replaces ArrivalWait for a partition that wakes. It outlasts a few retries of the store. It ends at all
 	// because in a store outage the wait would hold up the responses for the connection's open partitions.
@@ -139,7 +141,12 @@ func (ts *Topics) AwaitWoken(sc *host.Scope, t *Topic, partitions []int32, until
 
 // visitDormant wakes p if retention or compaction may have work in it, and otherwise arranges its next visit.
 func (r *retentionTask) visitDormant(t *Topic, p *Partition, now int64) {
-	due := p.maintenanceDue(t, t.retentionLimits(r.settings))
+	limits := t.retentionLimits(r.settings)
+	due := p.maintenanceDue(t, limits)
+	// Only an open partition can tell the age of records that a clock has stamped while it was ahead.
+	if limits.fromArrival && due != never && due-limits.ms > now+futureWakesMs {
+		due = 0
+	}
 	switch {
 	case due > now:
 		p.deferTask(retentionAgenda, due)

@@ -28,6 +28,7 @@ type Partitions struct {
 	records   recordChecker
 	trimmer   trimmer
 	stalls    stalls
+	clock     cleanupClock
 	producers producerKeeper
 	agendas   [agendaCount]agenda
 	queueWake host.Parker // of AwaitQueues
@@ -54,6 +55,7 @@ func NewPartitions(
 	ps.skipped.init(ps.h)
 	ps.trimmer.init(ps)
 	ps.stalls.init(ps.h)
+	ps.clock.init(ps.h)
 	ps.producers.init(ps, producerMemory)
 	ps.pages.init(ps, abortPagesCached, ps.readAbortPage)
 	ps.remains.init(ps, remainsCached, ps.readRemainsState)

@@ -89,7 +89,7 @@ func (k *producerKeeper) init(ps *Partitions, memory clientmem.Share) {
 }
 
 func (k *producerKeeper) clock() partition.Clock {
-	return partition.Clock{Wall: k.ps.h.Wall().UnixMilli(), Steady: k.ps.h.Now().Sub(0).Milliseconds()}
+	return partition.Clock{Wall: k.ps.h.Wall().UnixMilli(), Steady: k.ps.clock.elapsedAtMost()}
 }
 
 // refreshLimits reads the feature level, so no partition's mutex may be held.
@@ -261,11 +261,12 @@ func (k *producerKeeper) sweep(p *Partition, policy expiryPolicy) {
 	if p.closed != nil {
 		return
 	}
-	now, expiration := k.clock(), policy.expiration
+	reading, expiration := k.ps.clock.read(), policy.expiration
+	now := partition.Clock{Wall: reading.Wall, Steady: reading.Elapsed}
 	since := partition.Clock{
 		Wall: now.Wall - expiration.Milliseconds(), Steady: now.Steady - min(expiration, steadyIdleMax).Milliseconds(),
 	}
-	dropped, earliest := p.log.Expire(partition.Expiry{IdleSince: since, Compatible: policy.compatible})
+	dropped, earliest := p.log.Expire(partition.Expiry{Now: now, IdleSince: since, Compatible: policy.compatible})
 	k.ps.counters.ProducersExpired.Add(int64(dropped))
 	k.chargeLocked(p)
 	count := p.log.State().ProducerCount()

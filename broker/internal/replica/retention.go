@@ -29,6 +29,7 @@ const (
 type retentionLimits struct {
 	ms, bytes     int64
 	configVersion uint64
+	fromArrival   bool // brokers stamp the records
 }
 
 func (t *Topic) retentionLimits(settings *clustersettings.Effective) retentionLimits {
@@ -36,7 +37,7 @@ func (t *Topic) retentionLimits(settings *clustersettings.Effective) retentionLi
 	if t.config.cluster != settings { // the trim names the version of settings, so it must use their defaults
 		c = topicconfig.Resolve(t.Configs, topicconfig.ServerDefaults(settings))
 	}
-	return retentionLimits{c.RetentionMs, c.RetentionBytes, t.config.version}
+	return retentionLimits{c.RetentionMs, c.RetentionBytes, t.config.version, c.LogAppendTime}
 }
 
 // partRetention is the retention task's state for one partition.
@@ -104,7 +105,7 @@ func (ps *Partitions) wakeAll() {
 }
 
 func (r *retentionTask) pass(sc *host.Scope) {
-	now := r.ps.h.Wall().UnixMilli()
+	now := r.ps.clock.read().Wall
 	due := r.ps.agendas[retentionAgenda].take(now)
 	failure := r.confirmTrims(sc, due)
 	r.report(sc, failure)
@@ -156,7 +157,7 @@ func (r *retentionTask) visit(p *Partition, now int64) bool {
 	if t.compacted() {
 		r.prepareCompaction(p)
 	}
-	return r.enforcing && p.retentionDue(now, t.retentionLimits(r.settings))
+	return r.enforcing && p.retentionDue(t.retentionLimits(r.settings))
 }
 
 func (r *retentionTask) prepareCompaction(p *Partition) {
@@ -172,16 +173,17 @@ func (r *retentionTask) prepareCompaction(p *Partition) {
 
 // retentionDue reports whether p needs a scan or a trim. If so, the next pass looks at the outcome. Otherwise p waits
 // until its oldest records expire.
-func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
+func (p *Partition) retentionDue(limits retentionLimits) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil || p.leaving {
 		return false
 	}
 	agenda := &p.ps.agendas[retentionAgenda]
+	now := p.ps.clock.read()
 	view := retention.View{
 		Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended,
-		Now: now, Steady: p.ps.h.Now().Sub(0).Milliseconds(),
+		Now: now.Wall, Elapsed: now.Elapsed, Steady: p.ps.clock.steady(), FromArrival: limits.fromArrival,
 		Stable: p.log.LastStable(), Transactional: p.marked != 0, Marked: p.marked.Sub(0).Milliseconds(),
 	}
 	held := metadata.HeldFrom(p.config.imported, p.Index) // setConfig wakes the task when that moves
@@ -203,7 +205,7 @@ func (p *Partition) retentionDue(now int64, limits retentionLimits) bool {
 	if tracker.AwaitsReaders() {
 		agenda.wake(p)
 	}
-	agenda.deferLocked(p, tracker.NextExpiry())
+	agenda.deferLocked(p, tracker.NextExpiry(view))
 	return false
 }
 

@@ -138,7 +138,7 @@ func (l *Log) Apply(c group.Change, now int64) {
 		l.deleteGroup(g, now)
 	}
 	l.peakState = max(l.peakState, l.store.Size())
-	due := now-l.sweptAt >= sweepInterval.Milliseconds()
+	due := now-l.sweptAt >= sweepInterval.Milliseconds() || now < l.sweptAt // the wall clock may step back
 	if due {
 		l.sweptAt, l.peakState = now, l.store.Size()
 	}

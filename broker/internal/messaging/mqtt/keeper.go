@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
@@ -50,6 +51,9 @@ type keeper struct {
 	hasProducer bool
 	producerID  int64
 	nextEpoch   int16
+
+	clock     stamp.Clock
+	overdueAt host.Time // when to look for overdue sessions next
 }
 
 func (k *keeper) run(sc *host.Scope) {
@@ -70,15 +74,35 @@ func (k *keeper) run(sc *host.Scope) {
 	}
 }
 
+func (k *keeper) now() stamp.Now {
+	return k.clock.Read(k.s.h.Wall().UnixMilli(), k.s.h.Now().Sub(0).Milliseconds())
+}
+
+// overdue returns the commands for sessions that went offline while a wall clock was ahead, and have waited long
+// enough. The runtime's mutex is held.
+func (k *keeper) overdue(now host.Time) []*mqttsession.Command {
+	if now < k.overdueAt {
+		return nil
+	}
+	commands := k.p.store.Overdue(k.now(), sweepCommandsMax)
+	if len(commands) < sweepCommandsMax {
+		k.overdueAt = now.Add(maintenanceInterval)
+	}
+	return commands
+}
+
 // log stores commands of the keeper's own, and waits until they are executed.
 func (k *keeper) log(sc *host.Scope, commands ...*mqttsession.Command) error {
 	if len(commands) == 0 {
 		return nil
 	}
-	now := k.s.h.Wall().UnixMilli()
+	now := k.now()
 	if err := k.p.Do(func() {
 		for _, c := range commands {
-			c.Now = now
+			c.Now = now.Wall
+			if _, connecting := k.p.connecting[c.Client]; c.Kind == mqttsession.Expire && !connecting {
+				k.p.store.Postdate(c, now)
+			}
 			k.p.append(0, c.Encode())
 		}
 	}); err != nil {
@@ -96,6 +120,7 @@ func (k *keeper) sweep(sc *host.Scope) (wakeAt host.Time, _ error) {
 	now, wall := k.s.h.Now(), k.s.h.Wall().UnixMilli()
 	k.p.Locked(func() {
 		commands, next = k.p.store.Expirations(wall, sweepCommandsMax)
+		commands = append(commands, k.overdue(now)...)
 		brokers = k.p.store.Brokers()
 	})
 	for _, b := range brokers {

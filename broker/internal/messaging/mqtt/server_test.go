@@ -196,6 +196,33 @@ func TestWills(t *testing.T) {
 	})
 }
 
+func TestACorrectedClockDoesNotKeepASession(t *testing.T) {
+	for name, restart := range map[string]bool{"the same process": false, "a restart": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, nil)
+			kept, ended := hello{id: "kept", expiry: 300}, hello{id: "ended", expiry: 300}
+			r.server.SetWall(24 * time.Hour)
+			r.do(func(u *user) {
+				u.sleep(5 * time.Second) // the step has ended the lease
+				u.connect(kept).disconnect()
+				u.connect(ended).disconnect()
+				u.sleep(time.Second)
+			})
+			r.server.SetWall(0)
+			if restart {
+				r.crash()
+			}
+			r.do(func(u *user) {
+				u.sleep(295 * time.Second)
+				u.resume(kept).disconnect()
+				u.sleep(2 * time.Minute)
+				u.connect(ended)
+				u.resume(kept)
+			})
+		})
+	}
+}
+
 func TestBadInputEndsOnlyItsConnection(t *testing.T) {
 	const v5 = mqttconn.V5
 	cases := []struct {

@@ -358,6 +358,24 @@ func TestAFIFOQueueKeepsItsRecordsForTheDeduplicationWindow(t *testing.T) {
 	require.False(t, q.Send(m)[0].Duplicate)
 }
 
+func TestACorrectedClockProlongsNeitherDeduplicationNorAnUnusedQueue(t *testing.T) {
+	q := testrig.NewQueueCluster(t, 1)
+	q.Via.Machine.SetWall(24 * time.Hour)
+	q.Pass(5 * time.Second) // the step has ended the lease
+	q.Declare("unused", func(s *bus.Settings) { s.Lifetime.Expires = (3 * time.Minute).Milliseconds() })
+	q.Declare(testrig.Topic, func(s *bus.Settings) { s.FIFO = true })
+	m := bus.Message{Body: []byte("a"), DedupID: "id"}
+	q.Send(m)
+	q.Pass(time.Second)
+	require.True(t, q.HasTopicNamed("unused"))
+	q.Via.Machine.SetWall(0)
+	q.Pass(queuedef.DedupWindow - time.Minute)
+	require.True(t, q.Send(m)[0].Duplicate)
+	q.Pass(2 * time.Minute)
+	require.False(t, q.Send(m)[0].Duplicate)
+	require.False(t, q.HasTopicNamed("unused"))
+}
+
 func TestAQueueTrimsWhatIsAcceptedOrExpiredAndUnloads(t *testing.T) {
 	q := testrig.NewQueueCluster(t, 1)
 	q.Declare(testrig.Topic, func(s *bus.Settings) { s.TTL = 3 * time.Minute })

@@ -2,6 +2,7 @@ package retention
 
 import (
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/weirmq/weir/host"
@@ -50,7 +51,10 @@ type ageLimit struct {
 	target    int64    // every record below has expired
 	scanned   int64    // every batch below has expired or has no timestamp
 	upcoming  schedule // when the offsets from scanned on will expire
-	unstamped schedule // the same for the batches without timestamps, from target to scanned
+	unstamped schedule // the same for the batches without timestamps, from target to scanned, by View.Elapsed
+	// With View.FromArrival, when the offsets were first seen, by View.Elapsed. They expire by that at the latest, even if
+	// a clock that was ahead has stamped them.
+	arrivals schedule
 }
 
 // slack is how long an expired record may wait for the rest of its extent.
@@ -65,8 +69,14 @@ func (a *ageLimit) advance(v View) bool {
 	if v.Start > a.target { // trimmed for another reason: the timestamp that the schedule waits for may be gone
 		a.target, a.upcoming = v.Start, nil
 	}
-	a.upcoming, a.target = a.upcoming.pop(a.target, v.Now-a.ms)
-	a.unstamped, a.target = a.unstamped.pop(a.target, v.Now-a.ms)
+	a.unstamped, a.target = a.unstamped.pop(a.target, v.Elapsed-a.ms)
+	if n := len(a.arrivals); v.FromArrival && (n == 0 || a.arrivals[n-1].end < v.End) {
+		a.arrivals = a.arrivals.add(v.End, v.Elapsed, a.ms/maxSteps)
+	}
+	a.arrivals, a.target = a.arrivals.pop(a.target, v.Elapsed-a.ms)
+	a.upcoming, a.target = a.upcoming.pop(a.target, v.Now-a.ms) // after those, to drop what they have passed
+	a.unstamped, a.target = a.unstamped.pop(a.target, math.MinInt64)
+	a.arrivals, a.target = a.arrivals.pop(a.target, math.MinInt64)
 	a.scanned = max(a.scanned, a.target)
 	return len(a.upcoming) == 0 && a.scanned < v.End
 }
@@ -83,7 +93,7 @@ func (a *ageLimit) scan(sc *host.Scope, log Log, v View) error {
 		return err
 	}
 	if a.scanned > max(from, a.target) {
-		a.unstamped = a.unstamped.add(a.scanned, v.Now, a.ms/maxSteps)
+		a.unstamped = a.unstamped.add(a.scanned, v.Elapsed, a.ms/maxSteps)
 	}
 	return nil
 }

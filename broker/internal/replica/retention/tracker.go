@@ -20,7 +20,11 @@ type View struct {
 	Start, End int64 // log start offset and high watermark
 	Appended   int64 // running total of the bytes that the owner has made durable
 	Now        int64 // Unix milliseconds
+	Elapsed    int64 // see stamp.Now
 	Steady     int64 // milliseconds on the owner's monotonic clock
+
+	// FromArrival says that the timestamps are those of brokers, so a record's age is the time since it arrived.
+	FromArrival bool
 
 	Stable        int64 // last stable offset
 	Transactional bool  // the partition has had a transaction marker
@@ -88,11 +92,14 @@ func (t *Tracker) TimestampAt(offset int64) int64 {
 
 // NextExpiry returns the Unix milliseconds from which Advance can raise the target although nothing is appended or
 // trimmed, or math.MaxInt64. It is valid after an Advance that asked for no scan, unless AwaitsReaders.
-func (t *Tracker) NextExpiry() int64 {
+func (t *Tracker) NextExpiry(v View) int64 {
 	oldest := int64(math.MaxInt64)
-	for _, s := range []schedule{t.age.upcoming, t.age.unstamped} {
+	if len(t.age.upcoming) > 0 {
+		oldest = t.age.upcoming[0].timestamp
+	}
+	for _, s := range []schedule{t.age.unstamped, t.age.arrivals} {
 		if len(s) > 0 {
-			oldest = min(oldest, s[0].timestamp)
+			oldest = min(oldest, v.Now-(v.Elapsed-s[0].timestamp))
 		}
 	}
 	if t.age.ms < 0 || oldest >= math.MaxInt64-t.age.ms {

@@ -75,6 +75,7 @@ func (l *treeLog) Split(_ *host.Scope, x stream.Extent) (parts []stream.Extent, 
 
 // pass runs one retention check and trims.
 func (l *treeLog) pass(tr *Tracker) (err error) {
+	l.view.Elapsed = l.view.Now
 	if tr.Advance(l.view) {
 		err = tr.Scan(nil, l, l.view)
 	}
@@ -132,7 +133,7 @@ func requireQuietUntilExpiry(t *rapid.T, tr Tracker, v View) {
 	if tr.Advance(v) || tr.Target() > v.Start {
 		return
 	}
-	expiry := tr.NextExpiry()
+	expiry := tr.NextExpiry(v)
 	v.Now = expiry - 1
 	require.False(t, tr.Advance(v) || tr.Target() > v.Start)
 	if expiry < math.MaxInt64 {

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // Status is the state of a transactional id. The numbers are stored.
@@ -66,6 +67,7 @@ func comparePartitions(a, b Partition) int {
 type Entry struct {
 	ID       string
 	Status   Status
+	seen     stamp.Seen // by ExpireIdle, since the last change; it is not stored
 	Producer Producer
 	// Previous is the id and epoch from before the last epoch bump, which a client still sends if it missed that response.
 	// It is NoProducer if the bump fenced the client, and once the next transaction has begun.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // Limits.
@@ -51,6 +52,7 @@ type Machine struct {
 	records   []Record
 	deadlines map[string]host.Time // of the Ongoing transactions
 	due       host.Time            // no deadline is earlier; 0 if there is none
+	clock     stamp.Clock
 
 	freeForNew, freeForGrowth int // see LimitMemory
 
@@ -106,6 +108,7 @@ func (m *Machine) write(now Now, e Entry, added ...Partition) {
 		invariant.Fail(invariant.TxnTransition, "%+v becomes %+v", old, e)
 	}
 	e.UpdateMs, e.Partitions = now.Wall, added
+	e.seen = 0
 	m.records = append(m.records, Record{e.ID, e.appendTo(make([]byte, 0, e.size()))})
 	m.store.apply(e)
 }
@@ -328,8 +331,9 @@ func (m *Machine) AbortTimedOut(now Now) {
 // ExpireIdle removes the ids that have had no transaction for a time.
 func (m *Machine) ExpireIdle(now Now, after time.Duration) {
 	var idle []string
+	clock := m.clock.Read(now.Wall, now.Time.Sub(0).Milliseconds())
 	for id, e := range m.store.entries {
-		if !e.Status.open() && now.Wall-e.UpdateMs >= after.Milliseconds() {
+		if !e.Status.open() && now.Wall-clock.Correct(e.UpdateMs, &e.seen) >= after.Milliseconds() {
 			idle = append(idle, id)
 		}
 	}

@@ -194,6 +194,21 @@ func TestOnlyIdleIDsExpire(t *testing.T) {
 	}
 }
 
+func TestACorrectedClockDoesNotKeepAnIdleID(t *testing.T) {
+	m := machineWith(CompleteCommit, 5, NoProducer)
+	m.ExpireIdle(at(0), time.Hour)
+	ahead := request(NoProducer)
+	ahead.Now = Now{Time: at(time.Minute).Time, Wall: at(24 * time.Hour).Wall}
+	_, err := m.Init(ahead, testTimeoutMs)
+	require.NoError(t, err)
+	for _, now := range []time.Duration{time.Minute, time.Hour, time.Hour + time.Minute - time.Millisecond} {
+		m.ExpireIdle(at(now), time.Hour)
+		require.NotNil(t, m.store.Get("id"), now)
+	}
+	m.ExpireIdle(at(time.Hour+time.Minute), time.Hour)
+	require.Nil(t, m.store.Get("id"))
+}
+
 func TestOnlyTheProducerThatAbortedContinues(t *testing.T) {
 	for presents, want := range map[Producer]error{NoProducer: ErrFenced, {1, 5}: nil} {
 		m := machineWith(Ongoing, 5, NoProducer)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -116,6 +117,8 @@ type Session struct {
 	Subscriptions []Subscription // sorted by filter
 	Received      []uint16       // ascending identifiers of QoS 2 messages that were published and not released
 	Progress      Progress
+
+	offline stamp.Watch // of OfflineAt, for Store.Overdue; it is not stored
 }
 
 // Kind is the type of a command.

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 const (
@@ -52,13 +53,16 @@ type dedupTable struct {
 	err     error             // why it has ended
 	offsets map[dedupID]int64 // where each id's message is, or appending
 	ages    []dedupAge        // of the durable ids, oldest first
-	charged int               // the bytes that the table has added to memory
+	clock   stamp.Clock
+	newest  int64 // the highest of the ages' times, before their correction
+	charged int   // the bytes that the table has added to memory
 }
 
 // dedupAge says when a message with an id was stored (in Unix milliseconds), and at which offset.
 type dedupAge struct {
 	id         dedupID
 	at, offset int64
+	seen       stamp.Seen
 }
 
 func (l *Leader) dedupTable(t *replica.Topic, p *replica.Partition) *dedupTable {
@@ -117,7 +121,7 @@ func (d *dedupTable) load(sc *host.Scope, t *replica.Topic) error {
 func (d *dedupTable) remember(records []batch.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now := d.cluster.Wall()
+	now := d.now()
 	for i := range records {
 		r := &records[i]
 		if queuedef.HeaderValue(r, queuedef.HeaderDedup) == nil {
@@ -125,9 +129,9 @@ func (d *dedupTable) remember(records []batch.Record) {
 		}
 		id := dedupIDOf(r)
 		// An id may appear twice in the window if a purge came between. The later record then replaces the earlier.
-		if r.Timestamp > now-queuedef.DedupWindow.Milliseconds() {
+		if r.Timestamp > now.Wall-queuedef.DedupWindow.Milliseconds() {
 			d.offsets[id] = r.Offset
-			d.ages = append(d.ages, dedupAge{id, min(r.Timestamp, now), r.Offset})
+			d.noteAge(now, dedupAge{id: id, at: r.Timestamp, offset: r.Offset})
 		}
 	}
 	d.announce()
@@ -154,10 +158,23 @@ func (d *dedupTable) announce() {
 	d.changed.Broadcast()
 }
 
+// now reads the table's clock. d.mu is held.
+func (d *dedupTable) now() stamp.Now {
+	return d.clock.Read(d.cluster.Wall(), d.cluster.Now().Sub(0).Milliseconds())
+}
+
+// noteAge starts the window of a durable id. d.mu is held.
+func (d *dedupTable) noteAge(now stamp.Now, age dedupAge) {
+	d.newest = max(d.newest, age.at)
+	age.at = now.Correct(age.at, &age.seen)
+	d.ages = append(d.ages, age)
+}
+
 // expire forgets the ids that have left the window. d.mu is held.
 func (d *dedupTable) expire() {
-	for since := d.cluster.Wall() - queuedef.DedupWindow.Milliseconds(); len(d.ages) > 0 &&
-		d.ages[0].at < since; d.ages = d.ages[1:] {
+	now := d.now()
+	since := now.Wall - queuedef.DedupWindow.Milliseconds()
+	for ; len(d.ages) > 0 && now.Correct(d.ages[0].at, &d.ages[0].seen) < since; d.ages = d.ages[1:] {
 		if oldest := d.ages[0]; d.offsets[oldest.id] == oldest.offset { // otherwise the id was stored again since
 			delete(d.offsets, oldest.id)
 		}
@@ -170,7 +187,9 @@ func (d *dedupTable) review(closed error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.expire()
-	if d.err == nil && (closed != nil || d.loaded && len(d.offsets) == 0) {
+	// The next table would find the records from a clock that was ahead, and start their window again.
+	stampedAhead := d.newest > d.cluster.Wall()-queuedef.DedupWindow.Milliseconds()
+	if d.err == nil && (closed != nil || d.loaded && len(d.offsets) == 0 && !stampedAhead) {
 		d.err = errUnloaded
 	}
 	d.announce()
@@ -290,13 +309,13 @@ func (d *dedupTable) hasRoom(ids int) bool {
 func (d *dedupTable) record(ids []dedupID, base int64, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now := d.cluster.Wall()
+	now := d.now()
 	for i, id := range ids {
 		if err != nil {
 			delete(d.offsets, id)
 		} else {
 			d.offsets[id] = base + int64(i)
-			d.ages = append(d.ages, dedupAge{id, now, base + int64(i)})
+			d.noteAge(now, dedupAge{id: id, at: now.Wall, offset: base + int64(i)})
 		}
 	}
 	d.announce()

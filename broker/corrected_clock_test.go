@@ -1,0 +1,56 @@
+package broker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestACorrectedClockDelaysNeitherRetentionNorTheExpiryOfProducers(t *testing.T) {
+	for name, moved := range map[string]bool{"the same leader": false, "a new leader": true} {
+		t.Run(name, func(t *testing.T) {
+			r := expiringCluster(t, 0)
+			owner := r.owner()
+			wrong := owner.m
+			wrong.SetWall(24 * time.Hour)
+			r.do(owner, func(c *wire) {
+				c.idle(5 * time.Second) // the step has ended the lease
+				c.setConfig("message.timestamp.type", "LogAppendTime")
+				c.setConfig("retention.ms", "60000")
+				c.passingProducers(0, 1)
+				c.idle(20 * time.Second)
+			})
+			wrong.SetWall(0)
+			remaining := 40 * time.Second
+			if moved {
+				owner = r.other(owner)
+				r.moveTo(owner)
+				remaining = time.Minute
+			}
+			r.do(owner, func(c *wire) {
+				c.idle(remaining - 3*time.Second)
+				assert.Zero(t, c.offsetAt(-2))
+				assert.Zero(t, owner.b.Counters().ProducersExpired.Load())
+				c.idle(2 * retentionPass)
+				assert.Equal(t, 1, c.offsetAt(-2))
+				assert.EqualValues(t, 1, owner.b.Counters().ProducersExpired.Load())
+			})
+		})
+	}
+}
+
+func TestACorrectedClockDoesNotKeepRecordsWithoutTimestamps(t *testing.T) {
+	r := newWorld(t)
+	r.m.SetWall(24 * time.Hour)
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1, "retention.ms", "60000")
+		assert.Zero(t, c.produceStamped(-1))
+		c.idle(20 * time.Second)
+		r.m.SetWall(0)
+		c.idle(37 * time.Second)
+		assert.Zero(t, c.offsetAt(-2))
+		c.idle(2 * retentionPass)
+		assert.Equal(t, 1, c.offsetAt(-2))
+	})
+}

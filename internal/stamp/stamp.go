@@ -1,0 +1,71 @@
+// Package stamp keeps a wall clock that was ahead from delaying a clean-up after it has been corrected.
+//
+// A clean-up waits for some time after a stamp, which is a reading of some node's wall clock. If that clock was ahead,
+// the wait lasts longer by as much. But whatever a stamp says, its event came before this process first saw it. So the
+// owner notes that moment in a [Seen], and [Now.Correct] lowers the stamp to it.
+//
+// No stored stamp changes, and nothing is lowered to the wall clock of the moment, which may itself be behind. The time
+// since the first sight counts only as far as the wall clock and the monotonic clock both confirm it. So a correction
+// makes no clean-up early unless both clocks run fast. The price is that the count restarts with its owner.
+//
+// The package does no I/O, reads no clock and has no lock. All times are milliseconds.
+package stamp
+
+// second is the precision of a Seen, and the least interval over which a Clock compares its two clocks. Over shorter
+// ones, it would lose much of the time to rounding.
+const second = 1000
+
+// Clock counts the time that has certainly passed. A step back of the wall clock costs it at most the time between two
+// readings, so read it at every pass of the clean-up. The zero value is ready for use.
+type Clock struct {
+	base       Now
+	baseSteady int64
+	latest     Now
+}
+
+// Now is a reading of a Clock.
+type Now struct {
+	Wall    int64 // Unix time
+	Elapsed int64 // it never falls, and means nothing to another Clock
+}
+
+// Read takes readings of the wall clock and the monotonic clock.
+func (c *Clock) Read(wall, steady int64) Now {
+	first := c.latest.Elapsed == 0
+	now := Now{Wall: wall, Elapsed: second} // a Seen of 0 has seen nothing
+	if !first {
+		now.Elapsed = max(c.latest.Elapsed, c.base.Elapsed+min(wall-c.base.Wall, steady-c.baseSteady))
+	}
+	if first || wall < c.latest.Wall || steady-c.baseSteady >= second {
+		c.base = now
+		c.baseSteady = steady
+	}
+	c.latest = now
+	return now
+}
+
+// Seen is when a stamp was first seen, by one Clock. It is small, so that every offset or session can have one. The
+// owner sets it to zero whenever the stamp is renewed.
+type Seen uint32
+
+// Correct returns the stamp, or the time at which it was first seen if that is earlier. It sets a zero seen.
+func (n Now) Correct(stamp int64, seen *Seen) int64 {
+	if *seen == 0 {
+		*seen = Seen((n.Elapsed + second - 1) / second)
+	}
+	return min(stamp, n.Wall-(n.Elapsed-int64(*seen)*second))
+}
+
+// Watch is a Seen that notices by itself when the stamp has been renewed. The zero value is ready for use.
+type Watch struct {
+	stamp int64
+	seen  Seen
+}
+
+// Correct is [Now.Correct].
+func (w *Watch) Correct(now Now, stamp int64) int64 {
+	if stamp != w.stamp {
+		*w = Watch{stamp: stamp}
+	}
+	return now.Correct(stamp, &w.seen)
+}
