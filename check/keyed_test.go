@@ -79,11 +79,6 @@ func TestKeyedChecker(t *testing.T) {
 		{"trimmed within retention", keyedRead(50, 3), func(k *history) {
 			k.Retention, k.Reads[0].From, k.Reads[0].LogStart = 30, 3, 3
 		}, check.LatestValueLost},
-		{"expired just after its commit", keyedRead(70, 3), func(k *history) {
-			k.Retention, k.Reads[0].From, k.Reads[0].LogStart = 30, 3, 3
-			k.ReadTime = 50
-			k.Writes[2].Transactional = true
-		}, check.Lost},
 		{"expired", keyedRead(70, 3), func(k *history) {
 			k.Retention, k.Reads[0].From, k.Reads[0].LogStart = 30, 3, 3
 		}, ""},
@@ -101,5 +96,19 @@ func TestKeyedChecker(t *testing.T) {
 				assert.Equal(t, tt.want, verdict.Violations[0].Kind, verdict.Violations[0].Text)
 			}
 		})
+	}
+}
+
+func TestRetentionMustLeaveTimeToReadATransaction(t *testing.T) {
+	for readTime, violations := range map[int64]int{40: 0, 50: 1} {
+		k := keyedHistory()
+		k.Retention = 30
+		k.ReadTime = readTime
+		k.Writes[2].Transactional = true
+		read := keyedRead(70, 3)
+		read.From, read.LogStart = 3, 3
+		k.Reads = []check.KeyedRead{read}
+		verdict := check.Judge(&check.History{Features: check.Features{Keyed: k}}, check.Counts{})
+		assert.Len(t, verdict.Violations, violations, "read time %d", readTime)
 	}
 }

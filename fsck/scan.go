@@ -202,9 +202,9 @@ func (s *scan) mayMiss(pos uint64, b []byte) bool {
 	return false
 }
 
-// noteOneByte notes that one changed byte explains the checksum of a block or trailer whose content, without padding, is
-// x.b[from:to]. A torn write does that by chance too, so it rules a missing write out only on the first lap, and only if
-// the content of no sector ends in zeros.
+// noteOneByte notes that one changed byte explains the checksum of a block or trailer whose content, without padding,
+// is x.b[from:to]. A torn write does that by chance too, so it rules a missing write out only on the first lap, and
+// only if the content of no sector ends in zeros.
 func (s *scan) noteOneByte(x *seen, from, to int) {
 	x.why += ", consistent with a single changed byte"
 	x.missing = x.f.pos+uint64(max(from, to-1)) >= s.ring.capacity

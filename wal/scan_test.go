@@ -78,8 +78,8 @@ func TestAStaleFrameIsNotNext(t *testing.T) {
 	require.Empty(t, found)
 }
 
-// TestOneChangedByteIsDamage (rule 17), unless a torn write may have left the same bytes and nothing says that the frame
-// was durable. Even then the scan says that it may have been a changed byte.
+// TestOneChangedByteIsDamage (rule 17), unless a torn write may have left the same bytes and nothing says that the
+// frame was durable. Even then the scan says that it may have been a changed byte.
 func TestOneChangedByteIsDamage(t *testing.T) {
 	for _, pos := range []Position{0, 3 * 16 * BlockSize} {
 		f := sealed(uuid(0x50), pos, 6, 77, 1)
