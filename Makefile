@@ -15,6 +15,8 @@ SOAK_TIME  ?= 30m
 VERSION    ?= $(shell sed -n 's/^const devVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
 PLATFORMS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 FRESH_TIME ?= 30m
+# weir supports the two newest releases of Go. go.mod names the older one.
+NEWER_GO   ?= go1.27.3
 
 # Without -trimpath the directory of the clone is part of every key in the build cache, so each clone would compile
 # all of weir again. It is exported for the tests and scripts that run the go command.
@@ -93,7 +95,7 @@ SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-di
 VERIFY_REAL = verify-integration verify-zones verify-messaging verify-import verify-ecosystem verify-rocketmq \
 	verify-model verify-failover verify-kafka verify-sqs verify-delivery verify-dev-run
 VERIFY_SIMULATED = mutants verify-seeds verify-kafka-worlds verify-other-worlds verify-test verify-stock-clients
-VERIFY_ALONE = timed verify-crash verify-cluster verify-race verify-fuzz verify-dist
+VERIFY_ALONE = timed verify-crash verify-cluster verify-race verify-fuzz verify-dist verify-newer-go
 VERIFY = $(VERIFY_REAL) $(VERIFY_SIMULATED) $(VERIFY_ALONE)
 # The wall-clock time for one seed, which may get only a small part of a core there.
 BACKGROUND_TIMEOUT = --timeout 15m
@@ -270,6 +272,11 @@ verify: build ## run or resume the long and timed checks (needs an idle machine,
 verify-test: ## verify: the tests whose exhaustive loops the gate only samples
 	@selection=$$($(SELECT) sampled $(SAMPLED_PKGS)) && $(GO) test -count=1 -tags nocloud -vet=off -timeout 60m \
 		-skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) $$selection
+
+verify-newer-go: export GOTOOLCHAIN = $(NEWER_GO)
+verify-newer-go: ## verify: make test and the examples on the newer of the two supported releases of Go
+	@$(MAKE) --no-print-directory test TESTFLAGS="-count=1 -timeout 30m $(TESTFLAGS)"
+	cd examples && $(GO) test -count=1 -timeout 30m ./...
 
 verify-seeds: SWEEP = bin/weir sim sweep --double-every 4 --canary=false $(BACKGROUND_TIMEOUT)
 verify-seeds: build ## verify: seeds of each topology that the gate does not run, one in four in two processes

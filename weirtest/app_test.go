@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/weirtest"
+	"github.com/weirmq/weir/weirtest/internal/exactgo"
 )
 
 // queue is the least that speaks SQS. It stands for an application's client library.
@@ -244,6 +246,9 @@ func TestAFailureExplainsItselfAndReplays(t *testing.T) {
 		"machine=broker1")
 }
 
+// isKnownGo guards what depends on the format of stack dumps, which any release of Go may change.
+func isKnownGo() bool { return exactgo.Knows(runtime.Version()) }
+
 func TestEachMistakeIsNamed(t *testing.T) {
 	for _, c := range []struct{ name, environment, want string }{
 		{"panic", "", `(?s)panic: planted.*without any of the seed's faults.*last words.* id=7.*raw \\x1b\[2J`},
@@ -283,8 +288,10 @@ func TestEachMistakeIsNamed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			report := runFailing(t, c.name, c.environment)
-			require.Regexp(t, c.want, report)
 			require.NotContains(t, report, "\x1b")
+			if isKnownGo() {
+				require.Regexp(t, c.want, report)
+			}
 		})
 	}
 }

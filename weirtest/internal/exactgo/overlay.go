@@ -15,7 +15,13 @@ import (
 )
 
 // knownVersions are the releases of Go, with their patch releases, whose runtime the edits were checked against.
-var knownVersions = []string{"go1.26"}
+var knownVersions = []string{"go1.26", "go1.27"}
+
+// Knows reports whether the edits were checked against a version of Go, as runtime.Version and go env give it.
+func Knows(goVersion string) bool {
+	release, _, _ := strings.Cut(goVersion, " ") // experiments may follow
+	return slices.Contains(knownVersions, version.Lang(release))
+}
 
 // additions is the file that the overlay adds to the runtime. It explains each edit.
 //
@@ -44,10 +50,9 @@ var edits = []edit{
 
 // writeOverlay writes the edited files of a toolchain to dir, and returns the file for the -overlay flag.
 func writeOverlay(root, goVersion, dir string) (string, error) {
-	release, _, _ := strings.Cut(goVersion, " ") // experiments may follow
-	if !slices.Contains(knownVersions, version.Lang(release)) {
+	if !Knows(goVersion) {
 		return "", fmt.Errorf("exact mode does not know the runtime of %s. Use %s, for example with GOTOOLCHAIN=%s.0, "+
-			"or plain go test", goVersion, strings.Join(knownVersions, " or "), knownVersions[0])
+			"or plain go test", goVersion, strings.Join(knownVersions, " or "), knownVersions[len(knownVersions)-1])
 	}
 	source := filepath.Join(root, "src", "runtime")
 	files := map[string][]byte{"weirtest_exact.go": additions}

@@ -3,11 +3,11 @@ package exactgo
 import (
 	"bytes"
 	"encoding/json"
+	"go/version"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,7 +18,7 @@ func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	file, err := writeOverlay(tools.GOROOT, tools.GOVERSION, dir)
-	if !slices.ContainsFunc(knownVersions, func(v string) bool { return strings.HasPrefix(tools.GOVERSION, v) }) {
+	if !Knows(tools.GOVERSION) {
 		require.ErrorContains(t, err, "does not know the runtime")
 		return
 	}
@@ -41,12 +41,25 @@ func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
 }
 
 func TestAnUnknownToolchainIsRefused(t *testing.T) {
-	for _, version := range []string{"go1.25.3", "go1.27rc1", "go1.260.1", "devel go1.26-abcdef", ""} {
+	for _, version := range []string{"go1.25.3", "go1.99rc1", "go1.260.1", "devel go1.26-abcdef", ""} {
 		_, err := writeOverlay("unread", version, t.TempDir())
 		require.ErrorContains(t, err, "does not know the runtime of "+version+". Use go1.26")
 	}
 	_, err := writeOverlay(t.TempDir(), "go1.26.1 X:jsonv2", t.TempDir())
 	require.ErrorContains(t, err, "does not know this runtime")
+}
+
+// The gate runs on the Go of go.mod, and make verify on NEWER_GO, so every known runtime is tested.
+func TestTheKnownVersionsAreThoseOfGoModAndTheMakefile(t *testing.T) {
+	find := func(file, pattern string) string {
+		text, err := os.ReadFile(filepath.Join("..", "..", "..", file))
+		require.NoError(t, err)
+		match := regexp.MustCompile(pattern).FindSubmatch(text)
+		require.NotNil(t, match, "%s has no line like %s", file, pattern)
+		return version.Lang("go" + string(match[1]))
+	}
+	tested := []string{find("go.mod", `(?m)^go (\S+)$`), find("Makefile", `(?m)^NEWER_GO +\?= go(\S+)$`)}
+	require.Equal(t, tested, knownVersions)
 }
 
 func TestAnEditNeedsExactlyOnePlace(t *testing.T) {

@@ -11,18 +11,28 @@ import (
 
 // Goroutine is one of a dump of all stacks.
 type Goroutine struct {
-	state string // such as "IO wait, synctest bubble 1", which its labels may follow
-	stack string
+	state  string // such as "IO wait, synctest bubble 1"
+	labels string // the rest of its header
+	stack  string
 }
 
-var goroutineHeader = regexp.MustCompile(`(?m)^goroutine \d+ [^\[\n]*\[([^\n]*)\]:\n`)
+// goroutineHeader matches a state, and the labels that may follow it. Go 1.26 prints those within the state's brackets,
+// as labels:{"key": "value"}. Go 1.27 prints them behind the brackets, and quotes only what needs it.
+var goroutineHeader = regexp.MustCompile(`(?m)^goroutine \d+ [^\[\n]*\[([^\]{\n]*?)((?: labels:\{|\])[^\n]*):\n`)
+
+// labelPair matches a key and its value. Each is quoted, or is a word.
+var labelPair = regexp.MustCompile(`("(?:[^"\\]|\\.)*"|[\w./]*): ("(?:[^"\\]|\\.)*"|[\w./]*)`)
 
 // InBubble returns the goroutines of a dump that belong to a synctest bubble.
 func InBubble(dump string) (list []Goroutine) {
 	for paragraph := range strings.SplitSeq(dump, "\n\n") {
 		at := goroutineHeader.FindStringSubmatchIndex(paragraph)
-		if at != nil && strings.Contains(paragraph[at[2]:at[3]], "synctest bubble") {
-			list = append(list, Goroutine{state: paragraph[at[2]:at[3]], stack: paragraph[at[1]:]})
+		if at == nil {
+			continue
+		}
+		g := Goroutine{state: paragraph[at[2]:at[3]], labels: paragraph[at[4]:at[5]], stack: paragraph[at[1]:]}
+		if strings.Contains(g.state, "synctest bubble") {
+			list = append(list, g)
 		}
 	}
 	return list
@@ -30,9 +40,20 @@ func InBubble(dump string) (list []Goroutine) {
 
 // Label returns the value of a profiler label, or "". A dump has them with GODEBUG=tracebacklabels=1.
 func (g Goroutine) Label(key string) string {
-	_, rest, _ := strings.Cut(g.state, strconv.Quote(key)+`: "`)
-	value, _, _ := strings.Cut(rest, `"`)
-	return value
+	for _, pair := range labelPair.FindAllStringSubmatch(g.labels, -1) {
+		if unquoted(pair[1]) == key {
+			return unquoted(pair[2])
+		}
+	}
+	return ""
+}
+
+func unquoted(text string) string {
+	plain, err := strconv.Unquote(text)
+	if err != nil {
+		return text
+	}
+	return plain
 }
 
 // Calls reports whether the name of a function on the stack contains some text.
