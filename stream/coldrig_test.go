@@ -29,6 +29,7 @@ type archive struct {
 	fanOut    int // locations per manifest; 0 = no manifests
 	expanded  map[string]host.Time
 	onGet     func(key string) error
+	delay     time.Duration // added to each GET
 
 	bytes                int64 // of all entries
 	inFlight, concurrent int
@@ -125,7 +126,7 @@ func (*archive) Name() string { return "archive" }
 func (a *archive) GetRange(sc *host.Scope, key string, off int64, dst []byte) error {
 	a.inFlight++
 	a.concurrent = max(a.concurrent, a.inFlight)
-	err := a.h.Sleep(sc, 30*time.Millisecond+time.Duration(len(dst))*time.Second/80e6)
+	err := a.h.Sleep(sc, a.delay+30*time.Millisecond+time.Duration(len(dst))*time.Second/80e6)
 	if a.inFlight--; err == nil && a.onGet != nil {
 		err = a.onGet(key)
 	}
@@ -177,6 +178,10 @@ func (a *archive) run(
 		_, indexes := e.objects.indexes.Bytes()
 		if stats.BlockCachePinnedBytes != 0 || indexes != 0 || stats.ColdReaders != 0 || !e.cold.TryAcquire(e.cfg.ColdBytes) {
 			err = errors.Join(err, fmt.Errorf("memory is still held: %d bytes of indexes, %+v", indexes, stats))
+		}
+		if large := &e.largeBlocks; len(large.open) > 0 || !large.memory.TryAcquire(large.limit()) ||
+			!e.answers.TryAcquire(e.cfg.ColdBytes/2) {
+			err = errors.Join(err, errors.New("large entries or answers still hold memory"))
 		}
 		return errors.Join(err, e.Close())
 	})

@@ -37,6 +37,8 @@ type Engine struct {
 	answers   host.Semaphore // bytes that cold reads hold which wait for their clients: half as many
 	spans     host.Semaphore // bytes of the buffers of concurrent reads from a remote log: a quarter as many
 
+	largeEntries, largeBlocks largeReads // from the WAL, and from objects
+
 	mu      host.Mutex // guards everything below
 	work    host.Cond  // stream.upload waits for something to do
 	room    host.Cond  // appends wait for entries < MaxEntries
@@ -99,6 +101,8 @@ func NewEngine(h host.Host, cfg Config, log Log, store objectstore.Store, cat Ca
 	e.lent.Init(h, cfg.ColdBytes/4)
 	e.answers.Init(h, cfg.ColdBytes/2)
 	e.spans.Init(h, cfg.ColdBytes/4)
+	e.largeEntries.init(e)
+	e.largeBlocks.init(e)
 	e.objects = newObjectCache(h, &cfg, store)
 	e.objects.catalog, _ = cat.(DamageCatalog)
 	return e

@@ -261,3 +261,27 @@ func TestAMergedObjectHoldsDataAboveItsCheckpoint(t *testing.T) {
 	require.Equal(t, [2]int64{x.next, 0}, [2]int64{runs[0].End, runs[1].End})
 	require.Positive(t, runs[1].CheckpointBytes)
 }
+
+func TestReadersShareALargeEntryOfTheWAL(t *testing.T) {
+	const size, readers = 3 << 20, 8
+	r := largeRig(t, 1, 0)
+	r.slab = 1 << 20
+	r.wcfg.Capacity = 32 << 20
+	r.cfg.UploadBytes = 16 << 20
+	r.cfg.UploadAge = time.Hour
+	r.do(func(h host.Host, sc *host.Scope) error {
+		if err := r.boot(h, sc); err != nil {
+			return err
+		}
+		x := r.streams[0]
+		if err := r.append(sc, x, size, true); err != nil {
+			return err
+		}
+		g := host.NewGroup(h, sc)
+		for range readers {
+			g.Go("test.reader", func(sc *host.Scope) error { return r.verifyStream(sc, x) })
+		}
+		return g.Wait()
+	})
+	require.EqualValues(t, size, r.e.Stats().LogReadBytes)
+}

@@ -46,11 +46,16 @@ type Read struct {
 	cold   int64               // bytes of the cold budget …
 	share  *host.Semaphore     // … which is this one; nil for a Reader's, which only Keep charges
 	kept   bool                // … of that of answers
+	large  *largeLoad          // if set, all chunks lie in it, and cold is 0
 }
 
 // Keep moves what the read holds of the memory for cold reads to that of answers, for as long as a client takes: others
 // go on reading. It reports whether there is room; if not, the caller copies what it wants and releases the Read.
 func (r *Read) Keep() bool {
+	if r.large != nil {
+		r.kept = r.kept || r.large.keep()
+		return r.kept
+	}
 	if r.cold == 0 || r.kept {
 		return true
 	}
@@ -93,9 +98,14 @@ func (r *Read) Release() {
 	for _, b := range r.blocks {
 		b.Release()
 	}
-	if r.kept {
+	switch {
+	case r.large != nil && r.kept:
+		r.large.sent()
+	case r.large != nil:
+		r.large.leave()
+	case r.kept:
 		r.e.answers.Release(r.cold)
-	} else if r.cold > 0 && r.share != nil {
+	case r.cold > 0 && r.share != nil:
 		r.share.Release(r.cold)
 	}
 	clear(r.Chunks)
@@ -416,6 +426,9 @@ func (c *cursor) shrink(e *Engine) {
 func (e *Engine) fromLog(sc *host.Scope, c *cursor, run loggedRun) (bool, error) {
 	if err := c.budget(sc, e); err != nil {
 		return false, err
+	}
+	if size := c.beginsLarge(e, int64(run.entries[0].at.Len)); size > 0 {
+		return false, e.addLargeEntry(sc, c, run.r, run.entries[0], size)
 	}
 	if e.remote != nil && e.fromRemoteLog(sc, c, run) {
 		return true, nil

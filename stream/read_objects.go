@@ -74,16 +74,22 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 	if err != nil {
 		return 0, false, err
 	}
-	blocks := c.needs(dataFrom(index, c.id, loc, c.pos))
+	blocks, beforeLarge := c.needs(dataFrom(index, c.id, loc, c.pos))
 	c.sawCompacted = c.sawCompacted || slices.ContainsFunc(blocks, func(b block) bool { return b.kind == blockCompacted })
+	if len(blocks) > 0 {
+		if size := c.beginsLarge(e, int64(blocks[0].size)); size > 0 {
+			n, err = e.addLargeBlock(sc, c, loc, blocks[0], size)
+			return n, true, err
+		}
+	}
 	err = e.objects.readBlocks(sc, loc, blocks, func(p blockEntries) bool {
 		var added int
 		added, full = c.addBlock(p)
 		n += added
 		return !full
 	})
-	if err != nil || full {
-		return n, full, err
+	if err != nil || full || beforeLarge {
+		return n, full || beforeLarge, err
 	}
 	if n == 0 && c.pos < c.limit && c.left > 0 {
 		d := loc.damage(0, "its index lacks offsets that metadata lists", nil)
@@ -93,21 +99,25 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 	return n, false, nil
 }
 
-// needs returns the leading blocks that continue the read without a gap and that fit its limits.
-func (c *cursor) needs(blocks []block) []block {
+// needs returns the leading blocks that continue the read without a gap and that fit its limits. beforeLarge says
+// that they end before a large block, which only the first block of a read may be.
+func (c *cursor) needs(blocks []block) (needed []block, beforeLarge bool) {
 	pos, left := c.pos, int64(c.left)
 	if !c.free {
 		left = min(left, c.rd.cold)
 	}
 	for i, b := range blocks {
 		if pos >= c.limit || left <= 0 || b.start > pos {
-			return blocks[:i]
+			return blocks[:i], false
+		}
+		if (i > 0 || len(c.rd.Chunks) > 0) && c.isLarge(int64(b.size), int64(c.left)) {
+			return blocks[:i], true
 		}
 		if pos = b.end; b.start >= c.pos { // the read may need little of a block that it starts inside, so that is free
 			left -= int64(b.size)
 		}
 	}
-	return blocks
+	return blocks, false
 }
 
 // indexed reports whether this engine's WAL or tail cache holds an offset.

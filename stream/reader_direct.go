@@ -76,7 +76,7 @@ func (d *directReads) read(t *track) {
 			switch {
 			case !current:
 				d.release(&p)
-			case len(p.data) == 0:
+			case len(p.data) == 0 && p.large == nil:
 				t.outcome = &directOutcome{err}
 			default:
 				p.loadedAt = e.h.Now()
@@ -88,9 +88,13 @@ func (d *directReads) read(t *track) {
 }
 
 // detach copies rd into a piece and releases rd, so that a slow consumer holds no WAL buffers and no whole blocks. The
-// piece takes over as much of rd's memory budget as it needs.
+// piece takes over as much of rd's memory budget as it needs. A large entry is shared instead of copied.
 func detach(rd *Read) piece {
 	defer rd.Release()
+	if rd.large != nil {
+		last := &rd.Chunks[len(rd.Chunks)-1]
+		return piece{end: last.Base + int64(last.Count), large: rd.large.share()}
+	}
 	p := piece{data: make([]byte, 0, rd.Bytes+len(rd.Chunks)*entryHeaderSize)}
 	var header [entryHeaderSize]byte
 	for _, ch := range rd.Chunks {
@@ -104,6 +108,9 @@ func detach(rd *Read) piece {
 }
 
 func (d *directReads) release(p *piece) {
+	if p.large != nil {
+		p.large.leave()
+	}
 	if d.bytes -= p.cost; p.cost > 0 {
 		d.r.e.cold.Release(p.cost)
 	}

@@ -23,6 +23,7 @@ type Stats struct {
 
 	BlockCacheBytes, BlockCachePinnedBytes int64 // at the time of the call
 	ColdReaders                            int   // Readers that have streams to load, at the time of the call
+	LargeReadsWaiting                      int   // large entries that wait for memory, at the time of the call
 
 	Puts, PutErrors, PutBytes uint64
 	Commits                   uint64
@@ -51,6 +52,7 @@ func (e *Engine) Stats() Stats {
 	defer e.mu.Unlock()
 	s := e.stats
 	e.objects.report(&s)
+	s.LargeReadsWaiting = e.largeEntries.waitingLoads() + e.largeBlocks.waitingLoads()
 	s.Streams, s.OwingRanges, s.IndexEntries = len(e.streams), len(e.owing)+e.idle.count, e.entries
 	s.CacheSlabs, s.PendingBytes, s.Trim = len(e.slabs), e.pending, e.trimmed
 	s.PutsInFlight, s.StoreFull = e.uploads.running, e.uploads.storeFull

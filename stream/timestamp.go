@@ -185,6 +185,13 @@ func (e *Engine) walkObject(
 		if !want(b.maxTs) {
 			continue
 		}
+		// The index says all about a block of one entry. Searches that loaded large ones could exceed the memory.
+		if b.kind == blockData && b.entries == 1 && b.size > largeEntryBytes {
+			if !visit(b.start, b.maxTs) {
+				return true, nil
+			}
+			continue
+		}
 		p, err := e.objects.awaitBlock(sc, loc, b, nil)
 		if err != nil {
 			return false, err

@@ -36,9 +36,10 @@ type piece struct {
 	end  int64
 	cost int64 // bytes of the read-ahead window, or of Config.ColdBytes for a direct read
 
-	block *cachedBlock // nil for a direct read, which sets the two fields below
+	block *cachedBlock // nil for a direct read, which sets the fields below
 
 	data     []byte
+	large    *largeLoad // in place of data; the piece is one of its readers
 	loadedAt host.Time
 }
 
@@ -61,6 +62,9 @@ type upcomingObject struct {
 
 // body returns the piece's entries; none while they load or if that failed.
 func (p *piece) body() blockEntries {
+	if p.large != nil {
+		return p.large.entries
+	}
 	if p.block == nil || !p.block.Done() {
 		return blockEntries{bytes: p.data}
 	}
@@ -71,6 +75,10 @@ func (p *piece) body() blockEntries {
 // lend keeps a loaded piece's bytes valid until rd is released, and returns how much memory they take. This is needed
 // because a response is written after the Reader has advanced past its blocks, when the cache may evict them.
 func (p *piece) lend(rd *Read) int64 {
+	if p.large != nil {
+		rd.large = p.large.share()
+		return 0
+	}
 	if p.block == nil {
 		return int64(len(p.data))
 	}
@@ -109,7 +117,7 @@ func (t *track) fill(c *cursor) (held int64) {
 		if n > 0 {
 			held += p.lend(c.rd)
 		}
-		if full || c.pos < p.end {
+		if full || c.pos < p.end || p.large != nil {
 			break
 		}
 	}

@@ -37,6 +37,7 @@ var (
 	StreamReadMoved     = define("stream.read meets an entry that just left the log")
 	StreamReadCutShort  = define("stream.read answered with what it had so far")
 	StreamReadCrowded   = define("stream.strict read finds no memory")
+	StreamLargeShared   = define("stream.readers share a large entry")
 	StreamReadOneByOne  = define("stream.joined read of the log fails")
 	StreamReadOverGap   = define("stream.read skips an accepted gap")
 	StreamGetAgain      = define("stream.part of an object read again")

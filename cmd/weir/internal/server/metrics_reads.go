@@ -13,6 +13,7 @@ var (
 	metricBlockLookups = counter("block_cache_lookups_total", "Block cache lookups, by result.", "result")
 	metricBlockBytes   = gauge("block_cache_bytes", "Bytes in the block cache, loading blocks included.")
 	metricBlockPinned  = gauge("block_cache_pinned_bytes", "Bytes of the block cache that readers hold.")
+	metricLargeWaiting = gauge("large_reads_waiting", "Batches above 2 MiB whose readers wait for memory.")
 )
 
 // collectReads reports the read path of the broker's own engine.
@@ -30,4 +31,5 @@ func collectReads(s stream.Stats, emit func(metric, float64, ...string)) {
 	emit(metricBlockLookups, float64(s.BlockMisses), "miss")
 	emit(metricBlockBytes, float64(s.BlockCacheBytes))
 	emit(metricBlockPinned, float64(s.BlockCachePinnedBytes))
+	emit(metricLargeWaiting, float64(s.LargeReadsWaiting))
 }
