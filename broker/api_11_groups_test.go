@@ -99,8 +99,11 @@ func (c *wire) offsetOf(version int16, group string, id [16]byte) (int64, string
 		t.Topic, t.Partitions = wireTopic, []int32{0}
 		req.Topics = append(req.Topics, t)
 		got := ask[*kmsg.OffsetFetchResponse](c, req)
+		if got.ErrorCode != 0 {
+			return -1, "", got.ErrorCode
+		}
 		p := got.Topics[0].Partitions[0]
-		return p.Offset, *p.Metadata, got.ErrorCode | p.ErrorCode
+		return p.Offset, *p.Metadata, p.ErrorCode
 	}
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.MemberEpoch = group, -1

@@ -39,20 +39,21 @@ func TestAWrongBrokerTellsWhoLeads(t *testing.T) {
 			got := ask[*kmsg.FetchResponse](c, req)
 			p := got.Topics[0].Partitions[0]
 			c.expect(p.ErrorCode == 6, "fetch v%d: %+v", version, p)
-			if version < 12 {
-				c.expect(p.CurrentLeader.LeaderID == -1, "fetch v%d hints: %+v", version, p)
+			if version < 16 { // it could not give the leader's address
+				c.expect(p.CurrentLeader.LeaderID == -1 && got.Brokers == nil, "fetch v%d hints: %+v", version, p)
 				continue
 			}
 			c.expect(p.CurrentLeader.LeaderID == leader.id && p.CurrentLeader.LeaderEpoch == v.LeaderEpoch,
 				"fetch v%d: %+v", version, p)
-			c.expect(len(got.Brokers) == 1 == (version >= 16), "fetch v%d: %+v", version, got.Brokers)
+			c.expect(len(got.Brokers) == 1, "fetch v%d: %+v", version, got.Brokers)
 		}
 	})
 }
 
 func TestAnOldLeaderEpochIsToldTheNewOne(t *testing.T) {
 	r := newCluster(t, 2)
-	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
+	var id [16]byte
+	r.do(r.broker(1), func(c *wire) { id = c.topic(wireTopic, 1) })
 	v := r.partition(wireTopic, 0)
 	r.leads(r.broker(v.Owner), 0)
 	next := r.broker(3 - v.Owner)
@@ -60,6 +61,8 @@ func TestAnOldLeaderEpochIsToldTheNewOne(t *testing.T) {
 	r.give(0, next)
 	r.do(next, func(c *wire) {
 		req := fetchOf(0)
+		req.SetVersion(16)
+		req.Topics[0].TopicID = id
 		req.Topics[0].Partitions[0].CurrentLeaderEpoch = v.LeaderEpoch
 		p := c.fetched(req)
 		c.expect(p.ErrorCode == 74 && p.CurrentLeader.LeaderID == next.id && p.CurrentLeader.LeaderEpoch > v.LeaderEpoch,

@@ -231,6 +231,12 @@ func TestALostAbortMarkerNeverExposesItsRecords(t *testing.T) {
 	r.do(heir, func(c *wire) {
 		assert.Equal(t, []string{"committed"}, committedValues(c.fetched(committedFetchOf(0))))
 		assert.EqualValues(t, 56, c.fetched(committedFetchOf(4)).ErrorCode)
+		for version, want := range []int16{4: 6, 5: 6, 6: 56} {
+			if req := committedFetchOf(4); want != 0 {
+				req.Version = int16(version)
+				assert.Equal(t, want, c.fetched(req).ErrorCode, "Fetch v%d", version)
+			}
+		}
 	})
 	res := r.propose(heir, &metadatapb.AcceptLoss{
 		Stream: st.ID, LeaderEpoch: st.Holes[0].LeaderEpoch, Operator: "test", NextStart: 1000, To: &heir.id,

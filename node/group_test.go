@@ -47,7 +47,10 @@ func (c *client) committed(group, topic string) (int64, error) {
 		return 0, err
 	}
 	r := resp.(*kmsg.OffsetFetchResponse)
-	return r.Topics[0].Partitions[0].Offset, answered(r.ErrorCode)
+	if r.ErrorCode != 0 {
+		return -1, answered(r.ErrorCode)
+	}
+	return r.Topics[0].Partitions[0].Offset, nil
 }
 
 // coordinator makes the coordinator's topic.

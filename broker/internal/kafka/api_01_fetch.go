@@ -30,8 +30,8 @@ import (
 // With read_committed the answer ends at the last stable offset and lists the aborted transactions that overlap it
 // (rule 67).
 //
-// Version notes: v5 log start offset; v7 sessions; v9 current leader epoch (error codes 74 and 75); v12 flexible; v13
-// topic ids; v15 replica state; from v12 on the current leader, from v16 on node endpoints (KIP-951).
+// Version notes: v5 log start offset; v6 KAFKA_STORAGE_ERROR; v7 sessions; v9 current leader epoch (error codes 74 and
+// 75); v12 flexible; v13 topic ids; v15 replica state; v16 the current leader and its endpoint (KIP-951).
 //
 // A fetch is prefix-consistent, not linearizable: it shows a prefix of the log that only grows.
 
@@ -146,9 +146,11 @@ func countPartitions(req *kmsg.FetchRequest) (n int) {
 }
 
 // leaders gives each partition that failed because of its leader or leader epoch a hint at the current leader
-// (KIP-951). It returns those leaders' endpoints if the response's version has a field for them.
+// (KIP-951). It returns those leaders' endpoints.
 func (f *fetchCall) leaders() []session.Endpoint {
-	if f.version < fetchFlexible {
+	// Earlier versions have a field for the leader, but none for its address. A client that has not heard of that broker
+	// yet could not reach it, and kafka-python's consumer dies.
+	if f.version < fetchEndpoints {
 		return nil
 	}
 	var hints []*hint
@@ -164,11 +166,7 @@ func (f *fetchCall) leaders() []session.Endpoint {
 			hints = append(hints, &p.hint)
 		}
 	}
-	list := f.srv.endpoints(f.c, hints)
-	if f.version < fetchEndpoints {
-		return nil
-	}
-	return list
+	return f.srv.endpoints(f.c, hints)
 }
 
 // disown replaces the gathered results with NOT_LEADER_OR_FOLLOWER. This broker may have been fenced, so other brokers

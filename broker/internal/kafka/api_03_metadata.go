@@ -24,8 +24,8 @@ import (
 // LEADER_NOT_AVAILABLE, and its first replica is offline and its whole ISR. The response names the live broker with the
 // lowest id as the controller, so that all brokers give the same answer.
 //
-// Version notes: v1 controller id, internal flag; v2 cluster id; v5 offline replicas; v7 leader epoch;
-// v8 authorized operations; v10 topic ids; v13 top-level error code.
+// Version notes: v1 controller id, internal flag; v2 cluster id; v5 offline replicas; v6 LISTENER_NOT_FOUND; v7 leader
+// epoch; v8 authorized operations; v10 topic ids; v13 top-level error code. v0 names only replicas that it lists.
 func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.MetadataRequest)
 	if c.version >= metadataErrorCode && c.conn != nil && c.conn.hints.takeRebootstrap(sc) {
@@ -62,6 +62,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp, sets := newMetadataResponse(s, c)
 	for _, t := range found {
 		resp.Topics = append(resp.Topics, t.describe(&sets))
+		fitLeaderless(s, c, &sets, t.topic, &resp.Topics[len(resp.Topics)-1])
 	}
 	return encode(c, withOperations(sender, req, resp)), nil
 }
@@ -81,6 +82,7 @@ func describeAllTopics(s *Server, c *call, sender permissions) (reply, error) {
 	for _, t := range s.Topics.All() { // as they are after the wait
 		if isVisible(t) {
 			resp.Topics = append(resp.Topics, describeTopic(&sets, t))
+			fitLeaderless(s, c, &sets, t, &resp.Topics[len(resp.Topics)-1])
 		}
 	}
 	return encode(c, withOperations(sender, c.req.(*kmsg.MetadataRequest), resp)), nil
@@ -231,4 +233,24 @@ func describeTopic(sets *replicaSets, t *replica.Topic) kmsg.MetadataResponseTop
 		resp.Partitions[i] = p
 	}
 	return resp
+}
+
+// metadataListenerError is the first version that knows LISTENER_NOT_FOUND.
+const metadataListenerError = 6
+
+// fitLeaderless adapts the partitions without a reachable leader to the request's version. described has no partitions
+// if t is nil.
+func fitLeaderless(s *Server, c *call, sets *replicaSets, t *replica.Topic, described *kmsg.MetadataResponseTopic) {
+	isUnlisted := func(id int32) bool { return !sets.isLive(id) }
+	for i := range described.Partitions {
+		p, ref := &described.Partitions[i], &t.Partitions[i]
+		switch {
+		case p.ErrorCode != int16(codeLeaderNotAvailable):
+		case c.version == 0: // its clients look every replica up among the brokers of the response
+			p.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), isUnlisted)
+			p.ISR = slices.DeleteFunc(slices.Clone(p.ISR), isUnlisted)
+		case c.version >= metadataListenerError && ref.Offline == "" && sets.isLiveElsewhere(s, ref.Leader):
+			p.ErrorCode = int16(codeListenerNotFound)
+		}
+	}
 }

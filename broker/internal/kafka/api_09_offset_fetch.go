@@ -50,6 +50,9 @@ func handleOffsetFetch(s *Server, sc *host.Scope, c *call) (reply, error) {
 	}
 	read, code := readOffsets(reader, req.Group, req.RequireStable)
 	resp.ErrorCode = int16(code)
+	if code != codeNone && c.version >= 2 { // only version 1 has to repeat the group's error for each partition
+		return encode(c, resp), nil
+	}
 	want := req.Topics
 	if want == nil && c.version >= 2 {
 		for _, t := range read.topics() {

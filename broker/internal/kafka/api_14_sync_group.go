@@ -20,6 +20,10 @@ func handleSyncGroup(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.ErrorCode = int16(codeInvalidGroupID)
 		return encode(c, resp), nil
 	}
+	if c.version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
+		resp.ErrorCode = int16(codeInconsistentGroupProtocol)
+		return encode(c, resp), nil
+	}
 	ev := group.Sync{MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation,
 		ProtocolType: deref(req.ProtocolType), Protocol: deref(req.Protocol)}
 	for i := range req.GroupAssignment {

@@ -30,9 +30,11 @@ func handleTxnOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	if len(asked) > 0 {
 		kinds, code := s.commitTxnOffsets(sc, req, offsets)
 		for i, p := range asked {
-			if p.ErrorCode = int16(code); code == codeNone {
-				p.ErrorCode = int16(txnCommitCode(groupCode(kinds[i]), c.version))
+			outcome := code
+			if code == codeNone {
+				outcome = groupCode(kinds[i])
 			}
+			p.ErrorCode = int16(txnCommitCode(outcome, c.version))
 		}
 	}
 	for _, t := range topics {
@@ -86,7 +88,7 @@ func (s *Server) commitTxnOffsets(
 		Topic: replica.OffsetsTopic, Partition: s.Groups.PartitionOf(req.Group), Add: req.Version >= 5,
 	}})
 	if errs[0] != nil {
-		return nil, txnCommitCode(cmp.Or(finalEnrollCodes[codeOf(errs[0])], codeCoordinatorLoadInProgress), req.Version)
+		return nil, cmp.Or(finalEnrollCodes[codeOf(errs[0])], codeCoordinatorLoadInProgress)
 	}
 	txn := group.Transaction{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, Ordinal: ordinal}
 	r, err := guard.Commit(sc, txn, group.Commit{
@@ -114,6 +116,8 @@ func txnCommitCode(code Code, version int16) Code {
 		return codeIllegalGeneration
 	case code == codeTransactionAbortable && version < 4:
 		return codeInvalidTxnState
+	case code == codeCoordinatorLoadInProgress && version < 2: // Java producers before 2.0.1 take it for fatal
+		return codeCoordinatorNotAvailable
 	}
 	return code
 }

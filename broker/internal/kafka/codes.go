@@ -61,6 +61,7 @@ const (
 	codeGroupIDNotFound             Code = 69
 	codeFetchSessionIDNotFound      Code = 70
 	codeInvalidFetchSessionEpoch    Code = 71
+	codeListenerNotFound            Code = 72
 	codeTopicDeletionDisabled       Code = 73
 	codeFencedLeaderEpoch           Code = 74
 	codeUnknownLeaderEpoch          Code = 75

@@ -127,7 +127,7 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 	out.highWatermark, out.lastStable, out.logStart = got.HighWatermark, got.LastStable, got.LogStart
 	if err != nil {
 		// A partition that is moving does not end the long poll, which waits briefly to learn the next leader.
-		out.code, f.failed = codeOf(err), f.failed || !errors.Is(err, replica.ErrMoving)
+		out.code, f.failed = fetchCode(codeOf(err), f.version), f.failed || !errors.Is(err, replica.ErrMoving)
 		return sc.Err()
 	}
 	if got.Records != nil {
@@ -144,4 +144,12 @@ func (f *fetchCall) fetchPart(sc *host.Scope, t *replica.Topic, code Code, want 
 		f.available += max(0, int(want.PartitionMaxBytes)-out.size)
 	}
 	return nil
+}
+
+// fetchCode replaces the code that old consumers do not know, and would take for fatal.
+func fetchCode(code Code, version int16) Code {
+	if code == codeKafkaStorageError && version < fetchStorageError {
+		return codeNotLeaderOrFollower
+	}
+	return code
 }

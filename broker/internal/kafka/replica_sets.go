@@ -24,6 +24,7 @@ type replicaSets struct {
 	zones   [][]int32          // the ids in each rack; built on first use
 	oneRack bool               // derived replicas share the leader's rack
 	derived map[derivedSet][]int32
+	anyLive []session.Endpoint // on any listener; found on first use
 }
 
 type derivedSet struct {
@@ -56,6 +57,15 @@ func (r *replicaSets) includes(t *replica.Topic, n, broker int32) bool {
 func (r *replicaSets) isLive(id int32) bool {
 	_, found := slices.BinarySearchFunc(r.live, id, func(e session.Endpoint, id int32) int { return int(e.ID) - int(id) })
 	return found
+}
+
+// isLiveElsewhere reports whether a broker is live, but lacks the listener of the response.
+func (r *replicaSets) isLiveElsewhere(s *Server, id int32) bool {
+	if r.anyLive == nil {
+		r.anyLive = s.Member.Brokers()
+	}
+	_, found := session.FindEndpoint(r.anyLive, id)
+	return found && !r.isLive(id)
 }
 
 func (r *replicaSets) derive(leader int32, factor int) []int32 {

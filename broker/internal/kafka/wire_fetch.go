@@ -13,12 +13,13 @@ const fetchHeadBytes = 64
 
 // Versions at which the Fetch response changed (KIP-227, KIP-392, KIP-482, KIP-516, KIP-951).
 const (
-	fetchLogStart    = 5
-	fetchSession     = 7
-	fetchReadReplica = 11
-	fetchFlexible    = 12
-	fetchTopicID     = 13
-	fetchEndpoints   = 16
+	fetchLogStart     = 5
+	fetchStorageError = 6
+	fetchSession      = 7
+	fetchReadReplica  = 11
+	fetchFlexible     = 12
+	fetchTopicID      = 13
+	fetchEndpoints    = 16
 )
 
 // fetchedTopic is one topic of a Fetch response.

@@ -33,7 +33,7 @@ func (c *libraryConsumer) fetch(from *link) {
 		return
 	}
 	req := kmsg.NewPtrFetchRequest()
-	req.Version = 12
+	req.Version = 16 // the first whose response names a new leader
 	req.MinBytes = 1
 	req.MaxWaitMillis = int32(fetchWait.Milliseconds())
 	for topic, leader := range c.leaders {
@@ -45,15 +45,18 @@ func (c *libraryConsumer) fetch(from *link) {
 		partition.FetchOffset = at.offset
 		partition.PartitionMaxBytes = fetchBytes
 		req.Topics = append(req.Topics,
-			kmsg.FetchRequestTopic{Topic: c.topics[topic], Partitions: []kmsg.FetchRequestTopicPartition{partition}})
+			kmsg.FetchRequestTopic{TopicID: c.topicIDs[topic], Partitions: []kmsg.FetchRequestTopicPartition{partition}})
 	}
 	if len(req.Topics) == 0 {
 		return
 	}
 	from.send(req, func(response kmsg.Response) {
 		if resp, responded := response.(*kmsg.FetchResponse); responded {
+			for _, b := range resp.Brokers {
+				c.locate(b.NodeID, b.Host, b.Port)
+			}
 			for _, t := range resp.Topics {
-				c.take(from, req, slices.Index(c.topics, t.Topic), &t.Partitions[0])
+				c.take(from, req, slices.Index(c.topicIDs, t.TopicID), &t.Partitions[0])
 			}
 		}
 	})

@@ -24,8 +24,9 @@ type pool struct {
 	wake   host.Parker
 	wakeAt host.Time // the earliest time that the current pass has found not to be due yet; 0 if none
 
-	links   []*link
-	leaders []leadership // by topic
+	links    []*link
+	leaders  []leadership // by topic
+	topicIDs [][16]byte   // by topic; known once it has had a leader
 
 	stale, refreshing bool
 	refreshAt         host.Time
@@ -36,6 +37,7 @@ type leadership struct{ broker, epoch int32 }
 
 func newPool(h host.Host, cfg Config, defaults library, role Role, traffic Traffic) *pool {
 	p := &pool{library: defaults, h: h, cfg: cfg, role: role, traffic: traffic, topics: traffic.Topics(), wake: h.Parker()}
+	p.topicIDs = make([][16]byte, len(p.topics))
 	p.rebootstrap()
 	return p
 }
@@ -137,7 +139,9 @@ func (p *pool) learn(resp *kmsg.MetadataResponse) {
 	}
 	for _, t := range resp.Topics {
 		if len(t.Partitions) > 0 {
-			p.follow(slices.Index(p.topics, *t.Topic), leadership{t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch})
+			topic := slices.Index(p.topics, *t.Topic)
+			p.topicIDs[topic] = t.TopicID
+			p.follow(topic, leadership{t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch})
 		}
 	}
 	p.stale = slices.ContainsFunc(p.leaders, func(l leadership) bool { return l.broker == noBroker })
