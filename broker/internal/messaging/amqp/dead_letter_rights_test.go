@@ -127,6 +127,54 @@ func TestADeadLetterWaitsWhileItsRouteIsDenied(t *testing.T) {
 	}
 }
 
+func TestADeadLetterWaitsWhileTheAllowOfItsRouteIsGone(t *testing.T) {
+	const openRoute = `"x-dead-letter-exchange":""`
+	own := []string{"allow ann TOPIC work", "allow ann TOPIC exchange:amq.fanout"}
+	allowedButDenied := []string{"allow ann TOPIC exchange:…", "deny ann TOPIC exchange:amq.default"}
+	for name, c := range map[string]struct {
+		args  string
+		rules []string // that follow the declaration, beside own
+		waits bool
+	}{
+		"revoked":                {openRoute, nil, true},
+		"revoked, at-least-once": {openRoute + testrig.RejectPublish + testrig.AtLeastOnce, nil, true},
+		"denied":                 {openRoute, allowedButDenied, true},
+		"granted to another":     {openRoute, []string{"allow bob TOPIC *"}, true},
+		"kept":                   {openRoute, []string{"allow ann TOPIC exchange:amq.default"}, false},
+		"granted on the target":  {openRoute, []string{"allow ann TOPIC " + deniedQueue}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := testrig.NewACLCluster(t, metadata.LevelNewest)
+			granted := append([]string{"allow ann TOPIC exchange:amq.default"}, own...)
+			g.ReplaceRules(granted...)
+			g.WithClients(func(s testrig.ACLClients) {
+				k := s.AnnOnAMQP()
+				k.Declare("work", c.args)
+				k.Bind("work", "amq.fanout", "")
+			})
+			g.ReplaceRules(append(c.rules, own...)...)
+			g.Declare(deniedQueue, nil)
+			g.WithClients(func(s testrig.ACLClients) {
+				k := s.AnnOnAMQP()
+				k.Publish("amq.fanout", deniedQueue)
+				k.Flush()
+				s.Wait(2 * time.Second)
+				k.Post(amqpMethod{ID: amqpwire.BasicReject, Tag: k.Hold("work")})
+				k.Flush()
+			})
+			receive := func() []bus.Delivery {
+				return g.ReceiveFrom(bus.Queue{Name: deniedQueue}, 9, time.Hour, 15*time.Second)
+			}
+			if c.waits {
+				assert.Empty(t, receive())
+				assert.Contains(t, g.Stalls(), "has lost Write on exchange:amq.default")
+				g.ReplaceRules(granted...)
+			}
+			assert.Len(t, receive(), 1)
+		})
+	}
+}
+
 func TestAPublisherCannotAddressADeadLetterToAQueueThatItIsDenied(t *testing.T) {
 	g := testrig.NewACLCluster(t, metadata.LevelNewest)
 	g.Declare("work", func(s *bus.Settings) { s.DeadRoute.Enabled = true })

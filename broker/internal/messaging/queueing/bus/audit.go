@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/access"
+	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 )
 
 // logChange logs an administrative change, unless the broker itself makes it. Callers leave out a declaration that has
@@ -23,7 +24,7 @@ func describeSettings(s Settings) string {
 		text += fmt.Sprintf(", dead letters to queue %s after %d receives", s.DeadLetter.Queue, s.DeadLetter.MaxReceives)
 	}
 	if s.DeadRoute.Enabled {
-		text += ", dead letters to exchange " + cmp.Or(s.DeadRoute.Exchange, defaultExchange)
+		text += ", dead letters to exchange " + cmp.Or(s.DeadRoute.Exchange, queuedef.DefaultExchange)
 	}
 	return text
 }

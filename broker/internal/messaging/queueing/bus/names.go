@@ -80,8 +80,7 @@ func (c Client) exchangeResource(stored string) string {
 	if stored == "" {
 		return c.stored(queuedef.ExchangePrefix)
 	}
-	owner := tenant.Of(stored)
-	return owner.Add(queuedef.ExchangePrefix + owner.Strip(stored))
+	return queuedef.ExchangeResource(stored)
 }
 
 // beginWrite waits for the client's produce quota. It fails with ErrLimit if the client's tenant has used up its

@@ -15,9 +15,6 @@ import (
 	"github.com/weirmq/weir/internal/tenant"
 )
 
-// defaultExchange is the ACL resource of the exchange "", which reaches every queue.
-const defaultExchange = "amq.default"
-
 var predefined = map[string]string{
 	"amq.direct": exchange.Direct, "amq.fanout": exchange.Fanout, "amq.topic": exchange.Topic,
 	"amq.headers": exchange.Headers, "amq.match": exchange.Headers,
@@ -45,7 +42,7 @@ func (c Client) authorizeDeadRoute(call, stored string, route DeadRoute) error {
 		return nil
 	}
 	names := c.service.Namespace(stored) + tenant.Namespace(route.HostPrefix) // as the queue's leader resolves them
-	resource := c.exchangeResource(names.Add(cmp.Or(route.Exchange, defaultExchange)))
+	resource := c.exchangeResource(names.Add(cmp.Or(route.Exchange, queuedef.DefaultExchange)))
 	if route.Exchange == "" && route.ReplaceKey && route.Key != "" {
 		resource = queuedef.Resource(names.Add(route.Key))
 	}

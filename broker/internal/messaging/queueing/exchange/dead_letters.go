@@ -63,7 +63,10 @@ func (r *Routes) SendDeadLetter(route *queuedef.DeadLetterRoute, record *batch.R
 	f.sendRound()
 }
 
-var errRouteDenied = errors.New("an ACL denies Write")
+var (
+	errRouteDenied  = errors.New("an ACL denies Write")
+	errRouteRevoked = errors.New("the user who declared the queue has lost Write")
+)
 
 // checkRights keeps an open route from reaching a queue that an ACL has closed since the route was set (rule 79). The
 // error leaves the dead letter in its own queue, because dropping it would lose a confirmed message.
@@ -81,8 +84,21 @@ func (r *Routes) checkRights(route *queuedef.DeadLetterRoute, targets []*replica
 			return fmt.Errorf("%w on the queue %q; delete that Deny, or set a policy with dead-letter-routing-key",
 				errRouteDenied, name)
 		}
+		if name != source && !r.isStillGranted(route, t) {
+			return fmt.Errorf("%w on %s and on the queue %q; grant one to %s, or set a policy with dead-letter-routing-key",
+				errRouteRevoked, queuedef.ExchangePrefix+queuedef.DefaultExchange, name, route.Grantor.Principal)
+		}
 	}
 	return nil
+}
+
+// isStillGranted reports whether the user who declared an open route has the right that the declaration needed, or may
+// write to the target anyway. An unknown user passes, because a queue of an older version could otherwise never move a
+// dead letter.
+func (r *Routes) isStillGranted(route *queuedef.DeadLetterRoute, target *replica.Topic) bool {
+	user := *route.Grantor
+	anyQueue := queuedef.ExchangeResource(route.Names.Add(queuedef.DefaultExchange))
+	return user.Principal == "" || r.cluster.MayWrite(user, anyQueue) || r.cluster.MayWrite(user, target.Name)
 }
 
 // hasUncheckedKeys reports whether a dead letter has come from another queue. The broker checks a publisher's routing

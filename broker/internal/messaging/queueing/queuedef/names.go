@@ -44,6 +44,15 @@ func CheckName(kind, name string) error {
 // ExchangePrefix begins the ACL resource of an exchange, after the prefix of its tenant.
 const ExchangePrefix = "exchange:"
 
+// DefaultExchange is what ACLs call the exchange "", which reaches every queue.
+const DefaultExchange = "amq.default"
+
+// ExchangeResource returns the ACL resource of an exchange, given its stored name.
+func ExchangeResource(stored string) string {
+	owner := tenant.Of(stored)
+	return owner.Add(ExchangePrefix + owner.Strip(stored))
+}
+
 // Resource returns the topic resource on which ACLs grant a queue. That is its name, unless the name is the resource of
 // an exchange or an MQTT topic, whose grants must not open the queue.
 func Resource(queue string) string {
