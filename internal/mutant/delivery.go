@@ -15,6 +15,7 @@ const (
 	LengthDropsTooMany    ID = "length-drops-too-many"
 	AdmissionsForgotten   ID = "admissions-forgotten"
 	ArrivalsUnreserved    ID = "arrivals-unreserved"
+	SettlementsUnordered  ID = "settlements-unordered"
 	StandbyServed         ID = "standby-served"
 )
 
@@ -31,6 +32,7 @@ func delivery() []Bug {
 		{LengthDropsTooMany, inQueue, "rule 104", "a full queue drops a message that fits"},
 		{AdmissionsForgotten, inQueue, "rule 104", "messages on their way do not count toward a length limit"},
 		{ArrivalsUnreserved, inQueue, "rule 104", "a message with a TTL of 0 misses a waiting consumer"},
+		{SettlementsUnordered, inQueue, "rule 104", "requeued messages and dead letters go in log order"},
 		{StandbyServed, inConsumer, "rule 105", "a queue with a single active consumer serves all"},
 	}
 }

@@ -45,7 +45,8 @@ func (l *AMQPLedger) mayOverflow(t *trace, set *Queue) bool {
 		switch {
 		case other.moved, other.merges:
 			return true
-		case other != t && !other.gone && !other.precedes(t):
+		// A quorum queue orders the messages that have returned by their returns.
+		case other != t && !other.gone && (!other.precedes(t) || t.queue.Quorum && t.seen):
 			behind++
 		}
 	}

@@ -358,7 +358,7 @@ func (s *server) release(kind Kind, list []holding[entry]) {
 	for _, h := range list {
 		s.touched = append(s.touched, h.queue)
 	}
-	for _, h := range s.inOrderOfRelease(list) {
+	for _, h := range list {
 		q, e := h.queue, h.message
 		switch limit := s.effective(q).DeliveryLimit; {
 		case kind == Ack:
@@ -368,7 +368,7 @@ func (s *server) release(kind Kind, list []holding[entry]) {
 			s.deadLetter(q, e, reasonLimit)
 		default:
 			e.returns++
-			if q.Quorum && !s.QuorumAsClassic {
+			if q.Quorum { // it goes behind those that have returned earlier, and before all others
 				// The consumers of a channel, of which each Get is one, return their messages in any order.
 				s.racy = s.racy || slices.ContainsFunc(list, func(other holding[entry]) bool {
 					return other != h && other.queue == q && (h.consumer == nil || other.consumer != h.consumer)
@@ -380,21 +380,11 @@ func (s *server) release(kind Kind, list []holding[entry]) {
 		}
 	}
 	for _, h := range list {
-		if !h.queue.Quorum || s.QuorumAsClassic {
+		if !h.queue.Quorum {
 			s.shed(h.queue) // before any consumer gets a turn
 		}
 		s.run(h.queue)
 	}
-}
-
-// inOrderOfRelease returns deliveries in the order in which the server handles them, and so makes dead letters of them.
-func (s *server) inOrderOfRelease(list []holding[entry]) []holding[entry] {
-	if !s.DeadLettersInPublishOrder {
-		return list
-	}
-	return slices.SortedStableFunc(slices.Values(list), func(a, b holding[entry]) int {
-		return cmp.Compare(a.message.position, b.message.position)
-	})
 }
 
 func (s *server) disconnect(client int) {

@@ -57,15 +57,9 @@ type Dialect struct {
 	DelayedExchange bool
 	// ConsumerTimeout is x-consumer-timeout on a consumer. RabbitMQ takes it only from the queue.
 	ConsumerTimeout bool
-	// QuorumAsClassic means that a message returns to a quorum queue as it does to a classic one. In RabbitMQ it goes
-	// behind those that have returned earlier, and consumers get their turn before the length limit applies.
-	QuorumAsClassic bool
 	// AtomicPolicies means that a queue gets all keys of a policy at once. RabbitMQ gives a classic queue its new length
 	// limit before its new overflow, so the old overflow decides about the excess.
 	AtomicPolicies bool
-	// DeadLettersInPublishOrder means that messages which one operation rejects become dead letters in the order in which
-	// they entered their queue. RabbitMQ keeps the order of their deliveries.
-	DeadLettersInPublishOrder bool
 	// OperatorRedrive is the command weir queue redrive.
 	OperatorRedrive bool
 	// ReceiveAttempts is SQS's ReceiveRequestAttemptId. ElasticMQ counts a repetition as a receive, and fails with an
@@ -78,8 +72,8 @@ type Dialect struct {
 // Weir returns weir's dialect.
 func Weir() Dialect {
 	return Dialect{
-		DelayedExchange: true, ConsumerTimeout: true, QuorumAsClassic: true, AtomicPolicies: true,
-		DeadLettersInPublishOrder: true, OperatorRedrive: true, ReceiveAttempts: true, OneCopy: true,
+		DelayedExchange: true, ConsumerTimeout: true, AtomicPolicies: true,
+		OperatorRedrive: true, ReceiveAttempts: true, OneCopy: true,
 	}
 }
 

@@ -34,6 +34,9 @@ func (d *Dispatcher) advanceListed(s *Scan, log Log, now int64) (missing int64, 
 		d.unlistUnread(everything)
 	}
 	s.at = 0 // records may have returned while the caller was reading
+	if missing, more = d.listReturned(s, log, now); more {
+		return missing, true
+	}
 	for !s.stopped {
 		if missing, more = d.listReady(s, log, now); more {
 			return missing, true
@@ -120,7 +123,7 @@ func (d *Dispatcher) listOrDecide(s *Scan, e Entry, r Record, now int64) {
 func (d *Dispatcher) shed(s *Scan, log Log, now int64) (missing int64, lacks bool) {
 	b := &d.backlog
 	for s.DropHead && !b.stale && !s.Length.fits(b.counted.size, b.bytes) && d.canMove(s) {
-		offset, found := b.head(&d.reserved)
+		offset, found := d.head(s, &s.shedAt, &d.reserved)
 		if !invariant.Holds(found && b.counted.has(offset), invariant.DeliveryTransition) {
 			invariant.Fail(invariant.DeliveryTransition, "offset %d is not among %d that wait", offset, b.counted.size)
 		}
@@ -131,6 +134,7 @@ func (d *Dispatcher) shed(s *Scan, log Log, now int64) (missing int64, lacks boo
 		switch {
 		case r.Gap > 0 || d.hasExpired(s, Entry{one(offset), d.leases.get(offset)}, r, now) && s.Mode != Survey:
 			d.examineListed(s, offset, r, now)
+		case d.reserveReturned(s, offset, r):
 		case s.MoveExpired:
 			d.unlist(offset, r)
 			d.move(s, Move{offset, Overflowed}, r)
@@ -144,8 +148,19 @@ func (d *Dispatcher) shed(s *Scan, log Log, now int64) (missing int64, lacks boo
 	return 0, false
 }
 
-// nextListed returns the record whose turn it is: normally the first of the highest priority. A Tidy looks only as far
-// as the first deliverable record in that order and then, if there are several priorities, the oldest one.
+// head returns the first record that goes first, or else the first of the highest priority, leaving out those in skip.
+func (d *Dispatcher) head(s *Scan, returnAt *int, skip *offsetSet) (offset int64, found bool) {
+	if s.ReturnsFirst {
+		offset, found = d.firstReturned(returnAt, skip)
+	}
+	if found {
+		return offset, true
+	}
+	return d.backlog.head(skip)
+}
+
+// nextListed returns the record whose turn it is: normally the head. A Tidy looks only as far as the first deliverable
+// record in that order and then, if there are several priorities, the oldest one.
 func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 	b := &d.backlog
 	switch {
@@ -156,10 +171,14 @@ func (d *Dispatcher) nextListed(s *Scan) (offset int64, found bool) {
 	case len(b.levels) > 1 && (d.Runs() >= priorityRunsMax || s.Crowded && d.Runs() >= crowdedEntries):
 		s.Unordered = true // delivering the oldest records merges the runs
 		return b.all.from(0)
-	case s.tidied > 0, s.OldestEvery > 0 && (b.taken+1)%s.OldestEvery == 0:
+	case s.tidied > 0:
 		return b.all.from(0)
 	}
-	return b.head(&offsetSet{})
+	offset, found = d.head(s, &s.returnAt, &offsetSet{})
+	if s.OldestEvery > 0 && (b.taken+1)%s.OldestEvery == 0 && !d.goesFirst(s, offset) {
+		return b.all.from(0)
+	}
+	return offset, found
 }
 
 // firstTracked is for a queue at its memory limit. It returns the first listed record that already has a Lease, because
@@ -188,7 +207,7 @@ func (d *Dispatcher) examineListed(s *Scan, offset int64, r Record, now int64) {
 	} else {
 		d.decide(s, e, r, now)
 	}
-	if s.Mode != Look {
+	if s.Mode != Look && !d.goesFirst(s, offset) {
 		d.backlog.taken += s.found.size - before
 	}
 	if !s.inOrder { // a Tidy has stopped at this record

@@ -283,6 +283,7 @@ func (d *Dispatcher) Reject(offset int64, count int32, keep bool, now int64) err
 func (d *Dispatcher) reject(offset int64, keep bool) {
 	if keep {
 		d.set(Entry{one(offset), Lease{Count: Rejected, Key: d.leases.get(offset).Key}})
+		d.settled.note(offset)
 	} else {
 		d.Removed.Rejected += d.finish(one(offset))
 	}

@@ -182,6 +182,7 @@ func (hs *Holds) undeliver(h *Holding, r Range) {
 	for held := range h.held.within(r) {
 		for run := range hs.all.within(held) {
 			hs.d.reserved.add(run)
+			hs.d.settled.returned.passed = 0 // a returned record regains its place in that line
 		}
 	}
 	hs.drop(h, r)
@@ -208,6 +209,7 @@ func (hs *Holds) settle(h *Holding, s Settlement, keep bool) {
 			lease.Count = s.Count
 			lease.Until = 0
 			d.set(Entry{one(offset), lease})
+			d.settled.note(offset)
 		}
 	}
 }

@@ -12,6 +12,7 @@ type index struct {
 	backlog  backlog
 	parked   parking
 	reserved offsetSet // see Dispatcher.Reserve
+	settled  settledOrder
 
 	timers                    rangeMap[*offsetSet] // the hidden records by Lease.Until
 	leased, delayed, rejected offsetSet
@@ -166,5 +167,5 @@ func (x *index) memory() int {
 	const timerBytes, yieldBytes, groupBytes, keyBytes = 128, 16, 56, 12
 	hidden := x.leased.memory() + x.delayed.memory()
 	return x.ready.memory() + 2*hidden + x.timers.pieces*timerBytes + cap(x.yields)*yieldBytes +
-		len(x.groups)*groupBytes + x.keys*keyBytes + x.backlog.memory() + x.parked.memory()
+		len(x.groups)*groupBytes + x.keys*keyBytes + x.backlog.memory() + x.parked.memory() + x.settled.memory()
 }

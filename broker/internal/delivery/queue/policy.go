@@ -61,6 +61,8 @@ type Policy struct {
 	Length      *Length // nil for none
 	DropHead    bool    // beyond Length, records leave as expired ones do; otherwise Scan.Admit enforces it
 	Parks       bool    // dead records wait aside until they have moved, and count toward Length; excludes DropHead
+	// ReturnsFirst delivers the records that holders have released before all others, in the order of their releases.
+	ReturnsFirst bool
 }
 
 // KeepsRejected reports whether there is a place for rejected records.

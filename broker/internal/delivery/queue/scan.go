@@ -112,6 +112,8 @@ type Scan struct {
 	at        int64 // the offset from which it looks for the next record
 	yieldAt   int   // the index of the next entry of Dispatcher.yields
 	follower  int64 // unless 0, the next record of the key just delivered, which is examined out of turn
+	returnAt  int   // the index of the next returned record to deliver
+	shedAt    int   // and of the next one to drop
 	found     offsetSet
 	bytes     int
 	leftBytes int  // of the records whose moves it has left to the next leader
@@ -156,6 +158,10 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 		}
 		d.begin(s, now)
 	}
+	d.sortSettled(s)
+	if missing, more = d.advanceDead(s, log, now); more {
+		return missing, true
+	}
 	switch {
 	case s.searched:
 	case s.Prioritized || s.Length != nil || len(d.backlog.levels) > 0: // the Policy may predate the queue's priorities
@@ -178,6 +184,9 @@ func (d *Dispatcher) Advance(s *Scan, log Log, now int64) (missing int64, more b
 
 // advanceInOrder is Advance for a queue without priorities or a length limit.
 func (d *Dispatcher) advanceInOrder(s *Scan, log Log, now int64) (missing int64, more bool) {
+	if missing, more = d.advanceReturned(s, log, now); more {
+		return missing, true
+	}
 	for !s.stopped {
 		offset, ok := d.candidate(s)
 		if !ok {

@@ -330,6 +330,9 @@ func (ch *channel) readAckRun(list []unacked) []unacked {
 // settle applies v to those deliveries in part whose postponed verdict equals postponed, which is undecided outside a
 // commit. It removes them from the window, and wakes the consumers that were waiting for room. c.mu is held.
 func (ch *channel) settle(part []unacked, postponed, v verdict) {
+	// The consumers wake first, and then wait for c.mu. Otherwise the leader could learn of a requeue before it learns of
+	// the room that this frees, and a full quorum queue would drop the message.
+	ch.starved.wake()
 	before := ch.window.open
 	var queue bus.Queue
 	acks := make([]bus.Ack, 0, min(len(part), queuedef.BatchMax)) // together, so that requeued messages keep their order
@@ -352,7 +355,6 @@ func (ch *channel) settle(part []unacked, postponed, v verdict) {
 	send()
 	ch.movedAt = ch.c.s.h.Now()
 	ch.c.deliveries.Add(int64(ch.window.open-before) * unackedBytes)
-	ch.starved.wake()
 }
 
 // requeue serves basic.recover, which is no part of a transaction.

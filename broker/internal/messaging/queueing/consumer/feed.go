@@ -52,6 +52,8 @@ type feed struct {
 	called  atomic.Bool // a leader has woken the feed since the latest sync began, so another is due
 	// memberChanges counts the members that have joined or left.
 	memberChanges atomic.Uint64
+	// lateReleases counts the messages that were requeued since the latest sync began to collect its credit.
+	lateReleases atomic.Int64
 
 	// Used by the task only.
 	leaderEpoch int32
@@ -131,7 +133,11 @@ func (f *feed) settle(acks []queuedef.Ack) uint64 {
 
 func (f *feed) settleLocked(acks []queuedef.Ack) {
 	for i := range acks {
-		f.holdings.Settle(acks[i].Offset, acks[i].Count, outcomeOf(&acks[i]))
+		outcome := outcomeOf(&acks[i])
+		f.holdings.Settle(acks[i].Offset, acks[i].Count, outcome)
+		if outcome == queue.Release {
+			f.lateReleases.Add(1)
+		}
 	}
 	if len(acks) > 0 {
 		f.parker.Unpark()

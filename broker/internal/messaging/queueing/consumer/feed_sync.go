@@ -44,9 +44,10 @@ func (f *feed) run(sc *host.Scope) error {
 // ended its registration.
 //
 // It reads the credit before the settlements. So if the release of a message has freed credit, the leader learns of the
-// release no later than of the credit, and delivers that message next.
+// release no later than of the credit, and delivers that message next. beginSync allows for the opposite case.
 func (f *feed) sync(sc *host.Scope) (left bool, _ error) {
 	memberChanges := f.memberChanges.Load()
+	f.lateReleases.Store(0)
 	grants, sum := f.collectCredit()
 	hold := &queuerpc.HoldRequest{Holder: f.id, LeaderEpoch: f.leaderEpoch, Demand: sum}
 	gets, needed := f.beginSync(hold)
@@ -112,6 +113,10 @@ func (f *feed) beginSync(hold *queuerpc.HoldRequest) (gets []*pendingGet, needed
 		}
 	}
 	hold.Gets = len(gets)
+	// The credit lacks the room that these have freed, and a full quorum queue would drop them. The next sync is exact.
+	if len(f.members) > 0 {
+		hold.Demand.Room += int(f.lateReleases.Load())
+	}
 	hold.Flush = f.flushTo > f.holdings.Stored()
 	unused := len(f.members)+hold.Gets+hold.Demand.Credit == 0 && f.holdings.Held() == 0
 	// An unused feed closes at once if the broker drains, and otherwise after feedLinger, with all settlements stored.

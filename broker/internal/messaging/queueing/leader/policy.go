@@ -104,6 +104,7 @@ func (p *policy) applyDiscipline() {
 	q := p.settings
 	p.Prioritized = q.HasPriorities()
 	p.OldestEvery = p.attributes.OldestEvery
+	p.ReturnsFirst = p.attributes.ReturnsFirst
 	if d := &q.Discipline; d.Limited() {
 		p.Length = &queue.Length{Records: d.MaxLength.Or(-1), Bytes: d.MaxBytes.Or(-1)}
 		p.DropHead = !d.Rejects()

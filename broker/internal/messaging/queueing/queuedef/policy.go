@@ -66,6 +66,8 @@ type Policy struct {
 	GainsPriorities bool
 	// OldestEvery, unless 0, makes every nth delivery take the oldest message, whatever its priority.
 	OldestEvery int64
+	// ReturnsFirst delivers requeued messages before all others, in the order in which they were returned.
+	ReturnsFirst bool
 	// RanksActiveConsumers lets the priority of consumers decide which of them is the single active one.
 	RanksActiveConsumers bool
 	// Strategy is the dead-letter strategy as it was declared, and Parks says whether AtLeastOnce is in effect.
@@ -87,6 +89,7 @@ func PolicyOf(q *topicconfig.Queue) Policy {
 		p.LargeBodies = true
 		p.Priorities = QuorumPriorities
 		p.GainsPriorities = !q.Prioritized
+		p.ReturnsFirst = true
 		p.RanksActiveConsumers = true
 		if q.Prioritized {
 			p.OldestEvery = quorumOldestEvery
