@@ -110,6 +110,9 @@ func TestATenantLeavesCoordinatorMemoryToOthers(t *testing.T) {
 		q.RestartAll()
 		q.Do(q.Broker(1), func(c *testrig.Client) {
 			c.Idle(time.Second)
+			if refusal == policyViolation { // a restart renews the allowance of each client, which holds one such id
+				assert.Zero(t, create(c, name("a", -2)))
+			}
 			assert.Equal(t, refusal, create(c, name("a", -1)))
 			assert.Greater(t, untilRefused(t, func(i int) bool { return create(c, name("b", i)) == 0 }), 20)
 		})

@@ -1,10 +1,17 @@
 package broker_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/objectstore"
 )
 
 func TestTheCoordinatorForgetsAnIdleTransactionalID(t *testing.T) {
@@ -20,4 +27,36 @@ func TestTheCoordinatorForgetsAnIdleTransactionalID(t *testing.T) {
 		c.idle(2 * time.Minute)
 		assert.EqualValues(t, transactionalIDNotFound, s.describe(c).ErrorCode)
 	})
+}
+
+func TestAClientThatFillsTheCoordinatorsWithIDsLocksOutNoOtherAndHealthNamesIt(t *testing.T) {
+	const policyViolation = 44
+	r := newCluster(t, 0)
+	m := r.add()
+	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
+		c.ClientMemory.Bytes = 1 << 20
+		return s
+	}
+	r.begin(m)
+	r.serves(m)
+	txnCluster{r}.upgrade()
+	r.do(m, func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.newTxnWriter("first")
+		c.idle(time.Second)
+		code := int16(0)
+		for n := 0; code == 0 && n < 10_000; n++ {
+			c.clientID = fmt.Sprint("producer-sink-", n)
+			code = newTxnSession(fmt.Sprint("sink-", n)).init(c, 4)
+		}
+		assert.EqualValues(t, policyViolation, code)
+		c.clientID = "billing"
+		w := c.newTxnWriter("billing")
+		w.write(c, "paid")
+		w.end(c, true)
+		assert.Equal(t, []string{"paid"}, committedValues(c.fetched(committedFetchOf(0))))
+	})
+	report := health.Evaluate(m.b.HealthFacts())
+	require.True(t, report.Has(health.ProducersRefused))
+	require.Regexp(t, `client "producer-sink-\d+" .* transactional ids such as "sink-\d+"`, report.Problems[0].Message)
 }

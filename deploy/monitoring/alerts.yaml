@@ -56,7 +56,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no room for a client's new producers"
-          runbook: weir cluster status names the client. Have it reuse producers, raise --memory, or lower --producer-id-expiration.
+          runbook: weir cluster status names the client. Have it reuse producers and transactional ids, raise --memory, or let them expire sooner.
       - alert: WeirQueueStalled
         expr: weir_health_problem{cause="queue_stalled"} == 1
         for: 5m

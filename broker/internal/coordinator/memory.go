@@ -45,6 +45,9 @@ func (m *Memory) Used() (n int64) {
 	return n
 }
 
+// Limit returns the bytes that all coordinators may hold now.
+func (m *Memory) Limit() int64 { return m.share.Limit() }
+
 // WarnFull logs that something was refused, and what holds the memory.
 func (m *Memory) WarnFull(log *slog.Logger, refused string) {
 	log.Warn("coordinator memory is full: raise --memory, delete unused groups, or reuse transactional ids",

@@ -124,7 +124,7 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	p.pipeline, p.memory, p.overhead = &c.conn.client.Pipeline, c.memory, c.overhead
 	p.references.Store(1)
 	p.fromZero = req.TransactionID == nil && c.conn.hints.mayOvertake()
-	p.sender = replica.Sender{Principal: c.identity.Principal, Host: c.identity.Host, ClientID: c.clientID}
+	p.sender = c.sender()
 	c.produce = p
 	p.pending = 1
 	for i := range req.Topics {
@@ -148,6 +148,11 @@ func beginProduce(s *Server, sc *host.Scope, c *call) error {
 	p.submit(s, sc, c)
 	p.endBeginning()
 	return nil
+}
+
+// sender names the client, for its allowance of new producers.
+func (c *call) sender() replica.Sender {
+	return replica.Sender{Principal: c.identity.Principal, Host: c.identity.Host, ClientID: c.clientID}
 }
 
 // endBeginning follows the last submit. From then on the items' outcomes complete the request.

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
 )
@@ -21,12 +22,14 @@ func handleInitProducerID(s *Server, sc *host.Scope, c *call) (reply, error) {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	sc, cancel := s.within(sc, 0)
 	defer cancel()
-	producer, code := initProducer(s, sc, req)
+	producer, code := initProducer(s, sc, c.sender(), req)
 	resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = producer.ID, producer.Epoch, int16(code)
 	return encode(c, resp), nil
 }
 
-func initProducer(s *Server, sc *host.Scope, req *kmsg.InitProducerIDRequest) (txn.Producer, Code) {
+func initProducer(
+	s *Server, sc *host.Scope, sender replica.Sender, req *kmsg.InitProducerIDRequest,
+) (txn.Producer, Code) {
 	id := req.TransactionalID
 	if id != nil && txn.CheckID(*id) != nil || (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
 		return txn.NoProducer, codeInvalidRequest
@@ -42,6 +45,6 @@ func initProducer(s *Server, sc *host.Scope, req *kmsg.InitProducerIDRequest) (t
 		return txn.NoProducer, codeTransactionalIDAuthFailed
 	}
 	current := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
-	producer, err := s.Transactions.InitProducer(sc, *id, current, req.TransactionTimeoutMillis)
+	producer, err := s.Transactions.InitProducer(sc, &sender, *id, current, req.TransactionTimeoutMillis)
 	return producer, transactionCode(err, req.Version >= 4)
 }

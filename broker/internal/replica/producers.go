@@ -21,16 +21,13 @@ const (
 	steadyIdleMax = 10 * time.Minute
 	// sweepsPerExpiration limits how often a partition's producers are searched for expired ones.
 	sweepsPerExpiration = 8
-	refusalWarningEvery = time.Minute
 	// compatibleAdmitted is how many producers a partition admits below feature level 6, whatever their memory. At those
 	// levels expiry never reduces a partition below MaxProducers, so newcomers need room above those.
 	compatibleAdmitted = 2 * partition.MaxProducers
-	// refusalReportedFor is how long health reports a refusal. It outlasts the restart of a job that the refusal failed.
-	refusalReportedFor = 5 * time.Minute
 
 	// The approximate memory of a producer.
 	packedBytes, unpackedBytes = 40, 160
-	// reservePart says that the producerReserve is 1/16 of the memory for producers, and of a partition's maximum.
+	// reservePart says that the reserve is 1/16 of the memory for producers, and of a partition's maximum.
 	reservePart = 16
 	// partitionFloor is how many producers a partition may have besides those that would fit the memory unpacked.
 	partitionFloor = 1 << 15
@@ -51,8 +48,9 @@ var (
 // producers waits in a queue until its earliest one can expire, so a pass does not visit the others. Lock order:
 // Partition.mu, then mu.
 type producerKeeper struct {
-	ps     *Partitions
-	memory clientmem.Share
+	ps      *Partitions
+	memory  clientmem.Share
+	reserve ClientReserve
 
 	// Copies of what depends on the feature level, because an append cannot read the metadata.
 	compatible   atomic.Bool // see partition.Expiry
@@ -61,11 +59,6 @@ type producerKeeper struct {
 	mu      host.Mutex // guards the fields below
 	queue   sweepQueue
 	ordered expiryPolicy // that the queue was ordered under
-	reserve producerReserve
-	warnAt  host.Time
-
-	refusal      string // describes the latest one
-	refusalUntil host.Time
 }
 
 type expiryPolicy struct {
@@ -86,6 +79,7 @@ type producerAccount struct {
 func (k *producerKeeper) init(ps *Partitions, memory clientmem.Share) {
 	k.ps, k.memory = ps, memory
 	k.mu.Init(ps.h)
+	k.reserve.Init(ps.h)
 }
 
 func (k *producerKeeper) clock() partition.Clock {
@@ -125,9 +119,7 @@ func (k *producerKeeper) admitToReserve(sender *Sender, capacity int64, full err
 	if k.ps.counters.ProducerStateBytes.Load()/2 >= k.memory.Limit() {
 		return full
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.reserve.take(k.ps.h.Now(), sender, capacity/reservePart/reserveAllowances) {
+	if !k.reserve.Take(sender, 1, capacity/reservePart) {
 		return full
 	}
 	return nil
@@ -135,30 +127,17 @@ func (k *producerKeeper) admitToReserve(sender *Sender, capacity int64, full err
 
 func (k *producerKeeper) noteRefusal(p *Partition, sender *Sender, why error) {
 	k.ps.counters.ProducersRefused.Add(1)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	now := k.ps.h.Now()
-	k.refusalUntil = now.Add(refusalReportedFor)
-	if now < k.warnAt {
+	describe := func() string { return fmt.Sprintf("%v cannot start producers on topic %s: %v", sender, p.name, why) }
+	if !k.reserve.NoteRefusal(describe) {
 		return
 	}
-	k.warnAt = now.Add(refusalWarningEvery)
-	k.refusal = fmt.Sprintf("%v cannot start producers on topic %s: %v", sender, p.name, why)
 	k.ps.h.Log().Warn("refusing new idempotent producers until idle ones expire", "topic", p.name, "partition", p.Index,
 		"client", sender.String(), "state_bytes", k.ps.counters.ProducerStateBytes.Load(),
 		"limit_bytes", k.memory.Limit(), "error", why)
 }
 
 // ProducerRefusal says whose new producer the broker has refused lately, and why. It is empty if there is none.
-func (ps *Partitions) ProducerRefusal() string {
-	k := &ps.producers
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if ps.h.Now() >= k.refusalUntil {
-		return ""
-	}
-	return k.refusal
-}
+func (ps *Partitions) ProducerRefusal() string { return ps.producers.reserve.Refusal() }
 
 // chargeLocked accounts for p's producers after they have changed or were loaded. It never refuses. p.mu is held.
 func (k *producerKeeper) chargeLocked(p *Partition) {
@@ -231,16 +210,10 @@ func (k *producerKeeper) expire(expiration time.Duration) {
 	for _, p := range k.due(policy) {
 		k.sweep(p, policy)
 	}
-	k.renewReserve(expiration)
+	k.reserve.Renew(expiration)
 	if k.isShort() {
 		k.packQuiet()
 	}
-}
-
-func (k *producerKeeper) renewReserve(expiration time.Duration) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.reserve.renew(k.ps.h.Now(), expiration)
 }
 
 // due takes partitions out of the queue: all of them if the policy has changed.

@@ -43,6 +43,7 @@ type Coordinator struct {
 	markers     *markerSender
 	orphans     orphanSweep
 	enrollCalls callLimit
+	reserve     replica.ClientReserve
 }
 
 // New returns a Coordinator that Start brings up.
@@ -57,6 +58,7 @@ func New(deps Deps) *Coordinator {
 	c.orphans.c = c
 	c.producerIDs.Init(deps.Member)
 	c.enrollCalls.init(c.h)
+	c.reserve.Init(c.h)
 	return c
 }
 
@@ -83,6 +85,7 @@ func (c *Coordinator) clean(sc *host.Scope) error {
 		for _, p := range c.router.Open() {
 			p.update(func() { p.machine.ExpireIdle(c.now(), expiration) })
 		}
+		c.reserve.Renew(expiration)
 		c.router.TrimTo(sc, c.h, (*logPart).trimLimit)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
@@ -53,12 +54,15 @@ func (c *Coordinator) execute(
 }
 
 // InitProducer is txn.Machine.Init, but refuses a timeout above transaction.max.timeout.ms.
-func (c *Coordinator) InitProducer(sc *host.Scope, id string, p txn.Producer, timeoutMs int32) (txn.Producer, error) {
+func (c *Coordinator) InitProducer(
+	sc *host.Scope, sender *replica.Sender, id string, p txn.Producer, timeoutMs int32,
+) (txn.Producer, error) {
 	if !c.allowsTimeout(sc, timeoutMs) {
 		return txn.NoProducer, txn.ErrTimeoutRange
 	}
+	a := admission{c: c, sender: sender}
 	return c.grant(sc, callsite.TxnInit, id, p, func(m *txn.Machine, r txn.Request) (txn.Producer, error) {
-		return m.Init(r, timeoutMs)
+		return a.init(m, r, timeoutMs)
 	})
 }
 

@@ -75,7 +75,7 @@ func (m *Machine) endOutlived(r Request, old *Entry, commit, bump bool) (Produce
 	}
 	if old != nil {
 		e.TimeoutMs, e.Ordinal = old.TimeoutMs, old.Ordinal
-	} else if !m.hasRoomFor(&e) {
+	} else if !m.hasRoomFor(&e, false) {
 		return NoProducer, ErrFull
 	}
 	return m.grant(r, e)

@@ -32,6 +32,8 @@ type Request struct {
 	ID       string
 	Producer Producer
 	FreshID  int64 // a producer id that was never used, or -1
+	// Reserved lets a new id take some of the room that is kept for the partitions of open transactions.
+	Reserved bool
 }
 
 // Record is an encoded record with its transactional id.
@@ -82,6 +84,9 @@ func heapOf(n int) int { return n * 7 / 2 }
 // Memory estimates the bytes of heap that the partition's state takes, in all its copies.
 func (m *Machine) Memory() int { return heapOf(m.store.size) + len(m.store.entries)*entryCost }
 
+// IdleMemory returns how much of Memory an id takes without a transaction.
+func IdleMemory(id string) int { return heapOf((&Entry{ID: id}).size()) + entryCost }
+
 // Weigh reports how much of Memory each id takes.
 func (m *Machine) Weigh(report func(id string, bytes int)) {
 	for _, id := range slices.Sorted(maps.Keys(m.store.entries)) {
@@ -131,7 +136,7 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 	e := Entry{ID: r.ID, Producer: Producer{-1, exhausted}, Previous: r.Producer}
 	switch old := m.store.Get(r.ID); {
 	case old == nil:
-		if !m.hasRoomFor(&e) {
+		if !m.hasRoomFor(&e, r.Reserved) {
 			return NoProducer, ErrFull
 		}
 	case m.outlived(old, r.Producer):
@@ -155,8 +160,11 @@ func (m *Machine) Init(r Request, timeoutMs int32) (Producer, error) {
 }
 
 // hasRoomFor reports whether a new id fits. The rest of the room is for the partitions of open transactions.
-func (m *Machine) hasRoomFor(e *Entry) bool {
-	return m.store.size+e.size() <= m.maxBytes/4*3 && heapOf(e.size())+entryCost <= m.freeForNew
+func (m *Machine) hasRoomFor(e *Entry, reserved bool) bool {
+	if reserved {
+		return m.store.size+e.size() <= m.maxBytes/8*7 && IdleMemory(e.ID) <= m.freeForGrowth/2
+	}
+	return m.store.size+e.size() <= m.maxBytes/4*3 && IdleMemory(e.ID) <= m.freeForNew
 }
 
 // grant writes e and returns its producer, which gets a new id if the epoch is exhausted.
