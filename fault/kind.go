@@ -86,6 +86,7 @@ const (
 	CallFailed                  // an internal call fails and is not applied
 	CallSlow                    // an internal call is applied, or returns, after a delay
 	CallLate                    // an internal call times out, but is applied
+	StoreAltered                // a put-if-absent is answered with success, and the store keeps other bytes
 	kindCount
 )
 
@@ -206,6 +207,9 @@ var infos = [kindCount]Info{
 	DeleteLate: {
 		ID: "O5.delete-late", On: OnStore, When: "a delete",
 		Real: true, Shortest: time.Second, Longest: time.Minute,
+	},
+	StoreAltered: {
+		ID: "O6.altered", On: OnStore, When: "a put of a data object, a manifest or a metadata snapshot", Real: true,
 	},
 	BodyTruncated: {ID: "O6.truncated", On: OnStore, When: "a get of some bytes", Real: true},
 	BodyFlipped:   {ID: "O6.flipped", On: OnStore, When: "a get of some bytes", Real: true},

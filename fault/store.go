@@ -132,8 +132,12 @@ func (s *store) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) e
 	if _, ok := s.struck(StoreConflict, op, key); ok {
 		return injected(op, key, StoreConflict, ErrConflict)
 	}
+	body, err := s.altered(sc, key, body)
+	if err != nil {
+		return err
+	}
 	_, again := s.struck(StoreOwnExists, op, key)
-	err := s.change(sc, op, key, body, func(sc *host.Scope, body objectstore.Body) error {
+	err = s.change(sc, op, key, body, func(sc *host.Scope, body objectstore.Body) error {
 		return s.Store.PutIfAbsent(sc, key, body)
 	})
 	if err == nil && again {

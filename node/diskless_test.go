@@ -64,6 +64,7 @@ func TestAServerBecomesDisklessWithItsDirectory(t *testing.T) {
 	forEachStorageMode(t, func(t *testing.T, r *rig) {
 		r.appendValues("a")
 		r.m.Kill()
+		r.elapse(time.Second) // its last requests land
 		r.change = diskless
 		r.copyData("empty").requireRefused(node.ErrDiskless, 1)
 		require.NoError(t, r.boot())

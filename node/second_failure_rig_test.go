@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -237,8 +238,14 @@ func (x *takeover) drain() takeoverTimes {
 func (x *takeover) measure(finished func() bool) (took takeoverTimes) {
 	began := x.w.Now()
 	x.await("the partition has another leader", func() bool {
-		owner := x.owner(x.other, 1)
-		return owner != nil && owner != x.lost
+		// Any survivor may tell. One that is asking the lost controller at this moment learns of it up to a second later.
+		i := slices.IndexFunc(x.list, func(p *peer) bool {
+			return p != x.lost && x.owner(p, 1) != nil && x.owner(p, 1) != x.lost
+		})
+		if i >= 0 {
+			x.other = x.list[i]
+		}
+		return i >= 0
 	})
 	x.append("afterwards")
 	took.served = x.w.Now().Sub(began)

@@ -74,6 +74,7 @@ func TestARecovererThatCannotUploadIsReplacedInSeconds(t *testing.T) {
 				}
 			})
 			x.kill(x.lost)
+			x.decide = func(q request) mishap { return refusedRequest.onlyIf(isUpload(q)) } // until the recoverer is known
 			var first metadata.WAL
 			x.await("the WAL has a recoverer", func() bool {
 				first, _ = x.lostWAL()

@@ -150,6 +150,7 @@ func TestWrongBucketIsRefusedAndLosesNothing(t *testing.T) {
 	forEachStorageMode(t, func(t *testing.T, r *rig) {
 		r.appendValues("a", "b")
 		r.m.Kill()
+		r.elapse(time.Second) // its last requests land
 		right := replaceBucket(r.w, nil)
 		r.requireRefused(node.ErrWrongStore, 2)
 		replaceBucket(r.w, right)

@@ -8,6 +8,14 @@ func IsBulk(body Body) bool {
 	return ok && b.Bulk()
 }
 
+// IsReplacement reports whether body has a method `Replaces() bool` that returns true. Such a body holds records whose
+// older copy will be deleted soon after, and its writer can wait for that. A store of limited size refuses it rather
+// than give it the room of bulk bodies.
+func IsReplacement(body Body) bool {
+	b, ok := bodyAs[interface{ Replaces() bool }](body)
+	return ok && b.Replaces()
+}
+
 // bodyAs finds the first T among body and the bodies it wraps.
 func bodyAs[T any](body Body) (T, bool) {
 	found, ok := body.(T)

@@ -61,6 +61,10 @@ func probeKey(sc *host.Scope, s *retrying, key string, content []byte) error {
 	if err := probeWritten(sc, s, key, content); err != nil {
 		return err
 	}
+	if err := probeSecond(sc, s, key, content); err != nil {
+		_ = s.Delete(sc, key) // a leftover is harmless
+		return err
+	}
 	return probeDelete(sc, s, key)
 }
 

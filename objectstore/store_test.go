@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -196,6 +197,15 @@ func TestAPrefixMustBeAKey(t *testing.T) {
 type broken struct {
 	objectstore.Store
 	unconditional, shifted, unlisted bool
+	framed, unsorted                 bool
+}
+
+// Put keeps the framing of a body whose checksum cannot be sent first.
+func (s broken) Put(sc *host.Scope, key string, body objectstore.Body) error {
+	if _, known := objectstore.KnownCRC32C(body); s.framed && !known {
+		body = objectstore.BytesBody(make([]byte, body.Size()+10))
+	}
+	return s.Store.Put(sc, key, body)
 }
 
 func (s broken) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
@@ -216,7 +226,11 @@ func (s broken) List(sc *host.Scope, prefix, after string, limit int) ([]objects
 	if s.unlisted {
 		return nil, nil
 	}
-	return s.Store.List(sc, prefix, after, limit)
+	page, err := s.Store.List(sc, prefix, after, limit)
+	if s.unsorted {
+		slices.Reverse(page)
+	}
+	return page, err
 }
 
 func TestTheProbeRefusesABrokenStore(t *testing.T) {
@@ -227,6 +241,8 @@ func TestTheProbeRefusesABrokenStore(t *testing.T) {
 		{broken{unconditional: true}, "ignores conditional writes"},
 		{broken{shifted: true}, "differs from what was written"},
 		{broken{unlisted: true}, "is not listed"},
+		{broken{framed: true}, "keeps objects unchanged"},
+		{broken{unsorted: true}, "lists in key order"},
 	} {
 		w := sim.New(sim.Config{Seed: 1})
 		require.NoError(t, w.Do(w.Machine("a"), func(h host.Host, sc *host.Scope) error {

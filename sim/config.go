@@ -136,6 +136,9 @@ type StoreConfig struct {
 	// ForgetDeleted drops every trace of a deleted object, which a world with millions of them has no time or memory to
 	// keep. Stale listings and ghost reads then never show one.
 	ForgetDeleted bool
+	// IgnoresChecksums makes the store one that does not verify the checksums of requests, so that every upload is read
+	// back.
+	IgnoresChecksums bool `json:",omitempty"`
 }
 
 func (c Config) withDefaults() Config {

@@ -61,6 +61,7 @@ type Faults struct {
 	DeleteLate        Rate // O5.delete-late
 	StoreTruncated    Rate // O6.truncated: a get fails after filling a part of dst
 	BodyFlipped       Rate // O6.flipped
+	StoreAltered      Rate // O6.altered
 	WrongRange        Rate // O6.wrong-range
 	Expired           Rate // O6.expired
 	SkewRefused       Rate // O6.clock-skew
@@ -138,11 +139,12 @@ var fields = [...]struct {
 	{fault.Wipe, func(f *Faults) *Rate { return &f.Wipe }},
 	{fault.SwapVolumes, func(f *Faults) *Rate { return &f.SwapVolumes }},
 	{fault.Usurp, func(f *Faults) *Rate { return &f.Usurp }},
+	{fault.StoreAltered, func(f *Faults) *Rate { return &f.StoreAltered }},
 	{fault.Buggify, func(f *Faults) *Rate { return &f.Buggify }},
 }
 
 // kindCount is the size of the catalogue.
-const kindCount = int(fault.CallLate) + 1
+const kindCount = int(fault.StoreAltered) + 1
 
 // rates are Faults by kind.
 type rates [kindCount]Rate

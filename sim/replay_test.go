@@ -27,7 +27,7 @@ func everything(rate sim.Rate) sim.Faults {
 		&f.LostWrites,
 		&f.TornSector, &f.Wipe, &f.SwapVolumes, &f.FileMissing, &f.Truncate, &f.StaleChunk, &f.HalfOpen, &f.Usurp,
 		&f.PartLost, &f.PartUnknown, &f.GhostGet, &f.PartialList, &f.WrongRange,
-		&f.BodyFlipped, &f.StaleList,
+		&f.BodyFlipped, &f.StaleList, &f.StoreAltered,
 	} {
 		*often = 300_000
 	}
@@ -134,7 +134,7 @@ func toilOnStore(s objectstore.Store, sc *host.Scope, r *rand.Rand) {
 	case 0:
 		s.Put(sc, key, objectstore.BytesBody(make([]byte, 1000+r.IntN(300_000))))
 	case 1:
-		s.PutIfAbsent(sc, key, objectstore.BytesBody(make([]byte, 1000)))
+		s.PutIfAbsent(sc, key, objectstore.BytesBody(append([]byte("weir.man"), make([]byte, 992)...)))
 	case 2:
 		s.GetRange(sc, key, 100, make([]byte, 500))
 	case 3:

@@ -30,7 +30,8 @@ type object struct {
 	size    int64     // bytes; of the last content if it was deleted
 	changed host.Time // when it came or went
 
-	erasures int // calls of EraseObject
+	erasures int  // calls of EraseObject
+	altered  bool // it holds other bytes than its put has sent
 
 	sums map[extent]uint64 // checksums of what was read of bytes
 }
@@ -86,6 +87,7 @@ func (w *World) put(key string, bytes []byte) {
 	}
 	o.fill(bytes)
 	o.there, o.size = true, int64(len(bytes))
+	o.altered = false
 	s.counts.Puts++
 	s.counts.BytesPut += uint64(len(bytes))
 	w.note(KindStore, hashString(key), uint64(OpStorePut), checksum(bytes))
@@ -144,6 +146,12 @@ func (w *World) Object(key string) ([]byte, bool) {
 		return o.bytes, true
 	}
 	return nil, false
+}
+
+// IsAltered reports whether the object at key is one that fault.StoreAltered has struck.
+func IsAltered(w *World, key string) bool {
+	o := w.object(key)
+	return o != nil && o.altered
 }
 
 // Objects returns all keys in order.

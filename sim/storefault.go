@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -91,6 +92,27 @@ func (r *request) sendParts(travel, back host.Time) {
 		w.After(back, func() { r.answer(fmt.Errorf("%w: connection reset at the completion", ErrNoAnswer)) })
 	}
 	w.After(max(1, travel/host.Time(count)), next)
+}
+
+// create carries out a put-if-absent that has sent body as bytes. Even a store that verifies the checksum may then keep
+// more or fewer bytes. Bytes that are changed in place have passed a server that did not verify.
+func (r *request) create(body objectstore.Body, bytes []byte) {
+	w := r.inc.w
+	var step *fault.Step
+	if fault.IsCopy(bytes) {
+		step = r.hit(fault.StoreAltered)
+	}
+	kept := bytes
+	if step != nil {
+		kept = fault.Altered(*step, bytes)
+	}
+	if !w.cfg.Store.IgnoresChecksums && (step == nil || len(kept) != len(bytes)) {
+		confirm.Verified(body)
+	}
+	w.put(r.key, kept)
+	if o := w.object(r.key); o != nil { // the observer of puts may have deleted it
+		o.altered = step != nil
+	}
 }
 
 // content returns what a get or head sees at its key; it may be the ghost of what was deleted a moment ago.

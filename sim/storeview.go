@@ -200,7 +200,7 @@ func (s *storeView) PutIfAbsent(sc *host.Scope, key string, body objectstore.Bod
 			w.store.counts.Conflicts++
 			return objectstore.ErrExists
 		}
-		w.put(key, bytes)
+		r.create(body, bytes)
 		return nil
 	}
 	return s.do(sc, r)

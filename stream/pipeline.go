@@ -9,7 +9,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/internal/store/confirm"
 )
 
 // This file uploads the WAL's entries. A plan is the content of one new object: some entries and checkpoints of many
@@ -203,10 +203,7 @@ func (u *pipeline) start(sc *host.Scope, p *plan) {
 	e.mu.Unlock()
 	e.h.Go(sc, "stream.put", func(sc *host.Scope) {
 		defer cancel()
-		err := objectstore.PutOnce(sc, e.store, p.key, p.body)
-		if _, foreign := errors.AsType[*objectstore.ConflictError](err); foreign {
-			err = e.fatal(clonedError{err})
-		}
+		err := e.putConfirmed(sc, p)
 		if err == nil && host.Buggify(e.h, "stream.put.again") {
 			err = errUnheard
 		}
@@ -254,13 +251,14 @@ func (u *pipeline) finish(p *plan, err error, slow bool) {
 	u.changed.Broadcast()
 }
 
-// obsolete reports whether a plan whose PUT failed must be replaced instead of retried: its bytes cannot be read, or
-// the store is full and the plan holds records of a deleted stream.
+// obsolete reports whether a plan whose PUT failed must be replaced instead of retried: its bytes cannot be read, the
+// store has altered its object, or the store is full and the plan holds records of a deleted stream.
 func (u *pipeline) obsolete(p *plan) bool {
 	u.e.mu.Lock()
 	defer u.e.mu.Unlock()
 	err := p.body.err
 	return lost(err) || errors.Is(err, errMoved) || errors.Is(err, host.ErrIO) ||
+		errors.Is(p.err, confirm.ErrAltered) ||
 		errors.Is(p.err, host.ErrNoSpace) && slices.ContainsFunc(p.parts, func(pt part) bool { return pt.r.st.gone })
 }
 
@@ -275,11 +273,13 @@ func (u *pipeline) abandon(sc *host.Scope) error {
 	// Empty the queue first, whatever the outcome below: a key that may have been given up must never be committed.
 	u.setQueue(nil)
 	u.e.trim()
+	// A full store cannot wait for the collector's next sweep, and one that keeps altering objects would fill up.
+	urgent := errors.Is(plans[0].err, host.ErrNoSpace) || errors.Is(plans[0].err, confirm.ErrAltered)
 	var errs error
 	for _, p := range plans {
 		err := u.e.cat.GiveUp(sc, p.seq)
-		if err == nil && p.put && errors.Is(plans[0].err, host.ErrNoSpace) {
-			err = u.e.store.Delete(sc, p.key) // a full store cannot wait for the collector's next sweep
+		if err == nil && p.put && urgent {
+			err = u.e.store.Delete(sc, p.key)
 		}
 		if err != nil {
 			errs = errors.Join(errs, fmt.Errorf("stream: abandon object %s: %w", p.key, err))

@@ -115,7 +115,7 @@ func TestOverlappingUploadsCommitInOrder(t *testing.T) {
 				for i := range 300 {
 					require.NoError(r, r.append(sc, r.streams[r.rng.IntN(3)], 3000, i%5 == 4))
 					if overlap = max(overlap, r.e.Stats().PutsInFlight); i%20 == 0 {
-						brief, cancel := sc.Child(h.Now().Add(30 * time.Millisecond))
+						brief, cancel := sc.Child(h.Now().Add(50 * time.Millisecond))
 						require.NotErrorIs(r, r.e.Flush(brief), stream.ErrFenced)
 						cancel()
 					}

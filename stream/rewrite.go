@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/stream/internal/rangeget"
 )
@@ -34,6 +35,8 @@ type Rewriter struct {
 	NextKey func() (seq uint64, key string)
 	// ObjectBytes is the target size of an output, and bounds the memory for building it. A run is never split.
 	ObjectBytes int64
+	// Replacement marks the outputs for objectstore.IsReplacement.
+	Replacement bool
 
 	source *objectCache // used for its verified GETs only
 }
@@ -136,7 +139,7 @@ func spanBytes(first, last block) int64 { return last.limit() - first.position }
 
 // repacked returns how many of the run's leading blocks are loaded into memory and repacked. The first block always is,
 // because it may hold entries below the run's start. All blocks are if the run is small, or if its last block reaches
-// past the run's end, as happens when the following offsets were merged into another object.
+// past the run's end, as happens when a merge or a compaction has put the following offsets elsewhere.
 func (s sourceRun) repacked() int {
 	if s.size() > repackBytes && s.blocks[len(s.blocks)-1].end == s.End {
 		return 1
@@ -269,14 +272,14 @@ func (w *Rewriter) writeObject(sc *host.Scope, sources []sourceRun) (Rewritten, 
 	return w.put(sc, body, len(sources))
 }
 
-// put stores body under a new key.
+// put stores body under a new key, and reads it back (rule 119).
 func (w *Rewriter) put(sc *host.Scope, body *rewrittenBody, runs int) (Rewritten, error) {
 	seq, key := w.NextKey()
 	if err := body.finish(seq); err != nil {
 		return Rewritten{}, fmt.Errorf("stream: lay out object %s: %w", key, err)
 	}
-	if err := objectstore.PutOnce(sc, w.Store, key, body); err != nil {
+	if err := confirm.Put(sc, w.Host.Log(), w.Store, key, body); err != nil {
 		return Rewritten{}, fmt.Errorf("stream: put object %s: %w", key, err)
 	}
-	return Rewritten{Seq: seq, Size: body.size, CRC: body.crc.Load(), Runs: runs}, nil
+	return Rewritten{Seq: seq, Size: body.size, CRC: body.crc, Runs: runs}, nil
 }

@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
-	"sync/atomic"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/objectstore"
@@ -21,7 +20,7 @@ type rewrittenBody struct {
 	segments []bodySegment
 	index    []block
 	size     int64
-	crc      atomic.Uint32 // of all bytes; set by a reader that has produced them
+	crc      uint32 // of all bytes
 
 	open      block  // the block that repacked entries are added to
 	openBytes []byte // its header and entries; nil if no block is open
@@ -93,6 +92,7 @@ func (b *rewrittenBody) addSegment(s bodySegment, blocks ...block) {
 		bl.position = b.size
 		b.index = append(b.index, bl)
 		b.size += int64(bl.size)
+		b.crc = crcAfterBlock(b.crc, bl.size)
 	}
 }
 
@@ -107,11 +107,18 @@ func (b *rewrittenBody) finish(seq uint64) error {
 		writer: b.w.Writer, seq: seq}.append(tail)
 	b.addSegment(bodySegment{bytes: tail})
 	b.size += int64(len(tail))
+	b.crc = crc32.Update(b.crc, castagnoli, tail)
 	return nil
 }
 
 // Size implements objectstore.Body.
 func (b *rewrittenBody) Size() int64 { return b.size }
+
+// CRC32C is for objectstore.KnownCRC32C.
+func (b *rewrittenBody) CRC32C() uint32 { return b.crc }
+
+// Replaces marks the body for objectstore.IsReplacement.
+func (b *rewrittenBody) Replaces() bool { return b.w.Replacement }
 
 // Open implements objectstore.Body.
 func (b *rewrittenBody) Open(sc *host.Scope) io.Reader {
@@ -123,7 +130,6 @@ type rewrittenReader struct {
 	sc       *host.Scope
 	segments []bodySegment // not started yet
 	current  []byte
-	crc      uint32
 }
 
 func (r *rewrittenReader) Read(p []byte) (n int, err error) {
@@ -151,9 +157,7 @@ func (r *rewrittenReader) advance() error {
 		}
 		s.bytes = slices.Concat(blocks...)
 	}
-	r.current, r.crc = s.bytes, crc32.Update(r.crc, castagnoli, s.bytes)
-	if r.segments = r.segments[1:]; len(r.segments) == 0 {
-		r.body.crc.Store(r.crc)
-	}
+	r.current = s.bytes
+	r.segments = r.segments[1:]
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -195,6 +196,9 @@ type Config struct {
 	MaxPendingBytes int64
 	// UseHeadroom lets uploads fill the store completely (see objectstore.IsBulk).
 	UseHeadroom bool
+	// ConfirmStore is the engine's store as it serves the reads that confirm an upload, which must not wait behind
+	// consumers' reads. If it is nil, they use the engine's store.
+	ConfirmStore objectstore.Store
 
 	MaxEntries      int   // most entries the index holds; appends wait; 1 Mi
 	IndexCacheBytes int64 // decoded object indexes; 32 MiB

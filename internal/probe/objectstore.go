@@ -8,5 +8,6 @@ var (
 	StoreLater       = define("objectstore.the store asked to come back later")
 	StoreGaveUp      = define("objectstore.a call gave up at its total")
 	StoreManyTries   = define("objectstore.a call needed five attempts")
+	StoreAltered     = define("objectstore.an object was not stored as it was sent")
 	StoreHung        = define("objectstore.an attempt ended at its own deadline")
 )

@@ -60,7 +60,7 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/reconcile": {level: 41, may: []string{"host", "internal/backoff"}},
 
 	"broker/internal/storage": {level: 43, may: []string{
-		"controller/api",
+		"controller/api", "internal/store/confirm",
 		"internal/custody", "internal/custody/storesurvey",
 		"broker/internal/reconcile",
 		"broker/batch", "broker/internal/session", "broker/internal/stats", "broker/internal/supervisor",

@@ -18,10 +18,11 @@ func withBrokerArrows(table map[string]arrow) map[string]arrow {
 
 // marks are the packages that any package above level 0 may import: they mark places in the code.
 // internal/backoff is listed too, as an extension of the host clock, and internal/observe/failing as one of its log.
-// internal/transfer extends its semaphore.
+// internal/transfer extends its semaphore, and internal/stamp its wall clock.
 var marks = []string{
 	"internal/transfer", "internal/callsite", "internal/callsite/commandsite", "internal/longtimer",
 	"internal/backoff", "internal/invariant", "internal/observe/failing", "internal/probe", "internal/window",
+	"internal/stamp",
 }
 
 // libraries says which packages may import a library in production. Nothing

@@ -47,6 +47,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/transfer": {level: 2, may: []string{"host"}},
 
 	"internal/longtimer": {level: 2, may: []string{"host"}},
+	"internal/stamp":     {level: 0},
 	"internal/window":    {level: 2, may: []string{"host"}},
 
 	"internal/callsite":             {level: 2, may: []string{"host"}},
@@ -62,11 +63,15 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/lifetime":         {level: 3, may: []string{"host", "internal/window"}},
 	"internal/store/storewatch": {level: 11, may: []string{"host", "objectstore"}},
 
-	"host/hosttest":         {level: 10, may: []string{"host", "internal/invariant"}},
-	"host/oshost":           {level: 10, may: []string{"host", "internal/dnscache", "internal/invariant"}},
-	"objectstore":           {level: 10, may: []string{"host", "internal/invariant"}},
-	"objectstore/filestore": {level: 11, may: []string{"host", "objectstore", "internal/invariant"}},
-	"objectstore/s3store":   {level: 12, may: []string{"host", "objectstore", "internal/store/storehttp"}},
+	"host/hosttest": {level: 10, may: []string{"host", "internal/invariant"}},
+	"host/oshost":   {level: 10, may: []string{"host", "internal/dnscache", "internal/invariant"}},
+	"objectstore":   {level: 10, may: []string{"host", "internal/invariant"}},
+	"objectstore/filestore": {level: 12, may: []string{
+		"host", "objectstore", "internal/invariant", "internal/store/confirm",
+	}},
+	"objectstore/s3store": {level: 12, may: []string{
+		"host", "objectstore", "internal/store/confirm", "internal/store/storehttp",
+	}},
 	"objectstore/storetest": {level: 11, may: []string{"host", "objectstore"}},
 	"metadata/metadatapb":   {level: 10},
 	"metadata":              {level: 11, may: []string{"host", "metadata/metadatapb", "internal/invariant"}},
@@ -77,7 +82,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/store/zonal": {level: 21, may: []string{
 		"host", "internal/backoff", "internal/fanout", "internal/invariant", "objectstore", "wal",
 	}},
-	"internal/store/hedge": {level: 11, may: []string{"host", "objectstore"}},
+	"internal/store/confirm": {level: 11, may: []string{"host", "objectstore"}},
+	"internal/store/hedge":   {level: 11, may: []string{"host", "objectstore"}},
 
 	"internal/custody": {level: 12, may: []string{"host", "internal/invariant", "metadata", "metadata/metadatapb"}},
 
@@ -87,7 +93,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/store/storehttp": {level: 11, may: []string{"host", "host/oshost", "objectstore"}},
 	// thanosstore links the cloud SDKs; its level keeps them out of everything below the programs.
 	"internal/store/thanosstore": {level: 69, may: []string{
-		"host", "internal/store/storefile", "internal/store/storehttp", "objectstore",
+		"host", "internal/store/confirm", "internal/store/storefile", "internal/store/storehttp", "objectstore",
 	}},
 
 	// rpc carries bytes between nodes; what they mean, its callers know.
@@ -138,7 +144,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	// stream knows nothing of Kafka and nothing of metadata: it asks its Catalog.
 	"stream": {level: 30, may: []string{
 		"host", "internal/fanout", "internal/invariant", "objectstore", "stream/internal/rangeget",
-		"stream/internal/readcache", "wal",
+		"stream/internal/readcache", "wal", "internal/store/confirm",
 	}},
 	"stream/internal/rangeget":  {level: 29, may: []string{"host", "objectstore"}},
 	"stream/internal/readcache": {level: 29, may: []string{"host"}},
@@ -175,7 +181,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 	"internal/store/merge": {level: 31, may: []string{
 		"host", "internal/fanout", "internal/store/manifest", "metadata", "metadata/metadatapb", "objectstore",
-		"stream",
+		"stream", "internal/store/confirm",
 	}},
 
 	"internal/store/scrub": {level: 32, may: []string{
@@ -195,10 +201,11 @@ var arrows = withBrokerArrows(map[string]arrow{
 	}},
 	"internal/store/bucket": {level: 31, may: []string{
 		"host", "internal/fanout", "internal/observe/health", "internal/store/zonal", "metadata", "metadata/metadatapb",
-		"objectstore", "wal", "wal/objectwal",
+		"objectstore", "wal", "wal/objectwal", "internal/store/confirm",
 	}},
 	"internal/store/journal": {level: 39, may: []string{
 		"controller/api", "host", "internal/fanout", "internal/store/bucket", "metadata", "objectstore",
+		"internal/store/confirm",
 	}},
 	"internal/custody/storesurvey": {level: 32, may: []string{
 		"host", "internal/custody", "internal/fanout", "internal/store/bucket", "metadata", "metadata/metadatapb", "rpc",
@@ -257,7 +264,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"node": {level: 59, below: true},
 
 	// The simulated machine stays small, so that every package's tests may use it.
-	"sim": {level: 59, may: []string{"host", "internal/dnscache", "objectstore", "fault"}},
+	"sim": {level: 59, may: []string{"host", "internal/dnscache", "internal/store/confirm", "objectstore", "fault"}},
 	"sim/internal/queueclient": {level: 59, may: []string{
 		"check", "host", "internal/httpwire", "internal/httpwire/simhttp", "internal/grpcwire/simgrpc", "internal/rocketmqpb",
 		"internal/amqpwire", "internal/harness/amqpconn", "internal/tenant", "sim/internal/faultlog",

@@ -33,12 +33,16 @@ func (s *Store) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
 
 // deleteKeys deletes the keys durably. Unless the volume is nearly full, the space of large objects is freed later.
 func (s *Store) deleteKeys(sc *host.Scope, keys []string) error {
+	freed := s.repayable(sc, keys)
 	retained := make([]string, len(keys))
 	_, paced := s.reclaim.spareSpace()
 	for i := 0; paced && i < len(keys) && sc.Err() == nil; i++ {
 		retained[i] = s.reclaim.retain(s.objectPath(keys[i]))
 	}
 	err := s.removeNames(sc, keys)
+	if err == nil {
+		s.room.repay(freed)
+	}
 	for i, temp := range retained {
 		if temp == "" {
 			continue

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -27,21 +28,22 @@ func (s *Store) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) e
 
 // put writes body to a temporary file and gives it key's name by means of name.
 func (s *Store) put(sc *host.Scope, op objectstore.Op, key string, body objectstore.Body,
-	name func(from, to string) error) error {
+	name func(from, to string) error) (err error) {
 	if err := s.begin(sc, key); err != nil {
 		return err
 	}
-	if objectstore.IsBulk(body) {
+	if objectstore.IsBulk(body) || objectstore.IsReplacement(body) {
 		if op == objectstore.OpPutIfAbsent && s.exists(s.objectPath(key)) { // a retry needs no space
 			return s.fail(op, key, cmp.Or(s.syncUp(s.objectPath(key)), objectstore.ErrExists))
 		}
-		if err := s.room.reserve(s.vol, body.Size()); err != nil {
-			return s.fail(op, key, err)
+		done, refused := s.admit(body)
+		if refused != nil {
+			return s.fail(op, key, refused)
 		}
-		defer s.room.release(body.Size())
+		defer func() { done(err) }()
 	}
 	temp := path.Join(s.temp, s.uniqueName())
-	err := s.writeTemp(sc, temp, body)
+	err = s.writeTemp(sc, temp, body)
 	if err == nil {
 		err = s.publish(sc, temp, key, name)
 	}
@@ -53,6 +55,7 @@ func (s *Store) put(sc *host.Scope, op objectstore.Op, key string, body objectst
 	if err != nil {
 		return s.fail(op, key, err)
 	}
+	confirm.Synced(body)
 	return nil
 }
 

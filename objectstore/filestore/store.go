@@ -36,6 +36,7 @@ var _ objectstore.Store = (*Store)(nil)
 func New(h host.Host, vol host.Volume, dir, label string) (*Store, error) {
 	s := &Store{h: h, vol: vol, name: "file store " + label, root: dir}
 	s.pool.init(h)
+	s.room.mu.Init(h)
 	s.reclaim.init(s)
 	s.names.Init(h, 1)
 	if err := s.openSession(); err != nil {

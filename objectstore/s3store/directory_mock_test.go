@@ -1,7 +1,6 @@
 package s3store_test
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"crypto/hmac"
@@ -18,7 +17,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -135,17 +133,14 @@ func (m *directoryMock) createSession(w http.ResponseWriter, r *http.Request) (s
 }
 
 func (m *directoryMock) put(w http.ResponseWriter, r *http.Request, key string, body []byte) (status int, code string) {
-	content, checksum := body, r.Header.Get("X-Amz-Checksum-Crc32c")
-	if strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING") {
-		content, checksum = decodeChunks(body)
-	}
+	checksum := r.Header.Get("X-Amz-Checksum-Crc32c")
 	switch {
-	case len(body) > 0 && checksum != crc32cOf(content):
+	case len(body) > 0 && checksum != crc32cOf(body):
 		return http.StatusBadRequest, "BadDigest"
 	case r.Header.Get("If-None-Match") == "*" && m.objects[key] != nil:
 		return http.StatusPreconditionFailed, "PreconditionFailed"
 	}
-	m.objects[key] = append([]byte{}, content...)
+	m.objects[key] = append([]byte{}, body...)
 	w.Header().Set("ETag", `"not-an-md5"`)
 	return 0, ""
 }
@@ -153,22 +148,6 @@ func (m *directoryMock) put(w http.ResponseWriter, r *http.Request, key string, 
 func crc32cOf(content []byte) string {
 	sum := crc32.Checksum(content, crc32.MakeTable(crc32.Castagnoli))
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, sum))
-}
-
-// decodeChunks reads an aws-chunked body with a checksum trailer.
-func decodeChunks(body []byte) (content []byte, checksum string) {
-	r := bufio.NewReader(bytes.NewReader(body))
-	for {
-		line, _ := r.ReadString('\n')
-		size, _ := strconv.ParseInt(strings.TrimSpace(line), 16, 32)
-		if size == 0 {
-			line, _ = r.ReadString('\n')
-			return content, strings.TrimPrefix(strings.TrimSpace(line), "x-amz-checksum-crc32c:")
-		}
-		chunk := make([]byte, size+2)
-		_, _ = io.ReadFull(r, chunk) // the checksum then fails
-		content = append(content, chunk[:size]...)
-	}
 }
 
 func (m *directoryMock) deleteBatch(w http.ResponseWriter, r *http.Request, body []byte) (status int, code string) {

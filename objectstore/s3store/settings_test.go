@@ -1,12 +1,14 @@
 package s3store
 
 import (
+	"bytes"
 	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -15,10 +17,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -87,14 +91,55 @@ func requests(t *testing.T, change func(*config)) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestABodyWithoutAKnownChecksumGetsATrailer(t *testing.T) {
-	trailer := make(chan string, 1)
+// Some servers store the framing of a chunked body as part of the object.
+func TestEveryUploadSendsAPlainBodyWithItsChecksumInAHeader(t *testing.T) {
+	type request struct{ checksum, trailer, encoding, body string }
+	got := make(chan request, 1)
 	s := openTLS(t, func(*config) {}, func(w http.ResponseWriter, r *http.Request) {
-		trailer <- r.Header.Get("X-Amz-Trailer")
+		body, _ := io.ReadAll(r.Body)
+		header := r.Header.Get
+		got <- request{header("X-Amz-Checksum-Crc32c"), header("X-Amz-Trailer"), header("Content-Encoding"), string(body)}
 		reject(http.StatusBadRequest, "Recorded")(w, r)
 	})
-	require.ErrorContains(t, s.Put(nil, "k", struct{ objectstore.Body }{hello}), "status 400")
-	require.Equal(t, "x-amz-checksum-crc32c", <-trailer)
+	known := objectstore.BytesBody([]byte("123456789"))
+	for _, body := range []objectstore.Body{known, struct{ objectstore.Body }{known}} {
+		require.ErrorContains(t, s.Put(nil, "k", body), "status 400")
+		require.Equal(t, request{checksum: "4waSgw==", body: "123456789"}, <-got)
+	}
+}
+
+// A server that repeats the request's checksum has not shown that it verifies any.
+func TestALargeUploadIsReadBackUnlessTheServerHasRejectedAChecksum(t *testing.T) {
+	content := make([]byte, 2<<20)
+	for name, c := range map[string]struct {
+		rejects, repeats bool
+		want             string
+	}{
+		"it verifies":            {true, true, http.MethodHead},
+		"it only repeats":        {false, true, http.MethodGet},
+		"a proxy drops a header": {true, false, http.MethodGet},
+	} {
+		reads := make(chan string, 2)
+		s := openTLS(t, func(*config) {}, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodPut {
+				reads <- r.Method
+				http.ServeContent(w, r, "", time.Unix(1e9, 0), bytes.NewReader(content))
+				return
+			}
+			if r.ContentLength < int64(len(content)) && c.rejects {
+				reject(http.StatusBadRequest, "BadDigest")(w, r)
+				return
+			}
+			_, _ = io.Copy(io.Discard, r.Body)
+			if c.repeats {
+				w.Header().Set("X-Amz-Checksum-Crc32c", r.Header.Get("X-Amz-Checksum-Crc32c"))
+			}
+		})
+		require.Equal(t, c.rejects, errors.Is(s.Put(nil, "k", hello), objectstore.ErrChecksum), name)
+		require.NoError(t, confirm.Upload(nil, slog.Default(), s, s, "k", objectstore.BytesBody(content)), name)
+		require.Equal(t, c.want, <-reads, name)
+		require.Empty(t, reads, "%s: a confirmation is one request", name)
+	}
 }
 
 func TestSettingsReachTheServer(t *testing.T) {

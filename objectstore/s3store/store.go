@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -33,6 +34,7 @@ type Store struct {
 
 	credentials *credentialCache
 	putOptions  *minio.PutObjectOptions
+	verifies    atomic.Bool // the server has rejected an upload for its checksum
 	listV1      bool
 	remedies    *remedies
 	sessions    *credentialCache // nil unless the bucket is a directory bucket
@@ -75,8 +77,6 @@ func open(cfg objectstore.S3Config, remedies *remedies) (*Store, error) {
 		Region:       cfg.Region,
 		BucketLookup: lookup,
 		MaxRetries:   1,
-		// Lets a put end with its checksum: see uploadOptions.
-		TrailingHeaders: putOptions.Checksum.IsSet(),
 	}
 	var core *minio.Core
 	var sessions *credentialCache
@@ -179,10 +179,26 @@ func (s *Store) getRange(ctx context.Context, key string, off, n int64, read fun
 	if err := checkRange(header.Get("Content-Range"), info.Size, off, int(n)); err != nil {
 		return err
 	}
-	if err := read(body); err != nil {
+	if err := read(rangeBody{body, header.Get("Content-Range"), info.Size}); err != nil {
 		return fmt.Errorf("read the response: %w", err)
 	}
 	return nil
+}
+
+// rangeBody is the body of a response that checkRange has accepted.
+type rangeBody struct {
+	io.Reader
+	contentRange string
+	length       int64
+}
+
+// ObjectSize returns the size of the whole object, which spares the confirmation of an upload a HEAD request.
+func (b rangeBody) ObjectSize() int64 {
+	var from, to, size int64
+	if _, err := fmt.Sscanf(b.contentRange, "bytes %d-%d/%d", &from, &to, &size); err != nil {
+		return b.length // without Content-Range, the response is the whole object
+	}
+	return size
 }
 
 // checkRange returns nil if an answer with that Content-Range and length is the n bytes at off. Without

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"os"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/internal/store/storehttp"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -72,7 +74,9 @@ func newEncryption(cfg objectstore.SSEConfig) (encrypt.ServerSide, error) {
 	return nil, fmt.Errorf("type %q is unknown", cfg.Type)
 }
 
-// upload sends body in one request. In Content-MD5 mode it reads the body twice instead of buffering it.
+// upload sends body in one request, with its checksum in a header. A checksum in a trailer would need chunked encoding,
+// whose framing some servers (rclone 1.73) store as part of the object. If the body does not know the checksum, upload
+// reads it twice instead of buffering it.
 func (s *Store) upload(
 	ctx context.Context, sc *host.Scope, op objectstore.Op, key string, body objectstore.Body,
 ) error {
@@ -81,30 +85,59 @@ func (s *Store) upload(
 	if op == objectstore.OpPutIfAbsent {
 		opts.SetMatchETagExcept("*")
 	}
-	var digest string
-	if !opts.Checksum.IsSet() {
+	var contentMD5 string
+	if opts.Checksum.IsSet() {
+		crc, err := crc32cOf(sc, body)
+		if err != nil {
+			return err
+		}
+		sendCRCInHeader(&opts, crc)
+	} else {
 		sum := md5.New()
 		if err := storehttp.Checksum(sc, body, sum); err != nil {
 			return err
 		}
-		digest = base64.StdEncoding.EncodeToString(sum.Sum(nil))
-	} else if crc, known := objectstore.KnownCRC32C(body); known {
-		sendCRCInHeader(&opts, crc)
+		contentMD5 = base64.StdEncoding.EncodeToString(sum.Sum(nil))
 	}
 	r, err := storehttp.OpenBody(sc, body)
 	if err != nil {
 		return err
 	}
-	if opts.Checksum.IsSet() { // in a trailer
-		_, err = s.core.Client.PutObject(ctx, s.bucket, key, r, body.Size(), opts)
-	} else {
-		_, err = s.core.PutObject(ctx, s.bucket, key, r, body.Size(), digest, "", opts)
+	info, err := s.core.PutObject(ctx, s.bucket, key, r, body.Size(), contentMD5, "", opts)
+	if err = r.Stop(err); err != nil {
+		return s.noteRejection(err)
 	}
-	return r.Stop(err)
+	// A response without the checksum may come from a proxy that has dropped it. Content-MD5 is never repeated.
+	repeated := info.ChecksumCRC32C == opts.UserMetadata[minio.ChecksumCRC32C.Key()] || contentMD5 != ""
+	if repeated && s.verifies.Load() && body.Size() > readBackBytes {
+		confirm.Verified(body)
+	}
+	return nil
 }
 
-// sendCRCInHeader makes an upload send a known CRC32C in a header instead of a trailer. A trailer needs chunked
-// encoding, which copies the body twice more.
+// readBackBytes is the size up to which an upload is read back from any server. That takes little longer than a HEAD.
+const readBackBytes = 1 << 20
+
+// noteRejection learns from the error of a PUT that the server verifies checksums. objectstore.Probe sends a wrong one.
+func (s *Store) noteRejection(err error) error {
+	switch minio.ToErrorResponse(err).Code {
+	case "BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch":
+		s.verifies.Store(true)
+		return fmt.Errorf("%w: %w", objectstore.ErrChecksum, err)
+	}
+	return err
+}
+
+func crc32cOf(sc *host.Scope, body objectstore.Body) (uint32, error) {
+	if crc, known := objectstore.KnownCRC32C(body); known {
+		return crc, nil
+	}
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	err := storehttp.Checksum(sc, body, sum)
+	return sum.Sum32(), err
+}
+
+// sendCRCInHeader makes an upload send its CRC32C in a header, and keeps minio-go from adding a trailer.
 func sendCRCInHeader(opts *minio.PutObjectOptions, crc uint32) {
 	if opts.UserMetadata == nil {
 		opts.UserMetadata = map[string]string{}

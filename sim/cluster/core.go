@@ -43,6 +43,7 @@ func DrawCore(seed uint64) workload.Settings {
 	s.DrawZonalStores(seed)
 	s.DrawRates(workload.Stream(seed, "rates", 0))
 	s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
+	s.DrawStoreContent(seed)
 	s.DrawCallFaults(seed)
 	s.DrawShortTimers(seed)
 	drawBrokerEvents(workload.Stream(seed, "core events", 0), s.Cluster)

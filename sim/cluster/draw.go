@@ -96,6 +96,7 @@ func drawCoreFaults(seed uint64, s *workload.Settings) {
 		s.DrawRates(rng)
 		s.Rates = slices.DeleteFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.Usurp })
 	}
+	s.DrawStoreContent(seed)
 }
 
 // Plain returns the settings of three nodes with both roles, one client of each kind, and nothing that goes wrong.

@@ -86,14 +86,17 @@ type bucketImage struct{ w *sim.World }
 func (i bucketImage) List() ([]fsck.Object, error) {
 	var list []fsck.Object
 	for _, key := range bucketKeys(i.w) {
-		b, _ := i.w.Object(key)
-		list = append(list, fsck.Object{Key: key, Size: int64(len(b))})
+		if b, err := i.Get(key); err == nil {
+			list = append(list, fsck.Object{Key: key, Size: int64(len(b))})
+		}
 	}
 	return list, nil
 }
 
+// Get takes an object that the store has altered for one that was never stored. So it is a finding if anything needs
+// it.
 func (i bucketImage) Get(key string) ([]byte, error) {
-	if b, ok := i.w.Object(key); ok {
+	if b, ok := i.w.Object(key); ok && !sim.IsAltered(i.w, key) {
 		return b, nil
 	}
 	return nil, fmt.Errorf("%w: %s", fsck.ErrMissing, key)

@@ -24,6 +24,7 @@ func Draw(seed uint64) Settings {
 	s.drawClients(rng)
 	s.drawLatencies(rng)
 	s.drawRates(rng)
+	s.DrawStoreContent(seed)
 	s.Nemesis = drawNemesis(stream(seed, "nemesis", 0), s.Duration)
 	s.Crash = CrashSettings{Count: rng.IntN(5), Recovery: rng.IntN(4), Loop: rng.IntN(8)}
 	more := stream(seed, "more settings", 0)

@@ -261,6 +261,7 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	cfg.NewShadow, cfg.Fatal = own.streams.NewShadow, own.sup.Fail
 	cfg.SparseCheckpoints, cfg.AdmitSplit = own.sparseCheckpoints, own.admitSplit
 	cfg.Uploaded = own.observer.uploaded
+	cfg.ConfirmStore = own.traffic.data // the limit on uploads bounds these reads too
 	own.deployment.readPeers(&cfg, w)
 	cfg.Writer = own.writerID()
 	return cfg

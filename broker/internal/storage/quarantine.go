@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
@@ -141,12 +142,13 @@ func (q *quarantine) hole(sc *host.Scope, h stream.Holed) error {
 
 // put stores o and has it recorded.
 func (q *quarantine) put(sc *host.Scope, o *quarantineObject) error {
-	if err := objectstore.PutOnce(sc, q.own.traffic.streams, o.key, o.body); err != nil {
+	if err := confirm.Put(sc, q.own.h.Log(), q.own.traffic.streams, o.key, o.body); err != nil {
 		// Corrupt blocks may read differently each time, so an object with our header is an earlier attempt of ours.
 		conflict, differs := errors.AsType[*objectstore.ConflictError](err)
 		if differs && conflict.Offset < quarantineHeader {
 			q.own.sup.Fail(err)
-		} else if differs || o.body.gone { // nobody waits for it any more, or for other bytes
+		} else if differs || o.body.gone || errors.Is(err, confirm.ErrAltered) {
+			// Nobody waits for it any more, or the key holds other bytes.
 			return errors.Join(err, q.giveUp(sc))
 		}
 		return fmt.Errorf("put object %s: %w", o.key, err)

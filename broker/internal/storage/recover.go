@@ -411,6 +411,7 @@ func (r *recovery) streamConfig(held *heldWAL) stream.Config {
 			rc.sup.Fail(err)
 		}
 	}
+	cfg.ConfirmStore = confirmProgress{cfg.ConfirmStore, r.progress}
 	cfg.IndexCacheBytes, cfg.BlockCacheBytes = recoveredCache, recoveredCache
 	if cfg.ColdBytes > 0 {
 		cfg.ColdBytes = rc.recoveredCold()

@@ -76,3 +76,37 @@ func (c *countedReader) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// confirmProgress reports the reads that confirm a recovery's uploads. On a slow link one takes as long as its PUT.
+type confirmProgress struct {
+	objectstore.Store
+	progress *progress
+}
+
+// StreamRange implements objectstore.RangeStreamer.
+func (s confirmProgress) StreamRange(sc *host.Scope, key string, off, n int64, read func(io.Reader) error) error {
+	var furthest int64 // a retry makes progress only beyond it
+	return objectstore.StreamRange(sc, s.Store, key, off, n, func(r io.Reader) error {
+		return read(&confirmReader{r: r, progress: s.progress, furthest: &furthest})
+	})
+}
+
+type confirmReader struct {
+	r        io.Reader
+	progress *progress
+	position int64
+	furthest *int64
+}
+
+func (c *confirmReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.position += int64(n)
+	if c.position > *c.furthest {
+		*c.furthest = c.position
+		c.progress.restart()
+	}
+	return n, err
+}
+
+// Unwrap lets the confirmation see what the response says about the object.
+func (c *confirmReader) Unwrap() io.Reader { return c.r }

@@ -15,6 +15,8 @@ const (
 	// patience is how long the tracker waits for the next report, beyond two periods. Work can end without a success, as
 	// when its partition moves away, and must not be reported for ever.
 	patience = 2 * time.Minute
+	// alarmTime is for how long a task counts as failing after an alarm. It outlasts the delay of an alert.
+	alarmTime = time.Hour
 	// logEvery spaces the log lines of one task, whatever its number of subjects.
 	logEvery = 5 * time.Minute
 	// subjectsMax bounds the memory of a task that fails for every partition. Any one subject suffices to report it.
@@ -88,6 +90,15 @@ func (t *Tracker) report(log *slog.Logger, task Task, err error) {
 				"for", lasted.Round(time.Second), "consequence", task.Consequence, "error", err)
 		}
 	}
+}
+
+// alarm gives a task a streak that has reached the threshold already.
+func (t *Tracker) alarm(task Task) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	lasting := streak{first: now.Add(-threshold), last: now, expires: now.Add(alarmTime)}
+	t.tasks[task.Name] = &taskState{streaks: []streak{lasting}}
 }
 
 // succeed ends a streak, and reports whether that ends a failure which the log has announced.

@@ -75,6 +75,16 @@ func TestOnlyLastingFailuresAreReported(t *testing.T) {
 	}
 }
 
+func TestAnAlarmShowsAtOnceAndForAnHour(t *testing.T) {
+	r := newRig()
+	StoreConfirmation.Alarm(slog.New(r), errDenied)
+	require.Contains(t, r.lines.String(), "access denied")
+	r.report(3599, Scrub, nil)
+	require.Equal(t, []Task{StoreConfirmation}, r.tracker.Failing())
+	r.report(3600, Scrub, nil)
+	require.Empty(t, r.tracker.Failing())
+}
+
 func TestManySubjectsTakeLittleMemoryAndFewLines(t *testing.T) {
 	r := newRig()
 	round := func(second int, err error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -44,6 +45,7 @@ type Publisher struct {
 	savedAt  host.Time
 	size     int64     // its bytes
 	covered  uint64    // up to this log index, nothing but its RecordBackup has changed the metadata
+	altered  uint64    // the index of the last snapshot that the store has altered
 	failures int       // of snapshots, in a row
 	marker   []byte    // as last written, without the time
 	markerAt host.Time // each marker write adds a Period; writes pause while it is over markerBurst periods ahead
@@ -169,7 +171,16 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 	var s *metadata.State
 	p.View.Read(func(live *metadata.State) { s = live.Clone() })
 	id := snapshotID(s)
+	if id.Index <= p.altered && s.Level() >= metadata.LevelStorage {
+		// The deletion of the altered snapshot could still land, so its key is not used again. This changes only the index.
+		_, err := p.record(sc, &metadatapb.RecordBackup{Index: s.Progress().Backup})
+		return err
+	}
 	size, putErr := p.Guard.putSnapshot(sc, s, p.timeout())
+	if errors.Is(putErr, confirm.ErrAltered) {
+		p.altered = id.Index
+		return putErr // it does not count as a failure, after which the store would be taken for full
+	}
 	// This request also tells a store that rejects writes from one that is unreachable.
 	err := p.Guard.within(sc, p.timeout(), func(sc *host.Scope) error { return p.Guard.checkSuperseded(sc, p.View) })
 	recorded := id.Index

@@ -9,14 +9,12 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
-const (
-	keptSnapshots = 2               // the older one serves if the newest is corrupt
-	putTimeout    = 5 * time.Second // of a snapshot, plus the time for its bytes
-)
+const putTimeout = 5 * time.Second // of a snapshot, plus the time for its bytes
 
 // Compare orders snapshots from oldest to newest.
 func (id SnapshotID) Compare(o SnapshotID) int {
@@ -73,14 +71,51 @@ func (b Bucket) Snapshot(sc *host.Scope, id SnapshotID) (*metadata.State, error)
 
 // putSnapshot stores s, which no other task may change, and returns its encoded size.
 func (b Bucket) putSnapshot(sc *host.Scope, s *metadata.State, timeout time.Duration) (int64, error) {
-	body := objectstore.BytesBody(s.Snapshot())
-	sc, cancel := sc.Child(b.Host.Now().Add(b.firstAttempt(body.Size()) + timeout + objectstore.Sending(body.Size())))
-	defer cancel()
-	err := b.Store.PutIfAbsent(sc, b.SnapshotKey(snapshotID(s)), body)
-	if errors.Is(err, objectstore.ErrExists) { // another controller stored the same state
-		err = nil
+	raw := s.Snapshot()
+	size := int64(len(raw))
+	key := b.SnapshotKey(snapshotID(s))
+	err := b.PutState(sc, key, raw, b.firstAttempt(size)+timeout+objectstore.Sending(size))
+	if errors.Is(err, confirm.ErrAltered) {
+		// A restore would pass over it, but warn. This request can land late, so the key must not be relied on again.
+		_ = b.within(sc, timeout, func(sc *host.Scope) error { return b.Store.Delete(sc, key) })
 	}
-	return body.Size(), err
+	return size, err
+}
+
+// PutState stores an encoded metadata state under a key that names this state, and reads it back, because older
+// snapshots and objects are deleted on its word (rule 119). Unless limit is 0, it bounds each of these steps.
+func (b Bucket) PutState(sc *host.Scope, key string, raw []byte, limit time.Duration) error {
+	step := func(do func(*host.Scope) error) error {
+		if limit == 0 {
+			return do(sc)
+		}
+		sc, cancel := sc.Child(b.Host.Now().Add(limit))
+		defer cancel()
+		return do(sc)
+	}
+	err := step(func(sc *host.Scope) error { return b.Store.PutIfAbsent(sc, key, objectstore.BytesBody(raw)) })
+	switch {
+	case errors.Is(err, objectstore.ErrExists): // a retry, or another controller has stored the same state
+		err = step(func(sc *host.Scope) error { return b.confirmState(sc, key) })
+	case err == nil:
+		err = step(func(sc *host.Scope) error { return confirm.Bytes(sc, b.Host.Log(), b.Store, key, raw) })
+	}
+	return err
+}
+
+// confirmState checks a snapshot by its own checksum. Another release may have encoded the same state differently.
+func (b Bucket) confirmState(sc *host.Scope, key string) error {
+	_, err := Read(sc, b, key, func(raw []byte) (*metadata.State, error) {
+		s, err := metadata.Restore(raw)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		return s, nil
+	})
+	if errors.Is(err, ErrCorrupt) {
+		return confirm.Altered(b.Host.Log(), b.Store, key, "an earlier attempt has left a corrupt snapshot")
+	}
+	return err
 }
 
 // prune deletes what the stored snapshot of s makes obsolete. The next call retries what fails.
@@ -90,7 +125,7 @@ func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
 	newest := snapshotID(s)
 	ids, stops, err := b.Snapshots(sc)
 	ids = slices.DeleteFunc(ids, func(id SnapshotID) bool { return id.Compare(newest) >= 0 })
-	for _, id := range ids[:max(0, len(ids)+1-keptSnapshots)] {
+	for _, id := range b.withoutFallback(sc, ids, s.Progress().Backup) {
 		err = cmp.Or(err, b.Store.Delete(sc, b.SnapshotKey(id)))
 	}
 	for _, epoch := range stops {
@@ -103,6 +138,18 @@ func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
 	if err != nil && !errors.Is(err, host.ErrCancelled) {
 		b.Host.Log().Warn("could not delete old metadata snapshots", "error", err)
 	}
+}
+
+// withoutFallback removes from the older snapshots the one that serves if the newest is corrupt. That is the last of
+// them, unless the store has altered it and its writer has died before it found out. The snapshot at index recorded
+// was confirmed, and needs no second look.
+func (b Bucket) withoutFallback(sc *host.Scope, older []SnapshotID, recorded uint64) []SnapshotID {
+	for i, id := range slices.Backward(older) {
+		if id.Index == recorded || i == 0 || !errors.Is(b.confirmState(sc, b.SnapshotKey(id)), confirm.ErrAltered) {
+			return slices.Delete(older, i, i+1)
+		}
+	}
+	return nil
 }
 
 // Save stores a snapshot and the marker of s unless the marker shows a newer state. It needs no quorum.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -15,6 +16,9 @@ const (
 	bytesPerRecord    = 512 << 10
 	segmentRecordsMin = 4
 )
+
+// overwriteTries is how often a snapshot that the store has altered is written again.
+const overwriteTries = 3
 
 // NewHead returns the head of a journal that does not exist yet.
 func NewHead(h host.Host, cluster, disk metadata.UUID, node int32, metadataSize int64) Head {
@@ -47,14 +51,23 @@ func Replace(sc *host.Scope, b bucket.Bucket, head Head, state *metadata.State) 
 	if err := putSnapshot(sc, b, head, 0, state); err != nil {
 		return err
 	}
-	return b.Store.Put(sc, headKey, objectstore.BytesBody(head.encode()))
+	return putConfirmed(sc, b, headKey, head.encode()) // the data directory is only a cache from now on
 }
 
-// putSnapshot stores the state after all records below sequence.
+// putSnapshot stores the state after all records below sequence. It overwrites a snapshot that the store has altered,
+// because the first snapshot of a journal cannot move to another key.
 func putSnapshot(sc *host.Scope, b bucket.Bucket, head Head, sequence uint64, state *metadata.State) error {
-	err := b.Store.PutIfAbsent(sc, head.key(snapshotsDir, sequence), objectstore.BytesBody(state.Snapshot()))
-	if errors.Is(err, objectstore.ErrExists) { // a retry, or another writer's copy of the same state
-		return nil
+	key, raw := head.key(snapshotsDir, sequence), state.Snapshot()
+	err := b.PutState(sc, key, raw, 0)
+	for try := 0; try < overwriteTries && errors.Is(err, confirm.ErrAltered); try++ {
+		err = putConfirmed(sc, b, key, raw)
 	}
 	return err
+}
+
+func putConfirmed(sc *host.Scope, b bucket.Bucket, key string, raw []byte) error {
+	if err := b.Store.Put(sc, key, objectstore.BytesBody(raw)); err != nil {
+		return err
+	}
+	return confirm.Bytes(sc, b.Host.Log(), b.Store, key, raw)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/thanos-io/objstore"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/internal/store/storehttp"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -130,7 +131,12 @@ func (s *Store) put(
 			return err
 		}
 		opts = append(opts, objstore.WithContentType("application/octet-stream"))
-		return r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, checksum}, opts...))
+		if err := r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, checksum}, opts...)); err != nil {
+			return err
+		}
+		// GCS and Azure verify the request's checksum. OSS responds with its own, which the SDK compares.
+		confirm.Verified(body)
+		return nil
 	})
 }
 

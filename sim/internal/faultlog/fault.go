@@ -107,7 +107,7 @@ func KindOf(k fault.Kind) Kind {
 	case fault.PacketRepeat:
 		return Repeat
 	case fault.StaleList, fault.PartialList, fault.GhostGet, fault.BodyFlipped, fault.WrongRange, fault.DeleteLost,
-		fault.DeleteLate:
+		fault.DeleteLate, fault.StoreAltered:
 		return StoreLie
 	case fault.ClockSkew, fault.ClockStep, fault.ClockStrobe:
 		return WallClock

@@ -47,7 +47,8 @@ var (
 	notices    = faultClass{"notices", []string{noticeFault}}
 	reclaims   = faultClass{"reclaims", []string{reclaimFault}}
 	provider   = faultClass{"fleet API", []string{providerFault}}
-	corruption = faultClass{"corruption", []string{"D3.", "D4.", "D5.", "P2.", "O6.flipped", "O6.wrong-range"}}
+	corruption = faultClass{"corruption", []string{"D3.", "D4.", "D5.", "P2.", "O6.flipped", "O6.wrong-range",
+		"O6.altered"}}
 )
 
 var claims = slices.Concat(logClaims, featureClaims)
