@@ -2,7 +2,6 @@ package fsck
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/weirmq/weir/metadata"
 )
@@ -100,10 +99,8 @@ func (f *forest) appendLeaves(list []metadata.Coverage, st *metadata.Stream, x m
 		if y.Start < y.End && y.Start < x.End && y.End > max(x.Start, st.LogStart) {
 			y.Start = max(y.Start, x.Start)                      // compaction may have replaced its beginning
 			y.MaxTimestamp = min(y.MaxTimestamp, x.MaxTimestamp) // a lookup by time relies on every level's bound
-			// If a lost object has left a hole right after x, the manifest may still list the lost offsets.
-			if slices.ContainsFunc(st.Holes, func(h metadata.Hole) bool { return h.OfObject() && h.From == x.End }) {
-				y.End = min(y.End, x.End)
-			}
+			// The manifest may still list the offsets after x, which a compaction has replaced or a lost object has taken.
+			y.End = min(y.End, x.End)
 			list = f.appendLeaves(list, st, y)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// compactStreams replaces a prefix of each stream by compacted runs (rule 52). It skips the streams whose compaction is
+// compactStreams replaces parts of each stream by compacted runs (rule 52). It skips the streams whose compaction is
 // out of date, and the result does not say which: the proposer reads the outcome from the state.
 func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadatapb.Result {
 	b := s.live(c.GetBroker(), c.GetEpoch())
@@ -17,7 +17,9 @@ func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadata
 	if !wellFormedCompaction(c) {
 		return invalid("malformed CompactStreams command")
 	}
-	if !slices.ContainsFunc(c.GetOutputs(), func(p *metadatapb.MergedObject) bool { return !b.spent.has(p.GetSeq()) }) {
+	unspent := func(p *metadatapb.MergedObject) bool { return !b.spent.has(p.GetSeq()) }
+	// Steps that remove nothing have no output. The versions of their streams keep a retry from being applied.
+	if len(c.GetOutputs()) > 0 && !slices.ContainsFunc(c.GetOutputs(), unspent) {
 		return &metadatapb.Result{} // a retry
 	}
 	for _, p := range c.GetOutputs() {
@@ -32,7 +34,11 @@ func (s *State) compactStreams(c *metadatapb.CompactStreams, ms int64) *metadata
 		s.addObject(id, &object{size: p.GetSize(), crc: p.GetCrc(), payload: p.GetPayload(), order: s.index})
 	}
 	for _, e := range c.GetStreams() {
-		if st := s.streams.get(e.GetStream()); st != nil && s.mayCompact(st, e) {
+		switch st := s.streams.get(e.GetStream()); {
+		case st == nil || !s.mayCompact(st, e):
+		case isStep(e):
+			s.replaceRanges(st, e, outputs, ms)
+		default:
 			s.replacePrefix(st, e, outputs, ms)
 		}
 	}
@@ -54,7 +60,7 @@ func wellFormedCompaction(c *metadatapb.CompactStreams) bool {
 			}
 			end = run.GetEnd()
 		}
-		if end == 0 || e.GetCleaned() > end {
+		if isStep(e) && !wellFormedStep(e) || !isStep(e) && (end == 0 || e.GetCleaned() > end) {
 			return false
 		}
 	}
@@ -80,10 +86,16 @@ func (s *State) mayCompact(st *stream, e *metadatapb.CompactedStream) bool {
 	t, last, runs := s.topics[st.topic], st.last(), st.liveRuns(e)
 	if t.deleting || t.configVersion != e.GetConfigVersion() || last.epoch != e.GetLeaderEpoch() ||
 		!s.wals[last.wal].owns(last) || st.compaction.Version != e.GetVersion() ||
-		e.GetCleaned() < st.compaction.Cleaned || len(runs) == 0 {
+		e.GetCleaned() < st.compaction.Cleaned {
 		return false
 	}
 	if version := e.GetSettingsVersion(); version != 0 && version != s.SettingsVersion() {
+		return false
+	}
+	if isStep(e) {
+		return s.fitsStep(st, e)
+	}
+	if len(runs) == 0 {
 		return false
 	}
 	to := runs[len(runs)-1].GetEnd()
@@ -103,7 +115,14 @@ func (s *State) mayCompact(st *stream, e *metadatapb.CompactedStream) bool {
 	return len(runs) == 0
 }
 
-// replacePrefix carries out a compaction that mayCompact has allowed.
+func compactedRef(run *metadatapb.CompactedRun, outputs []ObjectID) ref {
+	return ref{
+		start: run.GetStart(), end: run.GetEnd(), maxTimestamp: run.GetMaxTimestamp(),
+		object: outputs[run.GetOutput()], bytes: run.GetBytes(), epoch: run.GetLeaderEpoch(),
+	}
+}
+
+// replacePrefix carries out a compaction without steps that mayCompact has allowed.
 func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs []ObjectID, ms int64) {
 	runs := st.liveRuns(e)
 	// unaccounted is the bytes that the compaction read, less those of the references dropped so far.
@@ -112,10 +131,7 @@ func (s *State) replacePrefix(st *stream, e *metadatapb.CompactedStream, outputs
 	for _, r := range st.ranges {
 		var refs []ref // a Clone may share the old slice
 		for ; len(runs) > 0 && st.containing(runs[0].GetLeaderEpoch()) == r; runs = runs[1:] {
-			x := ref{
-				start: runs[0].GetStart(), end: runs[0].GetEnd(), maxTimestamp: runs[0].GetMaxTimestamp(),
-				object: outputs[runs[0].GetOutput()], bytes: runs[0].GetBytes(), epoch: runs[0].GetLeaderEpoch(),
-			}
+			x := compactedRef(runs[0], outputs)
 			s.objects[x.object].addReference(st.id)
 			refs, next.CleanBytes = append(refs, x), next.CleanBytes+x.bytes
 		}

@@ -112,6 +112,7 @@ func (s *State) swapObjects(c *metadatapb.ReplaceObjects, ms int64) {
 		// The input has data of a deleted topic that the merge did not remove, so the outputs still need a purge.
 		if o.purgeIndex > c.GetPurgedIndex() {
 			base.purgeIndex = s.index
+			base.replaced = base.replaced || o.replaced && s.level >= LevelBoundedWork
 		}
 		for _, x := range o.live {
 			affected[x.stream] = true

@@ -10,7 +10,7 @@ import (
 type Compaction struct {
 	Version    uint64 // how often the stream was compacted
 	Cleaned    int64  // no record below this offset supersedes another
-	CleanBytes uint64 // bytes in the references that the last compaction wrote and no trim has dropped
+	CleanBytes uint64 // bytes in the references below Cleaned
 	// Marks cover the tombstones below Cleaned that await removal, by offset. The slice is shared: do not change it.
 	Marks []TombstoneMark
 }

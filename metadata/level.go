@@ -1,6 +1,10 @@
 package metadata
 
-import "github.com/weirmq/weir/metadata/metadatapb"
+import (
+	"slices"
+
+	"github.com/weirmq/weir/metadata/metadatapb"
+)
 
 // Level is a cluster feature level: the newest metadata format that nodes may write. It gates every other stored
 // format too, so that a cluster can be rolled back until its level is raised.
@@ -23,8 +27,10 @@ const (
 	LevelDelivery Level = 7
 	// LevelSafeguards adds the formats that follow version 0.4.0. docs/reference/feature-levels.md lists them.
 	LevelSafeguards Level = 8
+	// LevelBoundedWork adds the formats that follow version 0.6.0, such as log compaction in steps.
+	LevelBoundedWork Level = 9
 	// LevelNewest is the highest level that this build supports. It rises with new releases.
-	LevelNewest = LevelSafeguards
+	LevelNewest = LevelBoundedWork
 )
 
 // Level returns the cluster's feature level.
@@ -32,6 +38,9 @@ func (s *State) Level() Level { return s.level }
 
 // levelOf returns the lowest level that can express cmd.
 func levelOf(cmd *metadatapb.Command) Level {
+	if slices.ContainsFunc(cmd.GetCompactStreams().GetStreams(), isStep) {
+		return LevelBoundedWork
+	}
 	if cmd.GetRegister().GetNextEpoch() != 0 || concernsImport(cmd) || concernsDormancy(cmd) {
 		return LevelSafeguards
 	}

@@ -192,6 +192,7 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 	}
 	for _, r := range st.ranges {
 		b.fillHoles(st, r)
+		b.sortEpochs(r)
 	}
 	// Offsets jump if records may have been acknowledged beyond the known end, or if some were seen there.
 	if from := st.nextStart(); !complete && !whole || highest > from {

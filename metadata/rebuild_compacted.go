@@ -60,3 +60,13 @@ func (b *rebuild) attachCompacted(st *stream, p Piece) {
 	r.refs = refs
 	b.attach(st, p)
 }
+
+// sortEpochs raises the leader epoch of each reference to a manifest to that of the reference before it. The later part
+// of a manifest that a compaction has cut names the epoch of the manifest's first record, and merges sort by epoch.
+func (b *rebuild) sortEpochs(r *rng) {
+	for i := 1; i < len(r.refs); i++ {
+		if x := &r.refs[i]; b.objects[x.object].manifest {
+			x.epoch = max(x.epoch, r.refs[i-1].epoch)
+		}
+	}
+}

@@ -18,7 +18,9 @@ type Root struct {
 	Tier     uint32 // 0 for an upload; merging a tier produces the next one
 	Measured bool   // its extents have byte counts; only then can it be replaced
 	Payload  uint64 // bytes of records and checkpoints that were live when it was written
-	Purge    bool   // it holds data of a deleted topic
+	Purge    bool   // it holds data of a deleted topic, or much that a compaction has replaced
+	// Compacted says that a compaction has replaced some of its records.
+	Compacted bool
 }
 
 // Extent is a run of a stream's offsets in an object or, if Start equals End, a checkpoint at that offset.
@@ -100,7 +102,7 @@ func (s *State) AppendExtents(dst []Extent, streamID uint64) (extents []Extent, 
 func (o *object) root(id ObjectID) Root {
 	return Root{
 		ID: id, Size: o.size, CRC: o.crc, Manifest: o.manifest, Streams: len(o.live), Tier: o.tier,
-		Measured: o.order > 0, Payload: o.payload, Purge: o.purgeIndex > 0,
+		Measured: o.order > 0, Payload: o.payload, Purge: o.purgeIndex > 0, Compacted: o.replaced,
 	}
 }
 

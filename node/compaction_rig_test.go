@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -91,10 +92,15 @@ type tableRig struct {
 	keys     int
 }
 
-func newTableRig(t *testing.T, seed uint64, nodes int, objectWAL bool, merge broker.Merge) *tableRig {
+func newTableRig(
+	t *testing.T, seed uint64, nodes int, objectWAL bool, merge broker.Merge, changes ...func(*node.Config),
+) *tableRig {
 	r := &tableRig{crowd: newCrowd(t, seed, nodes), rng: rand.New(rand.NewPCG(seed, 1)), keys: 20}
 	for _, p := range r.list {
 		p.cfg.ObjectWAL, p.cfg.Merge = objectWAL, merge
+		for _, change := range changes {
+			change(&p.cfg)
+		}
 	}
 	if nodes == 1 {
 		r.list[0].cfg.ClusterListen, r.list[0].cfg.Form = "", false

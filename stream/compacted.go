@@ -25,6 +25,41 @@ func (s *Stream) Compacted(below int64) {
 	}
 }
 
+// StoredEpoch returns the leader epoch under which an object holds an offset, or the log start offset if that is
+// higher. It may read manifests.
+func (s *Stream) StoredEpoch(sc *host.Scope, offset int64) (Epoch, error) {
+	for try := 1; ; try++ {
+		c := cursor{id: s.r.st.id, pos: offset}
+		root, err := s.e.cat.Lookup(c.id, c.pos)
+		if err != nil {
+			return 0, err
+		}
+		c.pos = max(c.pos, root.Start, root.LogStart)
+		loc, err := s.e.resolve(sc, c.id, root, c.pos)
+		if err == nil || try == searchTries || !s.e.moved(&c, root) {
+			return loc.Epoch, err
+		}
+	}
+}
+
+// BytesFrom returns a lower bound of the bytes that an extent has from an offset on. It may read the object store.
+func (s *Stream) BytesFrom(sc *host.Scope, x Extent, from int64) (int64, error) {
+	if x.End <= from || x.Kind == ExtentGap {
+		return 0, nil
+	}
+	if x.Kind == ExtentEntry || x.Start >= from && x.Bytes > 0 {
+		return x.Bytes, nil
+	}
+	parts, err := s.Split(sc, x)
+	var sum int64
+	for i := 0; i < len(parts) && err == nil; i++ {
+		var bytes int64
+		bytes, err = s.BytesFrom(sc, parts[i], from)
+		sum += bytes
+	}
+	return sum, err
+}
+
 // CompactedEntry is an entry that compaction keeps.
 type CompactedEntry struct {
 	Meta

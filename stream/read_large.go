@@ -211,8 +211,11 @@ func (c *cursor) beginsLarge(e *Engine, size int64) int64 {
 	return 0
 }
 
-// addLarge makes a large entry the whole result of the read, and returns the number of entries that it has added.
-func (c *cursor) addLarge(sc *host.Scope, from *largeReads, key largeKey, size int64, read loadFunc) (int, error) {
+// addLarge makes a large entry the whole result of the read, and returns the number of entries that it has added. It
+// adds none from offset below on.
+func (c *cursor) addLarge(
+	sc *host.Scope, from *largeReads, key largeKey, size, below int64, read loadFunc,
+) (int, error) {
 	// With its reservation, a queue of large readers would keep ordinary reads waiting.
 	c.rd.share.Release(c.rd.cold)
 	c.rd.cold = 0
@@ -224,7 +227,7 @@ func (c *cursor) addLarge(sc *host.Scope, from *largeReads, key largeKey, size i
 	if load.err != nil {
 		return 0, load.err
 	}
-	n, _ := c.addBlock(load.entries)
+	n, _ := c.addBlockBelow(load.entries, below)
 	if n > 0 {
 		c.rd.large = load.share()
 	}
@@ -234,7 +237,7 @@ func (c *cursor) addLarge(sc *host.Scope, from *largeReads, key largeKey, size i
 // addLargeBlock is addLarge for a block of the object at loc.
 func (e *Engine) addLargeBlock(sc *host.Scope, c *cursor, loc Location, b block, size int64) (int, error) {
 	key := largeKey{block: blockKey{loc.Key, b.position}}
-	return c.addLarge(sc, &e.largeBlocks, key, size, func(sc *host.Scope) (blockEntries, error) {
+	return c.addLarge(sc, &e.largeBlocks, key, size, loc.End, func(sc *host.Scope) (blockEntries, error) {
 		return e.objects.awaitBlock(sc, loc, b, nil)
 	})
 }
@@ -242,7 +245,7 @@ func (e *Engine) addLargeBlock(sc *host.Scope, c *cursor, loc Location, b block,
 // addLargeEntry is addLarge for an entry in the WAL.
 func (e *Engine) addLargeEntry(sc *host.Scope, c *cursor, r *rangeLog, en entry, size int64) error {
 	key := largeKey{r: r, base: en.base}
-	_, err := c.addLarge(sc, &e.largeEntries, key, size, func(sc *host.Scope) (blockEntries, error) {
+	_, err := c.addLarge(sc, &e.largeEntries, key, size, en.end(), func(sc *host.Scope) (blockEntries, error) {
 		p := make([]byte, entryHeaderSize+int(en.at.Len))
 		entryHeader{base: en.base, count: en.count, length: en.at.Len}.put(p)
 		return blockEntries{bytes: p}, e.readEntry(sc, r, &en, p[entryHeaderSize:])

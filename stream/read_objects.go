@@ -2,6 +2,7 @@ package stream
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/weirmq/weir/host"
@@ -84,7 +85,7 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 	}
 	err = e.objects.readBlocks(sc, loc, blocks, func(p blockEntries) bool {
 		var added int
-		added, full = c.addBlock(p)
+		added, full = c.addBlockBelow(p, loc.End)
 		n += added
 		return !full
 	})
@@ -134,7 +135,13 @@ func (e *Engine) indexed(id ID, offset int64) bool {
 
 // addBlock adds the entries of the block body p from c.pos on. full says that the next entry does not fit.
 func (c *cursor) addBlock(p blockEntries) (n int, full bool) {
-	for p.more() {
+	return c.addBlockBelow(p, math.MaxInt64)
+}
+
+// addBlockBelow is addBlock for a block that metadata refers to only below an offset. A compaction may have replaced
+// the later entries, and serving them would bring deleted keys back (rule 52).
+func (c *cursor) addBlockBelow(p blockEntries, below int64) (n int, full bool) {
+	for p.more() && c.pos < below {
 		off := p.off
 		h, data := p.next()
 		end := h.base + int64(h.count)

@@ -339,7 +339,7 @@ func (a *readAhead) load(t *track, getBytes int64) bool {
 		if entry == nil {
 			break
 		}
-		p := piece{end: b.end, cost: b.memory(), block: entry}
+		p := piece{end: min(b.end, owner.hops[0].End), cost: b.memory(), block: entry}
 		if end == start {
 			p.cost = max(p.cost, getCostMin) // the first block carries the minimum cost of the GET
 		}

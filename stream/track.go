@@ -113,7 +113,7 @@ func (t *track) busy() bool {
 func (t *track) fill(c *cursor) (held int64) {
 	for i := range t.pieces {
 		p := &t.pieces[i]
-		n, full := c.addBlock(p.body())
+		n, full := c.addBlockBelow(p.body(), p.end)
 		if n > 0 {
 			held += p.lend(c.rd)
 		}

@@ -7,6 +7,8 @@ const (
 	TombstonesExpireTogether ID = "tombstones-expire-together"
 	AbortedSupersedes        ID = "aborted-supersedes"
 	CompactionNeverDue       ID = "compaction-never-due"
+	StepDropsSegmentStart    ID = "step-drops-segment-start"
+	ReplacedRecordsServed    ID = "replaced-records-served"
 	RetentionTooEager        ID = "retention-too-eager"
 	RetentionNeverDue        ID = "retention-never-due"
 	RetentionTearsTxn        ID = "retention-tears-txn"
@@ -22,6 +24,8 @@ func compaction() []Bug {
 		{TombstonesExpireTogether, cleaner, "rule 53", "young tombstones expire with the oldest"},
 		{AbortedSupersedes, cleaner, "rule 53", "an aborted record removes the committed value of its key"},
 		{CompactionNeverDue, cleaner, "progress", "segment.ms never starts a compaction"},
+		{StepDropsSegmentStart, cleaner, "rule 52", "a step replaces a whole segment by the part after its first change"},
+		{ReplacedRecordsServed, "stream", "rule 52", "a read goes on in a block after the end of its reference"},
 		{RetentionTooEager, retention, "rule 36", "scheduled expiries ignore retention.ms"},
 		{RetentionNeverDue, retention, "progress", "retention.bytes is never checked"},
 		{RetentionTearsTxn, retention, "rule 36", "retention.ms deletes a transaction before consumers can read it"},

@@ -140,7 +140,7 @@ func All() []Bug {
 		{UnreadStateIsEmpty, "stream", "rule 26", "an unreadable checkpoint is treated as empty"},
 		{OffsetsOutliveTopic, "broker", "rule 29", "committed offsets survive deleting and recreating a topic"},
 	}, slices.Concat(protocol(), autoscaler(), transactions(), promises(), fileStore(), compaction(), shareGroups(),
-		objectCommits(),
+		objectCommits(), confirmations(),
 		fetchResponses(), identity(), walTail(), outages(), consumerGroups(), clients(), access(), recovery(), failover(),
 		tenants(), metering(), imports(),
 		walStore(), zonalStores(), relayObjects(),

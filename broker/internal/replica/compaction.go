@@ -1,21 +1,17 @@
 package replica
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/store/merge"
-	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -42,6 +38,7 @@ type compactionTask struct {
 	ps    *Partitions
 	every time.Duration
 	salt  [16]byte
+	pacer *merge.Pacer
 
 	extents []metadata.Extent // reused for every partition
 }
@@ -57,6 +54,7 @@ func (t *Topic) compacted() bool { return t.config.Compact && !t.Coordinator && 
 
 func (t *compactionTask) run(sc *host.Scope) error {
 	ps, warned := t.ps, false
+	t.pacer = ps.storage.NewCompactionPacer()
 	for ps.h.Sleep(sc, t.every) == nil && !ps.sup.Draining() {
 		var level metadata.Level
 		if ps.meta.Read(func(s *metadata.State) { level = s.Level() }); level < metadata.LevelElastic {
@@ -74,6 +72,9 @@ func (t *compactionTask) run(sc *host.Scope) error {
 		parts := t.candidates(sc, ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()))
 		for _, p := range parts {
 			p.wakeTask(compactionAgenda) // the next pass looks at the outcome
+		}
+		if len(parts) == 0 {
+			t.pacer.Idle()
 		}
 		for len(parts) > 0 && sc.Err() == nil {
 			parts = t.runJob(sc, parts)
@@ -97,7 +98,9 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	}
 	id := uint64(p.ID)
 	var spans []metadata.Span
+	var level metadata.Level
 	p.ps.meta.Read(func(s *metadata.State) {
+		level = s.Level()
 		v.Compaction, v.Limit = s.Compaction(id), min(s.CompactionLimit(id), lastStable)
 		v.Limit = min(v.Limit, s.UnheldEnd(id))
 		// There is work if some records are not compacted yet, or if all are and tombstones are waiting to expire.
@@ -106,6 +109,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 			v.Extents, spans = t.extents, s.Spans(id, v.Limit)
 		}
 	})
+	p.tracker().CorrectStamps(v, p.ps.clock.read())
 	p.Stream.Compacted(v.Cleaned)
 	if v.Limit < lastStable { // nothing wakes the partition when an upload or an accepted loss raises the limit
 		p.wakeTask(compactionAgenda)
@@ -114,11 +118,10 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 		return nil, nil
 	}
 	v.Limit = spans[len(spans)-1].End
-	entry := &metadatapb.CompactedStream{
-		Stream: id, LeaderEpoch: p.Epoch, ConfigVersion: config.version, Version: v.Version,
-		SettingsVersion: config.cluster.Version,
-	}
-	return &partCleaning{p: p, entry: entry, plan: compaction.Plan{Spans: spans}}, v
+	return &partCleaning{
+		p: p, plan: compaction.Plan{Spans: spans}, bytes: v.Bytes(), inSteps: level >= metadata.LevelBoundedWork,
+		configVersion: config.version, settingsVersion: config.cluster.Version, version: v.Version,
+	}, v
 }
 
 // candidates returns the partitions whose cleaning may be due. It first reads, all together, the timestamps that their
@@ -211,55 +214,8 @@ func (t *compactionTask) plan(p *Partition) *partCleaning {
 		return nil
 	}
 	plan.Spans = c.plan.Spans
-	c.plan, c.entry.TombstoneHorizon = plan, plan.TombstoneHorizon
+	c.plan = plan
 	return c
-}
-
-// runJob compacts the leading partitions that are due into shared objects, and returns those that it has not reached.
-func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) []*Partition {
-	var planned, done []*partCleaning
-	var ranges []stream.ScanRange
-	for ; len(parts) > 0 && len(planned) < compactionJobPartitions; parts = parts[1:] {
-		if c := t.plan(parts[0]); c != nil {
-			planned = append(planned, c)
-			ranges = append(ranges, c.scanRange())
-		}
-	}
-	// The scanner is younger than every plan, so it holds no records that an earlier compaction has replaced.
-	scanner := t.ps.storage.Engine.NewScanner(ranges)
-	defer scanner.Close()
-	job, until := t.ps.storage.NewCompaction(), t.ps.h.Now().Add(compactionJobTime)
-	cleaner := &compaction.Cleaner{MapBytes: t.ps.storage.KeyMapBytes(), Salt: t.salt}
-	for ; len(planned) > 0 && !job.Full() && t.ps.h.Now() < until; planned = planned[1:] {
-		c := planned[0]
-		c.sc, c.job, c.scanner = sc, job, scanner
-		if err := c.run(cleaner); err != nil {
-			c.p.compactionFailed(sc, err)
-		} else {
-			done = append(done, c)
-		}
-	}
-	err := job.Commit(sc)
-	for _, c := range done {
-		c.finish(err)
-	}
-	var left []*Partition
-	for _, c := range planned {
-		left = append(left, c.p)
-	}
-	return append(left, parts...)
-}
-
-// partCleaning is one cleaning of a partition. It implements compaction.Log.
-type partCleaning struct {
-	p       *Partition
-	sc      *host.Scope
-	job     *merge.Compaction
-	scanner *stream.Scanner
-	entry   *metadatapb.CompactedStream
-	plan    compaction.Plan
-	result  compaction.Result
-	aborts  abortWindow
 }
 
 // compactionSettings returns the settings and the last stable offset, if the partition may be compacted now.
@@ -277,94 +233,6 @@ func (p *Partition) syncCompacted() (c metadata.Compaction) {
 	p.ps.meta.Read(func(s *metadata.State) { c = s.Compaction(uint64(p.ID)) })
 	p.Stream.Compacted(c.Cleaned)
 	return c
-}
-
-// scanRange returns the offsets that the cleaning may read.
-func (c *partCleaning) scanRange() stream.ScanRange {
-	return stream.ScanRange{ID: c.p.ID, From: c.plan.Spans[0].Start, To: max(c.plan.Cleaned, c.plan.MapUntil)}
-}
-
-// run adds the compacted partition to the job.
-func (c *partCleaning) run(cleaner *compaction.Cleaner) (err error) {
-	window.Enter(c.p.ps.h, window.CompactionPlanned)
-	if c.result, err = cleaner.Clean(c, c.plan); err != nil || !c.result.Rewritten {
-		return cmp.Or(err, errCompactionStale)
-	}
-	c.entry.Cleaned, c.entry.NewTombstones = c.result.Cleaned, c.result.NewTombstones
-	c.entry.ReadBytes = c.result.ReadBytes
-	c.job.EndStream(c.entry)
-	return nil
-}
-
-func entryOf(ch *stream.Chunk) compaction.Entry {
-	e := compaction.Entry{Base: ch.Base, End: ch.Base + int64(ch.Count), MaxTimestamp: -1, Data: ch.Data}
-	if b, err := batch.Parse(ch.Data); err == nil {
-		e.MaxTimestamp = b.MaxTimestamp()
-	}
-	return e
-}
-
-// Scan implements compaction.Log.
-func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) error {
-	limit := to // the last entry may reach past it, but not past its span
-	for _, s := range c.plan.Spans {
-		if s.Start < to {
-			limit = s.End
-		}
-	}
-	for from < to {
-		if config, _, ok := c.p.compactionSettings(); !ok || config.version != c.entry.ConfigVersion {
-			return errCompactionStale
-		}
-		if err := c.aborts.cover(c.sc, c.p, max(from, c.plan.Cleaned), limit); err != nil {
-			return err
-		}
-		read, err := c.scanner.Read(c.sc, c.p.ID, from, limit, compactionReadBytes)
-		if trim, ok := errors.AsType[*stream.OutOfRangeError](err); ok && trim.LogStart < to {
-			from = trim.LogStart // skip what was trimmed; starting over might never finish while retention runs
-			continue
-		} else if err != nil {
-			return err
-		}
-		if len(read.Chunks) == 0 {
-			err = fmt.Errorf("no batch at offset %d, although the log continues to %d", from, limit)
-		}
-		for i := 0; i < len(read.Chunks) && from < to && err == nil; i++ {
-			e := entryOf(&read.Chunks[i])
-			// Whether this batch was aborted is not known yet. The outer loop moves the window and reads it again.
-			if e.Base >= c.aborts.set.Known {
-				from = e.Base
-				break
-			}
-			e.Aborted = c.aborts.holds(&read.Chunks[i])
-			from, err = e.End, visit(e)
-		}
-		if read.Release(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Keep implements compaction.Log.
-func (c *partCleaning) Keep(span metadata.Span, e compaction.Entry) error {
-	meta := stream.Meta{Base: e.Base, Count: uint32(e.End - e.Base), MaxTimestamp: e.MaxTimestamp}
-	return c.job.Append(c.sc, c.p.ID, span, meta, e.Data)
-}
-
-// finish reads the outcome of the job's commit from metadata.
-func (c *partCleaning) finish(err error) {
-	// An unchanged version means that metadata has not applied this cleaning.
-	if c.p.syncCompacted().Version == c.entry.Version {
-		c.p.compactionFailed(c.sc, cmp.Or(err, errCompactionStale))
-		return
-	}
-	c.p.tracker().Committed(c.plan, c.result)
-	c.p.reportCompaction(nil)
-	c.p.ps.counters.Compactions.Add(1)
-	for _, run := range c.entry.Runs {
-		c.p.ps.counters.CompactedBytes.Add(int64(run.Bytes))
-	}
 }
 
 // compactionFailed makes the partition back off, and reports an error that is not part of normal operation.

@@ -22,6 +22,11 @@ func (own *Storage) NewCompaction() *merge.Compaction {
 	return merge.NewCompaction(own.mergeConfig(), own.mergeBroker())
 }
 
+// NewCompactionPacer returns what bounds the extra space of this broker's compactions.
+func (own *Storage) NewCompactionPacer() *merge.Pacer {
+	return merge.NewPacer(own.mergeConfig(), own.h, own.meta)
+}
+
 // KeyMapBytes returns the memory for the key map of log compaction.
 func (own *Storage) KeyMapBytes() int64 {
 	return cmp.Or(own.cfg.Merge.KeyMapBytes, min(own.cfg.Stream.ColdBytes, keyMapBytesMax), keyMapBytesMax)
@@ -89,7 +94,7 @@ func (c *catalog) Expand(sc *host.Scope, id stream.ID, loc stream.Location) ([]s
 			if p.Start < loc.Start { // compaction has replaced its beginning
 				p.Start, p.Bytes = loc.Start, 0
 			}
-			if p.End > loc.End { // an accepted loss follows
+			if p.End > loc.End { // compaction has replaced its end, or an accepted loss follows
 				p.End, p.Bytes = loc.End, 0
 			}
 			children = append(children, c.location(loc.LogStart, metadata.Coverage{

@@ -50,18 +50,6 @@ type Manifest struct {
 	Extents  []metadata.Extent // by stream, leader epoch and sort offset; each is in one of Children
 }
 
-// LiveFrom returns, by stream, the first offset of object id that the given extents of its parent refer to. The object
-// may hold lower offsets and other streams, but compaction or a trim has made those dead.
-func LiveFrom(parent []metadata.Extent, id metadata.ObjectID) map[uint64]int64 {
-	from := map[uint64]int64{}
-	for _, x := range parent {
-		if _, seen := from[x.Stream]; !seen && x.Object == id && !x.IsCheckpoint() {
-			from[x.Stream] = x.Start
-		}
-	}
-	return from
-}
-
 // header is what a reader needs to find the page of a stream.
 type header struct {
 	children []Child

@@ -34,6 +34,11 @@ func Subtract(extents, others []metadata.Extent) (rest []metadata.Extent) {
 	return rest
 }
 
+// Intersect returns, in order, the parts of extents that others cover.
+func Intersect(extents, others []metadata.Extent) []metadata.Extent {
+	return Subtract(extents, Subtract(extents, others))
+}
+
 func compareStarts(a, b metadata.Extent) int { return cmp.Compare(a.Start, b.Start) }
 
 // appendUncovered appends the parts of x that others do not cover. others belong to x's stream and are sorted by
@@ -100,8 +105,7 @@ func (r *Reader) Descend(sc *host.Scope, path []Child, live []metadata.Extent) (
 		if err != nil {
 			return nil, err
 		}
-		listed := In(m.Extents, path[1].ID)
-		live = Subtract(listed, Subtract(listed, live)) // the intersection of listed and live
+		live = Intersect(In(m.Extents, path[1].ID), live)
 	}
 	return live, nil
 }

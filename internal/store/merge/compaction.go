@@ -2,6 +2,7 @@ package merge
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/window"
@@ -14,11 +15,11 @@ import (
 const (
 	// maxCompactedRuns keeps a CompactStreams command below the size limit of a Raft proposal.
 	maxCompactedRuns = 10_000
-	// A Compaction takes no further stream once it has this many runs or outputs.
-	fullRuns, fullOutputs = 500, 8
+	// A Compaction takes no further stream once it has this many runs.
+	fullRuns = 500
 )
 
-// Compaction stores the compacted prefixes of streams in shared objects and commits them with one command. Streams are
+// Compaction stores compacted parts of streams in shared objects and commits them with one command. Streams are
 // written in ascending order, each by Append calls and then EndStream. The entries of a stream that is abandoned
 // before EndStream become dead bytes. One task uses it, and must call Commit.
 type Compaction struct {
@@ -42,8 +43,13 @@ func NewCompaction(cfg Config, b Broker) *Compaction {
 	}
 }
 
-// Append adds the next entry of a span (a stretch of one range without holes). The last entry of a span must end where
-// the span does.
+// SpareUploads lets a store of limited size refuse the objects rather than give them the room that uploads need.
+func (c *Compaction) SpareUploads() { c.sparing = true }
+
+// Bytes returns the size of the output so far.
+func (c *Compaction) Bytes() int64 { return int64(c.storedBytes) + c.object.Size() }
+
+// Append adds the next entry of the offsets that are replaced from span.Start on. Those end with their last entry.
 func (c *Compaction) Append(sc *host.Scope, id stream.ID, span metadata.Span, meta stream.Meta, data []byte) error {
 	if c.object.Size() >= c.objectBytes {
 		c.flush(sc)
@@ -81,16 +87,27 @@ func (c *Compaction) EndStream(e *metadatapb.CompactedStream) {
 	c.cmd.Streams, c.ended = append(c.cmd.Streams, e), c.ended+len(e.Runs)
 }
 
-// Full reports whether further streams belong in another Compaction.
-func (c *Compaction) Full() bool {
-	return c.err != nil || c.ended >= fullRuns || len(c.cmd.Outputs) >= fullOutputs
+// Full reports whether further streams belong in another Compaction, if this one should write maxBytes.
+func (c *Compaction) Full(maxBytes int64) bool {
+	return c.err != nil || c.ended >= fullRuns || c.Bytes() >= maxBytes
+}
+
+// Took reports whether the stream of e refers to the last object that e has written. It is false if a merge has already
+// replaced that object.
+func (c *Compaction) Took(s *metadata.State, e *metadatapb.CompactedStream) bool {
+	if len(e.Runs) == 0 {
+		return false
+	}
+	last := e.Runs[len(e.Runs)-1]
+	found, ok := s.Covering(e.Stream, last.End-1)
+	return ok && found.Object == c.objectID(c.cmd.Outputs[last.Output].Seq)
 }
 
 func (c *Compaction) flush(sc *host.Scope) {
 	if c.err != nil || c.object.Size() == 0 {
 		return
 	}
-	w := stream.Rewriter{Host: c.Host, Store: c.Store, Writer: c.Writer, NextKey: c.nextKey}
+	w := stream.Rewriter{Host: c.Host, Store: c.Store, Writer: c.Writer, NextKey: c.nextKey, Replacement: c.sparing}
 	var out stream.Rewritten
 	if out, c.err = w.PutCompacted(sc, c.object); c.err == nil {
 		c.noteStored(out.Seq, uint64(out.Size), out.CRC)
@@ -107,15 +124,27 @@ func (c *Compaction) Commit(sc *host.Scope) error {
 		c.flush(sc)
 	}
 	if c.err != nil || len(c.cmd.Streams) == 0 {
-		objectstore.DeleteAll(sc, c.Host, c.Store, c.stored) // nothing was proposed, so nothing refers to them
-		c.Keys.Release(sc, c.issued, false)
+		c.discard(sc)
 		return c.err
 	}
 	window.Enter(c.Host, window.CompactionStored)
-	err := c.propose(sc, metadata.NewCommand(&c.cmd))
+	err := c.commit(sc, metadata.NewCommand(&c.cmd))
 	if err == nil {
 		window.Enter(c.Host, window.CompactionCommitted)
+	} else if c.neverApplied() {
+		objectstore.DeleteAll(sc, c.Host, c.Store, c.stored) // the sweep would take up to an hour
 	}
-	c.Keys.Release(sc, c.issued, err == nil)
 	return err
+}
+
+// neverApplied reports whether metadata has applied no part of the command, and no longer can (rule 34). An output that
+// metadata does not track could also be below a manifest, so the versions of the streams must be unchanged too.
+func (c *Compaction) neverApplied() (never bool) {
+	c.Meta.Read(func(s *metadata.State) {
+		tracked := slices.ContainsFunc(c.issued, func(seq uint64) bool { return !s.Untracked(c.objectID(seq)) })
+		never = !tracked && !slices.ContainsFunc(c.cmd.Streams, func(e *metadatapb.CompactedStream) bool {
+			return s.Deleted(e.Stream) || s.Compaction(e.Stream).Version != e.Version
+		})
+	})
+	return never
 }

@@ -5,7 +5,8 @@
 //   - index puts roots under a new manifest without reading or moving their data;
 //   - prune rewrites the paths of a manifest tree that lead to dead data.
 //
-// A Compaction stores and commits the output of log compaction in the same way, with a CompactStreams command.
+// A Compaction stores and commits the output of log compaction in the same way, with a CompactStreams command. A
+// Pacer bounds the space that compactions take.
 //
 // policy.go decides what is due and does no I/O.
 //
@@ -63,6 +64,8 @@
 //   - A copied root that is more than 1/64 dead is copied again after a day, within the same limit.
 //   - A manifest whose dead data exceeds a quarter of its data, or four times its own size, is pruned, after the same
 //     delays.
+//   - After a large step of a compaction, a manifest is pruned at once, and an object is copied at once if the step has
+//     made an eighth of it dead.
 //
 // So a record in a small run is written once by its upload and once by each tier that joins it, usually two. A copy
 // that expires steadily within a day is not written again.
@@ -78,8 +81,8 @@
 // # Invariants
 //
 // An object only loses references, so outputs built from any earlier view of metadata hold everything that is live
-// when the command is applied. Outputs are stored before they are proposed; those of a failed job are garbage. Inputs
-// are deleted by the collector, never here.
+// when the command is applied. Outputs are stored and read back before they are proposed (rule 119); those of a failed
+// job are garbage. Inputs are deleted by the collector, never here.
 //
 // # Concurrency
 //

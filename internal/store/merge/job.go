@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
@@ -18,7 +19,7 @@ var errStale = errors.New("merge: the inputs have changed")
 
 // job carries out one merge plan, in one task: it stores the output objects, proposes ReplaceObjects, and releases its
 // object keys. Outputs are stored before the proposal, so metadata never refers to a missing object. The job deletes
-// its outputs only if it has proposed nothing, because a proposal that timed out may still be applied.
+// its outputs only if no proposal can be applied any more.
 type job struct {
 	*Broker
 	plan
@@ -50,15 +51,24 @@ func (j *job) run(sc *host.Scope, build func(*host.Scope) error) error {
 		return errStale
 	}
 	window.Enter(j.Host, window.MergePlanned)
-	err := build(sc)
-	if err == nil {
-		window.Enter(j.Host, window.MergeStored)
-		err = j.propose(sc, metadata.NewCommand(j.cmd))
-	} else {
-		// Nothing was proposed, so nothing can refer to these. The sweep gets any that remain, but a full disk needs
-		// the space now.
-		objectstore.DeleteAll(sc, j.Host, j.Store, j.stored)
+	if err := build(sc); err != nil {
+		j.discard(sc)
+		return err
 	}
+	window.Enter(j.Host, window.MergeStored)
+	return j.commit(sc, metadata.NewCommand(j.cmd))
+}
+
+// discard ends a job that has proposed nothing, so nothing can refer to its outputs. The sweep gets any that remain,
+// but a full disk needs the space now.
+func (j *job) discard(sc *host.Scope) {
+	objectstore.DeleteAll(sc, j.Host, j.Store, j.stored)
+	j.Keys.Release(sc, j.issued, false)
+}
+
+// commit proposes cmd and releases the job's keys.
+func (j *job) commit(sc *host.Scope, cmd *metadatapb.Command) error {
+	err := j.propose(sc, cmd)
 	j.Keys.Release(sc, j.issued, err == nil)
 	return err
 }
@@ -123,7 +133,7 @@ func (j *job) buildIndex(sc *host.Scope) error {
 func (j *job) putManifest(sc *host.Scope, m manifest.Manifest) (manifest.Child, error) {
 	seq, key := j.nextKey()
 	p := m.Encode(j.objectID(seq))
-	if err := objectstore.PutOnce(sc, j.Store, key, objectstore.BytesBody(p)); err != nil {
+	if err := confirm.Put(sc, j.Host.Log(), j.Store, key, objectstore.BytesBody(p)); err != nil {
 		return manifest.Child{}, fmt.Errorf("put manifest %s: %w", key, err)
 	}
 	out := j.noteStored(seq, uint64(len(p)), manifest.Checksum(p))
@@ -150,7 +160,10 @@ func (j *job) copyExtents(sc *host.Scope, v *view, src manifest.Manifest) ([]cop
 		loc.Epoch, loc.Start, loc.End, loc.LogStart = stream.Epoch(x.LeaderEpoch), x.Start, x.End, v.logStart[x.Stream]
 		runs[i] = stream.Run{ID: stream.ID(x.Stream), Location: loc}
 	}
-	w := stream.Rewriter{Host: j.Host, Store: j.Store, Writer: j.Writer, NextKey: j.nextKey, ObjectBytes: j.objectBytes}
+	w := stream.Rewriter{
+		Host: j.Host, Store: j.Store, Writer: j.Writer, NextKey: j.nextKey, ObjectBytes: j.objectBytes,
+		Replacement: j.sparing,
+	}
 	outputs, err := w.Copy(sc, runs)
 	j.reportDamage(err, src.Extents)
 	var copies []copied

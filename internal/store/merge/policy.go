@@ -29,7 +29,13 @@ type plan struct {
 	inputs []metadata.Root
 	tier   uint32 // of the outputs
 	purge  bool   // prune: remove deleted topics even from objects that are mostly live
+	// sparing marks the work of a compaction, whose objects must leave the room that uploads need.
+	sparing bool
 }
+
+// cutByCompaction reports whether a large step of a compaction has replaced records of a root. The space of those must
+// be freed now, or the compaction would take as much again as its partition has.
+func cutByCompaction(r metadata.Root) bool { return r.Purge && r.Compacted }
 
 // byTier groups the roots by tier, keeping their order. It leaves out roots without byte counts, which cannot be
 // merged.
@@ -192,6 +198,9 @@ func (p *policy) planReclaim(now host.Time, roots []metadata.Root, use usages) [
 		for _, r := range tier {
 			live := use[r.ID].live
 			wanted := worthRewriting(manifest.ChildOf(r), live) || purge && r.Purge || expire && expiring(r)
+			// The controllers count the dead bytes differently, so the threshold here is half of theirs.
+			wanted = wanted || cutByCompaction(r) &&
+				(r.Manifest || deadBytes(manifest.ChildOf(r), live) >= r.Payload/metadata.CompactedDeadShare/2)
 			if !wanted || live == 0 || p.isCorrupt(r.ID) {
 				continue
 			}
@@ -201,14 +210,17 @@ func (p *policy) planReclaim(now host.Time, roots []metadata.Root, use usages) [
 			fits := len(batch) == 0 || bytes+live <= p.budget && len(batch) < 4*p.cfg.FanIn && extents < p.cfg.TierExtents
 			switch {
 			case r.Manifest && overdue:
-				plans = append(plans, plan{kind: kindPrune, inputs: []metadata.Root{r}, tier: r.Tier, purge: purge})
+				plans = append(plans, plan{
+					kind: kindPrune, inputs: []metadata.Root{r}, tier: r.Tier, purge: purge, sparing: cutByCompaction(r),
+				})
 			// A root that has waited long enough makes the batch due. Roots that are soon due are copied with it.
 			case !r.Manifest && fits && (overdue || left <= p.cfg.ReclaimDelay-p.cfg.ReclaimDelay/3):
 				batch, bytes, extents, due = append(batch, r), bytes+live, extents+r.Streams, due || overdue
 			}
 		}
 		if due {
-			plans = append(plans, plan{kind: kindCopy, inputs: batch, tier: uint32(max(t, 1))})
+			sparing := slices.ContainsFunc(batch, cutByCompaction)
+			plans = append(plans, plan{kind: kindCopy, inputs: batch, tier: uint32(max(t, 1)), sparing: sparing})
 		}
 	}
 	p.dirty = dirty

@@ -21,26 +21,11 @@ const releasedPerJob = 8192
 // object.
 type pruner struct {
 	*job
-	policy      *policy
-	checkpoints map[checkpointID]bool // live ones in the tree
-	gaps        []metadata.Extent     // accepted losses, which manifests still list
-	unfinished  bool                  // the job's limits left work for another one
-}
-
-type checkpointID struct {
-	stream uint64
-	epoch  int32
-	offset int64
+	policy     *policy
+	unfinished bool // the job's limits left work for another one
 }
 
 func (p *pruner) build(sc *host.Scope) error {
-	p.checkpoints = map[checkpointID]bool{}
-	for _, x := range p.view.extents {
-		if x.IsCheckpoint() {
-			p.checkpoints[checkpointID{x.Stream, x.LeaderEpoch, x.Start}] = true
-		}
-	}
-	p.Meta.Read(func(s *metadata.State) { p.gaps = s.GapsAround(p.inputs[0].ID) })
 	root := manifest.ChildOf(p.inputs[0])
 	out, err := p.prune(sc, root, p.view, p.view.liveByObject(p.view.extents)[root.ID])
 	if err != nil {
@@ -54,16 +39,16 @@ func (p *pruner) build(sc *host.Scope) error {
 	return nil
 }
 
-// loadLive reads the manifest node, drops its dead extents and flags the children that hold a deleted topic. parent is
-// the view from node's parent, and v the view from inside node.
-func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, parent, v *view) (manifest.Manifest, error) {
+// loadLive reads the manifest node, drops its dead extents and flags the children that hold a deleted topic. The
+// returned view has the live parts of the other extents: a compaction or an accepted loss can have made any part dead.
+// The manifest keeps those extents whole, because the size of a part is only an estimate.
+func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, parent *view) (manifest.Manifest, *view, error) {
 	wanted := manifest.In(parent.extents, node.ID)
 	m, err := manifest.NewReader(p.Host, p.Store, p.Cluster, 0).LoadFor(sc, node, wanted)
 	if errors.Is(err, manifest.ErrCorrupt) {
 		err = &stream.DamageError{Key: node.ID.Key(p.Cluster), Why: "the manifest cannot be pruned", Err: err}
 		p.reportDamage(err, wanted)
 	}
-	m.Extents = manifest.Subtract(m.Extents, p.gaps)
 	deleted := map[metadata.ObjectID]bool{}
 	p.Meta.Read(func(s *metadata.State) {
 		for _, x := range m.Extents {
@@ -72,37 +57,46 @@ func (p *pruner) loadLive(sc *host.Scope, node manifest.Child, parent, v *view) 
 			}
 		}
 	})
-	m.Extents = slices.DeleteFunc(m.Extents, func(x metadata.Extent) bool {
-		_, live := p.view.logStart[x.Stream]
-		switch {
-		case !live:
-			return true
-		case x.IsCheckpoint():
-			return !p.checkpoints[checkpointID{x.Stream, x.LeaderEpoch, x.Start}]
-		}
-		start, referenced := v.logStart[x.Stream]
-		return !referenced || x.End <= start
+	v := &view{index: parent.index, logStart: parent.logStart}
+	v.extents = slices.DeleteFunc(manifest.Intersect(slices.Clone(m.Extents), wanted), func(x metadata.Extent) bool {
+		return !x.IsCheckpoint() && x.End <= parent.logStart[x.Stream]
 	})
+	m.Extents = withParts(m.Extents, v.extents)
 	for i, c := range m.Children {
 		m.Children[i].Purge = p.purge && (c.Purge || deleted[c.ID])
 	}
 	if err == nil && len(m.Extents) == 0 {
 		err = errStale
 	}
-	return m, err
+	return m, v, err
+}
+
+// withParts returns the extents of which parts has any. Both lists are in the same order.
+func withParts(extents, parts []metadata.Extent) []metadata.Extent {
+	return slices.DeleteFunc(extents, func(x metadata.Extent) bool {
+		n := 0
+		for n < len(parts) && isPartOf(parts[n], x) {
+			n++
+		}
+		parts = parts[n:]
+		return n == 0
+	})
+}
+
+func isPartOf(part, x metadata.Extent) bool {
+	return part.Stream == x.Stream && part.Object == x.Object && part.LeaderEpoch == x.LeaderEpoch &&
+		part.IsCheckpoint() == x.IsCheckpoint() && x.Start <= part.Start && part.End <= x.End
 }
 
 // prune stores a new version of the manifest node. parent is the view from node's parent, which counts nodeLive live
 // bytes for it. The result's Payload adds the dead bytes whose removal was postponed, so that a later prune returns to
 // them.
 func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLive uint64) (manifest.Child, error) {
-	v := parent.within(node.ID)
-	m, err := p.loadLive(sc, node, parent, v)
+	m, v, err := p.loadLive(sc, node, parent)
 	if err != nil {
 		return manifest.Child{}, err
 	}
-	v.extents = m.Extents
-	live := v.liveByObject(m.Extents)
+	live := v.liveByObject(v.extents)
 	var next, evacuated manifest.Manifest
 	var evacuatedBytes, postponed uint64
 	purgePostponed := false
@@ -137,7 +131,10 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLi
 		if id, kept := renamed[x.Object]; kept {
 			x.Object = id
 			next.Extents = append(next.Extents, x)
-		} else {
+		}
+	}
+	for _, x := range v.extents {
+		if _, kept := renamed[x.Object]; !kept {
 			evacuated.Extents = append(evacuated.Extents, x)
 		}
 	}
@@ -151,7 +148,8 @@ func (p *pruner) prune(sc *host.Scope, node manifest.Child, parent *view, nodeLi
 
 // wants reports whether a child should be rewritten.
 func (p *pruner) wants(c manifest.Child, live uint64) bool {
-	return (c.Purge || worthRewriting(c, live)) && !p.policy.isCorrupt(c.ID)
+	cut := p.sparing && deadBytes(c, live) > c.Payload/metadata.CompactedDeadShare
+	return (c.Purge || cut || worthRewriting(c, live)) && !p.policy.isCorrupt(c.ID)
 }
 
 // release adds c to the objects that the command gives up for deletion. With subtree, its descendants go too.

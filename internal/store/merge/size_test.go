@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
@@ -47,10 +48,14 @@ func runSynthetic(t testing.TB, partitions int, cfg Config, run func(*host.Scope
 	require.NoError(t, w.Close())
 }
 
-func (s *synthetic) PutIfAbsent(*host.Scope, string, objectstore.Body) error { return nil }
-func (s *synthetic) Release(*host.Scope, []uint64, bool)                     {}
-func (s *synthetic) Read(fn func(*metadata.State))                           { fn(s.state) }
-func (s *synthetic) Wait(*host.Scope, uint64, host.Time) (uint64, error)     { return s.index, nil }
+func (s *synthetic) PutIfAbsent(_ *host.Scope, _ string, body objectstore.Body) error {
+	confirm.Synced(body)
+	return nil
+}
+
+func (s *synthetic) Release(*host.Scope, []uint64, bool)                 {}
+func (s *synthetic) Read(fn func(*metadata.State))                       { fn(s.state) }
+func (s *synthetic) Wait(*host.Scope, uint64, host.Time) (uint64, error) { return s.index, nil }
 
 func (s *synthetic) NextKey() (uint64, string) {
 	s.seq++

@@ -3,7 +3,6 @@ package merge
 import (
 	"slices"
 
-	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -57,18 +56,6 @@ func viewOf(meta metadata.Service, roots []metadata.Root) *view {
 		}
 	})
 	return v
-}
-
-// within returns the view from inside a manifest that v's extents refer to. Offsets that compaction has replaced are
-// dead there, as if they were trimmed. The caller fills in the extents.
-func (v *view) within(id metadata.ObjectID) *view {
-	inner := &view{index: v.index, logStart: manifest.LiveFrom(v.extents, id)}
-	for _, x := range v.extents {
-		if start, ok := inner.logStart[x.Stream]; ok {
-			inner.logStart[x.Stream] = max(start, v.logStart[x.Stream])
-		}
-	}
-	return inner
 }
 
 // liveBytes estimates what is left of a live extent, assuming records of equal size. The result is never 0.

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/bucket"
@@ -37,13 +38,22 @@ func (v *inventory) checkBelow(
 	if err := v.check(sc, id, isManifest); err != nil || len(v.survivors) == known {
 		return err
 	}
-	liveFrom, found := manifest.LiveFrom(parent(), id), v.survivors[known:]
+	referenced := map[uint64][]metadata.Extent{}
+	for _, x := range manifest.In(parent(), id) {
+		referenced[x.Stream] = append(referenced[x.Stream], x)
+	}
+	found := slices.Clone(v.survivors[known:])
 	v.survivors = v.survivors[:known]
 	for _, p := range found {
-		if from, referenced := liveFrom[p.Stream]; p.Checkpoint {
+		if p.Checkpoint {
 			v.survivors = append(v.survivors, p)
-		} else if referenced && p.End > from {
-			p.Start = max(p.Start, from)
+			continue
+		}
+		whole := metadata.Extent{Stream: p.Stream, Start: p.Start, End: p.End, Bytes: p.Bytes}
+		for _, x := range manifest.Intersect([]metadata.Extent{whole}, referenced[p.Stream]) {
+			p.Start = x.Start
+			p.End = x.End
+			p.Bytes = x.Bytes
 			v.survivors = append(v.survivors, p)
 		}
 	}

@@ -50,51 +50,62 @@ func (s *Scrubber) pathTo(
 		}
 	})
 	for i := 0; i < len(hints) && path == nil && err == nil; i++ {
-		if root, found := s.rootOf(hints[i]); found {
-			path, err = search(sc, reader, manifest.ChildOf(root), id, hints[i])
-		}
+		path, err = search(sc, reader, s.rootsOf(hints[i].Stream), id, hints[i])
 	}
 	return path, err
 }
 
-// rootOf returns the root that holds a hint.
-func (s *Scrubber) rootOf(hint metadata.Extent) (root metadata.Root, found bool) {
+// rootsOf returns the live parts of a stream's references, each with its root.
+func (s *Scrubber) rootsOf(stream uint64) (roots []manifest.Placement) {
 	s.cfg.Meta.Read(func(state *metadata.State) {
-		extents, logStart := state.AppendExtents(nil, hint.Stream)
-		i := slices.IndexFunc(extents, func(x metadata.Extent) bool { return holds(x, hint) })
-		if i >= 0 && (hint.IsCheckpoint() || hint.End > logStart) {
-			root, found = state.Root(extents[i].Object)
+		extents, logStart := state.AppendExtents(nil, stream)
+		for _, x := range extents {
+			if !x.IsCheckpoint() {
+				x.Start = max(x.Start, logStart)
+			}
+			if root, found := state.Root(x.Object); found {
+				roots = append(roots, manifest.Placement{Extent: x, Child: manifest.ChildOf(root)})
+			}
 		}
 	})
-	return root, found
+	return roots
 }
 
-// holds reports whether x is the hint's checkpoint, or has its last offset, which is the last to be trimmed.
-func holds(x, hint metadata.Extent) bool {
+// overlap returns the part of a hint that x holds.
+func overlap(x, hint metadata.Extent) (part metadata.Extent, found bool) {
 	if hint.IsCheckpoint() {
-		return x.IsCheckpoint() && x.Start == hint.Start && x.LeaderEpoch == hint.LeaderEpoch
+		return hint, x.IsCheckpoint() && x.Start == hint.Start && x.LeaderEpoch == hint.LeaderEpoch
 	}
-	return x.Start < hint.End && hint.End <= x.End
+	hint.Start = max(hint.Start, x.Start)
+	hint.End = min(hint.End, x.End)
+	return hint, hint.Start < hint.End
 }
 
-// search follows a hint from a root, and returns the path if it passes through id.
+// search follows a hint from the given placements, and returns a path that ends at id. It tries every part of the hint,
+// because a trim or a compaction can have taken any other part away from the object.
 func search(
-	sc *host.Scope, reader *manifest.Reader, node manifest.Child, id metadata.ObjectID, hint metadata.Extent,
+	sc *host.Scope, reader *manifest.Reader, placements []manifest.Placement, id metadata.ObjectID, hint metadata.Extent,
 ) ([]manifest.Child, error) {
-	path := []manifest.Child{node}
-	for node.ID != id {
-		if !node.Manifest {
-			return nil, nil
+	var failure error
+	for _, p := range placements {
+		part, found := overlap(p.Extent, hint)
+		if found && p.Child.ID == id {
+			return []manifest.Child{p.Child}, nil
 		}
-		placements, err := reader.Stream(sc, node, hint.Stream)
-		i := slices.IndexFunc(placements, func(p manifest.Placement) bool { return holds(p.Extent, hint) })
-		if i < 0 {
-			return nil, err
+		if !found || !p.Child.Manifest {
+			continue
 		}
-		node = placements[i].Child
-		path = append(path, node)
+		below, err := reader.Stream(sc, p.Child, hint.Stream)
+		var path []manifest.Child
+		if err == nil {
+			path, err = search(sc, reader, below, id, part)
+		}
+		if path != nil {
+			return slices.Insert(path, 0, p.Child), nil
+		}
+		failure = cmp.Or(failure, err) // another part may still lead to the object
 	}
-	return path, nil
+	return nil, failure
 }
 
 // check reads the extents of l, and returns l with only the unreadable ones.

@@ -319,8 +319,10 @@ func (p *pass) suspectChildren(
 // mayBeLive reports whether a stream still has any part of an extent, in whichever object.
 func (p *pass) mayBeLive(x metadata.Extent) (live bool) {
 	if x.IsCheckpoint() {
-		_, live = p.rootOf(x)
-		return live
+		return slices.ContainsFunc(p.rootsOf(x.Stream), func(root manifest.Placement) bool {
+			_, found := overlap(root.Extent, x)
+			return found
+		})
 	}
 	p.cfg.Meta.Read(func(s *metadata.State) {
 		c, found := s.Covering(x.Stream, x.Start)

@@ -21,6 +21,10 @@ type memoryLog struct {
 	entries, output []Entry
 	spans           []metadata.Span
 	cleaned         int64
+
+	bounds      Bounds
+	repeats     bool // each step is made twice, as after a failure
+	outputBytes uint64
 }
 
 func (l *memoryLog) Scan(from, to int64, visit func(Entry) error) error {
@@ -49,19 +53,67 @@ func (l *memoryLog) append(b batch.Batch) {
 	l.spans[len(l.spans)-1].End = b.NextOffset()
 }
 
-func (l *memoryLog) clean(t require.TestingT, c *Cleaner, newest, horizon int64) Result {
-	l.output = nil
-	r, err := c.Clean(l, Plan{
-		Spans: l.spans, Cleaned: l.cleaned, MapUntil: l.end(), NewestTimestamp: newest, TombstoneHorizon: horizon,
+// drawBounds makes the log's cleanings take random steps, some of which fail once, or else one step for everything.
+func (l *memoryLog) drawBounds(t *rapid.T) {
+	l.bounds = Bounds{}
+	if rapid.IntRange(0, 3).Draw(t, "in steps") > 0 {
+		l.bounds.OutputBytes = rapid.Int64Range(1, 1000).Draw(t, "output bytes")
+		l.bounds.SegmentBytes = rapid.Int64Range(1, 600).Draw(t, "segment bytes")
+	}
+	l.repeats = rapid.Bool().Draw(t, "repeats")
+}
+
+// clean runs one cleaning to its end, and returns its last step.
+func (l *memoryLog) clean(t require.TestingT, c *Cleaner, newest, horizon int64) Step {
+	return l.cleanFor(t, c, newest, horizon, math.MaxInt)
+}
+
+// cleanFor interrupts the cleaning after a number of steps.
+func (l *memoryLog) cleanFor(t require.TestingT, c *Cleaner, newest, horizon int64, steps int) (step Step) {
+	cleaning, err := c.Begin(l, Plan{
+		Spans: l.spans, Cleaned: l.cleaned, CleanBytes: l.bytesBelow(l.cleaned), MapUntil: l.end(),
+		NewestTimestamp: newest, TombstoneHorizon: horizon,
 	})
 	require.NoError(t, err)
-	if require.Equal(t, r.Rewritten, len(l.output) > 0); r.Rewritten {
-		to := l.output[len(l.output)-1].End
-		require.LessOrEqual(t, r.Cleaned, to)
-		rest := slices.DeleteFunc(l.entries, func(e Entry) bool { return e.End <= to })
-		l.entries, l.cleaned = append(l.output, rest...), r.Cleaned
+	for ; cleaning != nil && !step.Last && steps > 0; steps-- {
+		if l.repeats {
+			_, err = cleaning.Step(l.bounds)
+			require.NoError(t, err)
+		}
+		l.output = nil
+		step, err = cleaning.Step(l.bounds)
+		require.NoError(t, err)
+		l.commit(t, step)
+		cleaning.Committed()
 	}
-	return r
+	return step
+}
+
+func (l *memoryLog) bytesBelow(offset int64) (size uint64) {
+	for _, e := range l.entries {
+		if e.End <= offset {
+			size += uint64(len(e.Data))
+		}
+	}
+	return size
+}
+
+// commit replaces the ranges of a step by the output.
+func (l *memoryLog) commit(t require.TestingT, step Step) {
+	for _, r := range step.Replaced {
+		require.Equal(t, l.bytesBelow(r.Start), r.BytesBelow)
+		require.Equal(t, l.bytesBelow(r.End), r.BytesBelow+r.Bytes)
+		from := slices.IndexFunc(l.entries, func(e Entry) bool { return e.End > r.Start })
+		to := slices.IndexFunc(l.entries, func(e Entry) bool { return e.End == r.End }) + 1
+		n := slices.IndexFunc(l.output, func(e Entry) bool { return e.End == r.End }) + 1
+		require.Positive(t, n, "a range must end with a batch")
+		l.entries = slices.Replace(l.entries, from, to, l.output[:n]...)
+		l.outputBytes += l.bytesBelow(r.End) - r.BytesBelow
+		l.output = l.output[n:]
+	}
+	require.Empty(t, l.output)
+	require.GreaterOrEqual(t, step.Cleaned, l.cleaned)
+	l.cleaned = step.Cleaned
 }
 
 type modelRecord struct {
@@ -74,6 +126,8 @@ type tableModel struct {
 	memoryLog
 	records []modelRecord
 	opaque  map[int64][]byte // batches by base offset
+
+	transactional bool // some batch is
 }
 
 func (m *tableModel) appendBatch(t *rapid.T) {
@@ -82,6 +136,7 @@ func (m *tableModel) appendBatch(t *rapid.T) {
 		start := m.end() + rapid.SampledFrom([]int64{0, 1, 1 << 40}).Draw(t, "gap")
 		m.spans = append(m.spans, metadata.Span{Start: start, End: start})
 	}
+	m.transactional = m.transactional || kind == 0
 	var w batch.Builder
 	w.Start(batch.Options{Codec: batch.Codec(rapid.IntRange(0, 4).Draw(t, "codec")), Transactional: kind == 0})
 	for i := range rapid.Int64Range(1, 6).Draw(t, "records") {
@@ -171,13 +226,18 @@ func TestCleaningsRemoveExactlyWhatIsSupersededOrExpired(t *testing.T) {
 			if young >= 0 {
 				limit = max(m.entries[young].Base, before)
 			}
+			m.drawBounds(t)
 			r := m.clean(t, cleaner, newest, horizon)
 			require.LessOrEqual(t, m.cleaned, limit)
 			m.check(t, horizon)
 			seen := m.visible(t)
-			require.Equal(t, slices.ContainsFunc(m.records, func(x modelRecord) bool {
+			expiring := slices.ContainsFunc(m.records, func(x modelRecord) bool {
 				return x.Key != nil && x.NullValue && seen[x.Offset] && before-1 <= x.Offset && x.Offset < m.cleaned-1
-			}), r.NewTombstones)
+			})
+			// A step that empties a transactional batch starts the expiry of a marker that it has not seen yet.
+			if expiring || !m.transactional || m.bounds.SegmentBytes == 0 {
+				require.Equal(t, expiring, r.NewTombstones)
+			}
 		}
 		for before := m.cleaned; m.clean(t, cleaner, math.MaxInt64, horizon).MapFull; before = m.cleaned {
 			require.Greater(t, m.cleaned, before, "a full map must not stop progress")
@@ -243,7 +303,9 @@ func BenchmarkClean(b *testing.B) {
 	for b.Loop() {
 		log := &generatedLog{template: template, keys: keys}
 		plan := Plan{Spans: []metadata.Span{{End: 2 * keys}}, MapUntil: 2 * keys}
-		r, err := (&Cleaner{MapBytes: 128 << 20}).Clean(log, plan)
+		cleaning, err := (&Cleaner{MapBytes: 128 << 20}).Begin(log, plan)
+		require.NoError(b, err)
+		r, err := cleaning.Step(Bounds{})
 		require.NoError(b, err)
 		require.False(b, r.MapFull)
 		require.EqualValues(b, keys, log.kept)

@@ -1,8 +1,9 @@
 // Package compaction decides when a partition is compacted and which of its records stay. It does no I/O: the caller
 // supplies a Log and stores the output. docs/use/topics.md describes the behavior.
 //
-// A cleaning reads the uncompacted records once to map each key to its latest offset, and then rewrites the partition
-// from its log start offset on. If the map fills up, the cleaning ends there and the next one continues.
+// A cleaning reads the uncompacted records once to map each key to its latest offset, and then reads the partition
+// from its log start offset on. It rewrites the segments that lose a record, in steps that are committed one by one. If
+// the map fills up, the cleaning ends there and the next one continues.
 //
 // # When a cleaning starts
 //
@@ -14,8 +15,8 @@
 //
 // # Cost
 //
-// Small partitions share output objects. One metadata command switches to the result (rule 52), and merging frees the
-// space of the old records.
+// Small partitions share output objects. One metadata command switches to the result of a step (rule 52), and merging
+// frees the space of the old records. merge.Pacer sizes the steps, and waits for that space.
 //
 // The leader reads 16 objects at a time, and neighboring partitions in an object share a GET, so 23 small partitions
 // in 25 objects take about 50 GETs. What it has read ahead takes a quarter of the block cache, at most 64 MiB.
@@ -39,7 +40,7 @@
 // A record is removed only if it is below the log start offset, its transaction was aborted, a later committed record
 // has its key, or it is an expired tombstone with no older value left. A transaction marker is removed only after its
 // records, and never if it carries a page of the abort index. The last record of a cleaning never expires. Batches
-// that cannot be decoded stay as they are and supersede nothing. Every span of the output ends with a batch, even an
+// that cannot be decoded stay as they are and supersede nothing. Every replaced range ends with a batch, even an
 // empty one, which fetches hide.
 //
 // # Concurrency

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -69,6 +70,8 @@ const (
 	spanWaitMs = 600_000
 	// unmeasuredWaitMs is how long a partition waits for the merger to count the bytes of objects from feature level 2.
 	unmeasuredWaitMs = 60_000
+	// overdueReadBytesPerMs is the average rate at which a partition that is always overdue is read: about 4 MB/s.
+	overdueReadBytesPerMs = 4 << 10
 )
 
 // Tracker decides when one partition is due for compaction. The zero value is ready for use. It has no lock, because
@@ -85,9 +88,12 @@ type Tracker struct {
 	offset    int64 // the first dirty (uncompacted) offset
 	timestamp int64 // of the batch there
 
-	unfinished int64 // where a cleaning that filled its map meant to end
+	plannedAt  int64 // of the last cleaning that finished
+	unfinished int64 // where a cleaning that filled its map, or was interrupted, meant to end
 	retryAt    int64 // the end of the backoff after a failure, in Unix milliseconds
 	retryMs    int64 // the length of that backoff
+
+	marksSeen map[metadata.TombstoneMark]stamp.Seen // see CorrectStamps
 }
 
 // Waiting reports whether the partition is backing off after a failure. A wall clock that has jumped back ends the
@@ -111,7 +117,10 @@ func (t *Tracker) SetTimestamp(v *View, timestamp int64) {
 
 // Plan returns the cleaning that is due, without its spans.
 func (t *Tracker) Plan(v *View) (p Plan, due bool) {
-	p = Plan{Cleaned: v.Cleaned, NewestTimestamp: v.newestCleanable(), TombstoneHorizon: v.tombstoneHorizon()}
+	p = Plan{
+		Cleaned: v.Cleaned, CleanBytes: v.CleanBytes, NewestTimestamp: v.newestCleanable(),
+		TombstoneHorizon: v.tombstoneHorizon(), PlannedMs: v.Now,
+	}
 	if v.FirstDirty() < v.Limit && t.timestamp <= p.NewestTimestamp {
 		if p.MapUntil = min(t.unfinished, v.Limit); t.dirtyEnough(v) {
 			p.MapUntil = v.Limit
@@ -132,7 +141,25 @@ func (t *Tracker) dirtyEnough(v *View) bool {
 		age, span = max(waited, v.Now-t.timestamp), newest-t.timestamp
 	}
 	rolled := bytes >= uint64(s.SegmentBytes) || waited >= s.SegmentMs || span >= s.SegmentMs && waited >= spanWaitMs
-	return age >= s.MaxLagMs || rolled && float64(bytes) >= s.MinDirtyRatio*float64(bytes+v.CleanBytes)
+	sinceLast := v.Now - t.plannedAt // negative after the clock has jumped back
+	overdue := age >= s.MaxLagMs && (sinceLast < 0 || sinceLast >= v.overduePauseMs())
+	return overdue || rolled && float64(bytes) >= s.MinDirtyRatio*float64(bytes+v.CleanBytes)
+}
+
+// overduePauseMs returns the least time between two cleanings for max.compaction.lag.ms. Records with old timestamps
+// are overdue as they arrive, and each would otherwise have the whole partition read again.
+func (v *View) overduePauseMs() int64 {
+	return min(v.Settings.MaxLagMs, int64(v.CleanBytes/overdueReadBytesPerMs))
+}
+
+// Bytes returns the size of the partition's uploaded records.
+func (v *View) Bytes() (bytes uint64) {
+	for _, x := range v.Extents {
+		if !x.IsCheckpoint() {
+			bytes += x.Bytes
+		}
+	}
+	return bytes
 }
 
 // NextCheck returns the Unix milliseconds at which time alone may next make a cleaning due, or math.MaxInt64. It is
@@ -154,6 +181,7 @@ func (t *Tracker) NextCheck(v *View) int64 {
 	consider(t.seenAt, spanWaitMs)
 	consider(t.seenAt, s.MaxLagMs)
 	consider(t.timestamp, s.MaxLagMs)
+	consider(t.plannedAt, v.overduePauseMs())
 	consider(t.timestamp, s.MinLagMs)
 	for _, x := range v.Extents {
 		if x.IsCheckpoint() || x.End <= v.Cleaned {
@@ -167,10 +195,15 @@ func (t *Tracker) NextCheck(v *View) int64 {
 	return next
 }
 
-// Committed notes that metadata has applied a cleaning.
-func (t *Tracker) Committed(p Plan, r Result) {
-	if t.retryAt, t.retryMs = 0, 0; r.MapFull {
+// Committed notes that metadata has applied a step of a cleaning.
+func (t *Tracker) Committed(p Plan, step Step) {
+	t.retryAt = 0
+	t.retryMs = 0
+	if step.MapFull || !step.Last {
 		t.unfinished = p.MapUntil
+	}
+	if step.Last {
+		t.plannedAt = p.PlannedMs
 	}
 }
 

@@ -43,6 +43,31 @@ func TestWhenACleaningIsDue(t *testing.T) {
 	}
 }
 
+func TestRecordsThatArriveOverdueDoNotKeepAPartitionBeingRead(t *testing.T) {
+	const day = 86_400_000
+	for name, c := range map[string]struct{ cleanBytes, maxLag, pause int64 }{
+		"a small partition": {1000, 7 * day, 0},
+		"a large one":       {400 << 20, 7 * day, 102_400},
+		"a short lag":       {400 << 20, 60_000, 60_000},
+	} {
+		v := &View{
+			Compaction: metadata.Compaction{Cleaned: 5, CleanBytes: uint64(c.cleanBytes)}, Limit: 6, Now: 100 * day,
+			Settings: topicconfig.Compaction{MinDirtyRatio: 0.5, MaxLagMs: c.maxLag, SegmentMs: 7 * day, SegmentBytes: 1000},
+		}
+		var tracker Tracker
+		tracker.SetTimestamp(v, day)
+		plan, due := tracker.Plan(v)
+		require.True(t, due, name)
+		tracker.Committed(plan, Step{Last: true})
+		if _, due = tracker.Plan(v); !due {
+			v.Now = tracker.NextCheck(v)
+		}
+		_, due = tracker.Plan(v)
+		require.True(t, due, name)
+		require.Equal(t, c.pause, v.Now-plan.PlannedMs, name)
+	}
+}
+
 func TestNoCleaningBecomesDueBeforeTheNextCheck(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const now = 10 * spanWaitMs

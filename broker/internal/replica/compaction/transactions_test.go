@@ -91,10 +91,14 @@ func TestCleaningsKeepCommittedValuesAndTheirMarkers(t *testing.T) {
 			l.appendTransactions(t)
 			before, present := l.cleaned, l.left()
 			horizon = rapid.Int64Range(horizon, l.cleaned).Draw(t, "horizon")
+			l.drawBounds(t)
 			r := l.clean(t, cleaner, math.MaxInt64, horizon)
 			want, expiring := l.expect(present, before, horizon)
 			require.Equal(t, want, l.left())
-			require.Equal(t, expiring, r.NewTombstones, "markers without records must expire")
+			// A step that empties a batch cannot know yet whether its transaction has further records.
+			if expiring || l.bounds.SegmentBytes == 0 {
+				require.Equal(t, expiring, r.NewTombstones, "markers without records must expire")
+			}
 		}
 	})
 }

@@ -1,0 +1,30 @@
+package compaction
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/internal/stamp"
+	"github.com/weirmq/weir/metadata"
+)
+
+func TestTombstonesDoNotWaitForAClockThatWasAhead(t *testing.T) {
+	const epoch, ahead, retention = 1_800_000_000_000, 86_400_000, 10_000
+	var tracker Tracker
+	var clock stamp.Clock
+	marks := []metadata.TombstoneMark{{End: 5, WallMs: epoch + ahead}}
+	viewAt := func(ms int64) *View {
+		v := &View{Compaction: metadata.Compaction{Cleaned: 9, Marks: marks}, Limit: 9}
+		v.Settings = topicconfig.Compaction{DeleteRetentionMs: retention}
+		tracker.CorrectStamps(v, clock.Read(epoch+ms, ms))
+		return v
+	}
+	require.EqualValues(t, epoch+retention, tracker.NextCheck(viewAt(0)))
+	marks = append(marks, metadata.TombstoneMark{End: 9, WallMs: epoch + ahead}) // a mark is no older than those before
+	require.Zero(t, viewAt(retention-1000).tombstoneHorizon())
+	require.EqualValues(t, 5, viewAt(retention).tombstoneHorizon())
+	require.EqualValues(t, 9, viewAt(2*retention-1000).tombstoneHorizon())
+	require.EqualValues(t, epoch+ahead, marks[0].WallMs, "the metadata is unchanged")
+}

@@ -1,0 +1,314 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/replica/compaction"
+	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/store/merge"
+	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/stream"
+)
+
+// This file carries out the cleanings that compaction.go has planned. A job is one commit. It holds the whole cleanings
+// of small partitions, and at most one step of a large one.
+
+// runJob compacts the leading partitions that are due into shared objects, and returns those that it has not reached.
+func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) []*Partition {
+	if t.pacer.MustWait() && t.pacer.AwaitDeletion(sc) != nil {
+		return nil
+	}
+	var planned, done []*partCleaning
+	var ranges []stream.ScanRange
+	for ; len(parts) > 0 && len(planned) < compactionJobPartitions; parts = parts[1:] {
+		if c := t.plan(parts[0]); c != nil {
+			planned = append(planned, c)
+			ranges = append(ranges, c.scanRange())
+		}
+	}
+	// The scanner is younger than every plan, so it holds no records that an earlier compaction has replaced.
+	scanner := t.ps.storage.Engine.NewScanner(ranges)
+	defer scanner.Close()
+	job, until := t.ps.storage.NewCompaction(), t.ps.h.Now().Add(compactionJobTime)
+	cleaner := &compaction.Cleaner{MapBytes: t.ps.storage.KeyMapBytes(), Salt: t.salt}
+	var large *partCleaning // has further steps, and keeps its key map until then
+	for large == nil && len(planned) > 0 && !job.Full(t.pacer.StepBytes()) && t.ps.h.Now() < until {
+		c := planned[0]
+		planned = planned[1:]
+		c.sc = sc
+		c.scanner = scanner
+		if err := c.begin(cleaner); err != nil {
+			c.p.compactionFailed(sc, err)
+			continue
+		}
+		switch err := c.addStep(job, t.pacer); {
+		case c.inSteps && errors.Is(err, host.ErrNoSpace), err == nil && !c.step.Last:
+			large = c
+		case err != nil:
+			c.p.compactionFailed(sc, err)
+		default:
+			c.cleaning = nil // the next partition needs the memory of the key map
+			done = append(done, c)
+		}
+	}
+	err := job.Commit(sc)
+	for _, c := range done {
+		if err := c.finishStep(err, t.pacer); err != nil {
+			c.p.compactionFailed(sc, err)
+		}
+	}
+	if large != nil {
+		t.runSteps(sc, large, large.finishStep(err, t.pacer))
+	} else if errors.Is(err, host.ErrNoSpace) {
+		t.pacer.Refused(sc) // the partitions try again after their backoff
+	}
+	var left []*Partition
+	for _, c := range planned {
+		left = append(left, c.p)
+	}
+	return append(left, parts...)
+}
+
+// runSteps takes a cleaning to its end, with one job for each step. err is the outcome of its first step.
+func (t *compactionTask) runSteps(sc *host.Scope, c *partCleaning, err error) {
+	for err != nil || !c.step.Last {
+		probe.Hit(probe.CompactionContinued)
+		if err != nil || t.pacer.MustWait() {
+			c.scanner.Close() // consumers can use its part of the block cache during the wait
+		}
+		// A step that found no room has proposed nothing, so it can be repeated. After other errors it may yet be applied.
+		if err != nil && (!errors.Is(err, host.ErrNoSpace) || !t.pacer.Refused(sc)) {
+			c.p.compactionFailed(sc, err)
+			return
+		}
+		if t.pacer.MustWait() && t.pacer.AwaitDeletion(sc) != nil {
+			return
+		}
+		job := t.ps.storage.NewCompaction()
+		err = c.addStep(job, t.pacer)
+		err = c.finishStep(cmp.Or(err, job.Commit(sc)), t.pacer)
+	}
+}
+
+// partCleaning is one cleaning of a partition. It implements compaction.Log.
+type partCleaning struct {
+	p       *Partition
+	plan    compaction.Plan
+	bytes   uint64 // of the partition
+	inSteps bool   // false below feature level 9, where one command replaces a prefix of the partition
+
+	// Metadata applies a step only while these are current. version counts the steps of the partition.
+	configVersion, settingsVersion, version uint64
+
+	sc       *host.Scope
+	scanner  *stream.Scanner
+	aborts   abortWindow
+	cleaning *compaction.Cleaning
+
+	// These belong to the latest step.
+	job    *merge.Compaction
+	step   compaction.Step
+	entry  *metadatapb.CompactedStream
+	output metadata.Span // the range that Keep adds to
+}
+
+// scanRange returns the offsets that the cleaning may read.
+func (c *partCleaning) scanRange() stream.ScanRange {
+	return stream.ScanRange{ID: c.p.ID, From: c.plan.Spans[0].Start, To: max(c.plan.Cleaned, c.plan.MapUntil)}
+}
+
+func (c *partCleaning) begin(cleaner *compaction.Cleaner) (err error) {
+	window.Enter(c.p.ps.h, window.CompactionPlanned)
+	c.cleaning, err = cleaner.Begin(c, c.plan)
+	if c.cleaning == nil {
+		return cmp.Or(err, errCompactionStale)
+	}
+	return nil
+}
+
+// addStep writes the cleaning's next step to a job.
+func (c *partCleaning) addStep(job *merge.Compaction, pacer *merge.Pacer) (err error) {
+	c.job = job
+	c.entry = nil
+	c.output = metadata.Span{}
+	var bounds compaction.Bounds
+	if c.inSteps {
+		job.SpareUploads()
+		bounds.OutputBytes = pacer.StepBytes() - job.Bytes()
+		bounds.SegmentBytes = pacer.SegmentBytes(c.bytes)
+	}
+	if c.step, err = c.cleaning.Step(bounds); err != nil {
+		return err
+	}
+	if !c.inSteps && len(c.step.Replaced) == 0 {
+		return errCompactionStale
+	}
+	c.entry = c.commandEntry(pacer)
+	if c.inSteps && len(c.step.Replaced) > 0 {
+		c.countFirstReference(c.entry.Step)
+	}
+	job.EndStream(c.entry)
+	return nil
+}
+
+// commandEntry describes the latest step to the controllers, except for its runs.
+func (c *partCleaning) commandEntry(pacer *merge.Pacer) *metadatapb.CompactedStream {
+	e := &metadatapb.CompactedStream{
+		Stream: uint64(c.p.ID), LeaderEpoch: c.p.Epoch, ConfigVersion: c.configVersion, SettingsVersion: c.settingsVersion,
+		Version: c.version, Cleaned: c.step.Cleaned, NewTombstones: c.step.NewTombstones,
+	}
+	if c.step.Last { // an earlier step may not have reached all expired tombstones, and would drop their mark
+		e.TombstoneHorizon = c.plan.TombstoneHorizon
+	}
+	if !c.inSteps {
+		e.ReadBytes = c.replacedBytes()
+		return e
+	}
+	e.Step = &metadatapb.CompactionStep{
+		CleanBytes: c.step.CleanBytes, ReclaimAtOnce: c.replacedBytes() >= uint64(pacer.StepBytes()/2),
+	}
+	for _, r := range c.step.Replaced {
+		e.Step.Ranges = append(e.Step.Ranges, &metadatapb.ReplacedRange{
+			Start: r.Start, End: r.End, BytesBelow: r.BytesBelow, Bytes: r.Bytes,
+		})
+		if r.BytesBelow > 0 {
+			probe.Hit(probe.CompactionMiddle)
+		}
+	}
+	return e
+}
+
+// countFirstReference tells the controllers what a trim has left of the partition's first reference, which the step may
+// split. If that cannot be read, they take the size for unknown.
+func (c *partCleaning) countFirstReference(step *metadatapb.CompactionStep) {
+	var logStart int64
+	c.p.ps.meta.Read(func(s *metadata.State) { _, logStart = s.AppendExtents(nil, uint64(c.p.ID)) })
+	for first := range c.p.Stream.Extents(logStart, logStart+1) {
+		if first.Start >= logStart {
+			return
+		}
+		if bytes, err := c.p.Stream.BytesFrom(c.sc, first, logStart); err == nil {
+			step.LogStart = logStart
+			step.FirstEnd = first.End
+			step.FirstBytes = uint64(bytes)
+		}
+	}
+}
+
+func (c *partCleaning) replacedBytes() (bytes uint64) {
+	for _, r := range c.step.Replaced {
+		bytes += r.Bytes
+	}
+	return bytes
+}
+
+// finishStep reads the outcome of the step's commit from metadata. err is the error of its job.
+func (c *partCleaning) finishStep(err error, pacer *merge.Pacer) error {
+	// An unchanged version means that metadata has not applied this step. If the step has failed before its proposal, a
+	// change comes from the late commit of an earlier cleaning.
+	if c.p.syncCompacted().Version == c.version || c.entry == nil {
+		return cmp.Or(err, errCompactionStale)
+	}
+	if !c.step.Last && !c.applied() {
+		return errCompactionStale
+	}
+	var written int64
+	for _, run := range c.entry.Runs {
+		written += int64(run.Bytes)
+	}
+	c.entry = nil
+	c.version++
+	pacer.Committed(written, int64(c.replacedBytes()))
+	c.p.tracker().Committed(c.plan, c.step)
+	c.p.reportCompaction(nil)
+	c.p.ps.counters.CompactedBytes.Add(written)
+	if c.step.Last {
+		c.p.ps.counters.Compactions.Add(1)
+	} else {
+		c.cleaning.Committed()
+	}
+	return nil
+}
+
+// applied reports whether the new version of the partition comes from this cleaning's step. The late commit of an
+// earlier cleaning could have taken its place. The next step would then call offsets clean that this one never changed.
+func (c *partCleaning) applied() (applied bool) {
+	c.p.ps.meta.Read(func(s *metadata.State) {
+		applied = s.Compaction(uint64(c.p.ID)).Version == c.version+1 && c.job.Took(s, c.entry)
+	})
+	return applied
+}
+
+func entryOf(ch *stream.Chunk) compaction.Entry {
+	e := compaction.Entry{Base: ch.Base, End: ch.Base + int64(ch.Count), MaxTimestamp: -1, Data: ch.Data}
+	if b, err := batch.Parse(ch.Data); err == nil {
+		e.MaxTimestamp = b.MaxTimestamp()
+	}
+	return e
+}
+
+// Scan implements compaction.Log.
+func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) error {
+	limit := to // the last entry may reach past it, but not past its span
+	for _, s := range c.plan.Spans {
+		if s.Start < to {
+			limit = s.End
+		}
+	}
+	for from < to {
+		if config, _, ok := c.p.compactionSettings(); !ok || config.version != c.configVersion {
+			return errCompactionStale
+		}
+		if err := c.aborts.cover(c.sc, c.p, max(from, c.plan.Cleaned), limit); err != nil {
+			return err
+		}
+		read, err := c.scanner.Read(c.sc, c.p.ID, from, limit, compactionReadBytes)
+		if trim, ok := errors.AsType[*stream.OutOfRangeError](err); ok && trim.LogStart < to {
+			from = trim.LogStart // skip what was trimmed; starting over might never finish while retention runs
+			continue
+		} else if err != nil {
+			return err
+		}
+		if len(read.Chunks) == 0 {
+			err = fmt.Errorf("no batch at offset %d, although the log continues to %d", from, limit)
+		}
+		for i := 0; i < len(read.Chunks) && from < to && err == nil; i++ {
+			e := entryOf(&read.Chunks[i])
+			// Whether this batch was aborted is not known yet. The outer loop moves the window and reads it again.
+			if e.Base >= c.aborts.set.Known {
+				from = e.Base
+				break
+			}
+			e.Aborted = c.aborts.holds(&read.Chunks[i])
+			from, err = e.End, visit(e)
+		}
+		if read.Release(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Keep implements compaction.Log.
+func (c *partCleaning) Keep(span metadata.Span, e compaction.Entry) error {
+	if c.output.End == 0 || c.output.Start != span.Start {
+		// A range in the middle of a span must have the leader epoch of the records that it replaces. With that of the span,
+		// the partition's references would no longer be sorted by epoch.
+		if c.inSteps {
+			epoch, err := c.p.Stream.StoredEpoch(c.sc, span.Start)
+			if err != nil {
+				return err
+			}
+			span.LeaderEpoch = int32(epoch)
+		}
+		c.output = span
+	}
+	meta := stream.Meta{Base: e.Base, Count: uint32(e.End - e.Base), MaxTimestamp: e.MaxTimestamp}
+	return c.job.Append(c.sc, c.p.ID, c.output, meta, e.Data)
+}
