@@ -376,6 +376,19 @@ func TestACorrectedClockProlongsNeitherDeduplicationNorAnUnusedQueue(t *testing.
 	require.False(t, q.HasTopicNamed("unused"))
 }
 
+func TestACorrectedClockProlongsNoTTL(t *testing.T) {
+	for wait, left := range map[time.Duration]int64{2 * time.Minute: 1, 8 * time.Minute: 0} {
+		q := testrig.NewQueueCluster(t, 1)
+		q.Via.Machine.SetWall(24 * time.Hour)
+		q.Pass(5 * time.Second) // the step has ended the lease
+		q.Declare(testrig.Topic, func(s *bus.Settings) { s.TTL = 3 * time.Minute })
+		q.Send(bus.Message{Body: []byte("a")})
+		q.Via.Machine.SetWall(0)
+		q.Pass(wait)
+		require.Equal(t, left, q.Stats().Visible, "after %v", wait)
+	}
+}
+
 func TestAQueueTrimsWhatIsAcceptedOrExpiredAndUnloads(t *testing.T) {
 	q := testrig.NewQueueCluster(t, 1)
 	q.Declare(testrig.Topic, func(s *bus.Settings) { s.TTL = 3 * time.Minute })

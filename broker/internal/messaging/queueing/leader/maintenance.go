@@ -197,6 +197,8 @@ func (pq *partitionQueue) review(logStart int64, trims bool) (r review) {
 		pq.state != nil && pq.state.Listed() > rereadMax
 	// Only memory says which targets have their copy of a parked dead letter, so unloading would cause duplicates.
 	busy = busy || pq.state != nil && pq.state.Parked() > 0
+	// Only memory says since when the messages have waited that a clock has stamped while it was ahead.
+	busy = busy || pq.state != nil && pq.state.Floor() < pq.ttlStarts.end
 	if idle && r.trimTo == 0 && !busy && pq.state != nil && pq.state.Moving() == 0 {
 		pq.end(errUnloaded)
 	}

@@ -64,6 +64,7 @@ type partitionQueue struct {
 	commitAt    host.Time        // when to write the holders' settlements; 0 if none waits
 	seenEnd     int64            // the log's end when noteArrivals last looked
 	arrivals    []arrival
+	ttlStarts   ttlStarts
 }
 
 func newPartitionQueue(l *Leader, key queueKey, used bool, holders []queue.Holder) *partitionQueue {

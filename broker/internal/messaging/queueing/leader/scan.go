@@ -193,7 +193,8 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 		ttl = min(own, cmp.Or(ttl, own))
 	}
 	if ttl > 0 {
-		out.Expires = max(r.Timestamp, out.Due, pq.arrivalOf(offset)) + ttl
+		start := pq.ttlStart(offset, max(r.Timestamp, pq.arrivalOf(offset)), now)
+		out.Expires = max(start, out.Due) + ttl
 	}
 	return out, true
 }
