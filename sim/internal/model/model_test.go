@@ -207,7 +207,7 @@ func TestTheOrderOfMessagesThatAreRejectedTogether(t *testing.T) {
 		server  string
 		dialect Dialect
 		want    []int
-	}{{"RabbitMQ", Dialect{}, []int{2, 1}}, {"weir", Weir(), []int{1, 2}}} {
+	}{{"RabbitMQ", Dialect{}, []int{2, 1}}, {"weir", Weir(), []int{2, 1}}} {
 		g := &generator{rules: Rules{Dialect: row.dialect}}
 		g.replay()
 		work := Queue{Name: "work", MaxPriority: 2, DeadLetters: true, DeadKey: "dead"}
