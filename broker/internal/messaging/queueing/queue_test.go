@@ -383,6 +383,7 @@ func TestACorrectedClockProlongsNoTTL(t *testing.T) {
 		q.Pass(5 * time.Second) // the step has ended the lease
 		q.Declare(testrig.Topic, func(s *bus.Settings) { s.TTL = 3 * time.Minute })
 		q.Send(bus.Message{Body: []byte("a")})
+		q.Pass(time.Second)
 		q.Via.Machine.SetWall(0)
 		q.Pass(wait)
 		require.Equal(t, left, q.Stats().Visible, "after %v", wait)
