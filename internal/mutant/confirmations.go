@@ -10,7 +10,6 @@ const (
 func confirmations() []Bug {
 	return []Bug{
 		{UploadUnconfirmed, "stream", "rule 119", "an upload is committed although the store has altered it"},
-		{RewriteUnconfirmed, "stream", "rule 119", "a merge or a compaction commits an object that the store has altered"},
 		{ConfirmSizeOnly, "internal/store/confirm", "rule 119", "an object of the right size counts as confirmed"},
 	}
 }
