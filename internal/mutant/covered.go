@@ -66,9 +66,6 @@ func Covered() []Guarded {
 		{"node", "TestAnIntactSuspectIsNotRecordedAsLost", []Bug{
 			{LossUnchecked, "internal/store/scrub", "rule 59", "a suspect is recorded as lost without being read again"},
 		}},
-		{"node", "TestNoSourceIsFreedWhileTheStoreAltersItsCopy", []Bug{
-			{RewriteUnconfirmed, "stream", "rule 119", "a merge or a compaction commits an object that the store has altered"},
-		}},
 		{"metadata", "TestCounterexamplesOfTheModels", inMetadata()},
 		{"stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{
 			{OwedSkipped, "stream", "rule 27", "records pending upload are skipped when their broker is unreachable"},
@@ -81,5 +78,6 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return slices.Concat(list, coveredRestores(), coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores())
+	return slices.Concat(list, coveredRestores(), coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores(),
+		coveredConfirmations())
 }
