@@ -49,10 +49,13 @@ func newBackup(c *Crowd, ledger *Ledger, stopped bool) *backup {
 		streams: ledger.streams, removed: c.removals(), messages: storedMessages(c, time.Hour), zonal: c.zonal.Backup()}
 }
 
+// copyBucket leaves out what the store has altered. Such an upload has failed, but scan would find its records.
 func copyBucket(w *sim.World) map[string][]byte {
 	objects := map[string][]byte{}
 	for _, key := range w.Objects() {
-		objects[key], _ = w.Object(key)
+		if !sim.IsAltered(w, key) {
+			objects[key], _ = w.Object(key)
+		}
 	}
 	return objects
 }
