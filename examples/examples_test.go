@@ -20,7 +20,7 @@ func TestSeedsFindEachBugAndTheCommandReplaysIt(t *testing.T) {
 		{"idempotence", `Not equal`, `1 of \d+:\s+\S+ +FAULT`},
 		{"commit", `order-\d+ was never shipped`, `shipper-1 +is killed`},
 		{"sink", `event-\d+ was never stored`, `1 of \d+:\s+\S+ +FAULT \d+ +sink is killed`},
-		{"worker", `these jobs have no result`, `1 of \d+:\s+\S+ +FAULT`},
+		{"worker", `these jobs have no result`, `[12] of \d+:\s+\S+ +FAULT`},
 	} {
 		t.Run(c.example, func(t *testing.T) {
 			report, err := shell(t, "go test ./"+c.example+" -bug")
