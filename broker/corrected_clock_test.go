@@ -54,3 +54,39 @@ func TestACorrectedClockDoesNotKeepRecordsWithoutTimestamps(t *testing.T) {
 		assert.Equal(t, 1, c.offsetAt(-2))
 	})
 }
+
+func TestACorrectedClockDelaysNeitherRetentionNorCompactionWithCreateTime(t *testing.T) {
+	tests := map[string]struct {
+		settings []string
+		left     int
+	}{
+		"retention": {[]string{"retention.ms", "60000"}, 0},
+		"compaction": {
+			[]string{"cleanup.policy", "compact", "min.compaction.lag.ms", "60000", "max.compaction.lag.ms", "60000"}, 1,
+		},
+		"retention of a timestamp that the topic allows": {
+			[]string{"retention.ms", "60000", "message.timestamp.after.max.ms", "90000000"}, 2,
+		},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			r := newWorld(t)
+			r.m.SetWall(24 * time.Hour)
+			r.do(func(c *wire) {
+				c.topic(wireTopic, 1, test.settings...)
+				ahead := c.h.Wall().Add(24 * time.Hour).UnixMilli()
+				assert.Zero(t, c.produceStamped(ahead))
+				r.m.SetWall(0)
+				assert.Zero(t, c.produceStamped(c.h.Wall().UnixMilli()))
+				c.idle(55 * time.Second)
+				assert.Equal(t, 2, c.recordsLeft())
+				c.idle(time.Minute)
+				assert.Equal(t, test.left, c.recordsLeft())
+			})
+		})
+	}
+}
+
+func (c *wire) recordsLeft() int {
+	return len(recordsOf(c.fetched(fetchOf(int64(c.offsetAt(-2)))).RecordBatches))
+}

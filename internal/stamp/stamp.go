@@ -58,3 +58,35 @@ func (w *Watch) Correct(now Now, stamp int64) int64 {
 	}
 	return now.Correct(stamp, &w.seen)
 }
+
+// SkewMs is how far the clocks of two nodes may differ before a stamp counts as one from the future.
+const SkewMs = 5000
+
+// Prefix is one Seen for all the records that a log had when a stamp in it was found to be from the future. The zero
+// value has no records.
+type Prefix struct {
+	end  int64
+	seen Seen
+}
+
+// End returns the offset after the records.
+func (p *Prefix) End() int64 { return p.end }
+
+// Cover notes that the records below end exist by now.
+func (p *Prefix) Cover(now Now, end int64) {
+	*p = Prefix{end: max(p.end, end)}
+	now.Correct(0, &p.seen)
+}
+
+// Concerns reports whether Correct may change the stamp of the record at an offset.
+func (p *Prefix) Concerns(offset, stamp, wall int64) bool {
+	return offset < p.end || stamp > wall+SkewMs
+}
+
+// Correct is [Now.Correct] for a record that p concerns, in a log that ends at end.
+func (p *Prefix) Correct(now Now, offset, stamp, end int64) int64 {
+	if offset >= p.end {
+		p.Cover(now, max(end, offset+1))
+	}
+	return now.Correct(stamp, &p.seen)
+}

@@ -99,8 +99,10 @@ const (
 	extendedVersion = 2
 	// labelledVersion adds the labels of queue groups, and needs feature level 8.
 	labelledVersion = 3
-	frameHead       = 8
-	frameTail       = 4
+	// clockedVersion adds the writer's clock to the deadlines of queues and their groups, and needs feature level 9.
+	clockedVersion = 4
+	frameHead      = 8
+	frameTail      = 4
 )
 
 var (
@@ -124,12 +126,22 @@ func isExtended(frame []byte) bool { return frame[1] >= extendedVersion }
 // labelIf is extendIf for labelledVersion.
 func labelIf(labelled bool, frame []byte) []byte {
 	if labelled {
-		frame[1] = labelledVersion
+		frame[1] = max(frame[1], labelledVersion)
 	}
 	return frame
 }
 
 func isLabelled(frame []byte) bool { return frame[1] >= labelledVersion }
+
+// clockIf is extendIf for clockedVersion.
+func clockIf(clocked bool, frame []byte) []byte {
+	if clocked {
+		frame[1] = clockedVersion
+	}
+	return frame
+}
+
+func isClocked(frame []byte) bool { return frame[1] >= clockedVersion }
 
 func endFrame(p []byte) []byte {
 	binary.BigEndian.PutUint32(p[4:], uint32(len(p)-frameHead))
@@ -141,15 +153,18 @@ func openFrame(p []byte) (Kind, *reader, error) {
 	if len(p) < frameHead+frameTail || p[0] != frameMagic || p[3] != 0 {
 		return 0, nil, fmt.Errorf("%w: no frame header", errCorrupt)
 	}
-	if p[1] < frameVersion || p[1] > labelledVersion {
-		return 0, nil, fmt.Errorf("%w: it has version %d, this build supports %d", errCorrupt, p[1], labelledVersion)
+	if p[1] < frameVersion || p[1] > clockedVersion {
+		return 0, nil, fmt.Errorf("%w: it has version %d, this build supports %d", errCorrupt, p[1], clockedVersion)
 	}
 	end := len(p) - frameTail
 	if int64(binary.BigEndian.Uint32(p[4:])) != int64(end-frameHead) ||
 		crc32.Checksum(p[:end], castagnoli) != binary.BigEndian.Uint32(p[end:]) {
 		return 0, nil, fmt.Errorf("%w: wrong length or checksum", errCorrupt)
 	}
-	r := &reader{Reader: fieldcodec.NewReader(p[frameHead:end]), extended: isExtended(p), labelled: isLabelled(p)}
+	r := &reader{
+		Reader:   fieldcodec.NewReader(p[frameHead:end]),
+		extended: isExtended(p), labelled: isLabelled(p), clocked: isClocked(p),
+	}
 	return Kind(p[2]), r, nil
 }
 
@@ -236,6 +251,7 @@ type reader struct {
 	fieldcodec.Reader
 	extended bool
 	labelled bool
+	clocked  bool
 }
 
 func (r *reader) entry() (e Entry) {

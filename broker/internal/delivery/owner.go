@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/longtimer"
+	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
@@ -71,7 +72,9 @@ type statePartition struct {
 
 	starting host.Semaphore // held while start offsets are chosen and stored
 
-	checked cleanup // used by the maintenance task only
+	// Used by the maintenance task only.
+	checked cleanup
+	clock   stamp.Clock
 }
 
 // cleanup records the counters at the last check that found no state of a deleted topic. The maintenance task skips the

@@ -96,6 +96,9 @@ func appendLedger(frame []byte, l *queue.Ledger) []byte {
 	if isExtended(frame) {
 		frame = appendSummary(frame, &l.Summary)
 	}
+	if isClocked(frame) {
+		frame = appendNumbers(frame, uint64(l.Written))
+	}
 	return frame
 }
 
@@ -113,6 +116,9 @@ func (r *reader) ledger() queue.Ledger {
 	if r.extended {
 		l.Summary = r.summary()
 	}
+	if r.clocked {
+		l.Written = r.time()
+	}
 	return l
 }
 
@@ -125,7 +131,8 @@ func (r *reader) queueGroup() (g QueueGroup) {
 }
 
 func (c *queueCommand) encode() []byte {
-	p := c.group.appendTo(labelIf(c.label != "", extendIf(c.extended, beginFrame(c.kind))))
+	p := labelIf(c.label != "", extendIf(c.extended, beginFrame(c.kind)))
+	p = c.group.appendTo(clockIf(c.written != 0, p))
 	p = appendNumbers(p, uint64(c.partition), uint64(c.leaderEpoch), c.stateEpoch, c.sequence)
 	p = appendNumbers(appendQueueEntries(p, slices.Values(c.changes)), uint64(c.expires), uint64(len(c.starts)))
 	for _, start := range c.starts {
@@ -144,6 +151,9 @@ func (c *queueCommand) encode() []byte {
 	}
 	if isLabelled(p) {
 		p = appendString(p, c.label)
+	}
+	if isClocked(p) {
+		p = appendNumbers(p, uint64(c.written))
 	}
 	return endFrame(p)
 }
@@ -176,6 +186,9 @@ func decodeQueueCommand(p []byte) (queueCommand, error) {
 	if r.labelled {
 		c.label = r.Text()
 	}
+	if r.clocked {
+		c.written = r.time()
+	}
 	return c, r.finish()
 }
 
@@ -186,8 +199,9 @@ func (t *queueTable) appendTo(p []byte) []byte {
 	// The first pass finds the frame's version, on which the encoding of every group depends.
 	for _, id := range ids {
 		p = labelIf(t.groups[id].label != "", p)
+		p = clockIf(t.groups[id].keepMs != 0, p)
 		for _, x := range t.groups[id].partitions {
-			p = extendIf(needsExtension(&x.Ledger), p)
+			p = clockIf(x.Written != 0, extendIf(needsExtension(&x.Ledger), p))
 		}
 	}
 	for _, id := range ids {
@@ -199,6 +213,9 @@ func (t *queueTable) appendTo(p []byte) []byte {
 		}
 		if isLabelled(p) {
 			p = appendString(p, g.label)
+		}
+		if isClocked(p) {
+			p = appendNumbers(p, uint64(g.keepMs))
 		}
 	}
 	return p
@@ -221,6 +238,9 @@ func (t *queueTable) restore(r *reader, lastEpoch uint64) {
 		}
 		if r.labelled {
 			g.label = r.Text()
+		}
+		if r.clocked {
+			g.keepMs = r.time()
 		}
 		t.add(id, g)
 		previous = id

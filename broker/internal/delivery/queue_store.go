@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 // QueueGroup names the consumers of a topic that is read as a queue. These groups have a table of their own, so no
@@ -41,6 +42,7 @@ type queueCommand struct {
 	expires     int64                  // create, delete
 	starts      []int64                // create: by partition
 	label       string                 // create
+	written     int64                  // write, create: the clock that has set the deadlines, or 0
 
 	extended  bool           // the frame has the keys of the changes, and the fields below
 	pipelined bool           // write: the previous write may still be on its way
@@ -63,6 +65,30 @@ type queueGroupState struct {
 	expires    int64 // Unix milliseconds
 	partitions []queuePartition
 	label      string // the name that users know, if QueueGroup.Name has only a part of it
+
+	keepMs  int64      // the longest time that a create has asked for; 0 if that is unknown
+	renewed stamp.Seen // the latest create; it is not stored
+}
+
+// extend applies the expiry of a create.
+func (g *queueGroupState) extend(c *queueCommand) {
+	g.expires = max(g.expires, c.expires)
+	switch {
+	case c.written == 0 || g.expires == neverExpires:
+		g.keepMs = 0
+	case g.keepMs == 0: // an earlier create may have asked for more than this one
+		g.keepMs = max(0, g.expires-c.written)
+	default:
+		g.keepMs = max(g.keepMs, c.expires-c.written)
+	}
+}
+
+// hasExpired reports whether the group's time has passed, or would have if no clock had been ahead.
+func (g *queueGroupState) hasExpired(now stamp.Now) bool {
+	if g.keepMs == 0 {
+		return g.expires <= now.Wall
+	}
+	return now.Correct(g.expires-g.keepMs, &g.renewed)+g.keepMs <= now.Wall
 }
 
 // neverExpires is the expiry of a group that stays until it is deleted.
@@ -142,13 +168,14 @@ func (s *store) executeQueue(c *queueCommand) Result {
 	case c.kind == kindQueueWrite:
 		return Result{Verdict: t.write(c)}
 	case c.kind == kindQueueCreate && g == nil:
-		g = &queueGroupState{expires: c.expires, label: c.label}
+		g = &queueGroupState{label: c.label}
+		g.extend(c)
 		for i, start := range c.starts {
 			g.partitions = append(g.partitions, queuePartition{index: int32(i), Ledger: queue.Ledger{Next: start}})
 		}
 		t.add(c.group, g)
 	case c.kind == kindQueueCreate:
-		g.expires = max(g.expires, c.expires)
+		g.extend(c)
 		if g.label == "" { // it may be from below feature level 8
 			g.label = c.label
 			t.names += len(c.label)
@@ -236,6 +263,7 @@ func (t *queueTable) write(c *queueCommand) Verdict {
 		return Fenced
 	}
 	p.sequence = c.sequence
+	p.Written = c.written
 	t.ledgers -= p.memory()
 	for _, change := range c.changes {
 		p.Apply(change)
@@ -257,9 +285,9 @@ func (t *queueTable) forget(match func(*Entry) bool) {
 }
 
 // expired returns the groups whose time has passed.
-func (t *queueTable) expired(now int64) (list []QueueGroup) {
+func (t *queueTable) expired(now stamp.Now) (list []QueueGroup) {
 	if t.names == 0 { // only named groups expire
 		return nil
 	}
-	return slices.DeleteFunc(t.ids(), func(id QueueGroup) bool { return t.groups[id].expires > now })
+	return slices.DeleteFunc(t.ids(), func(id QueueGroup) bool { return !t.groups[id].hasExpired(now) })
 }

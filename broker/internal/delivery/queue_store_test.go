@@ -87,6 +87,31 @@ func TestAGroupKeepsItsLabel(t *testing.T) {
 	require.Equal(t, "born", s.queues.groups[QueueGroup{Name: "b"}].label)
 }
 
+func clockedQueueLog() [][]byte {
+	create := func(name string, expires, written int64) []byte {
+		c := queueCommand{kind: kindQueueCreate, group: QueueGroup{Name: name}, expires: expires, written: written}
+		return c.encode()
+	}
+	write := queueCommand{kind: kindQueueWrite, stateEpoch: 2, sequence: 1, changes: change(5, 6, 1, 2000), written: 1500}
+	return append(extendedQueueLog(), write.encode(),
+		create("renewed", 900, 600), create("renewed", 300, 100),
+		create("upgraded", 900, 0), create("upgraded", 300, 100),
+		create("unknown", 900, 600), create("unknown", 950, 0),
+		create("permanent", 900, 600), create("permanent", neverExpires, 0), create("permanent", 950, 700))
+}
+
+func TestDeadlinesAreStoredWithTheirClock(t *testing.T) {
+	frames := clockedQueueLog()
+	s := replayGolden(t, "testdata/queues-v4.hex", frames, make([]Verdict, len(frames)))
+	for name, keepMs := range map[string]int64{"renewed": 300, "upgraded": 800, "unknown": 0, "permanent": 0} {
+		require.Equal(t, keepMs, s.queues.groups[QueueGroup{Name: name}].keepMs, name)
+	}
+	sent := queueResult{ledger: *s.executeQueue(&queueCommand{kind: kindQueueLoad}).ledger}
+	got, err := decodeQueueResult(sent.encode())
+	require.NoError(t, err)
+	require.EqualValues(t, 1500, got.ledger.Written)
+}
+
 func TestHoldersAndKeysAreStored(t *testing.T) {
 	s := replayGolden(t, "testdata/queues-v2.hex", extendedQueueLog(), make([]Verdict, 3))
 	sent := queueResult{ledger: *s.executeQueue(&queueCommand{kind: kindQueueLoad}).ledger}
@@ -122,16 +147,18 @@ func TestQueueCommandsAreFencedAndAppliedOnce(t *testing.T) {
 
 func FuzzQueueFrames(f *testing.F) {
 	frames, _ := sampleQueueLog()
-	frames = append(frames, extendedQueueLog()...)
+	frames = append(frames, clockedQueueLog()...)
 	s := newStore()
 	for _, frame := range frames {
 		require.NoError(f, s.Apply(frame))
 	}
 	for _, frame := range append(frames, s.Snapshot(), (&queueResult{stateEpoch: 1}).encode()) {
-		f.Add(isExtended(frame), frame[2], frame[frameHead:len(frame)-frameTail])
+		f.Add(frame[1], frame[2], frame[frameHead:len(frame)-frameTail])
 	}
-	f.Fuzz(func(t *testing.T, extended bool, k byte, body []byte) {
-		frame := endFrame(append(extendIf(extended, beginFrame(Kind(k))), body...))
+	f.Fuzz(func(t *testing.T, version, k byte, body []byte) {
+		frame := beginFrame(Kind(k))
+		frame[1] = version
+		frame = endFrame(append(frame, body...))
 		_, _ = decodeQueueResult(frame)
 		_, _ = restoreStore(frame)
 		s := newStore()

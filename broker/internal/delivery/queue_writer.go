@@ -66,9 +66,11 @@ func (w *QueueWriter) Crowded() bool { return w.crowded.Load() }
 // task prepares at a time. Below feature level 7 one write may be in flight, and keys and the summary are not stored.
 //
 // A write without changes still proves that w is the latest writer. After an error any prefix of the changes may be
-// stored, and w must not be used again.
-func (w *QueueWriter) Prepare(changes []queue.Entry, summary *queue.Summary) (write func(*host.Scope) error) {
+// stored, and w must not be used again. written becomes Ledger.Written, from feature level 9.
+func (w *QueueWriter) Prepare(changes []queue.Entry, summary *queue.Summary, written int64) func(*host.Scope) error {
 	var commands []queueCommand
+	// Each command has the time. If only the last had it, a later leader could set the deadlines of a prefix back twice.
+	w.command.written = w.q.storable(written)
 	for len(changes) > 0 || len(commands) == 0 {
 		n := min(len(changes), w.room)
 		w.command.sequence++

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"sync/atomic"
+	"time"
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
@@ -12,6 +13,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -50,15 +52,25 @@ func (q *Queues) Congested() bool { return q.sending.Load() >= queueCallsMax/2 }
 func (q *Queues) HasState(sc *host.Scope) (bool, error) { return q.s.HasState(sc) }
 
 // CreateGroup makes a named group whose partitions begin at starts, unless it exists. Later partitions begin at 0. The
-// group is deleted after the latest expiry that any call gave it, in Unix milliseconds; 0 is never. A label, which is
-// for listings, needs feature level 8.
-func (q *Queues) CreateGroup(sc *host.Scope, g QueueGroup, label string, starts []int64, expires int64) error {
-	if expires <= 0 {
-		expires = neverExpires
+// group is deleted once keep has passed for every call; 0 is never. A label, which is for listings, needs feature level
+// 8.
+func (q *Queues) CreateGroup(sc *host.Scope, g QueueGroup, label string, starts []int64, keep time.Duration) error {
+	c := &queueCommand{kind: kindQueueCreate, group: g, label: label, starts: starts, expires: neverExpires}
+	if keep > 0 {
+		now := q.s.h.Wall().UnixMilli()
+		c.expires = now + keep.Milliseconds()
+		c.written = q.storable(now)
 	}
-	_, err := q.send(sc, callsite.QueueStateCreate,
-		&queueCommand{kind: kindQueueCreate, group: g, label: label, starts: starts, expires: expires})
+	_, err := q.send(sc, callsite.QueueStateCreate, c)
 	return err
+}
+
+// storable returns a time for queueCommand.written, or 0 if the feature level is too low to store it.
+func (q *Queues) storable(written int64) int64 {
+	if !q.s.Member.HasLevel(metadata.LevelBoundedWork) {
+		return 0
+	}
+	return max(0, written)
 }
 
 // DeleteGroup drops a named group, if it exists.
@@ -123,7 +135,7 @@ func (q *Queues) attempt(sc *host.Scope, site callsite.Site, g QueueGroup, reque
 }
 
 func (r *queueResult) encode() []byte {
-	p := extendIf(needsExtension(&r.ledger), beginFrame(kindQueueResult))
+	p := clockIf(r.ledger.Written != 0, extendIf(needsExtension(&r.ledger), beginFrame(kindQueueResult)))
 	p = appendFlag(appendNumbers(p, uint64(r.verdict)), r.crowded)
 	return endFrame(appendLedger(appendNumbers(p, r.stateEpoch), &r.ledger))
 }
@@ -184,6 +196,10 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 		if c.kind == kindQueueWrite {
 			p.noteQueued(c)
 		}
+		// This cannot wait until the create is durable, or a deletion could follow it in the log.
+		if g := p.store.queues.groups[c.group]; g != nil && c.kind == kindQueueCreate {
+			g.renewed = 0
+		}
 	})
 	if err != nil {
 		return out, err
@@ -198,10 +214,10 @@ func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []b
 // dropExpiredQueueGroups appends a deletion for each named group that has expired, and does not wait for it. The
 // command carries the time, so it spares a group whose expiry is extended first.
 func (p *statePartition) dropExpiredQueueGroups() {
-	now := p.s.h.Wall().UnixMilli()
+	now := p.clock.Read(p.s.h.Wall().UnixMilli(), p.s.h.Now().Sub(0).Milliseconds())
 	_ = p.Do(func() {
 		for _, id := range p.store.queues.expired(now) {
-			c := queueCommand{kind: kindQueueDelete, group: id, expires: now}
+			c := queueCommand{kind: kindQueueDelete, group: id, expires: max(now.Wall, p.store.queues.groups[id].expires)}
 			p.Append(id.Name, 0, c.encode())
 		}
 	})

@@ -88,7 +88,7 @@ func (t *compactionTask) run(sc *host.Scope) error {
 // can change that. The View's extents are valid until the next call.
 func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	config, lastStable, ok := p.compactionSettings()
-	v := &compaction.View{Settings: config.Compaction, Now: p.ps.h.Wall().UnixMilli()}
+	v := &compaction.View{Settings: config.Compaction, AheadMaxMs: config.AheadMaxMs(), Now: p.ps.h.Wall().UnixMilli()}
 	if !ok {
 		return nil, nil
 	}

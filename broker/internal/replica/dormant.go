@@ -23,7 +23,7 @@ const (
 	// idleAfter is how old the newest record of an idle partition is. A younger one suggests a producer that will go on
 	// after the failover, and whose requests would wake one topic after the other.
 	idleAfter = time.Minute
-	// futureWakesMs is how far ahead of the clock a broker's timestamp must be to wake its partition.
+	// futureWakesMs is how far beyond its topic's bound a timestamp must be to wake its partition.
 	futureWakesMs = 60_000
 
 	// wakeWait replaces ArrivalWait for a partition that wakes. It outlasts a few retries of the store. It ends at all
@@ -144,7 +144,7 @@ func (r *retentionTask) visitDormant(t *Topic, p *Partition, now int64) {
 	limits := t.retentionLimits(r.settings)
 	due := p.maintenanceDue(t, limits)
 	// Only an open partition can tell the age of records that a clock has stamped while it was ahead.
-	if limits.fromArrival && due != never && due-limits.ms > now+futureWakesMs {
+	if due != never && due-limits.ms-now-futureWakesMs > limits.aheadMaxMs {
 		due = 0
 	}
 	switch {

@@ -29,7 +29,8 @@ const (
 type retentionLimits struct {
 	ms, bytes     int64
 	configVersion uint64
-	fromArrival   bool // brokers stamp the records
+	fromArrival   bool  // brokers stamp the records
+	aheadMaxMs    int64 // see topicconfig.Config.AheadMaxMs
 }
 
 func (t *Topic) retentionLimits(settings *clustersettings.Effective) retentionLimits {
@@ -37,7 +38,7 @@ func (t *Topic) retentionLimits(settings *clustersettings.Effective) retentionLi
 	if t.config.cluster != settings { // the trim names the version of settings, so it must use their defaults
 		c = topicconfig.Resolve(t.Configs, topicconfig.ServerDefaults(settings))
 	}
-	return retentionLimits{c.RetentionMs, c.RetentionBytes, t.config.version, c.LogAppendTime}
+	return retentionLimits{c.RetentionMs, c.RetentionBytes, t.config.version, c.LogAppendTime, c.AheadMaxMs()}
 }
 
 // partRetention is the retention task's state for one partition.
@@ -183,7 +184,8 @@ func (p *Partition) retentionDue(limits retentionLimits) bool {
 	now := p.ps.clock.read()
 	view := retention.View{
 		Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended,
-		Now: now.Wall, Elapsed: now.Elapsed, Steady: p.ps.clock.steady(), FromArrival: limits.fromArrival,
+		Now: now.Wall, Elapsed: now.Elapsed, Steady: p.ps.clock.steady(),
+		FromArrival: limits.fromArrival, AheadMaxMs: limits.aheadMaxMs,
 		Stable: p.log.LastStable(), Transactional: p.marked != 0, Marked: p.marked.Sub(0).Milliseconds(),
 	}
 	held := metadata.HeldFrom(p.config.imported, p.Index) // setConfig wakes the task when that moves

@@ -89,6 +89,9 @@ func Resolve(topic, server Overrides) Config {
 	return c
 }
 
+// AheadMaxMs returns how far ahead of a broker's clock the timestamp of a new record can be.
+func (c *Config) AheadMaxMs() int64 { return c.afterMs }
+
 // WithoutTimestampBounds returns a copy that accepts any timestamp.
 func (c *Config) WithoutTimestampBounds() Config {
 	unbounded := *c

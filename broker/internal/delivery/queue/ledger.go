@@ -61,6 +61,9 @@ func (s *Summary) CountSpilled(now int64) (n int64) {
 type Ledger struct {
 	Next   int64 // offsets from here on have the zero Lease
 	Purged int64 // the log's end at the latest purge
+	// Written is what the wall clock that has set the deadlines showed at the latest write, or 0 if that is unknown. Only
+	// the stored copy has it.
+	Written int64
 	Summary
 
 	open   offsetSet       // the unfinished records below Next
@@ -69,7 +72,7 @@ type Ledger struct {
 
 // Clone returns a Ledger that later changes of l leave alone.
 func (l *Ledger) Clone() Ledger {
-	return Ledger{l.Next, l.Purged, l.Summary, l.open.clone(), l.leases.clone()}
+	return Ledger{l.Next, l.Purged, l.Written, l.Summary, l.open.clone(), l.leases.clone()}
 }
 
 // Entries yields the unfinished records below Next, ascending. Adjacent entries have different leases.

@@ -20,6 +20,7 @@ import (
 	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/stamp"
 )
 
 const (
@@ -72,6 +73,7 @@ type retainedEntry struct {
 	offset    int64
 	publisher uint32 // see hashPublisher
 	expires   uint32 // in Unix seconds
+	lapses    uint32 // the same in seconds of stamp.Now.Elapsed, in case a clock that was ahead has set expires
 	owner     clientmem.Owner
 }
 
@@ -147,27 +149,29 @@ func (r *retainedStore) follow(sc *host.Scope) {
 	s := r.hub.s
 	s.retainedStores.Add(1)
 	reader, sweptAt := s.router.NewReader(), s.h.Now()
+	var clock stamp.Clock
 	for next := int64(0); ; {
 		got, err := r.read(sc, reader, routing.Query{Offset: next, MaxBytes: readBytes, Wait: tailWait})
 		if err != nil {
-			r.expire(math.MaxUint32) // drops every entry, to give back the memory
+			r.expire(stamp.Now{Wall: math.MaxInt64}) // drops every entry, to give back the memory
 			s.retainedStores.Add(-1)
 			return
 		}
 		next = max(next, got.Next)
-		r.apply(got.Records, next)
+		now := clock.Read(s.h.Wall().UnixMilli(), s.h.Now().Sub(0).Milliseconds())
+		r.apply(got.Records, next, now)
 		if longtimer.MQTTRetainedSweep.Passed(s.h, s.h.Now().Sub(sweptAt), retainedSweepInterval) {
 			sweptAt = s.h.Now()
-			r.expire(s.h.Wall().Unix())
+			r.expire(now)
 		}
 	}
 }
 
-func (r *retainedStore) apply(records []batch.Record, next int64) {
+func (r *retainedStore) apply(records []batch.Record, next int64, now stamp.Now) {
 	s := r.hub.s
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now, limit := s.h.Wall().UnixMilli(), max(retainedBytesMax, s.state.Limit())
+	limit := max(retainedBytesMax, s.state.Limit())
 	for i := range records {
 		topic, valid := topicOf(&records[i])
 		if !valid {
@@ -176,12 +180,12 @@ func (r *retainedStore) apply(records []batch.Record, next int64) {
 		r.remove(topic)
 		m := newMessage(topic, &records[i], mqttsession.RetainedPartition)
 		switch {
-		case len(m.Payload) == 0 && !r.hub.byPublisher, m.expired(now): // removing the old value is all there is to do
+		case len(m.Payload) == 0 && !r.hub.byPublisher, m.expired(now.Wall): // removing the old value is all there is to do
 		case r.bytes > limit:
 			s.warn("not serving a retained MQTT message: the topic "+RetainedTopic+" has too many",
 				"mqtt_topic", fmt.Sprintf("%.200s", topic), "limit", limit)
 		default:
-			r.insert(m)
+			r.insert(m, now)
 		}
 	}
 	for r.deleted.bytes > r.bodies.limit()/2 {
@@ -194,15 +198,18 @@ func (r *retainedStore) apply(records []batch.Record, next int64) {
 	r.advanced.Broadcast()
 }
 
-func (r *retainedStore) insert(m *message) {
+func (r *retainedStore) insert(m *message, now stamp.Now) {
 	lifetime := int64(math.MaxUint32)
 	if len(m.Payload) == 0 {
 		lifetime = deletionSeconds
 	} else if m.Expires {
 		lifetime = int64(m.Expiry) + 2 // rounded up; each delivery has the exact test
 	}
-	expires := min(max(m.timestamp, 0)/1000+lifetime, math.MaxUint32)
-	e := retainedEntry{m.Topic, m.offset, hashPublisher(m.publisher), uint32(expires), retainedOwner(m.user, m.publisher)}
+	e := retainedEntry{
+		topic: m.Topic, offset: m.offset, publisher: hashPublisher(m.publisher), owner: retainedOwner(m.user, m.publisher),
+		expires: uint32(min(max(m.timestamp, 0)/1000+lifetime, math.MaxUint32)),
+		lapses:  uint32(min(now.Elapsed/1000+lifetime, math.MaxUint32)),
+	}
 	if len(m.Payload) > 0 {
 		r.byTopic.ReplaceOrInsert(e)
 		r.levels.insert(e.topic)
@@ -244,13 +251,13 @@ func (r *retainedStore) remove(topic string) {
 	}
 }
 
-// expire removes the values and deletions that have expired by now, which is in Unix seconds.
-func (r *retainedStore) expire(now int64) {
+// expire removes the values and deletions that have expired by now.
+func (r *retainedStore) expire(now stamp.Now) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var topics []string
 	collect := func(e retainedEntry) bool {
-		if int64(e.expires) <= now {
+		if int64(e.expires) <= now.Wall/1000 || int64(e.lapses) <= now.Elapsed/1000 {
 			topics = append(topics, e.topic)
 		}
 		return true

@@ -183,27 +183,33 @@ func (sh *share) currentMembers() []*subscription {
 	return slices.Clone(sh.members)
 }
 
+// groupLife is until when a queue group is known to last. The group ends by whichever clock gets there first.
+type groupLife struct {
+	wall   time.Time
+	steady host.Time
+}
+
 // renew extends the life of the queue group, or creates it again, unless it is known to last long enough. It returns
-// the new value of lastsUntil, which is on the wall clock and may be zero.
-func (sh *share) renew(sc *host.Scope, lastsUntil time.Time) (time.Time, error) {
+// the new value of lastsUntil, which may be zero.
+func (sh *share) renew(sc *host.Scope, lastsUntil groupLife) (groupLife, error) {
 	members := sh.currentMembers()
 	if len(members) == 0 {
 		return lastsUntil, nil
 	}
 	longest := slices.MaxFunc(members, func(a, b *subscription) int { return cmp.Compare(a.expiry, b.expiry) })
 	keep := time.Duration(longest.expiry)*time.Second + shareLinger
-	needed := sh.s.h.Wall().Add(keep)
-	if !needed.After(lastsUntil) {
+	needed := groupLife{sh.s.h.Wall().Add(keep), sh.s.h.Now().Add(keep)}
+	if !needed.wall.After(lastsUntil.wall) && needed.steady <= lastsUntil.steady {
 		return lastsUntil, nil
 	}
 	if err := sh.s.deps.Bus.Authorized(nil).CreateGroup(sc, sh.queue, keep+shareHeadroom); err != nil {
 		return lastsUntil, err
 	}
-	return needed.Add(shareHeadroom), nil
+	return groupLife{needed.wall.Add(shareHeadroom), needed.steady.Add(shareHeadroom)}, nil
 }
 
 func (sh *share) keepGroup(sc *host.Scope) {
-	var lastsUntil time.Time
+	var lastsUntil groupLife
 	for more := true; more; more = sh.s.h.Sleep(sc, shareRenewal) == nil {
 		sh.reportRevoked()
 		var err error
@@ -225,7 +231,7 @@ func (sh *share) consume(sc *host.Scope) {
 			return
 		}
 		if errors.Is(err, bus.ErrNotFound) {
-			_, err = sh.renew(sc, time.Time{})
+			_, err = sh.renew(sc, groupLife{})
 		}
 		if delays.Wait(sc, s.h) == nil && err != nil {
 			s.warn("failed to receive messages for a shared MQTT subscription; retrying", "error", err)

@@ -51,16 +51,12 @@ func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) err
 	}); err != nil {
 		return cluster.Translate(err)
 	}
-	expires := int64(0)
-	if keep > 0 {
-		expires = s.cluster.Wall() + keep.Milliseconds()
-	}
 	// The stored name has only the beginning of a long name. The label then keeps the whole name, for listings.
 	label := ""
 	if q.Consumer && group.Name[queuedef.GroupHashBytes:] != q.Group {
 		label = s.cluster.Behavior().GroupLabel(q.Group)
 	}
-	return stateError(s.cluster.State.CreateGroup(sc, group, label, starts, expires))
+	return stateError(s.cluster.State.CreateGroup(sc, group, label, starts, keep))
 }
 
 // Skip makes a group pass over the records below an offset in each partition. ends has those offsets, by partition.

@@ -39,5 +39,5 @@ func (m *Node) FinishInQueueState(sc *host.Scope, topic string, start, end int64
 		return err
 	}
 	finished := queue.Entry{Range: queue.Range{Start: start, End: end}, Lease: queue.Lease{Count: queue.Done}}
-	return writer.Prepare([]queue.Entry{finished}, nil)(sc)
+	return writer.Prepare([]queue.Entry{finished}, nil, 0)(sc)
 }

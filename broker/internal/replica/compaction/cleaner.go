@@ -38,6 +38,8 @@ type Plan struct {
 	MapUntil int64
 	// NewestTimestamp ends the cleaning before the first uncompacted batch with a later timestamp.
 	NewestTimestamp int64
+	// Waited is the offset below which NewestTimestamp does not apply.
+	Waited int64
 	// TombstoneHorizon is the offset below which tombstones and markers have expired. It is at most Cleaned.
 	TombstoneHorizon int64
 	// PlannedMs is the time of the plan, in Unix milliseconds.
@@ -119,7 +121,7 @@ func (r *Cleaning) mapKeys() error {
 }
 
 func (r *Cleaning) mapEntry(e Entry, from int64) error {
-	if e.MaxTimestamp > r.plan.NewestTimestamp {
+	if e.MaxTimestamp > r.plan.NewestTimestamp && e.End > r.plan.Waited {
 		return errStop
 	}
 	if !e.Aborted && r.open(e) && !batch.Batch(e.Data).Control() {

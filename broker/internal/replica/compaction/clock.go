@@ -1,6 +1,7 @@
 package compaction
 
 import (
+	"math"
 	"slices"
 
 	"github.com/weirmq/weir/internal/stamp"
@@ -23,4 +24,25 @@ func (t *Tracker) CorrectStamps(v *View, now stamp.Now) {
 		marksSeen[m] = seen
 	}
 	t.marksSeen = marksSeen
+	t.correctLag(v, now)
+}
+
+// correctLag lets min.compaction.lag.ms count from the first sight of the uncompacted records, if one has a timestamp
+// that the topic would refuse now. That record would otherwise keep all later ones uncompacted for the clock's error.
+func (t *Tracker) correctLag(v *View, now stamp.Now) {
+	fromWrongClock := func(x metadata.Extent) bool {
+		return !x.IsCheckpoint() && x.End > max(v.Cleaned, t.waited) && x.MaxTimestamp-v.Now-stamp.SkewMs > v.AheadMaxMs
+	}
+	if t.future.End() <= t.waited && v.Settings.MinLagMs > 0 && slices.ContainsFunc(v.Extents, fromWrongClock) {
+		t.future.Cover(now, v.Limit)
+	}
+	t.waitedAt = 0
+	if end := t.future.End(); end > t.waited {
+		seenAt := t.future.Correct(now, end-1, math.MaxInt64, end)
+		t.waitedAt = seenAt + min(v.Settings.MinLagMs, math.MaxInt64-seenAt)
+		if t.waitedAt <= v.Now {
+			t.waited = end
+		}
+	}
+	v.waited = t.waited
 }

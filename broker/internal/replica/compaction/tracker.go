@@ -17,6 +17,10 @@ type View struct {
 	Limit    int64             // nothing at or above it may be compacted
 	Extents  []metadata.Extent // of the partition
 	Now      int64             // Unix milliseconds
+	// AheadMaxMs is how far ahead of the clock a timestamp may be.
+	AheadMaxMs int64
+
+	waited int64 // the records below it have waited for min.compaction.lag.ms, whatever their timestamps say
 }
 
 // FirstDirty returns the first offset that no cleaning has seen.
@@ -38,7 +42,8 @@ func (v *View) dirty() (bytes uint64, newest int64) {
 			continue
 		}
 		if x.End > v.Cleaned {
-			young, newest = young || x.MaxTimestamp > v.newestCleanable(), max(newest, x.MaxTimestamp)
+			young = young || x.End > v.waited && x.MaxTimestamp > v.newestCleanable()
+			newest = max(newest, x.MaxTimestamp)
 		}
 		if !young {
 			bytes += x.Bytes
@@ -94,6 +99,9 @@ type Tracker struct {
 	retryMs    int64 // the length of that backoff
 
 	marksSeen map[metadata.TombstoneMark]stamp.Seen // see CorrectStamps
+	future    stamp.Prefix                          // see correctLag
+	waitedAt  int64                                 // when the records of future will have waited, or 0
+	waited    int64                                 // see View.waited
 }
 
 // Waiting reports whether the partition is backing off after a failure. A wall clock that has jumped back ends the
@@ -118,10 +126,10 @@ func (t *Tracker) SetTimestamp(v *View, timestamp int64) {
 // Plan returns the cleaning that is due, without its spans.
 func (t *Tracker) Plan(v *View) (p Plan, due bool) {
 	p = Plan{
-		Cleaned: v.Cleaned, CleanBytes: v.CleanBytes, NewestTimestamp: v.newestCleanable(),
+		Cleaned: v.Cleaned, CleanBytes: v.CleanBytes, NewestTimestamp: v.newestCleanable(), Waited: v.waited,
 		TombstoneHorizon: v.tombstoneHorizon(), PlannedMs: v.Now,
 	}
-	if v.FirstDirty() < v.Limit && t.timestamp <= p.NewestTimestamp {
+	if v.FirstDirty() < v.Limit && (t.timestamp <= p.NewestTimestamp || v.FirstDirty() < v.waited) {
 		if p.MapUntil = min(t.unfinished, v.Limit); t.dirtyEnough(v) {
 			p.MapUntil = v.Limit
 		}
@@ -183,6 +191,7 @@ func (t *Tracker) NextCheck(v *View) int64 {
 	consider(t.timestamp, s.MaxLagMs)
 	consider(t.plannedAt, v.overduePauseMs())
 	consider(t.timestamp, s.MinLagMs)
+	consider(t.waitedAt, 0)
 	for _, x := range v.Extents {
 		if x.IsCheckpoint() || x.End <= v.Cleaned {
 			continue

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/stream"
 )
 
@@ -52,7 +53,7 @@ type ageLimit struct {
 	scanned   int64    // every batch below has expired or has no timestamp
 	upcoming  schedule // when the offsets from scanned on will expire
 	unstamped schedule // the same for the batches without timestamps, from target to scanned, by View.Elapsed
-	// With View.FromArrival, when the offsets were first seen, by View.Elapsed. They expire by that at the latest, even if
+	// When the offsets were first seen, by View.Elapsed; see countsFromArrival. They expire by that at the latest, even if
 	// a clock that was ahead has stamped them.
 	arrivals schedule
 }
@@ -70,7 +71,7 @@ func (a *ageLimit) advance(v View) bool {
 		a.target, a.upcoming = v.Start, nil
 	}
 	a.unstamped, a.target = a.unstamped.pop(a.target, v.Elapsed-a.ms)
-	if n := len(a.arrivals); v.FromArrival && (n == 0 || a.arrivals[n-1].end < v.End) {
+	if n := len(a.arrivals); a.countsFromArrival(v) && (n == 0 || a.arrivals[n-1].end < v.End) {
 		a.arrivals = a.arrivals.add(v.End, v.Elapsed, a.ms/maxSteps)
 	}
 	a.arrivals, a.target = a.arrivals.pop(a.target, v.Elapsed-a.ms)
@@ -79,6 +80,13 @@ func (a *ageLimit) advance(v View) bool {
 	a.arrivals, a.target = a.arrivals.pop(a.target, math.MinInt64)
 	a.scanned = max(a.scanned, a.target)
 	return len(a.upcoming) == 0 && a.scanned < v.End
+}
+
+// countsFromArrival reports whether a broker's clock has stamped the records, or has accepted a timestamp that it would
+// refuse now. Otherwise a timestamp in the future is the producer's choice, and keeps its record as in Kafka.
+func (a *ageLimit) countsFromArrival(v View) bool {
+	n := len(a.upcoming)
+	return v.FromArrival || n > 0 && a.upcoming[n-1].timestamp-v.Now-stamp.SkewMs > v.AheadMaxMs
 }
 
 func (a *ageLimit) scan(sc *host.Scope, log Log, v View) error {

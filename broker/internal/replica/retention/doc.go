@@ -24,7 +24,8 @@
 // A batch without a timestamp expires with the partition's timestamped batches in the same object, or with a later
 // one. Otherwise its age counts from when retention first reaches it; a restart, move or settings change restarts
 // that count. With LogAppendTime every batch expires by that count at the latest, so that a broker's clock that was
-// ahead does not keep it for longer.
+// ahead does not keep it for longer. The same holds with CreateTime while the log has a timestamp that is further ahead
+// than message.timestamp.after.max.ms allows.
 //
 // A check decides from the timestamps and sizes in metadata. It reads a manifest, an object index or a block only
 // where a limit falls inside it, and remembers the next 64 expiry times of each partition. The first check after a

@@ -25,6 +25,8 @@ type View struct {
 
 	// FromArrival says that the timestamps are those of brokers, so a record's age is the time since it arrived.
 	FromArrival bool
+	// AheadMaxMs is how far ahead of the clock a timestamp may be. One beyond that counts from its arrival too.
+	AheadMaxMs int64
 
 	Stable        int64 // last stable offset
 	Transactional bool  // the partition has had a transaction marker

@@ -47,8 +47,9 @@ func (c *leaderCall) count(
 	if err := pq.locked(func() error {
 		err := pq.awaitServing(sc, s.until)
 		if err == nil {
+			now := pq.wall()
 			stats.Visible, stats.InFlight, stats.Delayed = pq.state.Count()
-			stats.Delayed += pq.state.CountSpilled(pq.cluster.Wall()) + pq.state.Parked()
+			stats.Delayed += pq.state.CountSpilled(now) + pq.state.Parked()
 			next = min(pq.state.Next, end)
 		}
 		return err

@@ -37,7 +37,7 @@ type arrival struct {
 func (pq *partitionQueue) noteArrivals(end int64) {
 	if pq.distributor != nil && end > pq.seenEnd {
 		pq.arrivals = pq.arrivals[max(0, len(pq.arrivals)+1-arrivalsMax):]
-		pq.arrivals = append(pq.arrivals, arrival{queue.Range{Start: pq.seenEnd, End: end}, pq.cluster.Wall()})
+		pq.arrivals = append(pq.arrivals, arrival{queue.Range{Start: pq.seenEnd, End: end}, pq.wall()})
 	}
 	pq.seenEnd = max(pq.seenEnd, end)
 }
@@ -138,7 +138,7 @@ func (d distributor) beginRound(logEnd int64) (_ queuedef.Matcher, known, more b
 	now := pq.cluster.Now()
 	pq.noteArrivals(logEnd)
 	pq.state.Holds.Withdraw(now.Add(-queuerpc.CollectTimeout))
-	pq.state.Holds.Lapse(pq.cluster.Wall() - queuerpc.CollectTimeout.Milliseconds())
+	pq.state.Holds.Lapse(pq.wall() - queuerpc.CollectTimeout.Milliseconds())
 	if pq.commitAt != 0 && now >= pq.commitAt {
 		pq.commitAt = 0
 		pq.commitLocked()

@@ -100,7 +100,7 @@ func (pq *partitionQueue) applySync(r *queuerpc.HoldRequest, s *search, intact, 
 	isNew := holds.Find(r.Holder) == nil
 	// The records that have arrived so far are judged by the room that consumers had before this sync.
 	if wasKnown {
-		pq.state.Reserve(end, pq.cluster.Wall())
+		pq.state.Reserve(end, pq.wall())
 	}
 	out.StateEpoch = pq.writer.StateEpoch()
 	out.Stored = pq.writes.stored
@@ -129,9 +129,9 @@ func (pq *partitionQueue) applySync(r *queuerpc.HoldRequest, s *search, intact, 
 	}
 	pq.storeSettlements(h, r)
 	out.Write = h.Settled
-	h.Ask(r.Demand, pq.cluster.Wall())
+	h.Ask(r.Demand, pq.wall())
 	if holds.Known() {
-		pq.state.Reserve(end, pq.cluster.Wall())
+		pq.state.Reserve(end, pq.wall())
 	}
 	// A holder gets records only once its registration is durable, because the next leader must know to wait for its
 	// report. It is woken when that write is stored.
@@ -245,7 +245,7 @@ func (pq *partitionQueue) collect(sc *host.Scope, r *queuerpc.HoldRequest, s *se
 	}
 	pq.do(func() {
 		outranks := pq.state.Holds.Demand().Outranked > 0
-		s.holder.Collected(max(0, len(s.found)-r.Gets), pq.cluster.Wall())
+		s.holder.Collected(max(0, len(s.found)-r.Gets), pq.wall())
 		// A holder that got messages syncs again by itself. The distributor is needed only if it got none, or if consumers of
 		// a lower priority are waiting.
 		if (len(s.found) == 0 || outranks) && pq.distributor != nil {

@@ -185,6 +185,9 @@ type review struct {
 func (pq *partitionQueue) review(logStart int64, trims bool) (r review) {
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
+	if pq.state != nil && pq.err == nil {
+		pq.wall() // an unused queue must notice a step of the clock too
+	}
 	if pq.state != nil && pq.state.Unstored() > 0 {
 		pq.commitLocked()
 	}
@@ -198,7 +201,7 @@ func (pq *partitionQueue) review(logStart int64, trims bool) (r review) {
 	// Only memory says which targets have their copy of a parked dead letter, so unloading would cause duplicates.
 	busy = busy || pq.state != nil && pq.state.Parked() > 0
 	// Only memory says since when the messages have waited that a clock has stamped while it was ahead.
-	busy = busy || pq.state != nil && pq.state.Floor() < pq.ttlStarts.end
+	busy = busy || pq.state != nil && pq.state.Floor() < pq.clock.future.End()
 	if idle && r.trimTo == 0 && !busy && pq.state != nil && pq.state.Moving() == 0 {
 		pq.end(errUnloaded)
 	}

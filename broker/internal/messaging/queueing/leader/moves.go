@@ -56,7 +56,7 @@ func (pq *partitionQueue) planMove(p *policy, r *batch.Record, reason queue.Reas
 	m.copy.Headers = append(m.copy.Headers, batch.Header{Key: queuedef.HeaderID, Value: hex.AppendEncode(nil, id[:])},
 		queuedef.NewNumberHeader(queuedef.HeaderSent, queuedef.NumberHeader(r, queuedef.HeaderSent, r.Timestamp)))
 	if reason == queue.Delayed {
-		due := queuedef.DueOf(p.settings, r)
+		due := pq.dueOf(p, r)
 		m.to = forward.Partition{Topic: p.delays, Index: queuedef.DelayLevel(due - now)}
 		m.copy.Headers = append(m.copy.Headers, queuedef.NewNumberHeader(queuedef.HeaderDue, due),
 			queuedef.NewNumberHeader(queuedef.HeaderSpilled, r.Offset),
@@ -89,14 +89,20 @@ func (pq *partitionQueue) planMove(p *policy, r *batch.Record, reason queue.Reas
 // the rest of its delay (see queuedef.DelayLevel). One that is due goes to its exchange or its queue.
 func (pq *partitionQueue) planRelay(r *batch.Record, now int64) move {
 	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value}}
+	due := queuedef.NumberHeader(r, queuedef.HeaderDue, 0)
 	m.copy.Headers = queuedef.WithoutHeader(r.Headers, queuedef.HeaderLeft)
+	if queuedef.StampedAhead(r, now) { // the copy gets a new timestamp, so only this hop can tell the clock's error
+		due = max(0, due-(r.Timestamp-now))
+		m.copy.Headers = append(slices.Clip(queuedef.WithoutHeader(m.copy.Headers, queuedef.HeaderDue)),
+			queuedef.NewNumberHeader(queuedef.HeaderDue, due))
+	}
 	if delayMs := queuedef.NumberHeader(r, queuedef.HeaderLeft, 0); delayMs > 0 {
 		level, leftMs := queuedef.NextHop(delayMs)
 		m.to = forward.Partition{Topic: pq.partition.TopicID(), Index: level}
 		m.copy.Headers = append(m.copy.Headers, queuedef.NewNumberHeader(queuedef.HeaderLeft, leftMs))
 		return m
 	}
-	if due := queuedef.NumberHeader(r, queuedef.HeaderDue, 0); due > now {
+	if due > now {
 		m.to = forward.Partition{Topic: pq.partition.TopicID(), Index: queuedef.DelayLevel(due - now)}
 		return m
 	}
@@ -195,7 +201,7 @@ func (pq *partitionQueue) endMove(offset int64, durable bool) (firstFailure bool
 	if !durable {
 		probe.Hit(probe.QueueMoveFailed)
 	}
-	pq.state.Moved(offset, durable, pq.cluster.Wall())
+	pq.state.Moved(offset, durable, pq.wall())
 	pq.writes.movedWrite = pq.commitLocked()
 	pq.announce()
 	return firstFailure

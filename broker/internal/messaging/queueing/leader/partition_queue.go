@@ -51,6 +51,7 @@ type partitionQueue struct {
 	writer     *delivery.QueueWriter
 	err        error // why it has ended
 	writes     stateWrites
+	clock      queueClock
 	moveFailed bool          // the latest move has failed
 	limited    bool          // the latest scan has met a queue.Limit
 	watchers   []host.Parker // the long polls that wait
@@ -64,7 +65,6 @@ type partitionQueue struct {
 	commitAt    host.Time        // when to write the holders' settlements; 0 if none waits
 	seenEnd     int64            // the log's end when noteArrivals last looked
 	arrivals    []arrival
-	ttlStarts   ttlStarts
 }
 
 func newPartitionQueue(l *Leader, key queueKey, used bool, holders []queue.Holder) *partitionQueue {
@@ -169,13 +169,14 @@ func (pq *partitionQueue) load(sc *host.Scope, holders []queue.Holder) error {
 	ended := slices.DeleteFunc(slices.Clone(ledger.Holders),
 		func(h queue.Holder) bool { return !pq.cluster.EpochHasEnded(h) })
 	d := queue.NewDispatcher(ledger)
-	// No holder has room yet, so this reserves nothing. It marks the records below endBefore as old, so that only later
-	// ones are reserved for consumers once the holders have reported.
-	d.Reserve(endBefore, pq.cluster.Wall())
 	pq.mu.Lock()
 	defer pq.mu.Unlock()
 	pq.writer = writer
 	pq.state = d
+	now := pq.adoptClock(ledger.Written)
+	// No holder has room yet, so this reserves nothing. It marks the records below endBefore as old, so that only later
+	// ones are reserved for consumers once the holders have reported.
+	d.Reserve(endBefore, now)
 	pq.writes.storedFloor = d.Floor()
 	pq.seenEnd = endBefore
 	for _, h := range ended {
@@ -240,7 +241,7 @@ func (pq *partitionQueue) apply(sc *host.Scope, change func(d *queue.Dispatcher,
 	if err := pq.awaitServing(sc, 0); err != nil {
 		return 0, err
 	}
-	change(pq.state, pq.cluster.Wall())
+	change(pq.state, pq.wall())
 	pq.wakeWatchers()
 	return pq.commitLocked(), nil
 }

@@ -99,7 +99,7 @@ func (pq *partitionQueue) advance(s *search, scan *queue.Scan, logStart int64) (
 	if s.claimed && !pq.state.Holds.Claim(s.holder) {
 		return nil, errSlow // a consumer that outranks the holder's has come during the read
 	}
-	now := pq.cluster.Wall()
+	now := pq.wall()
 	pq.noteArrivals(scan.End)
 	pq.state.Trim(logStart)
 	scan.Crowded = pq.writer.Crowded() || !pq.memory.Fits(0)
@@ -173,7 +173,7 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 	case queuedef.NumberHeader(r, queuedef.HeaderSpilled, queue.MaxOffset) < pq.state.Purged:
 		return queue.Record{Gap: 1}, true
 	}
-	out := queue.Record{Size: queuedef.SizeOf(r), Due: queuedef.DueOf(p.settings, r)}
+	out := queue.Record{Size: queuedef.SizeOf(r), Due: pq.dueOf(p, r)}
 	if p.FIFO {
 		out.Key = queuedef.HashKey(r.Key)
 	}
@@ -193,10 +193,19 @@ func (pq *partitionQueue) inspect(p *policy, offset, now int64) (queue.Record, b
 		ttl = min(own, cmp.Or(ttl, own))
 	}
 	if ttl > 0 {
-		start := pq.ttlStart(offset, max(r.Timestamp, pq.arrivalOf(offset)), now)
+		start := pq.correct(offset, max(r.Timestamp, pq.arrivalOf(offset)))
 		out.Expires = max(start, out.Due) + ttl
 	}
 	return out, true
+}
+
+// dueOf returns when a record of a declared queue is due, or 0. pq.mu is held.
+func (pq *partitionQueue) dueOf(p *policy, r *batch.Record) int64 {
+	delay := queuedef.DelayOfRecord(p.settings, r)
+	if delay == 0 {
+		return 0
+	}
+	return pq.correct(r.Offset, r.Timestamp) + delay
 }
 
 func (pq *partitionQueue) deliveryOf(r *batch.Record, lease queue.Lease, now int64) queuedef.Delivery {

@@ -138,7 +138,12 @@ func (pq *partitionQueue) beginWrite(sc *host.Scope, depth int) (number uint64, 
 	pq.writes.inFlight = append(pq.writes.inFlight, pq.writes.next)
 	pq.writes.next = stateWrite{}
 	pq.commitAt = 0
-	return pq.writes.begun, pq.writer.Prepare(pq.state.TakeChanges())
+	var written int64
+	if pq.state.HasDeadlines() {
+		written = pq.wall()
+	}
+	changes, summary := pq.state.TakeChanges()
+	return pq.writes.begun, pq.writer.Prepare(changes, summary, written)
 }
 
 // endWrite records that a write is stored, which implies that all earlier ones are. It returns moves for the caller to

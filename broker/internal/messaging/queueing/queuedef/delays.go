@@ -32,11 +32,16 @@ func NextHop(delayMs int64) (level int32, leftMs int64) {
 	return level, max(0, delayMs-1000<<level)
 }
 
+// StampedAhead reports whether a record of the delay topic has its times from a clock that was far ahead.
+func StampedAhead(r *batch.Record, now int64) bool {
+	const aheadMs = 10_000
+	return r.Timestamp > now+aheadMs
+}
+
 // ReleaseTime returns when a record leaves a partition of the delay topic. One that was stamped by a clock far ahead
 // leaves at once, and is stamped anew: it would hold up those behind it.
 func ReleaseTime(r *batch.Record, level int32, now int64) int64 {
-	const aheadMs = 10_000
-	if r.Timestamp > now+aheadMs {
+	if StampedAhead(r, now) {
 		return now
 	}
 	due := NumberHeader(r, HeaderDue, 0)

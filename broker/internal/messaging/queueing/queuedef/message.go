@@ -82,16 +82,14 @@ func EarlierCount(r *batch.Record) int32 {
 	return int32(min(max(NumberHeader(r, HeaderReceives, 0), 0), most))
 }
 
-// DueOf returns when a record of a declared queue is due, or 0. Kafka's producers may have written its header.
-func DueOf(q *topicconfig.Queue, r *batch.Record) int64 {
+// DelayOfRecord returns the milliseconds for which a record of a declared queue waits after its timestamp. Kafka's
+// producers may have written its header.
+func DelayOfRecord(q *topicconfig.Queue, r *batch.Record) int64 {
 	delay := NumberHeader(r, HeaderDelay, 0)
 	if q.FIFO { // as in SQS, a new delay applies to the messages that wait, so none is due before an earlier one
 		delay = DelayOf(q)
 	}
-	if delay <= 0 {
-		return 0
-	}
-	return r.Timestamp + min(delay, AtLeastMs(DelayMax))
+	return min(max(delay, 0), AtLeastMs(DelayMax))
 }
 
 // DelayOf returns a queue's delay in milliseconds. As AtLeastMs does, it adds 1 to a delay above 0.
