@@ -55,7 +55,7 @@ func TestACorrectedClockDoesNotKeepRecordsWithoutTimestamps(t *testing.T) {
 	})
 }
 
-func TestACorrectedClockDelaysNeitherRetentionNorCompactionWithCreateTime(t *testing.T) {
+func TestACorrectedClockDelaysNeitherRetentionNorCompaction(t *testing.T) {
 	tests := map[string]struct {
 		settings []string
 		left     int
@@ -64,6 +64,10 @@ func TestACorrectedClockDelaysNeitherRetentionNorCompactionWithCreateTime(t *tes
 		"compaction": {
 			[]string{"cleanup.policy", "compact", "min.compaction.lag.ms", "60000", "max.compaction.lag.ms", "60000"}, 1,
 		},
+		"compaction with LogAppendTime": {[]string{
+			"cleanup.policy", "compact", "min.compaction.lag.ms", "60000", "max.compaction.lag.ms", "60000",
+			"message.timestamp.type", "LogAppendTime",
+		}, 1},
 		"retention of a timestamp that the topic allows": {
 			[]string{"retention.ms", "60000", "message.timestamp.after.max.ms", "90000000"}, 2,
 		},

@@ -22,12 +22,14 @@ const (
 	shareExtended = 2
 	// shareLabelled adds the labels of queue groups.
 	shareLabelled = 3
+	// shareClocked adds the clock that has set the deadlines of queues and their groups.
+	shareClocked = 4
 )
 
 // shareBody reads the body of a frame.
 type shareBody struct {
 	varints
-	extended, labelled bool // the frame's version is at least shareExtended, or shareLabelled
+	extended, labelled, clocked bool // the frame's version is at least shareExtended, shareLabelled or shareClocked
 }
 
 // shareFrame checks a frame and returns its kind and body.
@@ -37,13 +39,14 @@ func shareFrame(p []byte) (byte, *shareBody, error) {
 	}
 	end := len(p) - 4
 	n := binary.BigEndian.Uint32(p[4:])
-	if p[1] < 1 || p[1] > shareLabelled || p[3] != 0 || uint64(n) != uint64(end-shareHead) {
+	if p[1] < 1 || p[1] > shareClocked || p[3] != 0 || uint64(n) != uint64(end-shareHead) {
 		return 0, nil, fmt.Errorf("version %d, a body of %d bytes in %d", p[1], n, len(p))
 	}
 	if crc(p[:end]) != binary.BigEndian.Uint32(p[end:]) {
 		return 0, nil, errors.New("its checksum is wrong")
 	}
-	return p[2], &shareBody{varints{p: p[shareHead:end]}, p[1] >= shareExtended, p[1] >= shareLabelled}, nil
+	body := varints{p: p[shareHead:end]}
+	return p[2], &shareBody{body, p[1] >= shareExtended, p[1] >= shareLabelled, p[1] >= shareClocked}, nil
 }
 
 // decodeShareEntry reads an entry of the log, which is one command.
@@ -123,11 +126,19 @@ func (r *shareBody) queueCommand() {
 		}
 	}
 	r.queueLabel()
+	r.queueClock()
 }
 
 func (r *shareBody) queueLabel() {
 	if r.labelled {
 		r.str()
+	}
+}
+
+// queueClock reads the time of a command or a ledger, or the duration of a group's expiry.
+func (r *shareBody) queueClock() {
+	if r.clocked && r.u() > math.MaxInt64 {
+		r.bad = true
 	}
 }
 
@@ -171,6 +182,7 @@ func (r *shareBody) queueGroups(lastEpoch uint64) (groups uint64) {
 			r.queueLedger()
 		})
 		r.queueLabel()
+		r.queueClock()
 	}
 	return groups
 }
@@ -188,4 +200,5 @@ func (r *shareBody) queueLedger() {
 	if r.extended {
 		r.queueSummary()
 	}
+	r.queueClock()
 }

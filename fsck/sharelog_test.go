@@ -74,7 +74,9 @@ func FuzzShareState(f *testing.F) {
 }
 
 func TestQueueGoldenFrames(t *testing.T) {
-	for name, want := range map[string]int{"queues-v1.hex": 2, "queues-v2.hex": 1, "queues-v3.hex": 3} {
+	for name, want := range map[string]int{
+		"queues-v1.hex": 2, "queues-v2.hex": 1, "queues-v3.hex": 3, "queues-v4.hex": 5,
+	} {
 		frames := readShareFrames(t, name)
 		for _, frame := range frames[:len(frames)-1] {
 			_, err := decodeShareEntry(frame)

@@ -318,3 +318,25 @@ func TestAStoreOutageLeavesALimitedNumberOfPartitionsWaking(t *testing.T) {
 		return err
 	})
 }
+
+func TestADormantPartitionDoesNotWaitForAClockThatWasAhead(t *testing.T) {
+	for _, timestampType := range []string{"CreateTime", "LogAppendTime"} {
+		settings := map[string]string{"retention.ms": "60000", "message.timestamp.type": timestampType}
+		eachDormantRig(t, settings, func(t *testing.T, r dormantRig) {
+			r.m.SetWall(24 * time.Hour)
+			r.elapse(5 * time.Second)
+			b, err := batch.Build(batch.Plain(), batch.Record{Timestamp: r.w.Wall().Add(24 * time.Hour).UnixMilli()})
+			require.NoError(t, err)
+			r.client(func(c *client) error {
+				req := produceRequest(testTopic, 0, "replaced")
+				req.Topics[0].Partitions[0].Records = b
+				_, err := c.do(req)
+				return err
+			})
+			r.m.SetWall(0)
+			r.crashWhenUploaded()
+			r.elapse(5 * time.Minute)
+			require.EqualValues(t, 1, r.listOffset(-2).Offset, timestampType)
+		})
+	}
+}

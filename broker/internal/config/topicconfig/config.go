@@ -90,7 +90,12 @@ func Resolve(topic, server Overrides) Config {
 }
 
 // AheadMaxMs returns how far ahead of a broker's clock the timestamp of a new record can be.
-func (c *Config) AheadMaxMs() int64 { return c.afterMs }
+func (c *Config) AheadMaxMs() int64 {
+	if c.LogAppendTime {
+		return 0
+	}
+	return c.afterMs
+}
 
 // WithoutTimestampBounds returns a copy that accepts any timestamp.
 func (c *Config) WithoutTimestampBounds() Config {

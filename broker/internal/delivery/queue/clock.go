@@ -2,19 +2,19 @@ package queue
 
 import "slices"
 
-// SetBack moves every deadline ms earlier, because the wall clock that set it is that much ahead of the one that now
-// shows now. Each lease and delay keeps the time that it had left, instead of also waiting for the difference.
-func (d *Dispatcher) SetBack(ms, now int64) {
+// FollowClock moves every deadline by stepMs, because the wall clock that now shows now differs by that much from the one
+// that set the deadlines. Each lease and delay keeps the time that it had left.
+func (d *Dispatcher) FollowClock(stepMs, now int64) {
 	var changes []Entry
 	for p := range d.leases.within(everything) {
-		if lease := p.value.setBack(ms, now); lease != p.value {
+		if lease := p.value.afterStep(stepMs, now); lease != p.value {
 			changes = append(changes, Entry{p.Range, lease})
 		}
 	}
 	for _, change := range changes {
 		d.set(change)
 	}
-	d.setSpillsBack(ms, now)
+	d.moveSpills(stepMs, now)
 	d.moveFailures = moveFailures{}
 	d.reservedUntil = min(d.reservedUntil, now+reservationMs)
 	for _, h := range d.Holds.list {
@@ -22,27 +22,27 @@ func (d *Dispatcher) SetBack(ms, now int64) {
 	}
 }
 
-func (l Lease) setBack(ms, now int64) Lease {
+func (l Lease) afterStep(stepMs, now int64) Lease {
 	if l.First > now {
-		l.First = max(l.First-ms, 1)
+		l.First = max(l.First+stepMs, 1)
 	}
 	switch {
-	case l.Until <= now: // it is over by either clock, or the record is parked
-	case l.Until-ms <= now:
+	case l.Until <= parkedUntil:
+	case l.Until+stepMs > now:
+		l.Until += stepMs
+	case l.Until > now: // it was over, and would seem to last again
 		l.Until = 0
-	default:
-		l.Until -= ms
 	}
 	return l
 }
 
-func (d *Dispatcher) setSpillsBack(ms, now int64) {
+func (d *Dispatcher) moveSpills(stepMs, now int64) {
 	if len(d.Spilled) == 0 {
 		return
 	}
-	spilled := slices.DeleteFunc(slices.Clone(d.Spilled), func(s Spill) bool { return s.Due-ms <= now })
+	spilled := slices.DeleteFunc(slices.Clone(d.Spilled), func(s Spill) bool { return s.Due+stepMs <= now })
 	for i := range spilled {
-		spilled[i].Due -= ms
+		spilled[i].Due += stepMs
 	}
 	d.Spilled = spilled
 	d.summaryChanged = true

@@ -51,7 +51,7 @@ func TestACorrectedClockNeitherProlongsNorShortensALeaseOrADelay(t *testing.T) {
 				q.Receive(1, wait)
 				q.Pass(wait - 30*time.Second)
 				q.Receive(1, wait)
-				q.Pass(2 * time.Minute)
+				q.Pass(wait)
 				q.Receive(1, wait, "a")
 			})
 		}
@@ -89,5 +89,49 @@ func TestACorrectedClockKeepsAGroupOnlyWhileItIsRenewed(t *testing.T) {
 			require.ErrorIs(t, purge("left"), bus.ErrNotFound)
 			require.NoError(t, purge("renewed"))
 		})
+	}
+}
+
+// timeUntilDelivery returns how long the next message takes, or an hour.
+func timeUntilDelivery(q *testrig.QueueCluster) time.Duration {
+	began := q.World.Now()
+	for q.World.Now().Sub(began) < time.Hour && len(q.ReceiveFrom(q.Queue, 1, time.Hour, 0)) == 0 {
+		q.Pass(2 * time.Second)
+	}
+	return q.World.Now().Sub(began)
+}
+
+func TestAClockThatIsWrongForAMomentChangesNoLease(t *testing.T) {
+	for _, step := range []time.Duration{8 * time.Minute, -8 * time.Minute} {
+		q := testrig.NewQueueCluster(t, 1)
+		q.Declare(testrig.Topic, nil)
+		q.SendBodies("a")
+		q.Receive(1, 10*time.Minute, "a")
+		q.Via.Machine.SetWall(step)
+		q.Pass(5 * time.Second)
+		q.Receive(1, time.Minute)
+		q.Via.Machine.SetWall(0)
+		q.Pass(5 * time.Second)
+		require.InDelta(t, 590, timeUntilDelivery(q).Seconds(), 5, "a step of %v", step)
+	}
+}
+
+// The sender's clock sets when the message is due, and that of the delay topic's leader its timestamp.
+func TestADelaySurvivesTheCorrectionOfAnyOneClock(t *testing.T) {
+	const delay = 3 * time.Minute
+	for wrong := range 3 {
+		for _, ahead := range []time.Duration{2 * time.Minute, 24 * time.Hour} {
+			q := testrig.NewQueueCluster(t, 3)
+			q.Do(q.Via, func(c *testrig.Client) { c.CreateTopic(testrig.Topic, 1) })
+			q.Send(bus.Message{Body: []byte("creates the delay topic"), Delay: new(time.Second)})
+			timeUntilDelivery(q)
+			q.Nodes[wrong].Machine.SetWall(ahead)
+			q.Pass(5 * time.Second)
+			q.Send(bus.Message{Body: []byte("a"), Delay: new(delay)})
+			q.Nodes[wrong].Machine.SetWall(0)
+			took := timeUntilDelivery(q)
+			require.Greater(t, took, delay-5*time.Second, "broker %d, %v ahead", wrong+1, ahead)
+			require.Less(t, took, 3*delay, "broker %d, %v ahead", wrong+1, ahead)
+		}
 	}
 }

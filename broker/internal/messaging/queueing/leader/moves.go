@@ -89,18 +89,18 @@ func (pq *partitionQueue) planMove(p *policy, r *batch.Record, reason queue.Reas
 // the rest of its delay (see queuedef.DelayLevel). One that is due goes to its exchange or its queue.
 func (pq *partitionQueue) planRelay(r *batch.Record, now int64) move {
 	m := move{offset: r.Offset, copy: batch.Record{Key: r.Key, Value: r.Value}}
-	due := queuedef.NumberHeader(r, queuedef.HeaderDue, 0)
 	m.copy.Headers = queuedef.WithoutHeader(r.Headers, queuedef.HeaderLeft)
-	if queuedef.StampedAhead(r, now) { // the copy gets a new timestamp, so only this hop can tell the clock's error
-		due = max(0, due-(r.Timestamp-now))
-		m.copy.Headers = append(slices.Clip(queuedef.WithoutHeader(m.copy.Headers, queuedef.HeaderDue)),
-			queuedef.NewNumberHeader(queuedef.HeaderDue, due))
-	}
 	if delayMs := queuedef.NumberHeader(r, queuedef.HeaderLeft, 0); delayMs > 0 {
 		level, leftMs := queuedef.NextHop(delayMs)
 		m.to = forward.Partition{Topic: pq.partition.TopicID(), Index: level}
 		m.copy.Headers = append(m.copy.Headers, queuedef.NewNumberHeader(queuedef.HeaderLeft, leftMs))
 		return m
+	}
+	due := queuedef.NumberHeader(r, queuedef.HeaderDue, 0)
+	if latest := queuedef.LatestDue(r, pq.partition.Index, now); due > latest { // its sender's clock was ahead
+		due = latest
+		m.copy.Headers = append(slices.Clip(queuedef.WithoutHeader(m.copy.Headers, queuedef.HeaderDue)),
+			queuedef.NewNumberHeader(queuedef.HeaderDue, due))
 	}
 	if due > now {
 		m.to = forward.Partition{Topic: pq.partition.TopicID(), Index: queuedef.DelayLevel(due - now)}

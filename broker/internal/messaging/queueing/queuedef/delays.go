@@ -32,16 +32,26 @@ func NextHop(delayMs int64) (level int32, leftMs int64) {
 	return level, max(0, delayMs-1000<<level)
 }
 
-// StampedAhead reports whether a record of the delay topic has its times from a clock that was far ahead.
-func StampedAhead(r *batch.Record, now int64) bool {
-	const aheadMs = 10_000
-	return r.Timestamp > now+aheadMs
+// aheadMs is how far the clocks that have handled a record of the delay topic may differ without a correction.
+const aheadMs = 10_000
+
+// LatestDue returns a time by which a record in a partition of the delay topic is due, whatever its HeaderDue says. It
+// does not rely on the record's timestamp, which is from another clock than that header.
+func LatestDue(r *batch.Record, level int32, now int64) int64 {
+	if HeaderValue(r, HeaderDelayedBy) == nil {
+		return now + 2000<<level + aheadMs // with more time left, it would have entered a higher partition
+	}
+	if NumberHeader(r, HeaderDue, 0) <= now+aheadMs { // which spares decoding the headers
+		return now + aheadMs
+	}
+	negated, _ := EnvelopeOf(r.Key, r.Headers).AllHeaders()[HeaderXDelay].Int()
+	return now + max(0, -negated) + aheadMs
 }
 
 // ReleaseTime returns when a record leaves a partition of the delay topic. One that was stamped by a clock far ahead
 // leaves at once, and is stamped anew: it would hold up those behind it.
 func ReleaseTime(r *batch.Record, level int32, now int64) int64 {
-	if StampedAhead(r, now) {
+	if r.Timestamp > now+aheadMs {
 		return now
 	}
 	due := NumberHeader(r, HeaderDue, 0)
