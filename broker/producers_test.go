@@ -224,6 +224,30 @@ func TestAClientThatFillsTheProducerMemoryLocksOutNoOtherAndHealthNamesIt(t *tes
 	require.False(t, report().Outage())
 }
 
+// The marker of a transaction adds its producer even if the partition has refused all its records.
+func TestTheMarkersOfRefusedTransactionsLockOutNoOtherClient(t *testing.T) {
+	const limit, transactions = 16 << 10, 2500
+	r := expiringCluster(t, limit)
+	r.do(r.broker(1), func(c *wire) {
+		newTxnSession("w").find(c)
+		c.idle(time.Second)
+	})
+	owner := r.owner()
+	txnCluster{r}.moveAway(r.other(owner))
+	r.do(owner, func(c *wire) {
+		c.idle(5 * time.Second)
+		for id := range transactions {
+			w := c.newTxnWriter(fmt.Sprint("sink-", id))
+			w.addPartition(c)
+			abort := &kmsg.EndTxnRequest{Version: 3, TransactionalID: w.name, ProducerID: w.ProducerID}
+			assert.Zero(t, ask[*kmsg.EndTxnResponse](c, abort).ErrorCode)
+		}
+		assert.Greater(t, owner.b.Counters().ProducerStateBytes.Load(), int64(2*limit))
+		c.clientID = "billing"
+		assert.Zero(t, c.produced(keyedBy(1<<40, 0)).ErrorCode)
+	})
+}
+
 // Below level 6, expiry leaves MaxProducers, so a partition that has so many would never get room again.
 func TestBelowLevel6AFullTableAdmitsNewProducers(t *testing.T) {
 	r := newCluster(t, 0)

@@ -114,11 +114,9 @@ func (k *producerKeeper) admitLocked(p *Partition, id int64, sender *Sender) err
 }
 
 // admitToReserve returns full unless sender has some allowance left. capacity is how many producers the full room has.
+// It ignores how far the room is overdrawn. The markers of refused transactions add producers too, so their client
+// could otherwise close the reserve to all others.
 func (k *producerKeeper) admitToReserve(sender *Sender, capacity int64, full error) error {
-	// The markers of refused transactions add producers too, so the limit itself would let their client block the reserve.
-	if k.ps.counters.ProducerStateBytes.Load()/2 >= k.memory.Limit() {
-		return full
-	}
 	if !k.reserve.Take(sender, 1, capacity/reservePart) {
 		return full
 	}
