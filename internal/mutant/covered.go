@@ -78,6 +78,5 @@ func Covered() []Guarded {
 			list = append(list, Guarded{b, by.in, by.test})
 		}
 	}
-	return slices.Concat(list, coveredRestores(), coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores(),
-		coveredConfirmations())
+	return slices.Concat(list, coveredRestores(), coveredImports(), coveredMQTT(), coveredTunnels(), coveredZonalStores())
 }

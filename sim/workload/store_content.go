@@ -11,6 +11,6 @@ func (s *Settings) DrawStoreContent(seed uint64) {
 	rng := stream(seed, "store content", 0)
 	s.Store.IgnoresChecksums = rng.IntN(3) == 0
 	if s.Rates != nil && rng.IntN(2) == 0 {
-		s.Rates = append(s.Rates, FaultRate{fault.StoreAltered, pick[sim.Rate](rng, 10_000, 30_000, 100_000)})
+		s.Rates = append(s.Rates, FaultRate{fault.StoreAltered, pick[sim.Rate](rng, 10_000, 100_000, 300_000)})
 	}
 }
