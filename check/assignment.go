@@ -156,10 +156,10 @@ func (k *assignmentChecker) member(c *MemberCall) *memberView {
 	return m
 }
 
-// report adds a violation. With OldMarks a replaced coordinator may still respond from its old state, but it cannot
-// store a commit.
+// report adds a violation. A replaced coordinator with a stale lease may still respond from its old state, but it
+// cannot store a commit.
 func (k *assignmentChecker) report(kind ViolationKind, c *MemberCall, format string, args ...any) {
-	if !k.h.OldMarks || kind == StaleMemberServed && c.Request == MemberCommit {
+	if !k.h.MayBeStale(c.Call, c.Return) || kind == StaleMemberServed && c.Request == MemberCommit {
 		args = append([]any{c.Request, c.ID, c.Epoch, c.Call, c.Return}, args...)
 		k.v.add(kind, c.Target, nil, "%s of %s with epoch %d at [%d, %d]: "+format, args...)
 	}
@@ -288,7 +288,7 @@ func (k *assignmentChecker) advanced(m *memberView, c *MemberCall) {
 	}
 	k.highest = max(k.highest, c.NewEpoch)
 	m.advance(c)
-	if !k.alive(m, c.Return) || k.h.OldMarks {
+	if !k.alive(m, c.Return) || k.h.MayBeStale(c.Call, c.Return) {
 		return
 	}
 	for _, p := range m.held {

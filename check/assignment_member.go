@@ -133,7 +133,7 @@ func assignmentFalsifications() []Falsification {
 func afterFirstAssignment(change func(*MemberCall)) func(*History) bool {
 	return func(h *History) bool {
 		a, seen := h.Features.Assignments, map[string]bool{}
-		if a == nil || h.OldMarks {
+		if a == nil || h.MayBeStale(always, NoReturn) {
 			return false
 		}
 		for i, c := range a.Calls {

@@ -1,8 +1,10 @@
 package check
 
 import (
+	"cmp"
 	"slices"
-	"sort"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // The violations of a FetchSessionHistory.
@@ -32,6 +34,7 @@ type FetchSessionHistory struct {
 type SessionFetch struct {
 	Client int32 `json:"client"`
 	Call   int64 `json:"call"`
+	Return int64 `json:"return,omitempty"`
 	Full   bool  `json:"full,omitempty"` // it starts a session
 	// Invalid says why the request must be refused and change nothing; "" if it is valid.
 	Invalid string `json:"invalid,omitempty"`
@@ -76,7 +79,7 @@ type sessionView struct {
 }
 
 func checkFetchSessions(h *History, v *Verdict) {
-	floors, sessions := watermarkFloors(h), map[int32]*sessionView{}
+	told, sessions := toldOfPartitions(h), map[int32]*sessionView{}
 	for i := range h.Features.Sessions.Fetches {
 		f := &h.Features.Sessions.Fetches[i]
 		switch {
@@ -94,7 +97,7 @@ func checkFetchSessions(h *History, v *Verdict) {
 			}
 			s := sessions[f.Client]
 			s.update(f)
-			s.checkOmitted(f, floors, v)
+			s.checkOmitted(f, told, h.earliestEffect(f.Call, max(f.Call, f.Return)), v)
 			s.checkResults(f, v)
 		}
 	}
@@ -122,22 +125,22 @@ func (s *sessionView) update(f *SessionFetch) {
 }
 
 // checkOmitted does not demand records: a broker omits those that exceed a limit or are still being loaded.
-func (s *sessionView) checkOmitted(f *SessionFetch, floors map[Partition][]watermarkFloor, v *Verdict) {
+func (s *sessionView) checkOmitted(f *SessionFetch, told map[Partition]*spec.Partition, asked int64, v *Verdict) {
 	for _, w := range f.Wanted {
 		if slices.ContainsFunc(f.Results, func(r SessionResult) bool { return r.Partition == w.Partition }) {
 			continue
 		}
 		v.Work.Add(WorkPartitionsOmitted, 1)
 		marks, reported := s.reported[w.Partition]
-		list := floors[w.Partition]
-		n := sort.Search(len(list), func(i int) bool { return list[i].at >= f.Call })
-		switch {
-		case !reported || w.Fails:
+		if !reported || w.Fails {
 			v.add(ChangeOmitted, w.Partition, nil, "client %d at %d: omitted, although it is new or has or had an error",
 				f.Client, f.Call)
-		case n > 0 && (marks.High < list[n-1].high || marks.LogStart < list[n-1].logStart):
-			v.add(ChangeOmitted, w.Partition, nil, "client %d at %d: omitted after %+v, but the log was [%d, %d) by %d",
-				f.Client, f.Call, marks, list[n-1].logStart, list[n-1].high, list[n-1].at)
+			continue
+		}
+		// To omit a partition is to repeat its last marks.
+		repeated := spec.Marks{Start: marks.LogStart, Stable: spec.None, End: marks.High}
+		if stale := cmp.Or(told[w.Partition], &spec.Partition{}).Fresh(asked, repeated); stale != nil {
+			v.add(ChangeOmitted, w.Partition, nil, "client %d at %d: omitted: %v", f.Client, f.Call, stale)
 		}
 	}
 }
@@ -178,32 +181,23 @@ func (s *sessionView) checkResults(f *SessionFetch, v *Verdict) {
 	}
 }
 
-// watermarkFloor is how far responses had shown a log to be by a time.
-type watermarkFloor struct{ at, high, logStart int64 }
-
-// watermarkFloors returns each partition's floors by time, or none if watermarks may be old.
-func watermarkFloors(h *History) map[Partition][]watermarkFloor {
-	floors := map[Partition][]watermarkFloor{}
+// toldOfPartitions returns what the operations of a history have shown of each partition.
+func toldOfPartitions(h *History) map[Partition]*spec.Partition {
+	var answered []int
 	for i := range h.Ops {
-		switch op := &h.Ops[i]; {
-		case op.Outcome != OK || h.OldMarks:
-		case op.Kind == Produce:
-			end := op.Offset + int64(len(op.Values))
-			floors[op.Partition] = append(floors[op.Partition], watermarkFloor{op.Return, end, 0})
-		case op.Kind == DeleteRecords:
-			floors[op.Partition] = append(floors[op.Partition], watermarkFloor{op.Return, 0, op.Offset})
-		case op.Kind == Fetch:
-			floors[op.Partition] = append(floors[op.Partition], watermarkFloor{op.Return, op.HighWatermark, op.LogStart})
+		if h.Ops[i].Outcome == OK && h.Ops[i].Kind.nature() == ofLog {
+			answered = append(answered, i)
 		}
 	}
-	for n := range h.Logs {
-		list := floors[h.Logs[n].Partition]
-		sortBy(list, func(f *watermarkFloor) int64 { return f.at })
-		for i := 1; i < len(list); i++ {
-			list[i].high, list[i].logStart = max(list[i].high, list[i-1].high), max(list[i].logStart, list[i-1].logStart)
-		}
+	sortBy(answered, func(i *int) int64 { return h.Ops[*i].Return })
+	x := &index{h: h, marked: true}
+	told := map[Partition]*spec.Partition{}
+	for _, i := range answered {
+		p := h.Ops[i].Partition
+		told[p] = cmp.Or(told[p], &spec.Partition{})
+		x.tell(told[p], i)
 	}
-	return floors
+	return told
 }
 
 func fetchSessionFalsifications() []Falsification {

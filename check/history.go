@@ -181,6 +181,8 @@ type History struct {
 	// OldMarks declares that nothing but a lease vouched for a broker's reads while its clock ran badly: the marks of a
 	// fetch may be old then. Records are judged as ever.
 	OldMarks bool
+	// StaleLeases is the narrow form of OldMarks: only a fetch that overlaps one may have old marks.
+	StaleLeases []StaleLease
 	// Transactions is the transactional workload, if the run had one.
 	Transactions *TxnHistory
 	// Features are the other workloads that the run had.

@@ -1,6 +1,10 @@
 package check
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/weirmq/weir/internal/spec"
+)
 
 // place is where a value stands in the final logs.
 type place struct {
@@ -25,8 +29,9 @@ type index struct {
 // part is one partition: its final log and what was done to it, in the history's order.
 type part struct {
 	Partition
-	log *Log
-	ops []int // produces, fetches and listed ends
+	log   *Log
+	final *spec.Log // the same
+	ops   []int     // produces, fetches and listed ends
 
 	appends []Append // what resolve settles
 }
@@ -51,7 +56,7 @@ func buildIndex(h *History, v *Verdict) *index {
 			continue
 		}
 		x.number[log.Partition] = len(x.parts)
-		x.parts = append(x.parts, part{Partition: log.Partition, log: log})
+		x.parts = append(x.parts, part{Partition: log.Partition, log: log, final: x.specOf(log)})
 	}
 	slices.SortFunc(x.parts, func(a, b part) int { return comparePartitions(a.Partition, b.Partition) })
 	for n := range x.parts {
@@ -114,13 +119,16 @@ func (x *index) addLog(n int, v *Verdict) {
 		} else {
 			x.first.put(value, at)
 		}
-		op, known := x.producer.get(value)
-		switch {
-		case !known:
-			v.add(Phantom, log.Partition, nil, "offset %d holds %s, which was never produced", at.offset, value)
-		case x.h.Ops[op].Partition != log.Partition:
-			v.add(Misplaced, log.Partition, []int{op}, "offset %d holds %s, produced to %s", at.offset, value,
-				x.h.Ops[op].Partition)
+	}
+	sent := func(value spec.Value) bool {
+		op, known := x.producer.get(Value(value))
+		return known && x.h.Ops[op].Partition == log.Partition
+	}
+	for _, w := range x.parts[n].final.Origins(sent) {
+		if op, known := x.producer.get(Value(w.Record.Value)); known {
+			v.add(Misplaced, log.Partition, []int{op}, "%v, but to %s", w, x.h.Ops[op].Partition)
+		} else {
+			v.add(Phantom, log.Partition, nil, "%v", w)
 		}
 	}
 }

@@ -31,8 +31,8 @@ func Encode(w io.Writer, h *History) error {
 	if err := enc.Encode(header{formatName, formatVersion}); err != nil {
 		return fmt.Errorf("write history: %w", err)
 	}
-	if h.Beyond || h.OldMarks || len(h.Recoveries) > 0 {
-		if err := enc.Encode(runLine{run{h.Beyond, h.OldMarks, h.Recoveries}}); err != nil {
+	if h.Beyond || h.OldMarks || len(h.Recoveries) > 0 || len(h.StaleLeases) > 0 {
+		if err := enc.Encode(runLine{run{h.Beyond, h.OldMarks, h.Recoveries, h.StaleLeases}}); err != nil {
 			return fmt.Errorf("write history: %w", err)
 		}
 	}
@@ -155,6 +155,7 @@ func (d *decoder) line(line []byte) error {
 		var in runLine
 		err := strictly(line, &in)
 		d.h.Beyond, d.h.OldMarks, d.h.Recoveries = in.Run.Beyond, in.Run.OldMarks, in.Run.Recoveries
+		d.h.StaleLeases = in.Run.StaleLeases
 		return err
 	}
 }

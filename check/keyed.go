@@ -25,7 +25,7 @@ type keyedEntry struct {
 	write   *KeyedWrite
 	offset  int64 // noOffset if no response has shown it
 	visible bool  // the write succeeded, or a consumer has seen it
-	shownAt int64 // the latest Call of a read that delivered it; -1: none
+	shownAt int64 // the latest time after which a read has delivered it; -1: none
 	counted bool  // in Verdict.Work
 }
 
@@ -37,16 +37,16 @@ type partitionKey struct {
 // keyedChecker checks a KeyedHistory.
 type keyedChecker struct {
 	*KeyedHistory
-	v        *Verdict
-	oldMarks bool
-	byValue  map[Value]*keyedEntry
-	byKey    map[partitionKey][]*keyedEntry
-	logs     map[Partition][]*keyedEntry // the visible records, by offset
+	v       *Verdict
+	history *History
+	byValue map[Value]*keyedEntry
+	byKey   map[partitionKey][]*keyedEntry
+	logs    map[Partition][]*keyedEntry // the visible records, by offset
 }
 
 // newKeyedChecker checks the delivered records, and resolves unknown outcomes by them.
 func newKeyedChecker(h *History, v *Verdict) *keyedChecker {
-	c := &keyedChecker{KeyedHistory: h.Features.Keyed, v: v, oldMarks: h.OldMarks, byValue: map[Value]*keyedEntry{},
+	c := &keyedChecker{KeyedHistory: h.Features.Keyed, v: v, history: h, byValue: map[Value]*keyedEntry{},
 		byKey: map[partitionKey][]*keyedEntry{}, logs: map[Partition][]*keyedEntry{}}
 	c.index()
 	for i := range c.Reads {
@@ -98,7 +98,7 @@ func (c *keyedChecker) checkDelivered(read *KeyedRead) {
 			c.v.add(Moved, p, nil, "%s is at offset %d, but was at offset %d of %s", got.Value, got.Offset, e.offset,
 				e.write.Partition)
 		default:
-			e.shownAt = max(e.shownAt, read.Call)
+			e.shownAt = max(e.shownAt, c.history.earliestEffect(read.Call, read.Return))
 			c.resolve(e, got.Offset)
 		}
 	}
@@ -261,7 +261,7 @@ func (c *keyedChecker) checkStaysDeleted(tombstone *keyedEntry, read *KeyedRead)
 		if !older.visible || older.Tombstone || older.offset >= tombstone.offset {
 			continue
 		}
-		afterwards := older.shownAt > read.Return && !c.oldMarks // else a former leader may have served it
+		afterwards := older.shownAt > read.Return
 		if afterwards || slices.Contains(read.Records, Record{older.offset, older.Value}) {
 			c.v.add(DeletedKeyBack, read.Partition, nil, "the tombstone of key %q at offset %d is gone at %d, but %s "+
 				"at offset %d is still delivered", older.Key, tombstone.offset, read.Return, older.Value, older.offset)

@@ -1,37 +1,39 @@
 package check
 
 import (
-	"cmp"
 	"math"
 	"slices"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
-// offline tells whether all of [from, to) is damage that is excused: reported by weir, in a run with more
+// specOf returns a final log for the specification. Its offline offsets count as damaged only in a run with more
 // damage than is promised to be survived.
-func (x *index) offline(log *Log, from, to int64) bool {
-	if !x.h.Beyond {
-		return false
+func (x *index) specOf(log *Log) *spec.Log {
+	var damaged spec.Spans
+	if x.h.Beyond {
+		damaged = specSpans(log.Offline)
 	}
-	return covered(log.Offline, from, to) >= to
+	return spec.NewLog(log.Start, specValues(nil, log.Values), damaged)
 }
 
-// covered is how far spans cover [from, to) without a gap.
-func covered(spans []Span, from, to int64) int64 {
-	sorted := slices.Clone(spans)
-	slices.SortFunc(sorted, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
-	for _, s := range sorted {
-		if s.From <= from && from < to {
-			from = max(from, s.To)
-		}
+func specSpans(spans []Span) (converted spec.Spans) {
+	for _, s := range spans {
+		converted = append(converted, spec.Span(s))
 	}
-	return from
+	return converted
+}
+
+func specValues(room []spec.Value, values []Value) []spec.Value {
+	room = slices.Grow(room[:0], len(values))
+	for _, v := range values {
+		room = append(room, spec.Value(v))
+	}
+	return room
 }
 
 // excused tells whether an offset may be empty although it was given out: it was deleted, or it is damaged.
-func (x *index) excused(n int, offset int64) bool {
-	log := x.parts[n].log
-	return offset < log.Start || len(log.Offline) > 0 && log.at(offset) == 0 && x.offline(log, offset, offset+1)
-}
+func (x *index) excused(n int, offset int64) bool { return x.parts[n].final.Gone(offset) }
 
 // ledger: what lies below the log start offset was removed because somebody asked for it.
 func (s *sweeper) ledger() {
@@ -50,8 +52,8 @@ func (s *sweeper) ledger() {
 			spans = append(spans, Span{0, op.Offset})
 		}
 	}
-	if kept := covered(spans, 0, log.Start); kept < log.Start && !s.x.offline(log, kept, log.Start) {
-		s.v.add(Lost, s.p.Partition, nil, "the log starts at %d, but offset %d was never deleted", log.Start, kept)
+	if v := s.p.final.Trimmed(specSpans(spans)); v != nil {
+		s.v.add(Lost, s.p.Partition, nil, "%v", v)
 	}
 }
 
@@ -96,7 +98,7 @@ func (s *sweeper) sequences(appends []Append) {
 // unread counts the offsets between two that nobody can read, because weir reports them as damaged.
 func (s *sweeper) unread(from, to int64) (n int64) {
 	for at := from; at < to; at++ {
-		if s.p.log.at(at) == 0 && s.x.offline(s.p.log, at, at+1) {
+		if s.p.final.Gone(at) {
 			n++
 		}
 	}

@@ -5,10 +5,15 @@ import (
 	"slices"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // unknownClients is where clients begin that porcupine wants for operations that never returned.
 const unknownClients = 1 << 20
+
+// WorkFreshReads counts the operations of Counts.Linearized that are reads which may not be stale.
+const WorkFreshReads = "linearized reads that must be fresh"
 
 // Linear judges each partition's resolved history with porcupine: a log is a
 // register that only grows. Its state is the next offset, a hash over everything
@@ -61,6 +66,9 @@ func (x *index) linearizer(n int) *linearizer {
 	for _, i := range p.ops {
 		if op := &x.h.Ops[i]; op.isRead() {
 			l.read(i, op)
+			if op.Kind == Fetch {
+				l.highWatermark(i, op)
+			}
 		}
 	}
 	sortBy(l.ops, func(a *positioned) int64 { return int64(a.op.Input.(*logOp).epoch) }) // among reads of one end
@@ -113,7 +121,7 @@ func (x *index) withTail(p *part) []Value {
 		}
 	}
 	tail := end - p.log.End()
-	if tail <= 0 || tail > records || !x.offline(p.log, p.log.End(), end) {
+	if tail <= 0 || tail > records || !p.final.Damaged.Contain(spec.Span{From: p.log.End(), To: end}) {
 		return p.log.Values
 	}
 	return append(slices.Clone(p.log.Values), make([]Value, tail)...)
@@ -228,8 +236,19 @@ func (l *linearizer) read(i int, op *Op) {
 			next = r.Offset + 1
 		}
 	}
-	span := readSpan(i, op)
+	span := readSpan(op)
 	l.add(span.lo, int(op.Client), span.call, span.ret, in)
+}
+
+// highWatermark adds the high watermark of a fetch as a read that must be fresh, as a listed end is.
+func (l *linearizer) highWatermark(i int, fetch *Op) {
+	end := l.x.marksOf(fetch).End
+	isDamaged := func(s spec.Span) bool { return s.From <= end }
+	if end < l.log.Start || slices.ContainsFunc(l.x.parts[l.n].final.Damaged, isDamaged) {
+		return
+	}
+	in := &logOp{index: i, end: end, exact: true, hash: l.prefix(end)}
+	l.add(2*end, int(fetch.Client), l.x.h.earliestEffect(fetch.Call, fetch.Return), fetch.Return, in)
 }
 
 func (l *linearizer) add(lo int64, client int, call, ret int64, in *logOp) {
@@ -246,6 +265,9 @@ func (l *linearizer) judge(p Partition, v *Verdict) {
 		for i, w := range window {
 			ops[i] = w.op
 			in := w.op.Input.(*logOp)
+			if in.exact {
+				v.Work.Add(WorkFreshReads, 1)
+			}
 			if state.epoch = max(state.epoch, in.epoch); in.append {
 				state = in.after(state)
 			}

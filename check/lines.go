@@ -112,6 +112,8 @@ type run struct {
 	Beyond     bool    `json:"beyond,omitempty"`
 	OldMarks   bool    `json:"old_marks,omitempty"`
 	Recoveries []int64 `json:"recoveries,omitempty"`
+
+	StaleLeases []StaleLease `json:"stale_leases,omitempty"`
 }
 
 // durableLine is a part of DurableAt.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // noOffset is what a group's committed offset is before the first commit.
@@ -120,23 +122,23 @@ func (r *register) addOp(i int, op *Op) {
 // It says which read is wrong, and against which commit; linear only says that
 // something is. It returns whether everything was explained.
 func (r *register) regular(v *Verdict) bool {
-	byValue := map[int64][]access{noOffset: {{op: -1, call: always, ret: always, offset: noOffset}}}
-	var acked []access
-	for _, c := range r.commits {
-		byValue[c.offset] = append(byValue[c.offset], c)
-		if c.ret != NoReturn {
-			acked = append(acked, c)
+	var offset spec.Offset
+	commits := make([]*spec.Commit, len(r.commits))
+	byTime := make([]int, len(r.commits))
+	for i := range byTime {
+		byTime[i] = i
+	}
+	sortBy(byTime, func(i *int) int64 { return r.commits[*i].call })
+	for _, i := range byTime {
+		commits[i] = offset.Send(r.commits[i].call, r.commits[i].offset)
+	}
+	sortBy(byTime, func(i *int) int64 { return r.commits[*i].ret })
+	for _, i := range byTime {
+		if c := r.commits[i]; c.ret != NoReturn {
+			offset.Acknowledge(commits[i], c.ret, ^spec.Witness(c.op))
 			if r.group != "" {
 				v.Counts.Commits++
 			}
-		}
-	}
-	slices.SortFunc(acked, func(a, b access) int { return cmp.Compare(a.ret, b.ret) })
-	latest := make([]access, len(acked)) // by call, of acked[:i+1]
-	for i, c := range acked {
-		latest[i] = c
-		if i > 0 && latest[i-1].call > c.call {
-			latest[i] = latest[i-1]
 		}
 	}
 	good := true
@@ -144,22 +146,13 @@ func (r *register) regular(v *Verdict) bool {
 		if r.group != "" {
 			v.Counts.CommitsRead++
 		}
-		before, _ := slices.BinarySearchFunc(acked, read.call, func(c access, call int64) int {
-			return cmp.Compare(c.ret, call)
-		})
-		last := access{op: -1, call: always, ret: always, offset: noOffset}
-		if before > 0 {
-			last = latest[before-1]
-		}
-		explains := func(c access) bool { return c.call <= read.ret && c.ret >= last.call }
-		if !slices.ContainsFunc(byValue[read.offset], explains) {
+		if w := offset.Read(read.call, read.ret, read.offset); w != nil {
 			good = false
 			ops := []int{read.op}
-			if last.op >= 0 {
-				ops = append(ops, last.op)
+			if w.Witness < 0 { // otherwise no commit was acknowledged before the read
+				ops = append(ops, int(^w.Witness))
 			}
-			v.add(r.stale(), r.Partition, ops, "%s: read %d at [%d, %d], the last write acknowledged before was %d",
-				r.name(), read.offset, read.call, read.ret, last.offset)
+			v.add(r.stale(), r.Partition, ops, "%s: read at [%d, %d]: %v", r.name(), read.call, read.ret, w)
 		}
 	}
 	return good

@@ -1,71 +1,86 @@
 package check
 
 import (
-	"math"
 	"slices"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // always is the Call of an operation that may have taken effect at any time
 // before it returned: a fetch may be stale.
-const always = math.MinInt64
+const always = spec.Always
 
-// span is an operation with its place in the log's order. Positions interleave
+// span is a read with its place in the log's order. Positions interleave
 // appends and reads: a record at offset o is at 2o+1, a read that saw the log end
-// at e is at 2e. An append covers its batch, from lo to hi.
-type span struct {
-	op        int
-	call, ret int64
-	lo, hi    int64
-}
-
-func appendSpan(a Append) span {
-	return span{op: a.Op, call: a.Call, ret: a.Return, lo: 2*a.Base + 1, hi: 2*(a.Base+int64(a.Count)) - 1}
-}
+// at e is at 2e.
+type span struct{ call, ret, lo int64 }
 
 // readSpan of an answered Fetch or ListEnd.
-func readSpan(i int, op *Op) span {
+func readSpan(op *Op) span {
 	if op.Kind == ListEnd {
-		return span{op: i, call: op.Call, ret: op.Return, lo: 2 * op.Offset, hi: 2 * op.Offset}
+		return span{call: op.Call, ret: op.Return, lo: 2 * op.Offset}
 	}
-	return span{op: i, call: always, ret: op.Return, lo: 2 * op.end(), hi: 2 * op.end()}
+	return span{call: always, ret: op.Return, lo: 2 * op.end()}
 }
 
-// realTime: an operation that had returned before another was called stands
-// before it in the log's order. Both directions follow: what was produced after a
-// fetch returned cannot be in that fetch.
+// realTime replays a partition's answers through the specification's rules about time.
 func (s *sweeper) realTime(appends []Append) {
-	spans := make([]span, 0, len(s.p.ops))
+	answered := slices.DeleteFunc(slices.Clone(s.p.ops), func(i int) bool { return s.x.h.Ops[i].Outcome != OK || s.bad[i] })
+	sortBy(answered, func(i *int) int64 { return s.x.h.Ops[*i].Return })
+	var told spec.Partition
+	for _, i := range answered {
+		s.x.tell(&told, i)
+	}
 	for _, a := range appends {
 		if !s.bad[a.Op] {
-			spans = append(spans, appendSpan(a))
+			s.reportStale(a.Op, RealTime, told.Appended(a.Call, a.Base))
 		}
 	}
-	for _, i := range s.p.ops {
-		if op := &s.x.h.Ops[i]; op.isRead() && !s.bad[i] {
-			spans = append(spans, readSpan(i, op))
+	for _, i := range answered {
+		switch op := &s.x.h.Ops[i]; op.Kind {
+		case ListEnd:
+			s.reportStale(i, RealTime, told.Fresh(op.Call, spec.EndAt(op.Offset)))
+		case Fetch:
+			asked := s.x.h.earliestEffect(op.Call, op.Return)
+			s.reportStale(i, MarkRegressed, told.Fresh(asked, s.x.marksOf(op)))
+			if len(op.Records) > 0 {
+				s.reportStale(i, Undeleted, told.Served(asked, op.Records[0].Offset))
+			}
 		}
 	}
-	s.disorder(spans, RealTime, "")
 }
 
-// disorder reports each operation that stands below one that had returned before it was called.
-func (s *sweeper) disorder(spans []span, kind ViolationKind, how string) {
-	byCall := slices.DeleteFunc(slices.Clone(spans), func(a span) bool { return a.call == always })
-	sortBy(byCall, func(a *span) int64 { return a.call })
-	byReturn := spans
-	sortBy(byReturn, func(a *span) int64 { return a.ret })
-	highest, returned := span{hi: math.MinInt64}, 0
-	for _, b := range byCall {
-		for returned < len(byReturn) && byReturn[returned].ret < b.call {
-			if byReturn[returned].hi > highest.hi {
-				highest = byReturn[returned]
-			}
-			returned++
-		}
-		if highest.hi > b.lo {
-			s.v.add(kind, s.p.Partition, []int{highest.op, b.op},
-				how+"%s had returned at %d and is at position %d; %s was called at %d and is at %d",
-				s.x.h.Ops[highest.op].Kind, highest.ret, highest.hi, s.x.h.Ops[b.op].Kind, b.call, b.lo)
-		}
+// tell passes on what an answer has shown. The witness of a fetch's marks is the complement of its index, which tells
+// them from its records.
+func (x *index) tell(p *spec.Partition, i int) {
+	switch op := &x.h.Ops[i]; op.Kind {
+	case Produce:
+		p.Tell(op.Return, spec.EndAt(op.Offset+int64(len(op.Values))), spec.Witness(i))
+	case ListEnd:
+		p.Tell(op.Return, spec.EndAt(op.Offset), spec.Witness(i))
+	case DeleteRecords:
+		p.Tell(op.Return, spec.Marks{Start: op.Offset, Stable: spec.None, End: spec.None}, spec.Witness(i))
+	case Fetch:
+		p.Tell(op.Return, spec.EndAt(op.end()), spec.Witness(i))
+		p.Tell(op.Return, x.marksOf(op), ^spec.Witness(i))
 	}
+}
+
+func (s *sweeper) reportStale(i int, kind ViolationKind, v *spec.Violation) {
+	if v == nil || v.Promise == spec.FreshMarks && s.p.final.Damaged.Contain(v.Missing) {
+		return
+	}
+	earlier := int(max(v.Witness, ^v.Witness))
+	if v.Witness < 0 && kind == RealTime {
+		kind = MarkRegressed
+	}
+	s.v.add(kind, s.p.Partition, []int{earlier, i}, "%s called at %d: %v", s.x.h.Ops[i].Kind, s.x.h.Ops[i].Call, v)
+}
+
+// marksOf returns the marks of a fetch.
+func (x *index) marksOf(fetch *Op) spec.Marks {
+	if !x.marked {
+		return spec.EndAt(spec.None)
+	}
+	return spec.Marks{Start: fetch.LogStart, Stable: fetch.LastStable, End: fetch.HighWatermark}
 }

@@ -71,7 +71,7 @@ func (x *index) clamp(p *part, appends []Append) {
 	}
 	for _, i := range p.ops {
 		if op := &x.h.Ops[i]; op.isRead() {
-			seen = append(seen, witness{readSpan(i, op).lo, op.Return})
+			seen = append(seen, witness{readSpan(op).lo, op.Return})
 		}
 	}
 	sortBy(seen, func(a *witness) int64 { return a.above })

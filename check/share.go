@@ -43,7 +43,7 @@ type shareRecord struct {
 type sharePartition struct {
 	*ShareHistory
 	v         *Verdict
-	oldMarks  bool
+	history   *History
 	group     *ShareGroup
 	partition Partition
 	records   map[int64]*shareRecord
@@ -86,7 +86,7 @@ func splitShareGroup(h *History, g *ShareGroup, v *Verdict) (list []*sharePartit
 		if i >= 0 {
 			return list[i]
 		}
-		list = append(list, &sharePartition{ShareHistory: s, v: v, oldMarks: h.OldMarks, group: g, partition: partition,
+		list = append(list, &sharePartition{ShareHistory: s, v: v, history: h, group: g, partition: partition,
 			records: map[int64]*shareRecord{}, lost: lost, startedAt: NoReturn})
 		return list[len(list)-1]
 	}
@@ -173,7 +173,7 @@ func (p *sharePartition) precedesGroup(w *ShareWrite) bool {
 	if _, added := p.Added[p.partition.Index]; added { // it may have been added after the group had subscribed
 		began = cmp.Or(p.group.Joining, began)
 	}
-	if !p.group.Latest || p.oldMarks || w.Offset < 0 || w.Return >= began {
+	if !p.group.Latest || w.Offset < 0 || w.Return >= p.history.earliestEffect(began, p.startedAt) {
 		return false
 	}
 	// With read_committed, the latest offset is that of the first open transaction.

@@ -25,7 +25,7 @@ func (p *sharePartition) checkProgress(records []*shareRecord) {
 	for _, read := range p.reads {
 		p.v.Work.Add(WorkShareOffsets, 1)
 		p.checkStart(read, fates)
-		if read.Start >= 0 && read.Lag >= 0 && !p.oldMarks {
+		if read.Start >= 0 && read.Lag >= 0 && !p.history.MayBeStale(read.Call, read.Return) {
 			p.checkLag(read, fates)
 		}
 	}
@@ -102,7 +102,7 @@ func (p *sharePartition) checkStart(read *ShareOffsetRead, fates []shareFate) {
 			break
 		}
 	}
-	if read.Start < least && !p.oldMarks {
+	if read.Start < least && !p.history.MayBeStale(read.Call, read.Return) {
 		p.v.add(ShareOffset, p.partition, nil, "group %s: the start offset is %d in a read that began at %d, after it had "+
 			"reached %d", p.group.Name, read.Start, read.Call, least)
 	}
@@ -184,7 +184,7 @@ func deliverToSecondHolder(h *History) bool {
 
 func rewindStartOffset(h *History) bool {
 	s := h.Features.Shares
-	if s == nil || h.OldMarks {
+	if s == nil || h.MayBeStale(always, NoReturn) {
 		return false
 	}
 	for _, read := range s.Offsets {

@@ -1,6 +1,10 @@
 package check
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/weirmq/weir/internal/spec"
+)
 
 // Sweep holds every answer of a history against the final logs: acknowledged
 // records stand at their offsets, definite failures stand nowhere, batches are
@@ -32,13 +36,8 @@ func (x *index) sweep(v *Verdict) (broken map[int]bool) {
 			}
 		}
 		appends := x.parts[n].appends
-		sound := v.Total == before
 		s.realTime(appends)
 		s.sequences(appends)
-		s.deletedRecords()
-		if sound && v.Total == before {
-			s.marks(appends)
-		}
 		s.durable(durability)
 		s.recovered()
 		for _, a := range appends {
@@ -58,6 +57,16 @@ type sweeper struct {
 	n   int // of the partition
 	p   *part
 	bad map[int]bool // operations already found wrong: no more is said of them
+
+	values  []spec.Value // of the operation at hand
+	records []spec.Record
+}
+
+// report adds the violation of an operation, unless it is nil.
+func (s *sweeper) report(i int, kind ViolationKind, v *spec.Violation) {
+	if v != nil {
+		s.v.add(kind, s.p.Partition, []int{i}, "%v", v)
+	}
 }
 
 func (s *sweeper) op(i int) {
@@ -71,13 +80,15 @@ func (s *sweeper) op(i int) {
 		s.fetch(i, op)
 	case op.Kind == ListEnd:
 		s.v.Counts.ListEnds++
-		if op.Offset > s.p.log.End() && !s.x.offline(s.p.log, s.p.log.End(), op.Offset) {
-			s.v.add(Lost, s.p.Partition, []int{i}, "end was listed as %d, the final log ends at %d", op.Offset, s.p.log.End())
-		}
+		s.report(i, Lost, s.p.final.Reached(op.Offset))
+	case op.Kind == DeleteRecords:
+		s.v.Counts.Deletes++
+		s.report(i, Undeleted, s.p.final.Deleted(op.Offset))
 	}
 }
 
 func (s *sweeper) produce(i int, op *Op) {
+	s.values = specValues(s.values, op.Values)
 	switch op.Outcome {
 	case OK:
 		s.v.Counts.Acked++
@@ -85,19 +96,13 @@ func (s *sweeper) produce(i int, op *Op) {
 		s.acked(i, op)
 	case Failed:
 		s.v.Counts.Failed++
-		for _, value := range op.Values {
-			if at, stands := s.x.first.get(value); stands {
-				s.v.add(Resurrected, s.p.Partition, []int{i}, "%s definitely failed, but appears at offset %d", value, at.offset)
-				return
-			}
-		}
+		s.report(i, Resurrected, s.p.final.Refused(s.values))
+		return
 	case Unknown:
 		s.v.Counts.Unknown++
-		s.whole(i, op)
+		s.report(i, Torn, s.p.final.Unanswered(s.values))
 	}
-	if s.x.h.Ops[i].Outcome != Failed {
-		s.once(i, op)
-	}
+	s.report(i, Duplicated, s.p.final.Sent(s.values, max(1, op.Attempts), op.Idempotent))
 }
 
 // acked: every record of an acknowledged batch stands where the answer said.
@@ -105,14 +110,13 @@ func (s *sweeper) acked(i int, op *Op) {
 	for k, value := range op.Values {
 		offset := op.Offset + int64(k)
 		switch {
-		case s.p.log.at(offset) == value:
-		case offset < s.p.log.Start:
-			s.v.Counts.Trimmed++
-		case s.x.excused(s.n, offset):
-			s.v.Counts.Offline++
-		default:
+		case s.p.final.Shown(spec.Record{Offset: offset, Value: spec.Value(value)}) != nil:
 			s.missing(i, value, offset, "acknowledged")
 			return
+		case offset < s.p.log.Start:
+			s.v.Counts.Trimmed++
+		case s.p.log.at(offset) != value:
+			s.v.Counts.Offline++
 		}
 	}
 }
@@ -137,67 +141,39 @@ func (s *sweeper) missing(i int, value Value, offset int64, how string) {
 	}
 }
 
-// whole: a batch of unknown outcome stands there side by side, or not at all. What
-// lies below the log start offset may have been its head.
-func (s *sweeper) whole(i int, op *Op) {
-	for k, value := range op.Values {
-		at, stands := s.x.first.get(value)
-		if !stands {
-			continue
-		}
-		for j, neighbour := range op.Values {
-			offset := at.offset + int64(j-k)
-			if s.p.log.at(offset) != neighbour && !s.x.excused(s.n, offset) {
-				s.v.add(Torn, s.p.Partition, []int{i}, "%s of one batch appears at offset %d, but %s not at %d",
-					value, at.offset, neighbour, offset)
-				return
-			}
-		}
-	}
-}
-
-// once: a record stands there no more often than its producer may have sent it.
-func (s *sweeper) once(i int, op *Op) {
-	limit := max(1, op.Attempts)
-	if op.Idempotent {
-		limit = 1
-	}
-	for _, value := range op.Values {
-		if times := s.x.times(value); times > limit {
-			at, _ := s.x.first.get(value)
-			s.v.add(Duplicated, s.p.Partition, []int{i}, "%s appears %d times, at %d and %d; sent in %d attempts, idempotent %v",
-				value, times, at.offset, s.x.more[value][0].offset, max(1, op.Attempts), op.Idempotent)
-			return
-		}
-	}
-}
-
-// fetch: the records are exactly what the final log has from Offset on.
+// fetch: the records are exactly what the final log has from Offset on, and the marks fit both.
 func (s *sweeper) fetch(i int, op *Op) {
 	s.v.Counts.Fetches++
 	s.v.Counts.ReadRecords += len(op.Records)
-	if len(op.Records) == 0 && op.Offset > s.p.log.End() && !s.x.offline(s.p.log, s.p.log.End(), op.Offset) {
-		s.v.add(Lost, s.p.Partition, []int{i}, "offset %d was in range, the final log ends at %d", op.Offset, s.p.log.End())
+	s.records = s.records[:0]
+	for _, r := range op.Records {
+		s.records = append(s.records, spec.Record{Offset: r.Offset, Value: spec.Value(r.Value)})
+	}
+	hidden := func(value spec.Value) bool { return s.x.hidden(op, Value(value)) }
+	switch v := s.p.final.Fetched(op.Offset, s.records, hidden); {
+	case v == nil:
+		s.marks(i, op)
+	case v.Promise == spec.ReadPrefix:
+		s.report(i, NotASlice, v)
+	case len(op.Records) == 0:
+		s.report(i, Lost, v)
+	default:
+		s.read(i, Record{v.Record.Offset, Value(v.Record.Value)})
+	}
+}
+
+func (s *sweeper) marks(i int, fetch *Op) {
+	if !s.x.marked {
 		return
 	}
-	next := op.Offset
-	for _, r := range op.Records {
-		if r.Offset < next {
-			s.v.add(NotASlice, s.p.Partition, []int{i}, "offset %d after %d", r.Offset, next-1)
-			return
-		}
-		for skipped := max(next, s.p.log.Start); skipped < min(r.Offset, s.p.log.End()); skipped++ {
-			if value := s.p.log.at(skipped); value != 0 && !s.x.hidden(op, value) {
-				s.v.add(NotASlice, s.p.Partition, []int{i}, "skipped offset %d, which holds %s", skipped, value)
-				return
-			}
-		}
-		if s.p.log.at(r.Offset) != r.Value && !s.x.excused(s.n, r.Offset) {
-			s.read(i, r)
-			return
-		}
-		next = r.Offset + 1
+	s.v.Counts.Marks++
+	recordsEnd := int64(spec.None)
+	if len(fetch.Records) > 0 {
+		recordsEnd = fetch.end()
 	}
+	s.report(i, BeyondMark, s.x.marksOf(fetch).Ordered(recordsEnd, fetch.ReadCommitted))
+	s.report(i, Lost, s.p.final.Reached(fetch.HighWatermark))
+	s.report(i, Undeleted, s.p.final.Deleted(fetch.LogStart))
 }
 
 // read says what is wrong with a record that a fetch returned.

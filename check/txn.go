@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // The violations of transactions.
@@ -26,11 +28,12 @@ type txnRecord struct {
 // txnChecker checks a TxnHistory.
 type txnChecker struct {
 	*TxnHistory
-	v        *Verdict
-	oldMarks bool
-	byValue  map[Value]txnRecord
-	acked    map[Partition][]txnRecord // by offset
-	visible  []bool                    // by transaction: a consumer saw one of its records, or its offset
+	v       *Verdict
+	history *History
+	byValue map[Value]txnRecord
+	acked   map[Partition][]txnRecord // by offset
+	visible []bool                    // by transaction: a consumer saw one of its records, or its offset
+	told    []spec.Transaction
 }
 
 // transactions checks h.Transactions.
@@ -38,7 +41,7 @@ func transactions(h *History, v *Verdict) {
 	if h.Transactions == nil {
 		return
 	}
-	c := &txnChecker{TxnHistory: h.Transactions, v: v, oldMarks: h.OldMarks, byValue: map[Value]txnRecord{},
+	c := &txnChecker{TxnHistory: h.Transactions, v: v, history: h, byValue: map[Value]txnRecord{},
 		acked: map[Partition][]txnRecord{}, visible: make([]bool, len(h.Transactions.Txns))}
 	if err := c.index(); err != nil {
 		v.add(Malformed, Partition{}, nil, "%v", err)
@@ -52,7 +55,7 @@ func transactions(h *History, v *Verdict) {
 		c.checkDelivered(c.Logs[i].Partition, c.Logs[i].Records, NoReturn)
 	}
 	c.checkOffsetsCommitted()
-	// From here on, c.visible has resolved every unknown outcome.
+	// From here on, the specification has resolved every unknown outcome.
 	for i := range c.Logs {
 		c.checkFinalLog(&c.Logs[i])
 		c.checkLastStable(&c.Logs[i])
@@ -67,6 +70,7 @@ func transactions(h *History, v *Verdict) {
 
 func (c *txnChecker) index() error {
 	for i := range c.Txns {
+		c.told = append(c.told, c.Txns[i].forSpec())
 		for _, w := range c.Txns[i].Writes {
 			switch {
 			case !slices.ContainsFunc(c.Logs, func(l TxnLog) bool { return l.Partition == w.Partition }):
@@ -99,27 +103,31 @@ func (c *txnChecker) name(txn int) string {
 		t.ProducerEpoch, cmp.Or(t.Commit, "not requested"))
 }
 
-// mayHaveCommitted reports whether a transaction can have committed by the given time.
-func (c *txnChecker) mayHaveCommitted(txn int, by int64) bool {
-	t := &c.Txns[txn]
-	return (t.Commit == OK || t.Commit == Unknown) && t.CommitCall <= by
+// forSpec returns what the transaction's producer has learned.
+func (t *Txn) forSpec() spec.Transaction {
+	if t.Commit != OK && t.Commit != Unknown {
+		return spec.NewTransaction(spec.Never)
+	}
+	told := spec.NewTransaction(t.CommitCall)
+	if t.Commit == OK {
+		told.Acknowledge(t.CommitReturn)
+	}
+	return told
 }
 
-// committed resolves an unknown outcome: the transaction committed if any part of it became visible.
-func (c *txnChecker) committed(txn int) bool {
-	return c.Txns[txn].Commit == OK || c.Txns[txn].Commit == Unknown && c.visible[txn]
-}
+func (c *txnChecker) committed(txn int) bool { return c.told[txn].Committed() }
 
 // checkDelivered requires that each record a consumer got belongs there and to a committed transaction.
 func (c *txnChecker) checkDelivered(p Partition, records []Record, at int64) {
 	for _, got := range records {
 		r, known := c.byValue[got.Value]
-		switch {
-		case !known:
+		if !known {
 			c.v.add(Phantom, p, nil, "%s at offset %d was never produced", got.Value, got.Offset)
-		case !c.mayHaveCommitted(r.txn, at):
-			c.v.add(AbortedRead, p, nil, "%s at offset %d was delivered, but %s had not committed", got.Value,
-				got.Offset, c.name(r.txn))
+			continue
+		}
+		switch early := c.told[r.txn].Shown(at); {
+		case early != nil:
+			c.v.add(AbortedRead, p, nil, "%s at offset %d, of %s: %v", got.Value, got.Offset, c.name(r.txn), early)
 		case r.partition != p || r.Offset != got.Offset:
 			c.v.add(Moved, p, nil, "%s is at offset %d, but was acknowledged at offset %d of %s", got.Value, got.Offset,
 				r.Offset, r.partition)
@@ -140,7 +148,7 @@ func (c *txnChecker) omitted(p Partition, from, to int64, got []Record, supersed
 		for len(got) > 0 && got[0].Offset < r.Offset {
 			got = got[1:]
 		}
-		if !c.committed(r.txn) || len(got) > 0 && got[0] == r.Record {
+		if c.told[r.txn].Skipped() == nil || len(got) > 0 && got[0] == r.Record {
 			continue
 		}
 		replaces := func(later txnRecord) bool { return later.key == r.key && supersedes(later.txn) }
@@ -173,7 +181,7 @@ func (c *txnChecker) checkFinalLog(l *TxnLog) {
 
 // checkComplete requires that a fetch skipped no committed record.
 func (c *txnChecker) checkComplete(read *CommittedRead) {
-	supersedes := func(txn int) bool { return c.mayHaveCommitted(txn, read.Return) }
+	supersedes := func(txn int) bool { return c.told[txn].MayHaveCommitted(read.Return) }
 	for _, r := range c.omitted(read.Partition, read.From, read.To, read.Records, supersedes) {
 		c.v.add(NotASlice, read.Partition, nil, "the fetch of [%d, %d) at %d skipped %s at offset %d of %s", read.From,
 			read.To, read.Return, r.Value, r.Offset, c.name(r.txn))
@@ -186,7 +194,7 @@ func (c *txnChecker) checkOutcomes() {
 		switch {
 		case !c.committed(i):
 			c.v.Counts.TxnsAborted++
-		case c.Txns[i].Fenced:
+		case c.Txns[i].Fenced && c.told[i].Fenced() != nil:
 			c.v.add(ZombieCommit, Partition{}, nil, "%s committed after its producer was fenced", c.name(i))
 		default:
 			c.v.Counts.TxnsCommitted++

@@ -10,14 +10,12 @@ func (c *txnChecker) checkOffsetsCommitted() {
 		if r.Txn >= 0 && r.Txn < len(c.Txns) {
 			in = c.Txns[r.Txn].Input
 		}
-		switch {
-		case in == nil || in.GroupPartition != r.GroupPartition || in.To != r.Offset:
+		if in == nil || in.GroupPartition != r.GroupPartition || in.To != r.Offset {
 			c.v.add(Phantom, r.Partition, nil, "group %s has offset %d, which transaction %d did not send", r.Group,
 				r.Offset, r.Txn)
-		case !c.mayHaveCommitted(r.Txn, r.Return):
-			c.v.add(AbortedRead, r.Partition, nil, "group %s has offset %d, but %s had not committed", r.Group, r.Offset,
-				c.name(r.Txn))
-		default:
+		} else if early := c.told[r.Txn].Shown(r.Return); early != nil {
+			c.v.add(AbortedRead, r.Partition, nil, "group %s has offset %d, of %s: %v", r.Group, r.Offset, c.name(r.Txn), early)
+		} else {
 			c.visible[r.Txn] = true
 		}
 	}
@@ -26,7 +24,6 @@ func (c *txnChecker) checkOffsetsCommitted() {
 // checkOffsetsCurrent requires that committed transactions consume their input exactly once, and that a stable offset
 // includes every transaction known to have committed before it was requested.
 func (c *txnChecker) checkOffsetsCurrent() {
-	knownAt := c.commitsKnownAt()
 	consumed := map[GroupPartition]int64{}
 	for i := range c.Txns {
 		in := c.Txns[i].Input
@@ -34,9 +31,11 @@ func (c *txnChecker) checkOffsetsCurrent() {
 			continue
 		}
 		for _, r := range c.Offsets {
-			if r.Stable && r.GroupPartition == in.GroupPartition && r.Call > knownAt[i] && r.Offset < in.To {
-				c.v.add(NotAtomic, r.Partition, nil, "group %s has stable offset %d at %d, after %s committed offset %d",
-					r.Group, r.Offset, r.Call, c.name(i), in.To)
+			if !r.Stable || r.GroupPartition != in.GroupPartition {
+				continue
+			}
+			if stale := c.told[i].OffsetRead(r.Call, r.Offset, in.To); stale != nil {
+				c.v.add(NotAtomic, r.Partition, nil, "group %s, %s: %v", r.Group, c.name(i), stale)
 				break
 			}
 		}
@@ -46,22 +45,4 @@ func (c *txnChecker) checkOffsetsCurrent() {
 		}
 		consumed[in.GroupPartition] = in.To
 	}
-}
-
-// commitsKnownAt returns, by transaction, when a client first learned that it had committed.
-func (c *txnChecker) commitsKnownAt() []int64 {
-	at := make([]int64, len(c.Txns))
-	for i := range c.Txns {
-		if at[i] = NoReturn; c.Txns[i].Commit == OK {
-			at[i] = c.Txns[i].CommitReturn
-		}
-	}
-	for i := range c.Reads {
-		for _, got := range c.Reads[i].Records {
-			if r, known := c.byValue[got.Value]; known {
-				at[r.txn] = min(at[r.txn], c.Reads[i].Return)
-			}
-		}
-	}
-	return at
 }

@@ -1,8 +1,9 @@
 package check
 
 import (
-	"cmp"
 	"slices"
+
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // checkLastStable checks every last stable offset that was returned for a partition.
@@ -14,16 +15,48 @@ func (c *txnChecker) checkLastStable(l *TxnLog) {
 		}
 	}
 	markers := c.markerOffsets(l)
+	told := c.toldOf(l.Partition, reads)
 	for _, r := range reads {
-		if r.To > r.From && r.To > r.LastStable || r.HighWatermark != NoMark && r.LastStable > r.HighWatermark {
-			c.v.add(BeyondMark, l.Partition, nil, "a fetch up to offset %d has last stable offset %d and high watermark %d",
-				r.To, r.LastStable, r.HighWatermark)
+		recordsEnd := int64(spec.None)
+		if r.To > r.From {
+			recordsEnd = r.To
+		}
+		if v := r.marks().Ordered(recordsEnd, true); v != nil {
+			c.v.add(BeyondMark, l.Partition, nil, "%v", v)
+		}
+		if v := told.Fresh(c.history.earliestEffect(r.Call, r.Return), r.marks()); v != nil {
+			c.v.add(MarkRegressed, l.Partition, nil, "a read that began at %d: %v", r.Call, v)
 		}
 		c.checkEnded(r, l.Start, markers)
 	}
-	if !c.oldMarks {
-		c.checkMonotonic(reads)
+}
+
+func (r *CommittedRead) marks() spec.Marks {
+	return spec.Marks{Start: spec.None, Stable: r.LastStable, End: r.HighWatermark}
+}
+
+// toldOf returns what reads and acknowledged writes have shown of a partition.
+func (c *txnChecker) toldOf(p Partition, reads []*CommittedRead) (told spec.Partition) {
+	type answer struct {
+		at    int64
+		marks spec.Marks
 	}
+	var answers []answer
+	for _, r := range reads {
+		answers = append(answers, answer{r.Return, r.marks()})
+	}
+	for i := range c.Txns {
+		for _, w := range c.Txns[i].Writes {
+			if w.Partition == p && w.Offset >= 0 && w.Return > 0 {
+				answers = append(answers, answer{w.Return, spec.EndAt(w.Offset + int64(len(w.Values)))})
+			}
+		}
+	}
+	sortBy(answers, func(a *answer) int64 { return a.at })
+	for _, a := range answers {
+		told.Tell(a.at, a.marks, 0)
+	}
+	return told
 }
 
 // markerOffsets returns, for each acknowledged record of a partition, the offset of the marker that ends its
@@ -47,31 +80,12 @@ func (c *txnChecker) checkEnded(read *CommittedRead, start int64, markers []int6
 		if r.Offset >= read.LastStable {
 			return
 		}
-		beforeCommit := c.committed(r.txn) && !c.mayHaveCommitted(r.txn, read.Return)
+		beforeCommit := c.told[r.txn].Stable(read.Return) != nil
 		beforeMarker := read.HighWatermark != NoMark && markers[i] >= read.HighWatermark
 		if r.Offset >= start && (beforeCommit || beforeMarker) {
 			c.v.add(UnstableRead, read.Partition, nil, "the last stable offset is %d at %d (high watermark %d), while %s "+
 				"is open at offset %d", read.LastStable, read.Return, read.HighWatermark, c.name(r.txn), r.Offset)
 			return
-		}
-	}
-}
-
-// checkMonotonic requires that no read returns a lower last stable offset than one that finished before it began.
-func (c *txnChecker) checkMonotonic(byCall []*CommittedRead) {
-	byReturn := slices.Clone(byCall)
-	slices.SortStableFunc(byCall, func(a, b *CommittedRead) int { return cmp.Compare(a.Call, b.Call) })
-	slices.SortStableFunc(byReturn, func(a, b *CommittedRead) int { return cmp.Compare(a.Return, b.Return) })
-	highest := &CommittedRead{}
-	for _, r := range byCall {
-		for ; len(byReturn) > 0 && byReturn[0].Return < r.Call; byReturn = byReturn[1:] {
-			if byReturn[0].LastStable > highest.LastStable {
-				highest = byReturn[0]
-			}
-		}
-		if r.LastStable < highest.LastStable {
-			c.v.add(MarkRegressed, r.Partition, nil, "the last stable offset was %d at %d, and %d in a read that began at %d",
-				highest.LastStable, highest.Return, r.LastStable, r.Call)
 		}
 	}
 }

@@ -44,6 +44,14 @@ func (h *simHost) EnterWindow(name string) {
 	}
 }
 
+// BeginMetadataRead implements peek.Observer.
+func (h *simHost) BeginMetadataRead() func(uint64) {
+	if observe := h.inc.w.cfg.OnMetadataRead; observe != nil && !h.inc.dead {
+		return observe(h.inc.m)
+	}
+	return nil
+}
+
 // newSite draws what the world does at a site. It depends on the seed and the name alone.
 func (w *World) newSite(name string) *site {
 	s := &site{}

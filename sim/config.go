@@ -47,6 +47,9 @@ type Config struct {
 	// OnWindow is called when a task enters a protocol window of package internal/window. It may kill the machine, and
 	// returns for how long the task is to stall there.
 	OnWindow func(m *Machine, name string) time.Duration
+	// OnMetadataRead is called when a broker begins a linearizable read of the metadata. Unless end is nil, it is called
+	// with the index that a successful read has seen.
+	OnMetadataRead func(m *Machine) (end func(index uint64))
 
 	// OnInternalCall is called when a task begins a forwarded request, a request to a coordinator or a metadata
 	// proposal. It may kill the machine. A step that it gives to World.Inject, for this instant and with the site as its

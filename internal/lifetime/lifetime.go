@@ -8,6 +8,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/longtimer"
+	"github.com/weirmq/weir/internal/peek"
 	"github.com/weirmq/weir/internal/window"
 )
 
@@ -166,6 +167,9 @@ type simulatedHost struct {
 
 // EnterWindow implements window.Observer.
 func (h simulatedHost) EnterWindow(name string) { window.Enter(h.Host, window.ID(name)) }
+
+// BeginMetadataRead implements peek.Observer.
+func (h simulatedHost) BeginMetadataRead() func(uint64) { return peek.BeginMetadataRead(h.Host) }
 
 // InternalCall implements callsite.Injector.
 func (h simulatedHost) InternalCall(site callsite.Site) callsite.Fault {

@@ -30,9 +30,10 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/usage":      {level: 0},
 	"internal/zone":       {level: 0},
 
-	"check":       {level: 0},
-	"check/model": {level: 0},
-	"host":        {level: 1, may: []string{"internal/invariant"}},
+	"internal/spec": {level: 0},
+	"check":         {level: 1, may: []string{"internal/spec"}},
+	"check/model":   {level: 0},
+	"host":          {level: 1, may: []string{"internal/invariant"}},
 
 	"internal/amqpwire":         {level: 1},
 	"internal/httpwire":         {level: 1},

@@ -6,6 +6,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 // watchLeases holds every lease against the metadata of a controller that is about to send something: nobody can have
@@ -73,6 +74,9 @@ func (r *run) leasesNested(s *metadata.State) {
 			continue
 		}
 		epoch, held := n.up.Lease()
+		if n.staleLease != nil && (!held || epoch != n.staleLease.epoch) {
+			n.endStaleLease()
+		}
 		if !held || s.Live(n.ID, epoch) {
 			continue
 		}
@@ -80,12 +84,33 @@ func (r *run) leasesNested(s *metadata.State) {
 		if b, known := s.Broker(n.ID); !known || b.Epoch < epoch || b.Deregistered {
 			continue
 		}
-		switch {
-		case !r.clockDrifted():
+		if !r.clockDrifted() {
 			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return
-		case n.ObjectWAL: // it has no fence word, so only the lease guards its reads
-			r.crowd.OldMarks()
 		}
+		n.beginStaleLease(epoch)
+	}
+}
+
+// staleLease is the lease of a fenced epoch, which a clock has prolonged.
+type staleLease struct {
+	epoch int64
+	end   func()
+}
+
+func (n *node) beginStaleLease(epoch int64) {
+	if n.staleLease != nil {
+		return
+	}
+	n.staleLease = &staleLease{epoch: epoch, end: func() {}}
+	if n.ObjectWAL { // it has no fence word, so only the lease guards its fetches
+		n.staleLease.end = workload.BeginStaleLease(n.r.crowd)
+	}
+}
+
+func (n *node) endStaleLease() {
+	if n.staleLease != nil {
+		n.staleLease.end()
+		n.staleLease = nil
 	}
 }

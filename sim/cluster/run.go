@@ -70,6 +70,8 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 	s := r.set
 	cfg := sim.Config{Spare: func(string, string, int64, int64) bool { return false }}
 	cfg.OnFault, cfg.OnKill, cfg.OnSynced, cfg.OnCall = r.onFault, r.onKill, r.onSynced, r.onCall
+	cfg.OnMetadataRead = r.onMetadataRead
+	workload.JudgeState(r.crowd, r.serving)
 	r.routing = newRouting(r, &cfg)
 	r.runner, r.w = workload.NewRunner(r.crowd, r, o, replay, cfg)
 	r.addCloud()

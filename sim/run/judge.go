@@ -38,7 +38,8 @@ func JudgeAgain(h *check.History) (*CheckFile, string) {
 	})
 	if t := h.Transactions; t != nil {
 		row("Transactions", "atomicity, isolation and the last stable offset", func() (int, int) {
-			return check.Judge(&check.History{Transactions: t, OldMarks: h.OldMarks}, check.Counts{}).Total, len(t.Txns)
+			alone := &check.History{Transactions: t, OldMarks: h.OldMarks, StaleLeases: h.StaleLeases}
+			return check.Judge(alone, check.Counts{}).Total, len(t.Txns)
 		})
 	}
 	if h.Features != (check.Features{}) {

@@ -6,6 +6,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/spec"
 )
 
 const (
@@ -32,6 +33,8 @@ type actor struct {
 	values  []byte
 	built   []byte    // the batches of the operation under way
 	open    *check.Op // a commit under way
+
+	committing *spec.Commit // the latest commit, if its offset is judged
 
 	coordinated bool // the offsets topic is there
 	member      membership
@@ -178,6 +181,7 @@ func (a *actor) record(op check.Op, outcome check.Outcome) {
 	a.c.read = a.c.read || len(op.Records) > 0
 	a.c.trims.recorded(&op)
 	a.c.history.Ops = append(a.c.history.Ops, op)
+	a.c.stateJudge.recorded(&op, a.committing)
 }
 
 // Error codes that a run meets.

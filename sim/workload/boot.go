@@ -164,3 +164,10 @@ func (r *run) onKill(m *sim.Machine) {
 		}
 	})
 }
+
+// serving yields the node's broker while it would confirm that it holds its WAL (rule 28).
+func (r *run) serving(yield func(string, *broker.Broker) bool) {
+	if r.node != nil && r.usurped == 0 && !r.diskless.rivalled() && r.node.Broker().Log().Err() == nil {
+		yield(nodeMachine, r.node.Broker())
+	}
+}

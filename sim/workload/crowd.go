@@ -36,6 +36,7 @@ type Crowd struct {
 	producerIDs  map[int64]bool
 	epochs       grantedEpochs
 	aimer        aimer
+	stateJudge   stateJudge
 	callFailer   callFailer
 	stores       walStores
 	zonal        *zonalstores.Stores // nil without them
@@ -105,6 +106,7 @@ func (c *Crowd) init(p *Plan) {
 	c.faultLog = newFaultLog(c.settings)
 	c.boots = map[string]host.Time{}
 	c.removable = map[check.Value]bool{}
+	c.stateJudge.c = c
 	c.startFeatures()
 	n := 0
 	for i := range p.Ops {

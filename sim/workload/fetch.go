@@ -34,7 +34,7 @@ func (a *actor) fetch(sc *host.Scope, o *Op) {
 // consume records one partition of the response to op, and advances the client's position.
 func (a *actor) consume(sc *host.Scope, op check.Op, part *kmsg.FetchResponseTopicPartition) {
 	if part.ErrorCode == codeOutOfRange && a.c.trims != nil {
-		a.resetPosition(sc, op.Index)
+		a.resetPosition(sc, op.Index, op.Call)
 		return
 	}
 	switch part.ErrorCode {
@@ -53,9 +53,6 @@ func (a *actor) consume(sc *host.Scope, op check.Op, part *kmsg.FetchResponseTop
 	}
 	op.Records = read.records
 	op.HighWatermark, op.LastStable, op.LogStart = part.HighWatermark, part.LastStableOffset, part.LogStartOffset
-	if a.c.damaged { // a partition that is offline from an offset on says so by its marks too
-		op.HighWatermark, op.LastStable, op.LogStart = check.NoMark, check.NoMark, check.NoMark
-	}
 	a.positions[op.Index] = read.next(op.Offset)
 	a.record(op, check.OK)
 }

@@ -202,6 +202,7 @@ func (s *sessionReader) send(
 		}
 	}
 	h := a.c.history.Features.Sessions
+	f.Return = a.now()
 	h.Fetches = append(h.Fetches, *f)
 	return resp
 }

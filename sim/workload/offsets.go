@@ -44,6 +44,7 @@ func (a *actor) sendCommit(sc *host.Scope, op *check.Op) (int16, error) {
 	rp.LeaderEpoch, rp.Metadata = besides(op.Offset)
 	t.Partitions = append(t.Partitions, rp)
 	req.Topics = append(req.Topics, t)
+	a.committing = a.c.stateJudge.sent(op)
 	resp, err := a.wire.do(sc, req)
 	if err != nil {
 		return 0, err

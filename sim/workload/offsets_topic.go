@@ -140,13 +140,13 @@ func (r *offsetsTopicRun) change(a *actor, sc *host.Scope, rng *rand.Rand) {
 func (r *offsetsTopicRun) fetch(
 	a *actor, sc *host.Scope, reader *offsetsReader, p, maxBytes int32, wait host.Time,
 ) (commits []offsetRecord, atEnd bool, err error) {
-	from := reader.next[p]
+	from, call := reader.next[p], a.now()
 	got, err := a.sendFetch(sc, offsetsTopic, p, from, maxBytes, int32(wait.Sub(0).Milliseconds()))
 	if err != nil {
 		return nil, false, err
 	}
 	if got.ErrorCode != 0 {
-		staleLeader := got.ErrorCode == codeOutOfRange && r.c.history.OldMarks
+		staleLeader := got.ErrorCode == codeOutOfRange && r.c.history.MayBeStale(call, a.now())
 		if !staleLeader {
 			a.succeeded(exchange{resp: &kmsg.FetchResponse{}, code: got.ErrorCode, attempts: 1})
 		}

@@ -76,6 +76,7 @@ func newRun(o Options, p *Plan, replay bool) *run {
 	r.ending = func(string) bool { return r.node == nil || r.node.Broker().Log().Err() != nil }
 	r.metadata = func(read func(*metadata.State)) { r.node.Metadata().Read(read) }
 	r.beforeCheck = r.leaveOutWhatIsLost
+	r.stateJudge.serving = r.serving
 	cfg := sim.Config{Usurp: r.usurp, Spare: r.spare}
 	cfg.OnFault, cfg.OnCall, cfg.OnKill = r.onFault, r.onCall, r.onKill
 	cfg.OnSynced = func(v *sim.Volume, path string, off int64, b []byte) {

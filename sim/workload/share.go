@@ -158,6 +158,14 @@ func (c *Crowd) ReadWhatIsLeft(look func() *fsck.Report) error {
 // OldMarks is told that a broker whose reads only a lease vouches for has a clock that runs badly.
 func (c *Crowd) OldMarks() { c.history.OldMarks = true }
 
+// BeginStaleLease notes that a broker which has no fence word holds its lease although it is fenced. Call end once it
+// no longer does.
+func BeginStaleLease(c *Crowd) (end func()) {
+	n := len(c.history.StaleLeases)
+	c.history.StaleLeases = append(c.history.StaleLeases, check.StaleLease{From: int64(c.w.Now()), To: check.NoReturn})
+	return func() { c.history.StaleLeases[n].To = int64(c.w.Now()) }
+}
+
 // Synced is told of bytes of a file that are durable now.
 func (c *Crowd) Synced(file string, b []byte) { c.durable.scanWrite(file, b, c.w.Now()) }
 
@@ -197,13 +205,16 @@ func (c *Crowd) Result(err error, least check.Counts, before []probe.Count) *Res
 	if err == nil && c.beforeCheck != nil {
 		c.beforeCheck()
 	}
+	if err == nil {
+		err = c.stateJudge.unexcused(c.history.Logs)
+	}
 	res := &Result{
 		Seed: c.plan.Seed, Virtual: c.w.Now().Sub(0), Ops: c.ops, Fired: c.w.Fired(), Faults: c.faultCounts(),
 		History: &c.history, Settings: *c.settings, Err: err, At: c.w.Now(), Fenced: c.staleCommits,
 		Beyond: c.damaged, Said: c.said, Hash: c.w.Hash(), Events: c.w.Events(), Probes: since(before),
 	}
 	if err == nil {
-		c.trims.prepare(&c.history, &least)
+		c.trims.lowerCounts(&least)
 		res.Verdict = check.Judge(&c.history, least)
 		res.Work.Merge(c.exercised)
 		res.Work.Merge(res.Verdict.Work)

@@ -214,22 +214,10 @@ func (o *trimOracle) explain(log *check.Log) {
 	}
 }
 
-// prepare adapts the history and its minimum counts to a run with a trimmer.
-func (o *trimOracle) prepare(h *check.History, least *check.Counts) {
-	if o == nil {
-		return
-	}
-	least.FinalRecords, least.Linearized = min(least.FinalRecords, 1), min(least.Linearized, 1)
-	if !h.OldMarks {
-		return
-	}
-	// A former owner with a faulty clock may serve reads, and does not know of its successor's trims.
-	for i := range h.Ops {
-		switch op := &h.Ops[i]; op.Kind {
-		case check.Fetch:
-			op.LogStart = check.NoMark
-		case check.DeleteRecords:
-			op.Outcome, op.Return = check.Unknown, check.NoReturn
-		}
+// lowerCounts adapts the minimum counts of a history to a run with a trimmer.
+func (o *trimOracle) lowerCounts(least *check.Counts) {
+	if o != nil {
+		least.FinalRecords = min(least.FinalRecords, 1)
+		least.Linearized = min(least.Linearized, 1)
 	}
 }

@@ -173,7 +173,7 @@ func (c *Crowd) requireRetention(ms, bytes int64) (supported bool, err error) {
 }
 
 // resetPosition moves a reader whose fetch was out of range to the log start offset, which must be above it.
-func (a *actor) resetPosition(sc *host.Scope, p int32) {
+func (a *actor) resetPosition(sc *host.Scope, p int32, fetchedAt int64) {
 	start, err := a.sendListOffsets(sc, topicName, p, earliestTime)
 	if err != nil || start.ErrorCode != 0 {
 		return
@@ -182,7 +182,7 @@ func (a *actor) resetPosition(sc *host.Scope, p int32) {
 		a.c.trims.observe(p, start.Offset)
 		a.positions[p] = start.Offset
 		a.assign(p)
-	} else if !a.c.history.OldMarks {
+	} else if !a.c.history.MayBeStale(fetchedAt, a.now()) {
 		a.c.fail(oracleAnswer, "offset %d of %s/%d was out of range, but the log starts at %d", a.positions[p],
 			topicName, p, start.Offset)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // abortMarkerKey is the key of a control record of version 0 and type abort.
@@ -107,6 +108,7 @@ func (a *actor) fetchCommittedRecords(
 		h := a.c.history.Transactions
 		fetched.Txn = a.openTxn
 		h.Reads = append(h.Reads, fetched.CommittedRead)
+		a.c.stateJudge.tell(p, spec.Marks{Start: fetched.logStart, Stable: fetched.LastStable, End: fetched.HighWatermark})
 	}
 	return fetched.CommittedRead, fetched.markers, ok
 }
@@ -137,7 +139,7 @@ func (a *actor) fetchAtReadCommitted(
 		start, ok := a.listOffset(sc, p, earliestTime, readCommittedLevel)
 		if ok && start > from {
 			return a.fetchAtReadCommitted(sc, p, start, maxBytes, wait, visit)
-		} else if !ok || a.c.history.OldMarks {
+		} else if !ok || a.c.history.MayBeStale(read.Call, a.now()) {
 			return read, false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // balanceKeys is the number of keys in a partition of the compacted topic.
@@ -279,6 +280,8 @@ func (x *transaction) confirmWrite(sc *host.Scope, req *kmsg.ProduceRequest, wri
 		w.Offset = result.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
 		x.c.answerer = x.wire.line.broker()
 		x.c.acked(&check.Op{Partition: w.Partition, Offset: w.Offset, Values: w.Values})
+		x.c.stateJudge.tell(w.Partition, spec.EndAt(w.Offset+int64(len(w.Values))))
+		x.c.stateJudge.judge()
 	}
 	return ok
 }

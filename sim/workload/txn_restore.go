@@ -41,7 +41,7 @@ func (d *restoreDrill) checkAllTransactions() error {
 }
 
 func (d *restoreDrill) judgeTransactions(h *check.TxnHistory) *check.Verdict {
-	return check.Judge(&check.History{Transactions: h, OldMarks: d.c.history.OldMarks}, check.Counts{})
+	return check.Judge(&check.History{Transactions: h, StaleLeases: d.c.history.StaleLeases}, check.Counts{})
 }
 
 // visibleWork is what consumers get of the transactions after a restore.

@@ -23,3 +23,9 @@ func (gs *Groups) AllCommitted(yield func(Committed) bool) {
 		}
 	}
 }
+
+// PeekOffsets is Groups.Offsets without the confirmation of ownership, which would do I/O; see package peek.
+func (gs *Groups) PeekOffsets(id string) ([]group.Offset, error) {
+	offsets, _, err := OffsetReader{groups: gs}.Offsets(id)
+	return offsets, err
+}

@@ -200,23 +200,32 @@ func endsBefore(read *stream.Read, limit int64) bool {
 func (f *Fetch) place(p *Partition, want *ReadRequest, out *ReadResult) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed != nil {
-		return p.closed
-	}
-	if err := p.log.CheckLeaderEpoch(want.LeaderEpoch); err != nil {
+	if err := p.watermarksLocked(want.LeaderEpoch, out); err != nil {
+		if errors.Is(err, ErrMoving) {
+			probe.Hit(probe.BrokerFetchGiven)
+			f.movesUntil = max(f.movesUntil, p.given.Add(hintWait))
+		}
 		return err
 	}
-	if p.given != 0 {
-		probe.Hit(probe.BrokerFetchGiven)
-		f.movesUntil = max(f.movesUntil, p.given.Add(hintWait))
-		return ErrMoving
-	}
-	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()
 	f.aborts = p.log.State().Aborts()
 	if err := p.log.CheckFetch(want.Offset); err != nil {
 		probe.Hit(probe.BrokerFetchBeyond)
 		return err
 	}
+	return nil
+}
+
+func (p *Partition) watermarksLocked(leaderEpoch int32, out *ReadResult) error {
+	if p.closed != nil {
+		return p.closed
+	}
+	if err := p.log.CheckLeaderEpoch(leaderEpoch); err != nil {
+		return err
+	}
+	if p.given != 0 {
+		return ErrMoving
+	}
+	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()
 	return nil
 }
 

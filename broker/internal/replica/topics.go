@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/peek"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/stream"
 )
@@ -254,9 +255,13 @@ func (ts *Topics) Refresh(sc *host.Scope) {
 // the view shows its change. To see the changes of requests that are still under way, use Refresh.
 func (ts *Topics) CatchUp(sc *host.Scope) error {
 	until := ts.h.Now().Add(session.CatchUpMax)
+	endRead := peek.BeginMetadataRead(ts.h)
 	index, err := ts.member.SyncUntil(sc, until)
-	if err != nil {
-		return err
+	if err == nil {
+		err = ts.awaitIndex(sc, index, until)
 	}
-	return ts.awaitIndex(sc, index, until)
+	if err == nil {
+		endRead(ts.appliedIndex())
+	}
+	return err
 }

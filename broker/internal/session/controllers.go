@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/peek"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -70,7 +71,12 @@ func (clustered) owner(int32) int32 { return -1 }
 func (c clustered) SyncUntil(sc *host.Scope, until host.Time) (uint64, error) {
 	sc, cancel := sc.Child(until)
 	defer cancel()
-	return c.Sync(sc)
+	endRead := peek.BeginMetadataRead(c.h)
+	index, err := c.Sync(sc)
+	if err == nil {
+		endRead(index)
+	}
+	return index, err
 }
 
 // Pauses between attempts of what only needs the controllers to come back.
