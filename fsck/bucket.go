@@ -58,11 +58,11 @@ func (c *checker) badObject(id metadata.ObjectID, key, what string) {
 // damaged reports a whole object. One that only a manifest still lists, as after its loss was accepted, is a note.
 func (c *checker) damaged(kind Kind, id metadata.ObjectID, key, what string) {
 	holds := c.holds(id)
-	if _, _, root := c.state.Object(id); !root && holds == "" && c.forest.manifests[id] == nil {
+	if _, _, root := c.state.Object(id); !root && holds.text == "" && c.forest.manifests[id] == nil {
 		c.note(Finding{Kind: Destroyed, Where: "object " + key, What: what + "; it holds no live data"})
 		return
 	}
-	c.find(Finding{Kind: kind, Where: "object " + key, What: what + holds, Do: doObject})
+	c.find(Finding{Kind: kind, Where: "object " + key, What: what + holds.text, Do: doObject, Spans: holds.spans})
 }
 
 // givenUp reports whether the loss of a block was accepted.
@@ -76,24 +76,27 @@ func (s *streamCheck) givenUp(b *block) bool {
 }
 
 // holds names what metadata has in an object.
-func (c *checker) holds(id metadata.ObjectID) string {
+func (c *checker) holds(id metadata.ObjectID) victims {
 	var list []string
+	var spans []Span
 	for _, s := range c.order {
 		for _, x := range c.coverages(s) {
 			if x.Object == id {
 				list = append(list, fmt.Sprintf("%s offsets %d to %d", s.name(), x.Start, x.End))
+				spans = append(spans, *s.span(x.Start, x.End))
 			}
 		}
 		for i := range s.ranges {
 			if s.ranges[i].Checkpoint == id {
 				list = append(list, fmt.Sprintf("%s the state at offset %d", s.name(), s.ranges[i].CheckpointAt))
+				spans = append(spans, *s.span(s.ranges[i].CheckpointAt, s.ranges[i].CheckpointAt))
 			}
 		}
 	}
 	if len(list) == 0 {
-		return ""
+		return victims{}
 	}
-	return "; it holds " + cut(list)
+	return victims{"; it holds " + cut(list), spans}
 }
 
 // get reads an object's bytes; it says so if that fails.

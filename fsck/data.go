@@ -56,7 +56,7 @@ func (c *checker) checkWAL(m *metadata.WAL) {
 	if len(w.scan.damages) > 0 {
 		c.markDamaged(m.ID)
 	}
-	c.frameDamage(w, doFrame, func(d *damage) string { return c.whoIsHit(m.ID, d) })
+	c.frameDamage(w, doFrame, func(d *damage) victims { return c.whoIsHit(m.ID, d) })
 	unclean := ""
 	if !w.super.clean || w.super.cleanEnd != w.scan.pos {
 		unclean = "there is no clean shutdown marker at the end of the log"
@@ -190,6 +190,9 @@ func (c *checker) takeEntry(where string, m *metadata.WAL, e *entry) {
 	}
 	x.sum = crc(x.data)
 	if e.kind == kindState {
+		if e.base > r.Start && c.restoredSince(s, r) {
+			return // the restore has put the gap before the epoch into its range, and recovery ignores this state
+		}
 		if e.base != r.Start || e.count != 0 || r.state != nil || len(r.entries) > 0 {
 			c.stray(where, e, fmt.Sprintf("a state at offset %d is not the first record of %s, leader epoch %d from %d",
 				e.base, s.name(), e.epoch, r.Start))
@@ -244,41 +247,49 @@ func (c *checker) stray(where string, e *entry, what string) {
 // retain reports whether the bytes of entries are needed after they were decoded.
 func (c *checker) retain() bool { return c.o.Keep || c.o.Batch != nil }
 
+// victims are the offsets that some damage has hit, and the end of a sentence that names them.
+type victims struct {
+	text  string
+	spans []Span
+}
+
 // whoIsHit names the partitions that may have lost something in d.
-func (c *checker) whoIsHit(id metadata.UUID, d *damage) string {
+func (c *checker) whoIsHit(id metadata.UUID, d *damage) victims {
 	var list []string
-	add := func(s string) {
+	var spans []Span
+	add := func(s string, span *Span) {
 		if !slices.Contains(list, s) {
 			list = append(list, s)
+			spans = append(spans, *span)
 		}
 	}
 	if d.listed {
 		for i := range d.lost {
 			e := &d.lost[i]
 			if s := c.streams[e.stream]; s != nil && e.kind == kindData {
-				add(fmt.Sprintf("%s offsets %d to %d", s.name(), e.base, e.end()))
+				add(fmt.Sprintf("%s offsets %d to %d", s.name(), e.base, e.end()), s.span(e.base, e.end()))
 			} else if s != nil && e.kind == kindFragment {
-				add(fmt.Sprintf("%s a part of a large batch", s.name()))
+				add(fmt.Sprintf("%s a part of a large batch", s.name()), s.span(s.ranges[len(s.ranges)-1].Frontier, -1))
 			} else if s != nil {
-				add(fmt.Sprintf("%s the state at offset %d", s.name(), e.base))
+				add(fmt.Sprintf("%s the state at offset %d", s.name(), e.base), s.span(e.base, e.base))
 			}
 		}
 		if len(list) == 0 {
-			return "; it held no live data"
+			return victims{text: "; it held no live data"}
 		}
-		return "; it held " + cut(list)
+		return victims{"; it held " + cut(list), spans}
 	}
 	for _, s := range c.order {
 		for i := range s.ranges {
 			if r := &s.ranges[i]; r.WAL == id && (r.End == metadata.Open || r.Frontier < r.End) {
-				add(fmt.Sprintf("%s from offset %d", s.name(), r.Frontier))
+				add(fmt.Sprintf("%s from offset %d", s.name(), r.Frontier), s.span(r.Frontier, r.End))
 			}
 		}
 	}
 	if len(list) == 0 {
-		return "; this WAL has no pending uploads"
+		return victims{text: "; this WAL has no pending uploads"}
 	}
-	return "; it may have held records of " + cut(list)
+	return victims{"; it may have held records of " + cut(list), spans}
 }
 
 // cut joins a list that may be long.

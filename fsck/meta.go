@@ -46,7 +46,7 @@ func (c *checker) readMeta(m *member) {
 		}
 	})
 	c.report.Counts.MetaFrames += w.scan.frames
-	c.frameDamage(w, doMeta, func(*damage) string { return "; later metadata is ignored" })
+	c.frameDamage(w, doMeta, func(*damage) victims { return victims{text: "; later metadata is ignored"} })
 	if !ok || len(w.scan.damages) > 0 {
 		return
 	}

@@ -62,6 +62,9 @@ type Finding struct {
 	Do    string `json:"do,omitempty"`   // what to do about it
 	Span  *Span  `json:"span,omitempty"` // the offsets it is about, if it is about some
 
+	// Spans are the offsets that a damaged object or frame held or may have held: all of them, even where What is cut.
+	Spans []Span `json:"spans,omitempty"`
+
 	Keys []string `json:"keys,omitempty"` // of the bucket that it is about, all of them, if it is about several
 }
 

@@ -187,19 +187,20 @@ func (c *checker) checkReuse(w *walFile) {
 }
 
 // frameDamage turns what a scan found spoilt into findings.
-func (c *checker) frameDamage(w *walFile, do string, who func(*damage) string) {
+func (c *checker) frameDamage(w *walFile, do string, who func(*damage) victims) {
 	for i := range w.scan.damages {
 		d := &w.scan.damages[i]
 		c.spoilt(fmt.Sprintf("%s position %d to %d", w.where, d.from, d.to), d, do, who(d))
 	}
 }
 
-func (c *checker) spoilt(where string, d *damage, do, who string) {
+func (c *checker) spoilt(where string, d *damage, do string, who victims) {
 	kind := Frame
 	if d.end {
 		kind = Evidence
 	}
-	c.find(Finding{Kind: kind, Where: where, What: "data is corrupt or missing: " + d.why + who, Do: do})
+	what := "data is corrupt or missing: " + d.why + who.text
+	c.find(Finding{Kind: kind, Where: where, What: what, Do: do, Spans: who.spans})
 }
 
 // rawRings checks the rings on a WAL volume when there is no metadata to compare them with.
@@ -216,7 +217,7 @@ func (c *checker) rawRings() {
 		}
 		if w := c.openWAL(c.wal, volumeWAL, path); w != nil {
 			if c.scanWAL(w, 0, func(*entry) {}) {
-				c.frameDamage(w, doFrame, func(*damage) string { return "" })
+				c.frameDamage(w, doFrame, func(*damage) victims { return victims{} })
 			}
 			w.file.close()
 		}

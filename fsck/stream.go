@@ -112,13 +112,17 @@ func (c *checker) checkRange(s *streamCheck, r *rangeCheck, at int64) int64 {
 	return c.walkWAL(s, r, max(at, r.Frontier))
 }
 
+func (c *checker) restoredSince(s *streamCheck, r *rangeCheck) bool {
+	p, _ := c.state.PartitionOf(s.meta.ID)
+	return p.RestoredSince(r.LeaderEpoch)
+}
+
 // checkState checks the state that opens a range in its WAL.
 func (c *checker) checkState(s *streamCheck, r *rangeCheck, at int64) {
 	if r.state == nil {
 		// A restore brings back a topic that was deleted after its snapshot, when the WAL may have trimmed the opening state.
 		// Recovery then replays the state from the ranges before.
-		p, _ := c.state.PartitionOf(s.meta.ID)
-		restored := p.RestoredSince(r.LeaderEpoch)
+		restored := c.restoredSince(s, r)
 		if len(r.entries) > 0 && r.CheckpointAt < 0 && !r.damaged && !r.CheckpointLost && !restored {
 			c.find(Finding{Kind: Checkpoint, Where: s.name(), Span: s.span(r.Start, r.Start), Do: doBug,
 				What: fmt.Sprintf("leader epoch %d has records but neither an initial state at %d nor a checkpoint",

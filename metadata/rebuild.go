@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -55,6 +56,8 @@ type Salvage struct {
 	// Appended is what the restore itself has written: at most one piece for each stream, which begins the next leader
 	// epoch at the offset where the stream would continue without it.
 	Appended []Piece
+	// Cuts has, by stream, the offset from which the restore has left records out of Pieces; see Hole.RestoreCut.
+	Cuts map[uint64]int64
 }
 
 // Piece is a run of one stream and leader epoch in an object or, if Object is zero, in an object WAL.
@@ -202,6 +205,22 @@ func (b *rebuild) rebuildStream(st *stream, pieces []Piece) {
 		b.appendRange(st, st.epoch+skippedLeaderEpochs, from, from)
 	}
 	slices.SortStableFunc(st.holes, func(a, b *hole) int { return cmp.Compare(a.from, b.from) })
+	if cut, isCut := b.found.Cuts[st.id]; isCut {
+		for _, h := range st.holes {
+			if h.from <= cut && cut < h.to {
+				h.why = fmt.Sprintf(cutReason, cut)
+			}
+		}
+	}
+}
+
+const cutReason = "the restore has left out the records from offset %d on"
+
+// RestoreCut returns the offset at which a restore has ended the partition although the bucket had later records, if
+// the hole is from that.
+func (h Hole) RestoreCut() (offset int64, isCut bool) {
+	_, err := fmt.Sscanf(h.Why, cutReason, &offset)
+	return offset, err == nil && h.Operator == RestoreOperator
 }
 
 // withoutAbandonedEntries cuts sorted WAL pieces back to where their leader epoch ended, as recovery does. Appends

@@ -47,6 +47,8 @@ type Config struct {
 	// OnWindow is called when a task enters a protocol window of package internal/window. It may kill the machine, and
 	// returns for how long the task is to stall there.
 	OnWindow func(m *Machine, name string) time.Duration
+	// OnMisdirected is called in place of OnSynced for a write that has landed elsewhere than it was sent.
+	OnMisdirected func(v *Volume, path string, b []byte)
 	// OnMetadataRead is called when a broker begins a linearizable read of the metadata. Unless end is nil, it is called
 	// with the index that a successful read has seen.
 	OnMetadataRead func(m *Machine) (end func(index uint64))

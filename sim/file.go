@@ -239,6 +239,9 @@ func (f *inode) makeDurable(what syncing) {
 		if c.data != nil && !c.astray && f.v.w.cfg.OnSynced != nil {
 			f.v.w.cfg.OnSynced(f.v, f.path, c.off, c.data)
 		}
+		if c.astray && f.v.w.cfg.OnMisdirected != nil {
+			f.v.w.cfg.OnMisdirected(f.v, f.path, c.data)
+		}
 		if c.settled != 0 { // else its writer still has it
 			f.cur.pool.free(c)
 		}

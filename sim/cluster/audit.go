@@ -7,12 +7,8 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-const (
-	// auditsDrawn is how many audits a run makes beside those at crashes and at the end.
-	auditsDrawn = 3
-	// auditsMax bounds those at crashes.
-	auditsMax = 20
-)
+// auditsDrawn is how many audits a run makes beside those at crashes and at the end.
+const auditsDrawn = 3
 
 // planAudits sets the instants of the audits that are drawn.
 func (r *run) planAudits() {
@@ -26,7 +22,7 @@ func (r *run) planAudits() {
 // machines that are gone too, the volumes of WALs and the bucket. Nothing of it may contradict, and every value that
 // was acknowledged must be found at its offset. At rest, and if every node is, nothing may look as after a crash.
 func (r *run) audit(when string) {
-	if r.w.Err() != nil || r.closing || r.crowd.Spoilt() {
+	if r.w.Err() != nil || r.closing {
 		return
 	}
 	r.ledger.Audit(when, func(o fsck.Options) *fsck.Report {

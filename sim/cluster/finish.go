@@ -22,7 +22,11 @@ const settleTime = host.Time(2 * time.Minute)
 
 // FinishDamaged implements workload.Topology.
 func (r *run) FinishDamaged() error {
-	return r.crowd.ReadWhatIsLeft(func() *fsck.Report { return r.look(fsck.Options{}) })
+	read := func() error { return r.crowd.ReadWhatIsLeft(func() *fsck.Report { return r.look(fsck.Options{}) }) }
+	if err := read(); err != nil {
+		return err
+	}
+	return workload.ReadAgainAfterDamage(r.crowd, r.Restart, read)
 }
 
 // Restart implements workload.Topology.

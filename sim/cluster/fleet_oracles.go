@@ -65,7 +65,7 @@ type auditedVolumes struct {
 
 func (v auditedVolumes) Delete(sc *host.Scope, of host.VolumeUse) (bool, error) {
 	found, err := v.Volumes.Delete(sc, of)
-	if found && v.r.ledger.Audits() < 2*auditsMax {
+	if found {
 		v.r.w.After(0, func() { v.r.audit("after volume " + of.Name + " was deleted") })
 	}
 	return found, err

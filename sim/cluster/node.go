@@ -251,9 +251,7 @@ func (n *node) died() {
 		n.countIfOnlyBroker()
 	}
 	n.r.kept()
-	if r := n.r; r.ledger.Audits() < auditsMax {
-		r.audit("after a crash of " + n.Name)
-	}
+	n.r.audit("after a crash of " + n.Name)
 	back := n.back
 	if !n.planned {
 		rng := n.r.w.Rand(fmt.Sprint("restart-", n.Name, n.m.Incarnation()))

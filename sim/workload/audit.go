@@ -112,7 +112,7 @@ func (a *audits) look(o fsck.Options) *fsck.Report {
 
 // audit checks the image of this instant. stopped says that the node has ended in order.
 func (a *audits) audit(when string, stopped bool) {
-	if a.r.w.Err() != nil || a.r.beyond() {
+	if a.r.w.Err() != nil {
 		return
 	}
 	a.begin()

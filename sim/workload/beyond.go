@@ -14,6 +14,8 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/wal/objectwal"
 )
 
 // A run beyond the promise damages the only copy of something. Nobody survives that; weir must say so. What is then
@@ -51,9 +53,6 @@ func drawBeyond(rng *rand.Rand, d time.Duration) *BeyondSettings {
 	}
 	return b
 }
-
-// beyond tells whether more damage was done than weir promises to survive.
-func (r *run) beyond() bool { return r.damaged }
 
 // spare is the atlas: it tells whether the only copy of something may be damaged. Beyond the promise all may, once
 // there is something to lose, but not both volumes that know of the cluster: who loses everything cannot know that
@@ -123,6 +122,9 @@ func (r *run) damageObject() {
 	rng := rand.New(rand.NewPCG(b.Pick, 0))
 	key := keys[rng.IntN(len(keys))]
 	r.spoiltKey = key
+	if _, _, isWAL := objectwal.ParseKey(key); isWAL {
+		r.extent.wal = true
+	}
 	if b.Delete {
 		r.w.DeleteObject(key)
 		r.spoilt("object " + key + " was deleted")
@@ -136,6 +138,18 @@ func (r *run) damageObject() {
 
 // FinishDamaged is the second phase of a run that was damaged.
 func (r *run) FinishDamaged() error {
+	if err := r.readOrRefuse(); err != nil || r.node == nil {
+		return err
+	}
+	kill := func() error {
+		r.m.KillWith(sim.KeepUnsynced) // onKill starts it again
+		return nil
+	}
+	return ReadAgainAfterDamage(&r.Crowd, kill, r.readOrRefuse)
+}
+
+// readOrRefuse reads what is left, or accepts a node that names the damage and refuses to start.
+func (r *run) readOrRefuse() error {
 	healed := r.w.Now()
 	refused := r.readWhatIsLeft()
 	if refused == nil {
@@ -222,33 +236,6 @@ func (c *Crowd) unexplained(look *fsck.Report) error {
 		}
 	}
 	return nil
-}
-
-// explains tells whether something that fsck found may keep a part of a log from being read.
-func explains(look *fsck.Report, p check.Partition, part check.Span) bool {
-	log := look.Stream(p.Topic, p.Index)
-	atEnd := log != nil && part.From >= log.End
-	about := func(s *fsck.Span) bool { // a span of no offsets is of the state there, without which nothing goes on
-		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && (s.To < 0 || part.From <= s.To)
-	}
-	if log != nil {
-		for i := range log.Holes {
-			if about(&log.Holes[i]) {
-				return true
-			}
-		}
-	}
-	name := fmt.Sprintf("topic %s partition %d ", p.Topic, p.Index)
-	return slices.ContainsFunc(look.Findings, func(f fsck.Finding) bool {
-		if f.Span != nil {
-			s := *f.Span
-			if f.Kind == fsck.BadObject && s.From == s.To && atEnd {
-				s.To = -1 // a checkpoint, of which the state at the end is made
-			}
-			return about(&s)
-		}
-		return strings.Contains(f.What, name) || strings.HasSuffix(f.What, " more") // what an object or a frame held
-	})
 }
 
 // known are logs made of what was acknowledged, for a node that refuses to start: what was read can be held against

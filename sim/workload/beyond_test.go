@@ -42,9 +42,11 @@ func TestDamageExcusesWhatItHit(t *testing.T) {
 		"other offsets":            {fsck.Report{Findings: []fsck.Finding{{Span: span(1, 30, 40)}}}, false},
 		"another partition":        {fsck.Report{Findings: []fsck.Finding{{Span: span(2, 8, 12)}}}, false},
 		"an object with it": {fsck.Report{Findings: []fsck.Finding{
-			{What: "it is gone; it holds topic orders partition 1 offsets 0 to 9"}}}, true},
+			{Spans: []fsck.Span{*span(2, 0, 30), *span(1, 0, 12)}}}}, true},
+		"an object with other offsets of it": {fsck.Report{Findings: []fsck.Finding{
+			{What: "it holds topic orders partition 1 offsets 0 to 9 and 2 more", Spans: []fsck.Span{*span(1, 0, 9)}}}}, false},
 		"an object with another": {fsck.Report{Findings: []fsck.Finding{
-			{What: "it is gone; it holds topic orders partition 12 offsets 0 to 9"}}}, false},
+			{Spans: []fsck.Span{*span(12, 0, 30)}}}}, false},
 		"a state that its end is made of": {fsck.Report{Findings: checkpoint,
 			Streams: []fsck.Stream{{Topic: topicName, Partition: 1, End: 10}}}, true},
 		"a state below records that are there": {fsck.Report{Findings: checkpoint,

@@ -64,7 +64,8 @@ type Crowd struct {
 	actors       []*actor
 	progressSeq  uint32 // of the values of those that look for progress
 	between      map[fault.Kind]uint64
-	damaged      bool     // the only copy of something was spoilt
+	damaged      bool // the only copy of something was spoilt
+	extent       damageExtent
 	damages      int      // … so often
 	said         []string // what weir said to that, and what was spoilt
 	ops          int      // operations carried out
@@ -210,7 +211,7 @@ func (c *Crowd) uploaded(key string, b []byte) {
 	if !c.zonal.Stored(key, b) {
 		return
 	}
-	upload := !c.damaged && !strings.HasPrefix(key, "wal/") && !zonalstores.Owns(key)
+	upload := !strings.HasPrefix(key, "wal/") && !zonalstores.Owns(key)
 	for v := range tokens(b) {
 		if upload && c.durable.at(v) == 0 {
 			c.fail(oracleUploaded, "%s is in object %s but is not durable", v, key)

@@ -102,9 +102,6 @@ func (r *run) acknowledged(op *check.Op) {
 	r.planTailLoss()
 	for _, v := range op.Values {
 		at := r.durable.at(v)
-		if r.damaged {
-			continue // a write may have gone astray
-		}
 		if at == 0 {
 			r.fail(oracleAcked, "%s of %s at offset %d was acknowledged but is not durable", v, op.Partition,
 				op.Offset)

@@ -42,7 +42,7 @@ func (k *keyedRun) checkLastRecord(read *committedFetch) {
 	if read.To <= last || len(read.batches) == 0 || n > 0 && read.Records[n-1].Offset == last {
 		return
 	}
-	if k.c.history.MayBeStale(read.Call, read.Return) || k.c.damaged || k.lost(read.Partition, last) {
+	if k.c.history.MayBeStale(read.Call, read.Return) || k.lost(read.Partition, last) {
 		return
 	}
 	for _, w := range k.history.Writes {

@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/queueclient"
 )
@@ -29,6 +30,7 @@ type ackedBatch struct {
 	partition check.Partition
 	offset    int64
 	values    []check.Value
+	wal       metadata.UUID // that held it then; zero if unknown, and in a run without restores
 }
 
 // auditLog is what was found of a partition.
@@ -67,7 +69,25 @@ func (l *Ledger) Acked(op *check.Op) {
 	if op.Offset == unknownOffset {
 		return
 	}
-	l.acked = append(roomFor(l.acked, 1), ackedBatch{op.Partition, op.Offset, op.Values})
+	l.acked = append(roomFor(l.acked, 1), ackedBatch{op.Partition, op.Offset, op.Values, l.walAt(op)})
+}
+
+// walAt returns the WAL of the leader epoch that has the offset of an acknowledged batch.
+func (l *Ledger) walAt(op *check.Op) (id metadata.UUID) {
+	if l.crowd.metadata == nil || l.crowd.settings.Mistakes.RestoreAt == 0 {
+		return id
+	}
+	l.crowd.metadata(func(s *metadata.State) {
+		topic, _ := s.TopicByName(op.Topic)
+		p, _ := s.Partition(topic.ID, op.Index)
+		stream, _ := s.Outline(p.Stream)
+		for _, r := range stream.Ranges {
+			if r.Folded == 0 && r.Start <= op.Offset && (r.End == metadata.Open || op.Offset < r.End) {
+				id = r.WAL
+			}
+		}
+	})
+	return id
 }
 
 // Audits is how many audits there were.
@@ -81,12 +101,12 @@ func (l *Ledger) Audit(when string, look func(fsck.Options) *fsck.Report) {
 
 func (l *Ledger) begin() { l.n++ }
 
-// judge wants no finding, and every acknowledged value at its offset unless a client has allowed its removal.
+// judge wants no finding, and every acknowledged value at its offset unless a client has allowed its removal. After
+// a fault has destroyed the only copy of something, findings are expected, and excuse the offsets that they name.
 func (l *Ledger) judge(report *fsck.Report, when string) {
-	if l.crowd.objectsLost {
-		return
-	}
-	if !report.OK() {
+	damaged := l.crowd.damaged || l.crowd.objectsLost
+	l.crowd.extent.settle(report)
+	if !report.OK() && !damaged {
 		l.fail("fsck:"+string(report.Findings[0].Kind), "audit %d, %s: %w", l.n, when, report.Err())
 		return
 	}
@@ -98,7 +118,9 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			l.crowd.trims.observe(s.Partition, s.LogStart) // checks it against the retention limits
 		}
 	}
-	l.judgeQueues(report.Streams, when)
+	if report.OK() { // the audit of queues knows no offsets
+		l.judgeQueues(report.Streams, when)
+	}
 	removed := l.crowd.removals()
 	for _, b := range l.acked {
 		log := l.logs[b.partition]
@@ -108,6 +130,8 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			switch {
 			case found == v || removed.allow(b.partition, at, v):
 			case found == 0 && l.crowd.lostOffsets != nil && l.crowd.lostOffsets(b.partition, at):
+			case l.crowd.extent.covers(b.partition, at):
+			case found == 0 && damaged && explains(report, b.partition, check.Span{From: at, To: at + 1}):
 			case found == 0:
 				l.fail(oracleAudit, "audit %d, %s: %s of %s was acknowledged at offset %d, which is in no object and no WAL: "+
 					"%+v, %v", l.n, when, v, b.partition, at, report.Stream(b.partition.Topic, b.partition.Index), report.Notes)

@@ -91,6 +91,11 @@ func (r *run) onFault(s fault.Step) {
 	r.faults = append(r.faults, s)
 	if s.Kind.Info().Promise == fault.Beyond && r.settings.Beyond != nil {
 		r.spoilt(s.String())
+		if s.Target == nodeMachine+":"+walVolume && s.Kind != fault.SwapVolumes {
+			r.extent.wal = true
+		} else {
+			r.extent.metadata = true
+		}
 		if s.Kind == fault.MisdirectWrite {
 			r.tails.astray()
 		} else {

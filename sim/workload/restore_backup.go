@@ -276,7 +276,7 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 	fenced := map[wal.UUID]bool{} // nothing behind a tombstone was acknowledged
 	objects := b.zonal.AsOneBucket(b.objects)
 	whole := b.hasWholeWALs(snapshot)
-	abandoned := b.abandonedCopies(snapshot)
+	acknowledgedIn := b.acknowledgedWALs()
 	for _, key := range slices.Sorted(maps.Keys(objects)) {
 		data := objects[key]
 		id, _, isWAL := objectwal.ParseKey(key)
@@ -289,7 +289,7 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 			continue
 		}
 		for v := range tokens(data) {
-			if !isWAL || !abandoned[walCopy{metadata.UUID(id), v}] {
+			if in, known := acknowledgedIn[v]; !isWAL || !known || in == metadata.UUID(id) {
 				found.values[v] = true
 			}
 			if !isWAL {
@@ -309,25 +309,18 @@ func (b *backup) scan(snapshot *metadata.State, topicID [16]byte) contents {
 	return found
 }
 
-// walCopy is a record in one WAL.
-type walCopy struct {
-	wal   metadata.UUID
-	value check.Value
-}
-
-// abandonedCopies returns the copies that cannot be the acknowledged ones, because the partition had left their WAL
-// below the acknowledged offset. A producer's failed attempt leaves such a copy, and a restore must ignore it.
-func (b *backup) abandonedCopies(snapshot *metadata.State) map[walCopy]bool {
-	abandoned := map[walCopy]bool{}
+// acknowledgedWALs returns the WAL that held each record when it was acknowledged, where that is known. A copy in any
+// other WAL is from a producer's failed attempt, and a restore must ignore it.
+func (b *backup) acknowledgedWALs() map[check.Value]metadata.UUID {
+	wals := map[check.Value]metadata.UUID{}
 	for _, batch := range b.acked {
-		stream, _ := snapshot.Stream(b.streams[batch.partition])
-		for _, r := range stream.Ranges { // in order, so the last range on each WAL decides
-			for _, v := range batch.values {
-				abandoned[walCopy{r.WAL, v}] = r.End != metadata.Open && r.End <= batch.offset
+		for _, v := range batch.values {
+			if !batch.wal.IsZero() {
+				wals[v] = batch.wal
 			}
 		}
 	}
-	return abandoned
+	return wals
 }
 
 func (c contents) markCommits(object []byte, topicID [16]byte, restorable bool) {

@@ -209,10 +209,6 @@ func (d *restoreDrill) judgeRecords(log *restoredLog) error {
 // the gap may have held (docs/reference/limits.md). It then ends that transaction with a marker past the cut.
 func (d *restoreDrill) isRestorable(log *restoredLog, offset int64, v check.Value) bool {
 	cut, warned := d.reportedCut(log.Partition)
-	if d.objects[d.report.Snapshot] == nil { // an attempt that failed after it had stored its snapshot had the warning
-		cut = offset
-		warned = true
-	}
 	followsGap := slices.ContainsFunc(d.report.Gaps, func(g node.Gap) bool {
 		return g.Topic == log.Topic && g.Partition == log.Index && g.From < cut
 	})

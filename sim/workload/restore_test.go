@@ -111,10 +111,10 @@ func TestCrashRestoreMayCutOnlyAnOpenTransactionAfterAGap(t *testing.T) {
 		{"below the cut", func(d *restoreDrill, _ *restoredLog) {
 			d.report.Warnings[0] = "orders-0 is restored only below offset 6"
 		}, true},
-		{"in a repeated restore, which has no warning", func(d *restoreDrill, _ *restoredLog) {
+		{"in a repeated restore without a warning", func(d *restoreDrill, _ *restoredLog) {
 			d.report.Snapshot = "the first attempt's"
 			d.report.Warnings = nil
-		}, false},
+		}, true},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			d := &restoreDrill{

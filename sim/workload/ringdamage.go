@@ -74,10 +74,16 @@ func (r *run) damageRing() {
 		if how, ok := spoilOne(pick, v, path, r.settings.Node.WALCapacity, r.owedFrames()); ok {
 			r.rings = append(r.rings, RingDamage{At: r.w.Now().Sub(0), Pick: pick})
 			r.crash.spoilt++
-			r.spoilt(how)
+			r.walSpoilt(how)
 		}
 		return
 	}
+}
+
+// walSpoilt notes such damage to a WAL.
+func (c *Crowd) walSpoilt(how string) {
+	c.extent.wal = true
+	c.spoilt(how)
 }
 
 // spoilt notes damage beyond the promise.

@@ -74,7 +74,11 @@ func newRun(o Options, p *Plan, replay bool) *run {
 	r.Crowd.init(p)
 	r.acked, r.told, r.state = r.acknowledged, r.vouched, r.nodeState
 	r.ending = func(string) bool { return r.node == nil || r.node.Broker().Log().Err() != nil }
-	r.metadata = func(read func(*metadata.State)) { r.node.Metadata().Read(read) }
+	r.metadata = func(read func(*metadata.State)) {
+		if r.node != nil {
+			r.node.Metadata().Read(read)
+		}
+	}
 	r.beforeCheck = r.leaveOutWhatIsLost
 	r.stateJudge.serving = r.serving
 	cfg := sim.Config{Usurp: r.usurp, Spare: r.spare}
@@ -90,6 +94,8 @@ func newRun(o Options, p *Plan, replay bool) *run {
 			r.tails.synced(v, path, off, b)
 		}
 	}
+	// The disk has reported these records as durable. The audits tell whether a misdirected write has lost them.
+	cfg.OnMisdirected = func(v *sim.Volume, path string, b []byte) { r.durable.scanWrite(v.Name()+"/"+path, b, r.w.Now()) }
 	r.Runner, r.w = NewRunner(&r.Crowd, r, o, replay, cfg)
 	r.m = r.w.Machine(nodeMachine)
 	r.crash.init(r)

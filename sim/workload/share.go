@@ -139,7 +139,7 @@ func (l *Ledger) Owes(look func(fsck.Options) *fsck.Report, id metadata.UUID) []
 func (c *Crowd) Spoil(frames []uint64, v *sim.Volume, path string, pick uint64) bool {
 	how, ok := spoilOne(pick, v, path, c.settings.Node.WALCapacity, frames)
 	if ok {
-		c.spoilt(how)
+		c.walSpoilt(how)
 	}
 	return ok
 }
@@ -198,9 +198,7 @@ func (c *Crowd) Fail(oracle, format string, args ...any) { c.fail(oracle, format
 
 // Result is what the run came to: err, or what the judge says to the history.
 func (c *Crowd) Result(err error, least check.Counts, before []probe.Count) *Result {
-	if !c.damaged { // what was lost was durable
-		c.history.DurableAt = c.durable.list()
-	}
+	c.history.DurableAt = c.durable.list()
 	c.addInterruptions()
 	if err == nil && c.beforeCheck != nil {
 		c.beforeCheck()

@@ -109,7 +109,7 @@ func (c *Crowd) KillAndLoseRingTail(m *sim.Machine, v *sim.Volume, path string, 
 		v.Overwrite(path, offset(block), make([]byte, ringBlock))
 		pos = max(next, pos+ringBlock)
 	}
-	c.spoilt(fmt.Sprintf("the end of %s was zeroed from position %d", path, from))
+	c.walSpoilt(fmt.Sprintf("the end of %s was zeroed from position %d", path, from))
 }
 
 // LoseObjectTail deletes the objects of a WAL from a position on. If the first one came back, recovery would have no
@@ -122,7 +122,7 @@ func (c *Crowd) LoseObjectTail(id metadata.UUID, from uint64) {
 		}
 	}
 	c.zonal.LoseTail(wal.UUID(id), wal.Position(from))
-	c.spoilt(fmt.Sprintf("the objects of WAL %s were deleted from position %d", id, from))
+	c.walSpoilt(fmt.Sprintf("the objects of WAL %s were deleted from position %d", id, from))
 }
 
 // writeBack makes a file durable, as the kernel may at any time, so that later power losses keep the hint.

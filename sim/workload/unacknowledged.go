@@ -16,9 +16,6 @@ const (
 // A broker appends the batches of a connection in order, and closes the connection if one with acks=0 fails. So no
 // fault has touched those that went to that partition on this connection before, and they must be durable too.
 func (a *actor) requireEarlierUnacknowledged(p check.Partition) {
-	if a.c.damaged { // a misdirected write loses acknowledged batches too
-		return
-	}
 	l := a.wire.line
 	l.unacknowledged = slices.DeleteFunc(l.unacknowledged, func(op check.Op) bool {
 		if op.Partition != p {

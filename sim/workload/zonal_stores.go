@@ -82,11 +82,7 @@ func (c *Crowd) startZonalStores() {
 		PutsPerSecond: c.settings.Node.putsPerSecond(), SlabBytes: c.settings.Node.SlabBytes,
 		OverBudget: func(err error) { c.fail(oracleBudget, "%w", err) },
 		BrokenList: func(err error) { c.fail(oracleZonalList, "%w", err) },
-		WrongEnd: func(err error) {
-			if !c.damaged {
-				c.fail(oracleWALEnd, "%w", err)
-			}
-		},
+		WrongEnd:   func(err error) { c.fail(oracleWALEnd, "%w", err) },
 	}
 }
 

@@ -130,6 +130,7 @@ func (r *run) warnIfRepeated(sc *host.Scope) error {
 		// The bucket is not damaged, so this does not use warnf.
 		r.Warnings = append(r.Warnings, "an earlier restore stored this snapshot; only that restore's output says "+
 			"whether the cluster had stopped cleanly, and has all the warnings")
+		r.repeatCutWarnings()
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"time"
@@ -188,14 +189,34 @@ func (r *run) endTransactions(sc *host.Scope) error {
 	return r.rebuild(sc)
 }
 
+const cutWarning = "%s is restored only below offset %d: later records could expose a transaction whose abort may " +
+	"have been in a lost object"
+
+// repeatCutWarnings warns of the cuts in a snapshot that an earlier restore has stored.
+func (r *run) repeatCutWarnings() {
+	for _, t := range r.base.Topics() {
+		for _, id := range t.Streams {
+			st, _ := r.base.Outline(id)
+			for _, h := range st.Holes {
+				if offset, isCut := h.RestoreCut(); isCut {
+					r.Warnings = append(r.Warnings, fmt.Sprintf(cutWarning, fmt.Sprint(t.Name, "-", st.Partition), offset))
+				}
+			}
+		}
+	}
+}
+
 // cut builds r.State again, without the records that the cuts give up.
 func (r *run) cut(sc *host.Scope, cuts []Cut) error {
 	ends := map[uint64]int64{}
 	for _, c := range cuts {
 		ends[uint64(c.Stream)] = c.Offset
-		r.warnf("%s is restored only below offset %d: later records could expose a transaction whose abort may "+
-			"have been in a lost object", c.Partition, c.Offset)
+		r.warnf(cutWarning, c.Partition, c.Offset)
 	}
+	if r.found.Cuts == nil {
+		r.found.Cuts = map[uint64]int64{}
+	}
+	maps.Copy(r.found.Cuts, ends)
 	var kept []metadata.Piece
 	for _, p := range r.found.Pieces {
 		if end, isCut := ends[p.Stream]; isCut && p.Object.IsZero() {

@@ -1,0 +1,86 @@
+package workload
+
+import (
+	"slices"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/fsck"
+)
+
+// damageExtent is what the faults that destroyed the only copy of something have hit. Audits go on after them, and
+// excuse these offsets and no others.
+type damageExtent struct {
+	// wal says that a WAL was hit. Its recovery may give up all that was not uploaded by then, and pendingFrom has the
+	// first such offset of each partition once an audit has looked.
+	wal         bool
+	pendingFrom map[check.Partition]int64
+	// metadata says that a volume with the metadata or the node's identity was hit. Without those no offset can be found.
+	metadata bool
+}
+
+// settle takes the first audit after a WAL was hit. An upload that commits later may have read its records before.
+func (d *damageExtent) settle(report *fsck.Report) {
+	if !d.wal || d.pendingFrom != nil {
+		return
+	}
+	d.pendingFrom = map[check.Partition]int64{}
+	for i := range report.Streams {
+		s := &report.Streams[i]
+		d.pendingFrom[check.Partition{Topic: s.Topic, Index: s.Partition}] = s.Committed
+	}
+}
+
+// covers reports whether an offset may be lost or used again because of a damaged WAL or damaged metadata.
+func (d *damageExtent) covers(p check.Partition, offset int64) bool {
+	return d.metadata || d.wal && offset >= d.pendingFrom[p]
+}
+
+// explains tells whether something that fsck found may keep a part of a log from being read.
+func explains(look *fsck.Report, p check.Partition, part check.Span) bool {
+	log := look.Stream(p.Topic, p.Index)
+	about := func(s fsck.Span) bool { // a span of no offsets is of the state there, without which nothing goes on
+		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && (s.To < 0 || part.From <= s.To)
+	}
+	if log != nil && slices.ContainsFunc(log.Holes, about) {
+		return true
+	}
+	atEnd := log != nil && part.From >= log.End
+	return slices.ContainsFunc(look.Findings, func(f fsck.Finding) bool {
+		spans := slices.Clone(f.Spans)
+		if f.Span != nil {
+			spans = append(spans, *f.Span)
+		}
+		return slices.ContainsFunc(spans, func(s fsck.Span) bool {
+			if (f.Kind == fsck.BadObject || f.Kind == fsck.Missing) && s.From == s.To && atEnd {
+				s.To = -1 // a checkpoint, of which the state at the end is made
+			}
+			return about(s)
+		})
+	})
+}
+
+// ReadAgainAfterDamage reads what is left a second time, after restart has killed and started every node. read is the
+// first reading's function. A record that it has returned may be gone only where a fault has hit.
+func ReadAgainAfterDamage(c *Crowd, restart, read func() error) error {
+	first := c.history.Logs
+	c.history.Logs = nil
+	if err := restart(); err != nil {
+		return err
+	}
+	if err := read(); err != nil {
+		return err
+	}
+	for i, before := range first {
+		after := &c.history.Logs[i]
+		for offset, value := range before.Values {
+			at := int64(offset)
+			isOffline := func(s check.Span) bool { return s.From <= at && at < s.To }
+			kept := value == 0 || at < after.End() && after.Values[at] == value
+			if !kept && !slices.ContainsFunc(after.Offline, isOffline) && !c.extent.covers(before.Partition, at) {
+				return blame(oracleReadBack, "%s had %s at offset %d before kill -9, and no fault has hit that offset",
+					before.Partition, value, at)
+			}
+		}
+	}
+	return nil
+}
