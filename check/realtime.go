@@ -25,7 +25,9 @@ func readSpan(op *Op) span {
 
 // realTime replays a partition's answers through the specification's rules about time.
 func (s *sweeper) realTime(appends []Append) {
-	answered := slices.DeleteFunc(slices.Clone(s.p.ops), func(i int) bool { return s.x.h.Ops[i].Outcome != OK || s.bad[i] })
+	answered := slices.DeleteFunc(slices.Clone(s.p.ops), func(i int) bool {
+		return s.x.h.Ops[i].Outcome != OK || s.bad[i]
+	})
 	sortBy(answered, func(i *int) int64 { return s.x.h.Ops[*i].Return })
 	var told spec.Partition
 	for _, i := range answered {

@@ -53,7 +53,7 @@ var brokerArrows = map[string]arrow{
 	"broker/internal/supervisor": {level: 41, may: []string{"host", "internal/fanout"}},
 
 	"broker/internal/session": {level: 42, may: []string{
-		"controller/api",
+		"controller/api", "internal/peek",
 		"broker/internal/supervisor", "broker/peer", "host", "metadata", "metadata/metadatapb", "rpc", "stream",
 	}},
 
@@ -76,7 +76,7 @@ var brokerArrows = map[string]arrow{
 		"broker/internal/stats", "broker/internal/storage", "broker/internal/supervisor", "broker/partition",
 		"broker/peer", "host", "internal/backoff", "internal/config/clustersettings", "internal/elastic/load",
 		"internal/fanout", "internal/observe/tracing", "internal/store/bandwidth", "internal/store/merge", "metadata",
-		"metadata/metadatapb", "rpc", "stream", "wal",
+		"metadata/metadatapb", "rpc", "stream", "wal", "internal/peek",
 		"internal/tenant",
 	}},
 
@@ -202,7 +202,7 @@ var brokerArrows = map[string]arrow{
 	"broker": {level: 58, may: []string{
 		"controller/api", "broker/internal/messaging", "broker/internal/messaging/testhook",
 		"broker/internal/importer",
-		"broker/internal/reconcile",
+		"broker/internal/reconcile", "internal/peek",
 		"broker/group", "broker/internal/access", "broker/internal/access/acl", "broker/internal/access/sasl",
 		"broker/internal/admin", "broker/internal/clientmem", "broker/internal/coordinator",
 		"broker/internal/delivery", "broker/internal/forward", "broker/internal/frontend",

@@ -61,7 +61,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"controller/api", "host", "internal/store/bucket", "metadata", "metadata/metadatapb", "objectstore", "wal",
 		"wal/objectwal",
 	}},
-	"internal/lifetime":         {level: 3, may: []string{"host", "internal/window"}},
+	"internal/peek":             {level: 2, may: []string{"host"}},
+	"internal/lifetime":         {level: 3, may: []string{"host", "internal/peek", "internal/window"}},
 	"internal/store/storewatch": {level: 11, may: []string{"host", "objectstore"}},
 
 	"host/hosttest": {level: 10, may: []string{"host", "internal/invariant"}},

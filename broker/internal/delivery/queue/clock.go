@@ -2,8 +2,8 @@ package queue
 
 import "slices"
 
-// FollowClock moves every deadline by stepMs, because the wall clock that now shows now differs by that much from the one
-// that set the deadlines. Each lease and delay keeps the time that it had left.
+// FollowClock moves every deadline by stepMs, because the wall clock that now shows now differs by that much from the
+// one that set the deadlines. Each lease and delay keeps the time that it had left.
 func (d *Dispatcher) FollowClock(stepMs, now int64) {
 	var changes []Entry
 	for p := range d.leases.within(everything) {
