@@ -133,6 +133,9 @@ func (v *cloudView) request(sc *host.Scope, longest time.Duration, effect func()
 	if err := h.Sleep(sc, time.Duration(c.rand.Int64N(int64(longest)+1))); err != nil {
 		return err
 	}
+	if StormLeft(c.w) == 0 {
+		return effect()
+	}
 	switch draw := c.rand.Float64(); {
 	case draw < c.cfg.Fails:
 		c.counts.Failed++
@@ -199,7 +202,7 @@ func (v *cloudView) Detach(sc *host.Scope, of host.VolumeUse) error {
 			return fmt.Errorf("detach %s: %w", of.Name, err)
 		}
 		if m := c.has[of.Name]; m != nil && m != v.inc.m && m.Alive() && c.old[of.Name] == nil &&
-			c.cfg.Lingers > 0 && c.rand.Float64() < c.cfg.Lingers {
+			c.cfg.Lingers > 0 && StormLeft(c.w) > 0 && c.rand.Float64() < c.cfg.Lingers {
 			c.linger(of.Name)
 		}
 		if old := c.old[of.Name]; old != nil {

@@ -61,16 +61,16 @@ func address(p []byte) uintptr {
 // delay lets a disk call take its time; a fault may stretch it.
 func (inc *incarnation) delay(at *mount, l Latency, op Op, path string) {
 	w, r := inc.w, inc.m.rates
-	d := draw(w.disk, l)
+	d := w.latency(w.disk, l)
 	if l.Tail > 0 && d.Sub(0) > l.Max {
 		disturbed(w, fault.DiskSlow, at.target.name, d.Sub(0))
 	}
 	if s := w.strike(&at.target, r, fault.DiskSlow); s != nil {
-		d += lasts(s, time.Millisecond, time.Second)
+		d += w.lasts(s, time.Millisecond, time.Second)
 		w.fire(&at.target, s)
 	}
 	if s := w.strike(&at.target, r, fault.DiskStall); s != nil {
-		d += lasts(s, time.Second, 30*time.Second)
+		d += w.lasts(s, time.Second, 30*time.Second)
 		w.fire(&at.target, s)
 	}
 	t := w.current

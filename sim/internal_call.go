@@ -42,7 +42,8 @@ func (h *simHost) InternalCall(name callsite.Site) callsite.Fault {
 		if step == nil {
 			continue
 		}
-		f := callsite.Fault{Effect: e.even, Delay: step.Lasts(), Last: step.Arg&lastAttemptBit != 0}
+		delay := min(step.Lasts(), StormLeft(w))
+		f := callsite.Fault{Effect: e.even, Delay: delay, Last: step.Arg&lastAttemptBit != 0}
 		if step.Arg%2 == 1 {
 			f.Effect = e.odd
 		}

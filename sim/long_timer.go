@@ -14,7 +14,7 @@ const waitsPerExpiry = 50
 
 // StartTimer implements longtimer.Simulator. A shortened timer counts as fired if some wait ends at its deadline.
 func (h *simHost) StartTimer(t longtimer.Timer, length time.Duration) time.Duration {
-	short := h.inc.w.cfg.ShortTimers[string(t)]
+	short := h.inc.w.shortTimer(string(t))
 	if short == 0 || short >= length {
 		return length
 	}
@@ -27,7 +27,7 @@ func (h *simHost) StartTimer(t longtimer.Timer, length time.Duration) time.Durat
 
 // TimerPassed implements longtimer.Simulator.
 func (h *simHost) TimerPassed(t longtimer.Timer, elapsed, length time.Duration) bool {
-	if short := h.inc.w.cfg.ShortTimers[string(t)]; short > 0 {
+	if short := h.inc.w.shortTimer(string(t)); short > 0 {
 		length = min(length, short)
 	}
 	if elapsed < length {
@@ -39,7 +39,7 @@ func (h *simHost) TimerPassed(t longtimer.Timer, elapsed, length time.Duration) 
 
 // InjectExpiry implements longtimer.Simulator.
 func (h *simHost) InjectExpiry(t longtimer.Timer) bool {
-	short := h.inc.w.cfg.ShortTimers[string(t)]
+	short := h.inc.w.shortTimer(string(t))
 	if short == 0 {
 		return false
 	}

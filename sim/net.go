@@ -174,7 +174,7 @@ func (w *World) trip(l *link) host.Time {
 	}
 	d := draw(w.net, w.cfg.Net.Latency)
 	if s := w.strike(&l.target, w.faultsOn(l), fault.PacketDelay); s != nil {
-		d += lasts(s, time.Millisecond, w.cfg.Net.Stall/2)
+		d += w.lasts(s, time.Millisecond, w.cfg.Net.Stall/2)
 		w.fire(&l.target, s)
 	}
 	return d

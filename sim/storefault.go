@@ -23,7 +23,7 @@ func (r *request) hit(k fault.Kind) *fault.Step {
 func (r *request) refusal() error {
 	w := r.inc.w
 	if s := r.strike(fault.StoreStorm); s != nil {
-		lasts(s, time.Millisecond, w.cfg.Store.StormMax)
+		w.lasts(s, time.Millisecond, w.cfg.Store.StormMax)
 		w.Inject(*s) // from the next instant on
 	}
 	if w.now < w.store.storm && w.store.stormStep.Storms(r.key) && w.store.stormRand.IntN(10) > 0 {
@@ -70,6 +70,7 @@ func (r *request) sendParts(travel, back host.Time) {
 	var next func()
 	next = func() {
 		if r.inc.dead || w.link(r.inc.m.name, StoreNode).shut() || r.inOutage() {
+			r.swallow()
 			orphan()
 			return
 		}

@@ -100,14 +100,14 @@ func (w *World) unseen(op Op, body []byte) int64 { return w.wireSize(op, body) -
 // send decides the request's fate and puts it on its way.
 func (r *request) send() {
 	w := r.inc.w
-	travel := draw(w.blobs, r.latency()) + w.storeTime(r.size+r.unseen)
-	back := draw(w.blobs, r.latency())
+	travel := w.latency(w.blobs, r.latency()) + w.storeTime(r.size+r.unseen)
+	back := w.latency(w.blobs, r.latency())
 	if l := r.latency(); l.Tail > 0 && (travel+back).Sub(0) > 2*l.Max {
 		disturbed(w, fault.StoreSlow, StoreNode, (travel + back).Sub(0))
 	}
 	dies := w.blobs.IntN(2) == 0 // if its caller dies on the way: the rest of it was not sent
 	if s := r.strike(fault.StoreSlow); s != nil {
-		travel += lasts(s, 10*time.Millisecond, w.cfg.Store.Timeout/2)
+		travel += w.lasts(s, 10*time.Millisecond, w.cfg.Store.Timeout/2)
 		w.fire(&w.store.target, s)
 	}
 	if err := r.refusal(); err != nil {
@@ -116,7 +116,7 @@ func (r *request) send() {
 	}
 	if r.change {
 		if s := r.strike(fault.StoreLate); s != nil {
-			late := lasts(s, time.Second, w.cfg.Store.LateMax)
+			late := w.lasts(s, time.Second, w.cfg.Store.LateMax)
 			w.fire(&w.store.target, s)
 			erasures := w.store.erasures(r.key)
 			w.After(travel+late, func() {
@@ -136,7 +136,8 @@ func (r *request) send() {
 	own := r.absent && !lost && r.hit(fault.StoreOwnExists) != nil
 	w.After(travel, func() {
 		if w.link(r.inc.m.name, StoreNode).shut() || r.inc.dead && dies || r.inOutage() {
-			return // nobody answers
+			r.swallow()
+			return
 		}
 		r.arrive(lost, own, back)
 	})
@@ -156,10 +157,20 @@ func (r *request) arrive(lost, own bool, back host.Time) {
 		back += w.storeTime(r.unseen)
 	}
 	w.After(back, func() {
-		if !w.link(StoreNode, r.inc.m.name).shut() {
-			r.answer(err)
+		if w.link(StoreNode, r.inc.m.name).shut() {
+			r.swallow()
+			return
 		}
+		r.answer(err)
 	})
+}
+
+// swallow leaves the request without an answer. The silence is a fault too, so a calm period ends it with a reset.
+func (r *request) swallow() {
+	w := r.inc.w
+	if left := StormLeft(w); left < w.cfg.Store.Timeout {
+		w.After(host.Time(left), func() { r.answer(fmt.Errorf("%w: connection reset", ErrNoAnswer)) })
+	}
 }
 
 func (r *request) answer(err error) {
@@ -310,7 +321,7 @@ func (s *storeView) List(sc *host.Scope, prefix, after string, limit int) ([]obj
 		w.store.counts.Lists++
 		asOf := w.now
 		if s := r.strike(fault.StaleList); s != nil {
-			asOf -= lasts(s, 0, w.cfg.Store.StaleMax)
+			asOf -= w.lasts(s, 0, w.cfg.Store.StaleMax)
 			w.fire(&w.store.target, s)
 		}
 		got := w.store.list(prefix, after, want, asOf)
@@ -365,7 +376,7 @@ func (s *storeView) Delete(sc *host.Scope, key string) error {
 			return nil
 		}
 		if s := r.strike(fault.DeleteLate); s != nil {
-			late := lasts(s, time.Second, w.cfg.Store.LateMax)
+			late := w.lasts(s, time.Second, w.cfg.Store.LateMax)
 			w.fire(&w.store.target, s)
 			w.After(late, func() { w.remove(key) })
 			return nil

@@ -33,6 +33,7 @@ type faultState struct {
 	injected []injection
 	planned  [kindCount]bool // there is or was a strike of this kind in plan or injected
 	timed    timedFaults
+	calms    []calmPeriod
 	marked   map[string]*site // those that asked host.Buggify
 
 	callSites map[callsite.Site]*target // of the internal calls so far
@@ -93,7 +94,7 @@ func (w *World) strike(t *target, r *rates, k fault.Kind) *fault.Step {
 		c.at, c.n = w.now, 0
 	}
 	c.n++
-	if r[k] == 0 && !w.planned[k] {
+	if r[k] == 0 && !w.planned[k] || StormLeft(w) == 0 {
 		return nil
 	}
 	return w.decide(t, r, k, c.n)
@@ -151,10 +152,11 @@ func disturbed(w *World, k fault.Kind, target string, d time.Duration) {
 }
 
 // lasts settles how long a step takes: what it says, or what its Arg draws between least and most.
-func lasts(step *fault.Step, least, most time.Duration) host.Time {
+func (w *World) lasts(step *fault.Step, least, most time.Duration) host.Time {
 	if step.For == 0 {
 		step.For = time.Duration(between(rand.New(rand.NewPCG(step.Arg, mixA)), least, most))
 	}
+	step.For = min(step.For, StormLeft(w))
 	return host.Time(step.For)
 }
 

@@ -79,6 +79,7 @@ func (w *World) runTimed() {
 	if x.step.For == 0 {
 		x.step.For = x.step.Lasts()
 	}
+	x.step.For = min(x.step.For, StormLeft(w))
 	carried := false
 	for _, name := range w.targetsOf(x.step) {
 		step := x.step
@@ -124,6 +125,9 @@ func (w *World) targetsOf(step fault.Step) []string {
 // begin carries out the beginning of a step and returns how it ends; false if there is no such target or it is not
 // in a state to be struck.
 func (w *World) begin(step fault.Step) (undo func(), ok bool) {
+	if StormLeft(w) == 0 {
+		return nil, false
+	}
 	rng := step.Rand()
 	switch step.Kind {
 	case fault.Partition, fault.CutOneWay, fault.Clog, fault.SlowLink:

@@ -15,8 +15,9 @@
 // about what every broker would answer at that instant, so a stale answer fails a seed even if no client asked for it.
 //
 // There are two exceptions, and each names its extent. After a fault has destroyed the only copy of some records,
-// [Log.Damaged] lists their offsets. And a broker whose clock has prolonged its lease past its fencing serves fetches
-// that are as old as that fencing, so their caller passes that time as the time of the request.
+// [Log.Damaged] lists their offsets, and [Offset.Lose] names the commits. And a broker whose clock has prolonged its
+// lease past its fencing serves fetches that are as old as that fencing, so their caller passes that time as the time
+// of the request.
 //
 // Nothing here reads a clock or is safe for concurrent use.
 package spec

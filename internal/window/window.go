@@ -62,7 +62,22 @@ const (
 	EntitiesRead       ID = "entities.read"        // users, ACLs, quotas or group settings were read; likewise
 	TopicEmptied       ID = "topic.emptied"        // a deleted topic's replicas have ended; its name is not free
 
-	MoveSealed     ID = "move.sealed"     // the old leader accepts no appends; the new one has no state
+	MoveBegun      ID = "move.begun"       // metadata has the move, and its target is ready; the old leader still appends
+	MoveSealed     ID = "move.sealed"      // the old leader accepts no appends; the new one has no state
+	MoveHandedOver ID = "move.handed-over" // the state was sent to the new leader; the range's end is not proposed
+	RangeOpening   ID = "range.opening"    // a new leader has the state; its first WAL entry is not written
+
+	DrainBegun    ID = "drain.begun"    // metadata has the drain; the broker still has its partitions
+	DrainEmptied  ID = "drain.emptied"  // it has no partition and no pending upload; it is still registered
+	DrainReleased ID = "drain.released" // its WAL is released; the volume is not deleted
+
+	RecoveryBegun    ID = "recovery.begun"    // a broker holds another's WAL in metadata; it has not fenced the writer
+	RecoveryFenced   ID = "recovery.fenced"   // it has written the fence word of a volume; it has not scanned the WAL
+	RecoveryScanned  ID = "recovery.scanned"  // it knows where the ranges end; it has not sealed them
+	RecoverySealed   ID = "recovery.sealed"   // the partitions have new leaders; their records are only in that WAL
+	RecoveryUploaded ID = "recovery.uploaded" // the records are in objects; the WAL is not released
+	RecoveryReleased ID = "recovery.released" // it is released; its volume is not deleted
+
 	UpgradeChecked ID = "upgrade.checked" // every node confirmed the feature level; it is not proposed
 	ScaleConfirmed ID = "scale.confirmed" // the autoscaler checked an action against metadata; it has not acted
 )

@@ -7,19 +7,21 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
 	real "github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 	"github.com/weirmq/weir/sim/workload"
 )
 
 const (
-	coreDuration   = 40 * time.Second
+	coreDuration   = 58 * time.Second
 	corePartitions = 6
 	// coreLease is half the default, so that a run has time for twice as many failovers.
 	coreLease = 1500 * time.Millisecond
-	// The mean times between two events of brokers, and between two moves.
+	// The mean times between two events of brokers, between two moves, and between two lags of metadata.
 	coreEventGap = time.Second
 	coreMoveGap  = 200 * time.Millisecond
+	coreLagGap   = 2 * time.Second
 )
 
 // RunCore runs one core seed: see DrawCore.
@@ -27,7 +29,7 @@ func RunCore(o workload.Options) *workload.Result { return newRun(o, o.Plan(Draw
 
 // DrawCore returns the settings of a core seed. It has only the clients of the log, of groups and of transactions, and
 // its brokers upload as late as in production. So most of its many moves, kills, pauses, notices and silent losses
-// meet records that are only in a WAL.
+// meet records that are only in a WAL. Storms of faults alternate with calm periods, in which service is judged.
 func DrawCore(seed uint64) workload.Settings {
 	s := workload.Load(workload.Stream(seed, "load", 0))
 	s.Core = true
@@ -35,9 +37,17 @@ func DrawCore(seed uint64) workload.Settings {
 	s.Partitions = corePartitions
 	s.Node.UploadAge = real.Default(s.Node.Memory).UploadAge
 	s.Node.UploadBytes = s.Node.WALCapacity / 4
+	s.DrawMerge(seed)
 	s.DrawCommitPolicy(seed)
-	drawCoreClients(workload.Stream(seed, "core clients", 0), &s)
 	s.Cluster = drawCoreCluster(workload.Stream(seed, "core cluster", 0))
+	if rng := workload.Stream(seed, "routing", 0); rng.IntN(3) == 0 {
+		drawRouting(rng, &s)
+		drawRelayFaults(rng, &s)
+	}
+	s.Calms = coreCalms(s.Cluster)
+	drawCoreRot(workload.Stream(seed, "core rot", 0), &s)
+	drawCoreLoad(workload.Stream(seed, "core clients", 0), &s)
+	s.DrawCoreClients(seed)
 	s.DrawHungPuts(seed)
 	s.DrawWALStore(seed)
 	s.DrawZonalStores(seed)
@@ -46,28 +56,84 @@ func DrawCore(seed uint64) workload.Settings {
 	s.DrawStoreContent(seed)
 	s.DrawCallFaults(seed)
 	s.DrawShortTimers(seed)
+	s.DrawCoreAims(workload.Stream(seed, "core aims", 0))
+	drawCoreCuts(workload.Stream(seed, "core cuts", 0), &s)
 	drawBrokerEvents(workload.Stream(seed, "core events", 0), s.Cluster)
 	drawSteadyMoves(workload.Stream(seed, "core moves", 0), &s)
+	keepStrikesInStorms(&s)
 	slices.SortStableFunc(s.Cluster.Strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })
 	return s
 }
 
-// drawCoreClients keeps records small, so that their age starts an upload before their size does.
-func drawCoreClients(rng *rand.Rand, s *workload.Settings) {
+// coreCalms returns the calm periods. The last one ends with the run.
+func coreCalms(c *workload.ClusterSettings) []workload.Calm {
+	if c.Routing != nil { // brokers take 20 s to rebalance routes and to recall direct connections, and both close some
+		return []workload.Calm{{At: 24 * time.Second, Settle: 30 * time.Second}}
+	}
+	return []workload.Calm{{At: 17 * time.Second, Settle: 8 * time.Second}, {At: 46 * time.Second, Settle: 8 * time.Second}}
+}
+
+// drawCoreLoad keeps most records small, so that their age starts an upload before their size does.
+func drawCoreLoad(rng *rand.Rand, s *workload.Settings) {
+	s.IdlePartitions = pick[int32](rng, 0, 2)
 	s.Clients = slices.DeleteFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RoleAdmin })
 	for i := range s.Clients {
 		c := &s.Clients[i]
 		c.Records = min(c.Records, 3)
 		c.Bytes = min(c.Bytes, 300)
-		c.Think = 400 * time.Millisecond
+		c.Think = 500 * time.Millisecond
 		if c.Role == workload.RoleProducer || c.Role == workload.RoleExactly {
-			c.Think = 100 * time.Millisecond
+			c.Think = 150 * time.Millisecond
 			c.Hasty = 3 // a producer that waits for a lost broker writes to no other
 			// No leader knows the sequence of a new producer, so its first batches are the easiest to reorder.
 			c.Restless = c.Role == workload.RoleExactly && rng.IntN(2) == 0
 		}
 	}
-	s.DrawTransactions(rng)
+	if rng.IntN(2) == 0 { // a batch that is larger than a slab is split into several WAL entries
+		s.Clients[0].Large = s.Node.SlabBytes * 9 / 8
+		s.Node.WALCapacity = max(s.Node.WALCapacity, int64(6*s.Node.SlabBytes))
+		s.Node.Memory = max(s.Node.Memory, int64(24*s.Node.SlabBytes)) // brokers refuse what their cache cannot hold
+	}
+}
+
+// drawCoreRot corrupts a WAL in the last storm of one run in six. The strike is repeated, because a broker may have
+// nothing to corrupt.
+func drawCoreRot(rng *rand.Rand, s *workload.Settings) {
+	if rng.IntN(6) > 0 {
+		return
+	}
+	for _, before := range []time.Duration{9 * time.Second, 5 * time.Second} {
+		s.Cluster.Strikes = append(s.Cluster.Strikes, workload.Strike{
+			At: s.Calms[len(s.Calms)-1].At - before, Kind: workload.StrikeRot, Partition: rng.Int32N(corePartitions), Pick: rng.Uint64(),
+			Back: pick(rng, 10*time.Millisecond, 2*coreLease),
+		})
+	}
+}
+
+// drawCoreCuts adds cuts and wrong clocks to two runs in three. It also has a broker hear nothing from the controllers
+// for less than its lease, so that it serves from metadata that lags.
+func drawCoreCuts(rng *rand.Rand, s *workload.Settings) {
+	if rng.IntN(3) == 0 {
+		return
+	}
+	// A step of the clock never ends, and would be a fault in every later calm period.
+	s.Nemesis = slices.DeleteFunc(drawNemesis(rng, s), func(x fault.Step) bool { return x.Kind == fault.ClockStep })
+	brokers := names(s.Cluster, func(n *workload.ClusterNode) bool { return n.Broker })
+	controllers := names(s.Cluster, func(n *workload.ClusterNode) bool { return n.Controller })
+	for _, at := range steadily(rng, coreLagGap) {
+		lagging := pick(rng, brokers...)
+		lag := workload.Between(rng, coreLease/8, coreLease/2)
+		for _, controller := range controllers {
+			if controller != lagging {
+				s.Nemesis = append(s.Nemesis, fault.Step{
+					At: host.Time(at), Nth: 1, Kind: fault.Clog, Target: controller + ">" + lagging, For: lag,
+				})
+			}
+		}
+	}
+	drawSides(rng, s)
+	drawSplits(rng, s)
+	slices.SortStableFunc(s.Nemesis, func(a, b fault.Step) int { return cmp.Compare(a.At, b.At) })
 }
 
 // drawCoreCluster draws five brokers in three zones, of which three are also the controllers in a third of the runs.
@@ -142,5 +208,15 @@ func drawSteadyMoves(rng *rand.Rand, s *workload.Settings) {
 			x.Partition = rng.Int32N(1 << 10)
 		}
 		c.Strikes = append(c.Strikes, x)
+	}
+}
+
+// keepStrikesInStorms drops the strikes that would last into a calm period, and starts each node again before one.
+func keepStrikesInStorms(s *workload.Settings) {
+	c := s.Cluster
+	c.Strikes = slices.DeleteFunc(c.Strikes, func(x workload.Strike) bool { return x.Grace >= s.StormLeft(x.At) })
+	for i := range c.Strikes {
+		x := &c.Strikes[i]
+		x.Back = min(x.Back, s.StormLeft(x.At)-x.Grace)
 	}
 }

@@ -26,7 +26,14 @@ func (r *run) FinishDamaged() error {
 	if err := read(); err != nil {
 		return err
 	}
-	return workload.ReadAgainAfterDamage(r.crowd, r.Restart, read)
+	if err := workload.ReadAgainAfterDamage(r.crowd, r.Restart, read); err != nil || len(r.set.Calms) == 0 {
+		return err
+	}
+	lost, err := r.acceptLosses()
+	if err != nil {
+		return err
+	}
+	return workload.GoOnAfterLoss(r.crowd, lost)
 }
 
 // Restart implements workload.Topology.

@@ -40,7 +40,7 @@ func (s relayStore) hits(kind workload.RelayFaultKind, key string) bool {
 		return false
 	}
 	now := r.w.Now()
-	scheduled := !r.calm && slices.ContainsFunc(x.Faults, func(f workload.RelayFault) bool {
+	scheduled := r.isStormy() && slices.ContainsFunc(x.Faults, func(f workload.RelayFault) bool {
 		age := now.Sub(r.crowd.Began()) - f.At
 		return f.Kind == kind && age >= 0 && age < f.For && x.rng.IntN(100) < f.Percent
 	})
@@ -56,7 +56,8 @@ func (s relayStore) delayOrFail(sc *host.Scope, key string) error {
 		return sim.ErrUnavailable
 	}
 	if s.hits(workload.RelayDelayed, key) {
-		return s.h.Sleep(sc, workload.Between(s.x.rng, 100*time.Millisecond, 3*time.Second))
+		delay := workload.Between(s.x.rng, 100*time.Millisecond, 3*time.Second)
+		return s.h.Sleep(sc, min(delay, sim.StormLeft(s.x.r.w)))
 	}
 	return nil
 }

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
+	real "github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -37,7 +39,7 @@ func drawRot(rng *rand.Rand, s *workload.Settings) {
 
 // rot kills a broker once its WAL holds what no object does, and spoils a frame of that or removes the WAL's end.
 func (r *run) rot(s *workload.Strike, n *node, tries int) {
-	if r.calm || r.closing || n.up == nil || n.lost() {
+	if !r.isStormy() || r.closing || n.up == nil || n.lost() {
 		return
 	}
 	w, ok := r.walOf(n)
@@ -75,6 +77,38 @@ func (r *run) spoil(s *workload.Strike, n *node, w metadata.WAL) bool {
 	}
 	r.counts.Spoilt++
 	return true
+}
+
+// acceptLosses is the operator who gives up whatever is reported as lost, until no WAL waits for that. It returns the
+// partitions, and never nil.
+func (r *run) acceptLosses() ([]check.Partition, error) {
+	if err := awaitStarts(r); err != nil {
+		return nil, err
+	}
+	lost := []check.Partition{}
+	asker := r.best()
+	operator := real.Operator{Meta: asker.Metadata()}
+	done := false
+	var refusal error
+	h := r.of(asker).m.Host()
+	h.Go(nil, "operator", func(sc *host.Scope) {
+		for !done && h.Sleep(sc, rotEvery.Sub(0)) == nil {
+			holes, waiting := operator.Look()
+			done = len(holes)+len(waiting) == 0
+			for _, hole := range holes {
+				_, refusal = operator.Accept(sc, hole.Topic, hole.Partition, "simulator")
+				if p := (check.Partition{Topic: hole.Topic, Index: hole.Partition}); !slices.Contains(lost, p) {
+					lost = append(lost, p)
+				}
+			}
+		}
+	})
+	until := r.w.Now() + settleTime
+	if err := r.w.Run(func() bool { return done || r.w.Now() > until }); err != nil || done {
+		return lost, err
+	}
+	return nil, r.explained(workload.Blame("liveness", "the loss of %v was not accepted within %v; the last refusal: %v",
+		lost, settleTime.Sub(0), refusal))
 }
 
 // walOf returns the WAL that a broker writes.

@@ -21,7 +21,7 @@ func (r *run) planStrikes() {
 	for i := range r.set.Cluster.Strikes {
 		s := &r.set.Cluster.Strikes[i]
 		r.w.After(host.Time(s.At), func() {
-			if r.calm || r.closing {
+			if !r.isStormy() || r.closing {
 				return
 			}
 			for _, name := range r.struck(s) {
@@ -32,6 +32,9 @@ func (r *run) planStrikes() {
 		})
 	}
 }
+
+// isStormy reports whether a fault may begin now.
+func (r *run) isStormy() bool { return !r.calm && sim.StormLeft(r.w) > 0 }
 
 func (r *run) named(name string) *node {
 	for _, n := range r.nodes {

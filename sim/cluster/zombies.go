@@ -109,7 +109,7 @@ func (n *node) comes(z *workload.Strike, call sim.Call) bool {
 // it goes on. The answer is the first that it sends once it has read the fence word in a commit.
 func (n *node) stun(call sim.Call) {
 	z := n.zombie
-	if n.r.replay || n.r.calm {
+	if n.r.replay || !n.r.isStormy() {
 		return
 	}
 	if z.Where == workload.BeforeAnswer && !n.synced {
@@ -136,7 +136,7 @@ func (n *node) stun(call sim.Call) {
 	life := n.m.Incarnation()
 	n.r.w.After(1, func() {
 		switch {
-		case n.m.Incarnation() != life || !n.m.Alive() || n.r.calm:
+		case n.m.Incarnation() != life || !n.m.Alive() || !n.r.isStormy():
 		case n.writing: // what is being written would show to others, and be durable only after the pause
 			n.zombie = z
 		default:

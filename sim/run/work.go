@@ -21,15 +21,23 @@ func (s *Summary) featureWork() (list []happening) {
 	if s.Cluster != nil {
 		list = append(list, happening{workload.WorkFleetUpgrades, s.Work[workload.WorkFleetUpgrades]})
 	}
-	for _, name := range workload.WindowNames(s.Cluster != nil) {
+	for _, name := range s.windowNames() {
 		list = append(list, happening{"faults in the window " + name, s.Windows[name].TotalHits()})
 	}
 	return list
 }
 
+// windowNames lists the windows that the sweep's seeds aim at.
+func (s *Summary) windowNames() []string {
+	if s.core {
+		return workload.CoreWindowNames()
+	}
+	return workload.WindowNames(s.Cluster != nil)
+}
+
 // writeAimed prints one line about the protocol windows.
 func (s *Summary) writeAimed(b *strings.Builder) {
-	names := workload.WindowNames(s.Cluster != nil)
+	names := s.windowNames()
 	faults, windows := 0, 0
 	for _, name := range names {
 		hits := s.Windows[name].TotalHits()
@@ -56,7 +64,7 @@ func (s *Summary) writeWork(b *strings.Builder) {
 	for _, kind := range workload.AimedFaults() {
 		fmt.Fprintf(b, " %6s", kind)
 	}
-	for _, name := range workload.WindowNames(s.Cluster != nil) {
+	for _, name := range s.windowNames() {
 		fmt.Fprintf(b, "\n%-24s %10d", name, s.Windows[name].Entered)
 		for _, kind := range workload.AimedFaults() {
 			fmt.Fprintf(b, " %6d", s.Windows[name].Hits[kind])

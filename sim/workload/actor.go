@@ -24,6 +24,7 @@ type actor struct {
 	h       host.Host
 	wire    wireClient
 	ops     []*Op  // of the plan, in order
+	doing   *Op    // the one under way
 	seq     uint32 // of its values
 	reached int    // of ops: those that it has begun, or waited for
 
@@ -75,7 +76,10 @@ func (a *actor) loop(sc *host.Scope) {
 		if a.c.over || sc.Err() != nil {
 			break
 		}
+		a.doing = op
+		a.enterCalm(sc)
 		a.do(sc, op)
+		a.doing = nil
 		a.c.ops++
 		if pause := a.astrayPause(); pause > 0 && a.h.Sleep(sc, pause) != nil {
 			break

@@ -141,7 +141,7 @@ func windowGroups() []windowGroup {
 	}
 }
 
-// WindowNames lists, in order, the windows that seeds of a standalone server or of clusters aim at.
+// WindowNames lists, in order, the windows that ordinary seeds of a standalone server or of clusters aim at.
 func WindowNames(cluster bool) (names []string) {
 	for _, g := range windowGroups() {
 		for _, id := range g.windows {
@@ -204,8 +204,8 @@ func (s *Settings) stallTrims(rng *rand.Rand) {
 }
 
 func (a Aim) validate() error {
-	if !slices.Contains(WindowNames(true), a.Window) {
-		return fmt.Errorf("aims: unknown window %q; expected one of %v", a.Window, WindowNames(true))
+	if !slices.Contains(AllWindowNames(), a.Window) {
+		return fmt.Errorf("aims: unknown window %q; expected one of %v", a.Window, AllWindowNames())
 	}
 	if !slices.Contains(AimedFaults(), a.Fault) || a.Fault != AimCrash && a.For <= 0 {
 		return fmt.Errorf("aims: the fault in %s must be one of %v, with a positive for_ns unless it is a crash",
@@ -231,11 +231,12 @@ func (a *aimer) enter(m *sim.Machine, name string) (stall time.Duration) {
 	due := slices.IndexFunc(a.pending, func(aim Aim) bool {
 		return aim.Window == name && a.c.w.Now() >= a.c.began.Add(aim.At)
 	})
-	if due < 0 {
+	if due < 0 || a.c.isCalm() {
 		a.counts[name] = counts
 		return 0
 	}
 	aim := a.pending[due]
+	aim.For = min(aim.For, sim.StormLeft(a.c.w))
 	a.pending = slices.Delete(a.pending, due, due+1)
 	counts.hit(aim.Fault, 1)
 	a.counts[name] = counts

@@ -25,6 +25,8 @@ type wireClient struct {
 	zone    *zoneView // nil unless it has a zone
 	timeout host.Time // of one request, ns
 
+	period *judgedPeriod // the latest calm period that it has entered; may be nil
+
 	leaderRetries int // how often a read that missed its partition's leader is repeated
 
 	hopeless   *bool // nobody may ever listen again: dial once
@@ -106,11 +108,11 @@ func (c *wireClient) send(sc *host.Scope, req kmsg.Request) error {
 func (c *wireClient) write(req kmsg.Request) error {
 	l := c.line
 	l.correlation++
-	deadline := c.h.Now() + c.timeout
+	deadline := c.h.Now() + c.patience()
 	l.conn.SetDeadlines(deadline, deadline)
 	c.buf = appendRequest(c.buf[:0], req, l.correlation, c.zone.clientID(c.id))
 	if _, err := l.conn.Write(c.buf); err != nil {
-		c.failed(req)
+		c.failed(req, err)
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	return nil
@@ -125,7 +127,7 @@ func (c *wireClient) connect(sc *host.Scope, req kmsg.Request) error {
 	if c.guide == nil && c.line != nil && c.line.conn != nil {
 		return nil
 	}
-	until := c.h.Now() + c.timeout
+	until := c.h.Now() + c.patience()
 	sc, cancel := sc.Child(until)
 	defer cancel()
 	for {
@@ -158,6 +160,7 @@ func (c *wireClient) dial(sc *host.Scope) error {
 	c.line.target = c.zone.target(c.line.addr)
 	conn, err := c.h.Network().Dial(sc, c.line.addr)
 	if err != nil {
+		c.judgeFailure("dial", err)
 		c.guide.lost(c.line.addr)
 		return err
 	}
@@ -191,10 +194,11 @@ func (c *wireClient) lineTo(addr string) *line {
 func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.read(sc, req)
 	if err != nil {
-		c.failed(req)
+		c.failed(req, err)
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	c.transcript.request(c.id, c.line.addr, req, resp)
+	c.judgeAnswer(resp)
 	c.zone.learn(c.line, resp)
 	c.guide.heed(req, resp)
 	c.heedRebootstrap(resp)
@@ -274,7 +278,8 @@ func (c *wireClient) drop() {
 }
 
 // failed hangs up after a request got no response.
-func (c *wireClient) failed(req kmsg.Request) {
+func (c *wireClient) failed(req kmsg.Request, err error) {
+	c.judgeFailure(kmsg.NameForKey(req.Key()), err)
 	if c.line != nil && c.line.conn != nil {
 		c.transcript.request(c.id, c.line.addr, req, nil)
 	}

@@ -179,10 +179,12 @@ func (g *consumerGroupRun) configure(a *actor, sc *host.Scope) bool {
 
 func (g *consumerGroupRun) do(a *actor, sc *host.Scope, op *Op) {
 	m := g.members[slices.IndexFunc(g.members, func(m *groupConsumer) bool { return m.client.ID == a.id })]
-	if !g.prepare(a, sc) || a.now() < m.stalledUntil {
+	if !g.prepare(a, sc) || a.now() < m.stalledUntil && !g.c.isCalm() {
 		return
 	}
 	switch rng := op.choices(); {
+	case g.c.isCalm(): // a member that comes and goes is a fault of its group
+		m.pollWhileCalm(a, sc, rng)
 	case op.Kind == OpGroupGrow:
 		if t := &g.topics[rng.IntN(len(g.topics))]; t.partitions < consumerTopicsMax && t.name != statefulTopic {
 			t.grow(a, sc, 1)

@@ -74,6 +74,9 @@ type Crowd struct {
 	staleCommits int      // refused because their generation was over
 	asking       int      // requests under way that metadata must answer
 
+	judgedPeriods  []*judgedPeriod
+	acceptedLosses []check.Partition // nil until the operator has accepted what a corruption has destroyed
+
 	objectsLost bool                              // objects are damaged on purpose, so audits would find that
 	lostOffsets func(check.Partition, int64) bool // those that were lost for good with objects; may be nil
 	lostValues  []check.Value                     // of those objects

@@ -19,6 +19,9 @@ const (
 	// inFlightMax is how many batches of a partition an idempotent producer has under way at once: so many are
 	// remembered by the broker.
 	inFlightMax = 5
+	// idleEvery leaves an idle partition without a record for several failovers in a row.
+	idleEvery  = 100
+	largeEvery = 100
 )
 
 // stream returns the generator of one named thing in a seed. Execution never draws from it.
@@ -110,7 +113,12 @@ func (d *drawer) one() Op {
 	panic("workload: a client of role " + string(d.c.Role))
 }
 
-func (d *drawer) partition() int32 { return d.rng.Int32N(d.s.Partitions) }
+func (d *drawer) partition() int32 {
+	if d.s.IdlePartitions > 0 && !d.oneIn(idleEvery) {
+		return d.rng.Int32N(d.s.Partitions - d.s.IdlePartitions)
+	}
+	return d.rng.Int32N(d.s.Partitions)
+}
 
 // upTo draws a time below most.
 func (d *drawer) upTo(most time.Duration) host.Time {
@@ -144,6 +152,9 @@ func (d *drawer) batch(p int32) Batch {
 	for i := range b.Records {
 		b.Records[i] = d.rng.IntN(d.c.Bytes + 1)
 	}
+	if d.c.Large > 0 && d.oneIn(largeEvery) {
+		b.Records[0] = d.c.Large
+	}
 	if d.c.Codecs && d.oneIn(2) {
 		b.Codec = 1 + int8(d.rng.IntN(codecs))
 	}
@@ -166,8 +177,9 @@ func (d *drawer) produce() Op {
 	if d.oneIn(2) {
 		op.Batches = append(op.Batches, d.batch(absentPartition))
 	}
-	for i := range 1 + d.rng.Int32N(d.s.Partitions) {
-		op.Batches = append(op.Batches, d.batch((op.Partition+i)%d.s.Partitions))
+	busy := d.s.Partitions - d.s.IdlePartitions
+	for i := range 1 + d.rng.Int32N(busy) {
+		op.Batches = append(op.Batches, d.batch((op.Partition+i)%busy))
 	}
 	return op
 }

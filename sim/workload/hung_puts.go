@@ -25,7 +25,7 @@ func (c *Crowd) hangPuts(onCall func(sim.Call)) func(sim.Call) {
 		if onCall != nil {
 			onCall(call)
 		}
-		working := c.began != 0 && call.At < c.began.Add(c.settings.Duration)
+		working := c.began != 0 && call.At < c.began.Add(c.settings.Duration) && !c.isCalm()
 		if call.Op != sim.OpStorePut || !strings.HasPrefix(call.Target, "wal/") || !working {
 			return
 		}

@@ -139,7 +139,7 @@ func (f *callFailer) watch(c *Crowd, cfg *sim.Config, replay bool) {
 }
 
 func (f *callFailer) inject(name string) {
-	if f.settings.OneSiteIn == 0 {
+	if f.settings.OneSiteIn == 0 || f.c.isCalm() {
 		return
 	}
 	site, now := f.sites[name], f.c.w.Now()

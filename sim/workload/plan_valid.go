@@ -26,6 +26,8 @@ func (s *Settings) validate() error {
 	switch n := &s.Node; {
 	case s.Duration <= 0 || s.Partitions <= 0:
 		return errors.New("duration_ns and partitions must be positive")
+	case s.IdlePartitions < 0 || s.IdlePartitions >= s.Partitions:
+		return errors.New("idle_partitions must not be negative, and must be below partitions")
 	case s.Overtime < 0:
 		return errors.New("overtime_ns must not be negative")
 	case min(n.Memory, int64(n.SlabBytes), n.WALCapacity, n.MetaBytes) <= 0:
@@ -49,7 +51,7 @@ func (s *Settings) validate() error {
 	if err := errors.Join(s.Outage.validate(s), s.Node.WALStore.validate(), s.Zonal.Validate(), budgetErr); err != nil {
 		return err
 	}
-	if err := errors.Join(s.CallFaults.validate(), validateShortTimers(s.ShortTimers)); err != nil {
+	if err := errors.Join(s.CallFaults.validate(), validateShortTimers(s.ShortTimers), s.validateCalms()); err != nil {
 		return err
 	}
 	for _, aim := range s.Aims {

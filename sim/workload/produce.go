@@ -395,7 +395,7 @@ func (a *actor) judgeProduce(s *sending, p *kmsg.ProduceResponseTopicPartition, 
 		}
 	case codeTimedOut, codeStorage:
 	case codeOutOfOrder:
-		s.refused = whole
+		s.refused = whole && !slices.Contains(a.c.acceptedLosses, s.Partition) // which may have had its last batches
 	default:
 		a.c.fail(oracleAnswer, "produce of client %d to %s: unexpected error code %d", a.id, s.Partition, p.ErrorCode)
 	}

@@ -142,6 +142,7 @@ func (r *Runner) work() error {
 	c.zonal.Schedule(c.noteZonalFault)
 	r.forbidLosses()
 	c.Start()
+	c.planCalms(c.settings.Calms...)
 	r.planOutage()
 	c.aimer.pending = slices.Clone(c.settings.Aims)
 	if err := c.w.RunUntil(c.Began().Add(c.settings.Duration)); err != nil {

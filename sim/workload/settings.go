@@ -24,6 +24,10 @@ type Settings struct {
 	SmallWorld []string `json:"small_world,omitempty"`
 	// Core marks the settings of a core seed, which cluster.DrawCore draws.
 	Core bool `json:"core,omitempty"`
+	// IdlePartitions is how many partitions, counted from the last, get only one in idleEvery of their operations.
+	IdlePartitions int32 `json:"idle_partitions,omitempty"`
+	// Calms are a cluster's calm periods, in the order of time.
+	Calms []Calm `json:"calms,omitempty"`
 
 	Node    NodeSettings    `json:"node"`
 	Disk    sim.DiskConfig  `json:"disk"`
@@ -135,6 +139,8 @@ type Client struct {
 	Restless bool  `json:"restless,omitempty"`       // it asks for a new producer id every few batches
 	Timeless bool  `json:"timeless,omitempty"`       // its batches lack their largest timestamp, as old clients' do
 	First    int64 `json:"first_sequence,omitempty"` // of each partition, for an idempotent producer; it wraps at 1<<31
+
+	Large int `json:"large_bytes,omitempty"` // the padding of one batch in largeEvery; 0 = no batch is larger than usual
 
 	Pipelines bool `json:"pipelines,omitempty"` // some produces are bursts of small requests
 

@@ -239,7 +239,8 @@ func (x *transaction) write(sc *host.Scope, b Batch) bool {
 // writeAll stops at the first failure. In every other transaction of version 2 it pipelines the requests, so that their
 // enrollments overlap. It then repeats them one by one, as a client does that has lost the responses.
 func (x *transaction) writeAll(sc *host.Scope, batches []Batch) bool {
-	if !x.client.TxnV2 || x.index%2 == 0 || len(batches) < 2 || len(batches) > inFlightMax {
+	// A pipeline goes to one broker, which rightly refuses the batches of other leaders. A calm period allows no refusal.
+	if !x.client.TxnV2 || x.index%2 == 0 || len(batches) < 2 || len(batches) > inFlightMax || x.c.isCalm() {
 		return !slices.ContainsFunc(batches, func(b Batch) bool { return !x.write(sc, b) })
 	}
 	var requests []*kmsg.ProduceRequest

@@ -47,6 +47,7 @@ type exchange struct {
 func (a *actor) call(sc *host.Scope, req kmsg.Request, retries int) (x exchange) {
 	defer func(timeout host.Time) { a.wire.timeout = timeout }(a.wire.timeout)
 	for backoff := 5 * time.Millisecond; ; backoff = min(2*backoff, 500*time.Millisecond) {
+		a.enterCalm(sc) // a transaction may last for seconds
 		resp, err := a.wire.do(sc, req)
 		x.attempts++
 		if x.resp, x.code = resp, codeNoResponse; err == nil {

@@ -132,6 +132,7 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 		r.departure.await(sc, mv.h)
 	}
 	mv.sup.InjectDelay(sc, "broker.move.seal")
+	window.Enter(mv.h, window.MoveBegun)
 	end, state, err := leaver.seal(sc)
 	if err != nil {
 		mv.partitionLog().Warn("failed to seal partition for reassignment", "stream", m.Stream, "error", err)
@@ -152,6 +153,7 @@ func (mv *mover) move(sc *host.Scope, m metadata.Move) {
 		if !now.Nobody && state != nil && told != now.To {
 			mv.handOver(sc, now, end, state)
 			told = now.To
+			window.Enter(mv.h, window.MoveHandedOver)
 		}
 		mv.sup.InjectDelay(sc, "broker.move.propose")
 		if r, ok := leaver.(*Replica); ok {

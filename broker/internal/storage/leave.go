@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -53,11 +54,13 @@ func (own *Storage) Drain(sc *host.Scope, until host.Time) error {
 	if _, err := own.member.Apply(sc, "drain", cmd); err != nil {
 		return fmt.Errorf("%w: %w", ErrDrain, err)
 	}
+	window.Enter(own.h, window.DrainBegun)
 	for told := false; ; {
 		left := own.stays()
 		switch {
 		case left.open == 0 && left.owed == 0:
 			probe.Hit(probe.BrokerDrained)
+			window.Enter(own.h, window.DrainEmptied)
 			return nil
 		case left.open > 0 && left.targets == 0:
 			probe.Hit(probe.BrokerDrainNowhere)
@@ -131,6 +134,7 @@ func (own *Storage) RemoveWAL(sc *host.Scope, until host.Time) error {
 		_ = own.fence.Close() // nothing was written, and its volume is not detached while it is open
 		own.hints.Close()
 	}
+	window.Enter(own.h, window.DrainReleased)
 	removing, cancel := sc.Child(until)
 	defer cancel()
 	if err := own.volumes.removeBeforeExit(removing, w); err != nil {

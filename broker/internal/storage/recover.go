@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/internal/store/walhint"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
@@ -283,6 +284,7 @@ func (r *recovery) attempt(sc *host.Scope) error {
 	attached, abort := sc.Child(0)
 	defer abort()
 	r.detach = &detachWatch{abort: abort}
+	window.Enter(r.rc.h, window.RecoveryBegun)
 	if err := r.seal(sc); err != nil {
 		return err
 	}
@@ -292,10 +294,12 @@ func (r *recovery) attempt(sc *host.Scope) error {
 		}
 	}
 	r.rc.sup.InjectDelay(sc, "broker.recover.before-upload")
+	window.Enter(r.rc.h, window.RecoverySealed)
 	r.held.engine.Start(sc)
 	if err := r.upload(attached); err != nil {
 		return r.detach.explain(err)
 	}
+	window.Enter(r.rc.h, window.RecoveryUploaded)
 	return r.release(sc)
 }
 
@@ -328,6 +332,7 @@ func (r *recovery) seal(sc *host.Scope) error {
 	r.note(rec)
 	// Before the seal: the next owners ask for the state of their ranges at once.
 	r.rc.held.hold(r.held)
+	window.Enter(r.rc.h, window.RecoveryScanned)
 	return r.sealRanges(sc, found)
 }
 
@@ -344,6 +349,7 @@ func (r *recovery) takeOver(sc *host.Scope) (*wal.Recovery, error) {
 	}
 	r.progress.rest()
 	rc.sup.InjectDelay(sc, "broker.recover.after-fence")
+	window.Enter(rc.h, window.RecoveryFenced)
 	if err := rc.member.Sync(sc); err != nil { // before the scan: a later commit trims what it would find
 		return nil, fmt.Errorf("read current metadata: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/stream"
@@ -94,6 +95,7 @@ func (r *recovery) release(sc *host.Scope) error {
 	probe.Hit(probe.BrokerRecoveryReleased)
 	r.close(sc) // a volume with open files is not detached, let alone deleted
 	r.rc.sup.InjectDelay(sc, "broker.recover.before-remove")
+	window.Enter(r.rc.h, window.RecoveryReleased)
 	r.rc.volumes.sweepReleased(sc, &r.w)
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/weirmq/weir/internal/store/scrub"
 	"github.com/weirmq/weir/internal/store/walhint"
 	"github.com/weirmq/weir/internal/store/zonal"
+	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
@@ -173,7 +174,11 @@ func (own *Storage) Resumable() (held []metadata.WAL) {
 func (own *Storage) StateFor(
 	sc *host.Scope, id stream.ID, epoch int32, start int64, turns *StateLimiter,
 ) ([]byte, error) {
-	return own.deployment.stateFor(sc, id, epoch, start, turns)
+	state, err := own.deployment.stateFor(sc, id, epoch, start, turns)
+	if err == nil {
+		window.Enter(own.h, window.RangeOpening)
+	}
+	return state, err
 }
 
 // LastCheckpoint returns the location of a stream's newest committed checkpoint.

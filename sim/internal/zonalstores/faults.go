@@ -17,7 +17,7 @@ func (z *Stores) Schedule(happened func(Fault)) {
 	}
 	for _, f := range z.set.Faults {
 		z.w.After(host.Time(f.At), func() {
-			if !z.healed {
+			if !z.healed && sim.StormLeft(z.w) > 0 {
 				z.inject(f)
 				happened(f)
 			}
@@ -27,7 +27,7 @@ func (z *Stores) Schedule(happened func(Fault)) {
 
 func (z *Stores) inject(f Fault) {
 	now := z.w.Now()
-	until := now.Add(f.For)
+	until := now.Add(min(f.For, sim.StormLeft(z.w)))
 	z.w.Mark("zonal "+string(f.Kind), uint64(f.Zone), uint64(f.For))
 	switch f.Kind {
 	case Away:
@@ -164,7 +164,7 @@ type blindness struct {
 func (z *Stores) meetRecovery() (blind blindness) {
 	for _, kind := range z.set.AtRecovery {
 		switch {
-		case z.healed || z.rng.IntN(3) == 0:
+		case z.healed || sim.StormLeft(z.w) == 0 || z.rng.IntN(3) == 0:
 		case kind == Away:
 			// With two stores hidden the recoverer must wait. After ten seconds it gives up and begins again.
 			blind.zones = z.rng.Perm(z.set.Stores)[:pick(z.rng, 1, 1, 2)]
@@ -176,6 +176,9 @@ func (z *Stores) meetRecovery() (blind blindness) {
 				blind.until = max(blind.until, z.w.Now().Add(hiddenBesideEmptied))
 			}
 		}
+	}
+	if left := sim.StormLeft(z.w); blind.until.Sub(z.w.Now()) > left {
+		blind.until = z.w.Now().Add(left)
 	}
 	return blind
 }

@@ -114,7 +114,7 @@ func windowRows(e *Evidence) (rows []countRow) {
 	if len(all) == 0 {
 		return nil
 	}
-	for _, name := range workload.WindowNames(true) {
+	for _, name := range workload.AllWindowNames() {
 		row := countRow{name, []int{all[name].Entered}}
 		for _, kind := range workload.AimedFaults() {
 			row.Counts = append(row.Counts, all[name].Hits[kind])

@@ -1,0 +1,122 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/host"
+)
+
+// Once a core seed has read what a corruption has left, its operator accepts the loss, and the same clients go on for a
+// calm period. liveness:Service and online:State apply as before. The offsets then have a gap of billions, which a
+// check.Log cannot hold, so online:ReadBack takes the place of the history's checkers: every record that a client was
+// shown at any time is at its offset, or was reported as lost and has left that offset empty.
+
+// WorkServedAfterLoss counts the partitions that served their clients again after an operator had accepted their loss.
+const WorkServedAfterLoss = "partitions served after an accepted loss"
+
+// GoOnAfterLoss runs the clients again, after the operator has accepted the loss of some partitions. The
+// settings must have a calm period.
+func GoOnAfterLoss(c *Crowd, lost []check.Partition) error {
+	before, began := c.history, c.began
+	defer func() {
+		c.history = before
+		c.began = began
+		c.sealed = true
+	}()
+	c.history = check.History{}
+	c.began = c.w.Now()
+	c.sealed = false
+	c.over = false
+	c.acceptedLosses = lost
+	if slices.ContainsFunc(lost, func(p check.Partition) bool { return p.Topic == offsetsTopic }) {
+		for _, o := range c.stateJudge.offsets {
+			o.told.Lose()
+		}
+	}
+	calm := Calm{Settle: c.settings.Calms[0].Settle}
+	c.planCalms(calm)
+	for _, a := range c.actors {
+		a.resume()
+	}
+	if err := c.w.RunUntil(c.began.Add(calm.End())); err != nil {
+		return err
+	}
+	if err := c.finishWork(); err != nil {
+		return err
+	}
+	for i := range before.Logs {
+		if err := c.readAcrossLoss(&before.Logs[i], before.Ops); err != nil {
+			return err
+		}
+	}
+	c.exercised.Add(WorkServedAfterLoss, len(lost))
+	return nil
+}
+
+// resume has a client do its operations again, with all that it knew.
+func (a *actor) resume() {
+	if a.far {
+		a.c.away++
+	} else {
+		a.c.running++
+	}
+	a.h.Go(nil, "client."+string(a.role), a.loop)
+}
+
+// readAcrossLoss compares a partition with what clients were shown. left is how it read before the loss was accepted,
+// and earlier are the operations until then.
+func (c *Crowd) readAcrossLoss(left *check.Log, earlier []check.Op) error {
+	var stored map[int64]check.Value
+	err := c.eventually("read "+left.Partition.String()+" across its loss", func(a *actor, sc *host.Scope) (err error) {
+		stored, err = a.readSparse(sc, left.Partition)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for i, op := range slices.Concat(earlier, c.history.Ops) {
+		if op.Partition != left.Partition || op.Outcome != check.OK {
+			continue
+		}
+		shown := slices.Clone(op.Records)
+		for j, v := range op.Values {
+			shown = append(shown, check.Record{Offset: op.Offset + int64(j), Value: v})
+		}
+		for _, r := range shown {
+			covers := func(s check.Span) bool { return s.From <= r.Offset && r.Offset < s.To }
+			isLost := i < len(earlier) && slices.ContainsFunc(left.Offline, covers)
+			if found := stored[r.Offset]; found != r.Value && (found != 0 || !isLost) {
+				return blame(oracleReadBack, "client %d was shown %s at offset %d of %s, which has %s after the accepted loss",
+					op.Client, r.Value, r.Offset, left.Partition, found)
+			}
+		}
+	}
+	return nil
+}
+
+// readSparse reads a partition from offset 0 to its high watermark.
+func (a *actor) readSparse(sc *host.Scope, p check.Partition) (map[int64]check.Value, error) {
+	stored := map[int64]check.Value{}
+	for at := int64(0); ; {
+		part, err := a.sendFetch(sc, p.Topic, p.Index, at, readBackBytes, 100)
+		if err != nil {
+			return nil, err
+		}
+		if part.ErrorCode == 0 && at >= part.HighWatermark {
+			return stored, nil
+		}
+		read, err := a.c.batches.read(p, part.RecordBatches, at)
+		if err != nil {
+			return nil, err
+		}
+		if read.next(at) == at {
+			return nil, fmt.Errorf("the fetch at offset %d returned no batch, and the error code %d", at, part.ErrorCode)
+		}
+		for _, r := range read.records {
+			stored[r.Offset] = r.Value
+		}
+		at = read.next(at)
+	}
+}
