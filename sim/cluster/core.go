@@ -44,10 +44,10 @@ func DrawCore(seed uint64) workload.Settings {
 		drawRouting(rng, &s)
 		drawRelayFaults(rng, &s)
 	}
-	s.Calms = coreCalms(s.Cluster)
 	drawCoreRot(workload.Stream(seed, "core rot", 0), &s)
 	drawCoreLoad(workload.Stream(seed, "core clients", 0), &s)
 	s.DrawCoreClients(seed)
+	s.Calms = coreCalms(&s)
 	s.DrawHungPuts(seed)
 	s.DrawWALStore(seed)
 	s.DrawZonalStores(seed)
@@ -66,11 +66,17 @@ func DrawCore(seed uint64) workload.Settings {
 }
 
 // coreCalms returns the calm periods. The last one ends with the run.
-func coreCalms(c *workload.ClusterSettings) []workload.Calm {
-	if c.Routing != nil { // brokers take 20 s to rebalance routes and to recall direct connections, and both close some
-		return []workload.Calm{{At: 24 * time.Second, Settle: 30 * time.Second}}
+func coreCalms(s *workload.Settings) []workload.Calm {
+	calm := func(atSeconds, settleSeconds int) workload.Calm {
+		return workload.Calm{At: time.Duration(atSeconds) * time.Second, Settle: time.Duration(settleSeconds) * time.Second}
 	}
-	return []workload.Calm{{At: 17 * time.Second, Settle: 8 * time.Second}, {At: 46 * time.Second, Settle: 8 * time.Second}}
+	switch {
+	case s.Cluster.Routing != nil: // brokers take 20 s to rebalance routes and to recall direct connections
+		return []workload.Calm{calm(24, 30)}
+	case slices.ContainsFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RoleConsumer }):
+		return []workload.Calm{calm(11, 14), calm(40, 14)} // a new coordinator waits 6 s for a classic member that is gone
+	}
+	return []workload.Calm{calm(17, 8), calm(46, 8)}
 }
 
 // drawCoreLoad keeps most records small, so that their age starts an upload before their size does.
@@ -102,9 +108,10 @@ func drawCoreRot(rng *rand.Rand, s *workload.Settings) {
 	if rng.IntN(6) > 0 {
 		return
 	}
+	calms := coreCalms(s)
 	for _, before := range []time.Duration{9 * time.Second, 5 * time.Second} {
 		s.Cluster.Strikes = append(s.Cluster.Strikes, workload.Strike{
-			At: s.Calms[len(s.Calms)-1].At - before, Kind: workload.StrikeRot, Partition: rng.Int32N(corePartitions), Pick: rng.Uint64(),
+			At: calms[len(calms)-1].At - before, Kind: workload.StrikeRot, Partition: rng.Int32N(corePartitions), Pick: rng.Uint64(),
 			Back: pick(rng, 10*time.Millisecond, 2*coreLease),
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 )
@@ -107,16 +108,23 @@ func (a *actor) readSparse(sc *host.Scope, p check.Partition) (map[int64]check.V
 		if part.ErrorCode == 0 && at >= part.HighWatermark {
 			return stored, nil
 		}
-		read, err := a.c.batches.read(p, part.RecordBatches, at)
-		if err != nil {
-			return nil, err
-		}
-		if read.next(at) == at {
+		if len(part.RecordBatches) == 0 {
 			return nil, fmt.Errorf("the fetch at offset %d returned no batch, and the error code %d", at, part.ErrorCode)
 		}
-		for _, r := range read.records {
-			stored[r.Offset] = r.Value
+		for data := part.RecordBatches; len(data) > 0; {
+			b, err := batch.Parse(data)
+			if err != nil {
+				return nil, err
+			}
+			records, err := a.c.batches.readOne(data[:b.Size()]) // none in the batch that stands for a gap
+			if err != nil {
+				return nil, err
+			}
+			for _, r := range records {
+				stored[r.Offset] = r.Value
+			}
+			at = b.NextOffset()
+			data = data[b.Size():]
 		}
-		at = read.next(at)
 	}
 }

@@ -276,6 +276,7 @@ func (p *judgedPeriod) unconsumedPartition() error {
 // the storm has left in doubt.
 func (m *groupConsumer) pollWhileCalm(a *actor, sc *host.Scope, rng *rand.Rand) {
 	m.heard = false
+	m.releaseIn = 1
 	a.wire.timeout = requestTimeout
 	for a.c.isCalm() && a.h.Sleep(sc, consumerInterval) == nil {
 		a.enterCalm(sc)

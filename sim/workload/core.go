@@ -19,6 +19,8 @@ func (s *Settings) DrawCoreClients(seed uint64) {
 	if !s.corruptsOnlyCopy() {
 		*s = s.withFeatures(seed, []*feature{keyedFeature(), consumerGroupFeature()})
 	}
+	// A tiny key map advances by a few records in each pass, and would need longer than any run for a core seed's log.
+	s.Node.Merge.KeyMapBytes = 0
 }
 
 // CoreWindowNames lists the windows that core seeds aim at: the steps of a move, a drain and a recovery.
