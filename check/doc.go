@@ -1,7 +1,8 @@
 // Package check judges what clients of a log saw: history in, verdict out. The
 // simulator and the tests against real processes hand it the same histories, so
-// the verdict does not depend on where a history comes from. It imports nothing
-// of weir: a checker that shares code with what it checks shares its mistakes.
+// the verdict does not depend on where a history comes from. It imports only the
+// rules of internal/spec: a checker that shares code with what it checks shares its
+// mistakes.
 //
 // It records nothing, injects nothing, opens no file and reads no clock: every time
 // is a number in the history. Each partition of a history ends with its final log,

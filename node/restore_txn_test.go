@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )
 
@@ -258,9 +259,20 @@ func TestRestoreExposesNoTransactionWhoseAbortWasInALostUpload(t *testing.T) {
 			r.appendValues("the marker shares its WAL object")
 			r.crashAndLoseUploads(before)
 
-			report := r.loseDisksAndRestore()
-			assert.Contains(t, strings.Join(report.Warnings, "\n"), "orders-0 is restored only below offset")
+			restore := func() node.Restored {
+				for _, v := range dataVolumes {
+					r.m.Wipe(v)
+				}
+				report, err := r.restore(metadata.UUID{})
+				require.NoError(t, err)
+				assert.Contains(t, strings.Join(report.Warnings, "\n"), "orders-0 is restored only below offset")
+				return report
+			}
+			r.m.Kill()
+			report := restore()
 			assert.NotEmpty(t, report.Transactions.Partial, "%+v", report)
+			restore() // an operator who has missed the first warning gets it again
+			require.NoError(t, r.boot())
 			r.newTransactor("w", bump).commit("new")
 			r.elapse(time.Second)
 			require.Equal(t, []string{"committed", "plain", "new"}, slices.Compact(r.committedValues()))

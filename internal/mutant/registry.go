@@ -148,5 +148,5 @@ func All() []Bug {
 		clusterSettings(), diskless(), lostObjects(), offsetsTopic(), sharedQuotas(), streamsGroups(),
 		producerState(), blockBuffers(), readBack(), agendas(), stalls(), remoting(), service(), internalCalls(),
 		failoverHints(),
-		dormant())...)
+		dormant(), core())...)
 }

@@ -126,17 +126,9 @@ func drawCoreCuts(rng *rand.Rand, s *workload.Settings) {
 	// A step of the clock never ends, and would be a fault in every later calm period.
 	s.Nemesis = slices.DeleteFunc(drawNemesis(rng, s), func(x fault.Step) bool { return x.Kind == fault.ClockStep })
 	brokers := names(s.Cluster, func(n *workload.ClusterNode) bool { return n.Broker })
-	controllers := names(s.Cluster, func(n *workload.ClusterNode) bool { return n.Controller })
 	for _, at := range steadily(rng, coreLagGap) {
-		lagging := pick(rng, brokers...)
 		lag := workload.Between(rng, coreLease/8, coreLease/2)
-		for _, controller := range controllers {
-			if controller != lagging {
-				s.Nemesis = append(s.Nemesis, fault.Step{
-					At: host.Time(at), Nth: 1, Kind: fault.Clog, Target: controller + ">" + lagging, For: lag,
-				})
-			}
-		}
+		s.Nemesis = append(s.Nemesis, s.Cluster.LagSteps(pick(rng, brokers...), host.Time(at), lag)...)
 	}
 	drawSides(rng, s)
 	drawSplits(rng, s)

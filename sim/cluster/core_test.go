@@ -15,7 +15,8 @@ func TestCoreSeedsHaveEveryKindOfWALAndOnlyTheCoreClients(t *testing.T) {
 		s := DrawCore(seed)
 		require.Equal(t, 10*time.Second, s.Node.UploadAge)
 		for _, c := range s.Clients {
-			require.Contains(t, []string{"records and offsets", "transactions"}, c.Role.Feature())
+			require.Contains(t,
+				[]string{"records and offsets", "transactions", "retention", "compaction", "consumer groups"}, c.Role.Feature())
 		}
 		switch objects := s.Cluster.Nodes[1].ObjectWAL; {
 		case s.Zonal.Stores > 0:
@@ -38,6 +39,7 @@ func TestACoreSeedMeetsPendingRecordsAndReplaysFromItsPlan(t *testing.T) {
 	require.NoError(t, r.Err)
 	require.Positive(t, r.Work[WorkPendingKills])
 	require.Positive(t, r.Work[WorkPendingMoves])
+	require.Equal(t, len(r.Plan.Settings.Calms), r.Work[workload.WorkCalmPeriods])
 	text, err := r.Plan.Marshal()
 	require.NoError(t, err)
 	plan, err := workload.ParsePlan(text)
@@ -45,6 +47,7 @@ func TestACoreSeedMeetsPendingRecordsAndReplaysFromItsPlan(t *testing.T) {
 	replayed := Replay(plan, workload.Options{})
 	require.NoError(t, replayed.Err)
 	require.Positive(t, replayed.Work[WorkPendingMoves])
+	require.Equal(t, len(plan.Settings.Calms), replayed.Work[workload.WorkCalmPeriods])
 }
 
 func TestAnEventCountsOnlyIfRecordsArePending(t *testing.T) {
@@ -59,5 +62,24 @@ func TestAnEventCountsOnlyIfRecordsArePending(t *testing.T) {
 		r := Replay(*plan, workload.Options{})
 		require.NoError(t, r.Err)
 		require.Equal(t, want, r.Work[WorkPendingLosses], "upload age %v", uploadAge)
+	}
+}
+
+func TestABrokerThatIsStillDownFailsACalmPeriod(t *testing.T) {
+	for back, wantErr := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		s := Plain()
+		s.Duration = 15 * time.Second
+		s.Clients = s.Clients[:3]
+		s.Calms = []workload.Calm{{At: 3 * time.Second, Settle: 8 * time.Second}}
+		s.Cluster.Strikes = []workload.Strike{
+			{At: time.Second, Kind: workload.StrikeKill, Nodes: []string{"n2", "n3"}, Back: back},
+		}
+		r := Replay(*workload.NewPlan(1, s), workload.Options{})
+		if wantErr {
+			require.ErrorContains(t, r.Err, "liveness:Service")
+			continue
+		}
+		require.NoError(t, r.Err)
+		require.Positive(t, r.Work[workload.WorkCalmRequests])
 	}
 }

@@ -34,6 +34,7 @@
 //	online:LeaseNested    nor that a broker made durable after its epoch was fenced, unless a clock runs badly
 //	online:RaftPromise    a controller has synced, and recovers, the term, vote and entries that its messages promised
 //	online:NodeEnded      a node ends by itself only after a fault that must end it, or because its epoch was fenced
+//	online:State          what every serving broker would answer, and each linearizable read, satisfies internal/spec
 //	online:ScaleIn        the autoscaler terminates no instance whose broker leads partitions or has pending uploads
 //	online:FleetSize      the fleet stays within its maximum size
 //	liveness:…            what the second phase demands

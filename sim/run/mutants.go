@@ -110,7 +110,7 @@ func (h Hunt) bug(ctx context.Context, b mutant.Bug, controls *controlRuns) Muta
 
 func (h Hunt) topologyOf(b mutant.Bug) topology {
 	switch {
-	case h.Core:
+	case h.Core, b.InCore():
 		return coreSeeds
 	case b.InCluster():
 		return clusterSeeds

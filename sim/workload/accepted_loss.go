@@ -11,7 +11,7 @@ import (
 
 // Once a core seed has read what a corruption has left, its operator accepts the loss, and the same clients go on for a
 // calm period. liveness:Service and online:State apply as before. The offsets then have a gap of billions, which a
-// check.Log cannot hold, so online:ReadBack takes the place of the history's checkers: every record that a client was
+// check.Log cannot hold, so readback takes the place of the history's checkers: every record that a client was
 // shown at any time is at its offset, or was reported as lost and has left that offset empty.
 
 // WorkServedAfterLoss counts the partitions that served their clients again after an operator had accepted their loss.

@@ -32,10 +32,13 @@ const (
 	AimPause       AimedFault = "pause" // the machine stops, in a cluster often past its lease
 	AimStall       AimedFault = "stall" // only the task stops, and the rest of the process runs on
 	AimStoreOutage AimedFault = "store" // the object store stops responding
+	AimLag         AimedFault = "lag"   // the machine hears nothing from the controllers, so its metadata lags
 )
 
 // AimedFaults lists the aimed faults.
-func AimedFaults() []AimedFault { return []AimedFault{AimCrash, AimPause, AimStall, AimStoreOutage} }
+func AimedFaults() []AimedFault {
+	return []AimedFault{AimCrash, AimPause, AimStall, AimStoreOutage, AimLag}
+}
 
 // AimHit is an aimed fault that fired.
 type AimHit struct {
@@ -258,8 +261,14 @@ func (a *aimer) fire(m *sim.Machine, aim Aim) (stall time.Duration) {
 	case AimStoreOutage:
 		step.Target, step.Kind = storeSide, fault.StoreOutage
 	}
-	if !a.replay || a.healed { // a recorded plan has the step, but healing discards those that are still to come
-		a.c.w.Inject(step)
+	steps := fault.Plan{step}
+	if aim.Fault == AimLag {
+		steps = a.c.settings.Cluster.LagSteps(m.Name(), step.At, aim.For)
+	}
+	if !a.replay || a.healed { // a recorded plan has the steps, but healing discards those that are still to come
+		for _, step := range steps {
+			a.c.w.Inject(step)
+		}
 	}
 	return 2 * time.Nanosecond // the task is still inside the window when the step begins
 }

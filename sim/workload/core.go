@@ -5,10 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/window"
 )
 
-// coreAims is how many faults a core seed aims at windows, if any.
+// coreAims is how many lags, and how many other faults, a core seed aims at windows, if any.
 const coreAims = 12
 
 // DrawCoreClients adds to a core seed the clients of transactions, retention, compaction and a consumer group, each in
@@ -56,4 +58,25 @@ func (s *Settings) DrawCoreAims(rng *rand.Rand) {
 		aim.For = min(aim.For, 2*time.Second)
 		s.Aims = append(s.Aims, aim)
 	}
+	for range coreAims {
+		// A leader that lags behind the end of its own move is the likeliest to be stale.
+		aim := s.drawAim(rng, pick(rng, coreWindows(), []window.ID{window.MoveHandedOver}))
+		aim.Fault = AimLag
+		aim.For = between(rng, s.Cluster.Lease/8, s.Cluster.Lease/2)
+		s.Aims = append(s.Aims, aim)
+	}
+}
+
+// LagSteps returns the faults under which a node hears nothing from the other nodes' controllers for a while. c is nil
+// for a standalone server, which has no such links.
+func (c *ClusterSettings) LagSteps(node string, at host.Time, lag time.Duration) (steps fault.Plan) {
+	if c == nil {
+		return nil
+	}
+	for _, n := range c.Nodes {
+		if n.Controller && n.Name != node {
+			steps = append(steps, fault.Step{At: at, Nth: 1, Kind: fault.Clog, Target: n.Name + ">" + node, For: lag})
+		}
+	}
+	return steps
 }

@@ -231,9 +231,14 @@ func (f *Forwarder) Call(sc *host.Scope, r Request) ([]byte, error) {
 		if unknown && r.OnRepeat != nil {
 			r.OnRepeat()
 		}
+		began := f.h.Now()
 		response, err := f.attempt(sc, &r)
 		if err == nil {
 			return response, nil
+		}
+		// An attempt that has hung until its leader was fenced has waited enough. A pause would only lengthen the failover.
+		if f.h.Now().Sub(began) > delays.Max {
+			delays.Reset()
 		}
 		unknown = unknown || errors.Is(err, replica.ErrUnknownOutcome) || errors.Is(err, replica.ErrTimeout)
 		temporary := isTemporary(err)

@@ -62,20 +62,38 @@ func assess(e *Evidence) []assessment {
 	return list
 }
 
-// Status is pass only if the claim was checked, under faults, and, except in a quick report, a mutant was caught.
+// seedsLeast is how many seeds must have exercised a claim under faults. A bug that one seed in four would show escapes
+// that many with a chance of about 5%.
+const seedsLeast = 10
+
+func fewSeedsNote() string {
+	return fmt.Sprintf("A claim passes only if at least %d such seeds had faults.", seedsLeast)
+}
+
+// Status is pass only if enough seeds checked the claim under faults and, except in a quick report, a mutant was
+// caught.
 func (a assessment) Status() status {
 	switch {
 	case len(a.Violations) > 0, len(a.Mutants) > 0 && !a.Mutants[0].Found:
 		return statusFail
-	case a.Checked == 0, a.Faults == 0, len(a.Mutants) == 0 && !a.quick:
+	case a.FaultSeeds < seedsLeast, len(a.Mutants) == 0 && !a.quick:
 		return statusIncomplete
 	}
 	return statusPass
 }
 
+// isThin reports whether the claim lacks nothing but more seeds.
+func (a assessment) isThin() bool {
+	return a.Status() == statusIncomplete && a.FaultSeeds > 0 && (len(a.Mutants) > 0 || a.quick)
+}
+
 // Label is the status as the report prints it.
 func (a assessment) Label() string {
-	if a.quick && a.Status() == statusIncomplete {
+	switch {
+	case a.Status() != statusIncomplete:
+	case a.isThin():
+		return "too few seeds"
+	case a.quick:
 		return "not exercised"
 	}
 	return string(a.Status())
@@ -176,7 +194,10 @@ func mutantReplay(row run.MutantRow) string {
 		return fmt.Sprintf("WEIR_MUTANT=%s bin/weir-mutants sim worlds %s --seed %d", row.Mutant, name, caught(row).Seed)
 	}
 	world := ""
-	if bug.InCluster() {
+	switch {
+	case bug.InCore():
+		world = " --core"
+	case bug.InCluster():
 		world = " --cluster"
 	}
 	return fmt.Sprintf("WEIR_MUTANT=%s bin/weir-mutants sim run%s --seed %d", row.Mutant, world, caught(row).Seed)

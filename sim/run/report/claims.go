@@ -6,6 +6,7 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/mutant"
 	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 // claim is a row of the report's first table. It says where to look for evidence and holds no result.
@@ -78,6 +79,30 @@ var logClaims = []claim{{
 	Unit: "fetches", checked: func(r *run.Result) int { return r.Counts.Fetches },
 	faults:  []faultClass{crashes, disks, network, store},
 	mutants: []mutant.ID{mutant.FetchPastHighWatermark},
+}, {
+	ID: "state", Title: "No broker would give a stale answer", Checker: "Specification",
+	Method: "At each acknowledgement, what every serving broker would answer must satisfy the specification, " +
+		"and so must each linearizable read of the metadata.",
+	Checkers: []string{"online:State"},
+	Unit:     "answers", checked: work(workload.WorkStateAnswers),
+	faults:  []faultClass{crashes, network, pauses},
+	mutants: []mutant.ID{mutant.FormerLeaderServes, mutant.MetadataReadStale},
+}, {
+	ID: "calm", Title: "Service is whole again after a storm of faults", Checker: "Calm periods",
+	Method: "Once a calm period has settled, no connection may close and no request may be refused or left unanswered. " +
+		"Every transaction must end, and every partition of a group must have a consumer.",
+	Checkers: []string{"liveness:Service"},
+	Unit:     "calm periods", checked: work(workload.WorkCalmPeriods), ofClusters: true,
+	faults:  []faultClass{crashes, disks, network, store, pauses, notices},
+	mutants: []mutant.ID{mutant.HintRepeated},
+}, {
+	ID: "accepted-loss", Title: "Clients go on after an accepted loss", Checker: "Read-back, calm periods",
+	Method: "After an operator has accepted the loss of a corrupt WAL, the same clients must be served, no offset may " +
+		"be reused, and only the offsets that were reported as lost may be empty.",
+	Checkers: []string{"readback", "online:State", "liveness:Service"},
+	Unit:     "partitions", checked: work(workload.WorkServedAfterLoss), ofClusters: true, ofCorrupted: true,
+	faults:  []faultClass{crashes},
+	mutants: []mutant.ID{mutant.LossReusesOffsets},
 }, {
 	ID: "offsets", Title: "Group offsets are linearizable and fenced", Checker: "Porcupine, generations",
 	Method: "Offset commits and fetches must have a valid order. A superseded generation must not commit, " +

@@ -82,19 +82,20 @@ func passing() *Evidence {
 		},
 	}
 	work := append(workload.RequiredWork(true), workload.WorkEmptyStarts, workload.WorkObjectsPutBack, interop.WorkTenants,
-		zonalstores.WorkCommits)
+		zonalstores.WorkCommits, workload.WorkStateAnswers, workload.WorkCalmPeriods, workload.WorkServedAfterLoss)
 	for _, name := range work {
 		seed.Work.Add(name, 1)
 	}
 	inCluster, corrupted := seed, seed
 	inCluster.Cluster = &workload.ClusterCounts{Takeovers: 1, Moves: 2, Notices: 3, RaftPromises: 4}
 	inCluster.Cluster.Elastic = workload.ElasticCounts{Terminated: 2, Reclaimed: 1, FailedCalls: 4}
-	corrupted.Beyond, corrupted.Fired = true, []run.Fired{{Fault: "D4.bit-rot", Count: 9}}
+	corrupted.Beyond, corrupted.Fired = true, []run.Fired{{Fault: "D4.bit-rot", Count: 9}, {Fault: "P1.crash", Count: 1}}
 	e := &Evidence{
-		Sweep:    &run.SweepFile{Seeds: "1..2", Count: 2, Passed: 2, Canary: &run.Canary{Failed: true}},
-		Clusters: &run.SweepFile{Seeds: "1..1", Count: 1, Passed: 1, Canary: &run.Canary{Failed: true}},
-		Seeds:    []run.Result{seed, corrupted}, ClusterSeeds: []run.Result{inCluster},
-		Mutants: &run.MutantsFile{Found: len(ClaimMutants())},
+		Sweep:        &run.SweepFile{Seeds: "1..2", Count: 2, Passed: 2, Canary: &run.Canary{Failed: true}},
+		Clusters:     &run.SweepFile{Seeds: "1..1", Count: 1, Passed: 1, Canary: &run.Canary{Failed: true}},
+		Seeds:        slices.Repeat([]run.Result{seed, corrupted}, seedsLeast),
+		ClusterSeeds: slices.Repeat([]run.Result{inCluster}, seedsLeast),
+		Mutants:      &run.MutantsFile{Found: len(ClaimMutants())},
 		SpotLoss: &run.SpotLoss{
 			Seed: 7, Node: "n2", Replay: "weir sim run --cluster --seed 7", From: -1, To: 5,
 			Events: []run.Mark{{Text: "notice"}, {At: 0.01, Text: "drain"}, {At: 3, Text: "fenced"}},
@@ -128,10 +129,10 @@ func summaryRow(t *testing.T, page, id string) string {
 func TestCellsAreCountedFromTheSeeds(t *testing.T) {
 	page := renderPage(t, passing())
 	for id, want := range map[string]string{
-		"durable":    "2,400 records 10 in 2 seeds crashes, disk ack-before-sync by liveness:Rest",
-		"corruption": "1 corrupted runs 9 in 1 seed corruption",
-		"spot":       "4 terminations 7 in 1 seed notices, reclaims, crashes notice-ignored",
-		"scale-in":   "2 scale-ins 8 in 1 seed fleet API, reclaims, crashes",
+		"durable":    "24,000 records 100 in 20 seeds crashes, disk ack-before-sync by liveness:Rest",
+		"corruption": "10 corrupted runs 90 in 10 seeds corruption",
+		"spot":       "40 terminations 70 in 10 seeds notices, reclaims, crashes notice-ignored",
+		"scale-in":   "20 scale-ins 80 in 10 seeds fleet API, reclaims, crashes",
 	} {
 		require.Contains(t, summaryRow(t, page, id), want)
 	}
@@ -144,13 +145,23 @@ func mutantRow(e *Evidence, id mutant.ID) *run.MutantRow {
 	return &e.Mutants.Mutants[slices.Index(ClaimMutants(), string(id))]
 }
 
+func withoutCorruption(e *Evidence) {
+	for i := 1; i < len(e.Seeds); i += 2 {
+		e.Seeds[i].Fired = e.Seeds[i].Fired[1:]
+	}
+}
+
 var verdictCases = []struct {
 	name       string
 	change     func(*Evidence)
 	verdict    string
 	claim, row string // a claim, and a pattern for its row
 }{
-	{"complete", func(*Evidence) {}, "PASS: All 47 claims held in 2 standalone and 1 cluster runs", "moves", "^pass"},
+	{"complete", func(*Evidence) {}, "PASS: 50 of 50 claims held under faults in 2 standalone and 1 cluster runs",
+		"moves", "^pass"},
+	{"few seeds", func(e *Evidence) { e.Seeds[1].Fired = nil }, "PASS: 48 of 50", "corruption", "^too few seeds"},
+	{"few seeds of the first group", func(e *Evidence) { e.ClusterSeeds = e.ClusterSeeds[1:] },
+		"INCOMPLETE", "moves", "^too few seeds .* in 9 seeds"},
 	{"failed seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Duplicated"}} },
 		"FAIL: Failed seeds: 1.", "idempotent", "^fail .* history:Duplicated violated in 1 seed"},
 	{"failed standalone seed", func(e *Evidence) { e.Sweep.Failed = []run.Brief{{Oracle: "history:Lost"}} },
@@ -171,9 +182,9 @@ var verdictCases = []struct {
 	{"contradicted model", func(e *Evidence) { e.Models = &run.ModelsFile{Wrong: 2} },
 		"FAIL: Contradicted model claims: 2.", "moves", "^pass"},
 	{"no move", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Claims that lack evidence: 1 of 47.", "moves", "^incomplete .* nothing checked no evidence"},
-	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
-		"INCOMPLETE", "corruption", "^incomplete .* 1 corrupted runs no evidence"},
+		"INCOMPLETE: Claims that lack evidence: 1 of 50.", "moves", "^incomplete .* nothing checked no evidence"},
+	{"no fault", withoutCorruption,
+		"INCOMPLETE", "corruption", "^incomplete .* 10 corrupted runs no evidence"},
 	{"no mutants", func(e *Evidence) { e.Mutants = nil }, "INCOMPLETE: No mutants", "reads", "^incomplete .* none run"},
 	{"interrupted", func(e *Evidence) { e.Sweep.Seeds = "1..1002" },
 		"INCOMPLETE: The standalone sweep was interrupted: 1,000 of the seeds 1..1002", "durable", "^pass"},
@@ -247,7 +258,7 @@ func TestTextFromResultsIsEscaped(t *testing.T) {
 	require.Contains(t, page, "&lt;script&gt;alert")
 }
 
-// At 200 words a minute, what is not collapsed takes about ten minutes.
+// At 200 words a minute, what is not collapsed takes under a quarter of an hour.
 func TestReportIsShort(t *testing.T) {
 	e, err := Load("testdata/evidence", "../../../docs")
 	require.NoError(t, err)
@@ -255,7 +266,7 @@ func TestReportIsShort(t *testing.T) {
 	e.Seeds, e.ClusterSeeds, e.SpotLoss, e.Mutants = small.Seeds, small.ClusterSeeds, small.SpotLoss, small.Mutants
 	page := regexp.MustCompile(`(?s)<dl id=.*?</dl>`).ReplaceAllString(renderPage(t, e), " ") // has nested details
 	hidden := regexp.MustCompile(`(?s)<style>.*?</style>|</summary>.*?</details>|<[^>]*>`)
-	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(page, " "))), 2500)
+	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(page, " "))), 2600)
 }
 
 func TestLoadReadsTheSeedsOfBothSweeps(t *testing.T) {

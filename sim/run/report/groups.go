@@ -14,18 +14,18 @@ type claimGroup struct {
 // claimGroups has every claim once. A quick report passes only if it exercised the whole first group.
 var claimGroups = []claimGroup{
 	{"log", "Linearizability through crashes, spot releases and reassignments",
-		[]string{"reads", "offsets", "durable", "idempotent", "failover", "spot", "moves", "fencing", "raft"}},
+		[]string{"reads", "state", "offsets", "durable", "idempotent", "failover", "spot", "moves", "fencing", "raft"}},
 	{"transactions", "Transactions", []string{"atomic", "isolation", "stable"}},
 	{"storage", "Object storage, corruption, retention and restore",
-		[]string{"store", "corruption", "compaction", "retention", "merging", "restore", "lost-objects", "diskless",
-			"zonal-stores", "import"}},
+		[]string{"store", "corruption", "accepted-loss", "compaction", "retention", "merging", "restore",
+			"lost-objects", "diskless", "zonal-stores", "import"}},
 	{"clients", "Kafka's groups, sessions and producers",
 		[]string{"assignments", "tasks", "offsets-topic", "shares", "sessions", "churn", "growth"}},
 	{"protocols", "Delivery over SQS, MQTT, AMQP and RocketMQ",
 		[]string{"queues", "mqtt", "amqp", "rocketmq", "remoting", "half-messages", "interop", "delivery"}},
 	{"access", "Access control, tenants and metering", []string{"access", "tenants", "tenant-protocols", "metering"}},
 	{"operations", "Scaling, upgrades, network cuts and zones",
-		[]string{"scale-in", "upgrade", "service", "zones", "locality", "zone-loss"}},
+		[]string{"calm", "scale-in", "upgrade", "service", "zones", "locality", "zone-loss"}},
 }
 
 // assessedGroup is a group with the evidence for its claims.
@@ -62,10 +62,17 @@ func (g assessedGroup) Status() status {
 // Tally counts the group's claims by status, as in "6 of 8 pass, 2 not exercised".
 func (g assessedGroup) Tally() string {
 	parts := []string{count(g.count(statusPass)) + " of " + count(len(g.Claims)) + " pass"}
-	for _, s := range []status{statusFail, statusIncomplete} {
-		if i := slices.IndexFunc(g.Claims, func(a assessment) bool { return a.Status() == s }); i >= 0 {
-			parts = append(parts, count(g.count(s))+" "+g.Claims[i].Label())
+	var labels []string
+	for _, a := range g.Claims {
+		if a.Status() != statusPass {
+			labels = append(labels, a.Label())
 		}
+	}
+	slices.Sort(labels)
+	for len(labels) > 0 {
+		rest := slices.DeleteFunc(slices.Clone(labels), func(label string) bool { return label == labels[0] })
+		parts = append(parts, count(len(labels)-len(rest))+" "+labels[0])
+		labels = rest
 	}
 	return strings.Join(parts, ", ")
 }

@@ -53,16 +53,16 @@ var quickCases = []struct {
 	claim, row string // a claim, and how its row begins
 	says       string // in both forms
 }{
-	{"complete", func(*Evidence) {}, "PASS: 47 of 47 claims held", "moves", "pass",
+	{"complete", func(*Evidence) {}, "PASS: 50 of 50 claims held", "moves", "pass",
 		"214 appends, reads and offset commits in 2 passing seeds (crashes: 2, spot releases: 4, reassignments: 2)"},
 	{"a feature is missed", func(e *Evidence) {
 		delete(e.Seeds[0].Work, check.WorkMQTTDelivered) // the seeds share the map
 		e.Sweep.Idle = []string{"MQTT deliveries"}
-	}, "PASS: 46 of 47 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
+	}, "PASS: 49 of 50 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
 	{"no reassignment", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: The seeds did not exercise 1 of the 9", "moves", "not exercised", "reassignments: 0"},
-	{"no fault", func(e *Evidence) { e.Seeds[1].Fired = nil },
-		"PASS: 46 of 47", "corruption", "not exercised", "did not exercise the other 1"},
+		"INCOMPLETE: Too few seeds, or none, exercised 1 of the 10", "moves", "not exercised", "reassignments: 0"},
+	{"no fault", withoutCorruption,
+		"PASS: 49 of 50", "corruption", "not exercised", "exercised the other 1"},
 	{"failed seed", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "history:NotLinear"}} },
 		"FAIL: Failed seeds: 1.", "reads", "fail", "this run, in which 1 of 3 fresh seeds failed."},
 	{"canary accepted", func(e *Evidence) { e.Clusters.Canary.Failed = false },
@@ -70,7 +70,7 @@ var quickCases = []struct {
 	{"given seeds", func(e *Evidence) { e.Sweep.Fresh = false },
 		"PASS", "moves", "pass", "may have been run before"},
 	{"one sweep is of a long run", func(e *Evidence) { e.Sweep.Quick = false },
-		"INCOMPLETE: No mutants were run.", "moves", "incomplete", "0 of 9 pass, 9 incomplete"},
+		"INCOMPLETE: No mutants were run.", "moves", "incomplete", "0 of 10 pass, 10 incomplete"},
 }
 
 func TestAQuickReportPassesOnlyWhatItExercised(t *testing.T) {
@@ -95,6 +95,7 @@ func TestTheFirstScreenOfEveryForm(t *testing.T) {
 		rest, _, found := strings.Cut(page, "One spot loss")
 		require.True(t, found, name)
 		for _, want := range []string{
+			"The promise", "AckedDurable", "What has broken it", "What this run checked",
 			"standalone 1..2 and cluster 1..1", "Linearizability through crashes, spot releases and reassignments",
 			"Transactions", "First-run failure rate", "recorded for version", "Planted bugs found",
 			"recorded separately", "Not covered",

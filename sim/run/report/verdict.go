@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/internal/mutant"
@@ -31,23 +32,22 @@ func judge(e *Evidence) verdict {
 		return verdict{statusFail, append(failures, gaps...)}
 	case len(gaps) > 0:
 		return verdict{statusIncomplete, gaps}
-	case isQuick(e):
-		return verdict{statusPass, quickReasons(e)}
 	}
-	return verdict{statusPass, []string{fmt.Sprintf(
-		"All %d claims held in %s. The checkers caught %d of %d mutants.",
-		len(claims), runsOf(e), e.Mutants.Found, len(e.Mutants.Mutants))}}
+	return verdict{statusPass, passReasons(e)}
 }
 
-// quickReasons says what a quick report that passed has shown, and what it has not.
-func quickReasons(e *Evidence) []string {
+// passReasons says what a report that passed has shown, and what it has not.
+func passReasons(e *Evidence) []string {
 	idle := 0
 	for _, g := range assessGroups(e) {
 		idle += g.count(statusIncomplete)
 	}
 	reasons := []string{fmt.Sprintf("%d of %d claims held under faults in %s.", len(claims)-idle, len(claims), runsOf(e))}
 	if idle > 0 {
-		reasons = append(reasons, fmt.Sprintf("The seeds did not exercise the other %d.", idle))
+		reasons = append(reasons, fmt.Sprintf("Too few seeds, or none, exercised the other %d.", idle))
+	}
+	if !isQuick(e) {
+		reasons = append(reasons, fmt.Sprintf("The checkers caught %d of %d mutants.", e.Mutants.Found, len(e.Mutants.Mutants)))
 	}
 	return reasons
 }
@@ -138,7 +138,7 @@ func omissions(e *Evidence) []string {
 	}
 	if isQuick(e) {
 		if first := assessGroups(e)[0]; first.count(statusIncomplete) > 0 {
-			list = append(list, fmt.Sprintf("The seeds did not exercise %d of the %d claims of linearizability.",
+			list = append(list, fmt.Sprintf("Too few seeds, or none, exercised %d of the %d claims of linearizability.",
 				first.count(statusIncomplete), len(first.Claims)))
 		}
 		return list
@@ -148,7 +148,7 @@ func omissions(e *Evidence) []string {
 	}
 	lacking := 0
 	for _, a := range assess(e) {
-		if a.Status() == statusIncomplete {
+		if a.Status() == statusIncomplete && (!a.isThin() || slices.Contains(claimGroups[0].claims, a.ID)) {
 			lacking++
 		}
 	}

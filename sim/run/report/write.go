@@ -54,12 +54,14 @@ func functions() template.FuncMap {
 	}
 }
 
-// firstScreen is what the templates call for the groups of claims and the recorded results.
+// firstScreen is what the templates call for the promises, the groups of claims and the recorded results.
 func firstScreen(past *recorded) template.FuncMap {
 	return template.FuncMap{
-		"quick": isQuick, "groups": assessGroups, "seedsLine": seedsLine,
+		"promises": func() []promise { return promises },
+		"quick":    isQuick, "groups": assessGroups, "seedsLine": seedsLine,
 		"headlines":    func(e *Evidence) []string { return headlines(e, past) },
 		"recorded":     func() *recorded { return past },
+		"fewSeedsNote": fewSeedsNote,
 		"realBugsNote": func() string { return realBugsNote(past) },
 	}
 }

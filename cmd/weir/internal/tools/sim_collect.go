@@ -29,6 +29,7 @@ type collectStep struct {
 // collectSteps builds as the Makefile does, so that the commands that the report quotes work afterwards.
 func collectSteps(dir string) []collectStep {
 	clusters := filepath.Join(dir, run.ClustersDir)
+	core := filepath.Join(dir, run.CoreDir)
 	with := func(command string, args ...string) []string { return append(strings.Fields(command), args...) }
 	return []collectStep{
 		{"build weir", with("go build -buildvcs=auto -o bin/weir ./cmd/weir"), ""},
@@ -38,6 +39,7 @@ func collectSteps(dir string) []collectStep {
 		{"standalone seeds", with("bin/weir sim sweep --seeds 1..100 --out", dir), filepath.Join(dir, run.SweepJSON)},
 		{"cluster seeds", with("bin/weir sim sweep --cluster --seeds 1..32 --out", clusters),
 			filepath.Join(clusters, run.SweepJSON)},
+		{"core seeds", with("bin/weir sim sweep --core --seeds 1..100 --out", core), filepath.Join(core, run.SweepJSON)},
 		{"a spot loss", with("bin/weir sim report spot-loss --out", dir), filepath.Join(dir, run.SpotLossJSON)},
 		{"mutants", append(with("bin/weir-mutants sim mutants --most 200 --out", dir), report.ClaimMutants()...),
 			filepath.Join(dir, run.MutantsJSON)},
@@ -49,7 +51,7 @@ func simCollectCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "collect",
 		Short: "Run a small set of seeds and mutants and write the report",
-		Long: `Build weir with and without mutants, run standalone seeds, cluster seeds, a spot loss and the mutants of
+		Long: `Build weir with and without mutants, run standalone, cluster and core seeds, a spot loss and the mutants of
 each claim, and write report.html. Run it in the repository root; it needs only Go. It fails unless the
 report's verdict is PASS.`,
 		Args: cobra.NoArgs,

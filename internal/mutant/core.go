@@ -1,0 +1,25 @@
+package mutant
+
+import "slices"
+
+// The mutants that need the storms, calm periods or accepted losses of core seeds.
+const (
+	FormerLeaderServes ID = "former-leader-serves"
+	MetadataReadStale  ID = "metadata-read-stale"
+	HintRepeated       ID = "hint-repeated"
+	LossReusesOffsets  ID = "loss-reuses-offsets"
+)
+
+func core() []Bug {
+	return []Bug{
+		{FormerLeaderServes, "broker", "rule 28", "the old leader of a move serves fetches until it hears that it is over"},
+		{MetadataReadStale, "controller/remote", "rule 28", "a linearizable read does not wait for the broker's copy"},
+		{HintRepeated, "broker", "rule 118", "connections that are younger than a failover get its hints too"},
+		{LossReusesOffsets, "node", "rule 39", "after an accepted loss a partition continues inside the lost offsets"},
+	}
+}
+
+// InCore tells whether core seeds are meant to find the bug.
+func (b Bug) InCore() bool {
+	return slices.ContainsFunc(core(), func(x Bug) bool { return x.ID == b.ID })
+}
