@@ -39,8 +39,9 @@ type walState struct {
 	acknowledged   uint64 // the objects' headers say that all lower sequence numbers are
 	checkedVersion uint64 // of its list; see checkCopies
 
-	ended bool   // the bucket has had a tombstone …
-	end   uint64 // … first at this sequence number
+	ended    bool   // the bucket has had a tombstone …
+	tailLost bool   // a fault has erased acknowledged objects, so a tombstone may stand where one of them was
+	end      uint64 // … first at this sequence number
 }
 
 func (z *Stores) wal(id wal.UUID) *walState {
@@ -120,7 +121,7 @@ func (z *Stores) noteEnd(id wal.UUID, sequence uint64) {
 		w.ended = true
 		w.end = sequence
 	}
-	if sequence > w.end && z.Checks.WrongEnd != nil {
+	if sequence > w.end && !w.tailLost && z.Checks.WrongEnd != nil {
 		z.Checks.WrongEnd(fmt.Errorf("WAL %s was ended at object %d, and now at %d", id, w.end, sequence))
 	}
 }

@@ -142,6 +142,7 @@ func (z *Stores) LoseTail(id wal.UUID, from wal.Position) {
 	if z == nil {
 		return
 	}
+	z.wal(id).tailLost = true
 	for _, s := range z.all {
 		for _, o := range z.walObjects(s) {
 			if o.wal == id && objectwal.Position(o.sequence) >= from {
