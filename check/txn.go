@@ -192,10 +192,10 @@ func (c *txnChecker) checkComplete(read *CommittedRead) {
 func (c *txnChecker) checkOutcomes() {
 	for i := range c.Txns {
 		switch {
-		case !c.committed(i):
-			c.v.Counts.TxnsAborted++
 		case c.Txns[i].Fenced && c.told[i].Fenced() != nil:
 			c.v.add(ZombieCommit, Partition{}, nil, "%s committed after its producer was fenced", c.name(i))
+		case !c.committed(i):
+			c.v.Counts.TxnsAborted++
 		default:
 			c.v.Counts.TxnsCommitted++
 		}

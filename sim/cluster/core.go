@@ -72,11 +72,11 @@ func coreCalms(s *workload.Settings) []workload.Calm {
 	}
 	switch {
 	case s.Cluster.Routing != nil: // brokers take 20 s to rebalance routes and to recall direct connections
-		return []workload.Calm{calm(24, 30)}
+		return []workload.Calm{calm(23, 30)}
 	case slices.ContainsFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RoleConsumer }):
-		return []workload.Calm{calm(11, 14), calm(40, 14)} // a new coordinator waits 6 s for a classic member that is gone
+		return []workload.Calm{calm(10, 14), calm(39, 14)} // a new coordinator waits 6 s for a classic member that is gone
 	}
-	return []workload.Calm{calm(17, 8), calm(46, 8)}
+	return []workload.Calm{calm(16, 8), calm(45, 8)}
 }
 
 // drawCoreLoad keeps most records small, so that their age starts an upload before their size does.

@@ -68,7 +68,7 @@ func TestAnEventCountsOnlyIfRecordsArePending(t *testing.T) {
 func TestABrokerThatIsStillDownFailsACalmPeriod(t *testing.T) {
 	for back, wantErr := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
 		s := Plain()
-		s.Duration = 15 * time.Second
+		s.Duration = 16 * time.Second
 		s.Clients = s.Clients[:3]
 		s.Calms = []workload.Calm{{At: 3 * time.Second, Settle: 8 * time.Second}}
 		s.Cluster.Strikes = []workload.Strike{

@@ -62,6 +62,7 @@ func (r *run) spoil(s *workload.Strike, n *node, w metadata.WAL) bool {
 		return false
 	}
 	n.planned, n.back = true, s.Back
+	r.newest(func(state *metadata.State) { workload.NoteDamagedWAL(r.crowd, state, w.ID) })
 	switch {
 	case w.OfObjects():
 		n.m.KillWith(sim.Seeded)

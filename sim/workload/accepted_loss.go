@@ -1,18 +1,24 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
+	"hash/crc32"
+	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/metadata"
 )
 
 // Once a core seed has read what a corruption has left, its operator accepts the loss, and the same clients go on for a
 // calm period. liveness:Service and online:State apply as before. The offsets then have a gap of billions, which a
-// check.Log cannot hold, so readback takes the place of the history's checkers: every record that a client was
-// shown at any time is at its offset, or was reported as lost and has left that offset empty.
+// check.Log cannot hold, so readback takes the place of the history's checkers. Every record that a client was shown at
+// any time is at its offset, or was reported as lost and has left that offset empty. The records, taken without their
+// gaps, obey the specification's rules for batches. And every partition accepts and serves a new record.
 
 // WorkServedAfterLoss counts the partitions that served their clients again after an operator had accepted their loss.
 const WorkServedAfterLoss = "partitions served after an accepted loss"
@@ -31,8 +37,8 @@ func GoOnAfterLoss(c *Crowd, lost []check.Partition) error {
 	c.sealed = false
 	c.over = false
 	c.acceptedLosses = lost
-	if slices.ContainsFunc(lost, func(p check.Partition) bool { return p.Topic == offsetsTopic }) {
-		for _, o := range c.stateJudge.offsets {
+	for _, o := range c.stateJudge.offsets {
+		if slices.Contains(lost, c.logOfGroup(o.Group)) {
 			o.told.Lose()
 		}
 	}
@@ -47,6 +53,9 @@ func GoOnAfterLoss(c *Crowd, lost []check.Partition) error {
 	if err := c.finishWork(); err != nil {
 		return err
 	}
+	if err := c.progress(); err != nil {
+		return err
+	}
 	for i := range before.Logs {
 		if err := c.readAcrossLoss(&before.Logs[i], before.Ops); err != nil {
 			return err
@@ -56,8 +65,20 @@ func GoOnAfterLoss(c *Crowd, lost []check.Partition) error {
 	return nil
 }
 
+// logOfGroup returns the partition that stores a group's offsets.
+func (c *Crowd) logOfGroup(group string) check.Partition {
+	partitions := 1
+	c.metadata(func(s *metadata.State) {
+		topic, _ := s.TopicByName(offsetsTopic)
+		partitions = max(1, len(topic.Streams))
+	})
+	hash := crc32.Checksum([]byte(group), crc32.MakeTable(crc32.Castagnoli))
+	return check.Partition{Topic: offsetsTopic, Index: int32(hash % uint32(partitions))}
+}
+
 // resume has a client do its operations again, with all that it knew.
 func (a *actor) resume() {
+	a.atLoss = producerEpoch{a.producerID, a.epoch}
 	if a.far {
 		a.c.away++
 	} else {
@@ -77,7 +98,11 @@ func (c *Crowd) readAcrossLoss(left *check.Log, earlier []check.Op) error {
 	if err != nil {
 		return err
 	}
-	for i, op := range slices.Concat(earlier, c.history.Ops) {
+	ops := slices.Concat(earlier, c.history.Ops)
+	if v := judgeBatches(left.Partition, stored, ops); v != nil {
+		return blame(oracleReadBack, "%s after the accepted loss, with offsets counted without gaps: %w", left.Partition, v)
+	}
+	for i, op := range ops {
 		if op.Partition != left.Partition || op.Outcome != check.OK {
 			continue
 		}
@@ -95,6 +120,35 @@ func (c *Crowd) readAcrossLoss(left *check.Log, earlier []check.Op) error {
 		}
 	}
 	return nil
+}
+
+// judgeBatches applies the rules that depend only on the order of a partition's records.
+func judgeBatches(p check.Partition, stored map[int64]check.Value, ops []check.Op) *spec.Violation {
+	var values []spec.Value
+	for _, offset := range slices.Sorted(maps.Keys(stored)) {
+		values = append(values, spec.Value(stored[offset]))
+	}
+	log := spec.NewLog(0, values, nil)
+	sent := map[spec.Value]bool{}
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != check.Produce || op.Partition != p {
+			continue
+		}
+		var batch []spec.Value
+		for _, v := range op.Values {
+			batch = append(batch, spec.Value(v))
+			sent[spec.Value(v)] = true
+		}
+		v := cmp.Or(log.Sent(batch, op.Attempts, op.Idempotent), log.Unanswered(batch))
+		if op.Outcome == check.Failed {
+			v = log.Refused(batch)
+		}
+		if v != nil {
+			return v
+		}
+	}
+	return cmp.Or(log.Origins(func(v spec.Value) bool { return sent[v] })...)
 }
 
 // readSparse reads a partition from offset 0 to its high watermark.

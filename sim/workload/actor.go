@@ -54,6 +54,7 @@ type actor struct {
 
 	producerID int64 // -1: none yet, or not idempotent
 	epoch      int16
+	atLoss     producerEpoch   // its id and epoch when the operator accepted a loss
 	sequence   map[int32]int64 // next sequence by partition, as if it did not wrap; absent: nothing was acknowledged
 	first      int64           // sequence of each partition
 	both       bool            // some of its fetches ask for the admin's topic as well

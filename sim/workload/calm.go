@@ -27,8 +27,8 @@ import (
 const (
 	oracleService = "liveness:Service"
 
-	// calmJudged is the rest of a calm period. It leaves time for a request that is sent in it to time out.
-	calmJudged = 4 * time.Second
+	// calmJudged is the rest of a calm period. A request that is sent in its first two seconds also times out in it.
+	calmJudged = 5 * time.Second
 
 	// WorkCalmPeriods counts the calm periods that were judged to their end.
 	WorkCalmPeriods = "calm periods judged"

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/metadata"
 )
 
 // damageExtent is what the faults that destroyed the only copy of something have hit. Audits go on after them, and
@@ -14,6 +15,8 @@ type damageExtent struct {
 	// first such offset of each partition once an audit has looked.
 	wal         bool
 	pendingFrom map[check.Partition]int64
+	// inWAL has, in a cluster, the partitions with a range in a WAL that was hit. A standalone server has all in one.
+	inWAL []check.Partition
 	// metadata says that a volume with the metadata or the node's identity was hit. Without those no offset can be found.
 	metadata bool
 }
@@ -30,8 +33,21 @@ func (d *damageExtent) settle(report *fsck.Report) {
 	}
 }
 
-// covers reports whether an offset may be lost or used again because of a damaged WAL or damaged metadata.
-func (d *damageExtent) covers(p check.Partition, offset int64) bool {
+// NoteDamagedWAL limits the excuse of a cluster's damaged WAL to the partitions that have a range in it.
+func NoteDamagedWAL(c *Crowd, s *metadata.State, id metadata.UUID) {
+	for _, r := range slices.Concat(s.OpenOn(id), s.Owed(id)) {
+		p, _ := s.PartitionOf(r.Stream)
+		topic, _ := s.Topic(p.Topic)
+		c.extent.inWAL = append(c.extent.inWAL, check.Partition{Topic: topic.Name, Index: p.Partition})
+	}
+}
+
+// covers reports whether damage explains that an offset has found, which may be 0, in place of its record. A cluster's
+// WAL is only damaged in ways that leave evidence, so no offset may be used again there.
+func (d *damageExtent) covers(p check.Partition, offset int64, found check.Value) bool {
+	if d.inWAL != nil && (found != 0 || !slices.Contains(d.inWAL, p)) {
+		return false
+	}
 	return d.metadata || d.wal && offset >= d.pendingFrom[p]
 }
 
@@ -75,8 +91,12 @@ func ReadAgainAfterDamage(c *Crowd, restart, read func() error) error {
 		for offset, value := range before.Values {
 			at := int64(offset)
 			isOffline := func(s check.Span) bool { return s.From <= at && at < s.To }
-			kept := value == 0 || at < after.End() && after.Values[at] == value
-			if !kept && !slices.ContainsFunc(after.Offline, isOffline) && !c.extent.covers(before.Partition, at) {
+			var found check.Value
+			if at < after.End() {
+				found = after.Values[at]
+			}
+			kept := value == 0 || found == value
+			if !kept && !slices.ContainsFunc(after.Offline, isOffline) && !c.extent.covers(before.Partition, at, found) {
 				return blame(oracleReadBack, "%s had %s at offset %d before kill -9, and no fault has hit that offset",
 					before.Partition, value, at)
 			}

@@ -130,7 +130,7 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			switch {
 			case found == v || removed.allow(b.partition, at, v):
 			case found == 0 && l.crowd.lostOffsets != nil && l.crowd.lostOffsets(b.partition, at):
-			case l.crowd.extent.covers(b.partition, at):
+			case l.crowd.extent.covers(b.partition, at, found):
 			case found == 0 && damaged && explains(report, b.partition, check.Span{From: at, To: at + 1}):
 			case found == 0:
 				l.fail(oracleAudit, "audit %d, %s: %s of %s was acknowledged at offset %d, which is in no object and no WAL: "+

@@ -395,7 +395,9 @@ func (a *actor) judgeProduce(s *sending, p *kmsg.ProduceResponseTopicPartition, 
 		}
 	case codeTimedOut, codeStorage:
 	case codeOutOfOrder:
-		s.refused = whole && !slices.Contains(a.c.acceptedLosses, s.Partition) // which may have had its last batches
+		// An accepted loss may have taken the producer's last batches, but none of an epoch that began after it.
+		lostItsBatches := slices.Contains(a.c.acceptedLosses, s.Partition) && a.atLoss == producerEpoch{a.producerID, a.epoch}
+		s.refused = whole && !lostItsBatches
 	default:
 		a.c.fail(oracleAnswer, "produce of client %d to %s: unexpected error code %d", a.id, s.Partition, p.ErrorCode)
 	}

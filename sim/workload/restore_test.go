@@ -44,7 +44,7 @@ func TestRestoreDrillRejectsFalsifiedObservations(t *testing.T) {
 		{"", func(*restoreDrill) {}},
 		{"was acknowledged at offset", func(d *restoreDrill) { d.acked[0].offset++ }},
 		{"was reused: records", func(d *restoreDrill) {
-			d.acked = append(d.acked, ackedBatch{orders, 1 << 50, []check.Value{1}})
+			d.acked = append(d.acked, ackedBatch{partition: orders, offset: 1 << 50, values: []check.Value{1}})
 			d.removed.below = map[check.Partition]int64{orders: 1 << 51}
 		}},
 		{"was reused: a client", func(d *restoreDrill) {
@@ -87,7 +87,8 @@ func TestCrashRestoreMayLoseOnlyReportedRecordsOutsideTheBucket(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			d := &restoreDrill{c: &r.Crowd, snapshot: newestSnapshot(final.objects), report: node.Restored{Gaps: x.gaps},
 				stored: contents{values: map[check.Value]bool{1: x.stored}}}
-			d.backup = &backup{acked: []ackedBatch{{orders, 5, []check.Value{1}}}, streams: final.streams,
+			d.backup = &backup{acked: []ackedBatch{{partition: orders, offset: 5, values: []check.Value{1}}},
+				streams: final.streams,
 				removed: removals{below: map[check.Partition]int64{orders: x.deleted}}}
 			requireVerdict(t, x.want, d.judgeRecords(&restoredLog{Partition: orders, start: x.start}))
 		})

@@ -206,6 +206,9 @@ func (x *transaction) request(sc *host.Scope, req kmsg.Request) (exchange, bool)
 	result := x.call(sc, req, x.retries)
 	ok := x.succeeded(result, fatalCodes...)
 	x.failed = x.failed || !ok
+	if _, isProduce := req.(*kmsg.ProduceRequest); ok && !isProduce { // confirmWrite judges a write, once it is noted
+		x.c.stateJudge.judge()
+	}
 	if !x.client.TxnV2 && (!ok || result.inFlight) {
 		x.session.usable = false
 	}

@@ -46,6 +46,7 @@ type exchange struct {
 // call sends a request about one partition or transactional id, and retries it after retriable errors.
 func (a *actor) call(sc *host.Scope, req kmsg.Request, retries int) (x exchange) {
 	defer func(timeout host.Time) { a.wire.timeout = timeout }(a.wire.timeout)
+	began := a.c.w.Now()
 	for backoff := 5 * time.Millisecond; ; backoff = min(2*backoff, 500*time.Millisecond) {
 		a.enterCalm(sc) // a transaction may last for seconds
 		resp, err := a.wire.do(sc, req)
@@ -57,6 +58,9 @@ func (a *actor) call(sc *host.Scope, req kmsg.Request, retries int) (x exchange)
 		}
 		if x.code == codeNoCoordinator || x.code == codeNotCoordinator {
 			a.rediscoverCoordinator(sc, req)
+		}
+		if p := a.wire.period; x.code == codeConcurrentTxns && x.attempts > retriesMax && p.lasts() && began >= p.from {
+			p.fail("the previous transaction of client %d does not end", a.id)
 		}
 		if !slices.Contains(retriableCodes, x.code) || x.attempts > retries || a.h.Sleep(sc, backoff) != nil {
 			return x

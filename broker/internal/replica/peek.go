@@ -9,6 +9,7 @@ func (t *Topic) Peek(n int32) peek.Partition {
 		q := OffsetQuery{LeaderEpoch: -1, Target: Latest}
 		if p.findUnopened(&q) && q.Err == nil {
 			answers.ListOffsets.HighWatermark = q.Found.Offset
+			answers.Fetch = peek.Marks{LogStart: p.logStart, LastStable: p.Start, HighWatermark: p.Start}
 		}
 		return answers
 	}

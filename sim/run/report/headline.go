@@ -57,6 +57,7 @@ func linearizedLine(e *Evidence) string {
 	}
 	return fmt.Sprintf("**Linearizability.** Porcupine found a valid order for %s appends, reads and offset commits in "+
 		"%s passing %s (crashes: %s, spot releases: %s, reassignments: %s). "+
+		"Many reads are the simulator's own, of what a broker would answer. "+
 		"A fetch may lag, but must return a slice of the final log.",
 		count(ops), count(seeds), plural(seeds, "seed"), count(crashes), count(releases), count(moves))
 }
