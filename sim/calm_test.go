@@ -21,7 +21,7 @@ func TestNoFaultBeginsInACalmPeriodOrLastsIntoIt(t *testing.T) {
 	*cfg.Faults.Of(fault.StoreNotApplied) = sim.Always
 	cfg.OnFault = func(s fault.Step) { fired = append(fired, s) }
 	w := sim.New(cfg)
-	defer w.Close()
+	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	sim.AddCalmPeriod(w, 10*second, 20*second)
 
 	served := map[host.Time]bool{}

@@ -91,7 +91,7 @@ func (a *actor) resume() {
 // and earlier are the operations until then.
 func (c *Crowd) readAcrossLoss(left *check.Log, earlier []check.Op) error {
 	var stored map[int64]check.Value
-	err := c.eventually("read "+left.Partition.String()+" across its loss", func(a *actor, sc *host.Scope) (err error) {
+	err := c.eventually("read "+left.String()+" across its loss", func(a *actor, sc *host.Scope) (err error) {
 		stored, err = a.readSparse(sc, left.Partition)
 		return err
 	})
