@@ -203,7 +203,7 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/drive ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)

@@ -16,7 +16,7 @@ var inCluster = []ID{
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,
 	DeadRelayKept, IsolationNeverEnds, LeaderDisowns, StorelessKeepsLease, UnreachableKeepsLease,
 	RemotingRetryOverwritten,
-	DNSNoFallback, DNSNeverRefreshed, RecovererOutOfZone, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
+	DNSNoFallback, DNSNeverRefreshed, ObjectWALStaysInZone, ForgottenNotFenced, DeadBrokerKept,
 	HardStateUnsaved, VoteUnsaved, VoteNotRecovered, AppendAckedUnsynced,
 	ZonalNotFoundVotes, ZonalMarkerUnchecked, ZonalNotEvacuated,
 	HintRefusesAppended, FenceNotRetried,

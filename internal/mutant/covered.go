@@ -38,6 +38,8 @@ func Covered() []Guarded {
 			"broker", "TestALateDetachEndsNoBroker"},
 		{Bug{RecoveryNotRenewed, "broker", "#22", "a reassigned WAL recovery resumes its previous attempt"}, "broker",
 			"TestWhoIsAskedForAWALAgainBeginsAnew"},
+		{Bug{RecovererOutOfZone, "internal/custody", "aws.md", "a recoverer in the wrong zone keeps its whole turn"},
+			"controller/drive", "TestRecoveryMovesToTheVolumesZoneAtOnce"},
 	}
 	list = append(list, coveredQueues()...)
 	list = append(list, coveredAMQP()...)

@@ -14,7 +14,6 @@ func failover() []Bug {
 	return []Bug{
 		{DNSNoFallback, "internal/dnscache", "outages.md", "a dial waits for DNS although the name has resolved before"},
 		{DNSNeverRefreshed, "internal/dnscache", "outages.md", "a name keeps its first address"},
-		{RecovererOutOfZone, "internal/custody", "aws.md", "a recoverer in the wrong zone keeps its whole turn"},
 		{ObjectWALStaysInZone, "internal/custody", "zones.md", "only brokers of its own zone may recover an object WAL"},
 		{ForgottenNotFenced, "metadata", "rule 62", "the epochs of a forgotten broker do not count as fenced"},
 		{DeadBrokerKept, "internal/elastic/forget", "rule 62", "a recovered broker is never forgotten"},

@@ -1,0 +1,11 @@
+//go:build mutants
+
+package drive_test
+
+import (
+	"testing"
+
+	"github.com/weirmq/weir/internal/mutant/mutanttest"
+)
+
+func TestEachCoveredBugIsFound(t *testing.T) { mutanttest.EachIsFound(t, "controller/drive") }
