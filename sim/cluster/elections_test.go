@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-var electionsFlag = flag.Int("elections", 36, "how many rounds TestElectionRounds goes through")
+var electionsFlag = flag.Int("elections", 180, "how many rounds TestElectionRounds goes through")
 
 // TestElectionRounds: controllers are cut off and replaced while brokers renew their leases. No broker holds the lease
 // of an epoch that is fenced.
