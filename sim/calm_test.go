@@ -34,7 +34,8 @@ func TestNoFaultBeginsInACalmPeriodOrLastsIntoIt(t *testing.T) {
 		}
 		return nil
 	}))
-	require.Equal(t, map[host.Time]bool{5 * second: false, 11 * second: true, 16 * second: true, 21 * second: false}, served)
+	want := map[host.Time]bool{5 * second: false, 11 * second: true, 16 * second: true, 21 * second: false}
+	require.Equal(t, want, served)
 	for _, s := range fired {
 		require.True(t, s.Ends() <= 10*second || s.At >= 20*second, "%v", s)
 	}

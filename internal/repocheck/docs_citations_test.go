@@ -130,7 +130,8 @@ func TestLinkedHeadingsExist(t *testing.T) {
 			if m[1] != "" {
 				target = filepath.ToSlash(filepath.Join(filepath.Dir(name), m[1]))
 			}
-			if !anchors[target+"#"+m[2]] {
+			isSource := strings.HasSuffix(target, ".go") // the report's tests check the lines of the specification
+			if !anchors[target+"#"+m[2]] && !isSource {
 				t.Errorf("%s links to %s#%s: no such heading", name, target, m[2])
 			}
 		}

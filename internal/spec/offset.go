@@ -37,7 +37,7 @@ func (o *Offset) Acknowledge(c *Commit, at Time, by Witness) {
 	o.latest.raise(told{at, c.sent - o.origin, by})
 }
 
-// Lose notes that an operator has accepted the loss of the coordinator's log. Any earlier commit may be the latest then.
+// Lose notes that an operator has accepted the loss of the coordinator's log. Any commit may be the latest then.
 func (o *Offset) Lose() { o.latest = nil }
 
 // Read judges the offset in an answer, which is None for a group without one. Some commit of that offset was sent

@@ -111,8 +111,8 @@ func drawCoreRot(rng *rand.Rand, s *workload.Settings) {
 	calms := coreCalms(s)
 	for _, before := range []time.Duration{9 * time.Second, 5 * time.Second} {
 		s.Cluster.Strikes = append(s.Cluster.Strikes, workload.Strike{
-			At: calms[len(calms)-1].At - before, Kind: workload.StrikeRot, Partition: rng.Int32N(corePartitions), Pick: rng.Uint64(),
-			Back: pick(rng, 10*time.Millisecond, 2*coreLease),
+			At: calms[len(calms)-1].At - before, Kind: workload.StrikeRot, Partition: rng.Int32N(corePartitions),
+			Pick: rng.Uint64(), Back: pick(rng, 10*time.Millisecond, 2*coreLease),
 		})
 	}
 }

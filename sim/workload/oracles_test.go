@@ -27,10 +27,10 @@ func TestWhatIsSaidOnlineIsJudged(t *testing.T) {
 			r.acknowledged(produce)
 		}, ""},
 		{"a record on no medium is acknowledged", func(r *run) { r.acknowledged(produce) }, oracleAcked},
-		{"a record is acknowledged whose medium was spoilt", func(r *run) {
+		{"other damage does not excuse a record on no medium", func(r *run) {
 			r.damaged = true
 			r.acknowledged(produce)
-		}, ""},
+		}, oracleAcked},
 		{"a record from before the WAL was taken over", func(r *run) {
 			r.usurped = 20
 			r.durable.add(v, 10)

@@ -47,7 +47,8 @@ func passReasons(e *Evidence) []string {
 		reasons = append(reasons, fmt.Sprintf("Too few seeds, or none, exercised the other %d.", idle))
 	}
 	if !isQuick(e) {
-		reasons = append(reasons, fmt.Sprintf("The checkers caught %d of %d mutants.", e.Mutants.Found, len(e.Mutants.Mutants)))
+		reasons = append(reasons,
+			fmt.Sprintf("The checkers caught %d of %d mutants.", e.Mutants.Found, len(e.Mutants.Mutants)))
 	}
 	return reasons
 }
