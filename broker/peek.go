@@ -11,16 +11,19 @@ func (b *Broker) PeekPartition(topic string, n int32) peek.Partition {
 	return t.Peek(n)
 }
 
-// PeekOffset is PeekPartition for the committed offset of a group, which is -1 if it has none.
-func (b *Broker) PeekOffset(group, topic string, n int32) (offset int64, answers bool) {
+// PeekOffsets is PeekPartition for a group's committed offsets in a topic. The function returns -1 for a partition
+// without one, and is nil if the broker would refuse.
+func (b *Broker) PeekOffsets(group, topic string) func(partition int32) int64 {
 	offsets, err := b.groups.PeekOffsets(group)
 	if err != nil || b.topics.Live(topic) == nil {
-		return 0, false
+		return nil
 	}
-	for i := range offsets {
-		if offsets[i].Topic == topic && offsets[i].Partition == n {
-			return offsets[i].Offset, true
+	return func(partition int32) int64 {
+		for i := range offsets {
+			if offsets[i].Topic == topic && offsets[i].Partition == partition {
+				return offsets[i].Offset
+			}
 		}
+		return -1
 	}
-	return -1, true
 }

@@ -60,6 +60,9 @@ func (c *Controller) hold(q *metadatapb.Register) *metadatapb.Result {
 	}
 	if nonce != a.nonce {
 		a.asks(nonce, now, c.cfg.Lease)
+		if longest := now.Add(2 * c.cfg.Lease.Length); a.until > longest && host.Buggify(c.h, "controller.hold.briefly") {
+			a.until = longest
+		}
 		if last.Deregistered { // it had left in order, and owns nothing
 			a.quick = 0
 		}

@@ -32,6 +32,7 @@ type endpoint struct {
 	stuck    uint64    // which stall of the fabric holds the outbox; 0 = none
 	hangs    bool      // nobody will ever accept it: fault.AcceptHang
 	dialed   bool      // this end did
+	accepted bool      // a listener has given this end to its caller
 	writes   int       // up to host.OrderlyAfter
 	flushes  func()    // flush, bound once
 	repeats  bool      // nobody owns it: what arrives is dropped (fault.PacketRepeat)
@@ -70,6 +71,13 @@ func Label(c host.Conn, name string) { c.(*endpoint).label = name }
 
 // Reset breaks a simulated connection at this end, and tells its peer.
 func Reset(c host.Conn) { c.(*endpoint).reset() }
+
+// AwaitsAnswer reports whether nothing has arrived at this end of a simulated connection, although a process that is
+// alive has accepted the other end and keeps it open.
+func AwaitsAnswer(c host.Conn) bool {
+	e := c.(*endpoint)
+	return e.err == nil && !e.eof && len(e.in) == 0 && e.peer.accepted && e.peer.err == nil
+}
 
 // parcel is bytes or an orderly end on their way.
 type parcel struct {

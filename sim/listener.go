@@ -31,6 +31,7 @@ func (l *listener) Accept(sc *host.Scope) (host.Conn, error) {
 		}
 	}
 	e := l.backlog[0]
+	e.accepted = true
 	l.backlog = append(l.backlog[:0], l.backlog[1:]...)
 	return e, nil
 }

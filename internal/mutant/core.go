@@ -8,6 +8,8 @@ const (
 	MetadataReadStale  ID = "metadata-read-stale"
 	HintRepeated       ID = "hint-repeated"
 	LossReusesOffsets  ID = "loss-reuses-offsets"
+	ParkedForgotten    ID = "parked-forgotten"
+	WaitersForgotten   ID = "waiters-forgotten"
 )
 
 func core() []Bug {
@@ -16,6 +18,8 @@ func core() []Bug {
 		{MetadataReadStale, "controller/remote", "rule 28", "a linearizable read does not wait for the broker's copy"},
 		{HintRepeated, "broker", "rule 118", "connections that are younger than a failover get its hints too"},
 		{LossReusesOffsets, "node", "rule 39", "after an accepted loss a partition continues inside the lost offsets"},
+		{ParkedForgotten, "broker", "service", "at the end of a move only the first parked append is answered"},
+		{WaitersForgotten, "broker", "service", "a coordinator that stops does not answer the requests that wait for it"},
 	}
 }
 

@@ -22,6 +22,8 @@ const (
 	coreEventGap = time.Second
 	coreMoveGap  = 200 * time.Millisecond
 	coreLagGap   = 2 * time.Second
+	// coreCalmMoves lets a request that a move has forgotten time out before the faults resume.
+	coreCalmMoves = 5 * time.Second
 )
 
 // RunCore runs one core seed: see DrawCore.
@@ -38,6 +40,7 @@ func DrawCore(seed uint64) workload.Settings {
 	s.Node.UploadAge = real.Default(s.Node.Memory).UploadAge
 	s.Node.UploadBytes = s.Node.WALCapacity / 4
 	s.DrawMerge(seed)
+	s.DrawMetaGrowth(seed)
 	s.DrawCommitPolicy(seed)
 	s.Cluster = drawCoreCluster(workload.Stream(seed, "core cluster", 0))
 	if rng := workload.Stream(seed, "routing", 0); rng.IntN(3) == 0 {
@@ -67,16 +70,19 @@ func DrawCore(seed uint64) workload.Settings {
 
 // coreCalms returns the calm periods. The last one ends with the run.
 func coreCalms(s *workload.Settings) []workload.Calm {
-	calm := func(atSeconds, settleSeconds int) workload.Calm {
-		return workload.Calm{At: time.Duration(atSeconds) * time.Second, Settle: time.Duration(settleSeconds) * time.Second}
-	}
+	const second = time.Second
 	switch {
 	case s.Cluster.Routing != nil: // brokers take 20 s to rebalance routes and to recall direct connections
-		return []workload.Calm{calm(23, 30)}
+		return []workload.Calm{{At: 23 * second, Settle: 30 * second}}
 	case slices.ContainsFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RoleConsumer }):
-		return []workload.Calm{calm(10, 14), calm(39, 14)} // a new coordinator waits 6 s for a classic member that is gone
+		// A new coordinator waits 6 s for a classic member that is gone.
+		return []workload.Calm{
+			{At: 10 * second, Settle: 14 * second, Moves: coreCalmMoves}, {At: 39 * second, Settle: 14 * second},
+		}
 	}
-	return []workload.Calm{calm(16, 8), calm(45, 8)}
+	return []workload.Calm{
+		{At: 16 * second, Settle: 8 * second, Moves: coreCalmMoves}, {At: 45 * second, Settle: 8 * second},
+	}
 }
 
 // drawCoreLoad keeps most records small, so that their age starts an upload before their size does.
@@ -213,7 +219,12 @@ func drawSteadyMoves(rng *rand.Rand, s *workload.Settings) {
 // keepStrikesInStorms drops the strikes that would last into a calm period, and starts each node again before one.
 func keepStrikesInStorms(s *workload.Settings) {
 	c := s.Cluster
-	c.Strikes = slices.DeleteFunc(c.Strikes, func(x workload.Strike) bool { return x.Grace >= s.StormLeft(x.At) })
+	c.Strikes = slices.DeleteFunc(c.Strikes, func(x workload.Strike) bool {
+		if x.Kind == workload.StrikeMove {
+			return !s.AllowsMoves(x.At)
+		}
+		return x.Grace >= s.StormLeft(x.At)
+	})
 	for i := range c.Strikes {
 		x := &c.Strikes[i]
 		x.Back = min(x.Back, s.StormLeft(x.At)-x.Grace)

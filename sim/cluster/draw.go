@@ -16,15 +16,9 @@ import (
 // Draw returns what a seed decides before anything runs: the shape of the cluster, clients, sizes and latencies, and
 // which of the things that go wrong do so.
 func Draw(seed uint64) workload.Settings {
-	if workload.Stream(seed, "script", 0).IntN(24) == 0 { // what takes several things in their order is never drawn
-		s := Elections(seed, 6)
-		for i := range s.Clients {
-			s.Clients[i].Think = 60 * time.Millisecond
-		}
-		return s
-	}
 	s := workload.Load(workload.Stream(seed, "load", 0))
 	s.DrawMerge(seed)
+	s.DrawMetaGrowth(seed)
 	s.DrawCommitPolicy(seed)
 	s.DrawSkippedSyncs(seed)
 	s.Mistakes = workload.DrawMistakes(seed, s.Duration)
@@ -85,7 +79,6 @@ func drawCoreFaults(seed uint64, s *workload.Settings) {
 	drawSplits(workload.Stream(seed, "splits", 0), s)
 	drawBlanks(workload.Stream(seed, "blanks", 0), s)
 	drawExodus(workload.Stream(seed, "exodus", 0), s)
-	drawRot(workload.Stream(seed, "rot", 0), s)
 	rng = workload.Stream(seed, "nemesis", 0)
 	if rng.IntN(3) > 0 {
 		s.Nemesis = drawNemesis(rng, s)

@@ -200,10 +200,10 @@ func (r *run) stopAll() error {
 		stopping++
 		r.faultLog.Begin(faultlog.Down, "stop", n.Name, r.w.Now())
 		n.m.Host().Go(nil, "supervisor.stop", func(sc *host.Scope) {
+			defer func() { stopping-- }() // also if the autoscaler terminates its instance meanwhile
 			if err := n.up.Stop(sc); err != nil {
 				n.say(fmt.Errorf("stop: %w", err))
 			}
-			stopping--
 		})
 	}
 	until := r.w.Now() + settleTime

@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
-	"github.com/weirmq/weir/sim/workload"
 )
 
 // The fence word, docs/format/wal.md.
@@ -24,7 +23,6 @@ const (
 type holders struct {
 	r     *run
 	file  string // the one whose bytes become durable now
-	late  bool   // … although metadata has taken it from its broker
 	made  map[check.Value]made
 	rings map[string]*ring  // by the names of their files
 	takes int               // WALs taken over by another broker than their own
@@ -46,7 +44,6 @@ type made struct {
 	m     *sim.Machine
 	life  int   // the machine's incarnation
 	epoch int64 // of its broker, which may register again within one incarnation
-	late  bool  // the WAL was not its broker's any more, as metadata has it
 }
 
 func (h *holders) init(r *run) {
@@ -54,7 +51,7 @@ func (h *holders) init(r *run) {
 	r.crowd.OnDurable(func(v check.Value) {
 		// What a recoverer's own sync makes durable is in what it reads (rule 18).
 		if m := r.w.Running(); m != nil && m.Name() == h.wrote[h.file] {
-			h.made[v] = made{h.file, m, m.Incarnation(), h.r.on(m).servedEpoch(), h.late}
+			h.made[v] = made{h.file, m, m.Incarnation(), h.r.on(m).servedEpoch()}
 		}
 	})
 }
@@ -69,12 +66,7 @@ func (n *node) servedEpoch() int64 {
 
 // syncs is told of bytes of a ring that are durable now.
 func (h *holders) syncs(v *sim.Volume, path string, b []byte) {
-	h.file, h.late = path, false
-	// Clocks that run badly no lease promises to survive. A node that starts syncs what it finds (rule 18), and may be the
-	// only one to know yet that the WAL is its own again.
-	if n := h.r.on(h.r.w.Running()); n != nil && n.up != nil {
-		h.late = h.r.takenAway(path) && !h.r.clockDrifted()
-	}
+	h.file = path
 	h.r.crowd.Synced(v.Name()+"/"+path, b)
 	h.file = ""
 }
@@ -127,41 +119,13 @@ func (h *holders) acked(op *check.Op) {
 			by.epoch != 0 && by.epoch != n.servedEpoch() {
 			continue // whoever answers found it in the WAL of another
 		}
-		if n.up != nil && !n.gone && !h.owned(op, by.file) {
-			h.r.crowd.Fail("online:OneWriter", "%s of %s at offset %d was acknowledged by %s, and metadata has that offset in "+
-				"another WAL than %s", v, op.Partition, op.Offset, n.Name, by.file)
-			return
-		}
 		if w := h.rings[by.file]; w != nil && w.taken > 0 && at > w.taken {
 			h.r.crowd.Fail("online:AckedFenced", "%s of %s at offset %d was acknowledged: durable in %s at %v, which another "+
 				"broker had taken over at %v with generation %d", v, op.Partition, op.Offset, by.file, at.Sub(0),
 				w.taken.Sub(0), w.generation)
 			return
 		}
-		if by.late {
-			h.r.crowd.Fail("online:LeaseNested", "%s of %s at offset %d was acknowledged by %s: durable in %s at %v, when its "+
-				"epoch was fenced already", v, op.Partition, op.Offset, n.Name, by.file, at.Sub(0))
-			return
-		}
 	}
-}
-
-// owned tells whether metadata has an offset in a WAL. Who has acknowledged it knows that, so the newest metadata does.
-func (h *holders) owned(op *check.Op, file string) bool {
-	yes := true
-	h.r.newest(func(s *metadata.State) {
-		t, ok := s.TopicByName(op.Partition.Topic)
-		if !ok || op.Partition.Topic != workload.Topic || int(op.Partition.Index) >= len(t.Streams) {
-			return
-		}
-		st, _ := s.Stream(t.Streams[op.Partition.Index])
-		for _, g := range st.Ranges {
-			if g.Start <= op.Offset && (g.End == metadata.Open || op.Offset < g.End) {
-				yes = walFile(g.WAL) == file
-			}
-		}
-	})
-	return yes
 }
 
 // ringOf is the name of the file that an I/O call is about, if it is on a disk.

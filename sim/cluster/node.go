@@ -289,7 +289,7 @@ func (n *node) config(h host.Host) real.Config {
 	s, c := &n.r.set.Node, n.r.set.Cluster
 	cfg := real.Config{
 		NodeID: n.ID, Listen: n.kafka(), AutoCreate: true, Store: n.r.w.Store(h),
-		Memory: s.Memory, SlabBytes: s.SlabBytes, WALCapacity: s.WALCapacity, MetaBytes: s.MetaBytes,
+		Memory: s.Memory, SlabBytes: s.SlabBytes, WALCapacity: s.WALCapacity, MetaBytes: s.MetaBytesAfter(n.r.restarts),
 		GroupInitialDelay: s.GroupInitialDelay, StorePut: s.StorePut, StoreCall: s.StoreCall,
 		Merge:     s.Merge,
 		ScrubRate: s.ScrubRate,
@@ -393,18 +393,6 @@ func (r *run) machineOf(broker int32) string {
 		}
 	}
 	return ""
-}
-
-// takenAway tells whether metadata has taken a WAL, by the name of its file, from the broker that made it.
-func (r *run) takenAway(file string) (yes bool) {
-	r.newest(func(s *metadata.State) {
-		for _, w := range s.WALs() {
-			if walFile(w.ID) == file {
-				yes = w.State == metadatapb.WalState_WAL_STATE_RECOVERING && (!w.Held || w.Holder != w.Broker)
-			}
-		}
-	})
-	return yes
 }
 
 func walFile(id metadata.UUID) string { return "ring-" + id.String() }

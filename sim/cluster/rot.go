@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -24,18 +23,6 @@ const (
 	rotTries = 100 // times that a strike looks for something to spoil
 	rotEvery = host.Time(20 * time.Millisecond)
 )
-
-// drawRot draws in some runs a broker that dies, and whose WAL is damaged then.
-func drawRot(rng *rand.Rand, s *workload.Settings) {
-	c := s.Cluster
-	brokers := names(c, func(n *workload.ClusterNode) bool { return n.Broker })
-	if len(brokers) == 0 || rng.IntN(5) > 0 {
-		return
-	}
-	c.Strikes = append(c.Strikes, workload.Strike{At: s.Duration/4 + time.Duration(rng.Int64N(int64(s.Duration)/2)),
-		Kind: workload.StrikeRot, Nodes: []string{pick(rng, brokers...)}, Pick: rng.Uint64(),
-		Back: pick(rng, 1, c.Lease) + workload.Between(rng, 10*time.Millisecond, 2*c.Lease)})
-}
 
 // rot kills a broker once its WAL holds what no object does, and spoils a frame of that or removes the WAL's end.
 func (r *run) rot(s *workload.Strike, n *node, tries int) {

@@ -21,7 +21,8 @@ func (r *run) planStrikes() {
 	for i := range r.set.Cluster.Strikes {
 		s := &r.set.Cluster.Strikes[i]
 		r.w.After(host.Time(s.At), func() {
-			if !r.isStormy() || r.closing {
+			movesInCalm := s.Kind == workload.StrikeMove && !r.calm && r.set.AllowsMoves(s.At)
+			if !r.isStormy() && !movesInCalm || r.closing {
 				return
 			}
 			for _, name := range r.struck(s) {

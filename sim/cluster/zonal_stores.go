@@ -12,8 +12,7 @@ import (
 func drawZonalStores(seed uint64, s *workload.Settings) {
 	s.DrawZonalStores(seed)
 	c, z := s.Cluster, &s.Zonal
-	rots := slices.ContainsFunc(c.Strikes, func(x workload.Strike) bool { return x.Kind == workload.StrikeRot })
-	if c.ZoneLoss == "" || rots { // a recovery that finds a loss needs every store
+	if c.ZoneLoss == "" {
 		return
 	}
 	for zone := range z.Stores {

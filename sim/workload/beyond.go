@@ -121,7 +121,7 @@ func (r *run) damageObject() {
 	}
 	rng := rand.New(rand.NewPCG(b.Pick, 0))
 	key := keys[rng.IntN(len(keys))]
-	r.spoiltKey = key
+	r.extent.objects = []string{key}
 	if _, _, isWAL := objectwal.ParseKey(key); isWAL {
 		r.extent.wal = true
 	}
@@ -184,7 +184,7 @@ func (r *run) blinded(look *fsck.Report) bool {
 			return s.Kind.Info().Promise == fault.Beyond && s.Target == nodeMachine+":"+volume
 		})
 	}
-	return len(look.Streams) == 0 && hit(metaVolume) && (hit(walVolume) || r.spoiltKey != "")
+	return len(look.Streams) == 0 && hit(metaVolume) && (hit(walVolume) || r.extent.objects != nil)
 }
 
 // names tells whether a refusal to start names something that was damaged.
@@ -202,7 +202,7 @@ func (r *run) names(refusal string) bool {
 			return true
 		}
 	}
-	return r.spoiltKey != "" && said(r.spoiltKey)
+	return slices.ContainsFunc(r.extent.objects, said)
 }
 
 // readWhatIsLeft ends the history, and reads of every partition what can be read.

@@ -75,7 +75,8 @@ func TestFsckHasNoSayOnlyWhereRecordsAndMetadataAreDamaged(t *testing.T) {
 
 // TestARefusalNamesWhatIsDamaged: not anything else that could be.
 func TestARefusalNamesWhatIsDamaged(t *testing.T) {
-	r := &run{spoiltKey: "12ab/x"}
+	r := &run{}
+	r.extent.objects = []string{"12ab/x"}
 	r.faults = fault.Plan{{Target: "weir:meta", Kind: fault.BitRot}, {Target: "weir:wal", Kind: fault.ReadError}}
 	for refusal, want := range map[string]bool{
 		"controller: replay the log on volume meta: log is corrupt":          true,

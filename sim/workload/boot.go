@@ -21,7 +21,7 @@ func (r *run) configAt(h host.Host, listen string) node.Config {
 	n := &r.settings.Node
 	return r.Secure(node.Config{
 		NodeID: 1, Listen: listen, AutoCreate: true, Store: r.store(h),
-		Memory: n.Memory, SlabBytes: n.SlabBytes, WALCapacity: n.WALCapacity, MetaBytes: n.MetaBytes,
+		Memory: n.Memory, SlabBytes: n.SlabBytes, WALCapacity: n.WALCapacity, MetaBytes: n.MetaBytesAfter(r.restarts),
 		GroupInitialDelay: n.GroupInitialDelay, StorePut: n.StorePut, StoreCall: n.StoreCall,
 		Merge: n.Merge, Diskless: r.isDiskless(), ScrubRate: n.ScrubRate, SettingValues: n.SettingValues(),
 		Collect: broker.Collect{

@@ -3,12 +3,10 @@ package workload
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
@@ -18,11 +16,16 @@ import (
 // Storms of faults alternate with calm periods, and the same clients keep running. A calm period has no fault, so its
 // check, liveness:Service, has no excuse:
 //
-//   - Once the cluster has had its time to settle, no connection is closed, every request is answered within
-//     requestTimeout, and no answer says that a leader, a coordinator or the storage is unavailable. Only a member's
-//     JoinGroup or SyncGroup may take longer, because it waits for the other members.
+//   - Once the cluster has had its time to settle, no connection is closed, no node logs an error, every request is
+//     answered within requestTimeout, and no answer says that a leader, a coordinator or the storage is unavailable.
+//     Only a member's JoinGroup or SyncGroup may take longer, because it waits for the other members.
 //   - By the period's end, every client has finished what it began before that time, every transaction that was open
-//     when the period began has ended, and each partition of the consumer group has one consumer.
+//     when the period began has ended, each partition of the consumer group has one consumer, and every
+//     request that timed out in the storm has been answered, or its connection has ended.
+//   - A period may go on with moves of partitions, which are no faults. Brokers then refuse some requests, but none
+//     times out.
+//
+// The partitions that had a range in a corrupt WAL may refuse their clients until the operator accepts the loss.
 
 const (
 	oracleService = "liveness:Service"
@@ -36,22 +39,21 @@ const (
 	WorkCalmRequests = "requests judged in calm periods"
 )
 
-// unavailableCodes are the answers of a cluster that does not serve.
-var unavailableCodes = []int16{
-	codeServerError, codeLeaderNotAvail, codeNotLeader, codeTimedOut, codeNetwork, codeLoading, codeNoCoordinator,
-	codeNotCoordinator, codeTooFewReplicas, codeStorage, codeFencedEpoch, codeUnknownLeader, codeRebootstrap,
-}
-
-const codeServerError = -1
-
 // Calm is a period without faults.
 type Calm struct {
 	At     time.Duration `json:"at_ns"`     // since the clients began
 	Settle time.Duration `json:"settle_ns"` // how long the cluster has to recover from the storm
+	// Moves is for how long partitions move after the judged time, before the faults resume.
+	Moves time.Duration `json:"moves_ns,omitempty"`
 }
 
 // End returns when the faults resume.
-func (c Calm) End() time.Duration { return c.At + c.Settle + calmJudged }
+func (c Calm) End() time.Duration { return c.At + c.Settle + calmJudged + c.Moves }
+
+// AllowsMoves reports whether a partition may move at a time since the clients began.
+func (s *Settings) AllowsMoves(at time.Duration) bool {
+	return !slices.ContainsFunc(s.Calms, func(c Calm) bool { return c.At <= at && at < c.End()-c.Moves })
+}
 
 // StormLeft returns for how long a fault that begins at a time since the clients began may last. It is 0 in a calm
 // period.
@@ -67,9 +69,9 @@ func (s *Settings) StormLeft(at time.Duration) time.Duration {
 func (s *Settings) validateCalms() error {
 	next := time.Duration(0)
 	for _, calm := range s.Calms {
-		if calm.At < next || calm.Settle <= 0 || s.Cluster == nil {
-			return fmt.Errorf("calms: each needs a cluster and a positive settle_ns, and must begin at least %v after the "+
-				"previous one has settled", calmJudged)
+		if calm.At < next || calm.Settle <= 0 || calm.Moves < 0 || s.Cluster == nil {
+			return fmt.Errorf("calms: each needs a cluster, a positive settle_ns and no negative moves_ns, and must begin at "+
+				"least %v and moves_ns after the previous one has settled", calmJudged)
 		}
 		next = calm.End()
 	}
@@ -80,6 +82,7 @@ func (s *Settings) validateCalms() error {
 type judgedPeriod struct {
 	c                     *Crowd
 	calmFrom, from, until host.Time
+	movesUntil            host.Time
 }
 
 // planCalms schedules calm periods, at the instant at which the clients begin.
@@ -88,8 +91,10 @@ func (c *Crowd) planCalms(calms ...Calm) {
 		if calm.End() > c.settings.Duration { // the shrinker has shortened the run
 			return
 		}
-		p := &judgedPeriod{c, c.began.Add(calm.At), c.began.Add(calm.At + calm.Settle), c.began.Add(calm.End())}
-		sim.AddCalmPeriod(c.w, p.calmFrom, p.until)
+		p := &judgedPeriod{c: c, calmFrom: c.began.Add(calm.At), movesUntil: c.began.Add(calm.End())}
+		p.from = p.calmFrom.Add(calm.Settle)
+		p.until = p.from.Add(calmJudged)
+		sim.AddCalmPeriod(c.w, p.calmFrom, p.movesUntil)
 		c.judgedPeriods = append(c.judgedPeriods, p)
 		c.w.After(host.Time(calm.At), p.begin)
 	}
@@ -98,9 +103,19 @@ func (c *Crowd) planCalms(calms ...Calm) {
 // isCalm reports whether clients must behave, because a calm period is under way.
 func (c *Crowd) isCalm() bool { return sim.StormLeft(c.w) == 0 }
 
-// lasts reports whether requests are judged now. p may be nil. A corruption is a fault until its loss is accepted.
+// lasts reports whether requests are judged now. p may be nil.
 func (p *judgedPeriod) lasts() bool {
-	return p != nil && p.from <= p.c.w.Now() && p.c.w.Now() < p.until && (!p.c.damaged || p.c.acceptedLosses != nil)
+	return p != nil && p.from <= p.c.w.Now() && p.c.w.Now() < p.until
+}
+
+// forbidsTimeouts is lasts, and also true while the period's partitions move.
+func (p *judgedPeriod) forbidsTimeouts() bool {
+	return p != nil && p.from <= p.c.w.Now() && p.c.w.Now() < p.movesUntil
+}
+
+// awaitsOperator reports whether a partition had a range in a corrupt WAL, and nobody has accepted the loss yet.
+func (c *Crowd) awaitsOperator(p check.Partition) bool {
+	return c.acceptedLosses == nil && c.extent.hasWALOf(p)
 }
 
 func (p *judgedPeriod) fail(format string, args ...any) {
@@ -109,91 +124,11 @@ func (p *judgedPeriod) fail(format string, args ...any) {
 		fmt.Errorf(format, args...), p.c.state())
 }
 
-// enterCalm is called between a client's requests. When a judged period has begun, the client catches up with what a
-// real one would have learned in the background: which connections the storm has closed, and who leads what.
-func (a *actor) enterCalm(sc *host.Scope) {
-	i := slices.IndexFunc(a.c.judgedPeriods, (*judgedPeriod).lasts)
-	if i < 0 || a.wire.period == a.c.judgedPeriods[i] {
-		return
+// judgeLog is sim.Hooks.OnLog. A cluster that has settled has no error to report.
+func (c *Crowd) judgeLog(machine string, r slog.Record) {
+	if i := slices.IndexFunc(c.judgedPeriods, (*judgedPeriod).lasts); i >= 0 && r.Level >= slog.LevelError {
+		c.judgedPeriods[i].fail("%s logs the error %q", machine, r.Message)
 	}
-	period := a.c.judgedPeriods[i]
-	a.wire.timeout = requestTimeout
-	a.wire.slow = 0
-	if a.wire.library != (library{}) {
-		a.wire.drop() // a connection that is older than a failover may get its hint, which is a refusal, a minute later
-	}
-	for _, l := range a.wire.lines {
-		if err := a.wire.ping(sc, l); errors.Is(err, host.ErrTimeout) && period.lasts() {
-			period.fail("client %d got no answer from %s on an open connection", a.id, l.addr)
-		}
-	}
-	a.wire.period = period
-	clear(a.wire.guide.groups)
-	a.wire.refresh(sc)
-}
-
-// ping sends a request on a connection that seems to be open, and hangs up if it is not.
-func (c *wireClient) ping(sc *host.Scope, l *line) error {
-	if l.conn == nil {
-		return nil
-	}
-	c.line = l
-	req := kmsg.NewPtrApiVersionsRequest()
-	if err := c.write(req); err != nil {
-		return err
-	}
-	_, err := c.receive(sc, req)
-	return err
-}
-
-// patience returns how long the client waits for an answer. A hasty client must not take its own haste for a stall.
-func (c *wireClient) patience() host.Time {
-	if c.period.lasts() {
-		return max(c.timeout, requestTimeout)
-	}
-	return c.timeout
-}
-
-// judgeFailure is called when a connection could not be made, or gave no answer to a request.
-func (c *wireClient) judgeFailure(what string, err error) {
-	waitsForMembers := what == kmsg.JoinGroup.Name() || what == kmsg.SyncGroup.Name()
-	if c.period.lasts() && (!waitsForMembers || !errors.Is(err, host.ErrTimeout)) {
-		c.period.fail("the %s of client %s to %s failed: %w", what, c.id, c.line.addr, err)
-	}
-}
-
-// judgeAnswer is called with each response.
-func (c *wireClient) judgeAnswer(resp kmsg.Response) {
-	if !c.period.lasts() {
-		return
-	}
-	c.period.c.exercised.Add(WorkCalmRequests, 1)
-	if code := unavailableIn(reflect.ValueOf(resp).Elem()); code != 0 {
-		c.period.fail("%s refused the %s of client %s with error code %d", c.line.addr, kmsg.NameForKey(resp.Key()),
-			c.id, code)
-	}
-}
-
-// unavailableIn returns the first of unavailableCodes at any depth of a response, or 0.
-func unavailableIn(v reflect.Value) int16 {
-	switch {
-	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:
-		for i := range v.Len() {
-			if code := unavailableIn(v.Index(i)); code != 0 {
-				return code
-			}
-		}
-	case v.Kind() == reflect.Struct:
-		if field := v.FieldByName("ErrorCode"); field.IsValid() && slices.Contains(unavailableCodes, int16(field.Int())) {
-			return int16(field.Int())
-		}
-		for i := range v.NumField() {
-			if code := unavailableIn(v.Field(i)); code != 0 {
-				return code
-			}
-		}
-	}
-	return 0
 }
 
 // begin is called when the faults end. It starts the task that judges the period's end.
@@ -209,9 +144,13 @@ func (p *judgedPeriod) begin() {
 	p.c.w.Machine(coreClients).Host().Go(nil, "client.calm", func(sc *host.Scope) {
 		a := p.c.newActor(p.c.w.Machine(coreClients).Host(), progressID)
 		defer a.wire.drop()
-		if a.h.Sleep(sc, p.from.Sub(p.calmFrom)) == nil {
-			p.awaitRecovery(a, sc, written)
+		for p.c.w.Now() < p.from {
+			p.c.unanswered.dropAnswered()
+			if a.h.Sleep(sc, min(time.Second, p.from.Sub(p.c.w.Now()))) != nil {
+				return
+			}
 		}
+		p.awaitRecovery(a, sc, written)
 	})
 }
 
@@ -220,7 +159,7 @@ func (p *judgedPeriod) awaitRecovery(a *actor, sc *host.Scope, written map[check
 	const every = 100 * time.Millisecond
 	for p.lasts() {
 		a.enterCalm(sc)
-		left := errors.Join(p.busyClient(), a.openTransaction(sc, written), p.unconsumedPartition())
+		left := errors.Join(p.busyClient(), a.openTransaction(sc, written), p.unconsumedPartition(), p.c.unanswered.oldest())
 		switch {
 		case left == nil:
 			p.c.exercised.Add(WorkCalmPeriods, 1)

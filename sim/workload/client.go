@@ -25,7 +25,8 @@ type wireClient struct {
 	zone    *zoneView // nil unless it has a zone
 	timeout host.Time // of one request, ns
 
-	period *judgedPeriod // the latest calm period that it has entered; may be nil
+	period     *judgedPeriod       // the latest calm period that it has entered; may be nil
+	unanswered *unansweredRequests // nil if it closes the connection of a request that times out
 
 	leaderRetries int // how often a read that missed its partition's leader is repeated
 
@@ -193,12 +194,16 @@ func (c *wireClient) lineTo(addr string) *line {
 // receive reads the response to req, the oldest that was sent and not received.
 func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.read(sc, req)
+	if api := kmsg.NameForKey(req.Key()); c.unanswered != nil && errors.Is(err, host.ErrTimeout) && !waitsForMembers(api) {
+		what := fmt.Sprintf("the %s that client %s sent to %s before %v", api, c.id, c.line.addr, c.h.Now().Sub(0))
+		c.line.conn = c.unanswered.keepOpen(c.line.conn, what)
+	}
 	if err != nil {
 		c.failed(req, err)
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	c.transcript.request(c.id, c.line.addr, req, resp)
-	c.judgeAnswer(resp)
+	c.judgeAnswer(req, resp)
 	c.zone.learn(c.line, resp)
 	c.guide.heed(req, resp)
 	c.heedRebootstrap(resp)

@@ -75,10 +75,10 @@ type Crowd struct {
 	asking       int      // requests under way that metadata must answer
 
 	judgedPeriods  []*judgedPeriod
+	unanswered     unansweredRequests
 	acceptedLosses []check.Partition // nil until the operator has accepted what a corruption has destroyed
 
-	objectsLost bool                              // objects are damaged on purpose, so audits would find that
-	lostOffsets func(check.Partition, int64) bool // those that were lost for good with objects; may be nil
+	lostOffsets func(check.Partition, int64) bool // those that were lost with objects; may be nil
 	lostValues  []check.Value                     // of those objects
 
 	answerer    string                      // the address of the node that acknowledges
@@ -160,6 +160,9 @@ func (c *Crowd) start() {
 					a.byID, a.first, a.timeless, a.both = k.ByID, k.First, k.Timeless, k.Role != RoleAdmin
 					a.skipsSync = k.SkipsSync
 					a.wire.library = libraryOf(&k)
+					if len(c.settings.Calms) > 0 && (uint64(k.ID)+c.plan.Seed)%2 == 0 {
+						a.wire.unanswered = &c.unanswered
+					}
 					c.actors = append(c.actors, a)
 					h.Go(sc, "client."+string(k.Role), a.loop)
 				}

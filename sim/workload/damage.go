@@ -2,6 +2,7 @@ package workload
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
@@ -17,8 +18,11 @@ type damageExtent struct {
 	pendingFrom map[check.Partition]int64
 	// inWAL has, in a cluster, the partitions with a range in a WAL that was hit. A standalone server has all in one.
 	inWAL []check.Partition
-	// metadata says that a volume with the metadata or the node's identity was hit. Without those no offset can be found.
+	// metadata says that a volume with the metadata or the node's identity was hit. It excuses the offsets for which
+	// fsck then knows no object.
 	metadata bool
+	// objects are the keys of the objects that were deleted or altered.
+	objects []string
 }
 
 // settle takes the first audit after a WAL was hit. An upload that commits later may have read its records before.
@@ -42,13 +46,58 @@ func NoteDamagedWAL(c *Crowd, s *metadata.State, id metadata.UUID) {
 	}
 }
 
-// covers reports whether damage explains that an offset has found, which may be 0, in place of its record. A cluster's
-// WAL is only damaged in ways that leave evidence, so no offset may be used again there.
-func (d *damageExtent) covers(p check.Partition, offset int64, found check.Value) bool {
-	if d.inWAL != nil && (found != 0 || !slices.Contains(d.inWAL, p)) {
-		return false
+// hasWALOf reports whether a WAL that was hit had a range of a partition.
+func (d *damageExtent) hasWALOf(p check.Partition) bool {
+	return d.wal && (d.inWAL == nil || slices.Contains(d.inWAL, p))
+}
+
+// inDamagedWAL reports whether a WAL's damage explains that an offset has found, which may be 0, in place of its record.
+// A cluster's WAL is only damaged in ways that leave evidence, so no offset may be used again there.
+func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, found check.Value) bool {
+	return d.hasWALOf(p) && offset >= d.pendingFrom[p] && (found == 0 || d.inWAL == nil)
+}
+
+// hides reports whether damage explains that fsck finds no record at an offset.
+func (d *damageExtent) hides(report *fsck.Report, p check.Partition, offset int64) bool {
+	if log := report.Stream(p.Topic, p.Index); d.metadata && (log == nil || offset >= log.Committed) {
+		return true
 	}
-	return d.metadata || d.wal && offset >= d.pendingFrom[p]
+	return (d.metadata || d.objects != nil) && explains(report, p, check.Span{From: offset, To: offset + 1})
+}
+
+// walFindings are what fsck may say of a WAL that was hit, besides naming its offsets.
+var walFindings = []fsck.Kind{fsck.Superblock, fsck.Fence, fsck.Frame, fsck.Evidence, fsck.Unreadable, fsck.Reused}
+
+// unaccounted returns the first finding that is neither about something that was hit, nor about its offsets.
+func (d *damageExtent) unaccounted(report *fsck.Report) *fsck.Finding {
+	if d.metadata { // fsck derives everything else from it
+		return nil
+	}
+	isHit := func(f fsck.Finding) bool {
+		names := func(key string) bool { return strings.Contains(f.Where, key) }
+		return slices.ContainsFunc(d.objects, names) || d.wal && slices.Contains(walFindings, f.Kind)
+	}
+	hit := &fsck.Report{}
+	for _, f := range report.Findings {
+		if isHit(f) {
+			hit.Findings = append(hit.Findings, f)
+		}
+	}
+	for i, f := range report.Findings {
+		if !isHit(f) && (f.Span == nil || !d.reaches(hit, f.Span)) {
+			return &report.Findings[i]
+		}
+	}
+	return nil
+}
+
+// reaches reports whether some of the offsets were in a WAL that was hit, or are named by the findings about a hit.
+func (d *damageExtent) reaches(hit *fsck.Report, s *fsck.Span) bool {
+	p := check.Partition{Topic: s.Topic, Index: s.Partition}
+	if s.To < 0 {
+		return d.hasWALOf(p)
+	}
+	return d.inDamagedWAL(p, s.To, 0) || explains(hit, p, check.Span{From: s.From, To: s.To})
 }
 
 // explains tells whether something that fsck found may keep a part of a log from being read.
@@ -96,7 +145,8 @@ func ReadAgainAfterDamage(c *Crowd, restart, read func() error) error {
 				found = after.Values[at]
 			}
 			kept := value == 0 || found == value
-			if !kept && !slices.ContainsFunc(after.Offline, isOffline) && !c.extent.covers(before.Partition, at, found) {
+			if !kept && !slices.ContainsFunc(after.Offline, isOffline) &&
+				!c.extent.inDamagedWAL(before.Partition, at, found) {
 				return blame(oracleReadBack, "%s had %s at offset %d before kill -9, and no fault has hit that offset",
 					before.Partition, value, at)
 			}

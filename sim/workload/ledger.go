@@ -101,13 +101,13 @@ func (l *Ledger) Audit(when string, look func(fsck.Options) *fsck.Report) {
 
 func (l *Ledger) begin() { l.n++ }
 
-// judge wants no finding, and every acknowledged value at its offset unless a client has allowed its removal. After
-// a fault has destroyed the only copy of something, findings are expected, and excuse the offsets that they name.
+// judge wants no finding, and every acknowledged value at its offset unless a client has allowed its removal. A fault
+// that has destroyed the only copy of something excuses the findings about that, and the offsets that they name.
 func (l *Ledger) judge(report *fsck.Report, when string) {
-	damaged := l.crowd.damaged || l.crowd.objectsLost
-	l.crowd.extent.settle(report)
-	if !report.OK() && !damaged {
-		l.fail("fsck:"+string(report.Findings[0].Kind), "audit %d, %s: %w", l.n, when, report.Err())
+	extent := &l.crowd.extent
+	extent.settle(report)
+	if f := extent.unaccounted(report); f != nil {
+		l.fail("fsck:"+string(f.Kind), "audit %d, %s: %s: %w", l.n, when, f.Where, report.Err())
 		return
 	}
 	l.streams = map[check.Partition]uint64{}
@@ -118,9 +118,7 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			l.crowd.trims.observe(s.Partition, s.LogStart) // checks it against the retention limits
 		}
 	}
-	if report.OK() { // the audit of queues knows no offsets
-		l.judgeQueues(report.Streams, when)
-	}
+	l.judgeQueues(report.Streams, when)
 	removed := l.crowd.removals()
 	for _, b := range l.acked {
 		log := l.logs[b.partition]
@@ -130,8 +128,8 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			switch {
 			case found == v || removed.allow(b.partition, at, v):
 			case found == 0 && l.crowd.lostOffsets != nil && l.crowd.lostOffsets(b.partition, at):
-			case l.crowd.extent.covers(b.partition, at, found):
-			case found == 0 && damaged && explains(report, b.partition, check.Span{From: at, To: at + 1}):
+			case extent.inDamagedWAL(b.partition, at, found):
+			case found == 0 && extent.hides(report, b.partition, at):
 			case found == 0:
 				l.fail(oracleAudit, "audit %d, %s: %s of %s was acknowledged at offset %d, which is in no object and no WAL: "+
 					"%+v, %v", l.n, when, v, b.partition, at, report.Stream(b.partition.Topic, b.partition.Index), report.Notes)

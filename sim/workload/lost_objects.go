@@ -100,7 +100,7 @@ func recordedLosses(t Inspectable) (lost []node.Lost) {
 func (r *Runner) forbidLosses() {
 	c := r.crowd
 	t, ok := r.topology.(Inspectable)
-	if !ok || c.settings.Node.ScrubRate == 0 || c.progressed || c.damaged {
+	if !ok || c.settings.Node.ScrubRate == 0 || c.progressed {
 		return
 	}
 	if lost := recordedLosses(t); len(lost) > 0 {
@@ -210,9 +210,10 @@ func (d *lossDrill) round(accept bool) error {
 	for _, key := range d.c.w.Objects() {
 		d.stored[key] = true
 	}
-	d.c.objectsLost = true
 	d.damage(before)
 	after, report := d.survey()
+	d.c.extent.objects = slices.Sorted(maps.Keys(d.originals))
+	d.excuse(before, after)
 	canRecord, nodes := d.canRecord(), len(d.t.Running())
 	if d.rng.IntN(4) > 0 {
 		if err := d.crash(); err != nil {
@@ -223,10 +224,9 @@ func (d *lossDrill) round(accept bool) error {
 		return err
 	}
 	if accept {
-		d.excuse(before, after)
 		d.c.exercised.Add(WorkLossesAccepted, len(d.originals))
 	} else {
-		for _, key := range slices.Sorted(maps.Keys(d.originals)) {
+		for _, key := range d.c.extent.objects {
 			d.c.w.PutObject(key, d.originals[key])
 		}
 		d.c.exercised.Add(WorkObjectsPutBack, len(d.originals))
@@ -240,7 +240,11 @@ func (d *lossDrill) round(accept bool) error {
 			return err
 		}
 	}
-	d.c.objectsLost = false
+	d.c.extent.objects = nil
+	if !accept {
+		d.c.lostOffsets = nil
+		d.c.lostValues = nil
+	}
 	if err := d.consume(); err != nil {
 		return err
 	}

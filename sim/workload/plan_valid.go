@@ -32,6 +32,8 @@ func (s *Settings) validate() error {
 		return errors.New("overtime_ns must not be negative")
 	case min(n.Memory, int64(n.SlabBytes), n.WALCapacity, n.MetaBytes) <= 0:
 		return errors.New("node: memory, slab_bytes, wal_capacity and meta_bytes must be positive")
+	case n.MetaGrowth < 0 || n.MetaGrowth%wal.BlockSize != 0:
+		return fmt.Errorf("node: meta_growth must be 0 or a positive multiple of %d", wal.BlockSize)
 	case s.Cluster != nil && !slices.ContainsFunc(s.Cluster.Nodes, func(n ClusterNode) bool { return n.Broker }):
 		return errors.New("cluster: at least one node must be a broker")
 	case n.FileStore && (s.Cluster != nil || s.Beyond != nil || len(s.Ring) > 0 || s.Mistakes != MistakeSettings{}):

@@ -29,7 +29,6 @@ type run struct {
 	putTimes    map[string][]host.Time // when the puts of each key began
 	ends        []string
 	ended       host.Time    // when the last of them was
-	spoiltKey   string       // of the object that was damaged
 	usurped     host.Time    // the WAL was taken over from this incarnation; 0 = not
 	ahead       bool         // the fence word is ahead of metadata, until the next start
 	rings       []RingDamage // carried out, at the instants of their kills

@@ -70,6 +70,11 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	if c.plan.Seed/4%2 == 1 { // otherwise no object is large enough to be freed in steps
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "filestore.reclaim.small")
 	}
+	if len(s.Calms) > 0 {
+		cfg.OnLog = c.judgeLog
+		// Otherwise a broker that a storm has killed eight times is kept out for longer than the calm period.
+		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "controller.hold.briefly")
+	}
 	cfg.ShortTimers = s.ShortTimers
 	cfg.OnTimer = func(name string) { c.exercised.Add(workTimer+name, 1) }
 	c.recordFaults(&cfg)

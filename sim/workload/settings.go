@@ -75,6 +75,7 @@ type NodeSettings struct {
 	SlabBytes         int           `json:"slab_bytes"`
 	WALCapacity       int64         `json:"wal_capacity"`
 	MetaBytes         int64         `json:"meta_bytes"`
+	MetaGrowth        int64         `json:"meta_growth,omitempty"` // bytes that each restart adds to MetaBytes
 	UploadAge         time.Duration `json:"upload_age_ns"`
 	UploadBytes       int64         `json:"upload_bytes"`
 	ObjectBytes       int64         `json:"object_bytes"`

@@ -41,9 +41,6 @@ func (s *Settings) DrawSmallWorld(seed uint64) (topics []string, small bool) {
 		return nil, false
 	}
 	s.Beyond, s.Ring, s.Mistakes = nil, nil, MistakeSettings{}
-	if c := s.Cluster; c != nil {
-		c.Strikes = slices.DeleteFunc(c.Strikes, func(x Strike) bool { return x.Kind == StrikeRot })
-	}
 	s.keepFewKafkaClients()
 	if s.Cluster == nil && stream(seed, "greedy world", 0).IntN(greedyWorldsOneIn) == 0 {
 		f := greedFeature()

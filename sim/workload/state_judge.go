@@ -20,6 +20,8 @@ const (
 	WorkStateAnswers = "answers of brokers judged at acknowledgements"
 )
 
+var judgedGroups = []string{groupName, memberGroup}
+
 // stateJudge holds every broker to the specification at each acknowledgement. Clients ask few brokers, at few moments,
 // so most stale states would otherwise pass unseen. It only looks, and so changes nothing in a run.
 type stateJudge struct {
@@ -66,7 +68,7 @@ func (j *stateJudge) partition(p check.Partition) *toldPartition {
 
 // offset returns nil unless all commits of the group's offset pass through sent.
 func (j *stateJudge) offset(op *check.Op) *spec.Offset {
-	if op.Topic != topicName || op.Group != groupName && op.Group != memberGroup {
+	if op.Topic != topicName || !slices.Contains(judgedGroups, op.Group) {
 		return nil
 	}
 	key := check.GroupPartition{Group: op.Group, Partition: op.Partition}
@@ -127,9 +129,12 @@ func (j *stateJudge) judge() {
 			j.judgeMarks(name, "a ListOffsets", t, answers.ListOffsets)
 			j.addToHistory(t, answers.ListOffsets.HighWatermark)
 		}
-		for _, t := range j.offsets {
-			if offset, answers := b.PeekOffset(t.Group, t.Topic, t.Index); answers {
-				j.judgeOffset(name, t, offset)
+		for _, group := range judgedGroups {
+			offsetOf := b.PeekOffsets(group, topicName)
+			for _, t := range j.offsets {
+				if offsetOf != nil && t.Group == group {
+					j.judgeOffset(name, t, offsetOf(t.Index))
+				}
 			}
 		}
 	}

@@ -37,6 +37,7 @@ func Draw(seed uint64) Settings {
 		s.Crash.Count = max(3, s.Crash.Count) // much happens to a disk while its machine is down
 	}
 	s.DrawMerge(seed)
+	s.DrawMetaGrowth(seed)
 	s.DrawCommitPolicy(seed)
 	s.DrawSkippedSyncs(seed)
 	s.drawRare(stream(seed, "rare", 0))

@@ -128,7 +128,7 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 	} else {
 		x.end(sc, false)
 	}
-	if op.Late || op.Ending == EndWithhold {
+	if (op.Late || op.Ending == EndWithhold) && !t.c.isCalm() {
 		_ = t.h.Sleep(sc, op.Pause.Sub(0)/4) // before or after the markers
 		x.deliverLate(sc, op.Late)
 	}
@@ -185,6 +185,9 @@ func (x *transaction) deliverLate(sc *host.Scope, all bool) {
 // deliverDelayed sends the requests of the previous transaction. A coordinator grants a new epoch only once that has
 // ended on every partition, so a batch that is stored now would open a transaction that no producer can end.
 func (t *transactor) deliverDelayed(sc *host.Scope) {
+	if t.c.isCalm() { // a late request may meet the marker of its transaction, and is then rightly refused
+		t.delayed = nil
+	}
 	for _, req := range t.delayed {
 		if result := t.call(sc, req, 0); req == t.withheld && result.code == 0 {
 			t.c.fail(oracleAnswer, "a new batch of %s was stored, although a later producer epoch had been granted", t.name)

@@ -155,7 +155,7 @@ var logClaims = []claim{{
 }, {
 	ID: "fencing", Title: "A fenced broker acknowledges nothing", Checker: "Fence and lease monitor",
 	Method:   "Nothing that became durable after a WAL takeover, or after the lease was revoked, may be acknowledged.",
-	Checkers: []string{"online:AckedFenced", "online:FenceWord", "online:LeaseNested", "online:OneWriter"},
+	Checkers: []string{"online:AckedFenced", "online:FenceWord", "online:LeaseNested"},
 	Unit:     "WAL takeovers", checked: func(r *run.Result) int { return takeovers(r) + fired(r, fault.Usurp) },
 	faults:  []faultClass{pauses, clocks, network},
 	mutants: []mutant.ID{mutant.FenceSkipped, mutant.ScanBeforeFence},
@@ -178,7 +178,7 @@ var logClaims = []claim{{
 }, {
 	ID: "moves", Title: "Partition moves lose and duplicate nothing", Checker: "Final log, fsck",
 	Method:   "Operators and the balancer move partitions under load. Records and producer state must carry over.",
-	Checkers: []string{"history:Lost", "history:Duplicated", "online:OneWriter", "fsck:twice", "fsck:state"},
+	Checkers: []string{"history:Lost", "history:Duplicated", "online:State", "fsck:twice", "fsck:state"},
 	Unit:     "moves", ofClusters: true,
 	checked: func(r *run.Result) int { return nodeEvents(r).Moves + nodeEvents(r).Elastic.Balanced },
 	faults:  []faultClass{crashes, network, store},

@@ -1,0 +1,51 @@
+package workload
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/fsck"
+)
+
+func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {
+	first, second := check.Partition{Topic: topicName}, check.Partition{Topic: topicName, Index: 1}
+	span := func(p check.Partition, from, to int64) fsck.Span {
+		return fsck.Span{Topic: p.Topic, Partition: p.Index, From: from, To: to}
+	}
+	lost := func(s fsck.Span) fsck.Finding { return fsck.Finding{Kind: fsck.Lost, Span: &s} }
+	wal := damageExtent{wal: true, inWAL: []check.Partition{first}, pendingFrom: map[check.Partition]int64{first: 50}}
+	object := damageExtent{objects: []string{"a/1"}}
+	missing := fsck.Finding{Kind: fsck.Missing, Where: "object a/1", Spans: []fsck.Span{span(first, 10, 20)}}
+	for name, c := range map[string]struct {
+		extent    damageExtent
+		findings  []fsck.Finding
+		accounted bool
+	}{
+		"no damage":                    {damageExtent{}, []fsck.Finding{{Kind: fsck.Frame}}, false},
+		"a frame of a damaged WAL":     {wal, []fsck.Finding{{Kind: fsck.Frame}}, true},
+		"what it had not uploaded":     {wal, []fsck.Finding{lost(span(first, 50, 60))}, true},
+		"what it had uploaded":         {wal, []fsck.Finding{lost(span(first, 10, 20))}, false},
+		"a partition of another WAL":   {wal, []fsck.Finding{lost(span(second, 50, 60))}, false},
+		"an object beside the WAL":     {wal, []fsck.Finding{missing}, false},
+		"the metadata beside the WAL":  {wal, []fsck.Finding{{Kind: fsck.RaftLog}}, false},
+		"an object and its offsets":    {object, []fsck.Finding{missing, lost(span(first, 10, 20))}, true},
+		"an object and other offsets":  {object, []fsck.Finding{missing, lost(span(first, 30, 40))}, false},
+		"another object":               {object, []fsck.Finding{{Kind: fsck.Missing, Where: "object b/1"}}, false},
+		"a frame beside a lost object": {object, []fsck.Finding{{Kind: fsck.Frame}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, c.accounted, c.extent.unaccounted(&fsck.Report{Findings: c.findings}) == nil)
+		})
+	}
+}
+
+func TestDamagedMetadataHidesOnlyTheOffsetsThatItNoLongerLocates(t *testing.T) {
+	extent, p := damageExtent{metadata: true}, check.Partition{Topic: topicName}
+	report := &fsck.Report{Streams: []fsck.Stream{{Topic: topicName, Committed: 50}}}
+	require.False(t, extent.hides(report, p, 49))
+	require.True(t, extent.hides(report, p, 50))
+	require.True(t, extent.hides(&fsck.Report{}, p, 0))
+	require.False(t, extent.inDamagedWAL(p, 50, check.ValueOf(1, 1)), "no other record may take the offset")
+}
