@@ -4,12 +4,12 @@ import "slices"
 
 // The mutants that need the storms, calm periods or accepted losses of core seeds.
 const (
-	FormerLeaderServes ID = "former-leader-serves"
-	MetadataReadStale  ID = "metadata-read-stale"
-	HintRepeated       ID = "hint-repeated"
-	LossReusesOffsets  ID = "loss-reuses-offsets"
-	ParkedForgotten    ID = "parked-forgotten"
-	WaitersForgotten   ID = "waiters-forgotten"
+	FormerLeaderServes   ID = "former-leader-serves"
+	MetadataReadStale    ID = "metadata-read-stale"
+	HintRepeated         ID = "hint-repeated"
+	LossReusesOffsets    ID = "loss-reuses-offsets"
+	ParkedForgotten      ID = "parked-forgotten"
+	LateResponseWithheld ID = "late-response-withheld"
 )
 
 func core() []Bug {
@@ -19,7 +19,7 @@ func core() []Bug {
 		{HintRepeated, "broker", "rule 118", "connections that are younger than a failover get its hints too"},
 		{LossReusesOffsets, "node", "rule 39", "after an accepted loss a partition continues inside the lost offsets"},
 		{ParkedForgotten, "broker", "service", "at the end of a move only the first parked append is answered"},
-		{WaitersForgotten, "broker", "service", "a coordinator that stops does not answer the requests that wait for it"},
+		{LateResponseWithheld, "broker", "service", "a Produce request that has taken over 1.5 s is never answered"},
 	}
 }
 

@@ -195,7 +195,8 @@ func (c *wireClient) lineTo(addr string) *line {
 func (c *wireClient) receive(sc *host.Scope, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.read(sc, req)
 	if api := kmsg.NameForKey(req.Key()); c.unanswered != nil && errors.Is(err, host.ErrTimeout) && !waitsForMembers(api) {
-		what := fmt.Sprintf("the %s that client %s sent to %s before %v", api, c.id, c.line.addr, c.h.Now().Sub(0))
+		what := fmt.Sprintf("the %s of client %s to %s, which timed out at %s,", api, c.id, c.line.addr,
+			c.h.Wall().Format(time.StampMilli))
 		c.line.conn = c.unanswered.keepOpen(c.line.conn, what)
 	}
 	if err != nil {
