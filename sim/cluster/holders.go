@@ -23,6 +23,7 @@ const (
 type holders struct {
 	r     *run
 	file  string // the one whose bytes become durable now
+	late  bool   // … although metadata has taken it from its broker
 	made  map[check.Value]made
 	rings map[string]*ring  // by the names of their files
 	takes int               // WALs taken over by another broker than their own
@@ -44,6 +45,7 @@ type made struct {
 	m     *sim.Machine
 	life  int   // the machine's incarnation
 	epoch int64 // of its broker, which may register again within one incarnation
+	late  bool  // the WAL was not its broker's any more, as metadata has it
 }
 
 func (h *holders) init(r *run) {
@@ -51,7 +53,7 @@ func (h *holders) init(r *run) {
 	r.crowd.OnDurable(func(v check.Value) {
 		// What a recoverer's own sync makes durable is in what it reads (rule 18).
 		if m := r.w.Running(); m != nil && m.Name() == h.wrote[h.file] {
-			h.made[v] = made{h.file, m, m.Incarnation(), h.r.on(m).servedEpoch()}
+			h.made[v] = made{h.file, m, m.Incarnation(), h.r.on(m).servedEpoch(), h.late}
 		}
 	})
 }
@@ -66,7 +68,12 @@ func (n *node) servedEpoch() int64 {
 
 // syncs is told of bytes of a ring that are durable now.
 func (h *holders) syncs(v *sim.Volume, path string, b []byte) {
-	h.file = path
+	h.file, h.late = path, false
+	// Clocks that run badly no lease promises to survive. A node that starts syncs what it finds (rule 18), and may be the
+	// only one to know yet that the WAL is its own again.
+	if n := h.r.on(h.r.w.Running()); n != nil && n.up != nil {
+		h.late = h.r.takenAway(path) && !h.r.clockDrifted()
+	}
 	h.r.crowd.Synced(v.Name()+"/"+path, b)
 	h.file = ""
 }
@@ -123,6 +130,11 @@ func (h *holders) acked(op *check.Op) {
 			h.r.crowd.Fail("online:AckedFenced", "%s of %s at offset %d was acknowledged: durable in %s at %v, which another "+
 				"broker had taken over at %v with generation %d", v, op.Partition, op.Offset, by.file, at.Sub(0),
 				w.taken.Sub(0), w.generation)
+			return
+		}
+		if by.late {
+			h.r.crowd.Fail("online:LeaseNested", "%s of %s at offset %d was acknowledged by %s: durable in %s at %v, when its "+
+				"epoch was fenced already", v, op.Partition, op.Offset, n.Name, by.file, at.Sub(0))
 			return
 		}
 	}

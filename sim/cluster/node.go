@@ -395,6 +395,18 @@ func (r *run) machineOf(broker int32) string {
 	return ""
 }
 
+// takenAway tells whether metadata has taken a WAL, by the name of its file, from the broker that made it.
+func (r *run) takenAway(file string) (yes bool) {
+	r.newest(func(s *metadata.State) {
+		for _, w := range s.WALs() {
+			if walFile(w.ID) == file {
+				yes = w.State == metadatapb.WalState_WAL_STATE_RECOVERING && (!w.Held || w.Holder != w.Broker)
+			}
+		}
+	})
+	return yes
+}
+
 func walFile(id metadata.UUID) string { return "ring-" + id.String() }
 
 // foreign tells whether another broker than the WAL's own holds it at a generation.

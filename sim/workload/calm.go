@@ -14,7 +14,7 @@ import (
 )
 
 // Storms of faults alternate with calm periods, and the same clients keep running. A calm period has no fault, so its
-// check, liveness:Service, has no excuse:
+// check, liveness:Service, needs no excuse for one:
 //
 //   - Once the cluster has had its time to settle, no connection is closed, no node logs an error, every request is
 //     answered within requestTimeout, and no answer says that a leader, a coordinator or the storage is unavailable.

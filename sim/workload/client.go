@@ -248,6 +248,9 @@ func (c *wireClient) read(sc *host.Scope, req kmsg.Request) (kmsg.Response, erro
 	if err := resp.ReadFrom(body); err != nil {
 		return nil, err
 	}
+	if offsets, ok := resp.(*kmsg.OffsetFetchResponse); ok {
+		flattenOffsets(offsets)
+	}
 	return resp, nil
 }
 

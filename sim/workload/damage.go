@@ -1,28 +1,38 @@
 package workload
 
 import (
+	"encoding/hex"
 	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
 // damageExtent is what the faults that destroyed the only copy of something have hit. Audits go on after them, and
 // excuse these offsets and no others.
 type damageExtent struct {
-	// wal says that a WAL was hit. Its recovery may give up all that was not uploaded by then, and pendingFrom has the
-	// first such offset of each partition once an audit has looked.
+	// wal says that a WAL was hit. A standalone server has one, and its recovery may give up all that was not uploaded by
+	// then. pendingFrom has the first such offset of each partition once an audit has looked.
 	wal         bool
 	pendingFrom map[check.Partition]int64
-	// inWAL has, in a cluster, the partitions with a range in a WAL that was hit. A standalone server has all in one.
-	inWAL []check.Partition
+	// ranges replaces pendingFrom in a cluster.
+	ranges []damagedRange
 	// metadata says that a volume with the metadata or the node's identity was hit. It excuses the offsets for which
 	// fsck then knows no object.
 	metadata bool
 	// objects are the keys of the objects that were deleted or altered.
 	objects []string
+}
+
+// damagedRange is what a partition had not uploaded from a WAL when its broker was killed and that WAL was hit.
+type damagedRange struct {
+	check.Partition
+	wal  metadata.UUID
+	from int64
+	at   host.Time
 }
 
 // settle takes the first audit after a WAL was hit. An upload that commits later may have read its records before.
@@ -37,24 +47,38 @@ func (d *damageExtent) settle(report *fsck.Report) {
 	}
 }
 
-// NoteDamagedWAL limits the excuse of a cluster's damaged WAL to the partitions that have a range in it.
+// NoteDamagedWAL limits the excuse of a cluster's damaged WAL to the records that are only there.
 func NoteDamagedWAL(c *Crowd, s *metadata.State, id metadata.UUID) {
 	for _, r := range slices.Concat(s.OpenOn(id), s.Owed(id)) {
 		p, _ := s.PartitionOf(r.Stream)
 		topic, _ := s.Topic(p.Topic)
-		c.extent.inWAL = append(c.extent.inWAL, check.Partition{Topic: topic.Name, Index: p.Partition})
+		partition := check.Partition{Topic: topic.Name, Index: p.Partition}
+		c.extent.ranges = append(c.extent.ranges, damagedRange{partition, id, r.From, c.w.Now()})
 	}
 }
 
-// hasWALOf reports whether a WAL that was hit had a range of a partition.
+// hasWALOf reports whether a cluster's WAL that was hit had a range of a partition.
 func (d *damageExtent) hasWALOf(p check.Partition) bool {
-	return d.wal && (d.inWAL == nil || slices.Contains(d.inWAL, p))
+	return slices.ContainsFunc(d.ranges, func(r damagedRange) bool { return r.Partition == p })
 }
 
-// inDamagedWAL reports whether a WAL's damage explains that an offset has found, which may be 0, in place of its record.
-// A cluster's WAL is only damaged in ways that leave evidence, so no offset may be used again there.
-func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, found check.Value) bool {
-	return d.hasWALOf(p) && offset >= d.pendingFrom[p] && (found == 0 || d.inWAL == nil)
+// inDamagedWAL reports whether a WAL's damage explains that an offset has found, which may be 0, in place of a record
+// that became durable at some time. A cluster's WAL is only damaged in ways that leave evidence, so no offset may be
+// used again there.
+func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, durableAt host.Time, found check.Value) bool {
+	if d.ranges == nil {
+		return d.wal && offset >= d.pendingFrom[p]
+	}
+	had := func(r damagedRange) bool { return r.Partition == p && offset >= r.from && durableAt <= r.at }
+	return found == 0 && slices.ContainsFunc(d.ranges, had)
+}
+
+// isInWAL reports whether fsck has found something in a WAL that was hit.
+func (d *damageExtent) isInWAL(f fsck.Finding) bool {
+	names := func(r damagedRange) bool {
+		return strings.Contains(strings.ReplaceAll(f.Where, "-", ""), hex.EncodeToString(r.wal[:]))
+	}
+	return d.wal && slices.Contains(walFindings, f.Kind) && (d.ranges == nil || slices.ContainsFunc(d.ranges, names))
 }
 
 // hides reports whether damage explains that fsck finds no record at an offset.
@@ -75,7 +99,7 @@ func (d *damageExtent) unaccounted(report *fsck.Report) *fsck.Finding {
 	}
 	isHit := func(f fsck.Finding) bool {
 		names := func(key string) bool { return strings.Contains(f.Where, key) }
-		return slices.ContainsFunc(d.objects, names) || d.wal && slices.Contains(walFindings, f.Kind)
+		return slices.ContainsFunc(d.objects, names) || d.isInWAL(f)
 	}
 	hit := &fsck.Report{}
 	for _, f := range report.Findings {
@@ -91,37 +115,43 @@ func (d *damageExtent) unaccounted(report *fsck.Report) *fsck.Finding {
 	return nil
 }
 
-// reaches reports whether some of the offsets were in a WAL that was hit, or are named by the findings about a hit.
+// reaches reports whether offsets begin in a WAL that was hit, or are named by the findings about a hit.
 func (d *damageExtent) reaches(hit *fsck.Report, s *fsck.Span) bool {
 	p := check.Partition{Topic: s.Topic, Index: s.Partition}
-	if s.To < 0 {
-		return d.hasWALOf(p)
-	}
-	return d.inDamagedWAL(p, s.To, 0) || explains(hit, p, check.Span{From: s.From, To: s.To})
+	return d.inDamagedWAL(p, s.From, 0, 0) || explains(hit, p, check.Span{From: s.From, To: max(s.From, s.To)})
 }
 
 // explains tells whether something that fsck found may keep a part of a log from being read.
 func explains(look *fsck.Report, p check.Partition, part check.Span) bool {
 	log := look.Stream(p.Topic, p.Index)
-	about := func(s fsck.Span) bool { // a span of no offsets is of the state there, without which nothing goes on
-		return s.Topic == p.Topic && s.Partition == p.Index && s.From <= part.To && (s.To < 0 || part.From <= s.To)
+	about := func(s fsck.Span) bool {
+		switch {
+		case s.Topic != p.Topic || s.Partition != p.Index:
+			return false
+		case s.From == s.To || part.From == part.To: // it is of the state there, without which nothing goes on
+			return s.From <= part.To && (s.To < 0 || part.From <= s.To)
+		}
+		return s.From < part.To && (s.To < 0 || part.From < s.To)
 	}
 	if log != nil && slices.ContainsFunc(log.Holes, about) {
 		return true
 	}
 	atEnd := log != nil && part.From >= log.End
 	return slices.ContainsFunc(look.Findings, func(f fsck.Finding) bool {
-		spans := slices.Clone(f.Spans)
-		if f.Span != nil {
-			spans = append(spans, *f.Span)
-		}
-		return slices.ContainsFunc(spans, func(s fsck.Span) bool {
+		return slices.ContainsFunc(spansOf(f), func(s fsck.Span) bool {
 			if (f.Kind == fsck.BadObject || f.Kind == fsck.Missing) && s.From == s.To && atEnd {
 				s.To = -1 // a checkpoint, of which the state at the end is made
 			}
 			return about(s)
 		})
 	})
+}
+
+func spansOf(f fsck.Finding) []fsck.Span {
+	if f.Span == nil {
+		return f.Spans
+	}
+	return append(slices.Clone(f.Spans), *f.Span)
 }
 
 // ReadAgainAfterDamage reads what is left a second time, after restart has killed and started every node. read is the
@@ -146,7 +176,7 @@ func ReadAgainAfterDamage(c *Crowd, restart, read func() error) error {
 			}
 			kept := value == 0 || found == value
 			if !kept && !slices.ContainsFunc(after.Offline, isOffline) &&
-				!c.extent.inDamagedWAL(before.Partition, at, found) {
+				!c.extent.inDamagedWAL(before.Partition, at, c.durable.at(value), found) {
 				return blame(oracleReadBack, "%s had %s at offset %d before kill -9, and no fault has hit that offset",
 					before.Partition, value, at)
 			}

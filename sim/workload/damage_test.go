@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/metadata"
 )
 
 func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {
@@ -15,7 +16,10 @@ func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {
 		return fsck.Span{Topic: p.Topic, Partition: p.Index, From: from, To: to}
 	}
 	lost := func(s fsck.Span) fsck.Finding { return fsck.Finding{Kind: fsck.Lost, Span: &s} }
-	wal := damageExtent{wal: true, inWAL: []check.Partition{first}, pendingFrom: map[check.Partition]int64{first: 50}}
+	wal := damageExtent{wal: true, ranges: []damagedRange{{Partition: first, wal: metadata.UUID{1}, from: 50}}}
+	frameOf := func(id metadata.UUID) fsck.Finding {
+		return fsck.Finding{Kind: fsck.Frame, Where: "ring-" + id.String()}
+	}
 	object := damageExtent{objects: []string{"a/1"}}
 	missing := fsck.Finding{Kind: fsck.Missing, Where: "object a/1", Spans: []fsck.Span{span(first, 10, 20)}}
 	for name, c := range map[string]struct {
@@ -24,14 +28,15 @@ func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {
 		accounted bool
 	}{
 		"no damage":                    {damageExtent{}, []fsck.Finding{{Kind: fsck.Frame}}, false},
-		"a frame of a damaged WAL":     {wal, []fsck.Finding{{Kind: fsck.Frame}}, true},
+		"a frame of a damaged WAL":     {wal, []fsck.Finding{frameOf(metadata.UUID{1})}, true},
+		"a frame of another WAL":       {wal, []fsck.Finding{frameOf(metadata.UUID{2})}, false},
 		"what it had not uploaded":     {wal, []fsck.Finding{lost(span(first, 50, 60))}, true},
-		"what it had uploaded":         {wal, []fsck.Finding{lost(span(first, 10, 20))}, false},
+		"what it had uploaded":         {wal, []fsck.Finding{lost(span(first, 49, 60))}, false},
 		"a partition of another WAL":   {wal, []fsck.Finding{lost(span(second, 50, 60))}, false},
 		"an object beside the WAL":     {wal, []fsck.Finding{missing}, false},
 		"the metadata beside the WAL":  {wal, []fsck.Finding{{Kind: fsck.RaftLog}}, false},
 		"an object and its offsets":    {object, []fsck.Finding{missing, lost(span(first, 10, 20))}, true},
-		"an object and other offsets":  {object, []fsck.Finding{missing, lost(span(first, 30, 40))}, false},
+		"an object and other offsets":  {object, []fsck.Finding{missing, lost(span(first, 20, 30))}, false},
 		"another object":               {object, []fsck.Finding{{Kind: fsck.Missing, Where: "object b/1"}}, false},
 		"a frame beside a lost object": {object, []fsck.Finding{{Kind: fsck.Frame}}, false},
 	} {
@@ -47,5 +52,13 @@ func TestDamagedMetadataHidesOnlyTheOffsetsThatItNoLongerLocates(t *testing.T) {
 	require.False(t, extent.hides(report, p, 49))
 	require.True(t, extent.hides(report, p, 50))
 	require.True(t, extent.hides(&fsck.Report{}, p, 0))
-	require.False(t, extent.inDamagedWAL(p, 50, check.ValueOf(1, 1)), "no other record may take the offset")
+	require.False(t, extent.inDamagedWAL(p, 50, 0, check.ValueOf(1, 1)), "no other record may take the offset")
+}
+
+func TestADamagedWALExcusesNoLaterRecord(t *testing.T) {
+	p := check.Partition{Topic: topicName}
+	extent := damageExtent{wal: true, ranges: []damagedRange{{Partition: p, from: 50, at: 1000}}}
+	require.True(t, extent.inDamagedWAL(p, 60, 1000, 0))
+	require.False(t, extent.inDamagedWAL(p, 60, 1001, 0))
+	require.False(t, extent.inDamagedWAL(p, 60, 1000, check.ValueOf(1, 1)))
 }

@@ -31,7 +31,7 @@ func (a *actor) checkShape(read *committedFetch, listed []listedAbort) error {
 			return fmt.Errorf("the batch at offset %d is empty, and the log continues after it", b.BaseOffset())
 		}
 	}
-	indexLost := a.c.lostOffsets != nil // a checkpoint holds the abort index
+	indexLost := slices.Contains(a.c.lostIndexes, read.Partition)
 	if indexLost || len(read.batches) == 0 {
 		return nil
 	}

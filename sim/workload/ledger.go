@@ -43,7 +43,7 @@ type auditLog struct {
 // NewLedger returns a ledger that calls fail with what an audit finds. It excuses no missing record.
 func NewLedger(fail func(oracle, format string, args ...any)) *Ledger {
 	l := &Ledger{}
-	l.init(fail, &Crowd{})
+	l.init(fail, &Crowd{durable: newDurableSet()})
 	return l
 }
 
@@ -128,7 +128,7 @@ func (l *Ledger) judge(report *fsck.Report, when string) {
 			switch {
 			case found == v || removed.allow(b.partition, at, v):
 			case found == 0 && l.crowd.lostOffsets != nil && l.crowd.lostOffsets(b.partition, at):
-			case extent.inDamagedWAL(b.partition, at, found):
+			case extent.inDamagedWAL(b.partition, at, l.crowd.DurableAt(v), found):
 			case found == 0 && extent.hides(report, b.partition, at):
 			case found == 0:
 				l.fail(oracleAudit, "audit %d, %s: %s of %s was acknowledged at offset %d, which is in no object and no WAL: "+

@@ -214,6 +214,7 @@ func (d *lossDrill) round(accept bool) error {
 	after, report := d.survey()
 	d.c.extent.objects = slices.Sorted(maps.Keys(d.originals))
 	d.excuse(before, after)
+	d.c.lostIndexes = partitionsIn(report)
 	canRecord, nodes := d.canRecord(), len(d.t.Running())
 	if d.rng.IntN(4) > 0 {
 		if err := d.crash(); err != nil {
@@ -244,6 +245,7 @@ func (d *lossDrill) round(accept bool) error {
 	if !accept {
 		d.c.lostOffsets = nil
 		d.c.lostValues = nil
+		d.c.lostIndexes = nil
 	}
 	if err := d.consume(); err != nil {
 		return err

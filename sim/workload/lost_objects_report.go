@@ -23,6 +23,16 @@ func namedIn(report *fsck.Report) (keys []string) {
 	return keys
 }
 
+// partitionsIn returns the partitions that fsck's findings name.
+func partitionsIn(report *fsck.Report) (list []check.Partition) {
+	for _, f := range report.Findings {
+		for _, s := range spansOf(f) {
+			list = append(list, check.Partition{Topic: s.Topic, Index: s.Partition})
+		}
+	}
+	return list
+}
+
 // awaitReport waits, with no consumer at work, until each object is reported or no longer needed.
 func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int, canRecord bool) error {
 	keys, within := namedIn(damaged), lossSettle+2*scrubRead*host.Time(damaged.Counts.Objects)

@@ -84,13 +84,7 @@ func (a *actor) fetchCommitted(sc *host.Scope, o *Op) {
 
 // sendFetchCommitted returns the offset that a group has committed in a partition, -1 for none.
 func (a *actor) sendFetchCommitted(sc *host.Scope, group string, p check.Partition) (int64, error) {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.SetVersion(5 + int16(a.id%3))
-	req.Group = group
-	t := kmsg.NewOffsetFetchRequestTopic()
-	t.Topic, t.Partitions = p.Topic, []int32{p.Index}
-	req.Topics = append(req.Topics, t)
-	resp, err := a.wire.do(sc, req)
+	resp, err := a.wire.do(sc, offsetFetchAt(5+int16(a.c.ops%5), group, p.Topic, p.Index))
 	if err != nil {
 		return 0, err
 	}

@@ -82,8 +82,9 @@ func (a *actor) trimPayments(sc *host.Scope, op *Op) {
 // fetchTxnOffset reads a transformer's committed offset.
 func (a *actor) fetchTxnOffset(sc *host.Scope, p check.GroupPartition, stable bool, retries int) (int64, bool) {
 	read := check.OffsetRead{GroupPartition: p, Call: a.now(), Stable: stable, Txn: -1}
-	x := a.call(sc, &kmsg.OffsetFetchRequest{Version: 7, Group: p.Group, RequireStable: stable,
-		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}}}, retries)
+	req := offsetFetchAt(7+int16(a.c.ops%3), p.Group, p.Topic, p.Index)
+	req.RequireStable = stable
+	x := a.call(sc, req, retries)
 	if !a.succeeded(x) {
 		return 0, false
 	}
