@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/weirmq/weir/metadata"
@@ -28,7 +29,8 @@ func (c *Controller) nameOwners(cmd *metadatapb.Command) (done func()) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seats := c.state.Serving(c.state.SeatsFor(topic))
+	name := cmp.Or(cmd.GetCreateTopic().GetName(), c.state.TopicName(topic))
+	seats := metadata.PreferredSeats(c.state, name, c.state.SeatsFor(topic))
 	for i := range seats {
 		b, _ := c.state.Broker(seats[i].Broker)
 		seats[i].Load = c.Load(b.ID, b.Epoch)

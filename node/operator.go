@@ -157,7 +157,8 @@ func acceptances(s *metadata.State, topic string, partition int32, operator stri
 		}
 		cmd := list[len(list)-1]
 		cmd.NextStart = max(cmd.NextStart, nextAfter(s, &st, h))
-		if to := metadata.Place(s.Serving(s.SeatsFor(st.Topic)), 1); len(to) == 1 {
+		seats := metadata.PreferredSeats(s, s.TopicName(st.Topic), s.SeatsFor(st.Topic))
+		if to := metadata.Place(seats, 1); len(to) == 1 {
 			cmd.To = &to[0]
 		}
 	}

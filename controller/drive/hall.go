@@ -42,11 +42,12 @@ func (h *hall) place(topic metadata.UUID, rack string) (int32, bool) {
 		seats[i].Topic = counts[seats[i].Broker]
 		seats[i].Open += h.given[seats[i].Broker]
 	}
-	stays := rack != "" && metadata.RackHasRoom(h.s.Serving(seats), rack) && h.carries(rack)
+	name := h.s.TopicName(topic)
+	stays := rack != "" && metadata.RackHasRoom(metadata.PreferredSeats(h.s, name, seats), rack) && h.carries(rack)
 	for i := range seats {
 		seats[i].Open = int(float64(seats[i].Open+1) * h.weights[i])
 	}
-	seats = h.s.Serving(seats)
+	seats = metadata.PreferredSeats(h.s, name, seats)
 	if stays {
 		seats = metadata.SeatsIn(seats, rack)
 	}

@@ -117,6 +117,7 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	if r.fleet == nil || s.Level() < metadata.LevelElastic { // no instance can be given an id
 		return list
 	}
+	list = append(list, r.strayCoordinators(s)...)
 	running, want := r.fleet.Running(), r.set.Cluster.Fleet.Min
 	kept := want <= 1 && r.lastRecoverer() // of either market
 	if len(r.set.Cluster.Fleet.Zones) > 0 {
@@ -135,6 +136,25 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	for _, a := range s.NodeAssignments() {
 		if !slices.ContainsFunc(running, func(i *simfleet.Instance) bool { return i.ID == a.Instance }) {
 			list = append(list, fmt.Sprintf("node id %d of instance %s is not released", a.ID, a.Instance))
+		}
+	}
+	return list
+}
+
+// strayCoordinators names the coordinators on instances of the fleet, if one of the run's own brokers serves.
+func (r *run) strayCoordinators(s *metadata.State) (list []string) {
+	isFixed := func(n *node) bool { return n.instance == nil && n.Broker && n.up != nil && !n.drained }
+	if !slices.ContainsFunc(r.nodes, isFixed) {
+		return nil
+	}
+	for _, name := range []string{"__consumer_offsets", "__transaction_state"} {
+		topic, _ := s.TopicByName(name)
+		for i, stream := range topic.Streams {
+			p, _ := s.PartitionOf(stream)
+			leads := func(n *node) bool { return isFixed(n) && n.ID == p.Owner }
+			if _, pinned := s.Pin(stream); !pinned && !slices.ContainsFunc(r.nodes, leads) {
+				list = append(list, fmt.Sprintf("%s/%d is on broker %d of the fleet", name, i, p.Owner))
+			}
 		}
 	}
 	return list

@@ -103,7 +103,7 @@ func unevenTopics(s *metadata.State) (list []string) {
 			_, pinned := s.Pin(stream)
 			return p.Owned && !p.Holed && !p.Deleting && !pinned && counts[leader.Rack] == most
 		}
-		if most-least > 1 && slices.ContainsFunc(t.Streams, movable) {
+		if most-least > 1 && !metadata.HasCoordinators(t.Name) && slices.ContainsFunc(t.Streams, movable) {
 			list = append(list, fmt.Sprintf("topic %s is spread over the zones as %v", t.Name, counts))
 		}
 	}

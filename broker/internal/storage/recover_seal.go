@@ -82,7 +82,7 @@ func nextOwners(s *metadata.State, ids []uint64, shun int32) map[uint64]int32 {
 		list, seen := seats[v.Topic]
 		if !seen {
 			list = slices.DeleteFunc(s.SeatsFor(v.Topic), func(x metadata.Seat) bool { return x.Broker == shun })
-			list = s.Serving(list)
+			list = metadata.PreferredSeats(s, s.TopicName(v.Topic), list)
 			for i := range list {
 				list[i].Open += taken[list[i].Broker]
 			}

@@ -9,7 +9,8 @@
 // Every --load-interval (5 s), the leader polls each broker for the traffic of its partitions and listeners, and
 // smooths it over about six polls. Goals are relative to each broker's --capacity, in this order:
 //
-//  1. Pins. A partition that an operator placed stays on its broker.
+//  1. Pins. A partition that an operator placed stays on its broker. In a cluster with fixed and autoscaled
+//     brokers, the other partitions of coordinators are spread evenly over the fixed ones, whatever their zones.
 //  2. Saturation. Egress stays below --scale-target (80%).
 //  3. Traffic. No broker is more than 2.5% above the best possible peak in the scarcest resource: egress, bytes in or
 //     request rate. Bytes in count twice, for the WAL volume. An average broker counts as able to serve 200,000

@@ -51,6 +51,8 @@ type partition struct {
 	broker *broker
 	free   bool  // the search may move it; it is in the movable list of its broker
 	cause  cause // of its latest move
+
+	confined bool // to the fixed brokers; only seatCoordinators moves it
 }
 
 // broker is a broker in a model.
@@ -135,7 +137,8 @@ func newModel(view *load.Cluster, all []load.Partition, brokers []*load.Broker, 
 			saturation: b.Egress(p.Rates),
 		}}
 		m.partitions = append(m.partitions, x)
-		if p.Movable && p.Measured && !isPinned(view, p) {
+		x.confined = p.Coordinates && confinesCoordinators(view) && !isPinned(view, p)
+		if p.Movable && p.Measured && !isPinned(view, p) && !x.confined {
 			x.free = true
 			b.movable = append(b.movable, x)
 		}

@@ -244,7 +244,7 @@ func (m *model) needs() []need {
 		}
 	}
 	for _, p := range m.partitions {
-		if p.cause == causePin {
+		if p.cause == causePin || p.cause == causeCoordinator {
 			needs[p.broker.index] = needUrgent
 		}
 	}

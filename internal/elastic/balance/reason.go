@@ -15,6 +15,7 @@ const (
 	causePin
 	causeSpread
 	causeOverflow
+	causeCoordinator
 )
 
 // reason explains a move by what was measured before the plan. If those measurements do not justify the move, because
@@ -24,6 +25,8 @@ func (m *model) reason(p *partition) string {
 	switch p.cause {
 	case causePin:
 		return fmt.Sprintf("pin: an operator placed it on broker %d, which is available again", to.ID)
+	case causeCoordinator:
+		return "coordinator: groups and transactions are coordinated by the fixed brokers, in equal shares"
 	case causeSpread:
 		return fmt.Sprintf("zones: %s had less than its share of the topic or of all partitions", to.Rack)
 	case causeOverflow:

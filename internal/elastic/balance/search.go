@@ -20,10 +20,10 @@ const (
 	rounding = 1e-9
 )
 
-// search improves the placement greedily: pins first, then traffic, then partition counts. It reports whether it
-// stopped at stepsMax.
+// search improves the placement greedily: pins and coordinators first, then traffic, then partition counts. It reports
+// whether it stopped at stepsMax.
 func (m *model) search() (truncated bool) {
-	steps := m.restorePins()
+	steps := m.restorePins() + m.seatCoordinators()
 	for steps < stepsMax {
 		before := steps
 		for stuck := make([]bool, len(m.brokers)); steps < stepsMax && m.relieveOne(stuck); {

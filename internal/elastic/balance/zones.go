@@ -11,7 +11,8 @@ import (
 //
 // A move to another zone rebalances the consumer groups that read within their zone, and sends records that are pending
 // upload across zones. So each zone is balanced by itself. A partition leaves its zone only to return to the broker
-// that it is pinned to, to spread its topic evenly over the zones, or because its zone has no room.
+// that it is pinned to, to take a coordinator to a fixed broker, to spread its topic evenly over the zones, or because
+// its zone has no room.
 func plan(view *load.Cluster, brokers []*load.Broker, target float64) (_ *model, _ []need, truncated bool) {
 	all, zones := view.All(), byZone(brokers)
 	if len(zones) < 2 {
@@ -30,7 +31,7 @@ func plan(view *load.Cluster, brokers []*load.Broker, target float64) (_ *model,
 		}
 		c.zones, c.partitions = append(c.zones, m.brokers), append(c.partitions, m.partitions...)
 	}
-	c.steps = c.restorePins()
+	c.steps = c.restorePins() + c.seatCoordinators()
 	for _, b := range c.brokers {
 		c.overflow(b)
 	}

@@ -26,6 +26,7 @@ type Broker struct {
 	Epoch int64
 	Rack  string
 
+	Fixed     bool // see metadata.IsFixed
 	Available bool // it serves clients and can take partitions
 	Draining  bool
 	Empty     bool // it leads no partition, recovers no WAL and has no pending upload
@@ -62,6 +63,7 @@ type Partition struct {
 	Topic       metadata.UUID
 	Index       int32
 	LeaderEpoch int32
+	Coordinates bool // its leader coordinates groups or transactions
 
 	Broker  int32 // the leader, or the target of the move in progress
 	Moving  bool

@@ -280,6 +280,7 @@ func describe(s *metadata.State) *Cluster {
 		c.Brokers = append(c.Brokers, Broker{
 			ID: b.ID, Epoch: b.Epoch, Rack: b.Rack, Available: known.Seated && len(b.Endpoints) > 0, Draining: b.Draining,
 			Empty: !needed[b.ID], ObjectWAL: known.Writes.Medium == custody.Objects, Zonal: known.Writes.Zonal,
+			Fixed: metadata.IsFixed(s, b.ID),
 		})
 	}
 	return c
@@ -303,6 +304,7 @@ func racksWithVolumes(view *custody.View) map[string]bool {
 
 func describePartition(s *metadata.State, p *metadata.Partition) Partition {
 	v := Partition{Stream: p.Stream, Topic: p.Topic, Index: p.Partition, LeaderEpoch: p.LeaderEpoch, Broker: p.Owner}
+	v.Coordinates = metadata.HasCoordinators(s.TopicName(p.Topic))
 	v.PinnedTo, v.Pinned = s.Pin(p.Stream)
 	move, moving := s.Move(p.Stream)
 	if moving && !move.Nobody {

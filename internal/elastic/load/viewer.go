@@ -62,11 +62,13 @@ type leadership struct {
 	stream               uint64
 	topic                metadata.UUID
 	index, epoch, broker int32
+	coordinates          bool
 }
 
 func (l leadership) partition() Partition {
 	return Partition{
 		Stream: l.stream, Topic: l.topic, Index: l.index, LeaderEpoch: l.epoch, Broker: l.broker, Movable: true,
+		Coordinates: l.coordinates,
 	}
 }
 
@@ -82,7 +84,8 @@ func readPlacement(s *metadata.State) placement {
 		case !p.Owned:
 			pl.recovering = true
 		default:
-			pl.leaders = append(pl.leaders, leadership{p.Stream, p.Topic, p.Partition, p.LeaderEpoch, p.Owner})
+			coordinates := metadata.HasCoordinators(s.TopicName(p.Topic))
+			pl.leaders = append(pl.leaders, leadership{p.Stream, p.Topic, p.Partition, p.LeaderEpoch, p.Owner, coordinates})
 			pl.led[p.Owner]++
 		}
 	}
