@@ -75,7 +75,8 @@ func TestALostWALTailIsDetectedOrDeclaredUnverifiable(t *testing.T) {
 
 				require.NoError(t, r.boot())
 				require.Contains(t, log.String(), c.says)
-				require.Equal(t, c.verdict == "unverified:", strings.Contains(log.String(), "cannot verify the end"))
+				require.Equal(t, c.verdict == "unverified:", strings.Contains(log.String(), "its end is unverified"))
+				require.NotRegexp(t, "(WARN|ERROR).*unverified", log.String())
 				if !c.lose {
 					r.reads(r.produced(all, 1))
 					return

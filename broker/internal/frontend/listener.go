@@ -25,6 +25,10 @@ type Listeners struct {
 	AMQPManagement []Listener // RabbitMQ's management API
 	// AMQPConsumerTimeout applies without x-consumer-timeout. 0 is 30 minutes, and a negative one is none.
 	AMQPConsumerTimeout time.Duration
+	// AMQPHeartbeat is what the broker proposes, in whole seconds. 0 is a minute, and a negative one proposes none.
+	AMQPHeartbeat time.Duration
+	// MQTTKeepAlive is the longest keep-alive interval of an MQTT 5 client, in whole seconds. 0 is no limit.
+	MQTTKeepAlive time.Duration
 	// HTTP frames the requests of SQS, MNS and AMQPManagement, which require it.
 	HTTP httpwire.Framing
 	// EncryptedAtRest says that the storage is encrypted, so that SQS's clients may ask for that.

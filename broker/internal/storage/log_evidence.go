@@ -33,7 +33,7 @@ const (
 	walReportDelay    = 100 * time.Millisecond
 	walReportInterval = time.Second
 
-	// unverifiedListed bounds the partitions that one warning names.
+	// unverifiedListed bounds the partitions that one log line names.
 	unverifiedListed = 50
 )
 
@@ -151,8 +151,9 @@ func (e *objectEvidence) close() {
 	}
 }
 
-// warnUnverified names the partitions that may have had acknowledged records past the recovered end of a WAL.
-func (own *Storage) warnUnverified(id wal.UUID, rec *wal.Recovery, open []stream.Recovered) {
+// logUnverified records where the partitions of a WAL go on, for an operator who later learns that its end was damaged.
+// It is no warning, because nearly every failover comes here, and a crash alone loses nothing.
+func (own *Storage) logUnverified(id wal.UUID, rec *wal.Recovery, open []stream.Recovered) {
 	if rec.Verified || len(open) == 0 {
 		return
 	}
@@ -164,8 +165,6 @@ func (own *Storage) warnUnverified(id wal.UUID, rec *wal.Recovery, open []stream
 			}
 		}
 	})
-	own.h.Log().Warn("cannot verify the end of the recovered WAL; a crash alone loses nothing, but if its volume was "+
-		"damaged or its objects were deleted, records acknowledged just before the crash may be missing and their offsets "+
-		"reused: in that case resend what producers wrote at or past these offsets, and rewind consumers to them",
+	own.h.Log().Info("recovered a WAL up to its last record; its end is unverified, as is usual after a crash",
 		"wal", metadata.UUID(id).String(), "partitions", len(open), "next_offsets", strings.Join(ends, " "))
 }

@@ -50,7 +50,7 @@ func (own *Storage) recoverRanges(w *heldWAL, rec *wal.Recovery) (recoveredRange
 		}
 	}
 	out.open = slices.Insert(idle, 0, out.open...) // the partitions that are in use get their next leaders first
-	own.warnUnverified(w.id, rec, out.open)
+	own.logUnverified(w.id, rec, out.open)
 	return out, nil
 }
 

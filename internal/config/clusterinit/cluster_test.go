@@ -245,6 +245,8 @@ func TestEveryNodeNamesTheBrokersAtWhichClientsBootstrap(t *testing.T) {
 
 	files := contents(t, o.Dir)
 	require.Contains(t, files["client/java.properties"], "\nbootstrap.servers=a:9092,b:9092,c:9092\n")
+	require.Contains(t, files["client/java.properties"], "\nrequest.timeout.ms=5000\n")
+	require.Contains(t, files["client/librdkafka.properties"], "\nsocket.timeout.ms=5000\n")
 	for _, node := range []string{"node-1", "node-4", "node-6"} {
 		require.Contains(t, files[node+"/"+ConfigFile], "\nbootstrap-brokers: [1, 2, 3]\n", node)
 	}

@@ -199,6 +199,28 @@ sasl.password=%s
 ssl.ca.location=%s
 %s`
 
+// With their default timeouts, some clients wait for minutes for a machine that has disappeared.
+const (
+	javaTimeouts = `# These limit the wait for a broker whose machine has disappeared.
+request.timeout.ms=5000
+socket.connection.setup.timeout.ms=2000
+metadata.recovery.rebootstrap.trigger.ms=5000
+`
+	librdkafkaTimeouts = `# These limit the wait for a broker whose machine has disappeared.
+# Without enable.idempotence, a producer may write a batch twice if its acknowledgement takes longer.
+socket.timeout.ms=5000
+socket.connection.setup.timeout.ms=2000
+`
+)
+
+// clientTuning returns the last lines of a client's file. A single node needs no timeouts: no other could take over.
+func (c *cluster) clientTuning(timeouts string) string {
+	if len(c.nodes) == 1 {
+		return c.clientZone()
+	}
+	return timeouts + c.clientZone()
+}
+
 func (c *cluster) addClient(t *tree) error {
 	dir := filepath.Join(c.dir, profile.ClientDir)
 	if err := c.addAdminKey(t, dir); err != nil {
@@ -213,8 +235,8 @@ func (c *cluster) addClient(t *tree) error {
 	brokers := strings.Join(addresses(controllers(c.nodes), Node.Kafka), ",")
 	password := strings.TrimSpace(string(c.files[passwordFile]))
 	ca := strings.ReplaceAll(strings.TrimSpace(string(c.ca.cert)), "\n", " \\\n  ")
-	t.secret(dir, "java.properties", fmt.Appendf(nil, javaText, brokers, password, ca, c.clientZone()))
-	t.secret(dir, "librdkafka.properties",
-		fmt.Appendf(nil, librdkafkaText, brokers, password, filepath.Join(dir, "ca.crt"), c.clientZone()))
+	t.secret(dir, "java.properties", fmt.Appendf(nil, javaText, brokers, password, ca, c.clientTuning(javaTimeouts)))
+	t.secret(dir, "librdkafka.properties", fmt.Appendf(nil, librdkafkaText, brokers, password,
+		filepath.Join(dir, "ca.crt"), c.clientTuning(librdkafkaTimeouts)))
 	return nil
 }

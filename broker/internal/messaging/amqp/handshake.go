@@ -16,7 +16,7 @@ import (
 const (
 	channelMax       = 2047
 	frameMax         = 128 << 10
-	heartbeatSeconds = 60
+	defaultHeartbeat = time.Minute
 )
 
 // rabbitVersion is the version of RabbitMQ whose behavior weir follows. Clients parse it to decide which features to
@@ -62,8 +62,9 @@ func (c *conn) handshake() error {
 	if err := c.expect(wire.ConnectionStartOK, c.login); err != nil {
 		return err
 	}
+	heartbeat := max(0, cmp.Or(c.s.listeners.AMQPHeartbeat, defaultHeartbeat))
 	c.send(0, &wire.Method{
-		ID: wire.ConnectionTune, ChannelMax: channelMax, FrameMax: frameMax, Heartbeat: heartbeatSeconds,
+		ID: wire.ConnectionTune, ChannelMax: channelMax, FrameMax: frameMax, Heartbeat: uint16(heartbeat / time.Second),
 	})
 	if err := c.expect(wire.ConnectionTuneOK, c.tune); err != nil {
 		return err

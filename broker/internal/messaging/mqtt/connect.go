@@ -50,9 +50,10 @@ func (c *conn) connect() error {
 	} else if err != nil {
 		return &mqttproto.Error{Code: mqttproto.NotAuthorized, Reason: err.Error()}
 	}
-	// MQTT lets a client be silent for one and a half times its keep-alive interval.
-	c.transport.limit, c.transport.patience = 0, time.Duration(p.KeepAlive)*1500*time.Millisecond
 	ack, err := c.negotiate(&p)
+	c.transport.limit = 0
+	// MQTT lets a client be silent for one and a half times its keep-alive interval.
+	c.transport.patience = time.Duration(cmp.Or(ack.KeepAlive, p.KeepAlive)) * 1500 * time.Millisecond
 	if err != nil {
 		return err
 	}
@@ -142,6 +143,11 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	c.encoder.PacketMax = int(min(cmp.Or(p.PacketMax, mqttproto.PacketBytesMax), mqttproto.PacketBytesMax))
 	c.terse, c.legacy, c.bridge = p.NoProblemInfo, p.Legacy, p.Bridge
 	c.out.window = int(min(cmp.Or(p.ReceiveMax, flightsMax), flightsMax))
+	// A client of an earlier version cannot be told, and would be disconnected although it keeps to its own interval.
+	longest := uint16(c.s.deps.KeepAliveMax / time.Second)
+	if p.Version == mqttproto.V5 && (p.KeepAlive == 0 || p.KeepAlive > longest) {
+		ack.KeepAlive = longest
+	}
 	c.expiry = min(p.SessionExpiry, sessionExpiryMax)
 	if p.SessionExpiry > sessionExpiryMax {
 		ack.SessionExpiry = sessionExpiryMax

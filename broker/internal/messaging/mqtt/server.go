@@ -62,6 +62,7 @@ type Deps struct {
 	Bus          *bus.Bus
 	ClientMemory *clientmem.Pool
 	Coordinators *coordinator.Memory
+	KeepAliveMax time.Duration // see frontend.Listeners.MQTTKeepAlive
 }
 
 // Server is one broker's MQTT front end. Without listeners it still stores sessions for other brokers.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"regexp"
 	"slices"
@@ -56,6 +57,8 @@ type listenerSettings struct {
 
 	encryptedAtRest     bool
 	amqpConsumerTimeout time.Duration
+	amqpHeartbeat       time.Duration
+	mqttKeepAlive       time.Duration
 
 	specs []listenerSpec // every listener, with --listen first; set by validate
 }
@@ -93,14 +96,32 @@ func (l *listenerSettings) flags(f *pflag.FlagSet) {
 	}
 	f.DurationVar(&l.amqpConsumerTimeout, "amqp-consumer-timeout", 30*time.Minute,
 		"default for how long an AMQP delivery may stay unacknowledged before its channel is closed; 0 is no limit")
+	f.DurationVar(&l.amqpHeartbeat, "amqp-heartbeat", time.Minute,
+		"heartbeat timeout that the broker proposes to AMQP clients; 0 proposes none")
+	f.DurationVar(&l.mqttKeepAlive, "mqtt-keep-alive", 0,
+		"longest keep-alive interval that the broker grants to MQTT 5 clients; 0 is no limit")
 	l.sasl.flags(f)
 	f.BoolVar(&l.encryptedAtRest, "encrypted-at-rest", false, "declare that the volumes and buckets are encrypted, so "+
 		"that SQS accepts SqsManagedSseEnabled; an sse_config in --objstore-config implies it")
 }
 
-func (l *listenerSettings) validate(c *serverConfig) error {
+func (l *listenerSettings) validateTimeouts() error {
 	if l.amqpConsumerTimeout < 0 {
 		return fmt.Errorf("--amqp-consumer-timeout %v: expected a positive duration, or 0 for none", l.amqpConsumerTimeout)
+	}
+	const longest = math.MaxUint16 * time.Second // both protocols have two bytes for it
+	inSeconds := func(flag string, d time.Duration) error {
+		if d < 0 || d > longest || d%time.Second != 0 {
+			return fmt.Errorf("%s %v: expected whole seconds up to %v, or 0 for none", flag, d, longest)
+		}
+		return nil
+	}
+	return cmp.Or(inSeconds("--amqp-heartbeat", l.amqpHeartbeat), inSeconds("--mqtt-keep-alive", l.mqttKeepAlive))
+}
+
+func (l *listenerSettings) validate(c *serverConfig) error {
+	if err := l.validateTimeouts(); err != nil {
+		return err
 	}
 	first := l.first
 	first.listen, first.advertise, first.protocol = c.Listen, c.Advertise, protocolPlaintext
@@ -285,6 +306,8 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 	}
 	cfg.Listeners.HTTP, cfg.Listeners.GRPC = nethttp.Framing{}, h2grpc.Transport{}
 	cfg.Listeners.AMQPConsumerTimeout = cmp.Or(l.amqpConsumerTimeout, -1) // the flag's 0 means no limit
+	cfg.Listeners.AMQPHeartbeat = cmp.Or(l.amqpHeartbeat, -1)
+	cfg.Listeners.MQTTKeepAlive = l.mqttKeepAlive
 	cfg.Listeners.EncryptedAtRest = l.encryptedAtRest
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err

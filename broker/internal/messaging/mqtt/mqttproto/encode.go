@@ -57,6 +57,9 @@ func (e Encoder) AppendConnack(dst []byte, c Connack) []byte {
 	if c.SessionExpiry != 0 {
 		p = binary.BigEndian.AppendUint32(append(p, propSessionExpiry), c.SessionExpiry)
 	}
+	if c.KeepAlive != 0 {
+		p = binary.BigEndian.AppendUint16(append(p, propKeepAlive), c.KeepAlive)
+	}
 	if c.AssignedID != "" {
 		p = appendString(append(p, propAssignedID), c.AssignedID)
 	}

@@ -233,6 +233,7 @@ type Connack struct {
 
 	AssignedID    string // "" = none
 	SessionExpiry uint32 // 0 = as the client asked
+	KeepAlive     uint16 // seconds; 0 = as the client asked
 	ReceiveMax    uint16
 	PacketMax     uint32
 	AliasMax      uint16
