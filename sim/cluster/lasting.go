@@ -279,6 +279,10 @@ func (p *lastingPhase) watch() error {
 	p.cutAt = w.Now()
 	bound, healthBound := p.bound()
 	var namedAt host.Time // an outage ends with its cause, and applications then need a moment to return
+	moment := serviceSlack
+	if len(p.walled) > 0 { // a broker that registers again behind its firewall is a new cause, which takes as long to find
+		moment = firewallSlack
+	}
 	for {
 		p.raiseFirewalls()
 		if err := w.RunUntil(w.Now().Add(servicePoll)); err != nil {
@@ -295,7 +299,7 @@ func (p *lastingPhase) watch() error {
 		switch {
 		case stranded >= 0:
 			return p.blame("liveness:Service", "%s has not been served for %v", p.apps[stranded], bound)
-		case stall > healthBound && w.Now().Sub(namedAt) > serviceSlack:
+		case stall > healthBound && w.Now().Sub(namedAt) > moment:
 			return p.blame("liveness:Health", "%s has not been served for %v, and health names no outage", slowest, stall)
 		case stall > bound+steadyFor:
 			return nil

@@ -68,6 +68,9 @@ func (s *Summary) missed() (list []string) {
 		{"committed transactions", s.Counts.TxnsCommitted}, {"aborted transactions", s.Counts.TxnsAborted},
 	}
 	if s.core {
+		if s.Cluster != nil && s.Done() >= manySeeds {
+			had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt})
+		}
 		return neverHad(append(had, s.pendingEvents()...))
 	}
 	had = slices.Concat(had, s.featureWork(), s.falsifications())
@@ -83,7 +86,7 @@ func (s *Summary) missed() (list []string) {
 	}
 	if s.Cluster != nil && s.Done() >= manySeeds {
 		elastic := s.Cluster.Elastic
-		had = append(had, happening{"corrupt WALs", s.Cluster.Spoilt}, happening{"balancer moves", elastic.Balanced},
+		had = append(had, happening{"balancer moves", elastic.Balanced},
 			happening{"scale-ins", elastic.Terminated}, happening{"spot reclaims", elastic.Reclaimed})
 	}
 	return neverHad(had)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -113,9 +114,19 @@ func (p *judgedPeriod) forbidsTimeouts() bool {
 	return p != nil && p.from <= p.c.w.Now() && p.c.w.Now() < p.movesUntil
 }
 
-// awaitsOperator reports whether a partition had a range in a corrupt WAL, and nobody has accepted the loss yet.
-func (c *Crowd) awaitsOperator(p check.Partition) bool {
-	return c.acceptedLosses == nil && c.extent.hasWALOf(p)
+// awaitsOperator reports whether a partition has a range in a corrupt WAL, and nobody has accepted the loss yet. A move
+// that was under way may have opened that range after the corruption.
+func (c *Crowd) awaitsOperator(p check.Partition) (awaits bool) {
+	if c.acceptedLosses != nil || c.extent.ranges == nil {
+		return false
+	}
+	c.metadata(func(s *metadata.State) {
+		topic, _ := s.TopicByName(p.Topic)
+		partition, _ := s.Partition(topic.ID, p.Index)
+		stream, _ := s.Outline(partition.Stream)
+		awaits = slices.ContainsFunc(stream.Ranges, func(r metadata.Range) bool { return c.extent.wasHit(r.WAL) })
+	})
+	return awaits
 }
 
 func (p *judgedPeriod) fail(format string, args ...any) {
@@ -175,8 +186,9 @@ func (p *judgedPeriod) awaitRecovery(a *actor, sc *host.Scope, written map[check
 
 // busyClient names a client that is still in an operation which it began before the period.
 func (p *judgedPeriod) busyClient() error {
+	isRefused := func(b Batch) bool { return p.c.awaitsOperator(check.Partition{Topic: topicName, Index: b.Partition}) }
 	for _, a := range p.c.actors {
-		if a.doing != nil && a.wire.period != p {
+		if a.doing != nil && a.wire.period != p && !slices.ContainsFunc(a.doing.Batches, isRefused) {
 			return fmt.Errorf("client %d has not finished its %s", a.id, a.doing.Kind)
 		}
 	}

@@ -57,9 +57,9 @@ func NoteDamagedWAL(c *Crowd, s *metadata.State, id metadata.UUID) {
 	}
 }
 
-// hasWALOf reports whether a cluster's WAL that was hit had a range of a partition.
-func (d *damageExtent) hasWALOf(p check.Partition) bool {
-	return slices.ContainsFunc(d.ranges, func(r damagedRange) bool { return r.Partition == p })
+// wasHit reports whether a cluster's WAL was hit.
+func (d *damageExtent) wasHit(wal metadata.UUID) bool {
+	return slices.ContainsFunc(d.ranges, func(r damagedRange) bool { return r.wal == wal })
 }
 
 // inDamagedWAL reports whether a WAL's damage explains that an offset has found, which may be 0, in place of a record
