@@ -123,7 +123,7 @@ func (c *Crowd) awaitsOperator(p check.Partition) (awaits bool) {
 	c.metadata(func(s *metadata.State) {
 		topic, _ := s.TopicByName(p.Topic)
 		partition, _ := s.Partition(topic.ID, p.Index)
-		stream, _ := s.Outline(partition.Stream)
+		stream, _ := s.Stream(partition.Stream)
 		awaits = slices.ContainsFunc(stream.Ranges, func(r metadata.Range) bool { return c.extent.wasHit(r.WAL) })
 	})
 	return awaits

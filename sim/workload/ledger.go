@@ -80,7 +80,7 @@ func (l *Ledger) walAt(op *check.Op) (id metadata.UUID) {
 	l.crowd.metadata(func(s *metadata.State) {
 		topic, _ := s.TopicByName(op.Topic)
 		p, _ := s.Partition(topic.ID, op.Index)
-		stream, _ := s.Outline(p.Stream)
+		stream, _ := s.Stream(p.Stream)
 		for _, r := range stream.Ranges {
 			if r.Folded == 0 && r.Start <= op.Offset && (r.End == metadata.Open || op.Offset < r.End) {
 				id = r.WAL
