@@ -18,9 +18,16 @@ func AddCalmPeriod(w *World, from, until host.Time) {
 	w.calms = append(w.calms, calmPeriod{from, until})
 }
 
+// ExpectCalmPeriod is for a world whose first calm period will be added at least notice before it begins. Until then
+// no fault lasts longer than that.
+func ExpectCalmPeriod(w *World, notice time.Duration) { w.calmNotice = notice }
+
 // StormLeft returns for how long a fault that begins now may last. It is 0 in a calm period. Whoever brings about
 // faults that the world does not know as such must heed it.
 func StormLeft(w *World) time.Duration {
+	if len(w.calms) == 0 && w.calmNotice > 0 {
+		return w.calmNotice
+	}
 	for _, calm := range w.calms {
 		if w.now < calm.until {
 			return max(0, calm.from.Sub(w.now))

@@ -26,15 +26,16 @@ func (t *target) init(name string) { t.name, t.hash = name, hashString(name) }
 
 // faultState is what a world knows of its faults.
 type faultState struct {
-	rates    rates
-	rand     [kindCount]*rand.Rand // one stream a kind: for the rate, and for each strike's Arg
-	fired    [kindCount]uint64
-	plan     *fault.Schedule // the strikes of Config.Plan
-	injected []injection
-	planned  [kindCount]bool // there is or was a strike of this kind in plan or injected
-	timed    timedFaults
-	calms    []calmPeriod
-	marked   map[string]*site // those that asked host.Buggify
+	rates      rates
+	rand       [kindCount]*rand.Rand // one stream a kind: for the rate, and for each strike's Arg
+	fired      [kindCount]uint64
+	plan       *fault.Schedule // the strikes of Config.Plan
+	injected   []injection
+	planned    [kindCount]bool // there is or was a strike of this kind in plan or injected
+	timed      timedFaults
+	calms      []calmPeriod
+	calmNotice time.Duration    // see ExpectCalmPeriod
+	marked     map[string]*site // those that asked host.Buggify
 
 	callSites map[callsite.Site]*target // of the internal calls so far
 }

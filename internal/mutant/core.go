@@ -10,6 +10,8 @@ const (
 	LossReusesOffsets    ID = "loss-reuses-offsets"
 	ParkedForgotten      ID = "parked-forgotten"
 	LateResponseWithheld ID = "late-response-withheld"
+	PollNotWoken         ID = "poll-not-woken"
+	UnknownWhileBehind   ID = "unknown-while-behind"
 )
 
 func core() []Bug {
@@ -20,6 +22,8 @@ func core() []Bug {
 		{LossReusesOffsets, "node", "rule 39", "after an accepted loss a partition continues inside the lost offsets"},
 		{ParkedForgotten, "broker", "service", "at the end of a move only the first parked append is answered"},
 		{LateResponseWithheld, "broker", "service", "a Produce request that has taken over 1.5 s is never answered"},
+		{PollNotWoken, "broker", "service", "a fetch that waits for records returns only when its time is up"},
+		{UnknownWhileBehind, "broker", "rule 28", "a broker calls a topic unknown without catching up"},
 	}
 }
 

@@ -88,12 +88,18 @@ func coreCalms(s *workload.Settings) []workload.Calm {
 // drawCoreLoad keeps most records small, so that their age starts an upload before their size does.
 func drawCoreLoad(rng *rand.Rand, s *workload.Settings) {
 	s.IdlePartitions = pick[int32](rng, 0, 2)
-	s.Clients = slices.DeleteFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RoleAdmin })
+	if slices.ContainsFunc(s.Cluster.Strikes, func(x workload.Strike) bool { return x.Kind == workload.StrikeRot }) {
+		// A topic with lost records cannot be deleted before the operator has accepted that loss.
+		s.Clients = slices.DeleteFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RoleAdmin })
+	}
 	for i := range s.Clients {
 		c := &s.Clients[i]
 		c.Records = min(c.Records, 3)
 		c.Bytes = min(c.Bytes, 300)
 		c.Think = 500 * time.Millisecond
+		if c.Role == workload.RoleAdmin {
+			c.Think = 200 * time.Millisecond
+		}
 		if c.Role == workload.RoleProducer || c.Role == workload.RoleExactly {
 			c.Think = 150 * time.Millisecond
 			c.Hasty = 3 // a producer that waits for a lost broker writes to no other
@@ -160,8 +166,8 @@ func drawCoreCluster(rng *rand.Rand) *workload.ClusterSettings {
 	}
 	drawCloud(rng, c)
 	if c.Cloud != nil { // with the slowest provider, the brokers would die faster than they start
-		c.Cloud.Attach = min(c.Cloud.Attach, 200*time.Millisecond)
-		c.Cloud.Detach = min(c.Cloud.Detach, 300*time.Millisecond)
+		c.Cloud.Attach = min(c.Cloud.Attach, 100*time.Millisecond)
+		c.Cloud.Detach = min(c.Cloud.Detach, 150*time.Millisecond)
 	}
 	return c
 }

@@ -19,7 +19,8 @@ import (
 //
 //   - Once the cluster has had its time to settle, no connection is closed, no node logs an error, every request is
 //     answered within requestTimeout, and no answer says that a leader, a coordinator or the storage is unavailable.
-//     Only a member's JoinGroup or SyncGroup may take longer, because it waits for the other members.
+//     Only a member's JoinGroup or SyncGroup may take longer, because it waits for the other members. A fetch that waits
+//     for a record returns when that is acknowledged.
 //   - By the period's end, every client has finished what it began before that time, every transaction that was open
 //     when the period began has ended, each partition of the consumer group has one consumer, and every
 //     request that timed out in the storm has been answered, or its connection has ended.
@@ -137,9 +138,24 @@ func (p *judgedPeriod) fail(format string, args ...any) {
 
 // judgeLog is sim.Hooks.OnLog. A cluster that has settled has no error to report.
 func (c *Crowd) judgeLog(machine string, r slog.Record) {
-	if i := slices.IndexFunc(c.judgedPeriods, (*judgedPeriod).lasts); i >= 0 && r.Level >= slog.LevelError {
-		c.judgedPeriods[i].fail("%s logs the error %q", machine, r.Message)
+	i := slices.IndexFunc(c.judgedPeriods, (*judgedPeriod).lasts)
+	if i < 0 || r.Level < slog.LevelError {
+		return
 	}
+	var about check.Partition
+	for attr := range r.Attrs {
+		switch {
+		case attr.Key == "topic":
+			about.Topic = attr.Value.String()
+		case attr.Key == "partition" && attr.Value.Kind() == slog.KindInt64:
+			about.Index = int32(attr.Value.Int64())
+		}
+	}
+	c.w.After(0, func() { // the task that logs may hold the lock of the metadata
+		if !c.awaitsOperator(about) {
+			c.judgedPeriods[i].fail("%s logs the error %q", machine, r.Message)
+		}
+	})
 }
 
 // begin is called when the faults end. It starts the task that judges the period's end.
@@ -162,6 +178,9 @@ func (p *judgedPeriod) begin() {
 			}
 		}
 		p.awaitRecovery(a, sc, written)
+		if a.wire.zone == nil { // a zone route may go through the store
+			p.pollEnds(a, sc)
+		}
 	})
 }
 

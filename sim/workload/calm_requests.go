@@ -4,11 +4,13 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/spec"
 )
 
 // unavailableCodes are the answers of a cluster that does not serve.
@@ -96,8 +98,8 @@ func (c *wireClient) judgeAnswer(req kmsg.Request, resp kmsg.Response) {
 			p = log
 		}
 		if (c.period.lasts() || code == codeTimedOut) && !crowd.awaitsOperator(p) {
-			c.period.fail("%s refused the %s of client %s with error code %d", c.line.addr, kmsg.NameForKey(resp.Key()),
-				c.id, code)
+			c.period.fail("%s refused the %s of client %s with error code %d (%s)", c.line.addr,
+				kmsg.NameForKey(resp.Key()), c.id, code, p)
 		}
 	})
 }
@@ -126,6 +128,28 @@ func (c *wireClient) eachRefusal(v reflect.Value, p check.Partition, visit func(
 	}
 	for i := range v.NumField() {
 		c.eachRefusal(v.Field(i), p, visit)
+	}
+}
+
+// wakeWithin is how soon a fetch that waits at the end of a log returns, once another client has learned of a record
+// there. It is far above any latency of a calm period.
+const wakeWithin = 500 * time.Millisecond
+
+// pollEnds waits at the end of each partition in turn. A lost wake-up loses nothing, and shows only as a delay, which
+// the other clients would not meet because they are seldom at the end.
+func (p *judgedPeriod) pollEnds(a *actor, sc *host.Scope) {
+	const waitMillis = 1500
+	for index := int32(0); index < p.c.settings.Partitions && p.lasts(); index++ {
+		partition := check.Partition{Topic: topicName, Index: index}
+		end, err := a.sendListOffsets(sc, topicName, index, -1)
+		if err != nil || end.ErrorCode != 0 {
+			continue // judgeAnswer has decided whether that is allowed
+		}
+		_, _ = a.sendFetch(sc, topicName, index, end.Offset, 1, waitMillis) // likewise
+		told := &p.c.stateJudge.partition(partition).told
+		if v := told.Fresh(a.now()-int64(wakeWithin), spec.EndAt(end.Offset)); v != nil && p.lasts() {
+			p.fail("a fetch waited at the end of %s until %d: %w", partition, a.now(), v)
+		}
 	}
 }
 

@@ -82,7 +82,8 @@ func (a *actor) sendFetch(
 	rp.Partition, rp.FetchOffset, rp.PartitionMaxBytes, rp.CurrentLeaderEpoch = p, offset, maxBytes, -1
 	t.Partitions = append(t.Partitions, rp)
 	req.Topics = append(req.Topics, t)
-	if a.both && t.TopicID == ([16]byte{}) && offset%4 == 3 { // whoever mixes topics up shows it here
+	// Whoever mixes topics up shows it here. The other topic may have another leader, and a calm period allows no refusal.
+	if a.both && t.TopicID == ([16]byte{}) && offset%4 == 3 && !a.c.isCalm() {
 		more := kmsg.NewFetchRequestTopic()
 		more.Topic = adminTopic
 		rp.Partition, rp.FetchOffset, rp.PartitionMaxBytes = 0, 0, 1<<10

@@ -82,6 +82,9 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 		c.transcript = &transcript{c: c}
 	}
 	c.w = sim.New(cfg)
+	if len(s.Calms) > 0 { // a disk that stalls while the cluster forms would otherwise stall into the period
+		sim.ExpectCalmPeriod(c.w, s.Calms[0].At)
+	}
 	c.startZonalStores()
 	return r, c.w
 }

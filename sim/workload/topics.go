@@ -3,6 +3,7 @@ package workload
 import (
 	"math"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,6 +19,9 @@ const (
 
 // admin does an operation on the admin's own topic, whose records nobody judges. Its existence is a register.
 func (a *actor) admin(sc *host.Scope, o *Op) {
+	if a.c.isCalm() { // a topic that comes or goes has no leader for a moment
+		return
+	}
 	op := a.begin(check.CreateTopic, 0)
 	op.Partition = check.Partition{Topic: adminTopic}
 	var code int16
@@ -46,12 +50,15 @@ func (a *actor) admin(sc *host.Scope, o *Op) {
 		code, err = a.deleteOwnTopic(sc)
 	case OpDescribeTopic:
 		op.Kind = check.DescribeTopic
+		if a.wire.guide != nil {
+			a.wire.guide.turn() // the broker that has made a change is the first to know it
+		}
 		var t *kmsg.MetadataResponseTopic
 		if t, err = a.describe(sc, adminTopic); err != nil {
 			return
 		}
-		if a.c.lead != nil {
-			return // another node may know more
+		if a.c.lead != nil && t.ErrorCode != codeUnknownTopic {
+			return // a cluster's broker may list what is gone, but catches up before it calls a topic unknown
 		}
 		switch t.ErrorCode {
 		case 0:
@@ -66,6 +73,12 @@ func (a *actor) admin(sc *host.Scope, o *Op) {
 		a.record(op, check.Unknown)
 	case code == 0:
 		a.record(op, check.OK)
+		// Now is when another broker may not know the topic. Operations of one instant would count as concurrent.
+		if o.Kind == OpCreateTopic && a.wire.guide != nil && a.h.Sleep(sc, time.Nanosecond) == nil {
+			for range a.wire.guide.first {
+				a.admin(sc, &Op{Kind: OpDescribeTopic})
+			}
+		}
 		a.bury(sc, o.Kind)
 	case code == codeTopicExists, code == codeUnknownTopic, code == codeInvalidPartitions:
 		op.Code = code
