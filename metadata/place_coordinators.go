@@ -5,8 +5,22 @@ import "slices"
 // A Kafka client waits for a silent coordinator until its own timeouts, because no other broker can make it give up
 // that connection. So coordinators stay off the brokers that come and go.
 
-// IsFixed reports whether an operator chose a broker's id. The brokers of an autoscaled fleet get theirs from the cluster.
-func IsFixed(s *State, broker int32) bool { return !s.NodeIDWasAssigned(broker) }
+// IsFixed reports whether a broker is expected to stay: one whose id an operator chose is, and an instance of the
+// autoscaler is not. Any other counts as fixed unless operators have chosen several ids, because a cluster that was
+// set up without any would otherwise have all its coordinators on broker 1.
+func IsFixed(s *State, broker int32) bool {
+	assignment, assigned := s.nodeIDs[broker]
+	if !assigned || assignment.Instance != "" {
+		return !assigned
+	}
+	chosen := 0
+	for _, b := range s.brokers {
+		if !s.NodeIDWasAssigned(b.id) {
+			chosen++
+		}
+	}
+	return chosen < 2
+}
 
 // HasCoordinators reports whether the leaders of a topic's partitions coordinate groups or transactions.
 func HasCoordinators(topic string) bool {

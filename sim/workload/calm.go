@@ -39,6 +39,7 @@ const (
 	WorkCalmPeriods = "calm periods judged"
 	// WorkCalmRequests counts the requests that were judged in them.
 	WorkCalmRequests = "requests judged in calm periods"
+	workCalmPolls    = "long polls judged in calm periods"
 )
 
 // Calm is a period without faults.

@@ -135,21 +135,34 @@ func (c *wireClient) eachRefusal(v reflect.Value, p check.Partition, visit func(
 // there. It is far above any latency of a calm period.
 const wakeWithin = 500 * time.Millisecond
 
-// pollEnds waits at the end of each partition in turn. A lost wake-up loses nothing, and shows only as a delay, which
-// the other clients would not meet because they are seldom at the end.
+// pollEnds waits at a last stable offset, and then at the end of each partition in turn. A lost wake-up loses nothing,
+// and shows only as a delay, which the other clients would not meet because they are seldom at the end.
 func (p *judgedPeriod) pollEnds(a *actor, sc *host.Scope) {
-	const waitMillis = 1500
+	const wait = 3 * wakeWithin
+	if payments := txnPartitions[0]; p.c.history.Transactions != nil && p.lasts() {
+		if stable, ok := a.listOffset(sc, payments, -1, readCommittedLevel); ok {
+			a.fetchAtReadCommitted(sc, payments, stable, 1, host.Time(wait), nil)
+			p.judgeWake(payments, spec.Marks{Start: spec.None, Stable: stable, End: spec.None})
+		}
+	}
 	for index := int32(0); index < p.c.settings.Partitions && p.lasts(); index++ {
-		partition := check.Partition{Topic: topicName, Index: index}
-		end, err := a.sendListOffsets(sc, topicName, index, -1)
-		if err != nil || end.ErrorCode != 0 {
-			continue // judgeAnswer has decided whether that is allowed
+		// judgeAnswer decides whether these requests may fail.
+		if end, err := a.sendListOffsets(sc, topicName, index, -1); err == nil && end.ErrorCode == 0 {
+			_, _ = a.sendFetch(sc, topicName, index, end.Offset, 1, int32(wait.Milliseconds()))
+			p.judgeWake(check.Partition{Topic: topicName, Index: index}, spec.EndAt(end.Offset))
 		}
-		_, _ = a.sendFetch(sc, topicName, index, end.Offset, 1, waitMillis) // likewise
-		told := &p.c.stateJudge.partition(partition).told
-		if v := told.Fresh(a.now()-int64(wakeWithin), spec.EndAt(end.Offset)); v != nil && p.lasts() {
-			p.fail("a fetch waited at the end of %s until %d: %w", partition, a.now(), v)
-		}
+	}
+}
+
+// judgeWake is called when a fetch returns that has waited at some mark.
+func (p *judgedPeriod) judgeWake(partition check.Partition, waitedAt spec.Marks) {
+	if !p.lasts() {
+		return
+	}
+	p.c.exercised.Add(workCalmPolls, 1)
+	now := p.c.w.Now()
+	if v := p.c.stateJudge.partition(partition).told.Fresh(int64(now)-int64(wakeWithin), waitedAt); v != nil {
+		p.fail("a fetch of %s waited until %d: %w", partition, now, v)
 	}
 }
 

@@ -32,6 +32,7 @@ type damagedRange struct {
 	check.Partition
 	wal  metadata.UUID
 	from int64
+	to   int64 // metadata.Open if the broker still appended to it
 	at   host.Time
 }
 
@@ -53,7 +54,7 @@ func NoteDamagedWAL(c *Crowd, s *metadata.State, id metadata.UUID) {
 		p, _ := s.PartitionOf(r.Stream)
 		topic, _ := s.Topic(p.Topic)
 		partition := check.Partition{Topic: topic.Name, Index: p.Partition}
-		c.extent.ranges = append(c.extent.ranges, damagedRange{partition, id, r.From, c.w.Now()})
+		c.extent.ranges = append(c.extent.ranges, damagedRange{partition, id, r.From, r.To, c.w.Now()})
 	}
 }
 
@@ -69,7 +70,9 @@ func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, durableAt h
 	if d.ranges == nil {
 		return d.wal && offset >= d.pendingFrom[p]
 	}
-	had := func(r damagedRange) bool { return r.Partition == p && offset >= r.from && durableAt <= r.at }
+	had := func(r damagedRange) bool {
+		return r.Partition == p && offset >= r.from && (r.to == metadata.Open || offset < r.to) && durableAt <= r.at
+	}
 	return found == 0 && slices.ContainsFunc(d.ranges, had)
 }
 

@@ -16,7 +16,7 @@ func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {
 		return fsck.Span{Topic: p.Topic, Partition: p.Index, From: from, To: to}
 	}
 	lost := func(s fsck.Span) fsck.Finding { return fsck.Finding{Kind: fsck.Lost, Span: &s} }
-	wal := damageExtent{wal: true, ranges: []damagedRange{{Partition: first, wal: metadata.UUID{1}, from: 50}}}
+	wal := damageExtent{wal: true, ranges: []damagedRange{{Partition: first, wal: metadata.UUID{1}, from: 50, to: 70}}}
 	frameOf := func(id metadata.UUID) fsck.Finding {
 		return fsck.Finding{Kind: fsck.Frame, Where: "ring-" + id.String()}
 	}
@@ -32,6 +32,7 @@ func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {
 		"a frame of another WAL":       {wal, []fsck.Finding{frameOf(metadata.UUID{2})}, false},
 		"what it had not uploaded":     {wal, []fsck.Finding{lost(span(first, 50, 60))}, true},
 		"what it had uploaded":         {wal, []fsck.Finding{lost(span(first, 49, 60))}, false},
+		"a later range":                {wal, []fsck.Finding{lost(span(first, 70, 80))}, false},
 		"a partition of another WAL":   {wal, []fsck.Finding{lost(span(second, 50, 60))}, false},
 		"an object beside the WAL":     {wal, []fsck.Finding{missing}, false},
 		"the metadata beside the WAL":  {wal, []fsck.Finding{{Kind: fsck.RaftLog}}, false},
@@ -57,7 +58,7 @@ func TestDamagedMetadataHidesOnlyTheOffsetsThatItNoLongerLocates(t *testing.T) {
 
 func TestADamagedWALExcusesNoLaterRecord(t *testing.T) {
 	p := check.Partition{Topic: topicName}
-	extent := damageExtent{wal: true, ranges: []damagedRange{{Partition: p, from: 50, at: 1000}}}
+	extent := damageExtent{wal: true, ranges: []damagedRange{{Partition: p, from: 50, to: metadata.Open, at: 1000}}}
 	require.True(t, extent.inDamagedWAL(p, 60, 1000, 0))
 	require.False(t, extent.inDamagedWAL(p, 60, 1001, 0))
 	require.False(t, extent.inDamagedWAL(p, 60, 1000, check.ValueOf(1, 1)))

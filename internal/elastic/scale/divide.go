@@ -55,7 +55,8 @@ func (p *Planner) zoneLoads() map[string][]load.Partition {
 		if !slices.Contains(names, zone) {
 			names = append(names, zone)
 		}
-		placed[i] = load.Placed{Partition: &all[i], Zone: slices.Index(names, zone), Free: !all[i].Pinned}
+		free := !all[i].Pinned && !all[i].Coordinates // coordinators stay on the fixed brokers
+		placed[i] = load.Placed{Partition: &all[i], Zone: slices.Index(names, zone), Free: free}
 	}
 	if slices.Contains(names, "") { // the balancer ignores zones too
 		return loads

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
@@ -62,7 +63,7 @@ func (c *conn) handshake() error {
 	if err := c.expect(wire.ConnectionStartOK, c.login); err != nil {
 		return err
 	}
-	heartbeat := max(0, cmp.Or(c.s.listeners.AMQPHeartbeat, defaultHeartbeat))
+	heartbeat := min(max(0, cmp.Or(c.s.listeners.AMQPHeartbeat, defaultHeartbeat)), math.MaxUint16*time.Second)
 	c.send(0, &wire.Method{
 		ID: wire.ConnectionTune, ChannelMax: channelMax, FrameMax: frameMax, Heartbeat: uint16(heartbeat / time.Second),
 	})

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
@@ -144,7 +145,7 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	c.terse, c.legacy, c.bridge = p.NoProblemInfo, p.Legacy, p.Bridge
 	c.out.window = int(min(cmp.Or(p.ReceiveMax, flightsMax), flightsMax))
 	// A client of an earlier version cannot be told, and would be disconnected although it keeps to its own interval.
-	longest := uint16(c.s.deps.KeepAliveMax / time.Second)
+	longest := uint16(min(max(0, c.s.deps.KeepAliveMax/time.Second), math.MaxUint16))
 	if p.Version == mqttproto.V5 && (p.KeepAlive == 0 || p.KeepAlive > longest) {
 		ack.KeepAlive = longest
 	}
