@@ -25,6 +25,15 @@ func (s *Stream) Compacted(below int64) {
 	}
 }
 
+func (e *Engine) compactedBelow(id ID) int64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if st := e.streams[id]; st != nil {
+		return st.compacted
+	}
+	return 0
+}
+
 // StoredEpoch returns the leader epoch under which an object holds an offset, or the log start offset if that is
 // higher. It may read manifests.
 func (s *Stream) StoredEpoch(sc *host.Scope, offset int64) (Epoch, error) {

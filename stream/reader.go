@@ -76,6 +76,7 @@ func (r *Reader) Read(id ID, from, limit int64, maxBytes int, strictMax bool) (*
 		return nil, ErrNotNow // named twice in one request: the first offset is served
 	}
 	r.seek(t, from)
+	r.dropCompacted(t)
 	t.round, t.seen, t.atEnd = r.round, r.e.h.Now(), false
 	if t.wanted = !t.ready(); t.wanted {
 		if t.limit, t.maxBytes = limit, maxBytes; t.waitingSince == 0 {
@@ -164,6 +165,16 @@ func (r *Reader) seek(t *track, to int64) {
 	for len(t.pieces) > 0 && t.pieces[0].end <= to {
 		r.dropPiece(t, true)
 	}
+}
+
+// dropCompacted gives up what t has read ahead before a compaction. The next compaction may remove a tombstone, and a
+// response could otherwise have the deleted value from the old objects, followed by the new objects without its tombstone.
+func (r *Reader) dropCompacted(t *track) {
+	compacted := r.e.compactedBelow(t.id)
+	if compacted > max(t.compacted, t.pos) {
+		r.reset(t)
+	}
+	t.compacted = compacted
 }
 
 // reset releases all that t has ahead of its position.

@@ -29,6 +29,7 @@ type track struct {
 	maxBytes     int       // of that request
 
 	manifestEnd int64 // end of the manifest that the last lookup found; 0 if it found none
+	compacted   int64 // the stream's compacted offset, as it was before the pieces and hops were looked up
 }
 
 // piece is consecutive entries in the encoding of a block: a pinned block, or the result of a direct read.
