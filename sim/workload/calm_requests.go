@@ -141,8 +141,10 @@ func (p *judgedPeriod) pollEnds(a *actor, sc *host.Scope) {
 	const wait = 3 * wakeWithin
 	if payments := txnPartitions[0]; p.c.history.Transactions != nil && p.lasts() {
 		if stable, ok := a.listOffset(sc, payments, -1, readCommittedLevel); ok {
-			a.fetchAtReadCommitted(sc, payments, stable, 1, host.Time(wait), nil)
-			p.judgeWake(payments, spec.Marks{Start: spec.None, Stable: stable, End: spec.None})
+			// It waits at a later offset if that one has been trimmed meanwhile.
+			if read, ok := a.fetchAtReadCommitted(sc, payments, stable, 1, host.Time(wait), nil); ok {
+				p.judgeWake(payments, spec.Marks{Start: spec.None, Stable: read.From, End: spec.None})
+			}
 		}
 	}
 	for index := int32(0); index < p.c.settings.Partitions && p.lasts(); index++ {

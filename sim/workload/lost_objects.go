@@ -264,21 +264,26 @@ func (d *lossDrill) round(accept bool) error {
 	})
 }
 
-// produce appends a record, which must get an offset that was never used.
+// produce appends a record.
 func (d *lossDrill) produce(index int32) error {
 	p := check.Partition{Topic: topicName, Index: index}
 	return d.eventually(fmt.Sprintf("produce to %s after a loss", p), func(a *actor, sc *host.Scope) error {
-		v := a.nextValue()
-		record := batch.Record{Value: appendToken(nil, v, 0), Timestamp: a.h.Wall().UnixMilli()}
-		offset := a.produceOnce(sc, p, []check.Value{v}, []batch.Record{record})
-		if offset < 0 {
-			return errors.New("the record was not acknowledged")
-		}
-		if offset < d.ends[p] {
-			d.c.fail(oracleAnswer, "%s had reached offset %d, and gave offset %d to a new record", p, d.ends[p], offset)
+		if !d.tryProduce(a, sc, p) {
+			return fmt.Errorf("the record was not acknowledged; the recorded losses are %+v", recordedLosses(d.t))
 		}
 		return nil
 	})
+}
+
+// tryProduce sends a record once. If it is acknowledged, it must have got an offset that was never used.
+func (d *lossDrill) tryProduce(a *actor, sc *host.Scope, p check.Partition) (acknowledged bool) {
+	v := a.nextValue()
+	record := batch.Record{Value: appendToken(nil, v, 0), Timestamp: a.h.Wall().UnixMilli()}
+	offset := a.produceOnce(sc, p, []check.Value{v}, []batch.Record{record})
+	if offset >= 0 && offset < d.ends[p] {
+		d.c.fail(oracleAnswer, "%s had reached offset %d, and gave offset %d to a new record", p, d.ends[p], offset)
+	}
+	return offset >= 0
 }
 
 // damage deletes an object with records, the newest checkpoints of two partitions and sometimes a manifest, and
@@ -336,7 +341,12 @@ func newestCheckpoint(s *metadata.State, streams []uint64, rng *rand.Rand) metad
 // WAL would give those up for room.
 func (d *lossDrill) crash() error {
 	if !d.c.settings.Tiny && d.rng.IntN(4) > 0 {
-		if err := d.produce(d.rng.Int32N(d.c.settings.Partitions)); err != nil {
+		p := check.Partition{Topic: topicName, Index: d.rng.Int32N(d.c.settings.Partitions)}
+		err := d.c.eventually("a write before the crash", func(a *actor, sc *host.Scope) error {
+			d.tryProduce(a, sc, p) // a dormant partition that has lost its state takes none
+			return nil
+		})
+		if err != nil {
 			return err
 		}
 	}

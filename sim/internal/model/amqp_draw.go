@@ -206,10 +206,12 @@ func (s *amqpState[T]) drawBinding(rng *rand.Rand) (b Binding, valid bool) {
 	}
 	if target := pick(rng, s.exchanges...); !target.Delayed && oneIn(rng, 4) {
 		b.Exchange = target.Name
-	} else {
-		b.Queue = pick(rng, s.queues...).Name
+		return b, true
 	}
-	return b, true
+	q := pick(rng, s.queues...)
+	b.Queue = q.Name
+	// A queue that is full of dead letters for itself stays full, and would hold the flood back for good.
+	return b, b.Source != s.Prefix+gateName || s.effective(q).DeadExchange != b.Source
 }
 
 // drawMessages returns a burst for one address, so that it can fill a queue.
