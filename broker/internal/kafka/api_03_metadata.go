@@ -64,7 +64,7 @@ func handleMetadata(s *Server, sc *host.Scope, c *call) (reply, error) {
 		resp.Topics = append(resp.Topics, t.describe(&sets))
 		fitLeaderless(s, c, &sets, t.topic, &resp.Topics[len(resp.Topics)-1])
 	}
-	return encode(c, withOperations(sender, req, resp)), nil
+	return encode(c, withOperations(sender, req, withEscape(s, c, resp))), nil
 }
 
 func describeAllTopics(s *Server, c *call, sender permissions) (reply, error) {
@@ -85,7 +85,7 @@ func describeAllTopics(s *Server, c *call, sender permissions) (reply, error) {
 			fitLeaderless(s, c, &sets, t, &resp.Topics[len(resp.Topics)-1])
 		}
 	}
-	return encode(c, withOperations(sender, c.req.(*kmsg.MetadataRequest), resp)), nil
+	return encode(c, withOperations(sender, c.req.(*kmsg.MetadataRequest), withEscape(s, c, resp))), nil
 }
 
 // newMetadataResponse returns a response with the brokers, and the replica sets that go with them.

@@ -35,6 +35,7 @@ type conn struct {
 	answers callQueue
 	meter   connMeter
 	hints   connHints
+	escape  escape
 
 	identity  *access.Client // reader task only; nil before the first request
 	session   saslSession    // reader task only

@@ -107,10 +107,11 @@ func carriesRecords(key int16) bool {
 // the connection, because Java's client keeps an open one whatever address it is given later. It runs after a request
 // that carriesRecords has been queued.
 func (c *conn) checkRoute(now host.Time) error {
+	c.escape.carriedAt.Store(int64(now))
 	router := c.srv.Router
 	switch {
 	case c.tunnel != nil || !router.Routes(c.client.Listener.Name):
-	case !router.ShouldReroute(c.client.Zone(), c.openedAt):
+	case !c.shouldReroute():
 		c.rerouteAt = 0
 	case c.rerouteAt == 0:
 		step := time.Duration(c.client.Describe().Number % rerouteSteps)
@@ -120,6 +121,15 @@ func (c *conn) checkRoute(now host.Time) error {
 		return errRerouted
 	}
 	return nil
+}
+
+// shouldReroute takes the age of a route into account, unless the client may have got the direct address from withEscape.
+func (c *conn) shouldReroute() bool {
+	router, clientZone := c.srv.Router, c.client.Zone()
+	if c.hints.facts().KeepsConnections() {
+		return router.IsRouted(clientZone)
+	}
+	return router.ShouldReroute(clientZone, c.openedAt)
 }
 
 // writev sends the response of the latest call, after those that were gathered.

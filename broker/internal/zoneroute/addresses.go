@@ -24,6 +24,12 @@ func (r *Router) ShouldReroute(clientZone string, connected host.Time) bool {
 	return routed && connected.Sub(since) < metadataAgeMax
 }
 
+// IsRouted reports whether a zone has an entry for this broker.
+func (r *Router) IsRouted(clientZone string) bool {
+	_, routed := r.table.Load().routedSince[clientZone]
+	return routed
+}
+
 // routedSince computes table.routedSince for the next table. The result is empty while some broker takes no part in
 // routing, and so gives out only direct addresses.
 func (r *Router) routedSince(next *table) map[string]host.Time {
@@ -49,6 +55,20 @@ func (r *Router) Rewrite(brokers []session.Endpoint, clientZone string) {
 			b.Host, b.Port = entry.host, via.Port
 		}
 	}
+}
+
+// HasOneEntry reports whether a zone has a single broker, and that is the entry for some other.
+func (r *Router) HasOneEntry(clientZone string) bool {
+	t := r.table.Load()
+	brokers, routed := 0, false
+	for _, m := range t.members {
+		if m.zone == clientZone {
+			brokers++
+		} else if entry, _ := t.entryFor(m, clientZone); entry != nil {
+			routed = true
+		}
+	}
+	return brokers == 1 && routed
 }
 
 // Fallbacks returns an extra endpoint for each broker outside the client's zone, sorted by id. It has a second broker

@@ -6,16 +6,17 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// library is how a Kafka client library waits and retries with its default settings, without the jitter. Unlike the
-// other clients of this package it has many requests under way, and learns of a silent broker only from a timeout or
-// from a failover hint.
+// library is how a Kafka client library chooses brokers, waits and retries with its default settings. Unlike the other
+// clients of this package it has many requests under way, and learns of a silent broker only from a timeout or from a
+// failover hint.
 type library struct {
 	software, version string
 	produceVersion    int16
 	acks              int16
 	idempotent        bool
 
-	requestTimeout, dialTimeout   time.Duration
+	requestTimeout                time.Duration
+	firstDial, lastDial           time.Duration // the timeouts of the dials in a row
 	firstReconnect, lastReconnect time.Duration
 	fetchRetry                    time.Duration // after a partition's error
 	inFlightMax                   int           // requests on a connection
@@ -24,6 +25,10 @@ type library struct {
 	singleBatches bool
 	// dropsUnlisted closes the connection to a broker that the metadata no longer lists.
 	dropsUnlisted bool
+	// keepsConnections leaves a connection open when its broker's address changes, and that to a bootstrap address too.
+	keepsConnections bool
+	// awaitsDials dials no broker for metadata while any other dial is under way.
+	awaitsDials bool
 }
 
 // The defaults that both libraries share.
@@ -37,13 +42,14 @@ const (
 var (
 	java = library{
 		software: "apache-kafka-java", version: "4.1.0", produceVersion: 12, acks: -1, idempotent: true,
-		requestTimeout: 30 * time.Second, dialTimeout: 10 * time.Second,
+		requestTimeout: 30 * time.Second, firstDial: 10 * time.Second, lastDial: 30 * time.Second,
+		keepsConnections: true, awaitsDials: true,
 		firstReconnect: 50 * time.Millisecond, lastReconnect: time.Second, inFlightMax: 5,
 		fetchRetry: 10 * time.Millisecond, // it has no backoff, and fetches again at the next poll
 	}
 	librdkafka = library{
 		software: "librdkafka", version: "2.11.1", produceVersion: 10, acks: -1,
-		requestTimeout: time.Minute, dialTimeout: 30 * time.Second,
+		requestTimeout: time.Minute, firstDial: 30 * time.Second, lastDial: 30 * time.Second,
 		firstReconnect: 100 * time.Millisecond, lastReconnect: 10 * time.Second, inFlightMax: 1_000_000,
 		fetchRetry: 500 * time.Millisecond, singleBatches: true, dropsUnlisted: true,
 	}
@@ -75,7 +81,8 @@ type Traffic interface {
 	TopicOf(id int64) (index int)
 }
 
-// Run starts a producer and a consumer of all topics. reconnect makes both start again from their bootstrap brokers.
+// Run starts a producer and a consumer of all topics. Their bootstrap broker is the first of cfg.Brokers, and reconnect
+// makes both start again from there.
 func (l Library) Run(h host.Host, cfg Config, traffic Traffic) (reconnect func()) {
 	producer := newLibraryProducer(newPool(h, cfg, l.defaults, Producer, traffic))
 	consumer := newLibraryConsumer(newPool(h, cfg, l.defaults, Consumer, traffic))
@@ -84,8 +91,8 @@ func (l Library) Run(h host.Host, cfg Config, traffic Traffic) (reconnect func()
 	h.Go(nil, "resident.consumer", func(sc *host.Scope) { consumer.run(sc, consumer.fetch) })
 	return func() {
 		h.Go(nil, "resident.reconnect", func(*host.Scope) {
-			producer.rebootstrap()
-			consumer.rebootstrap()
+			producer.restart()
+			consumer.restart()
 		})
 	}
 }

@@ -21,6 +21,7 @@ type link struct {
 	ready    bool
 	pending  []request
 	failures int // of the dials in a row
+	timeouts int // the same, of those that got no answer
 	dialAt   host.Time
 }
 
@@ -35,7 +36,7 @@ type request struct {
 func (l *link) canSend() bool {
 	p := l.pool
 	if l.attempt == nil && p.isDue(l.dialAt) {
-		c := &client{Config: p.cfg, h: p.h}
+		c := &client{Config: p.cfg, h: p.h, zone: p.zone()}
 		l.attempt = c
 		p.h.Go(nil, "resident.link", func(sc *host.Scope) {
 			c.sc = sc
@@ -53,8 +54,17 @@ func (l *link) canSend() bool {
 func (l *link) serve(c *client) error {
 	p := l.pool
 	err := host.ErrTimeout
-	for until := p.h.Now().Add(p.dialTimeout); errors.Is(err, host.ErrTimeout) && p.h.Now() < until; {
-		err = c.dial(l.addr)
+	addr, task := l.addr, c.sc
+	dialing, cancel := task.Child(p.h.Now().Add(p.jittered(p.firstDial, p.lastDial, l.timeouts)))
+	c.sc = dialing
+	for errors.Is(err, host.ErrTimeout) && dialing.Err() == nil {
+		err = c.dial(addr)
+	}
+	c.sc = task
+	cancel()
+	l.timeouts++
+	if !errors.Is(err, host.ErrTimeout) {
+		l.timeouts = 0
 	}
 	if err != nil {
 		return err
@@ -115,7 +125,7 @@ func (l *link) close(cause error) {
 	if len(l.pending) > 0 {
 		p.traffic.Troubled(p.role, l.addr, cause)
 	}
-	l.dialAt = p.h.Now().Add(doubled(p.firstReconnect, p.lastReconnect, l.failures))
+	l.dialAt = p.h.Now().Add(p.jittered(p.firstReconnect, p.lastReconnect, l.failures))
 	l.failures++
 	p.stale = true
 	l.disconnect()

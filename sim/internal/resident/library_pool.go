@@ -3,7 +3,9 @@ package resident
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,7 +26,9 @@ type pool struct {
 	wake   host.Parker
 	wakeAt host.Time // the earliest time that the current pass has found not to be due yet; 0 if none
 
-	links    []*link
+	rng *rand.Rand
+
+	links    []*link      // the first is to the bootstrap address
 	leaders  []leadership // by topic
 	topicIDs [][16]byte   // by topic; known once it has had a leader
 
@@ -38,21 +42,47 @@ type leadership struct{ broker, epoch int32 }
 func newPool(h host.Host, cfg Config, defaults library, role Role, traffic Traffic) *pool {
 	p := &pool{library: defaults, h: h, cfg: cfg, role: role, traffic: traffic, topics: traffic.Topics(), wake: h.Parker()}
 	p.topicIDs = make([][16]byte, len(p.topics))
-	p.rebootstrap()
+	p.rng = h.Rand(fmt.Sprint("resident.library.", role))
+	p.restart()
 	return p
 }
 
-// rebootstrap forgets all brokers, and returns to the bootstrap addresses.
-func (p *pool) rebootstrap() {
+// restart is a new client.
+func (p *pool) restart() {
 	for _, l := range p.links {
 		l.disconnect()
 	}
-	p.links = nil
-	for _, name := range p.cfg.Brokers {
-		p.links = append(p.links, &link{pool: p, broker: noBroker, addr: name + ":" + KafkaPort, listed: true})
+	p.links = []*link{{pool: p, broker: noBroker, addr: p.cfg.Brokers[0] + ":" + KafkaPort}}
+	p.rebootstrap()
+}
+
+// rebootstrap forgets all brokers, and returns to the bootstrap address. As Java does, it closes only the connections
+// to the brokers that its metadata lists.
+func (p *pool) rebootstrap() {
+	for _, l := range p.links {
+		if l.listed && l.broker != noBroker {
+			l.disconnect()
+		}
+		l.listed = l.broker == noBroker
 	}
 	p.leaders = slices.Repeat([]leadership{{noBroker, -1}}, len(p.topics))
 	p.stale = true
+}
+
+// zone returns the zone that the client names, or "".
+func (p *pool) zone() string {
+	if p.role == Producer {
+		return p.cfg.ProducerAt.Zone
+	}
+	return p.cfg.ConsumerAt.Zone
+}
+
+// jittered is doubled with the fifth by which the libraries vary each wait. Without that, the dials to one machine would
+// all end together, and leave the client free to try another.
+func (p *pool) jittered(first, last time.Duration, failures int) time.Duration {
+	const spread = 0.2
+	factor := 1 - spread + 2*spread*p.rng.Float64()
+	return min(last, time.Duration(factor*float64(doubled(first, last, failures))))
 }
 
 // run makes a pass whenever something has happened or is due. work sends the requests of a producer or a consumer.
@@ -81,19 +111,29 @@ func (p *pool) isDue(at host.Time) bool {
 	return false
 }
 
-// leastLoaded returns the connected broker with the fewest requests under way. Without one it dials, and returns nil.
-func (p *pool) leastLoaded() (best *link) {
+// leastLoaded returns the connected broker with the fewest requests under way, and a random one among equals. Without one
+// it dials the broker that it has tried longest ago, and returns nil.
+func (p *pool) leastLoaded() *link {
 	listed := slices.DeleteFunc(slices.Clone(p.links), func(l *link) bool { return !l.listed })
+	p.rng.Shuffle(len(listed), func(i, j int) { listed[i], listed[j] = listed[j], listed[i] })
+	var best, idle *link
+	dialing := false
 	for _, l := range listed {
-		if l.ready && l.canSend() && (best == nil || len(l.pending) < len(best.pending)) {
-			best = l
+		switch {
+		case l.ready:
+			if l.canSend() && (best == nil || len(l.pending) < len(best.pending)) {
+				best = l
+			}
+		case l.attempt != nil:
+			dialing = true
+		case p.isDue(l.dialAt) && (idle == nil || l.dialAt < idle.dialAt):
+			idle = l
 		}
 	}
-	isDialing := func(l *link) bool { return l.attempt != nil && !l.ready }
-	for _, l := range listed {
-		if best == nil && !slices.ContainsFunc(listed, isDialing) {
-			l.canSend()
-		}
+	waits := dialing && p.awaitsDials
+	if best == nil && idle != nil && !waits {
+		idle.canSend()
+		p.isDue(p.h.Now().Add(firstRetry))
 	}
 	return best
 }
@@ -133,21 +173,23 @@ func (p *pool) learn(resp *kmsg.MetadataResponse) {
 		p.locate(b.NodeID, b.Host, b.Port).listed = true
 	}
 	for _, l := range p.links {
-		if !l.listed && (p.dropsUnlisted || l.broker == noBroker) {
+		if !l.listed && p.dropsUnlisted {
 			l.disconnect()
 		}
 	}
+	incomplete := false
 	for _, t := range resp.Topics {
 		if len(t.Partitions) > 0 {
+			incomplete = incomplete || t.Partitions[0].ErrorCode != 0
 			topic := slices.Index(p.topics, *t.Topic)
 			p.topicIDs[topic] = t.TopicID
 			p.follow(topic, leadership{t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch})
 		}
 	}
-	p.stale = slices.ContainsFunc(p.leaders, func(l leadership) bool { return l.broker == noBroker })
+	p.stale = incomplete || slices.ContainsFunc(p.leaders, func(l leadership) bool { return l.broker == noBroker })
 }
 
-// locate returns the link to a broker. A change of its address closes the connection.
+// locate returns the link to a broker, which is at an address from now on.
 func (p *pool) locate(broker int32, hostname string, port int32) *link {
 	addr := fmt.Sprint(hostname, ":", port)
 	i := slices.IndexFunc(p.links, func(l *link) bool { return l.broker == broker })
@@ -156,10 +198,10 @@ func (p *pool) locate(broker int32, hostname string, port int32) *link {
 		p.links = append(p.links, &link{pool: p, broker: broker, addr: addr})
 	}
 	l := p.links[i]
-	if l.addr != addr {
+	if l.addr != addr && !p.keepsConnections {
 		l.close(errors.New("the broker's address has changed"))
-		l.addr = addr
 	}
+	l.addr = addr
 	return l
 }
 

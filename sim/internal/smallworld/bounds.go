@@ -16,6 +16,8 @@ const (
 	moveStall = 150 * time.Millisecond
 	// failoverStall is the default lease and one second.
 	failoverStall = 4 * time.Second
+	// soleEntryStall is Java's request timeout and its first timeout for a connection.
+	soleEntryStall = 30*time.Second + 12*time.Second
 	// isolationStall is how long a broker that is cut off from the cluster may keep its clients.
 	isolationStall = 9 * time.Second
 	// resumeStall follows the end of a long pause, for the clients that have stayed.

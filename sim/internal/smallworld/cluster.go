@@ -77,6 +77,11 @@ func newCluster(w *sim.World, s Setup) *cluster {
 		}
 		if s.routed { // each zone has two brokers, so that it keeps an entry
 			cfg.Rack = []string{clientZone, "b"}[i%2]
+		}
+		if s.soleEntry {
+			cfg.Rack = []string{clientZone, "b", "c", "b"}[i]
+		}
+		if s.routed || s.soleEntry {
 			cfg.Zones.Routing = zone.Routing{Enabled: true, FirstPort: zone.DefaultFirstPort, Ports: zone.DefaultPorts}
 		}
 	}

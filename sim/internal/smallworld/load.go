@@ -32,6 +32,8 @@ const (
 	frontTopicName = "beside"
 	// backlogTime is how long the load runs before the event, so that a WAL has dozens of commits to recover.
 	backlogTime = 3 * time.Second
+	// routesTime lets new brokers assign their routes.
+	routesTime = 2 * time.Second
 	// uploadTime is the default upload age and a second. Only a partition whose records are uploaded stays dormant.
 	uploadTime = 11 * time.Second
 	// loadSteps is how many of its steps get an event. Under load, some message is at every step all the time.
@@ -131,6 +133,11 @@ func (x *world) startLoad() error {
 	if x.load == nil {
 		return nil
 	}
+	if x.soleEntry {
+		if err := x.w.RunUntil(x.w.Now().Add(routesTime)); err != nil {
+			return err
+		}
+	}
 	l := x.application
 	l.reconnect()
 	l.schedule.nextAt = x.w.Now().Add(x.load.interval)
@@ -140,6 +147,9 @@ func (x *world) startLoad() error {
 
 // loadEvents are those of the leader, which may also vanish, of the controllers and of the store.
 func loadEvents(s Setup) []event {
+	if s.soleEntry {
+		return soleEntryEvents()
+	}
 	list := append(brokerEvents(s, leader), event{
 		name: "silence-leader", target: leader, touches: leader, happen: vanish, harm: loss, silences: true,
 		stall: failoverStall,
@@ -160,6 +170,20 @@ func loadEvents(s Setup) []event {
 	}
 	if s.wakesFromStore() {
 		list = append(list, longStoreOutage())
+	}
+	return list
+}
+
+// soleEntryEvents take away the machine on which all connections of the clients end.
+func soleEntryEvents() []event {
+	list := []event{
+		{name: "crash-front", happen: crash, stall: failoverStall},
+		{name: "silence-front", happen: vanish, silences: true, stall: soleEntryStall},
+	}
+	for i := range list {
+		list[i].target = front
+		list[i].touches = front
+		list[i].harm = loss
 	}
 	return list
 }

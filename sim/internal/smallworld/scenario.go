@@ -47,6 +47,8 @@ type Scenario struct {
 	failsByClosing bool
 	// routed puts the clients in another zone than their leader, and enables zone routing.
 	routed bool
+	// soleEntry does so too, but the front broker is the only one in the clients' zone.
+	soleEntry bool
 	// zonal puts each broker in a zone of its own, with a cloud volume that no other zone can attach.
 	zonal bool
 	// load, unless nil, replaces the one message at a time.
@@ -123,6 +125,10 @@ func loadedScenarios() []Scenario {
 	list := []Scenario{
 		{load: &load{name: "java", library: resident.Java, interval: busy}, writes: 1, paired: true},
 		{load: &load{name: "librdkafka", library: resident.Librdkafka, interval: busy}, writes: 1, paired: true},
+		{
+			load:   &load{name: "sole-entry", library: resident.Java, interval: calm},
+			writes: 1, waits: 2 * relayTrip, soleEntry: true,
+		},
 		{load: &load{name: "burst", library: resident.Java, interval: calm, burst: 320}, writes: 5},
 		{
 			load:   &load{name: "idle-topics", library: resident.Librdkafka, interval: calm, idleTopics: 40},

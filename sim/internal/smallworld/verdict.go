@@ -166,7 +166,8 @@ func (j judgement) checkDeliveries() error {
 }
 
 func (j judgement) checkZones() error {
-	if j.m.crossing != "" && j.allowed == (allowance{}) {
+	hasEntry := !j.l.soleEntry || j.event.target != front
+	if j.m.crossing != "" && j.allowed == (allowance{}) && hasEntry {
 		return fmt.Errorf("it went to another zone, %s", j.m.crossing)
 	}
 	return nil

@@ -61,7 +61,7 @@ func newWorld(s Setup, log io.Writer) *world {
 	x := &world{Setup: s}
 	cfg := sim.Config{Seed: s.Seed, Log: log, Hooks: sim.Hooks{OnCall: x.noteStep}, OnInternalCall: x.noteCall}
 	cfg.Store.Latency = sim.Latency{Min: storeRequest / 3, Max: storeRequest / 2} // each way
-	if s.routed {
+	if s.routed || s.soleEntry {
 		cfg.OnSend = x.noteCrossing
 	}
 	if s.load != nil && s.load.idleTopics > 0 { // as on a broker with more partitions than it keeps open
@@ -161,7 +161,7 @@ func (x *world) start(name string, s Scenario, broker int) *ledger {
 
 func (x *world) clientsOf(name string, s Scenario, broker int) resident.Config {
 	at := resident.Place{Broker: broker}
-	if s.routed {
+	if s.routed || s.soleEntry {
 		at.Zone = clientZone
 	}
 	return resident.Config{
