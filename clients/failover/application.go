@@ -73,7 +73,7 @@ type application struct {
 func (a *application) config(c *cluster, role, name string) (kafkaapp.Config, error) {
 	logger, err := openLog(a.plan, name)
 	config := kafkaapp.Config{
-		Mode: a.mode(), Bootstrap: c.survivorAddrs(), ClientID: name, Topic: a.name(),
+		Mode: a.mode(), Bootstrap: c.bootstrap, ClientID: name, Topic: a.name(),
 		Settings: a.plan.settingsOf(a.Library, role), Log: logger, Debug: a.plan.Debug,
 	}
 	if a.Variant == lostBootstrap {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,6 +32,7 @@ type broker struct {
 type cluster struct {
 	lost      broker
 	survivors []broker
+	bootstrap []string // of the applications
 	replicas  int
 	nodes     *localcluster.Cluster // nil for Kafka
 }
@@ -57,7 +59,8 @@ func (c *cluster) assignment(partition int) []int32 {
 
 // clientZone returns the zone that clients name, or "" without routing.
 func (c *cluster) clientZone(r routing) string {
-	return map[routing]string{sameZone: c.lost.zone, otherZone: c.survivors[1].zone}[r]
+	other := slices.IndexFunc(c.survivors, func(b broker) bool { return b.zone != c.lost.zone })
+	return map[routing]string{sameZone: c.lost.zone, otherZone: c.survivors[max(0, other)].zone}[r]
 }
 
 func startCluster(p plan) (*cluster, error) {
@@ -67,20 +70,26 @@ func startCluster(p plan) (*cluster, error) {
 	return startWeir(p)
 }
 
-// startWeir starts a controller and broker in each of three zones, and a spot broker in the first.
+// fixedNodes is how many nodes are controllers and brokers. They have the lowest ids.
+const fixedNodes = 3
+
+// startWeir starts the recommended cluster: a fixed node in each of three zones, and at peak a spot broker in the first.
 func startWeir(p plan) (*cluster, error) {
-	const spot = 4
 	spec := localcluster.Spec{
-		Binary: p.Binary, Dir: p.Dir, Controllers: 3, Brokers: spot, Zones: 3, BasePort: basePort,
+		Binary: p.Binary, Dir: p.Dir, Controllers: fixedNodes, Brokers: fixedNodes, Zones: 3, BasePort: basePort,
 		StoreConfig: mems3.Config, StoreAddr: mems3.Start(mems3.Constant()).Addr(),
 		// The balancer could move a coordinator away before the event.
 		Set:  map[string]string{"wal": "object", "memory": "2GiB", "balance": "false"},
-		Args: map[int][]string{spot: {"--spot"}},
+		Args: map[int][]string{},
+	}
+	if p.Victim == spot || p.Victim == fixedAtPeak {
+		spec.Brokers++
+		spec.Args[spec.Brokers] = []string{"--spot"}
 	}
 	if p.Routing != direct {
 		spec.Set["zone-routing"] = "true"
 	}
-	for id := 1; id <= spot; id++ {
+	for id := 1; id <= spec.Brokers; id++ {
 		spec.Args[id] = append(spec.Args[id], p.ServerFlags...)
 	}
 	nodes, err := localcluster.New(spec, func(string, ...any) {})
@@ -90,17 +99,38 @@ func startWeir(p plan) (*cluster, error) {
 	if err := nodes.StartAll(context.Background()); err != nil {
 		return nil, err
 	}
-	var brokers []broker
+	c := &cluster{replicas: 1, nodes: nodes}
 	for _, s := range nodes.Status() {
 		// A controller that does not vote yet would leave the cluster with a smaller quorum than users have.
-		if s.ID != spot {
+		if s.ID <= fixedNodes {
 			if err := eventually("a voter", func(ctx context.Context) error { return checkVoter(ctx, s.HTTP) }); err != nil {
 				return nil, err
 			}
+			c.bootstrap = append(c.bootstrap, s.Kafka)
 		}
-		brokers = append(brokers, broker{int32(s.ID), s.Kafka, s.Zone, s.PID, []string{s.Cluster}})
+		c.survivors = append(c.survivors, broker{int32(s.ID), s.Kafka, s.Zone, s.PID, []string{s.Cluster}})
 	}
-	return &cluster{lost: brokers[spot-1], survivors: brokers[:spot-1], replicas: 1, nodes: nodes}, nil
+	return c, c.choose(p.Victim)
+}
+
+// choose takes the broker to be lost from the survivors.
+func (c *cluster) choose(v victim) error {
+	active, err := activeController(c.bootstrap[0])
+	i := slices.IndexFunc(c.survivors, func(b broker) bool {
+		switch v {
+		case spot:
+			return b.id > fixedNodes
+		case fixedAtPeak: // the spot broker's neighbour
+			return b.id == 1
+		}
+		return (b.id == active) == (v == leader)
+	})
+	if err != nil || i < 0 {
+		return errors.Join(err, fmt.Errorf("the cluster has no node for -lose %s", v))
+	}
+	c.lost = c.survivors[i]
+	c.survivors = slices.Delete(c.survivors, i, i+1)
+	return nil
 }
 
 func checkVoter(ctx context.Context, addr string) error {
@@ -118,7 +148,7 @@ func checkVoter(ctx context.Context, addr string) error {
 	return errors.Join(err, response.Body.Close())
 }
 
-// startKafka starts three nodes. Like weir's spot broker, the one to be lost is not the active controller.
+// startKafka starts three nodes. The one to be lost is not the active controller.
 func startKafka(p plan) (*cluster, error) {
 	var nodes []*launch.Kafka
 	for id := 1; id <= 3; id++ {
@@ -148,6 +178,7 @@ func startKafka(p plan) (*cluster, error) {
 			c.survivors = append(c.survivors, b)
 		}
 	}
+	c.bootstrap = c.survivorAddrs()
 	return c, nil
 }
 

@@ -46,7 +46,7 @@ func TestHintsDoNoHarm(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, err := parse([]string{
-				"-systems=weir", "-events=silent", "-loads=light", "-routing=off", "-wait=4m",
+				"-systems=weir", "-events=silent", "-loads=light", "-routing=off", "-lose=spot", "-wait=4m",
 				"-clients=java4,java3,librdkafka,franz-go", "-variants=" + c.variants,
 				"-interval=20ms", // less than a PUT takes, so a hint always meets requests in flight
 				// Starting JVMs can starve the nodes for longer than the default lease.

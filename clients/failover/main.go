@@ -51,7 +51,8 @@ func parse(args []string) (*matrix, error) {
 	listFlag(flags, &m.systems, "systems", []system{weir, kafka})
 	listFlag(flags, &m.events, "events", []event{silent, kill, notice, move})
 	listFlag(flags, &m.loads, "loads", []load{light, full})
-	listFlag(flags, &m.routings, "routing", []routing{direct, otherZone}, sameZone)
+	listFlag(flags, &m.routings, "routing", []routing{direct, otherZone, sameZone})
+	listFlag(flags, &m.victims, "lose", []victim{spot, fixedAtPeak, fixed, leader})
 	listFlag(flags, &m.libraries, "clients", libraries)
 	listFlag(flags, &m.variants, "variants", variants[:1], variants[1:]...)
 	flags.Func("set", "a client `setting`, as LIBRARY[.producer|.consumer]:NAME=VALUE; repeatable", common.addSetting)
@@ -76,7 +77,7 @@ func parse(args []string) (*matrix, error) {
 	case len(common.Clients) == 0:
 		return nil, errors.New("none of these -clients has any of these -variants; java4 has all of them")
 	case len(m.plans()) == 0:
-		return nil, errors.New("-systems kafka needs the event kill or silent, and -routing off")
+		return nil, errors.New("a move or a notice needs -systems weir and -lose spot, and Kafka needs -routing off")
 	case m.savedOnly:
 		return m, nil
 	}

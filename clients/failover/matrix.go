@@ -16,6 +16,7 @@ type matrix struct {
 	events    []event
 	loads     []load
 	routings  []routing
+	victims   []victim
 	libraries []library
 	variants  []variant
 
@@ -28,9 +29,7 @@ func (m *matrix) plans() []plan {
 		for _, l := range m.loads {
 			for _, s := range m.systems {
 				for _, e := range m.events {
-					if s == weir || r == direct && (e == kill || e == silent) {
-						plans = append(plans, m.plan(s, e, l, r))
-					}
+					plans = append(plans, m.plansFor(s, e, l, r)...)
 				}
 			}
 		}
@@ -38,12 +37,30 @@ func (m *matrix) plans() []plan {
 	return plans
 }
 
-func (m *matrix) plan(s system, e event, l load, r routing) plan {
+// plansFor gives only the spot broker a move or a notice. Kafka has one kind of node, and no routing.
+func (m *matrix) plansFor(s system, e event, l load, r routing) (plans []plan) {
+	abrupt := e == kill || e == silent
+	if s == kafka {
+		if abrupt && r == direct {
+			plans = append(plans, m.plan(s, e, l, r, fixed))
+		}
+		return plans
+	}
+	for _, v := range m.victims {
+		if abrupt || v == spot {
+			plans = append(plans, m.plan(s, e, l, r, v))
+		}
+	}
+	return plans
+}
+
+func (m *matrix) plan(s system, e event, l load, r routing, v victim) plan {
 	p := m.common
 	p.System = s
 	p.Event = e
 	p.Load = l
 	p.Routing = r
+	p.Victim = v
 	p.Dir = filepath.Join(p.Dir, p.name())
 	if s == kafka { // its results outlast a change of weir
 		p.Binary = ""

@@ -14,6 +14,7 @@ type (
 	event   string
 	load    string
 	routing string
+	victim  string
 	library string
 	variant string
 )
@@ -33,6 +34,12 @@ const (
 	direct    routing = "off"
 	otherZone routing = "other-zone" // the clients reach the lost broker through an entry
 	sameZone  routing = "same-zone"  // the lost broker is one of the clients' entries
+
+	// At peak the cluster has a spot broker beside its three fixed nodes.
+	spot        victim = "spot"
+	fixedAtPeak victim = "fixed-at-peak"
+	fixed       victim = "fixed"
+	leader      victim = "leader" // the fixed node that leads the controllers
 
 	java4      library = "java4"
 	java3      library = "java3"
@@ -63,6 +70,7 @@ type plan struct {
 	Event   event
 	Load    load
 	Routing routing
+	Victim  victim
 	Clients []client
 
 	Binary, BinaryHash string
@@ -79,7 +87,8 @@ type plan struct {
 }
 
 func (p plan) name() string {
-	return strings.Join([]string{string(p.System), string(p.Event), string(p.Load), string(p.Routing)}, "_")
+	parts := []string{string(p.System), string(p.Event), string(p.Load), string(p.Routing), string(p.Victim)}
+	return strings.Join(parts, "_")
 }
 
 // setting changes one default of a library.

@@ -19,7 +19,8 @@ const (
 	checkInterval  = 250 * time.Millisecond
 	reportInterval = 20 * time.Second
 	currentWithin  = 5 * time.Second // the age up to which a delivered record shows that a client keeps up
-
+	// routedWarmUp outlasts the time for which a new client of Java knows only the addresses of its entry.
+	routedWarmUp = 12 * time.Second
 )
 
 // eventually repeats an attempt until it succeeds.
@@ -126,6 +127,9 @@ func (r *run) warmUp(sending context.Context) error {
 	}
 	if stalled := r.await(began, began.Add(patience)); stalled != nil {
 		return fmt.Errorf("before the event: %w", stalled)
+	}
+	if r.plan.Routing != direct {
+		time.Sleep(time.Until(began.Add(routedWarmUp)))
 	}
 	moved, err := r.admin.misplaced(onLost)
 	if moved {

@@ -27,6 +27,11 @@ func (r *result) title() string {
 	if p.Event == silent {
 		title += " loss"
 	}
+	if p.System == weir {
+		title += " of " + map[victim]string{
+			spot: "a spot broker", fixedAtPeak: "a fixed node at peak", fixed: "a fixed node", leader: "the controller leader",
+		}[p.Victim]
+	}
 	if p.Load == full {
 		title += ", full buffers"
 	}
