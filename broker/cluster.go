@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
@@ -27,6 +29,14 @@ type Session interface {
 	WaitHeld(sc *host.Scope) error
 	// Stop ends the heartbeats; what lease there is runs out.
 	Stop()
+}
+
+// ReadLeases is a Session that also has the read lease of rule 120. A Session must have it if its controllers may fence
+// a broker whose port refuses connections, as those of package controller do.
+type ReadLeases interface {
+	// AwaitReadLease reports whether no other broker can have taken over by the moment at, when the wall clock showed
+	// wall. It may wait for the controllers until the time until.
+	AwaitReadLease(at host.Time, wall time.Time, until host.Time) bool
 }
 
 // SessionHooks is what a session asks of the broker and tells it. They must not block.

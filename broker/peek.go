@@ -27,3 +27,7 @@ func (b *Broker) PeekOffsets(group, topic string) func(partition int32) int64 {
 		return -1
 	}
 }
+
+// PeekReadLease reports whether a broker on an object WAL would answer a fetch without asking the controllers or the
+// store. It is for the simulator's checkers.
+func (b *Broker) PeekReadLease() bool { return b.storage.HoldsReadLease() }

@@ -34,6 +34,7 @@ type Controller struct {
 	leader atomic.Uint64 // who leads, 0 if nobody is known to
 
 	cluster metadata.UUID
+	root    *host.Scope // of its tasks
 
 	mu       host.Mutex // guards the fields below
 	moved    host.Cond  // the applied index, or err
@@ -76,6 +77,8 @@ type Controller struct {
 
 	leaderHeardAt uint64 // the tick of the leader's last message
 	elections     electionLog
+	refused       refusedPort // the last one, until the leases or a heartbeat have taken it
+	vacancy       vacancy
 
 	snapshots snapshotter
 	size      sizeEstimate
@@ -102,6 +105,7 @@ type event struct {
 	transfer    uint64
 	suspect     lease.Epoch // unless it is zero: epochs begin with 1
 	unreachable uint64
+	refused     *refusedPort
 	died        error // the log, of this
 }
 
@@ -133,6 +137,7 @@ func Open(sc *host.Scope, h host.Host, cfg Config) (*Controller, error) {
 	}
 	c := &Controller{h: h, cfg: cfg, pending: map[uint64]*proposal{}, heardOf: map[uint64]string{}}
 	c.signs, c.arrivals, c.named = map[int32]sign{}, map[int32]*arrival{}, map[int32]int{}
+	c.root = sc
 	if cfg.Pool != nil {
 		c.cfg.Transport = &peers{c, sc}
 		c.grants = lease.NewGrants(cfg.Lease)

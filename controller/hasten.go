@@ -21,3 +21,38 @@ func (c *Controller) hasten() {
 		}
 	}
 }
+
+// vacancy is a leader whose port refuses connections.
+type vacancy struct {
+	leader uint64 // 0 if there is none
+	since  uint64 // in ticks
+}
+
+// campaignTicks is how long each voter's turn lasts. Their ticks are not aligned, so turns of one tick would overlap
+// and split the vote.
+const campaignTicks = 2
+
+// replaceLeader begins an election without its timeout. Like hasten it disturbs nobody: a majority must have forgotten
+// the leader too, and otherwise that leader's next message makes this member follow it again.
+func (c *Controller) replaceLeader(leader uint64) {
+	_ = c.node.ForgetLeader() // a follower always accepts it
+	c.vacancy = vacancy{leader, c.ticks}
+	c.campaignInTurn()
+}
+
+// campaignInTurn lets the voters that a vacancy has left campaign one after the other, for one election timeout.
+func (c *Controller) campaignInTurn() {
+	status := c.node.BasicStatus()
+	elapsed := c.ticks - c.vacancy.since
+	if status.Lead != 0 || elapsed > electionTicks {
+		c.vacancy = vacancy{}
+	}
+	if c.vacancy.leader == 0 || status.RaftState == raft.StateCandidate {
+		return
+	}
+	voters := slices.Sorted(slices.Values(c.st.conf.GetVoters()))
+	voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.vacancy.leader })
+	if len(voters) > 0 && voters[elapsed/campaignTicks%uint64(len(voters))] == c.member {
+		_ = c.node.Campaign() // the election timeout is the fallback
+	}
+}

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -44,4 +45,40 @@ func TestAMemberThatComesBackDisturbsNoLeader(t *testing.T) {
 		_, now := x.leader().up.Leads()
 		require.Equal(t, term, now)
 	}
+}
+
+func TestALeaderWhoseProcessIsGoneIsReplacedBeforeAnElectionTimeout(t *testing.T) {
+	const timeout = 10 * 50 * time.Millisecond
+	x := newWorld(1, sim.Faults{}, 3)
+	defer x.w.Close()
+	x.settled(t)
+	for range 20 {
+		n := x.leader()
+		n.up = nil
+		x.w.Machine(n.name).Kill()
+		x.w.Machine(n.name).Boot(nil) // the machine stays, and refuses connections
+		from := x.w.Now()
+		require.NoError(t, x.w.Run(func() bool { return x.leader() != nil }))
+		require.Less(t, time.Duration(x.w.Now()-from), timeout)
+		x.w.Machine(n.name).Kill()
+		x.boot(n)
+		x.settled(t)
+	}
+}
+
+func TestALeaderThatRefusesOneFollowerStays(t *testing.T) {
+	x := newWorld(1, sim.Faults{}, 3)
+	defer x.w.Close()
+	x.settled(t)
+	leader := x.leader()
+	_, term := leader.up.Leads()
+	follower := x.nodes[(slices.Index(x.nodes, leader)+1)%len(x.nodes)]
+	for range 20 {
+		x.w.Machine(leader.name).RefuseDials(follower.name, 300*time.Millisecond)
+		x.w.Machine(follower.name).RefuseDials(leader.name, 300*time.Millisecond)
+		require.NoError(t, x.w.RunUntil(x.w.Now().Add(2*time.Second)))
+	}
+	leads, now := leader.up.Leads()
+	require.True(t, leads)
+	require.Equal(t, term, now)
 }

@@ -116,6 +116,8 @@ func (c *Controller) handle(e event) {
 		c.node.ReportSnapshot(e.report.member, status)
 	case e.unreachable != 0:
 		c.node.ReportUnreachable(e.unreachable)
+	case e.refused != nil:
+		c.noteRefusal(*e.refused)
 	case e.read != nil:
 		c.ask(e.read)
 	case e.beat != nil:
@@ -135,6 +137,7 @@ func (c *Controller) handle(e event) {
 		c.node.Tick()
 		c.forgetSilentLeader()
 		c.hasten()
+		c.campaignInTurn()
 		c.due()
 		c.drive()
 	}

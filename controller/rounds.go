@@ -72,6 +72,9 @@ func (c *Controller) ask(r *read) {
 
 // heard takes a heartbeat.
 func (c *Controller) heard(b *beat) {
+	if c.refused.node == b.epoch.Broker {
+		c.refused = refusedPort{}
+	}
 	if c.grants == nil || !c.leads.Load() {
 		b.future.Complete(0, ErrNotLeader)
 		return
@@ -275,6 +278,7 @@ func (c *Controller) due() {
 		probe.Hit(probe.ControllerStoodStill)
 		c.grants.Stood(still)
 	}
+	c.shortenLease(now)
 	for _, e := range c.grants.Due(now) {
 		probe.Hit(probe.ControllerFenceDecided)
 		c.logFencing(e)
@@ -305,6 +309,10 @@ func (c *Controller) logFencing(e lease.Epoch) {
 	reason := "its lease expired without a heartbeat"
 	if c.suspects[e.Broker] == e.Epoch {
 		reason = "this controller stopped renewing its lease, for the reason logged before"
+	}
+	if c.grants.DecidedEarly(e) {
+		probe.Hit(probe.ControllerFencedEarly)
+		reason = "it has disconnected, and its cluster port refuses connections"
 	}
 	c.h.Log().Warn("fencing a broker", "broker", e.Broker, "epoch", e.Epoch, "reason", reason)
 }

@@ -18,6 +18,7 @@ import (
 
 // Register adds the methods of package api to a server that was not started yet.
 func (c *Controller) Register(s *rpc.Server) {
+	c.watchPorts(s)
 	oneWay := func(_ *rpc.Peer, p []byte) { c.take(p) }
 	s.HandleOneWay(api.Raft, oneWay)
 	s.HandleOneWay(api.Append, oneWay)

@@ -20,6 +20,8 @@ type member struct {
 	maxLevel metadata.Level
 	rumours  *rumours
 	inbound  *inboundWatch
+
+	storeCannotFence bool
 }
 
 // Sync implements broker.Cluster.
@@ -46,6 +48,8 @@ type session struct {
 	h host.Host
 }
 
+var _ broker.ReadLeases = (*session)(nil)
+
 // Held implements broker.Session.
 func (s *session) Held() bool { return s.Session.Held(s.h.Now(), s.h.Wall()) }
 
@@ -66,6 +70,7 @@ const rateSpan = 1e9
 func (r *reporter) report(q *api.HeartbeatRequest) {
 	r.client.Read(func(s *metadata.State) { q.Applied, _ = s.Index() })
 	q.MaxLevel = uint32(r.maxLevel)
+	q.StoreCannotFence = r.storeCannotFence
 	if r.stalls != nil {
 		q.RecoveryStalls = r.stalls()
 	}

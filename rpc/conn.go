@@ -66,7 +66,9 @@ func (c *conn) run() {
 		err = c.relay()
 	default:
 		c.s.stats.accepted.Add(1)
+		ended := c.s.countConnection(c.peer.Identity)
 		err = c.read()
+		ended()
 	}
 	if c.hops > 0 {
 		c.s.tunnels.Release(1)

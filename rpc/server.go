@@ -80,6 +80,8 @@ type Server struct {
 	last  uint64    // id of a connection
 	tasks int       // accept
 	none  host.Cond // signalled when conns becomes empty, and when accepting has ended
+
+	presence presence
 }
 
 // budget is the memory of one class, in bytes: what is urgent never waits for what is large.
@@ -129,6 +131,7 @@ func NewServer(h host.Host, cfg ServerConfig) *Server {
 		"an rpc server with %d and %d bytes of memory", cfg.RequestMemory, cfg.AnswerMemory)
 	s := &Server{h: h, cfg: cfg, endpoints: map[Method]*endpoint{}, conns: map[uint64]*conn{}}
 	s.hello = hello{low: versionLow, high: versionHigh, Identity: cfg.Identity}
+	s.presence.open = map[int32]int{}
 	s.mu.Init(h)
 	s.none.Init(h, &s.mu)
 	s.tunnels.Init(h, int64(cfg.Connections/tunnelShare))

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/host"
 )
 
 // DropDials puts a firewall before the machine until World.Heal: it ignores the dials of another machine, and resets
@@ -17,6 +19,23 @@ func (m *Machine) DropDials(from string) {
 	l.noDials = true
 	disturbed(w, fault.CutOneWay, from+">"+m.name, never.Sub(0))
 	w.note(KindNet, hashString(from), m.id, 6)
+	m.resetAccepted(from)
+}
+
+// RefuseDials is DropDials with a firewall that refuses each dial, as if the process had died, and that lasts for d.
+func (m *Machine) RefuseDials(from string, d time.Duration) {
+	w := m.w
+	l := w.link(from, m.name)
+	l.refusesUntil = max(l.refusesUntil, w.now.Add(d))
+	disturbed(w, fault.CutOneWay, from+">"+m.name, d)
+	w.note(KindNet, hashString(from), m.id, 7)
+	m.resetAccepted(from)
+}
+
+// RefusedAt is when the machine last refused a dial, for whatever reason, or 0.
+func (m *Machine) RefusedAt() host.Time { return m.refusedAt }
+
+func (m *Machine) resetAccepted(from string) {
 	if !m.Alive() {
 		return
 	}

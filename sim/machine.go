@@ -20,6 +20,8 @@ type Machine struct {
 	inc  *incarnation // the latest; nil before the first Boot
 	n    int          // incarnations so far
 
+	refusedAt host.Time // see RefusedAt
+
 	powerLosses uint64
 
 	target  target

@@ -43,6 +43,8 @@ type link struct {
 	slow    []int64 // bytes a second of each SlowLink that lasts
 	rates   *rates  // of the machine it leads from
 	sender  *Machine
+
+	refusesUntil host.Time // by Machine.RefuseDials
 }
 
 // cut reports whether nothing passes, and connections break if that lasts.
@@ -306,7 +308,9 @@ func (d *dialing) arrive() {
 	if l == nil && !m.Alive() && w.net.IntN(2) == 0 {
 		return // the machine is off, not only the process
 	}
-	if l == nil || len(l.backlog) >= maxBacklog || w.hit(t, d.inc.m.rates, fault.DialRefused) != nil {
+	closed := l == nil || w.now < d.there.refusesUntil
+	if closed || len(l.backlog) >= maxBacklog || w.hit(t, d.inc.m.rates, fault.DialRefused) != nil {
+		m.refusedAt = w.now
 		d.err = host.ErrRefused
 		d.answer()
 		return

@@ -28,6 +28,7 @@ func All() []*Claims {
 	return []*Claims{
 		claims(lease()),
 		claims(objectwal()),
+		claims(refusal()),
 		claims(ring()),
 		claims(move()),
 		claims(commit()),

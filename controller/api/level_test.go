@@ -24,6 +24,8 @@ func TestLevelsFollowTheReleasedFields(t *testing.T) {
 	stalls := []RecoveryStall{{WAL: [16]byte{7}, Generation: 2, For: 5}}
 	roundTrip(t, HeartbeatRequest{MaxLevel: 3, RecoveryStalls: stalls}, DecodeHeartbeat, released(HeartbeatRequest{})+
 		"03000000"+"01000000"+"07000000000000000000000000000000"+"0200000000000000"+"0500000000000000")
+	roundTrip(t, HeartbeatRequest{MaxLevel: 3, StoreCannotFence: true}, DecodeHeartbeat, released(HeartbeatRequest{})+
+		"03000000"+"00000000"+"01")
 	roundTrip(t, StatusAnswer{Level: 2, MaxLevel: 3, Brokers: []Broker{{MaxLevel: 4}}}, DecodeStatus,
 		released(StatusAnswer{Brokers: []Broker{{}}})+"020000000300000004000000")
 }

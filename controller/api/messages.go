@@ -146,6 +146,8 @@ type HeartbeatRequest struct {
 	MaxLevel    uint32 // highest feature level the broker supports; 0 if it does not report one
 
 	RecoveryStalls []RecoveryStall
+	// StoreCannotFence says that the broker's store has failed the test of conditional writes (rule 106).
+	StoreCannotFence bool
 }
 
 // Encode returns its bytes.

@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"bytes"
+	"time"
+)
 
 // RecoveryStall says for how long a broker's recovery of a WAL has made no progress.
 type RecoveryStall struct {
@@ -11,9 +14,12 @@ type RecoveryStall struct {
 
 const recoveryStallBytes = 32
 
+// noStallsAndAFlag follows the level in a heartbeat that has StoreCannotFence and no stalls.
+var noStallsAndAFlag = []byte{0, 0, 0, 0, 1}
+
 // heartbeatTail writes the fields that older releases neither send nor read.
 func (w *writer) heartbeatTail(q *HeartbeatRequest) {
-	if len(q.RecoveryStalls) == 0 {
+	if len(q.RecoveryStalls) == 0 && !q.StoreCannotFence {
 		w.trailingLevel(q.MaxLevel)
 		return
 	}
@@ -24,11 +30,14 @@ func (w *writer) heartbeatTail(q *HeartbeatRequest) {
 		w.u64(uint64(stall.Generation))
 		w.u64(uint64(stall.For))
 	}
+	if q.StoreCannotFence {
+		w.u8(1)
+	}
 }
 
 func (r *reader) heartbeatTail(q *HeartbeatRequest) {
 	q.MaxLevel = r.trailingLevel()
-	if len(r.p) < 4+recoveryStallBytes {
+	if len(r.p) < 4+recoveryStallBytes && !bytes.Equal(r.p, noStallsAndAFlag) {
 		return
 	}
 	for range r.count(recoveryStallBytes) {
@@ -38,4 +47,5 @@ func (r *reader) heartbeatTail(q *HeartbeatRequest) {
 		stall.For = time.Duration(r.u64())
 		q.RecoveryStalls = append(q.RecoveryStalls, stall)
 	}
+	q.StoreCannotFence = len(r.p) > 0 && r.u8() == 1
 }

@@ -24,7 +24,7 @@
 // # Invariants
 //
 //	L1 LeaseNested    a lease ends, by the broker's clock, before its fence is decided by the leader's,
-//	                  while both clocks go right within Margin
+//	                  while both clocks go right within Margin; after Grants.Refused, the read lease does
 //	L2 GrantByLeader  a grant is given in a round that began after its heartbeat arrived, and in one leadership
 //	L3 DecidedIsFinal after the decision to fence an epoch, nothing is granted to it in that leadership
 //	L4 CountedFromSend a broker counts its lease from the sending of the very heartbeat that was answered

@@ -55,6 +55,8 @@ type granted struct {
 	still   time.Duration // since then, for which the leader stood still
 	suspect bool
 	decided bool
+	refused bool // its port has refused a connection since its last heartbeat
+	early   bool // it was decided for that reason, within its lease
 }
 
 // asksMax bounds the heartbeats that wait: several of each broker of the largest cluster.
@@ -68,10 +70,13 @@ type Grants struct {
 	round uint64    // the last that began
 	live  []granted // sorted by epoch
 	asks  []ask     // in the order in which they came
+	early earlyFences
 }
 
 // NewGrants returns the side of a member that does not lead. cfg is filled in.
-func NewGrants(cfg Config) *Grants { return &Grants{cfg: cfg} }
+func NewGrants(cfg Config) *Grants {
+	return &Grants{cfg: cfg, early: earlyFences{nextOf: map[int32]host.Time{}}}
+}
 
 // Lead begins a leadership: now is when the first entry of its term was applied, live the epochs that are live
 // as of it. Whatever a former leader granted ends within a lease from now: no round of an older term can be
@@ -116,6 +121,8 @@ func (g *Grants) Ask(e Epoch, number uint64) Why {
 	if why := g.judge(e); why != WhyNone {
 		return why
 	}
+	i, _ := g.find(e)
+	g.live[i].refused = false
 	if len(g.asks) == asksMax {
 		return WhyBusy
 	}
@@ -199,8 +206,12 @@ func (g *Grants) Stood(d time.Duration) {
 func (g *Grants) Due(now host.Time) []Epoch {
 	var due []Epoch
 	for i := range g.live {
-		if e := &g.live[i]; !e.decided && now >= g.ends(e) {
+		if e := &g.live[i]; !e.decided && now >= g.dueAt(e) {
 			e.decided = true
+			if now < g.ends(e) {
+				e.early = true
+				g.early.note(e.epoch.Broker, now, g.cfg.Length)
+			}
 			due = append(due, e.epoch)
 		}
 	}
@@ -211,8 +222,8 @@ func (g *Grants) Due(now host.Time) []Epoch {
 func (g *Grants) Next() (host.Time, bool) {
 	next, any := host.Time(0), false
 	for i := range g.live {
-		if e := &g.live[i]; !e.decided && (!any || g.ends(e) < next) {
-			next, any = g.ends(e), true
+		if e := &g.live[i]; !e.decided && (!any || g.dueAt(e) < next) {
+			next, any = g.dueAt(e), true
 		}
 	}
 	return next, any

@@ -40,6 +40,7 @@ type Session struct {
 	most   uint64 // highest number that was answered
 	again  bool   // the last one failed: look for who leads
 	asking bool   // whether the epoch is live
+	wanted bool   // a reader waits for the next heartbeat
 }
 
 // sending is the last heartbeat.
@@ -160,12 +161,12 @@ func (s *Session) bear() time.Duration {
 	return min(againHigh, s.c.cfg.Lease.Every)
 }
 
-// rest waits until a time, or until a heartbeat has failed, which it reports.
+// rest waits until a time, until a reader wants a heartbeat, or until one has failed, which it reports.
 func (s *Session) rest(sc *host.Scope, until host.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.again && !s.holder.Over() {
-		if s.moved.Wait(sc, until) != nil {
+		if s.wanted || s.moved.Wait(sc, until) != nil {
 			return false
 		}
 	}
@@ -176,6 +177,7 @@ func (s *Session) rest(sc *host.Scope, until host.Time) bool {
 // beat sends one heartbeat.
 func (s *Session) beat() {
 	c := s.c
+	defer s.unwant()
 	if s.hooks.Alive != nil && !s.hooks.Alive() {
 		probe.Hit(probe.RemoteNoProgress)
 		return

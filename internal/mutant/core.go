@@ -12,6 +12,10 @@ const (
 	LateResponseWithheld ID = "late-response-withheld"
 	PollNotWoken         ID = "poll-not-woken"
 	UnknownWhileBehind   ID = "unknown-while-behind"
+	MarkerWakesNoPoll    ID = "marker-wakes-no-poll"
+	ReadsTrustLease      ID = "reads-trust-lease"
+	ReadLeaseNotWaited   ID = "read-lease-not-waited"
+	VolumeFencedEarly    ID = "volume-fenced-early"
 )
 
 func core() []Bug {
@@ -24,6 +28,10 @@ func core() []Bug {
 		{LateResponseWithheld, "broker", "service", "a Produce request that has taken over 1.5 s is never answered"},
 		{PollNotWoken, "broker", "service", "a fetch that waits for records returns only when its time is up"},
 		{UnknownWhileBehind, "broker", "rule 28", "a broker calls a topic unknown without catching up"},
+		{MarkerWakesNoPoll, "broker", "service", "the end of a transaction wakes no fetch at the last stable offset"},
+		{ReadsTrustLease, "broker", "rule 120", "a broker on an object WAL answers fetches for its whole lease"},
+		{ReadLeaseNotWaited, "controller/lease", "rule 120", "a broker whose port refuses is fenced in its read lease"},
+		{VolumeFencedEarly, "controller", "rule 120", "a refusal shortens the lease of a broker with a volume WAL too"},
 	}
 }
 

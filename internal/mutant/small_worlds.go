@@ -11,6 +11,8 @@ const (
 	ZonalListedOnce          ID = "zonal-listed-once"
 	ZonalWritesUntested      ID = "zonal-writes-untested"
 	FenceNotRetried          ID = "fence-not-retried"
+	EscapeWithheld           ID = "escape-withheld"
+	RefusalIgnored           ID = "refusal-ignored"
 )
 
 // The mutants of records with acks=0.
@@ -32,6 +34,8 @@ func service() []Bug {
 		{ZonalListedOnce, "internal/store/zonal", rule, "after one refused listing, a recoverer reads objects one by one"},
 		{ZonalWritesUntested, "internal/store/bucket", rule, "a zonal store that refuses writes stays in the lists"},
 		{FenceNotRetried, "controller", rule, "a fence whose proposal has failed is never proposed again"},
+		{EscapeWithheld, kafka, rule, "a Java client knows only addresses on the one broker of its zone"},
+		{RefusalIgnored, "controller/lease", rule, "the failover of a killed broker waits for its whole lease"},
 		{UnacknowledgedNotHeld, kafka, "rule 117", "a batch with acks=0 is refused if its partition is dormant"},
 		{UnacknowledgedExpires, kafka, "rule 117", "a batch with acks=0 waits only 30 s for a dormant partition"},
 		{UnacknowledgedDropped, kafka, rule, "some batches with acks=0 are dropped, and their connection stays open"},
@@ -54,6 +58,8 @@ var inSmallWorlds = map[ID]string{
 	DeadBrokerUnreachable:    "amqp/volume/crash-leader-and-controller",
 	RelayNotResent:           "routing/volume/store-outage",
 	HintsWithheld:            "java/object/silence-leader",
+	EscapeWithheld:           "sole-entry/object/silence-front",
+	RefusalIgnored:           "kafka/object/crash-leader",
 	WakesInTurn:              "idle-topics/object/nothing",
 	ZonalListedOnce:          "kafka/zonal-stores/lose-zone+listing-refused",
 	ZonalWritesUntested:      "kafka/zonal-stores/unwritable-stores+crash",

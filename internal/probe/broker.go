@@ -33,6 +33,7 @@ var (
 	BrokerTransferEvicted   = define("broker.a stalled transfer was cut off because others waited")
 	BrokerReadWithheld      = define("broker.a leader withheld records until their reader had memory")
 	BrokerHalfRequest       = define("broker.a client left in the middle of a request")
+	BrokerReadsAskStore     = define("broker.reads ask the store for want of a read lease")
 	BrokerFenceLost         = define("broker.a linearizable read found the fence lost")
 	BrokerRefusalUnsure     = define("broker.a batch was not refused for what another owner may know better")
 	BrokerLeaseLapsed       = define("broker.a linearizable read found the lease lapsed")

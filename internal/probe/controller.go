@@ -21,6 +21,8 @@ var (
 	ControllerDeposed            = define("controller.leader deposed")
 	ControllerRoundLost          = define("controller.quorum round lost with the leadership")
 	ControllerFenceDecided       = define("controller.fence decided by a lease that ran out")
+	ControllerPortRefused        = define("controller.port of a disconnected node refuses")
+	ControllerFencedEarly        = define("controller.fence decided within the lease")
 	ControllerHeldOut            = define("controller.broker that starts too often kept out")
 	ControllerRoundAlone         = define("controller.a quorum round was under way when the other voter left")
 	ControllerFull               = define("controller.a command was refused for want of room")

@@ -62,6 +62,7 @@ func DrawCore(seed uint64) workload.Settings {
 	s.DrawCoreAims(workload.Stream(seed, "core aims", 0))
 	drawCoreCuts(workload.Stream(seed, "core cuts", 0), &s)
 	drawBrokerEvents(workload.Stream(seed, "core events", 0), s.Cluster)
+	drawRefusals(workload.Stream(seed, "core refusals", 0), s.Cluster)
 	drawSteadyMoves(workload.Stream(seed, "core moves", 0), &s)
 	keepStrikesInStorms(&s)
 	slices.SortStableFunc(s.Cluster.Strikes, func(a, b workload.Strike) int { return cmp.Compare(a.At, b.At) })

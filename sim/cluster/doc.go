@@ -32,7 +32,7 @@
 //	online:AckedDurable   an acknowledged record's bytes have been on synced media or in a completed put
 //	online:AckedFenced    nothing is acknowledged that became durable in a WAL after another broker had taken it over
 //	online:LeaseNested    nor that a broker made durable after its epoch was fenced, and no fenced epoch holds its
-//	                      lease, unless a clock runs badly
+//	                      lease, unless a clock runs badly; after a refusal under rule 120, its read lease
 //	online:RaftPromise    a controller has synced, and recovers, the term, vote and entries that its messages promised
 //	online:NodeEnded      a node ends by itself only after a fault that must end it, or because its epoch was fenced
 //	online:State          what every serving broker would answer, and each linearizable read, satisfies internal/spec

@@ -84,6 +84,14 @@ func (r *run) leasesNested(s *metadata.State) {
 		if b, known := s.Broker(n.ID); !known || b.Epoch < epoch || b.Deregistered {
 			continue
 		}
+		readsFreely := n.servedEpoch() == epoch && n.up.Broker().PeekReadLease()
+		if (n.fencedEarly == epoch || n.mayBeFencedEarly(s)) && !readsFreely {
+			if n.fencedEarly != epoch {
+				r.work.Add(workLiveFences, 1)
+			}
+			n.fencedEarly = epoch
+			continue
+		}
 		if !r.clockDrifted() {
 			r.crowd.Fail("online:LeaseNested", "epoch %d of %s is fenced but still holds its lease", epoch, n.Name)
 			return

@@ -43,18 +43,20 @@ type node struct {
 	leased   bool  // that broker held its lease then
 
 	staleLease *staleLease // nil unless its broker holds the lease of a fenced epoch
-	back       time.Duration
-	zombie     *workload.Strike // to come at the next commit
-	synced     bool             // … of which the fence word was read
-	writing    bool             // to its ring, and not synced
-	planned    bool             // back says when it is started again, 0 = never
-	leaving    bool             // it ends in order, and is not started again
-	gone       bool             // it is not started again
-	blank      bool             // its own disks are not the first ones
-	member     uint64           // its controller's, which is to be removed once it is gone; 0 = it is not, or was
-	ended      bool             // the incarnation ended, and its end is known
-	killed     string           // before or after what call a strike has its machine die: that moment, "" = at none
-	last       sim.Call         // the machine's last, while killed is set
+
+	fencedEarly int64 // the last epoch that was fenced after its read lease, but within its lease
+	back        time.Duration
+	zombie      *workload.Strike // to come at the next commit
+	synced      bool             // … of which the fence word was read
+	writing     bool             // to its ring, and not synced
+	planned     bool             // back says when it is started again, 0 = never
+	leaving     bool             // it ends in order, and is not started again
+	gone        bool             // it is not started again
+	blank       bool             // its own disks are not the first ones
+	member      uint64           // its controller's, which is to be removed once it is gone; 0 = it is not, or was
+	ended       bool             // the incarnation ended, and its end is known
+	killed      string           // before or after what call a strike has its machine die: that moment, "" = at none
+	last        sim.Call         // the machine's last, while killed is set
 }
 
 const (

@@ -18,7 +18,10 @@ func (r *run) serving(yield func(string, *broker.Broker) bool) {
 		if n.up == nil || !n.Broker || n.staleLease != nil {
 			continue
 		}
-		_, leased := n.up.Lease()
+		epoch, leased := n.up.Lease()
+		if epoch == n.fencedEarly { // it would ask the controllers or the store first
+			continue
+		}
 		if b := n.up.Broker(); leased && b != nil && b.Log().Err() == nil && !yield(n.Name, b) {
 			return
 		}

@@ -96,6 +96,8 @@ func (r *run) strike(s *workload.Strike, n *node) {
 		r.rot(s, n, rotTries)
 	case workload.StrikeSplit:
 		r.split(s, n)
+	case workload.StrikeRefuse:
+		r.refuse(s, n)
 	case workload.StrikeMove:
 		if s.After {
 			r.crowd.Reassign(s.Partition, n.ID, func() { r.counts.Moves++ })

@@ -54,6 +54,11 @@ func describeStrike(s *workload.Strike) string {
 		if len(s.Nodes) > 0 {
 			text += ", with " + strings.Join(s.Nodes, ", ")
 		}
+	case workload.StrikeRefuse:
+		text += ": it runs on, but its port refuses the other nodes for " + inShort(s.Grace)
+		if !s.After {
+			text += ", and theirs refuse it"
+		}
 	case workload.StrikeZombie:
 		text += ": " + describeZombie(s)
 	}

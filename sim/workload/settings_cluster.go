@@ -117,6 +117,7 @@ const (
 	StrikeRot    StrikeKind = "rot"    // the machine dies, and a frame that only its WAL has is damaged
 	StrikeVanish StrikeKind = "vanish" // the machine dies, and none of its connections is reset
 	StrikeZombie StrikeKind = "zombie" // the machine is paused for Grace in the middle of its next commit to its WAL
+	StrikeRefuse StrikeKind = "refuse" // for Grace, a firewall refuses all connections between the node and the others
 )
 
 // StrikeWhere says before what a broker is paused. The words stand in plans; never change them.
@@ -139,7 +140,7 @@ type Strike struct {
 	Back  time.Duration `json:"back_ns,omitempty"` // after which a supervisor starts it again; 0 = never
 	Calls uint64        `json:"calls,omitempty"`   // of a kill: so many I/O calls later
 	// After is, of a kill: after the effect of that call; of a zombie: when the fence is read, not before the sync; of a
-	// move: by the request of Kafka for it.
+	// move: by the request of Kafka for it; of a refusal: the node's own dials get through again at once.
 	After bool          `json:"after,omitempty"`
 	Grace time.Duration `json:"grace_ns,omitempty"` // of a blank: the other controllers are down for so long
 	Pick  uint64        `json:"pick,omitempty"`     // of rot: which frame, and how

@@ -38,7 +38,7 @@ func checkPhase(topic string, imported *metadatapb.Import, fromCopier bool) erro
 func (p *Partition) limitsFor(sc *host.Scope, fromCopier bool) (*topicConfig, error) {
 	limits := p.limits()
 	err := checkPhase(p.name, limits.imported, fromCopier)
-	if phase := limits.imported.GetPhase(); err == nil || phase == metadata.ImportCopying && p.ps.member.HoldsLease() {
+	if err == nil || limits.imported.GetPhase() == metadata.ImportCopying && p.ps.storage.CanServeReads() {
 		return limits, err // a promotion needs this leader's confirmation, so it cannot have happened unseen
 	}
 	// The refusal is final for a producer, and another broker may already have reported the promotion. Without a lease

@@ -24,6 +24,11 @@ type Session interface {
 	Stop()
 }
 
+// readLeases mirrors broker.ReadLeases, which documents it.
+type readLeases interface {
+	AwaitReadLease(at host.Time, wall time.Time, until host.Time) bool
+}
+
 // SessionHooks mirrors broker.SessionHooks, which documents it.
 type SessionHooks struct {
 	Alive  func() bool

@@ -81,6 +81,14 @@ func (m *Member) HoldsLease() bool {
 	return false
 }
 
+// AwaitReadLease is that method of broker.ReadLeases. A session without it has only the whole lease.
+func (m *Member) AwaitReadLease(at host.Time, wall time.Time, until host.Time) bool {
+	if s, has := m.lease.(readLeases); has {
+		return s.AwaitReadLease(at, wall, until)
+	}
+	return m.lease.Held()
+}
+
 // WaitForLease returns when the lease is held, or at until. The caller checks HoldsLease afterwards.
 func (m *Member) WaitForLease(sc *host.Scope, until host.Time) {
 	if !m.HoldsLease() {

@@ -115,8 +115,11 @@ func (d clustered) readPeers(cfg *stream.Config, w *heldWAL) {
 }
 
 func (d clustered) canServeReads(sc *host.Scope, outOfRange bool) bool {
-	if d.own.cfg.ObjectWAL {
-		return d.own.member.HoldsLease() && (!outOfRange || d.own.HoldsFence(sc))
+	switch {
+	case !d.own.cfg.ObjectWAL:
+		return d.own.HoldsFence(sc)
+	case outOfRange:
+		return d.own.member.HoldsLease() && d.own.HoldsFence(sc)
 	}
-	return d.own.HoldsFence(sc)
+	return d.own.confirmReads()
 }

@@ -46,8 +46,8 @@ func (own *Storage) ConfirmOwnership(sc *host.Scope) bool {
 	return live && own.Log.Err() == nil
 }
 
-// CanServeReads is HoldsFence for responses that may be stale for a bounded time. Checking the fence of an object WAL
-// costs a store request, so there it checks only the lease. It never blocks.
+// CanServeReads is HoldsFence for responses that may be stale if a clock stalls. Checking the fence of an object WAL
+// costs a store request, so there it checks the read lease, which may take a heartbeat.
 func (own *Storage) CanServeReads() bool { return own.deployment.canServeReads(nil, false) }
 
 // CanRejectOffset is CanServeReads for a response that reports an offset as out of range. The client then resets its

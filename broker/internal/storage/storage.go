@@ -113,6 +113,7 @@ type Storage struct {
 	up      atomic.Bool             // the WAL is recovered, so other brokers can read it
 
 	stall      stallWatch
+	fenceCheck sharedFenceCheck
 	recoveries progressList
 
 	partitionLines stats.LogLimiter
