@@ -16,8 +16,8 @@ import (
 // When a process dies, its kernel closes its connections and refuses new ones. A controller that sees both need not
 // wait for a lease or an election timeout (rule 120). A firewall can look the same, so a refusal is never proof.
 
-// portProbes is how often a disconnected node's port is dialled, a quarter of a tick apart. Together they outlast a read
-// lease, and each refusal wakes the raft task, so that the fence need not wait for a tick.
+// portProbes is how often a disconnected node's port is dialled, a quarter of a tick apart. Together they outlast a
+// read lease, and each refusal wakes the raft task, so that the fence need not wait for a tick.
 const portProbes = 12
 
 // refusedPort says that a node has no connection to this controller, and that its port has refused one.

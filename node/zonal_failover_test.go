@@ -32,7 +32,7 @@ func failoverTime(t *testing.T, zones []string) time.Duration {
 	require.Len(t, zonal.holding("record 000"), max(len(zones)-1, 1), "the WAL still has the first record")
 
 	began := c.w.Now()
-	lost.m.KillWith(sim.Seeded)
+	lost.m.Vanish() // after a kill, only a broker with zonal stores would keep its lease
 	zonal.dead[lost.cfg.Rack] = true
 	c.until(time.Minute, "the partition fails over", func() bool {
 		owner := c.owner(other, 1)

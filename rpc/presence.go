@@ -52,8 +52,8 @@ func (s *Server) uncountConnection(node int32) (wasLast bool) {
 }
 
 // Probe exchanges hellos with the node at an address, on connections of its own. refused says that the direct one was
-// refused or ended before a hello, and that no relay reached the node either. A proxy ends a connection in that way when
-// the process behind it is gone.
+// refused or ended before a hello, and that no relay reached the node either. A proxy ends a connection in that way
+// when the process behind it is gone.
 func (p *Pool) Probe(sc *host.Scope, addr string, timeout time.Duration) (responded, refused bool) {
 	sc, cancel := sc.Child(p.h.Now().Add(timeout))
 	defer cancel()

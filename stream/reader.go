@@ -168,7 +168,8 @@ func (r *Reader) seek(t *track, to int64) {
 }
 
 // dropCompacted gives up what t has read ahead before a compaction. The next compaction may remove a tombstone, and a
-// response could otherwise have the deleted value from the old objects, followed by the new objects without its tombstone.
+// response could otherwise have the deleted value from the old objects, followed by the new objects without its
+// tombstone.
 func (r *Reader) dropCompacted(t *track) {
 	compacted := r.e.compactedBelow(t.id)
 	if compacted > max(t.compacted, t.pos) {

@@ -70,13 +70,12 @@ type Grants struct {
 	round uint64    // the last that began
 	live  []granted // sorted by epoch
 	asks  []ask     // in the order in which they came
-	early earlyFences
+
+	early []earlyFence // the recent ones
 }
 
 // NewGrants returns the side of a member that does not lead. cfg is filled in.
-func NewGrants(cfg Config) *Grants {
-	return &Grants{cfg: cfg, early: earlyFences{nextOf: map[int32]host.Time{}}}
-}
+func NewGrants(cfg Config) *Grants { return &Grants{cfg: cfg} }
 
 // Lead begins a leadership: now is when the first entry of its term was applied, live the epochs that are live
 // as of it. Whatever a former leader granted ends within a lease from now: no round of an older term can be
@@ -210,7 +209,7 @@ func (g *Grants) Due(now host.Time) []Epoch {
 			e.decided = true
 			if now < g.ends(e) {
 				e.early = true
-				g.early.note(e.epoch.Broker, now, g.cfg.Length)
+				g.noteEarlyFence(e.epoch.Broker, now)
 			}
 			due = append(due, e.epoch)
 		}

@@ -1,7 +1,7 @@
 package lease
 
 import (
-	"maps"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -19,10 +19,10 @@ const (
 // confirms, and the controller leader waits only for it when that broker's port refuses connections (rule 120).
 func (c Config) ReadLease() time.Duration { return c.Length / readLeases }
 
-// earlyFences remembers the fences that did not wait for a whole lease.
-type earlyFences struct {
-	next   host.Time           // the earliest time for another one in the cluster
-	nextOf map[int32]host.Time // the same for each broker that has had one lately
+// earlyFence is a fence that did not wait for a whole lease.
+type earlyFence struct {
+	broker int32
+	at     host.Time
 }
 
 // Refused lets an epoch fall due when its read lease has run out, unless a heartbeat arrives first. The caller has seen
@@ -47,14 +47,24 @@ func (g *Grants) dueAt(e *granted) host.Time {
 	read := g.cfg.ReadLease()
 	margin := read / 10
 	readEnds := later(e.last, g.began).Add(read + margin + e.still)
-	return min(g.ends(e), max(readEnds, g.early.next, g.early.nextOf[e.epoch.Broker]))
+	return min(g.ends(e), max(readEnds, g.pausedUntil(e.epoch.Broker)))
 }
 
-// note spaces early fences a lease apart, so that a firewall at the leader cannot fence all brokers at once.
-func (f *earlyFences) note(broker int32, now host.Time, lease time.Duration) {
-	maps.DeleteFunc(f.nextOf, func(_ int32, next host.Time) bool { return next <= now })
-	f.next = now.Add(lease)
-	f.nextOf[broker] = now.Add(refusalPause * lease)
+// pausedUntil is the first time at which a broker may be fenced early. All early fences are a lease apart, so that a
+// firewall at the leader cannot fence every broker at once.
+func (g *Grants) pausedUntil(broker int32) (until host.Time) {
+	for _, f := range g.early {
+		until = later(until, f.at.Add(g.cfg.Length))
+		if f.broker == broker {
+			until = later(until, f.at.Add(refusalPause*g.cfg.Length))
+		}
+	}
+	return until
+}
+
+func (g *Grants) noteEarlyFence(broker int32, now host.Time) {
+	g.early = slices.DeleteFunc(g.early, func(f earlyFence) bool { return now >= f.at.Add(refusalPause*g.cfg.Length) })
+	g.early = append(g.early, earlyFence{broker, now})
 }
 
 // HeldForReads reports whether no other broker can have taken over by a moment, which may be past. That is so if the

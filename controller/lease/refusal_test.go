@@ -55,15 +55,15 @@ func TestEarlyFencesAreALeaseApart(t *testing.T) {
 func TestAFlappingPortCausesOneFailoverInFiveMinutes(t *testing.T) {
 	g, live, _ := defaultLeader(t)
 	failovers := 0
-	for now := ms(1000); now < ms(550_000); now += ms(1000) {
-		renew(g, live, now)
+	for at := ms(1000); at < ms(550_000); at += ms(1000) {
+		renew(g, live, at)
 		g.Refused(live)
-		g.Due(now + ms(500))
+		g.Due(at + ms(500))
 		if g.DecidedEarly(live) {
 			failovers++
 			g.Gone(live)
 			live.Epoch += 10
-			g.Born(live, now+ms(500))
+			g.Born(live, at+ms(500))
 		}
 	}
 	require.Equal(t, 2, failovers)

@@ -27,8 +27,8 @@ func (s *Session) AwaitReadLease(at host.Time, wall time.Time, until host.Time) 
 	return true
 }
 
-// want asks for a heartbeat if the last one had reached some age by the moment at, and reports whether it did. While one
-// has no response, more of them would keep the session from noticing that the leader is silent. s.mu is held.
+// want asks for a heartbeat if the last one had reached some age by the moment at, and reports whether it did. While
+// one has no response, more of them would keep the session from noticing that the leader is silent. s.mu is held.
 func (s *Session) want(at host.Time, age time.Duration) bool {
 	if s.sent.number > s.most || at < s.sent.at.Add(age) {
 		return false

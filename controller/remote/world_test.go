@@ -156,7 +156,9 @@ func TestALeaseOutlivesItsLeader(t *testing.T) {
 		x.until(t, 10*time.Second, "another leader", func() bool { l := x.leads(); return l != nil && l != old })
 		led, until := x.w.Now(), k.session.Until()
 		x.until(t, 10*time.Second, "a lease by it", func() bool { return k.session.Until() > until })
-		require.Less(t, time.Duration(x.w.Now()-led), 300*time.Millisecond, "seed %d: the new leader is found late", seed)
+		// After a kill, the election can be over before the broker's next heartbeat is due.
+		due := max(led, began.Add(500*time.Millisecond))
+		require.Less(t, x.w.Now().Sub(due), 300*time.Millisecond, "seed %d: the new leader is found late", seed)
 		t.Logf("seed %d: a leader after %v, a lease %v later", seed, time.Duration(led-began), time.Duration(x.w.Now()-led))
 		require.NoError(t, x.w.Close())
 	}

@@ -14,7 +14,8 @@ const (
 	// workLiveFences counts the live brokers that were fenced within their leases.
 	workLiveFences = "live brokers fenced after a refusal"
 	coreRefusalGap = 3 * time.Second
-	// refusalLeases is for how many leases a refusal can matter: the leader remembers it for one, and its fence may be late.
+	// refusalLeases is for how many leases a refusal can matter: the leader remembers it for one, and its fence may be
+	// late.
 	refusalLeases = 3
 )
 

@@ -19,8 +19,8 @@ import (
 //
 //   - Once the cluster has had its time to settle, no connection is closed, no node logs an error, every request is
 //     answered within requestTimeout, and no answer says that a leader, a coordinator or the storage is unavailable.
-//     Only a member's JoinGroup or SyncGroup may take longer, because it waits for the other members. A fetch that waits
-//     for a record returns when that is acknowledged.
+//     Only a member's JoinGroup or SyncGroup may take longer, because it waits for the other members. A fetch that
+//     waits for a record returns when that is acknowledged.
 //   - By the period's end, every client has finished what it began before that time, every transaction that was open
 //     when the period began has ended, each partition of the consumer group has one consumer, and every
 //     request that timed out in the storm has been answered, or its connection has ended.

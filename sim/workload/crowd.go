@@ -79,7 +79,7 @@ type Crowd struct {
 	acceptedLosses []check.Partition // nil until the operator has accepted what a corruption has destroyed
 
 	lostOffsets func(check.Partition, int64) bool // those that were lost with objects; may be nil
-	lostIndexes []check.Partition                 // that were in those objects, or had a checkpoint there with their abort index
+	lostIndexes []check.Partition                 // that were in those objects, or whose checkpoint was
 	lostValues  []check.Value                     // of those objects
 
 	answerer    string                      // the address of the node that acknowledges

@@ -2,8 +2,8 @@ package workload
 
 import "github.com/weirmq/weir/wal"
 
-// DrawMetaGrowth raises --metadata-size at every start of one run in eight. Each start then copies the metadata log into
-// a larger ring, and the crashes and disk errors of starts meet that copy.
+// DrawMetaGrowth raises --metadata-size at every start of one run in eight. Each start then copies the metadata log
+// into a larger ring, and the crashes and disk errors of starts meet that copy.
 func (s *Settings) DrawMetaGrowth(seed uint64) {
 	if stream(seed, "meta growth", 0).IntN(8) == 0 {
 		s.Node.MetaGrowth = wal.BlockSize

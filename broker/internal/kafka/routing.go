@@ -123,7 +123,8 @@ func (c *conn) checkRoute(now host.Time) error {
 	return nil
 }
 
-// shouldReroute takes the age of a route into account, unless the client may have got the direct address from withEscape.
+// shouldReroute takes the age of a route into account, unless the client may have got the direct address from
+// withEscape.
 func (c *conn) shouldReroute() bool {
 	router, clientZone := c.srv.Router, c.client.Zone()
 	if c.hints.facts().KeepsConnections() {

@@ -11,9 +11,9 @@ import (
 )
 
 // In a zone with one broker, every address that a routed client uses is on that machine. If it vanishes, Java's client
-// keeps dialling those addresses, and tries no fallback while any dial is under way. But it keeps an open connection when
-// the broker's address changes. So it gets the entries' addresses first, and the direct ones once it has had time to
-// connect. Its records stay in the tunnels, and it dials past the entry when they fail.
+// keeps dialling those addresses, and tries no fallback while any dial is under way. But it keeps an open connection
+// when the broker's address changes. So it gets the entries' addresses first, and the direct ones once it has had time
+// to connect. Its records stay in the tunnels, and it dials past the entry when they fail.
 
 const (
 	// A client is given the entries for at least entriesMin, and then until the connection has carried records or
@@ -46,8 +46,8 @@ func (e *escape) isDue(now host.Time) bool {
 	return due
 }
 
-// needsEscape leaves out the calls of admin clients that look for leaders, which would wait until they were no longer told
-// to ask again. Those never allow the creation of topics. A client that asks at a fallback has a way out already.
+// needsEscape leaves out the calls of admin clients that look for leaders, which would wait until they were no longer
+// told to ask again. Those never allow the creation of topics. A client that asks at a fallback has a way out already.
 func needsEscape(s *Server, c *call) bool {
 	clientZone := routedZone(s, c)
 	if clientZone == "" || c.onFallback() || !c.conn.hints.facts().KeepsConnections() {

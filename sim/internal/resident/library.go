@@ -29,6 +29,8 @@ type library struct {
 	keepsConnections bool
 	// awaitsDials dials no broker for metadata while any other dial is under way.
 	awaitsDials bool
+	// scans asks for metadata once a second while it has no connection to a leader.
+	scans bool
 }
 
 // The defaults that both libraries share.
@@ -51,7 +53,7 @@ var (
 		software: "librdkafka", version: "2.11.1", produceVersion: 10, acks: -1,
 		requestTimeout: time.Minute, firstDial: 30 * time.Second, lastDial: 30 * time.Second,
 		firstReconnect: 100 * time.Millisecond, lastReconnect: 10 * time.Second, inFlightMax: 1_000_000,
-		fetchRetry: 500 * time.Millisecond, singleBatches: true, dropsUnlisted: true,
+		fetchRetry: 500 * time.Millisecond, singleBatches: true, dropsUnlisted: true, scans: true,
 	}
 )
 

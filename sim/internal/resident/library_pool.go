@@ -33,7 +33,7 @@ type pool struct {
 	topicIDs [][16]byte   // by topic; known once it has had a leader
 
 	stale, refreshing bool
-	refreshAt         host.Time
+	refreshAt, scanAt host.Time
 	fruitless         int // the refreshes in a row that brought no new leader
 }
 
@@ -77,8 +77,8 @@ func (p *pool) zone() string {
 	return p.cfg.ConsumerAt.Zone
 }
 
-// jittered is doubled with the fifth by which the libraries vary each wait. Without that, the dials to one machine would
-// all end together, and leave the client free to try another.
+// jittered is doubled with the fifth by which the libraries vary each wait. Without that, the dials to one machine
+// would all end together, and leave the client free to try another.
 func (p *pool) jittered(first, last time.Duration, failures int) time.Duration {
 	const spread = 0.2
 	factor := 1 - spread + 2*spread*p.rng.Float64()
@@ -89,6 +89,7 @@ func (p *pool) jittered(first, last time.Duration, failures int) time.Duration {
 func (p *pool) run(sc *host.Scope, work func(to *link)) {
 	for sc.Err() == nil {
 		p.wakeAt = 0
+		p.scan()
 		p.refresh()
 		for _, l := range slices.Clone(p.links) {
 			if l.broker != noBroker {
@@ -111,8 +112,8 @@ func (p *pool) isDue(at host.Time) bool {
 	return false
 }
 
-// leastLoaded returns the connected broker with the fewest requests under way, and a random one among equals. Without one
-// it dials the broker that it has tried longest ago, and returns nil.
+// leastLoaded returns the connected broker with the fewest requests under way, and a random one among equals. Without
+// one it dials the broker that it has tried longest ago, and returns nil.
 func (p *pool) leastLoaded() *link {
 	listed := slices.DeleteFunc(slices.Clone(p.links), func(l *link) bool { return !l.listed })
 	p.rng.Shuffle(len(listed), func(i, j int) { listed[i], listed[j] = listed[j], listed[i] })
@@ -136,6 +137,17 @@ func (p *pool) leastLoaded() *link {
 		p.isDue(p.h.Now().Add(firstRetry))
 	}
 	return best
+}
+
+func (p *pool) scan() {
+	isDownLeader := func(l *link) bool {
+		return l.failures > 0 && slices.ContainsFunc(p.leaders, func(x leadership) bool { return x.broker == l.broker })
+	}
+	if p.scans && slices.ContainsFunc(p.links, isDownLeader) && p.isDue(p.scanAt) {
+		p.stale = true
+		p.scanAt = p.h.Now().Add(time.Second)
+		p.isDue(p.scanAt)
+	}
 }
 
 func (p *pool) refresh() {
