@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -31,9 +32,17 @@ func failoverTime(t *testing.T, zones []string) time.Duration {
 	}
 	require.Len(t, zonal.holding("record 000"), max(len(zones)-1, 1), "the WAL still has the first record")
 
-	began := c.w.Now()
-	lost.m.Vanish() // after a kill, only a broker with zonal stores would keep its lease
+	lost.m.KillWith(sim.Seeded)
 	zonal.dead[lost.cfg.Rack] = true
+	// The time counts from the fence, because only a broker with zonal stores keeps its whole lease.
+	c.until(time.Minute, "the broker is fenced", func() (fenced bool) {
+		other.node.Metadata().Read(func(s *metadata.State) {
+			b, _ := s.Broker(lost.id)
+			fenced = !b.Live
+		})
+		return fenced
+	})
+	began := c.w.Now()
 	c.until(time.Minute, "the partition fails over", func() bool {
 		owner := c.owner(other, 1)
 		return owner != nil && owner != lost
