@@ -83,8 +83,8 @@ type Traffic interface {
 	TopicOf(id int64) (index int)
 }
 
-// Run starts a producer and a consumer of all topics. Their bootstrap broker is the first of cfg.Brokers, and reconnect
-// makes both start again from there.
+// Run starts a producer and a consumer of all topics. They bootstrap at the first of cfg.Brokers that responds, and
+// reconnect makes both do so again.
 func (l Library) Run(h host.Host, cfg Config, traffic Traffic) (reconnect func()) {
 	producer := newLibraryProducer(newPool(h, cfg, l.defaults, Producer, traffic))
 	consumer := newLibraryConsumer(newPool(h, cfg, l.defaults, Consumer, traffic))

@@ -127,6 +127,9 @@ func (l *link) close(cause error) {
 	}
 	l.dialAt = p.h.Now().Add(p.jittered(p.firstReconnect, p.lastReconnect, l.failures))
 	l.failures++
+	if l.broker == noBroker && !l.ready { // the bootstrap name has several addresses
+		l.addr = p.cfg.Brokers[l.failures%len(p.cfg.Brokers)] + ":" + KafkaPort
+	}
 	p.stale = true
 	l.disconnect()
 }
