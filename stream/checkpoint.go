@@ -69,8 +69,7 @@ func (s *Stream) RequestCheckpoint(offset int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r.checkpointWanted = max(r.checkpointWanted, min(offset, r.durable))
-	if r.checkpointDue() && !r.owing {
-		r.queued = false // the pipeline clears the flag only for the ranges in e.owing
+	if r.checkpointDue() {
 		e.owe(r)
 	}
 }

@@ -73,7 +73,6 @@ func (e *Engine) RenewCheckpoint(sc *host.Scope, id ID) error {
 	}
 	r := st.last()
 	r.deferred, r.renew = deferredMax, true // the next upload of a busy stream has a checkpoint
-	r.queued = r.queued && r.owing          // the pipeline clears the flag only for the ranges in e.owing
 	idle := !r.closed && !r.refused && r.hole == nil && !r.queued && r.committed == r.end
 	// An idle range has no next upload, so one is scheduled here. It needs the state at the committed offset: either the
 	// opening state that is still in the WAL, or the shadow in memory.

@@ -156,6 +156,12 @@ func (u *pipeline) add(sc *host.Scope, what scope) (bool, error) {
 func (u *pipeline) setQueue(queue []*plan) {
 	u.e.mu.Lock()
 	defer u.e.mu.Unlock()
+	// A range that has left Engine.owing would otherwise stay marked, and get no checkpoint without new records.
+	for _, p := range u.queue {
+		for i := range p.parts {
+			p.parts[i].r.queued = false
+		}
+	}
 	u.queue = slices.Clone(queue)
 	u.repin()
 }
