@@ -170,3 +170,31 @@ func TestNoRangeOpensAfterStopOpening(t *testing.T) {
 		return r.stop(sc)
 	})
 }
+
+// Any broker serves an offline partition up to its hole, also one that has recovered an older range of it.
+func TestAnUploadedRangeThatWasNeverSealedDoesNotHideLaterOnes(t *testing.T) {
+	r := newRig(t, sim.Config{Seed: 1}, 1)
+	x := r.streams[0]
+	r.do(func(h host.Host, sc *host.Scope) error {
+		require.NoError(r, r.boot(h, sc))
+		require.NoError(r, r.append(sc, x, 100, true))
+		x.s.Close()
+		require.NoError(r, r.e.Flush(sc))
+		first, firstLog := r.e, r.log
+		firstEnd := x.next
+
+		x.s = nil
+		r.walNo++
+		require.NoError(r, r.boot(h, sc))
+		require.NoError(r, r.append(sc, x, 200, true))
+		require.NoError(r, r.e.Flush(sc))
+
+		read, err := first.Read(sc, x.id, firstEnd, x.next, 1<<20, false)
+		require.NoError(r, err)
+		require.Equal(r, 200, read.Bytes)
+		read.Release()
+		require.NoError(r, first.Close())
+		require.NoError(r, firstLog.Close(sc))
+		return r.stop(sc)
+	})
+}
