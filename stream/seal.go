@@ -45,8 +45,8 @@ func (s *Stream) Seal(sc *host.Scope) (int64, error) {
 func (r *rangeLog) quiet() bool { return r.placing == 0 && r.durable == r.end && r.telling.Load() == 0 }
 
 // over tells that r, the last range here, has ended, so that what c reads may go on in other logs. The caller holds
-// e.mu. A range that was recovered after a restart is never sealed here. Once it is uploaded it must not hide the ranges
-// that other brokers have added, because any broker serves what lies below the hole of an offline partition.
+// e.mu. A range that was recovered after a restart is never sealed here. Once it is uploaded it must not hide the
+// ranges that other brokers have added, because any broker serves what lies below the hole of an offline partition.
 func (r *rangeLog) over(c *cursor) bool {
 	uploaded := r.hole == nil && r.committed == r.end
 	return r.quiet() && (r.sealed() || r.closed && (c.inner || uploaded))
