@@ -46,16 +46,18 @@ func (r *run) addCloud() {
 // broker may come to that: what is read there, and a file system that is mounted, must hold still (rule 8). An attach
 // that was given up may come when others have moved on; then nobody runs.
 func (r *run) unconfirmed(m, old *sim.Machine, volume string) {
-	if r.w.Running() == m && r.writes(old, volume) {
+	// A machine that has the volume again only as a recoverer, or through a late attach, writes no WAL there.
+	written := slices.ContainsFunc(r.ringsOf(old, volume), func(ring string) bool { return !r.holders.cutOff[ring] })
+	if r.w.Running() == m && written {
 		r.crowd.Fail("online:DetachConfirmed", "%s attaches %s, to which %s may still write its WAL", m.Name(), volume,
 			old.Name())
 	}
 }
 
-// writes tells whether a machine made a ring on a volume.
-func (r *run) writes(m *sim.Machine, volume string) bool {
-	return slices.ContainsFunc(r.w.Shared(volume).Files(), func(file string) bool {
-		return r.holders.wrote[file] == m.Name()
+// ringsOf returns the rings that a machine has made on a volume.
+func (r *run) ringsOf(m *sim.Machine, volume string) []string {
+	return slices.DeleteFunc(r.w.Shared(volume).Files(), func(file string) bool {
+		return r.holders.wrote[file] != m.Name()
 	})
 }
 
@@ -69,7 +71,11 @@ func (r *run) detached(m *sim.Machine, volume string) {
 	if !m.Alive() {
 		return
 	}
-	if n := r.on(m); n != nil && r.writes(m, volume) {
+	rings := r.ringsOf(m, volume)
+	for _, ring := range rings {
+		r.holders.cutOff[ring] = true
+	}
+	if n := r.on(m); n != nil && len(rings) > 0 {
 		r.faultLog.Begin(faultlog.DiskError, "detach of "+volume, n.Name, r.w.Now())
 		if r.w.Running() != m { // who leaves deletes its own
 			r.counts.Stolen++

@@ -28,6 +28,8 @@ type holders struct {
 	rings map[string]*ring  // by the names of their files
 	takes int               // WALs taken over by another broker than their own
 	wrote map[string]string // by the name of a ring: the machine that made it
+	// cutOff has the rings whose machine has lost their volume and has not written to them since.
+	cutOff map[string]bool
 }
 
 // ring is one WAL with its takeovers.
@@ -50,6 +52,7 @@ type made struct {
 
 func (h *holders) init(r *run) {
 	h.r, h.made, h.rings, h.wrote = r, map[check.Value]made{}, map[string]*ring{}, map[string]string{}
+	h.cutOff = map[string]bool{}
 	r.crowd.OnDurable(func(v check.Value) {
 		// What a recoverer's own sync makes durable is in what it reads (rule 18).
 		if m := r.w.Running(); m != nil && m.Name() == h.wrote[h.file] {
@@ -163,6 +166,8 @@ func (h *holders) called(c sim.Call) {
 	}
 	maker, w := h.wrote[name], h.rings[name]
 	switch {
+	case c.Machine == maker && c.Op == sim.OpWrite:
+		delete(h.cutOff, name)
 	case c.Machine == maker:
 	case c.Op == sim.OpWrite && maker == "":
 		h.wrote[name] = c.Machine
