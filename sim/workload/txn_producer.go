@@ -112,14 +112,14 @@ func (t *transactor) transact(sc *host.Scope, op *Op) bool {
 	}
 
 	ok := x.writeAll(sc, op.Batches)
-	ok = ok && (input == nil || x.sendOffset(sc, input))
+	ok = ok && (input == nil || !x.mayMeetItsAbort() && x.sendOffset(sc, input))
 	if ok && input != nil {
 		x.holdForBackup(sc)
 	}
 	if ok && x.index%3 == 0 {
 		x.readOwnWrite(sc)
 	}
-	if ok && input != nil && x.index%3 == 1 {
+	if ok && input != nil && x.index%3 == 1 && !x.mayMeetItsAbort() {
 		x.sendOffsetAsStranger(sc, input)
 	}
 	t.deliverDelayed(sc)
@@ -325,6 +325,14 @@ func (x *transaction) buildProduce(b Batch) *kmsg.ProduceRequest {
 		Topics: []kmsg.ProduceRequestTopic{{Topic: w.Topic,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: w.Index, Records: data}}}},
 	}
+}
+
+// mayMeetItsAbort reports whether the transaction could time out during its next request in a judged period. A group
+// coordinator rightly refuses offsets while it writes their transaction's marker, so the client must not send any then.
+func (x *transaction) mayMeetItsAbort() bool {
+	const requestMax = 500 * time.Millisecond
+	age := time.Duration(x.now() - x.record().Writes[0].Call)
+	return x.wire.period.lasts() && age+requestMax > x.client.TxnTimeout
 }
 
 // sendOffset adds the consumer's offset to the transaction. Its metadata names the transaction for the checker.
