@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -240,7 +241,7 @@ func (f *Fetch) readRecords(topic string, id stream.ID, want *ReadRequest, limit
 	}
 	probe.Hit(probe.BrokerFetchFailed)
 	if errors.Is(err, stream.ErrOutOfRange) {
-		return nil, partition.ErrOffsetOutOfRange
+		return nil, fmt.Errorf("%w: %w", partition.ErrOffsetOutOfRange, err)
 	}
 	f.consumer.ps.h.Log().Error("failed to read partition", "topic", topic, "partition", want.Partition,
 		"offset", want.Offset, "error", err)

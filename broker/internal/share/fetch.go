@@ -250,6 +250,11 @@ func (f *fetch) visit(out *Fetched) error {
 	if err != nil && !errors.Is(err, partition.ErrOffsetOutOfRange) { // a start beyond the end waits for the log
 		return err
 	}
+	// Metadata has a trim before the partition does. Meanwhile two members would wake each other without a pause, each
+	// with another load of the deleted offset.
+	if trimmed, ok := errors.AsType[*stream.OutOfRangeError](err); ok {
+		got.LogStart = max(got.LogStart, trimmed.LogStart)
+	}
 	if got.Records == nil {
 		f.acquire(out, from, got.LogStart, nil)
 		return nil
