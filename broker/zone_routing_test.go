@@ -20,27 +20,34 @@ import (
 )
 
 // zonedCluster has routing on. Broker 1 is in zone a and leads wireTopic, and the client is in zone b.
-type zonedCluster struct{ *cluster }
+type zonedCluster struct {
+	*cluster
+	minRate int64
+}
 
 func newZonedCluster(t *testing.T, inZoneB int) zonedCluster {
-	r := zonedCluster{newCluster(t, 0)}
+	r := zonedCluster{cluster: newCluster(t, 0)}
+	r.form(metadata.LevelDelivery, inZoneB)
+	return r
+}
+
+func (r zonedCluster) form(level metadata.Level, inZoneB int) {
 	first := r.join("a")
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelDelivery)
+	require.NoError(r.t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, level)
 	}))
 	r.do(first, func(c *wire) { c.topic(wireTopic, 1) })
 	for range inZoneB {
 		r.join("b")
 	}
 	r.pass(2 * time.Second)
-	return r
 }
 
 func (r zonedCluster) join(rack string) *member {
 	m := r.add()
 	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
 		c.Rack = rack
-		c.Zones.Routing = broker.ZoneRouting{Enabled: true, FirstPort: 9700, Ports: 8}
+		c.Zones.Routing = broker.ZoneRouting{Enabled: true, FirstPort: 9700, Ports: 8, MinRate: r.minRate}
 		return s
 	}
 	r.begin(m)

@@ -90,6 +90,8 @@ func (l *loggedNames) add(name string) bool {
 type zoneMeter struct {
 	own   string
 	total zone.Split[zone.Clients] // without Connections
+	// tunneled is the part of total.Same, in both directions, whose clients are in other zones.
+	tunneled int64
 }
 
 func (m *zoneMeter) part(of *zone.Split[zone.Clients], c *Conn) *zone.Clients {
@@ -107,7 +109,20 @@ func (m *zoneMeter) collect(c *Conn) {
 	part, in, out := m.part(&m.total, c), c.in.Load(), c.out.Load()
 	part.In += in - c.collectedIn
 	part.Out += out - c.collectedOut
+	if c.Tunneled {
+		m.tunneled += in - c.collectedIn + out - c.collectedOut
+	}
 	c.collectedIn, c.collectedOut = in, out
+}
+
+// OtherZoneBytes returns the bytes to and from all clients in other zones so far, whether direct or tunneled.
+func (g *Gateway) OtherZoneBytes() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, c := range g.openConnsLocked() {
+		g.zones.collect(c)
+	}
+	return g.zones.total.Other.In + g.zones.total.Other.Out + g.zones.tunneled
 }
 
 // ClientZones returns the connections and bytes of all clients, by zone.

@@ -48,7 +48,7 @@ func (s *Server) Addr() string { return s.addr }
 // lack that listener.
 func (s *Server) brokersFor(c *call) []session.Endpoint {
 	brokers := s.Member.BrokersOn(c.identity.Listener)
-	if clientZone := routedZone(s, c); clientZone != "" {
+	if clientZone := routedZone(s, c); clientZone != "" && !c.conn.bypassesEntry(clientZone) {
 		s.Router.Rewrite(brokers, clientZone)
 	}
 	return brokers

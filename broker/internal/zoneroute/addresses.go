@@ -20,8 +20,9 @@ func (r *Router) Routes(listener string) bool { return r != nil && listener == r
 // ShouldReroute reports whether a client that made a direct connection at the time connected would now be given the
 // address of an entry, the broker in its own zone that tunnels to this one.
 func (r *Router) ShouldReroute(clientZone string, connected host.Time) bool {
-	since, routed := r.table.Load().routedSince[clientZone]
-	return routed && connected.Sub(since) < metadataAgeMax
+	t := r.table.Load()
+	since, routed := t.routedSince[clientZone]
+	return routed && connected.Sub(max(since, t.lightUntil)) < metadataAgeMax
 }
 
 // IsRouted reports whether a zone has an entry for this broker.
@@ -44,6 +45,15 @@ func (r *Router) routedSince(next *table) map[string]host.Time {
 		}
 	}
 	return since
+}
+
+// lightUntil computes table.lightUntil for the next table.
+func (r *Router) lightUntil(next *table) host.Time {
+	previous := r.table.Load()
+	if previous.isLight() && !next.isLight() {
+		return r.h.Now()
+	}
+	return previous.lightUntil
 }
 
 // Rewrite gives brokers the addresses at which the clients of a zone reach them.
@@ -69,6 +79,11 @@ func (r *Router) HasOneEntry(clientZone string) bool {
 		}
 	}
 	return brokers == 1 && routed
+}
+
+// PrefersDirect reports whether a zone's routes save nothing and all depend on one machine.
+func (r *Router) PrefersDirect(clientZone string) bool {
+	return r.table.Load().isLight() && r.HasOneEntry(clientZone)
 }
 
 // Fallbacks returns an extra endpoint for each broker outside the client's zone, sorted by id. It has a second broker

@@ -94,8 +94,8 @@ func TestTheStoredFormOfRoutes(t *testing.T) {
 	const routes = `[{"entry":4,"port":9702,"generation":9}]`
 	require.Equal(t, []route{{4, 9702, 9}}, parseValue[[]route]([]metadata.Config{{Key: "v1", Value: routes}}))
 	require.Empty(t, parseValue[[]route]([]metadata.Config{{Key: "v1", Value: routes[1:]}, {Key: "v2", Value: routes}}))
-	stored := newEntity(offerPrefix, 4, offer{"A", "SSL", 9700, 256, []int64{3}})
+	stored := newEntity(offerPrefix, 4, offer{"A", "SSL", 9700, 256, []int64{3}, true})
 	require.Equal(t, "offer/4", string(stored.Name))
-	require.JSONEq(t, `{"listener":"A","security":"SSL","first_port":9700,"ports":256,"declined":[3]}`,
+	require.JSONEq(t, `{"listener":"A","security":"SSL","first_port":9700,"ports":256,"declined":[3],"light":true}`,
 		stored.Configs[0].Value)
 }

@@ -27,9 +27,12 @@ const (
 func (r *Router) publish(sc *host.Scope) error {
 	rebalanceAt := r.h.Now().Add(rebalanceEvery)
 	var planned *table // the last table whose routes were found to need no change
+	traffic := load{minRate: r.cfg.MinRate, sampledAt: r.h.Now()}
 	for {
+		traffic.sample(r.h.Now(), r.Gateway.OtherZoneBytes)
+		light := traffic.isLight(r.h.Now()) && r.Member.HasLevel(metadata.LevelBoundedWork)
 		t := r.table.Load()
-		changes := r.offerChanges(t)
+		changes := r.offerChanges(t, light)
 		rebalance := r.h.Now() >= rebalanceAt
 		if len(changes) == 0 && t.members[0].Epoch == r.Member.Epoch && (t != planned || rebalance) {
 			changes = routeChanges(t, rebalance)
@@ -51,15 +54,15 @@ func (r *Router) publish(sc *host.Scope) error {
 
 // offerChanges returns the change that brings this broker's offer up to date. An empty result implies that this broker
 // is a member of t, so t.members is not empty.
-func (r *Router) offerChanges(t *table) []*metadatapb.Entity {
+func (r *Router) offerChanges(t *table, light bool) []*metadatapb.Entity {
 	o := offer{
 		Listener: r.listener.Name, Security: describeSecurity(r.listener.Security),
-		FirstPort: int32(r.cfg.FirstPort), Ports: int32(r.cfg.Ports),
+		FirstPort: int32(r.cfg.FirstPort), Ports: int32(r.cfg.Ports), Light: light,
 	}
 	r.mu.Lock()
 	o.Declined = slices.Sorted(maps.Keys(r.declined))
 	r.mu.Unlock()
-	if self := t.byEpoch[r.Member.Epoch]; self != nil && slices.Equal(self.Declined, o.Declined) {
+	if self := t.byEpoch[r.Member.Epoch]; self != nil && self.Light == light && slices.Equal(self.Declined, o.Declined) {
 		return nil
 	}
 	return []*metadatapb.Entity{newEntity(offerPrefix, r.Member.Epoch, o)}

@@ -143,6 +143,7 @@ func (r *Router) follow(sc *host.Scope) error {
 		})
 		if t != nil {
 			t.routedSince = r.routedSince(t)
+			t.lightUntil = r.lightUntil(t)
 			r.table.Store(t)
 			entries = r.updateEntries(sc, t, entries)
 			r.noteUnrouted(unroutedReason(t, known, r.Member.Epoch))

@@ -30,6 +30,8 @@ type offer struct {
 	Ports     int32  `json:"ports"`
 	// Declined lists the epochs of the targets for which this broker cannot be the entry.
 	Declined []int64 `json:"declined,omitempty"`
+	// Light says that the broker has too little traffic with the clients of other zones for relay objects.
+	Light bool `json:"light,omitempty"`
 }
 
 func describeSecurity(s frontend.Security) string {
@@ -71,6 +73,13 @@ type table struct {
 	obsolete []string // the entities of epochs that have ended
 	// routedSince says since when each zone has had an entry for this broker without a gap.
 	routedSince map[string]host.Time
+	// lightUntil is when the members last stopped being all light, or 0.
+	lightUntil host.Time
+}
+
+// isLight reports whether every member is light, so that none writes relay objects.
+func (t *table) isLight() bool {
+	return !slices.ContainsFunc(t.members, func(m *member) bool { return !m.Light })
 }
 
 func entityName(prefix string, epoch int64) string { return prefix + strconv.FormatInt(epoch, 10) }

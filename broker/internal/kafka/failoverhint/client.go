@@ -98,6 +98,9 @@ func (c Client) Rebootstraps() bool {
 	return c.all(java) && c.retriesSafely() && !older
 }
 
+// DropsUnlisted reports whether the client abandons a broker as soon as its metadata no longer lists it.
+func (c Client) DropsUnlisted() bool { return c.all(dropsUnlisted) }
+
 // KeepsConnections reports whether the client goes on using a connection when its broker's address changes. It leaves
 // out producers with acks=0, which could lose records if the broker closed one that they had made to the new address.
 func (c Client) KeepsConnections() bool { return c.all(java) && !c.some(sendsUnacknowledged) }

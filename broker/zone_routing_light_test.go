@@ -1,0 +1,80 @@
+package broker_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirmq/weir/metadata"
+)
+
+const (
+	lightMinRate  = 10_000
+	directAddress = "b1:9092"
+	entryAddress  = "b2:9702"
+)
+
+// newLightCluster is a zonedCluster that has too little traffic for relay objects.
+func newLightCluster(t *testing.T, level metadata.Level, inZoneB int) zonedCluster {
+	r := zonedCluster{cluster: newCluster(t, 0), minRate: lightMinRate}
+	r.form(level, inZoneB)
+	return r
+}
+
+func (r zonedCluster) leaderAddressFor(software string) (address string) {
+	r.at(directAddress, func(c *wire) {
+		ask[*kmsg.ApiVersionsResponse](c, apiVersionsOf(software))
+		address = listedAddresses(c)[1]
+	})
+	return address
+}
+
+func TestClientsThatTakeHintsBypassAZonesOnlyBrokerUnderLightLoad(t *testing.T) {
+	for name, test := range map[string]struct {
+		level    metadata.Level
+		inZoneB  int
+		software string
+		direct   bool
+	}{
+		"librdkafka":      {metadata.LevelBoundedWork, 1, librdkafkaSoftware, true},
+		"franz-go":        {metadata.LevelBoundedWork, 1, franzSoftware, true},
+		"Java":            {metadata.LevelBoundedWork, 1, javaSoftware, false},
+		"another library": {metadata.LevelBoundedWork, 1, "sarama", false},
+		"two brokers":     {metadata.LevelBoundedWork, 2, librdkafkaSoftware, false},
+		"level 8":         {metadata.LevelSafeguards, 1, librdkafkaSoftware, false},
+	} {
+		r := newLightCluster(t, test.level, test.inZoneB)
+		assert.Equal(t, test.direct, r.leaderAddressFor(test.software) == directAddress, name)
+	}
+}
+
+func TestAClientThatBypassesItsEntryFollowsTheLoad(t *testing.T) {
+	r := newLightCluster(t, metadata.LevelBoundedWork, 1)
+	r.pass(11 * time.Minute) // an old route alone makes the broker close no connection
+	large := strings.Repeat("v", 20*lightMinRate)
+	r.at(directAddress, func(c *wire) {
+		ask[*kmsg.ApiVersionsResponse](c, apiVersionsOf(librdkafkaSoftware))
+		for range 3 {
+			c.values("small")
+			c.must(c.h.Sleep(c.sc, 21*time.Second))
+		}
+		c.values(large)
+		c.must(c.h.Sleep(c.sc, 12*time.Second))
+		c.values("starts the wait for the close")
+		c.must(c.h.Sleep(c.sc, 21*time.Second))
+		c.values("still acknowledged")
+		assert.True(t, c.hangsUp(fetchOf(0)))
+	})
+	require.Equal(t, entryAddress, r.leaderAddressFor(librdkafkaSoftware))
+
+	r.pass(5 * time.Minute)
+	r.at(entryAddress, func(c *wire) { c.values(large) })
+	r.pass(9 * time.Minute)
+	require.Equal(t, entryAddress, r.leaderAddressFor(librdkafkaSoftware), "tunneled records count too")
+	r.pass(2 * time.Minute)
+	require.Equal(t, directAddress, r.leaderAddressFor(librdkafkaSoftware))
+}
