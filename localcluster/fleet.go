@@ -106,6 +106,7 @@ func (f *brokerFleet) launchLocked(key fleet.Key) error {
 		return err
 	}
 	i := &instance{process: &process{node: n, binary: f.spec.Binary, phase: Absent}, pool: key}
+	i.endsWithOwner = f.spec.EndsWithOwner
 	if err := i.launch(func(how string, asked bool) { f.remove(i, how, asked) }); err != nil {
 		return errors.Join(err, removeInstance(n.Data))
 	}

@@ -66,11 +66,11 @@ var libraries = map[string][]string{
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",
-		"cmd/weir/internal/server", "cmd/weir/internal/tools", "cmd/weir/internal/devrun",
+		"cmd/weir/internal/server", "cmd/weir/internal/tools", "cmd/weir/internal/devrun", "cmd/weir/internal/devdemo",
 	},
 	"github.com/twmb/franz-go/pkg/kadm": {
 		"cmd/weir/internal/storecheck",
-		"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/devrun",
+		"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/devrun", "cmd/weir/internal/devdemo",
 		"bench", "internal/harness/omb",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/clitest", "cmd/weir/internal/admin",

@@ -324,6 +324,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"cmd/weir/internal/clitest": {level: 71, below: true},
 	"cmd/weir/internal/admin":   {level: 71, below: true},
 	"cmd/weir/internal/devrun":  {level: 71, below: true},
+	"cmd/weir/internal/devdemo": {level: 71, below: true},
 	"cmd/weir/internal/server":  {level: 72, below: true},
 	"cmd/weir/internal/tools":   {level: 73, below: true},
 

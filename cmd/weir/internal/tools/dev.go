@@ -24,6 +24,7 @@ func devCommand() *cobra.Command {
 		Short: "Run a local cluster and inject failures",
 		Long: `Run a local cluster for development and testing: one process per node, on loopback addresses.
 
+  weir dev demo                  watch a cluster follow its traffic and lose spot brokers
   weir dev up                    run three controller-and-broker nodes until Ctrl-C
   weir dev up --scale 1..6       let the autoscaler run one to six brokers instead
   weir dev up --zones 3          put the nodes in three availability zones
@@ -39,7 +40,7 @@ func devCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", "weir-dev", "cluster directory")
 	cmd.AddCommand(devUpCommand(&dir), devStatusCommand(&dir), devCutCommand(&dir), devDownCommand(&dir),
-		devRunCommand(&dir),
+		devRunCommand(&dir), devDemoCommand(&dir),
 		devOrder(&dir, "heal", "", "Restore all blocked traffic"),
 		devOrder(&dir, "kill", " NODE", "Kill a node (SIGKILL)"),
 		devOrder(&dir, "pause", " NODE", "Pause a node (SIGSTOP)"),
