@@ -68,7 +68,8 @@ func (a *admin) createTopics(ctx context.Context) error {
 
 // checkRoutes requires that a client in the zone is given an entry for each broker of the other zones.
 func (a *admin) checkRoutes(ctx context.Context, zone string) error {
-	routed, err := newAdmin(a.cluster, nil, kgo.ClientID("admin,zone="+zone))
+	// Under its own name, franz-go would get direct addresses in a zone with one broker.
+	routed, err := newAdmin(a.cluster, nil, kgo.ClientID("admin,zone="+zone), kgo.SoftwareNameAndVersion("admin", "1"))
 	if err != nil {
 		return err
 	}
