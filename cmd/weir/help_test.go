@@ -39,6 +39,36 @@ func TestAMistypedFlagOrCommandGetsASuggestion(t *testing.T) {
 		{"produce a -x", "see weir produce --help"},
 		{"topic lst", "did you mean list?"},
 		{"topic xyzzy", "see weir topic --help"},
+		{"serv", "did you mean server?"},
+		{"xyzzy", "see weir --help"},
+
+		// Kafka's scripts
+		{"kafka-topics.sh --bootstrap-server x --list", "use weir topic"},
+		{"topic --create --topic a", "use weir topic create"},
+		{"topic create a --replication-factor 3", "leave it out, because the object store keeps the copies"},
+		{"topic alter a --add-config x=y", "did you mean --config?"},
+		{"produce a --property parse.key=true", "use --key-separator"},
+		{"consume a --consumer.config f", "weir takes no client properties"},
+		{"group --reset-offsets --group g", "use weir group reset GROUP --to POSITION"},
+		{"group reset g --to-earliest", "use --to start"},
+		{"group describe --group g", "give the group as an argument"},
+		{"acl --add", "use weir acl create"},
+
+		// kcat
+		{"-C -t a", "use weir consume TOPIC"},
+		{"consume -t a", "give the topic as an argument: weir consume TOPIC"},
+		{"consume a -o beginning", "choose where to start with --from"},
+		{"consume a -G g", "did you mean --group?"},
+
+		// rpk
+		{"topic produce a -k key", "use weir produce"},
+		{"topic add-partitions a --num 3", "use weir topic alter --partitions"},
+		{"consume a -n 5", "did you mean --count?"},
+		{"group seek g --to start", "use weir group reset"},
+		{"cluster health", "use weir cluster status"},
+
+		{"topic create", "usage: weir topic create TOPIC"},
+		{"produce a hello", "give the records on standard input"},
 	} {
 		_, err := newCLI(t).Try("", strings.Fields(c.line)...)
 		require.ErrorContains(t, err, c.want, c.line)

@@ -31,7 +31,8 @@ const (
 
 func (b Bucket) wrong(reason, advice string) error {
 	return fmt.Errorf("%w: %s is not the store of cluster %s: %s. Start with the --objstore-config (bucket, prefix or "+
-		"directory) that the cluster has been using. %s", ErrWrong, b.Store.Name(), b.Cluster.Base64(), reason, advice)
+		"directory) that the cluster has been using, or with a new --data for a separate cluster in this store. %s",
+		ErrWrong, b.Store.Name(), b.Cluster.Base64(), reason, advice)
 }
 
 func (b Bucket) stale(reason string) error {

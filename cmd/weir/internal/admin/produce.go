@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -43,6 +44,7 @@ A topic that does not exist is created if the broker allows it.`,
 				return err
 			}
 			err = cli.WithClient(cmd, &conn, func(ctx context.Context, client *kgo.Client) error {
+				noteMissingTopic(ctx, cmd, kadm.NewClient(client), t.topic)
 				t.batchMax = batchLimit(ctx, client, t.topic)
 				return nil
 			})

@@ -63,6 +63,8 @@ type rewordedError struct {
 func (e rewordedError) Error() string { return e.text }
 func (e rewordedError) Unwrap() error { return e.cause }
 
+const seeTopicList = "see weir topic list"
+
 // missingTopicHint says what to do about the first of the topics that does not exist, or returns "".
 func missingTopicHint(ctx context.Context, adm *kadm.Client, topics []string) string {
 	existing, err := adm.ListTopicsWithInternal(ctx)
@@ -78,9 +80,22 @@ func missingTopicHint(ctx context.Context, adm *kadm.Client, topics []string) st
 		if near := cli.Suggest(topic, names); near != "" {
 			return "did you mean " + near + "?"
 		}
-		return "see weir topic list"
+		return seeTopicList
 	}
 	return ""
+}
+
+// noteMissingTopic warns before a record creates a topic, whose name may be mistyped.
+func noteMissingTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, topic string) {
+	described, err := adm.ListTopicsWithInternal(ctx, topic)
+	if err != nil || !errors.Is(described[topic].Err, kerr.UnknownTopicOrPartition) {
+		return
+	}
+	note := "note: topic " + cli.Printable(topic) + " does not exist, so the broker creates it if that is allowed"
+	if hint := missingTopicHint(ctx, adm, []string{topic}); hint != "" && hint != seeTopicList {
+		note += "; " + hint
+	}
+	cmd.PrintErrln(note)
 }
 
 // suggestSetting adds to a broker's refusal the known setting that is nearest to the one that it quotes.

@@ -65,3 +65,32 @@ func TestEveryClusterCommandHasAStandaloneAction(t *testing.T) {
 		}
 	}
 }
+
+func TestProduceSaysThatItCreatesATopic(t *testing.T) {
+	weir, addr := startCLI(t)
+	weir.Run("topic create orders")
+	for _, c := range []struct{ topic, want string }{
+		{"orders", ""},
+		{"ordres", "note: topic ordres does not exist, so the broker creates it if that is allowed; did you mean orders?\n"},
+		{"ordres", ""},
+		{"xyzzy", "note: topic xyzzy does not exist, so the broker creates it if that is allowed\n"},
+	} {
+		var notes strings.Builder
+		root := rootCommand()
+		root.SetErr(&notes)
+		_, err := clitest.Execute(root, "x\n", "produce", c.topic, "-b", addr)
+		require.NoError(t, err)
+		require.Equal(t, c.want, notes.String())
+	}
+}
+
+func TestDescribeLeavesOutMostDefaults(t *testing.T) {
+	weir, _ := startCLI(t)
+	weir.Run("topic create orders -c segment.ms=1d")
+	short := weir.Run("topic describe orders")
+	require.Contains(t, short, "segment.ms=86400000 (dynamic_topic_config)")
+	require.Contains(t, short, "cleanup.policy=delete (default_config)")
+	require.NotContains(t, short, "compression.type")
+	require.Contains(t, weir.Run("topic describe orders --all"), "compression.type")
+	require.Contains(t, weir.Run("topic describe orders --json"), "compression.type")
+}

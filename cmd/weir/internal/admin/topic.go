@@ -104,6 +104,8 @@ type topicDescription struct {
 	ID         string           `json:"id"`
 	Partitions []partitionRow   `json:"partitions"`
 	Configs    []topicConfigRow `json:"configs"`
+
+	showsDefaults bool // in the text; the JSON always has them
 }
 
 // partitionRow has the offsets -1 unless the partition is online.
@@ -138,26 +140,43 @@ type topicConfigRow struct {
 func (d *topicDescription) print(w io.Writer) error {
 	fmt.Fprintf(w, "topic %s  id %s  partitions %d\n", d.Name, d.ID, len(d.Partitions))
 	err := cli.PrintTable(w, "PARTITION\tLEADER\tLEADER EPOCH\tLOG START OFFSET\tHIGH WATERMARK\tSTATE", d.Partitions)
-	for _, c := range d.Configs {
+	hidden := 0
+	for i, c := range d.Configs {
+		if i == 0 {
+			fmt.Fprintln(w)
+		}
+		if !d.showsDefaults && c.Source == "default_config" && !slices.Contains(alwaysDescribed, c.Name) {
+			hidden++
+			continue
+		}
 		fmt.Fprintf(w, "%s=%s (%s)\n", c.Name, cli.Printable(c.Value), c.Source)
+	}
+	if hidden > 0 {
+		fmt.Fprintf(w, "--all adds %s\n", cli.Count(hidden, "default", "defaults"))
 	}
 	return err
 }
 
+// alwaysDescribed are the settings that decide which records a topic takes and how long it keeps them.
+var alwaysDescribed = []string{"cleanup.policy", "max.message.bytes", "retention.bytes", "retention.ms"}
+
 func topicDescribe(conn *cli.ClientOptions) *cobra.Command {
-	return &cobra.Command{
+	var all bool
+	cmd := &cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's partitions and configs",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
-				return describeTopic(ctx, cmd, adm, args[0])
+				return describeTopic(ctx, cmd, adm, args[0], all)
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "also print the settings that have their defaults, as --json does")
+	return cmd
 }
 
-func describeTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, topic string) error {
+func describeTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, topic string, all bool) error {
 	topics, err := adm.ListTopicsWithInternal(ctx, topic)
 	if err != nil {
 		return err
@@ -178,7 +197,7 @@ func describeTopic(ctx context.Context, cmd *cobra.Command, adm *kadm.Client, to
 	if err != nil {
 		return err
 	}
-	d := topicDescription{Name: t.Topic, ID: t.ID.String(), Configs: []topicConfigRow{}}
+	d := topicDescription{Name: t.Topic, ID: t.ID.String(), Configs: []topicConfigRow{}, showsDefaults: all}
 	for _, p := range t.Partitions.Sorted() {
 		start, known := starts.Lookup(topic, p.Partition)
 		end, knownEnd := ends.Lookup(topic, p.Partition)

@@ -23,11 +23,7 @@ func PrepareRoot(root *cobra.Command) {
 	root.SetFlagErrorFunc(ExplainFlagError)
 	useProfilesBelow(root)
 	acceptUnitsBelow(root)
-	for _, c := range root.Commands() {
-		if !c.Runnable() { // otherwise cobra answers an unknown subcommand with the help and exit status 0
-			c.Args, c.RunE = noUnknownSubcommand, func(c *cobra.Command, _ []string) error { return c.Help() }
-		}
-	}
+	explainArgumentsBelow(root)
 }
 
 // OnHost runs fn as a task of h and waits for it.

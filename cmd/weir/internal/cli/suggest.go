@@ -32,22 +32,6 @@ func Suggest(given string, names []string) string {
 	return longer
 }
 
-// flagSynonyms maps the flags of other tools to the flags that may do the same here. A command has at most one of them.
-var flagSynonyms = map[string][]string{
-	"bootstrap-server":  {"broker", "cluster"},
-	"bootstrap-servers": {"broker", "cluster"},
-	"broker-list":       {"broker", "cluster"},
-	"broker":            {"cluster"},
-	"server":            {"broker", "cluster"},
-	"host":              {"broker", "listen"},
-	"port":              {"broker", "listen"},
-	"from-beginning":    {"from"},
-	"max-messages":      {"count"},
-	"bucket":            {"objstore-config"},
-	"store":             {"objstore-config"},
-	"s3":                {"objstore-config"},
-}
-
 // ExplainFlagError is the flag error function of every command. It hides secrets, and says what to write in place of
 // an unknown flag.
 func ExplainFlagError(cmd *cobra.Command, err error) error {
@@ -55,6 +39,9 @@ func ExplainFlagError(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return redactedErr
+	}
+	if before := cmd.Flags().Args(); cmd.HasSubCommands() && len(before) > 0 { // the flag may suit the command that was meant
+		return noUnknownSubcommand(cmd, before)
 	}
 	name := unknown.GetSpecifiedName()
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" { // often a long flag with one dash
@@ -75,6 +62,15 @@ func flagHint(cmd *cobra.Command, name string) string {
 			return "did you mean --" + synonym + "?"
 		}
 	}
+	if advice := translateFlag(cmd, name); advice != "" {
+		return advice
+	}
+	if slices.Contains(subcommandNames(cmd), name) {
+		return "use " + cmd.CommandPath() + " " + name
+	}
+	if name == "t" { // as in kcat
+		name = "topic"
+	}
 	arguments := strings.FieldsFunc(cmd.Use, func(r rune) bool { return r < 'A' || r > 'Z' })
 	if slices.Contains(arguments, strings.ToUpper(name)) {
 		return fmt.Sprintf("give the %s as an argument: %s", name, cmd.UseLine())
@@ -91,18 +87,53 @@ func flagHint(cmd *cobra.Command, name string) string {
 // HelpAllFlag lists every flag of a command whose --help shows only the common ones.
 const HelpAllFlag = "help-all"
 
-// noUnknownSubcommand is cobra.NoArgs with a suggestion, which cobra makes only for the commands of the root.
+// noUnknownSubcommand is cobra.NoArgs with a suggestion.
 func noUnknownSubcommand(cmd *cobra.Command, args []string) error {
 	err := cobra.NoArgs(cmd, args)
 	if err == nil {
 		return nil
 	}
-	var names []string
+	if own := translateCommand(cmd, args[0]); own != "" {
+		return fmt.Errorf("%w; use %s", err, own)
+	}
+	if near := Suggest(args[0], subcommandNames(cmd)); near != "" {
+		return fmt.Errorf("%w; did you mean %s?", err, near)
+	}
+	if longer := cmd.SuggestionsFor(args[0]); len(longer) > 0 {
+		return fmt.Errorf("%w; did you mean %s?", err, strings.Join(longer, " or "))
+	}
+	return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
+}
+
+func subcommandNames(cmd *cobra.Command) (names []string) {
 	for _, sub := range cmd.Commands() {
 		names = append(names, sub.Name())
 	}
-	if near := Suggest(args[0], names); near != "" {
-		return fmt.Errorf("%w; did you mean %s?", err, near)
+	return names
+}
+
+// explainArgumentsBelow makes cmd and all commands below it say what is wrong with their arguments.
+func explainArgumentsBelow(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		explainArgumentsBelow(sub)
 	}
-	return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
+	if !cmd.Runnable() { // otherwise cobra answers an unknown subcommand with the help and exit status 0
+		cmd.Args = noUnknownSubcommand
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+		return
+	}
+	validate := cmd.Args
+	if validate == nil {
+		return
+	}
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		err := validate(cmd, args)
+		if err == nil {
+			return nil
+		}
+		if advice := extraArgumentAdvice[pathBelowRoot(cmd)]; advice != "" && len(args) > 1 {
+			return fmt.Errorf("%w; %s", err, advice)
+		}
+		return fmt.Errorf("%w; usage: %s", err, cmd.UseLine())
+	}
 }
