@@ -58,6 +58,8 @@ func TestAMistypedFlagOrCommandGetsASuggestion(t *testing.T) {
 		{"-C -t a", "use weir consume TOPIC"},
 		{"consume -t a", "give the topic as an argument: weir consume TOPIC"},
 		{"consume a -o beginning", "choose where to start with --from"},
+		{"consume a -o -10", "use --from -N"},
+		{"-b x -C -t a", "name a command first"},
 		{"consume a -G g", "did you mean --group?"},
 
 		// rpk

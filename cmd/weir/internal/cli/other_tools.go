@@ -52,6 +52,9 @@ var flagSynonyms = map[string][]string{
 	"s3":                   {"objstore-config"},
 }
 
+// negativeNumber stands for an argument such as -5, which the parser takes for a flag.
+const negativeNumber = "-N"
+
 // flagTranslations are for flags that no single flag replaces. The first that matches applies.
 var flagTranslations = []translation{
 	{"topic", "replication-factor replicas r", "leave it out, because the object store keeps the copies"},
@@ -62,6 +65,7 @@ var flagTranslations = []translation{
 	{"produce", "acks request-required-acks sync", "leave it out, because weir produce always waits for acks=all"},
 	{"produce", "l", "give the file on standard input: weir produce TOPIC < FILE"},
 	{"consume", "property formatter formatter-property", "use --key-separator, --offsets, --format or --json"},
+	{"consume", negativeNumber, "use --from -N for the last N records of each partition"},
 	{"consume", "C q", "leave it out"},
 	{"produce", "P", "leave it out"},
 	{"group", "reset-offsets", "use weir group reset GROUP --to POSITION"},
@@ -131,6 +135,9 @@ func (t translation) has(name string) bool { return slices.Contains(strings.Fiel
 
 // translateFlag returns the advice for an unknown flag, or "".
 func translateFlag(cmd *cobra.Command, name string) string {
+	if strings.Trim(name, "0123456789") == "" {
+		name = negativeNumber
+	}
 	for _, t := range flagTranslations {
 		if t.has(name) && strings.HasPrefix(pathBelowRoot(cmd), t.command) {
 			return t.advice

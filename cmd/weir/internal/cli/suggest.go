@@ -78,6 +78,9 @@ func flagHint(cmd *cobra.Command, name string) string {
 	if near := Suggest(name, names); near != "" && len(name) > 1 {
 		return "did you mean --" + near + "?"
 	}
+	if !cmd.HasParent() {
+		return "name a command first, such as consume, produce or topic; see " + cmd.Name() + " --help"
+	}
 	if slices.Contains(names, HelpAllFlag) {
 		return "see " + cmd.CommandPath() + " --" + HelpAllFlag
 	}
