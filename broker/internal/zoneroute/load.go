@@ -25,7 +25,7 @@ type load struct {
 // sample calls total, which returns all bytes so far, once in each loadPeriod.
 func (l *load) sample(now host.Time, total func() int64) {
 	elapsed := now.Sub(l.sampledAt)
-	if elapsed < loadPeriod {
+	if elapsed < loadPeriod || l.minRate == 0 {
 		return
 	}
 	bytes := total()
