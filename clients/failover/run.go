@@ -20,7 +20,7 @@ const (
 	reportInterval = 20 * time.Second
 	currentWithin  = 5 * time.Second // the age up to which a delivered record shows that a client keeps up
 	// routedWarmUp outlasts the time for which a new client of Java knows only the addresses of its entry.
-	routedWarmUp = 12 * time.Second
+	routedWarmUp = 15 * time.Second
 )
 
 // eventually repeats an attempt until it succeeds.

@@ -47,10 +47,11 @@ func (e *escape) isDue(now host.Time) bool {
 }
 
 // needsEscape leaves out the calls of admin clients that look for leaders, which would wait until they were no longer
-// told to ask again. Those never allow the creation of topics. A client that asks at a fallback has a way out already.
+// told to ask again. Those never allow the creation of topics. A client that asks at a fallback needs the direct
+// addresses too, or it would dial the lost entry again before it has new metadata.
 func needsEscape(s *Server, c *call) bool {
 	clientZone := routedZone(s, c)
-	if clientZone == "" || c.onFallback() || !c.conn.hints.facts().KeepsConnections() {
+	if clientZone == "" || !c.conn.hints.facts().KeepsConnections() {
 		return false
 	}
 	movesRecords := c.conn.escape.carriedAt.Load() != 0 || c.req.(*kmsg.MetadataRequest).AllowAutoTopicCreation

@@ -78,3 +78,20 @@ func TestAClientThatBypassesItsEntryFollowsTheLoad(t *testing.T) {
 	r.pass(2 * time.Minute)
 	require.Equal(t, directAddress, r.leaderAddressFor(librdkafkaSoftware))
 }
+
+func TestJavaLearnsTheDirectAddressesWhereverItAsks(t *testing.T) {
+	const fallbackAddress = "b1:9700"
+	r := newZonedCluster(t, 1)
+	for _, address := range []string{directAddress, entryAddress, fallbackAddress} {
+		r.at(address, func(c *wire) {
+			ask[*kmsg.ApiVersionsResponse](c, apiVersionsOf(javaSoftware))
+			var ports []int32
+			for range 3 {
+				response := ask[*kmsg.MetadataResponse](c, metadataOf(9, true, wireTopic))
+				ports = append(ports, response.Brokers[0].Port)
+				c.must(c.h.Sleep(c.sc, 6*time.Second))
+			}
+			assert.Equal(t, []int32{9702, 9702, 9092}, ports, address)
+		})
+	}
+}
