@@ -29,9 +29,12 @@ type narrator struct {
 
 func newNarrator(out io.Writer, cluster *localcluster.Cluster, t *traffic) *narrator {
 	n := &narrator{out: out, cluster: cluster, traffic: t, spot: spotBrokers(cluster), saidAt: t.began}
-	fmt.Fprintf(out, rowFormat, "TIME", "TRAFFIC", "BROKERS", "PAUSE", "VERIFIED", "EVENT")
+	printf(out, rowFormat, "TIME", "TRAFFIC", "BROKERS", "PAUSE", "VERIFIED", "EVENT")
 	return n
 }
+
+// printf ignores errors, because the demo must still stop its nodes when nothing reads the output.
+func printf(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format, args...) }
 
 // spotBrokers returns the autoscaler's brokers that have joined and not yet exited.
 func spotBrokers(cluster *localcluster.Cluster) map[int]bool {
@@ -48,7 +51,7 @@ func (n *narrator) say(event string) {
 	n.saidAt = time.Now()
 	elapsed := n.saidAt.Sub(n.traffic.began)
 	verified, _ := n.traffic.totals()
-	fmt.Fprintf(n.out, rowFormat,
+	printf(n.out, rowFormat,
 		fmt.Sprintf("%d:%02d", elapsed/time.Minute, elapsed%time.Minute/time.Second),
 		fmt.Sprintf("%.1f MB/s", rateAt(elapsed)/1e6),
 		fmt.Sprint(fixedNodes+len(n.spot)),

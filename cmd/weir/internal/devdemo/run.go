@@ -88,7 +88,7 @@ func runOn(ctx context.Context, cluster *localcluster.Cluster, cfg Config) (err 
 		return fmt.Errorf("the cluster has not started, and its logs stay only with --dir: %w", err)
 	}
 	defer t.close()
-	fmt.Fprintf(cfg.Out, introduction, fleetMin, fleetMax, cfg.Dir, wavePeriod.Minutes(), cfg.LossEvery,
+	printf(cfg.Out, introduction, fleetMin, fleetMax, cfg.Dir, wavePeriod.Minutes(), cfg.LossEvery,
 		cluster.Nodes()[0].HTTP, cluster.Bootstrap()[0])
 	if err := narrate(ctx, cfg, newNarrator(cfg.Out, cluster, t)); err != nil {
 		return err
@@ -104,7 +104,7 @@ func newCluster(cfg Config) (*localcluster.Cluster, error) {
 	}
 	return localcluster.New(spec, func(format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); strings.Contains(text, "unexpectedly") {
-			fmt.Fprintln(cfg.Out, text)
+			printf(cfg.Out, "%s\n", text)
 		}
 	})
 }
