@@ -133,9 +133,9 @@ func (c *conn) shouldReroute() bool {
 	return !c.bypassesEntry(clientZone) && router.ShouldReroute(clientZone, c.openedAt)
 }
 
-// bypassesEntry reports whether the client gets direct addresses although its zone has routes. If the zone's only broker
-// disappears, the survivors can then wake the client with a hint. Clients that take no hint are better off with the
-// entry, which closes their connections when a broker of another zone disappears.
+// bypassesEntry reports whether the client gets direct addresses although its zone has routes. If the zone's only
+// broker disappears, the survivors can then wake the client with a hint. Clients that take no hint are better off with
+// the entry, which closes their connections when a broker of another zone disappears.
 func (c *conn) bypassesEntry(clientZone string) bool {
 	return c.hints.facts().DropsUnlisted() && c.srv.Router.PrefersDirect(clientZone)
 }

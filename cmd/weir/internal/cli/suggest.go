@@ -40,7 +40,8 @@ func ExplainFlagError(cmd *cobra.Command, err error) error {
 	if !ok {
 		return redactedErr
 	}
-	if before := cmd.Flags().Args(); cmd.HasSubCommands() && len(before) > 0 { // the flag may suit the command that was meant
+	// The flag may suit the command that was meant.
+	if before := cmd.Flags().Args(); cmd.HasSubCommands() && len(before) > 0 {
 		return noUnknownSubcommand(cmd, before)
 	}
 	name := unknown.GetSpecifiedName()

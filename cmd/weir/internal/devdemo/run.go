@@ -148,6 +148,6 @@ func conclude(ctx context.Context, out io.Writer, t *traffic) error {
 		return err
 	}
 	verified, _ := t.totals()
-	_, err := fmt.Fprintf(out, "\nAll %d records were read back unchanged, once and in order. Stopping the cluster.\n", verified)
-	return err
+	printf(out, "\nAll %d records were read back unchanged, once and in order. Stopping the cluster.\n", verified)
+	return nil
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/devdemo"
 )
 
-const devDemoHelp = `Run a local cluster with traffic that rises and falls. The autoscaler adds and removes spot brokers, and one of
-them is lost at each interval: killed the first time, after a termination notice the next. Each line of the
-output is an event, with the pause that the producer saw and the count of records that a consumer has verified.
+const devDemoHelp = `Run a local cluster with traffic that rises and falls. The autoscaler adds and removes spot
+brokers, and one of them is lost at each interval, by a kill and after a termination notice in turn. Each line of
+the output is an event, with the pause that the producer saw and the count of records that a consumer has verified.
 
 The cluster listens on free loopback ports, and keeps its data in a temporary directory that Ctrl-C removes.
 To keep the data and logs, name a new directory with --dir. The exit status is 1 if a record was lost.`
