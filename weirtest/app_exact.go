@@ -3,6 +3,7 @@ package weirtest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 	"testing"
@@ -24,7 +25,6 @@ const buildMargin = 5 * time.Second
 
 func buildForExactMode(t *testing.T) (exactgo.Binary, error) {
 	exactBuild.once.Do(func() {
-		t.Log("weirtest: building this package for exact mode; the first time, that compiles all of its dependencies")
 		ctx := context.Background()
 		if deadline, hasDeadline := t.Deadline(); hasDeadline {
 			var cancel context.CancelFunc
@@ -32,13 +32,23 @@ func buildForExactMode(t *testing.T) (exactgo.Binary, error) {
 			defer cancel()
 		}
 		place := exactgo.Place{Dir: trial.StartDirectory, Env: trial.StartEnvironment}
-		exactBuild.binary, exactBuild.err = exactgo.Rebuild(ctx, place)
+		exactBuild.binary, exactBuild.err = exactgo.Rebuild(ctx, place, announce)
 		if ctx.Err() != nil {
 			exactBuild.err = errors.New("the timeout of go test has come first. What is compiled so far is in Go's build " +
 				"cache, so run the test again, or raise -timeout")
 		}
 	})
 	return exactBuild.binary, exactBuild.err
+}
+
+// announce prefers the terminal, because go test holds back the output of a list of packages until each has ended.
+func announce(text string) {
+	out := os.Stderr
+	if terminal, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0); err == nil {
+		defer func() { _ = terminal.Close() }() // it has no buffer
+		out = terminal
+	}
+	_, _ = fmt.Fprintln(out, text) // the test goes on without it
 }
 
 // isUnderExactCommand reports whether the command of exact mode has built this test binary.
@@ -52,8 +62,8 @@ func (a *appTest) chooseBinary() {
 		return
 	}
 	var err error
-	a.isExact = isUnderExactCommand()
-	a.binary, err = os.Executable()
+	a.binary.IsExact = isUnderExactCommand()
+	a.binary.Path, err = os.Executable()
 	a.must(err)
 }
 
@@ -63,8 +73,8 @@ func (a *appTest) enterExactMode() {
 	if err != nil {
 		a.t.Fatalf("weirtest: SimulateApp cannot build the test for exact mode: %v", err)
 	}
-	a.isExact = true
-	a.binary, err = binary.Install(a.t.TempDir())
+	a.binary.IsExact = true
+	a.binary.Path, err = binary.Install(a.t.TempDir())
 	a.must(err)
 }
 
@@ -72,7 +82,7 @@ func (a *appTest) enterExactMode() {
 // a library wait for a mutex cannot be foreseen, so a correct test would otherwise begin to fail with a new seed.
 func (a *appTest) escapeStall(o *trial.Outcome) bool {
 	a.t.Helper()
-	if a.isExact || o.Failure == nil || !o.Failure.NeedsExactMode {
+	if a.binary.IsExact || o.Failure == nil || !o.Failure.NeedsExactMode {
 		return false
 	}
 	a.t.Logf("weirtest: seed %d has stalled: %s\n\nThe test begins again in exact mode. With %s, it would not have "+

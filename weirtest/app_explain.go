@@ -139,7 +139,7 @@ func (a *appTest) confirm(smallest *trial.Outcome, until time.Time) string {
 	if time.Now().After(until) {
 		return "The search for fewer faults has run out of time. Replay this run with"
 	}
-	if a.isExact {
+	if a.binary.IsExact {
 		if again := a.launch(smallest.Spec); !isSameRun(smallest, again) {
 			return "Exact mode does not hold for this test, because a second run differed. " +
 				firstDifference(smallest, again) + "\nTry to replay it with"
@@ -166,7 +166,7 @@ func isSameRun(a, b *trial.Outcome) bool {
 
 func (a *appTest) replayCommand(spec trial.Spec) string {
 	command := "go test"
-	if a.isExact && !a.app.Exact {
+	if a.binary.IsExact && !a.app.Exact {
 		command = exactCommand
 	}
 	if spec.Call > 1 {

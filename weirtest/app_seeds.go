@@ -34,11 +34,10 @@ const (
 
 // appTest is the parent process's side of a SimulateApp call.
 type appTest struct {
-	t       *testing.T
-	app     *App
-	call    int
-	binary  string // runs the seeds
-	isExact bool
+	t      *testing.T
+	app    *App
+	call   int
+	binary trial.Binary // runs the seeds
 }
 
 // runSeeds runs the seeds that the App or the environment selects, and fails the test at the first that fails.
@@ -105,7 +104,7 @@ func (a *appTest) sweep(first, last uint64) {
 		}
 		reach.add(outcome)
 		a.logPassed(outcome)
-		if a.isExact && outcome.Seed == first {
+		if a.binary.IsExact && outcome.Seed == first {
 			a.checkExact(outcome)
 		}
 	}
@@ -189,13 +188,13 @@ func (a *appTest) checkExact(first *trial.Outcome) {
 func (a *appTest) replay(spec trial.Spec) {
 	a.t.Helper()
 	outcome := a.launch(spec)
-	for runs := 1; !a.isExact && outcome.Failure == nil && runs < inexactReplays; runs++ {
+	for runs := 1; !a.binary.IsExact && outcome.Failure == nil && runs < inexactReplays; runs++ {
 		outcome = a.launch(spec)
 	}
 	if a.escapeStall(outcome) {
 		outcome = a.launch(spec)
 	}
-	if a.isExact && outcome.Failure == nil {
+	if a.binary.IsExact && outcome.Failure == nil {
 		a.checkExact(outcome)
 	}
 	a.showReplay(outcome)

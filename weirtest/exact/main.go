@@ -36,7 +36,8 @@ func run(args []string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // the system clears what stays
-	test, err := exactgo.Command(context.Background(), exactgo.Place{}, dir, args...)
+	announce := func(text string) { fmt.Fprintln(os.Stderr, text) }
+	test, err := exactgo.Command(context.Background(), exactgo.Place{}, dir, announce, args...)
 	if err != nil {
 		return err
 	}

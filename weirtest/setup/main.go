@@ -44,6 +44,9 @@ func run(dir string, isCheck bool, out io.Writer) error {
 		return err
 	}
 	if !isCheck {
+		if _, err := fmt.Fprintln(out, "Resolving the tests' modules, and downloading those that are new."); err != nil {
+			return err
+		}
 		if err := tests.write(); err != nil {
 			return err
 		}
@@ -61,12 +64,32 @@ func run(dir string, isCheck bool, out io.Writer) error {
 	if len(needed) > 0 {
 		fmt.Fprintf(report, "The simulated brokers need newer versions of these:\n%s", listChanges(needed))
 	}
-	if !isCheck {
-		fmt.Fprintf(report, "Write your tests in %s, and run them with: go -C %s test\n",
-			filepath.Join(testDirectory, starterFile), testDirectory)
+	if _, err := io.WriteString(out, report.String()); err != nil || isCheck {
+		return err
 	}
-	_, err = io.WriteString(out, report.String())
+	if err := buildSimulator(tests.dir, out); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "Write your tests in %s, and run them with: go -C %s test\n",
+		filepath.Join(testDirectory, starterFile), testDirectory)
 	return err
+}
+
+// buildSimulator does the long part of the first go test, which would print nothing meanwhile.
+func buildSimulator(dir string, out io.Writer) error {
+	isStale, err := goIn(dir, "list", "-f={{.Stale}}", weirtestPackage)
+	if err != nil || strings.TrimSpace(string(isStale)) != "true" {
+		return err
+	}
+	const notice = "Building the simulator and its brokers. That takes a few minutes, once: Go's build cache keeps the " +
+		"result."
+	if _, err := fmt.Fprintln(out, notice); err != nil {
+		return err
+	}
+	// This also fills the cache of go vet, which go test runs on every dependency. If one of the user's tests does not
+	// compile, go test is going to say so, and the module is right all the same.
+	_, _ = goIn(dir, "test", "-c", "-o", os.DevNull)
+	return nil
 }
 
 func listChanges(changes []change) string {

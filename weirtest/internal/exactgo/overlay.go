@@ -28,25 +28,48 @@ func Knows(goVersion string) bool {
 //go:embed additions.go.txt
 var additions []byte
 
-// edit changes one function of the runtime. It keeps every line number.
+// addedFile is the name of the file that the overlay adds to each package that it edits.
+const addedFile = "weirtest_exact.go"
+
+// stepDeclaration lets a package call the runtime's exactStep.
+const stepDeclaration = "package %s\n\nimport _ \"unsafe\"\n\n//go:linkname exactStep\nfunc exactStep()\n"
+
+// edit changes one function of the standard library. It keeps every line number.
 type edit struct {
 	file, function string
+	// isOfEachType says that the file has several methods of that name, and that the edit is for all.
+	isOfEachType bool
 	// prologue is put before the function's first statement, or else its one call of callee goes to replacement.
 	prologue            string
 	callee, replacement string
 }
 
 var edits = []edit{
-	{file: "rand.go", function: "randinit", prologue: "exactInit();"},
-	{file: "rand.go", function: "rand", prologue: "if exactDecides() { return exactRand() };"},
-	{file: "select.go", function: "selectgo", callee: "cheaprandn", replacement: "exactSelectOrder"},
-	{file: "time.go", function: "maybeAdd", callee: "cheaprand", replacement: "exactTimerOrder"},
-	{file: "sema.go", function: "internal_sync_nanotime", callee: "nanotime", replacement: "exactMutexClock"},
-	{file: "chan.go", function: "chanrecv", prologue: "exactAdoptTicker(c);"},
-	{file: "synctest.go", function: "synctestRun", prologue: "exactEnterBubble();"},
-	{file: "proc.go", function: "retake", prologue: "if exact.inBubble { return 0 };"},
-	{file: "proc.go", function: "execute", prologue: "exactResetTick();"},
+	{file: "runtime/rand.go", function: "randinit", prologue: "exactInit();"},
+	{file: "runtime/rand.go", function: "rand", prologue: "if exactDecides() { return exactRand() };"},
+	{file: "runtime/select.go", function: "selectgo", callee: "cheaprandn", replacement: "exactSelectOrder"},
+	{file: "runtime/time.go", function: "maybeAdd", callee: "cheaprand", replacement: "exactTimerOrder"},
+	{file: "runtime/sema.go", function: "internal_sync_nanotime", callee: "nanotime", replacement: "exactMutexClock"},
+	{file: "runtime/chan.go", function: "chanrecv", prologue: "exactAdoptTicker(c);"},
+	{file: "runtime/synctest.go", function: "synctestRun", prologue: "exactEnterBubble();"},
+	{file: "runtime/proc.go", function: "retake", prologue: "if exact.inBubble { return 0 };"},
+	{file: "runtime/proc.go", function: "execute", prologue: "exactResetTick();"},
+
+	{file: "runtime/chan.go", function: "chanrecv", prologue: step},
+	{file: "runtime/chan.go", function: "chansend", prologue: step},
+	{file: "runtime/select.go", function: "selectgo", prologue: step},
+	{file: "runtime/proc.go", function: "Gosched", prologue: step},
+	{file: "runtime/time.go", function: "time_runtimeNow", prologue: step},
+	{file: "runtime/time.go", function: "time_runtimeNano", prologue: step},
+	{file: "sync/mutex.go", function: "Lock", prologue: step},
+	{file: "sync/mutex.go", function: "TryLock", prologue: step},
+	{file: "sync/rwmutex.go", function: "RLock", prologue: step},
+	{file: "sync/atomic/value.go", function: "Load", prologue: step},
+	{file: "sync/atomic/type.go", function: "Load", isOfEachType: true, prologue: step},
+	{file: "sync/atomic/type.go", function: "CompareAndSwap", isOfEachType: true, prologue: step},
 }
+
+const step = "exactStep();"
 
 // writeOverlay writes the edited files of a toolchain to dir, and returns the file for the -overlay flag.
 func writeOverlay(root, goVersion, dir string) (string, error) {
@@ -54,8 +77,12 @@ func writeOverlay(root, goVersion, dir string) (string, error) {
 		return "", fmt.Errorf("exact mode does not know the runtime of %s. Use %s, for example with GOTOOLCHAIN=%s.0, "+
 			"or plain go test", goVersion, strings.Join(knownVersions, " or "), knownVersions[len(knownVersions)-1])
 	}
-	source := filepath.Join(root, "src", "runtime")
-	files := map[string][]byte{"weirtest_exact.go": additions}
+	source := filepath.Join(root, "src")
+	files := map[string][]byte{
+		"runtime/" + addedFile:     additions,
+		"sync/" + addedFile:        fmt.Appendf(nil, stepDeclaration, "sync"),
+		"sync/atomic/" + addedFile: fmt.Appendf(nil, stepDeclaration, "atomic"),
+	}
 	for _, e := range edits {
 		var err error
 		text := files[e.file]
@@ -71,8 +98,9 @@ func writeOverlay(root, goVersion, dir string) (string, error) {
 	}
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for name, text := range files {
-		overlay.Replace[filepath.Join(source, name)] = filepath.Join(dir, name)
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+		edited := filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
+		overlay.Replace[filepath.Join(source, name)] = edited
+		if err := os.WriteFile(edited, text, 0o600); err != nil {
 			return "", err
 		}
 	}
@@ -84,7 +112,8 @@ func writeOverlay(root, goVersion, dir string) (string, error) {
 	return file, os.WriteFile(file, encoded, 0o600)
 }
 
-// apply returns the text of the edit's file with the edit. It fails unless there is exactly one place for that.
+// apply returns the text of the edit's file with the edit. It fails unless there is exactly one place for that, or
+// at least one for an edit of each type.
 func (e edit) apply(text []byte) ([]byte, error) {
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, e.file, text, parser.SkipObjectResolution)
@@ -97,12 +126,15 @@ func (e edit) apply(text []byte) ([]byte, error) {
 			places = append(places, e.placesIn(f.Body)...)
 		}
 	}
-	if len(places) != 1 {
+	if len(places) == 0 || len(places) > 1 && !e.isOfEachType {
 		return nil, fmt.Errorf("the function %s of %s has %d places for an edit that needs one",
 			e.function, e.file, len(places))
 	}
-	at := positions.Position(places[0]).Offset
-	return slices.Concat(text[:at], []byte(e.prologue+e.replacement), text[at+len(e.callee):]), nil
+	for _, place := range slices.Backward(places) {
+		at := positions.Position(place).Offset
+		text = slices.Concat(text[:at], []byte(e.prologue+e.replacement), text[at+len(e.callee):])
+	}
+	return text, nil
 }
 
 func (e edit) placesIn(body *ast.BlockStmt) (places []token.Pos) {

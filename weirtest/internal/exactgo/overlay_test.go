@@ -31,7 +31,7 @@ func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
 	var overlay struct{ Replace map[string]string }
 	require.NoError(t, json.Unmarshal(read(file), &overlay))
 	for _, e := range edits {
-		original := filepath.Join(tools.GOROOT, "src", "runtime", e.file)
+		original := filepath.Join(tools.GOROOT, "src", e.file)
 		edited := read(overlay.Replace[original])
 		require.Equal(t, dir, filepath.Dir(overlay.Replace[original]))
 		require.True(t, bytes.Contains(edited, []byte(e.prologue+e.replacement)))
@@ -64,6 +64,7 @@ func TestTheKnownVersionsAreThoseOfGoModAndTheMakefile(t *testing.T) {
 
 func TestAnEditNeedsExactlyOnePlace(t *testing.T) {
 	prologue := edit{file: "a.go", function: "f", prologue: "p();"}
+	ofEachType := edit{file: "a.go", function: "f", isOfEachType: true, prologue: "p();"}
 	call := edit{file: "a.go", function: "f", callee: "g", replacement: "other"}
 	for _, c := range []struct {
 		edit         edit
@@ -71,6 +72,9 @@ func TestAnEditNeedsExactlyOnePlace(t *testing.T) {
 	}{
 		{prologue, "func f() { g() }", "func f() {p(); g() }"},
 		{prologue, "func h() { g() }", ""},
+		{prologue, "func (a) f() {}; func (b) f() {}", ""},
+		{ofEachType, "func (a) f() {}; func (b) f() {}", "func (a) f() {p();}; func (b) f() {p();}"},
+		{ofEachType, "func (a) h() {}", ""},
 		{call, "func h() { g() }; func f() { x(g(1)) }", "func h() { g() }; func f() { x(other(1)) }"},
 		{call, "func f() { g(); g() }", ""},
 		{call, "func f() { x.g() }", ""},
@@ -83,6 +87,11 @@ func TestAnEditNeedsExactlyOnePlace(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "package a; "+c.want, string(got))
 	}
+}
+
+func TestOnlyTheCompilersFlagsDecideWhetherABuildIsTheFirst(t *testing.T) {
+	args := []string{"-run", "X", "-tags", "a,b", "--race", "./...", "-gcflags=-N", "-v", "-trimpath", "-count=1"}
+	require.Equal(t, []string{"-tags", "a,b", "--race", "-gcflags=-N", "-trimpath"}, compilerFlags(args))
 }
 
 func TestASecondOverlayIsRefused(t *testing.T) {

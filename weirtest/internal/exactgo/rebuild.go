@@ -18,7 +18,8 @@ import (
 type Binary []byte
 
 // Rebuild builds the running test binary again, on the edited runtime. place must be where that binary was started.
-func Rebuild(ctx context.Context, place Place) (Binary, error) {
+// announce is told before a build that takes minutes.
+func Rebuild(ctx context.Context, place Place, announce func(text string)) (Binary, error) {
 	info, hasInfo := debug.ReadBuildInfo()
 	if !hasInfo || strings.HasPrefix(info.Path, "command-line-arguments") {
 		return nil, errors.New("go test was given files and not a package; name the package, and select tests with -run")
@@ -30,7 +31,7 @@ func Rebuild(ctx context.Context, place Place) (Binary, error) {
 	defer func() { _ = os.RemoveAll(scratch) }() // the system clears what stays
 	file := filepath.Join(scratch, "exact.test")
 	args := append(buildFlags(info.Settings, testing.CoverMode()), "-vet=off", "-c", "-o", file)
-	build, err := Command(ctx, place, scratch, append(args, strings.TrimSuffix(info.Path, ".test"))...)
+	build, err := Command(ctx, place, scratch, announce, append(args, strings.TrimSuffix(info.Path, ".test"))...)
 	if err != nil {
 		return nil, fmt.Errorf("that needs the go command and the package's source: %w", err)
 	}

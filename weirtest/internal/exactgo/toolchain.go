@@ -32,8 +32,9 @@ func (p Place) command(ctx context.Context, program string, args ...string) *exe
 type toolchain struct{ GOROOT, GOVERSION, GOMODCACHE, GOFLAGS string }
 
 // Command returns go test with some arguments, on the edited runtime. The caller removes the directory scratch, which
-// must be empty, after the command has ended.
-func Command(ctx context.Context, place Place, scratch string, args ...string) (*exec.Cmd, error) {
+// must be empty, after the command has ended. announce is told if that command is going to take minutes.
+func Command(ctx context.Context, place Place, scratch string, announce func(text string), args ...string,
+) (*exec.Cmd, error) {
 	tools, err := findToolchain(ctx, place)
 	if err != nil {
 		return nil, err
@@ -49,10 +50,41 @@ func Command(ctx context.Context, place Place, scratch string, args ...string) (
 	if err != nil {
 		return nil, err
 	}
-	args = append([]string{"test", "-overlay=" + overlay}, args...)
-	test := place.command(ctx, filepath.Join(root, "bin", "go"), args...)
-	test.Env = append(test.Environ(), Variable+"="+tools.GOVERSION, "GOROOT="+root, "GOTOOLCHAIN=local")
-	return test, nil
+	goCommand := func(verb string, args ...string) *exec.Cmd {
+		cmd := place.command(ctx, filepath.Join(root, "bin", "go"), append([]string{verb, "-overlay=" + overlay}, args...)...)
+		cmd.Env = append(cmd.Environ(), Variable+"="+tools.GOVERSION, "GOROOT="+root, "GOTOOLCHAIN=local")
+		return cmd
+	}
+	// If this fails, go test is going to say why.
+	isStale, _ := goCommand("list", append(compilerFlags(args), "-f={{.Stale}}", simulatorPackage)...).Output()
+	if strings.TrimSpace(string(isStale)) == "true" {
+		announce(firstBuildNotice)
+	}
+	return goCommand("test", args...), nil
+}
+
+const (
+	// simulatorPackage is in Go's build cache only once most of a first build is done.
+	simulatorPackage = "github.com/weirmq/weir/weirtest"
+	firstBuildNotice = "weirtest: building the standard library, the simulator and your dependencies for exact mode. " +
+		"That takes a few minutes, once: Go's build cache keeps the result."
+)
+
+// compilerFlags returns the arguments of go test that select other entries of the build cache.
+func compilerFlags(args []string) (flags []string) {
+	for i, arg := range args {
+		name, _, hasValue := strings.Cut(arg, "=")
+		name = strings.Replace(name, "--", "-", 1)
+		if !slices.Contains(repeatedFlags, name) {
+			continue
+		}
+		flags = append(flags, arg)
+		takesValue := name == "-tags" || strings.HasSuffix(name, "flags")
+		if takesValue && !hasValue && i+1 < len(args) {
+			flags = append(flags, args[i+1])
+		}
+	}
+	return flags
 }
 
 func findToolchain(ctx context.Context, place Place) (tools toolchain, _ error) {

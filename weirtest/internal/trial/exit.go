@@ -18,14 +18,14 @@ const (
 var crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
 
 // failure explains a process that did not finish its run, or has failed after that.
-func (p progress) failure(output string, exit error, stallTimeout time.Duration) *Failure {
+func (p progress) failure(output string, exit error, stallTimeout time.Duration, isExact bool) *Failure {
 	switch {
 	case p.finished && (exit != nil || strings.Contains(output, raceReport)):
 		return &Failure{Signature: OuterSignature, Text: "the enclosing test has failed in this seed's process"}
 	case p.finished:
 		return nil
 	case p.stalled:
-		return explainStall(output, stallTimeout)
+		return explainStall(output, stallTimeout, isExact)
 	}
 	if at := crashLine.FindStringIndex(output); at != nil {
 		return explainCrash(output[at[0]:])

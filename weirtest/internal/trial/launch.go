@@ -35,10 +35,16 @@ var (
 	StartEnvironment  = os.Environ()
 )
 
-// Launch runs a Spec in a build of this test binary. The run fails if it reports nothing for stallTimeout of real time.
+// Binary is a build of this test binary.
+type Binary struct {
+	Path    string
+	IsExact bool // it has the runtime of exact mode
+}
+
+// Launch runs a Spec in a new process. The run fails if it reports nothing for stallTimeout of real time.
 // An error means that the process could not be started.
-func Launch(ctx context.Context, binary string, spec Spec, stallTimeout time.Duration) (*Outcome, error) {
-	cmd, err := command(ctx, binary, spec)
+func Launch(ctx context.Context, binary Binary, spec Spec, stallTimeout time.Duration) (*Outcome, error) {
+	cmd, err := command(ctx, binary.Path, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +74,7 @@ func Launch(ctx context.Context, binary string, spec Spec, stallTimeout time.Dur
 	state := follow(cmd.Process, decode(reports), outcome, stallTimeout)
 	exit := cmd.Wait()
 	outcome.Output = output.kept.String()
-	outcome.Failure = cmp.Or(outcome.Failure, state.failure(outcome.Output, exit, stallTimeout))
+	outcome.Failure = cmp.Or(outcome.Failure, state.failure(outcome.Output, exit, stallTimeout, binary.IsExact))
 	if outcome.Failure != nil && outcome.Failure.Signature == OuterSignature {
 		outcome.Failure = explainOuter(*outcome.Failure, outcome.Output)
 	}
