@@ -62,6 +62,7 @@ type Net struct {
 	proxies []*proxy
 	busy    sync.WaitGroup
 	watcher atomic.Pointer[func(Request)]
+	watch   atomic.Pointer[func(Request) Watcher]
 }
 
 // NewNet returns a net in which everything passes.

@@ -121,6 +121,8 @@ type pair struct {
 	net  *Net
 	link Link // guarded by net.mu
 	loss atomic.Pointer[Loss]
+	// watcher is nil until a client's first request that is watched.
+	watcher atomic.Pointer[Watcher]
 
 	mu          sync.Mutex
 	front, back net.Conn

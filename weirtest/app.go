@@ -22,10 +22,11 @@ const (
 	Crashes Faults = 1 << iota
 	// SpotReleases give a broker a termination notice, which is sometimes too short for its drain. It is then replaced.
 	SpotReleases
-	// Moves reassign a partition or a coordinator to another broker.
+	// Moves reassign a partition or a coordinator to another broker. They also rebalance consumer groups: another member
+	// joins for a while, or a member expires.
 	Moves
-	// LostResponses keep a broker's response from a client. The connection is reset before or within the response, or
-	// the link between the two machines is cut or slow for a while.
+	// LostResponses keep a broker's response from a client. The connection is reset at a request, before or within the
+	// response, or after a delivery. Or the link between the two machines is cut or slow for a while.
 	LostResponses
 	// StoreOutages keep the object store from responding.
 	StoreOutages
@@ -69,6 +70,9 @@ type App struct {
 	// WithoutSilence leaves out the faults that a client can only notice by a timeout: machines that disappear, brokers
 	// that are slow or stand still, and links that are cut or slow.
 	WithoutSilence bool
+	// WithoutRebalances leaves out the Moves that add a member to a consumer group or drop one. Outages can still expire
+	// a member.
+	WithoutRebalances bool
 
 	// Brokers is the number of brokers, at most 32; the default is 3.
 	Brokers int
@@ -158,6 +162,8 @@ func (a *App) kinds() (kinds appfault.Kind) {
 		{a.Without&Crashes == 0, appfault.Crash | appfault.SilentLoss | appfault.Pause | appfault.SlowBroker},
 		{a.Without&SpotReleases == 0, appfault.SpotRelease},
 		{a.Without&Moves == 0, appfault.Move},
+		{a.Without&Moves == 0 && !a.WithoutRebalances, appfault.GroupKinds},
+		{a.Without&LostResponses == 0, appfault.LostRequest | appfault.Reset},
 		{a.Without&LostResponses == 0, appfault.LostResponse | appfault.HalfResponse | appfault.Cut | appfault.SlowLink},
 		{a.Without&StoreOutages == 0, appfault.StoreOutage},
 		{a.InstanceFaults&Kills != 0, appfault.KillInstance},

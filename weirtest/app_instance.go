@@ -108,7 +108,8 @@ func (r *appRun) exposedInstances() (list []appcluster.Instance) {
 func (in *Instance) crash(absence time.Duration, onRestart func()) {
 	p := in.current.Load()
 	p.machine.isKilledBySeed.Store(true)
-	p.kill()
+	p.machine.isKilled.Store(true)
+	in.run.cluster.World.After(0, p.kill) // the caller may be a task of the very machine that is killed
 	time.AfterFunc(absence, func() { in.start(onRestart) })
 }
 

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weirmq/weir/internal/appfault"
 	"github.com/weirmq/weir/weirtest/internal/appcluster"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 	"github.com/weirmq/weir/weirtest/internal/trial"
@@ -42,6 +41,7 @@ type appRun struct {
 	began    time.Time
 	cluster  *appcluster.Cluster
 	bridge   *bridge.Bridge
+	admin    *bridge.Client // for CreateTopic and the faults of groups; its requests set off no faults
 	// authority is nil without TLS.
 	authority *certificateAuthority
 
@@ -162,7 +162,7 @@ func (r *appRun) callTest(m *Machine) {
 		}
 	}()
 	w := &World{Machine: m, run: r}
-	r.bridge.Call(func() { w.admin = r.bridge.NewClient("weirtest", func(*bridge.Link, []byte) {}) })
+	r.bridge.Call(func() { r.admin = r.bridge.NewClient("weirtest", nil) })
 	if r.app.Setup != nil {
 		r.app.Setup(r.t, w)
 	}
@@ -171,48 +171,6 @@ func (r *appRun) callTest(m *Machine) {
 	r.app.Run(r.t, w)
 	r.bridge.Call(r.endFaults)
 	isComplete = true
-}
-
-func (r *appRun) beginFaults() {
-	r.faults = r.cluster.Inject(appcluster.Faults{
-		Kinds: r.app.kinds(), Numbers: r.spec.Faults, LongestOutage: r.app.LongestOutage,
-		StableAddresses: r.app.StableAddresses, WithoutSilence: r.app.WithoutSilence,
-		Instances: r.exposedInstances, OnFault: r.noteFault,
-	})
-}
-
-func (r *appRun) noteFault(f appfault.Fault, text string) {
-	r.hasFired = true
-	if f.Kind&(appfault.KillInstance|appfault.CutInstance) != 0 {
-		r.summary.InstanceFaults++
-	}
-	r.reporter.Note(trial.Entry{
-		At: time.Since(r.began), Source: fmt.Sprint("FAULT ", f.Number), Text: text, Fault: f.Number, Request: f.Request,
-	})
-}
-
-// endFaults prevents further faults. The Timeout begins again when those that have happened are over.
-func (r *appRun) endFaults() {
-	if r.faults.IsStopped() {
-		return
-	}
-	remaining := r.faults.Stop()
-	if r.hasFired {
-		r.deadline = time.Now().Add(remaining + r.app.Timeout)
-	}
-}
-
-func (r *appRun) countRequest(link *bridge.Link, data []byte) {
-	r.checkSecurity(link, data)
-	switch {
-	case r.faults == nil:
-		r.summary.SetupRequests++
-		return
-	case !r.faults.IsStopped():
-		r.summary.ExposedRequests++
-		r.faults.CountRequest(link)
-	}
-	r.summary.Requests++
 }
 
 func (r *appRun) note(source, text string) {

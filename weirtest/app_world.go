@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/weirtest/internal/appcluster"
-	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
 
 // worldPoll is how often a World looks whether what it waits for has happened.
@@ -19,8 +18,7 @@ const worldPoll = 50 * time.Millisecond
 // may be called from any goroutine that Setup or Run has started. Those that cannot succeed fail the run.
 type World struct {
 	*Machine
-	run   *appRun
-	admin *bridge.Client // for CreateTopic; its requests set off no faults
+	run *appRun
 }
 
 // Seed returns the seed of this run.
@@ -32,7 +30,7 @@ func (w *World) Rand(name string) *rand.Rand { return w.run.cluster.World.Rand("
 
 // Addrs returns the Kafka addresses of the brokers as host:port. Only the dialers of the run can reach them. They stay
 // valid when a broker is replaced, as names in DNS do. The addresses that the brokers advertise may not.
-func (w *World) Addrs() []string { return w.addrs(appcluster.KafkaPort) }
+func (w *World) Addrs() []string { return w.run.addrs(appcluster.KafkaPort) }
 
 // ProtocolAddrs is Addrs for another protocol. Every broker serves every queue and topic. For SQS and MNS, put
 // "http://" before an address. RocketMQ's gRPC protocol is not served.
@@ -42,7 +40,7 @@ func (w *World) ProtocolAddrs(p Protocol) []string {
 	if !served {
 		w.run.t.Fatalf("weirtest: ProtocolAddrs: %q is not simulated; use weirtest.SQS, MNS, MQTT, AMQP or Remoting", p)
 	}
-	return w.addrs(port)
+	return w.run.addrs(port)
 }
 
 var appPorts = map[Protocol]string{
@@ -50,8 +48,8 @@ var appPorts = map[Protocol]string{
 	Remoting: appcluster.RemotingPort,
 }
 
-func (w *World) addrs(port string) (addrs []string) {
-	for _, host := range w.run.cluster.Hosts() {
+func (r *appRun) addrs(port string) (addrs []string) {
+	for _, host := range r.cluster.Hosts() {
 		addrs = append(addrs, host+":"+port)
 	}
 	return addrs
@@ -65,7 +63,7 @@ func (w *World) CreateTopic(topic string, partitions int32) {
 		w.run.t.Fatalf("weirtest: CreateTopic(%q, %d): a topic needs at least one partition", topic, partitions)
 	}
 	req := newCreateTopicRequest(topic, partitions)
-	addrs := w.addrs(appcluster.AdminPort)
+	addrs := w.run.addrs(appcluster.AdminPort)
 	for attempt := 0; ; attempt++ {
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		if w.request(addrs[attempt%len(addrs)], req, resp) == nil {
@@ -84,7 +82,7 @@ func (w *World) CreateTopic(topic string, partitions int32) {
 func (w *World) request(addr string, req kmsg.Request, resp kmsg.Response) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	conn, err := w.admin.Dial(ctx, addr)
+	conn, err := w.run.admin.Dial(ctx, addr)
 	if err != nil {
 		return err
 	}

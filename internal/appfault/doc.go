@@ -5,6 +5,11 @@
 // faults, they find requests in flight, and an idle application is left alone. A [Plan] has no end, and its faults are
 // as frequent after a million requests as at the start.
 //
+// Most requests are handshakes, polls and heartbeats, and most bugs need a fault at one of a few [Moments]: between a
+// send and its confirmation, or between a delivery and its acknowledgement. A plan therefore also counts each kind of
+// moment by itself, and aims faults at it. The package traffic finds the moments, and the package rebalance carries out
+// the faults of consumer groups.
+//
 // Retries are requests too, so an outage sets off further faults. A [Pacer] keeps those from becoming one outage that
 // never ends.
 //

@@ -10,6 +10,8 @@ type Pacer struct {
 	PerEpisode   int // the most outages in one episode
 	Recovery     time.Duration
 	RestRequests int
+	// ProgressRequests is how many further requests a moment of Progress counts for.
+	ProgressRequests int
 
 	ongoing, begun int // outages of this episode
 	beganAt        time.Duration
@@ -22,8 +24,22 @@ func NewClusterPacer() *Pacer {
 	return &Pacer{PerEpisode: 3, Recovery: 5 * time.Second, RestRequests: 100}
 }
 
-// CountRequest counts a request of the application.
-func (p *Pacer) CountRequest() { p.restsFor = max(0, p.restsFor-1) }
+// NewGroupPacer returns a Pacer for the faults of consumer groups. Its rest outlasts the backoff of a member that must
+// join again.
+func NewGroupPacer() *Pacer {
+	return &Pacer{PerEpisode: 1, Recovery: 15 * time.Second, RestRequests: 100}
+}
+
+// Count counts the moments in some bytes of the application's connections.
+func (p *Pacer) Count(moments Moments) {
+	if moments&Request != 0 {
+		p.restsFor--
+	}
+	if moments&Progress != 0 {
+		p.restsFor -= p.ProgressRequests
+	}
+	p.restsFor = max(0, p.restsFor)
+}
 
 // Begin reports whether an outage may begin. If so, the caller must call End when that is over.
 func (p *Pacer) Begin(f Fault, now time.Duration) bool {

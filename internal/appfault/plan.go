@@ -7,7 +7,7 @@ import (
 )
 
 // Kind is a kind of fault. Kinds are bits, so a value is also a set of them.
-type Kind uint16
+type Kind uint32
 
 // The kinds.
 const (
@@ -24,11 +24,19 @@ const (
 	StoreOutage                   // the object store does not respond
 	KillInstance                  // a process of the application ends
 	CutInstance                   // a process of the application reaches no broker
+	LostRequest                   // a connection is reset in the place of a request that the application has written
+	Reset                         // a connection is reset
+	Rebalance                     // another member joins a consumer group for a while
+	Expiry                        // a consumer group drops a member
 
-	AllKinds = CutInstance<<1 - 1
+	AllKinds = Expiry<<1 - 1
+	// InstanceKinds need an instance of the application, and GroupKinds a member of a consumer group.
+	InstanceKinds = KillInstance | CutInstance
+	GroupKinds    = Rebalance | Expiry
 )
 
-// weights say how often each kind is drawn. Those that hit one connection come most often, because they cost the
+// weights say how often each kind is drawn for any request. The other kinds are only aimed at moments.
+// Those that hit one connection come most often, because they cost the
 // cluster nothing and always meet the request that has set them off.
 var weights = [...]struct {
 	kind   Kind
@@ -39,18 +47,22 @@ var weights = [...]struct {
 	{KillInstance, 4}, {CutInstance, 2},
 }
 
+const weightedKinds = CutInstance<<1 - 1
+
 // Fault is one fault of a seed.
 type Fault struct {
-	Number  int // its place in the plan, from 1
+	Number  int // unique within the plan, and the same in every run
 	Kind    Kind
-	Request int           // which of the application's requests sets it off, from 1
-	Delay   time.Duration // from that request to the fault
+	Request int           // the application's latest request when it is set off, from 1
+	Delay   time.Duration // from then to the fault; without one, it hits the bytes that set it off
 	Lasts   time.Duration // how long something is away or slow
 	// LongShare, unless 0, asks for a long outage in the place of Lasts. It is its share of the longest one.
 	LongShare float64
 	// MayOverlap lets an outage begin during another.
 	MayOverlap bool
-	Choice     uint64 // seeds what else the fault has to choose
+	// IsAimed says that a moment has set it off, and that it must hit the parties to that.
+	IsAimed bool
+	Choice  uint64 // seeds what else the fault has to choose
 }
 
 const (
@@ -69,19 +81,32 @@ const (
 	longestSilence  = 15 * time.Second
 )
 
-// Plan draws the faults of a seed, in the order of their requests.
+// Plan draws the faults of a seed. One series of them falls on any request, and one more on each kind of moment.
 type Plan struct {
+	aimed         []series
+	allowed       Kind // for those
 	rng           *rand.Rand
 	kinds         []Kind // each as often as its weight says
 	widestGap     float64
 	hasLongOutage bool
 	requests      int
+	drawn         int // faults for any request
 	next          Fault
 }
 
-// NewPlan returns the plan of a seed, with the given kinds.
-func NewPlan(seed uint64, kinds Kind) *Plan {
-	p := &Plan{rng: rand.New(rand.NewPCG(seed, 1))}
+// seriesCount is the step between the numbers of one series. A fault therefore keeps its number in a run that has fewer
+// faults, in which the series interleave in another way.
+const seriesCount = 1 + len(aims)
+
+// NewPlan returns the plan of a seed. Any request may set off one of kinds, and a moment one of aimedKinds.
+func NewPlan(seed uint64, kinds, aimedKinds Kind) *Plan {
+	p := &Plan{rng: rand.New(rand.NewPCG(seed, 1)), allowed: aimedKinds}
+	for i, a := range aims {
+		// The offset keeps the series from all having their earliest faults in the same seeds.
+		s := series{moment: a.moment, aims: a.aims, rng: rand.New(rand.NewPCG(seed, uint64(3+i))), turn: seed + 8*uint64(i)}
+		s.widestGap = logUniform(s.rng, leastWidestAimedGap, widestAimedGap)
+		p.aimed = append(p.aimed, s)
+	}
 	p.widestGap = logUniform(p.rng, leastWidestGap, WidestGap)
 	p.hasLongOutage = p.rng.IntN(3) == 0
 	for _, w := range weights {
@@ -98,7 +123,7 @@ func NewPlan(seed uint64, kinds Kind) *Plan {
 // SomeKinds leaves some of the allowed kinds out for a seed. A bug that needs one kind several times is otherwise rare.
 func SomeKinds(seed uint64, allowed Kind) (kinds Kind) {
 	rng := rand.New(rand.NewPCG(seed, 2))
-	for allowed&AllKinds != 0 && kinds == 0 {
+	for allowed&weightedKinds != 0 && kinds == 0 {
 		for _, w := range weights {
 			if rng.IntN(3) > 0 {
 				kinds |= allowed & w.kind
@@ -108,15 +133,35 @@ func SomeKinds(seed uint64, allowed Kind) (kinds Kind) {
 	return kinds
 }
 
-// CountRequest counts a request of the application, and returns the fault that it sets off, if any.
-func (p *Plan) CountRequest() (f Fault, isDue bool) {
-	p.requests++
-	if p.requests != p.next.Request {
-		return Fault{}, false
+// Count counts the moments in some bytes, and returns the faults that they set off. possible has the kinds that would
+// find a target on their connection.
+func (p *Plan) Count(moments Moments, possible Kind) (due []Fault) {
+	if moments&Request != 0 {
+		p.requests++
 	}
-	f = p.next
-	p.drawNext()
-	return f, true
+	for i := range p.aimed {
+		s := &p.aimed[i]
+		if moments&s.moment == 0 {
+			continue
+		}
+		if a, isDue := s.count(possible & p.allowed); isDue {
+			due = append(due, p.drawAimed(s, a, (s.drawn-1)*seriesCount+2+i))
+		}
+	}
+	if moments&Request != 0 && p.requests == p.next.Request {
+		due = append(due, p.next)
+		p.drawNext()
+	}
+	return due
+}
+
+func (p *Plan) drawAimed(s *series, a aim, number int) Fault {
+	f := Fault{Number: number, Kind: a.kind, Request: p.requests, IsAimed: true}
+	if a.most > 0 {
+		f.Delay = drawDuration(s.rng, a.least, a.most)
+	}
+	p.drawOutage(&f, s.rng)
+	return f
 }
 
 // Requests returns how many requests have been counted.
@@ -124,24 +169,29 @@ func (p *Plan) Requests() int { return p.requests }
 
 func (p *Plan) drawNext() {
 	rng := p.rng
-	f := Fault{Number: p.next.Number + 1, Kind: p.kinds[rng.IntN(len(p.kinds))]}
+	f := Fault{Number: p.drawn*seriesCount + 1, Kind: p.kinds[rng.IntN(len(p.kinds))]}
+	p.drawn++
 	// The first gaps are narrower, so that every seed of a short test has faults.
-	widestGap := min(p.widestGap, float64(leastWidestGap*f.Number))
+	widestGap := min(p.widestGap, float64(leastWidestGap*p.drawn))
 	f.Request = p.next.Request + int(logUniform(rng, 1, widestGap))
 	f.Delay = drawDuration(rng, time.Millisecond, longestDelay)
-	if f.Kind&(KillInstance|CutInstance) != 0 {
+	if f.Kind&InstanceKinds != 0 {
 		f.Delay = drawDuration(rng, time.Millisecond, longestInstanceDelay)
 	}
+	p.drawOutage(&f, rng)
+	p.next = f
+}
+
+func (p *Plan) drawOutage(f *Fault, rng *rand.Rand) {
 	f.Lasts = drawDuration(rng, 500*time.Millisecond, longestAbsence)
 	if f.Kind&(Pause|Cut|CutInstance) != 0 {
 		f.Lasts = drawDuration(rng, shortestSilence, longestSilence)
 	}
-	if p.hasLongOutage && rng.IntN(3) == 0 {
+	if p.hasLongOutage && rng.IntN(3) == 0 && f.Kind&GroupKinds == 0 {
 		f.LongShare = (1 + rng.Float64()) / 2
 	}
 	f.MayOverlap = rng.IntN(2) == 0
 	f.Choice = rng.Uint64()
-	p.next = f
 }
 
 // Rand returns the generator for the choices of a fault.

@@ -56,6 +56,7 @@ var libraries = map[string][]string{
 		"internal/importwire", "broker/internal/messaging/testrig",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
+		"internal/appfault/traffic", "internal/appfault/rebalance",
 		"sim/internal/queueclient", "sim/internal/modelclient", "internal/harness/kafkawire",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
@@ -79,7 +80,7 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate"},
 	"github.com/twmb/franz-go/pkg/kerr": {
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
-		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident",
+		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident", "internal/appfault/rebalance",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},

@@ -254,6 +254,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"weirtest":                        {level: 71, below: true},
 
 	"internal/appfault":            {level: 0},
+	"internal/appfault/traffic":    {level: 2, may: []string{"internal/appfault", "internal/harness/kafkawire"}},
+	"internal/appfault/rebalance":  {level: 2, may: []string{"internal/appfault", "internal/harness/kafkawire"}},
 	"weirtest/exact":               {level: 1, may: []string{"weirtest/internal/exactgo"}},
 	"weirtest/setup":               {level: 0},
 	"weirtest/internal/exactgo":    {level: 0},

@@ -29,7 +29,7 @@ const (
 func (in *Injector) strikeCluster(f appfault.Fault, target *member) {
 	rng := f.Rand()
 	// The broker that a client talks to need not be the one that holds its partition or its session.
-	if rng.IntN(3) == 0 {
+	if rng.IntN(3) == 0 && !f.IsAimed {
 		target = in.cluster.brokers[rng.IntN(len(in.cluster.brokers))]
 	}
 	if f.Kind == appfault.Move {

@@ -23,6 +23,8 @@ type Faults struct {
 	WithoutSilence bool
 	// Instances returns the processes of the application that a fault may hit now.
 	Instances func() []Instance
+	// StrikeGroup begins a fault of a consumer group. The world then calls report if that happens, and end either way.
+	StrikeGroup func(f appfault.Fault, m appfault.Member, report func(text string), end func())
 	// OnFault is told of each fault that happens. One that finds no target does not.
 	OnFault func(f appfault.Fault, text string)
 }
@@ -30,7 +32,7 @@ type Faults struct {
 // Instance is a running process of the application.
 type Instance struct {
 	Client *bridge.Client
-	// Crash kills the process, and starts another after some time. The world then calls onRestart.
+	// Crash kills the process at this instant, and starts another after some time. The world then calls onRestart.
 	Crash func(absence time.Duration, onRestart func())
 }
 
@@ -42,22 +44,36 @@ type Injector struct {
 	stopped bool
 	ongoing int // outages
 
-	// The pacers of the three things that can be away.
-	servers, instances *appfault.Pacer
-	links              map[*bridge.Client]*appfault.Pacer
+	// The pacers of the things that can be away.
+	servers, instances, groups *appfault.Pacer
+	links                      map[*bridge.Client]*appfault.Pacer
+
+	// members has the member of a consumer group that each machine has last spoken as.
+	members map[*bridge.Client]appfault.Member
+	// sparesStartUp keeps the faults of instances away until the application has begun its work.
+	sparesStartUp bool
 
 	isMoving   bool
 	nextLongAt host.Time // before which no outage is long
 	lastEnd    host.Time // of the outages so far
 }
 
+// An instance that is killed while it connects may be away, or wait for its group, for the rest of a short test. Only one
+// seed in startUpSeeds therefore has such faults before the first message or within startUpRequests.
+const (
+	startUpSeeds    = 4
+	startUpRequests = 40
+)
+
 // Inject returns an Injector that counts requests from now on.
 func (c *Cluster) Inject(faults Faults) *Injector {
+	seed := c.cfg.Seed
 	return &Injector{
-		Faults: faults, cluster: c, plan: appfault.NewPlan(c.cfg.Seed, appfault.SomeKinds(c.cfg.Seed, faults.Kinds)),
-		servers: appfault.NewClusterPacer(), links: map[*bridge.Client]*appfault.Pacer{},
+		Faults: faults, cluster: c, plan: appfault.NewPlan(seed, appfault.SomeKinds(seed, faults.Kinds), faults.Kinds),
+		servers: appfault.NewClusterPacer(), groups: appfault.NewGroupPacer(), links: map[*bridge.Client]*appfault.Pacer{},
+		members: map[*bridge.Client]appfault.Member{}, sparesStartUp: seed%startUpSeeds != 0,
 		// A consumer group waits 45 s for a member that has died, and must get some work done after that.
-		instances: &appfault.Pacer{PerEpisode: 2, Recovery: 90 * time.Second, RestRequests: 300},
+		instances: &appfault.Pacer{PerEpisode: 2, Recovery: 90 * time.Second, RestRequests: 300, ProgressRequests: 15},
 	}
 }
 
@@ -82,27 +98,74 @@ func (in *Injector) IsStopped() bool { return in.stopped }
 // HasHealed reports whether the faults that have happened are over.
 func (in *Injector) HasHealed() bool { return in.ongoing == 0 && !in.isMoving && in.cluster.IsWhole() }
 
-// CountRequest sets off the fault that waits for the request that the application is about to send, if any.
-func (in *Injector) CountRequest(link *bridge.Link) {
-	in.servers.CountRequest()
-	in.instances.CountRequest()
-	in.linkPacer(link.Client()).CountRequest()
-	f, isDue := in.plan.CountRequest()
-	if !isDue || in.Numbers != nil && !slices.Contains(in.Numbers, f.Number) {
-		return
+// Count sets off the faults that wait for some bytes of a connection, before those are passed on. member is the one that
+// a heartbeat among them names.
+func (in *Injector) Count(link *bridge.Link, moments appfault.Moments, member appfault.Member) {
+	client := link.Client()
+	for _, pacer := range []*appfault.Pacer{in.servers, in.instances, in.groups, in.linkPacer(client)} {
+		pacer.Count(moments)
 	}
+	if moments&appfault.Heartbeat != 0 {
+		in.members[client] = member
+	}
+	if moments&appfault.Progress != 0 || in.plan.Requests() >= startUpRequests {
+		in.sparesStartUp = false
+	}
+	for _, f := range in.plan.Count(moments, in.possibleKinds(client)) {
+		if in.Numbers == nil || slices.Contains(in.Numbers, f.Number) {
+			in.setOff(f, link)
+		}
+	}
+}
+
+func (in *Injector) possibleKinds(client *bridge.Client) appfault.Kind {
+	kinds := appfault.AllKinds
+	if _, isMember := in.members[client]; !isMember {
+		kinds &^= appfault.GroupKinds
+	}
+	if !slices.ContainsFunc(in.Instances(), func(c Instance) bool { return c.Client == client }) {
+		kinds &^= appfault.InstanceKinds
+	}
+	return kinds
+}
+
+func (in *Injector) setOff(f appfault.Fault, link *bridge.Link) {
 	switch f.Kind {
 	case appfault.LostResponse, appfault.HalfResponse:
 		link.LoseResponse(func(size int) (int, bool) { return in.loseResponse(f, link, size) })
+	case appfault.LostRequest:
+		if in.reset(f, link, "a request from %s to %s is lost, and the connection resets") {
+			link.Mute() // the application's write must succeed, as it does into a socket's buffer
+		}
+	case appfault.Reset:
+		in.after(f.Delay, func() { in.reset(f, link, "a connection between %s and %s resets") })
 	case appfault.Cut, appfault.SlowLink:
 		if f.Rand().IntN(2) == 0 { // it holds up this very request
 			f.Delay = 0
 		}
 		in.after(f.Delay, func() { in.disturbLink(f, link) })
 	case appfault.KillInstance, appfault.CutInstance:
-		in.after(f.Delay, func() { in.strikeInstance(f, link.Client()) })
+		in.setOffAtInstance(f, link)
+	case appfault.Rebalance, appfault.Expiry:
+		in.after(f.Delay, func() { in.strikeGroup(f, link.Client()) })
 	default:
 		in.after(f.Delay, func() { in.strikeCluster(f, in.cluster.brokerOn(link.Peer())) })
+	}
+}
+
+// reset breaks a connection, unless that has ended. The format takes the names of its two machines.
+func (in *Injector) reset(f appfault.Fault, link *bridge.Link, format string) (hasHappened bool) {
+	if in.stopped || !link.IsOpen() {
+		return false
+	}
+	in.OnFault(f, fmt.Sprintf(format, link.Client().Name(), in.cluster.brokerOn(link.Peer())))
+	link.Reset()
+	return true
+}
+
+func (in *Injector) strikeGroup(f appfault.Fault, client *bridge.Client) {
+	if o, hasBegun := in.begin(f, in.groups); hasBegun {
+		in.StrikeGroup(o.Fault, in.members[client], func(text string) { in.OnFault(f, text) }, o.end)
 	}
 }
 
@@ -178,11 +241,21 @@ func (in *Injector) disturbLink(f appfault.Fault, link *bridge.Link) {
 	in.after(o.Lasts+1, o.end)
 }
 
+func (in *Injector) setOffAtInstance(f appfault.Fault, link *bridge.Link) {
+	switch {
+	case in.sparesStartUp:
+	case f.Delay > 0:
+		in.after(f.Delay, func() { in.strikeInstance(f, link.Client()) })
+	case in.strikeInstance(f, link.Client()):
+		link.Mute() // the process has ended just before this request
+	}
+}
+
 // strikeInstance hits the instance that has sent a request, or another if that one is not to be hit.
-func (in *Injector) strikeInstance(f appfault.Fault, sender *bridge.Client) {
+func (in *Injector) strikeInstance(f appfault.Fault, sender *bridge.Client) (hasHappened bool) {
 	candidates := in.Instances()
 	if len(candidates) == 0 {
-		return
+		return false
 	}
 	i := slices.IndexFunc(candidates, func(c Instance) bool { return c.Client == sender })
 	if i < 0 {
@@ -191,12 +264,12 @@ func (in *Injector) strikeInstance(f appfault.Fault, sender *bridge.Client) {
 	target := candidates[i]
 	o, hasBegun := in.begin(f, in.instances)
 	if !hasBegun {
-		return
+		return false
 	}
 	if f.Kind == appfault.KillInstance {
 		in.OnFault(f, fmt.Sprintf("%s is killed, and starts again after %v", target.Client.Name(), o.Lasts))
 		target.Crash(o.Lasts, o.end)
-		return
+		return true
 	}
 	in.OnFault(f, fmt.Sprintf("%s is cut off from the brokers for %v", target.Client.Name(), o.Lasts))
 	in.cluster.Isolate(target.Client.MachineName())
@@ -204,4 +277,5 @@ func (in *Injector) strikeInstance(f appfault.Fault, sender *bridge.Client) {
 		in.cluster.Reconnect(target.Client.MachineName())
 		o.end()
 	})
+	return true
 }

@@ -87,7 +87,7 @@ func inBubble(t *testing.T, application func(*testing.T, *rig)) {
 		r.server.Boot(r.boot)
 		require.NoError(t, world.RunUntil(host.Time(time.Second)))
 		b := New(world)
-		r.Client = b.NewClient("application", func(l *Link, _ []byte) { r.onRequest(l) })
+		r.Client = b.NewClient("application", func(l *Link) Watcher { return onEachRequest(func() { r.onRequest(l) }) })
 		var isDone atomic.Bool
 		go func() {
 			defer isDone.Store(true)
@@ -301,3 +301,8 @@ func TestKeepAliveFindsAPeerThatHasDisappeared(t *testing.T) {
 		})
 	}
 }
+
+type onEachRequest func()
+
+func (f onEachRequest) Request([]byte) { f() }
+func (onEachRequest) Response([]byte)  {}

@@ -17,11 +17,11 @@ import (
 
 // Client is a simulated machine on which a process of the application runs.
 type Client struct {
-	bridge    *Bridge
-	name      string
-	ip        netip.Addr
-	machine   *sim.Machine
-	onRequest func(*Link, []byte)
+	bridge  *Bridge
+	name    string
+	ip      netip.Addr
+	machine *sim.Machine
+	watch   func(*Link) Watcher
 
 	// These belong to the world.
 	links    []*Link
@@ -43,12 +43,12 @@ var ErrUnknownAddress = errors.New("the address is not in the simulation")
 var firstIP = netip.MustParseAddr("198.18.0.1")
 
 // NewClient boots a machine, which other clients reach by its name or its IP address. It takes both over from an
-// earlier client with that name, as the successor of a process does. onRequest is called in the world before each piece
-// of data that the application sends to a machine that is not a client. Only the world may call it.
-func (b *Bridge) NewClient(name string, onRequest func(*Link, []byte)) *Client {
+// earlier client with that name, as the successor of a process does. watch, unless nil, is called in the world for
+// each connection to a machine that is not a client. Only the world may call NewClient.
+func (b *Bridge) NewClient(name string, watch func(*Link) Watcher) *Client {
 	machine := b.world.Machine(fmt.Sprint("client", len(b.world.Machines())))
 	machine.Boot(nil)
-	c := &Client{bridge: b, name: name, ip: firstIP, machine: machine, onRequest: onRequest}
+	c := &Client{bridge: b, name: name, ip: firstIP, machine: machine, watch: watch}
 	for i, other := range b.clients {
 		if other.name == name {
 			b.clients[i] = c

@@ -28,7 +28,16 @@ type Link struct {
 	sender, receiver host.Parker
 	undelivered      int // bytes that were received in this turn of the world
 	hasSent          bool
-	loss             Loss // see LoseResponse
+	watcher          Watcher // nil if nobody watches
+	loss             Loss    // see LoseResponse
+	isMuted          bool
+	hasEnded         bool
+}
+
+// Watcher is told of each piece of data on one connection, before that is passed on. The world calls it.
+type Watcher interface {
+	Request(data []byte)
+	Response(data []byte)
 }
 
 // Loss decides whether a response of some size is lost, and how many of its bytes still arrive.
@@ -57,6 +66,21 @@ func (l *Link) HasSent() bool { return l.hasSent }
 // LoseResponse asks loss when the next bytes arrive. If they are lost, the connection is reset.
 func (l *Link) LoseResponse(loss Loss) { l.loss = loss }
 
+// Mute drops what the application writes from now on, including the request that the Watcher is being told of.
+func (l *Link) Mute() { l.isMuted = true }
+
+// IsOpen reports whether both ends still use the connection.
+func (l *Link) IsOpen() bool {
+	_, closed := l.conn.pending()
+	return !closed && !l.hasEnded
+}
+
+// Reset breaks the connection. A request that the Watcher is being told of is lost.
+func (l *Link) Reset() {
+	l.hasEnded = true
+	sim.Reset(l.socket)
+}
+
 // run serves an established connection, until the application closes it or it breaks.
 func (l *Link) run(h host.Host, sc *host.Scope, socket host.Conn) {
 	peer, _, _ := net.SplitHostPort(socket.Peer().Addr) // the simulator has made this address
@@ -66,6 +90,9 @@ func (l *Link) run(h host.Host, sc *host.Scope, socket host.Conn) {
 	l.sender = h.Parker()
 	l.receiver = h.Parker()
 	l.client.links = append(l.client.links, l)
+	if !l.isToClient && l.client.watch != nil {
+		l.watcher = l.client.watch(l)
+	}
 	h.Go(nil, "application.receive", func(sc *host.Scope) { l.receive(h, sc) })
 	l.send(sc)
 }
@@ -83,11 +110,7 @@ func (l *Link) send(sc *host.Scope) {
 		unsent, closed := l.conn.pending()
 		switch {
 		case len(unsent) > 0:
-			if !l.isToClient {
-				l.client.onRequest(l, unsent)
-			}
-			l.hasSent = true
-			if _, err := l.socket.Write(unsent); err != nil {
+			if err := l.write(unsent); err != nil {
 				l.breakWrites(socketError("write", err))
 				return
 			}
@@ -102,6 +125,18 @@ func (l *Link) send(sc *host.Scope) {
 	}
 }
 
+func (l *Link) write(data []byte) error {
+	if l.watcher != nil {
+		l.watcher.Request(data)
+	}
+	l.hasSent = true
+	if l.isMuted {
+		return nil
+	}
+	_, err := l.socket.Write(data)
+	return err
+}
+
 // receive copies from the network while the application's buffer has room.
 func (l *Link) receive(h host.Host, sc *host.Scope) {
 	defer l.client.forget(l)
@@ -114,6 +149,9 @@ func (l *Link) receive(h host.Host, sc *host.Scope) {
 			continue
 		}
 		n, err := l.read(h, buffer)
+		if n > 0 && l.watcher != nil {
+			l.watcher.Response(buffer[:n])
+		}
 		if loss := l.loss; n > 0 && loss != nil {
 			l.loss = nil
 			if arriving, isLost := loss(n); isLost {
@@ -176,6 +214,7 @@ func (l *Link) breakWrites(err error) {
 
 // breakReads also fails the writes after a reset. After an orderly close they go on until the peer resets.
 func (l *Link) breakReads(err error) {
+	l.hasEnded = true
 	l.deliver(func() {
 		l.conn.readErr = cmp.Or(l.conn.readErr, err)
 		if err != io.EOF {

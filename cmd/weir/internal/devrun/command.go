@@ -13,9 +13,15 @@ import (
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 
+// ending is how the run of a seed has ended.
+type ending struct {
+	status int
+	signal syscall.Signal // the last that has asked weir to stop, or 0
+}
+
 // runCommand runs the user's command to its end, and returns its status as a shell would. mark is a variable of its
 // environment that no other process has, by which the processes that it has started are found.
-func runCommand(args, environment []string, mark string, signals <-chan os.Signal) (status int, _ error) {
+func runCommand(args, environment []string, mark string, signals <-chan os.Signal) (end ending, _ error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), environment...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -23,7 +29,7 @@ func runCommand(args, environment []string, mark string, signals <-chan os.Signa
 	cmd.SysProcAttr = launch.InOwnersGroup()
 	child, err := launch.Start(cmd)
 	if err != nil {
-		return 0, err
+		return end, err
 	}
 	exited := make(chan *os.ProcessState)
 	go func() { exited <- child.Wait() }()
@@ -32,6 +38,7 @@ func runCommand(args, environment []string, mark string, signals <-chan os.Signa
 	for {
 		select {
 		case sig := <-signals:
+			end.signal = sig.(syscall.Signal)
 			if sig == os.Interrupt && skipsInterrupt {
 				skipsInterrupt = false
 				continue
@@ -41,7 +48,8 @@ func runCommand(args, environment []string, mark string, signals <-chan os.Signa
 			}
 		case state := <-exited:
 			signalMarked(mark, syscall.SIGKILL)
-			return statusOf(state), nil
+			end.status = statusOf(state)
+			return end, nil
 		}
 	}
 }

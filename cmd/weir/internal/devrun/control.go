@@ -1,6 +1,7 @@
 package devrun
 
 import (
+	"context"
 	"crypto/rand"
 	"net"
 	"net/http"
@@ -16,12 +17,13 @@ func serveControl(faults *injector) (url string, stop func(), _ error) {
 	// The path makes the URL unique to this run, so that it can mark the command's processes.
 	path := "/" + rand.Text()
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST "+path+"/heal", func(w http.ResponseWriter, r *http.Request) {
-		if err := faults.heal(r.Context()); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		}
-	})
-	mux.HandleFunc("POST "+path+"/resume", func(http.ResponseWriter, *http.Request) { faults.resume() })
+	for name, action := range map[string]func(context.Context) error{"/heal": faults.heal, "/resume": faults.resume} {
+		mux.HandleFunc("POST "+path+name, func(w http.ResponseWriter, r *http.Request) {
+			if err := action(r.Context()); err != nil {
+				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			}
+		})
+	}
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = server.Serve(listener) }() // it ends with Close
 	return "http://" + listener.Addr().String() + path, func() { _ = server.Close() }, nil

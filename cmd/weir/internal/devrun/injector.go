@@ -4,50 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/internal/appfault/rebalance"
 	"github.com/weirmq/weir/localcluster"
 )
 
-// namedKinds are the faults that a real cluster can have, by the names of --without.
-var namedKinds = []struct {
-	name  string
-	kinds appfault.Kind
-}{
-	{"kills", appfault.Crash},
-	{"notices", appfault.SpotRelease},
-	{"moves", appfault.Move},
-	{"silences", appfault.Pause | appfault.Cut},
-	{"lost-responses", appfault.LostResponse | appfault.HalfResponse},
-}
+// phase is the part of a test in which the command is.
+type phase int
 
-// KindNames returns what KindsWithout takes.
-func KindNames() (names []string) {
-	for _, k := range namedKinds {
-		names = append(names, k.name)
-	}
-	return names
-}
-
-// KindsWithout returns all kinds of faults but some.
-func KindsWithout(names []string) (kinds appfault.Kind, _ error) {
-	for _, name := range names {
-		if !slices.Contains(KindNames(), name) {
-			return 0, fmt.Errorf("--without %q: use any of %s", name, strings.Join(KindNames(), ", "))
-		}
-	}
-	for _, k := range namedKinds {
-		if !slices.Contains(names, k.name) {
-			kinds |= k.kinds
-		}
-	}
-	return kinds, nil
-}
+const (
+	settingUp phase = iota // from the start and from /resume, until the command sends or asks for a message
+	working                // only here do faults happen
+	healed
+)
 
 // injector carries out the plan of a seed. Any goroutine may use it.
 type injector struct {
@@ -66,11 +38,14 @@ type injector struct {
 	pacer    *appfault.Pacer
 	busy     map[int]bool // the brokers in an outage
 	isMoving bool
-	isHealed bool
-	spared   int // requests while it was healed
+	phase    phase
+	spared   int // requests in a set-up, or while it was healed
+	groups   *appfault.Pacer
+	// member is the last that has sent a heartbeat. A proxy cannot tell which connections belong to one process.
+	member appfault.Member
 }
 
-func newInjector(cfg Config, cluster *localcluster.Cluster, events *timeline) (*injector, error) {
+func newInjector(cfg Config, seed uint64, cluster *localcluster.Cluster, events *timeline) (*injector, error) {
 	mover, err := newMover(cluster.Bootstrap())
 	if err != nil {
 		return nil, err
@@ -80,13 +55,19 @@ func newInjector(cfg Config, cluster *localcluster.Cluster, events *timeline) (*
 		return nil, errors.New("cannot move partitions, because the brokers refuse a plaintext client without a login; " +
 			"add --without moves, or leave out the settings for TLS and SASL")
 	}
+	// This is no error, because --without moves has always been all that such settings need.
+	if !mover.isAdmitted() && cfg.Kinds&appfault.GroupKinds != 0 {
+		cfg.Kinds &^= appfault.GroupKinds
+		events.note("no fault rebalances a group, because the brokers refuse a plaintext client without a login")
+	}
 	in := &injector{
 		cluster: cluster, events: events, mover: mover, longestOutage: cfg.LongestOutage, began: time.Now(),
 		// Every seed has every kind, because real runs take long and there will be few.
-		plan: appfault.NewPlan(cfg.Seed, cfg.Kinds), pacer: appfault.NewClusterPacer(), busy: map[int]bool{},
+		plan: appfault.NewPlan(seed, cfg.Kinds, cfg.Kinds), busy: map[int]bool{},
+		pacer: appfault.NewClusterPacer(), groups: appfault.NewGroupPacer(),
 	}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
-	cluster.Net.WatchRequests(in.countRequest)
+	cluster.Net.WatchConnections(in.watch)
 	return in, nil
 }
 
@@ -111,7 +92,7 @@ const healPoll = 20 * time.Millisecond
 // heal prevents further faults, and waits for the end of those that have happened.
 func (in *injector) heal(ctx context.Context) error {
 	in.mu.Lock()
-	in.isHealed = true
+	in.phase = healed
 	in.mu.Unlock()
 	for !in.isCalm() {
 		if !sleep(ctx, healPoll) {
@@ -137,61 +118,25 @@ func (in *injector) heal(ctx context.Context) error {
 func (in *injector) isCalm() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.pacer.IsCalm() && !in.isMoving
+	return in.pacer.IsCalm() && in.groups.IsCalm() && !in.isMoving
 }
 
-func (in *injector) resume() {
+// resume begins the set-up of a test. It first ends the faults of a test that has not done so itself.
+func (in *injector) resume(ctx context.Context) (err error) {
+	in.mu.Lock()
+	wasWorking := in.phase == working
+	in.mu.Unlock()
+	if wasWorking {
+		err = in.heal(ctx)
+	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.isHealed {
-		in.isHealed = false
-		in.events.note("the faults go on")
-	}
+	in.phase = settingUp
+	return err
 }
 
 // isActive must be called with mu held.
-func (in *injector) isActive() bool { return !in.isHealed && in.ctx.Err() == nil }
-
-func (in *injector) countRequest(r localcluster.Request) {
-	if in.mover.hasDialed(r.From) {
-		return
-	}
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if !in.isActive() {
-		in.spared++
-		return
-	}
-	in.pacer.CountRequest()
-	f, isDue := in.plan.CountRequest()
-	broker, _ := strconv.Atoi(r.Link.To) // every proxy of a client leads to a node
-	switch {
-	case !isDue:
-	case f.Kind == appfault.LostResponse || f.Kind == appfault.HalfResponse:
-		r.LoseResponse(func(size int) (int, bool) { return in.loseResponse(f, broker, size) })
-	case f.Kind == appfault.Move && !in.isMoving:
-		in.isMoving = true
-		in.running.Go(func() { in.move(f, broker) })
-	case f.Kind != appfault.Move && !in.busy[broker] && in.pacer.Begin(f, time.Since(in.began)):
-		in.busy[broker] = true
-		in.running.Go(func() { in.runOutage(f, broker) })
-	}
-}
-
-func (in *injector) loseResponse(f appfault.Fault, broker, size int) (arriving int, isLost bool) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if !in.isActive() {
-		return 0, false
-	}
-	text := fmt.Sprintf("a response from broker %d is lost", broker)
-	if f.Kind == appfault.HalfResponse && size > 1 {
-		arriving = 1 + f.Rand().IntN(size-1)
-		text += fmt.Sprintf(" after %d of its bytes", arriving)
-	}
-	in.events.fault(f, text+", and the connection resets")
-	return arriving, true
-}
+func (in *injector) isActive() bool { return in.phase == working && in.ctx.Err() == nil }
 
 func (in *injector) move(f appfault.Fault, broker int) {
 	if text, hasMoved := in.mover.move(in.ctx, int32(broker), f.Rand()); hasMoved {
@@ -200,6 +145,17 @@ func (in *injector) move(f appfault.Fault, broker int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.isMoving = false
+}
+
+func (in *injector) strikeGroup(f appfault.Fault, member appfault.Member) {
+	if sleep(in.ctx, f.Delay) {
+		operator := rebalance.Operator{Brokers: in.cluster.Bootstrap(), Dial: in.mover.dialTCP}
+		f.Lasts = min(f.Lasts, in.longestOutage)
+		operator.Strike(in.ctx, f, member, func(text string) { in.events.fault(f, text) })
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.groups.End(time.Since(in.began))
 }
 
 // realDelayShare shortens a fault's delay, which is drawn for an object store that takes 30 ms, not for a local disk.

@@ -53,6 +53,10 @@ func (m *mover) dial(ctx context.Context, network, addr string) (net.Conn, error
 	return moverConn{conn, m}, nil
 }
 
+func (m *mover) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return m.dial(ctx, "tcp", addr)
+}
+
 // moverConn forgets its address when it closes, because the command may get that port next.
 type moverConn struct {
 	net.Conn

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -21,13 +23,14 @@ import (
 // Config describes a run.
 type Config struct {
 	// Spec has the nodes and their settings. If its Dir is empty, the run uses a temporary one.
-	Spec          localcluster.Spec
-	Seed          uint64
-	Kinds         appfault.Kind
-	LongestOutage time.Duration
-	Command       []string
-	Repeat        []string  // the command line that has the same faults
-	Report        io.Writer // gets the timeline
+	Spec localcluster.Spec
+	// The command runs once for each seed from FirstSeed to LastSeed, each time on a new cluster, until it fails.
+	FirstSeed, LastSeed uint64
+	Kinds               appfault.Kind
+	LongestOutage       time.Duration
+	Command             []string
+	Repeat              func(seed uint64) []string // returns the command line that has the same faults
+	Report              io.Writer                  // gets the timeline
 }
 
 // The statuses for failures that are not the command's, as env and timeout have them.
@@ -50,15 +53,45 @@ func Run(ctx context.Context, cfg Config) (status int, _ error) {
 	defer signal.Stop(signals)
 	cli.DiscardSignal(syscall.SIGPIPE) // the nodes must be removed even if nothing reads the output
 
+	if entries, _ := os.ReadDir(cfg.Spec.Dir); len(entries) > 0 {
+		return statusNoCluster, fmt.Errorf("--dir %s is not empty; each run needs a new cluster, so name a new directory",
+			cfg.Spec.Dir)
+	}
+	for seed := cfg.FirstSeed; ; seed++ {
+		// CI may kill a job that hangs, and the seed must be in its log by then.
+		cfg.report("Starting a cluster for seed %d.\n", seed)
+		end, err := runSeed(ctx, cfg, seed, signals)
+		switch {
+		case err != nil || end.status != 0 || cfg.FirstSeed == cfg.LastSeed:
+			return end.status, err
+		case seed == cfg.LastSeed:
+			cfg.report("\nThe command has passed the seeds %d to %d.\n", cfg.FirstSeed, seed)
+			return 0, nil
+		case end.signal != 0: // the command has ended well, but the other seeds have not passed
+			return statusOfSignals + int(end.signal), fmt.Errorf("interrupted after seed %d", seed)
+		}
+		cfg.report("\n")
+	}
+}
+
+// report ignores errors, because the command's status must come back even if nothing reads the report.
+func (cfg Config) report(format string, args ...any) { _, _ = fmt.Fprintf(cfg.Report, format, args...) }
+
+var noCluster = ending{status: statusNoCluster}
+
+func runSeed(ctx context.Context, cfg Config, seed uint64, signals <-chan os.Signal) (ending, error) {
+	if cfg.Spec.Dir != "" && cfg.FirstSeed != cfg.LastSeed {
+		cfg.Spec.Dir = filepath.Join(cfg.Spec.Dir, fmt.Sprint("seed-", seed))
+	}
 	removeDirectory, err := prepareDirectory(&cfg.Spec)
 	if err != nil {
-		return statusNoCluster, err
+		return noCluster, err
 	}
 	defer removeDirectory()
 	events := newTimeline()
 	cluster, err := newCluster(cfg.Spec, events)
 	if err != nil {
-		return statusNoCluster, err
+		return noCluster, err
 	}
 	defer kill(cluster)
 	starting, stopWatching := signal.NotifyContext(ctx, cli.StopSignals()...)
@@ -66,20 +99,18 @@ func Run(ctx context.Context, cfg Config) (status int, _ error) {
 	stopWatching()
 	select {
 	case sig := <-signals:
-		return statusOfSignals + int(sig.(syscall.Signal)), errors.New("interrupted before the command has started")
+		interrupted := ending{status: statusOfSignals + int(sig.(syscall.Signal))}
+		return interrupted, errors.New("interrupted before the command has started")
 	default:
 	}
 	if err != nil {
-		return statusNoCluster, fmt.Errorf("the cluster has not started, and its logs stay only with --dir: %w", err)
+		return noCluster, fmt.Errorf("the cluster has not started, and its logs stay only with --dir: %w", err)
 	}
-	return runCommandOn(cluster, cfg, events, signals)
+	return runCommandOn(cluster, cfg, seed, events, signals)
 }
 
 func prepareDirectory(spec *localcluster.Spec) (remove func(), err error) {
 	if spec.Dir != "" {
-		if entries, _ := os.ReadDir(spec.Dir); len(entries) > 0 {
-			return nil, fmt.Errorf("--dir %s is not empty; each run needs a new cluster, so name a new directory", spec.Dir)
-		}
 		return func() {}, nil
 	}
 	spec.Dir, err = os.MkdirTemp("", "weir-dev-run-")
@@ -99,6 +130,7 @@ var protocols = []struct {
 }
 
 func newCluster(spec localcluster.Spec, events *timeline) (*localcluster.Cluster, error) {
+	spec.Set = maps.Clone(spec.Set) // the next seed begins with the same settings
 	spec.ClientProxies = true
 	spec.EndsWithOwner = true
 	// A broker would refuse to start with a listener on which nobody can log in.
@@ -124,34 +156,34 @@ func kill(cluster *localcluster.Cluster) {
 	cluster.Down()
 }
 
-func runCommandOn(cluster *localcluster.Cluster, cfg Config, events *timeline, signals <-chan os.Signal) (int, error) {
+func runCommandOn(cluster *localcluster.Cluster, cfg Config, seed uint64, events *timeline, signals <-chan os.Signal,
+) (ending, error) {
 	environment, err := openAddresses(cluster)
 	if err != nil {
-		return statusNoCluster, err
+		return noCluster, err
 	}
-	faults, err := newInjector(cfg, cluster, events)
+	faults, err := newInjector(cfg, seed, cluster, events)
 	if err != nil {
-		return statusNoCluster, err
+		return noCluster, err
 	}
 	defer faults.close()
 	controlURL, closeControl, err := serveControl(faults)
 	if err != nil {
-		return statusNoCluster, err
+		return noCluster, err
 	}
 	defer closeControl()
 
 	events.begin()
 	control := "WEIRTEST_CONTROL=" + controlURL
-	status, err := runCommand(cfg.Command, append(environment, control), control, signals)
+	end, err := runCommand(cfg.Command, append(environment, control), control, signals)
 	if err != nil {
-		return statusNoCommand, err
+		return ending{status: statusNoCommand}, err
 	}
 	faults.close()
-	events.note(fmt.Sprintf("the command has exited with status %d", status))
-	// The command's status must come back even if nothing reads the report.
-	_, _ = fmt.Fprintf(cfg.Report, "%s\nThis command repeats the seed's faults, but not their timing:\n    %s\n",
-		events.describe(cfg.Seed, faults.requestCounts()), shellLine(cfg.Repeat))
-	return status, nil
+	events.note(fmt.Sprintf("the command has exited with status %d", end.status))
+	cfg.report("%s\nThis command repeats the seed's faults, but not their timing:\n    %s\n",
+		events.describe(seed, faults.requestCounts()), shellLine(cfg.Repeat(seed)))
+	return end, nil
 }
 
 // openAddresses opens the proxies of the protocols besides Kafka's, and returns the variables with all addresses.

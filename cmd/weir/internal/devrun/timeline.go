@@ -59,7 +59,7 @@ func (t *timeline) add(source, text string) {
 	}
 }
 
-// requestCounts are the requests that faults could hit, and those that came while the cluster was healed.
+// requestCounts are the requests that faults could hit, and those of set-ups and after /heal.
 type requestCounts struct{ exposed, spared int }
 
 // describe returns the timeline, and which requests had no fault.
@@ -78,11 +78,14 @@ func (t *timeline) describe(seed uint64, requests requestCounts) string {
 	case requests.exposed+requests.spared == 0:
 		fmt.Fprintln(out, "\nThe command has sent no request that could set off a fault. Let it read the addresses from "+
 			"KAFKA_BOOTSTRAP_SERVERS, or from another variable that `weir dev run --help` lists.")
+	case requests.exposed == 0:
+		fmt.Fprintf(out, "\nNo fault could happen, because all %d requests came in a set-up or after /heal. Faults begin "+
+			"when the command sends a message or asks for one.\n", requests.spared)
 	case t.faults == 0:
 		fmt.Fprintf(out, "\nNo fault has happened in %d requests.\n", requests.exposed+requests.spared)
 	default:
-		fmt.Fprintf(out, "\nFaults: %d. The last came at request %d of %d. Another %d requests came after /heal, and had "+
-			"none.\n", t.faults, t.lastTrigger, requests.exposed, requests.spared)
+		fmt.Fprintf(out, "\nFaults: %d. The last came at request %d of %d. Another %d requests came in a set-up or "+
+			"after /heal, and had none.\n", t.faults, t.lastTrigger, requests.exposed, requests.spared)
 	}
 	return out.String()
 }

@@ -1,0 +1,99 @@
+package appfault
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// aim is a fault that suits a moment, with the range of its delay. One without a delay hits the moment's own bytes.
+type aim struct {
+	kind        Kind
+	least, most time.Duration
+}
+
+const ms = time.Millisecond
+
+// aims lists for each moment the faults that show the usual mistakes around it.
+var aims = [...]struct {
+	moment Moments
+	aims   []aim
+}{
+	{Send, []aim{
+		{kind: LostRequest},  // the sender does not wait for a confirmation
+		{Crash, ms, 20 * ms}, // it takes the broker's answer to something else for one
+		{kind: LostResponse}, // it sends again what is stored
+		{kind: KillInstance}, // it has noted the message as sent
+		{kind: Cut},          // it times out, and the message arrives all the same
+		{Crash, ms, 20 * ms},
+		{KillInstance, 2 * ms, 200 * ms}, // it sends again after its restart
+	}},
+	{Delivery, []aim{
+		{KillInstance, ms, 300 * ms},              // the messages count as done before the work is
+		{Rebalance, ms, 300 * ms},                 // the consumer holds records of a partition that it loses
+		{Reset, ms, 300 * ms},                     // the work needs the connection, or its acknowledgement does
+		{KillInstance, 300 * ms, 8 * time.Second}, // a timer commits while a batch is still in the works
+		{Expiry, ms, 300 * ms},                    // the consumer works on without its partitions
+		{kind: LostResponse},                      // the broker does not send the messages again
+		{CutInstance, ms, 300 * ms},               // two instances work on the same messages
+	}},
+	{Ack, []aim{
+		{KillInstance, 2 * ms, 100 * ms}, // the acknowledgement comes before the work
+		{kind: LostRequest},              // a redelivery repeats the work
+		{Reset, 2 * ms, 100 * ms},        // the work after the acknowledgement needs the connection
+		{kind: KillInstance},             // a successor repeats the work
+		{Rebalance, 2 * ms, 100 * ms},    // the commit covers rows that are only in memory
+	}},
+	{Heartbeat, []aim{{Rebalance, ms, time.Second}, {Expiry, ms, time.Second}}},
+}
+
+// firstGaps are the ranges in which the first fault at a kind of moment is due, counted in such moments. A Kafka
+// consumer may get all records of a test in one delivery, and a sink needs several before it has anything to lose.
+var firstGaps = [...][2]float64{{1, 2}, {2, 6}, {4, 20}}
+
+// Each seed draws its widest gap between two aimed faults from this range, in moments. A gap is at least
+// leastAimedGap, so that the moment that a fault has spoiled can succeed.
+const (
+	leastAimedGap       = 3
+	leastWidestAimedGap = 24
+	widestAimedGap      = 192
+)
+
+// series draws the faults of a seed at one kind of moment.
+type series struct {
+	moment Moments
+	aims   []aim
+	rng    *rand.Rand
+	// turn differs by one between consecutive seeds. They take turns at each pair of a first fault and a first gap, and
+	// so twenty of them leave none out, as twenty random draws would.
+	turn      uint64
+	widestGap float64
+
+	drawn   int // faults
+	waitsOn int // further moments; 0 before the first
+}
+
+// count counts a moment, and returns the aim that is due. possible has the kinds that would find a target.
+func (s *series) count(possible Kind) (_ aim, isDue bool) {
+	if s.waitsOn > 1 {
+		s.waitsOn--
+		return aim{}, false
+	}
+	candidates := slices.DeleteFunc(slices.Clone(s.aims), func(a aim) bool { return a.kind&possible == 0 })
+	choices := uint64(len(candidates))
+	if choices == 0 {
+		return aim{}, false
+	}
+	if s.waitsOn == 0 {
+		gap := firstGaps[s.turn/choices%uint64(len(firstGaps))]
+		s.waitsOn = int(logUniform(s.rng, gap[0], gap[1]))
+		return s.count(possible)
+	}
+	choice := s.rng.Uint64()
+	if s.drawn == 0 {
+		choice = s.turn
+	}
+	s.drawn++
+	s.waitsOn = int(logUniform(s.rng, leastAimedGap, s.widestGap))
+	return candidates[choice%choices], true
+}
