@@ -17,34 +17,40 @@ const ms = time.Millisecond
 // aims lists for each moment the faults that show the usual mistakes around it.
 var aims = [...]struct {
 	moment Moments
+	// spared is how many of the first such moments have no fault.
+	spared int
 	aims   []aim
 }{
-	{Send, []aim{
-		{kind: LostRequest},  // the sender does not wait for a confirmation
-		{Crash, ms, 20 * ms}, // it takes the broker's answer to something else for one
-		{kind: LostResponse}, // it sends again what is stored
-		{kind: KillInstance}, // it has noted the message as sent
-		{kind: Cut},          // it times out, and the message arrives all the same
-		{Crash, ms, 20 * ms},
+	{moment: Send, aims: []aim{
+		{kind: LostRequest},              // the sender does not wait for a confirmation
+		{Crash, 4 * ms, 24 * ms},         // it takes the broker's answer to something else for one
+		{kind: LostResponse},             // it sends again what is stored
+		{kind: KillInstance},             // it has noted the message as sent
+		{kind: Cut},                      // it times out, and the message arrives all the same
+		{Crash, 2 * ms, 24 * ms},         // the broker has the message only in its memory
 		{KillInstance, 2 * ms, 200 * ms}, // it sends again after its restart
 	}},
-	{Delivery, []aim{
-		{KillInstance, ms, 300 * ms},              // the messages count as done before the work is
+	{moment: Delivery, aims: []aim{
+		{KillInstance, ms, 100 * ms},              // the messages count as done before the work is
 		{Rebalance, ms, 300 * ms},                 // the consumer holds records of a partition that it loses
-		{Reset, ms, 300 * ms},                     // the work needs the connection, or its acknowledgement does
-		{KillInstance, 300 * ms, 8 * time.Second}, // a timer commits while a batch is still in the works
+		{Reset, ms, 100 * ms},                     // the work needs the connection, or its acknowledgement does
+		{KillInstance, 100 * ms, 8 * time.Second}, // a timer commits while a batch is still in the works
 		{Expiry, ms, 300 * ms},                    // the consumer works on without its partitions
 		{kind: LostResponse},                      // the broker does not send the messages again
 		{CutInstance, ms, 300 * ms},               // two instances work on the same messages
 	}},
-	{Ack, []aim{
-		{KillInstance, 2 * ms, 100 * ms}, // the acknowledgement comes before the work
+	{moment: Ack, aims: []aim{
+		{KillInstance, ms, 4 * ms},       // the acknowledgement comes before the work, however short that is
 		{kind: LostRequest},              // a redelivery repeats the work
-		{Reset, 2 * ms, 100 * ms},        // the work after the acknowledgement needs the connection
+		{Reset, ms, 30 * ms},             // the work after the acknowledgement needs the connection
 		{kind: KillInstance},             // a successor repeats the work
-		{Rebalance, 2 * ms, 100 * ms},    // the commit covers rows that are only in memory
+		{Rebalance, ms, 100 * ms},        // the commit covers rows that are only in memory
+		{KillInstance, 4 * ms, 200 * ms}, // the consumer waits for the broker's answer, and then works
 	}},
-	{Heartbeat, []aim{{Rebalance, ms, time.Second}, {Expiry, ms, time.Second}}},
+	// A member that has just joined holds no records yet.
+	{moment: Heartbeat, spared: 2, aims: []aim{
+		{Rebalance, ms, 100 * ms}, {Expiry, ms, time.Second}, {Rebalance, 100 * ms, 2 * time.Second},
+	}},
 }
 
 // firstGaps are the ranges in which the first fault at a kind of moment is due, counted in such moments. A Kafka
@@ -62,6 +68,7 @@ const (
 // series draws the faults of a seed at one kind of moment.
 type series struct {
 	moment Moments
+	spared int
 	aims   []aim
 	rng    *rand.Rand
 	// turn differs by one between consecutive seeds. They take turns at each pair of a first fault and a first gap, and
@@ -86,7 +93,7 @@ func (s *series) count(possible Kind) (_ aim, isDue bool) {
 	}
 	if s.waitsOn == 0 {
 		gap := firstGaps[s.turn/choices%uint64(len(firstGaps))]
-		s.waitsOn = int(logUniform(s.rng, gap[0], gap[1]))
+		s.waitsOn = s.spared + int(logUniform(s.rng, gap[0], gap[1]))
 		return s.count(possible)
 	}
 	choice := s.rng.Uint64()

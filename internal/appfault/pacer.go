@@ -27,7 +27,7 @@ func NewClusterPacer() *Pacer {
 // NewGroupPacer returns a Pacer for the faults of consumer groups. Its rest outlasts the backoff of a member that must
 // join again.
 func NewGroupPacer() *Pacer {
-	return &Pacer{PerEpisode: 1, Recovery: 15 * time.Second, RestRequests: 100}
+	return &Pacer{PerEpisode: 1, Recovery: 12 * time.Second, RestRequests: 100}
 }
 
 // Count counts the moments in some bytes of the application's connections.

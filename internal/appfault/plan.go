@@ -90,9 +90,17 @@ type Plan struct {
 	widestGap     float64
 	hasLongOutage bool
 	requests      int
+	spared        int // the first requests, which the series for any request does not count
 	drawn         int // faults for any request
 	next          Fault
 }
+
+// A fault while the application connects may delay its work until a short test has ended the faults. Only one seed in
+// startUpSeeds therefore has a fault before the first aimed one, or within startUpRequests.
+const (
+	startUpSeeds    = 3
+	startUpRequests = 48
+)
 
 // seriesCount is the step between the numbers of one series. A fault therefore keeps its number in a run that has fewer
 // faults, in which the series interleave in another way.
@@ -102,10 +110,13 @@ const seriesCount = 1 + len(aims)
 func NewPlan(seed uint64, kinds, aimedKinds Kind) *Plan {
 	p := &Plan{rng: rand.New(rand.NewPCG(seed, 1)), allowed: aimedKinds}
 	for i, a := range aims {
-		// The offset keeps the series from all having their earliest faults in the same seeds.
-		s := series{moment: a.moment, aims: a.aims, rng: rand.New(rand.NewPCG(seed, uint64(3+i))), turn: seed + 8*uint64(i)}
+		s := series{moment: a.moment, spared: a.spared, aims: a.aims, rng: rand.New(rand.NewPCG(seed, uint64(4+i)))}
+		s.turn = seed + 8*uint64(i) // the series must not all have their earliest faults in the same seeds
 		s.widestGap = logUniform(s.rng, leastWidestAimedGap, widestAimedGap)
 		p.aimed = append(p.aimed, s)
+	}
+	if rand.New(rand.NewPCG(seed, 3)).IntN(startUpSeeds) > 0 {
+		p.spared = startUpRequests
 	}
 	p.widestGap = logUniform(p.rng, leastWidestGap, WidestGap)
 	p.hasLongOutage = p.rng.IntN(3) == 0
@@ -139,6 +150,9 @@ func (p *Plan) Count(moments Moments, possible Kind) (due []Fault) {
 	if moments&Request != 0 {
 		p.requests++
 	}
+	if moments&Unreadable != 0 { // no fault is ever aimed at it
+		p.spared = min(p.spared, p.requests-1)
+	}
 	for i := range p.aimed {
 		s := &p.aimed[i]
 		if moments&s.moment == 0 {
@@ -146,10 +160,13 @@ func (p *Plan) Count(moments Moments, possible Kind) (due []Fault) {
 		}
 		if a, isDue := s.count(possible & p.allowed); isDue {
 			due = append(due, p.drawAimed(s, a, (s.drawn-1)*seriesCount+2+i))
+			p.spared = min(p.spared, p.requests)
 		}
 	}
-	if moments&Request != 0 && p.requests == p.next.Request {
-		due = append(due, p.next)
+	if moments&Request != 0 && len(p.kinds) > 0 && p.requests == p.spared+p.next.Request {
+		f := p.next
+		f.Request = p.requests
+		due = append(due, f)
 		p.drawNext()
 	}
 	return due

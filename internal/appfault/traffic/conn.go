@@ -58,8 +58,7 @@ func (c *Conn) recognize(first []byte) protocol {
 	return unreadable{} // such as TLS
 }
 
-// unreadable takes every request for work, because it cannot tell where a set-up ends.
 type unreadable struct{}
 
-func (unreadable) request([]byte) appfault.Moments  { return appfault.Poll }
+func (unreadable) request([]byte) appfault.Moments  { return appfault.Unreadable }
 func (unreadable) response([]byte) appfault.Moments { return 0 }

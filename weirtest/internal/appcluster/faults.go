@@ -50,20 +50,11 @@ type Injector struct {
 
 	// members has the member of a consumer group that each machine has last spoken as.
 	members map[*bridge.Client]appfault.Member
-	// sparesStartUp keeps the faults of instances away until the application has begun its work.
-	sparesStartUp bool
 
 	isMoving   bool
 	nextLongAt host.Time // before which no outage is long
 	lastEnd    host.Time // of the outages so far
 }
-
-// An instance that is killed while it connects may be away, or wait for its group, for the rest of a short test. Only one
-// seed in startUpSeeds therefore has such faults before the first message or within startUpRequests.
-const (
-	startUpSeeds    = 4
-	startUpRequests = 40
-)
 
 // Inject returns an Injector that counts requests from now on.
 func (c *Cluster) Inject(faults Faults) *Injector {
@@ -71,7 +62,7 @@ func (c *Cluster) Inject(faults Faults) *Injector {
 	return &Injector{
 		Faults: faults, cluster: c, plan: appfault.NewPlan(seed, appfault.SomeKinds(seed, faults.Kinds), faults.Kinds),
 		servers: appfault.NewClusterPacer(), groups: appfault.NewGroupPacer(), links: map[*bridge.Client]*appfault.Pacer{},
-		members: map[*bridge.Client]appfault.Member{}, sparesStartUp: seed%startUpSeeds != 0,
+		members: map[*bridge.Client]appfault.Member{},
 		// A consumer group waits 45 s for a member that has died, and must get some work done after that.
 		instances: &appfault.Pacer{PerEpisode: 2, Recovery: 90 * time.Second, RestRequests: 300, ProgressRequests: 15},
 	}
@@ -107,9 +98,6 @@ func (in *Injector) Count(link *bridge.Link, moments appfault.Moments, member ap
 	}
 	if moments&appfault.Heartbeat != 0 {
 		in.members[client] = member
-	}
-	if moments&appfault.Progress != 0 || in.plan.Requests() >= startUpRequests {
-		in.sparesStartUp = false
 	}
 	for _, f := range in.plan.Count(moments, in.possibleKinds(client)) {
 		if in.Numbers == nil || slices.Contains(in.Numbers, f.Number) {
@@ -243,7 +231,6 @@ func (in *Injector) disturbLink(f appfault.Fault, link *bridge.Link) {
 
 func (in *Injector) setOffAtInstance(f appfault.Fault, link *bridge.Link) {
 	switch {
-	case in.sparesStartUp:
 	case f.Delay > 0:
 		in.after(f.Delay, func() { in.strikeInstance(f, link.Client()) })
 	case in.strikeInstance(f, link.Client()):
