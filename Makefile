@@ -94,7 +94,8 @@ SAMPLED_PKGS = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-di
 # low priority. The targets of VERIFY_ALONE then get the whole machine: they need it all, or bound time or memory.
 VERIFY_REAL = verify-integration verify-zones verify-messaging verify-import verify-ecosystem verify-rocketmq \
 	verify-model verify-failover verify-kafka verify-sqs verify-delivery verify-dev-run
-VERIFY_SIMULATED = mutants verify-seeds verify-kafka-worlds verify-other-worlds verify-test verify-stock-clients
+VERIFY_SIMULATED = mutants verify-seeds verify-kafka-worlds verify-other-worlds verify-test verify-stock-clients \
+	verify-typical-bugs
 VERIFY_ALONE = timed verify-crash verify-cluster verify-race verify-fuzz verify-dist verify-newer-go
 VERIFY = $(VERIFY_REAL) $(VERIFY_SIMULATED) $(VERIFY_ALONE)
 # The wall-clock time for one seed, which may get only a small part of a core there.
@@ -350,6 +351,9 @@ STOCK_SEEDS ?= 1-40
 verify-stock-clients: ## verify: stock Go clients and their consumer groups in the simulator: STOCK_SEEDS=1-200
 	cd clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 	cd clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+
+verify-typical-bugs: ## verify: the default seeds find the bug of each of a dozen small applications, and pass its fix
+	cd clients && $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./typicalbugs
 
 verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 17 and Maven)
 	cd examples && PATH="$(CURDIR)/bin:$$PATH" PYTHONPATH="$(CURDIR)/bin/python-example" PYTHONDONTWRITEBYTECODE=1 \

@@ -15,21 +15,15 @@ func TestFiveSeedsFindTheDoubleChargeAndTheFixPassesThem(t *testing.T) {
 		"python": "python3 -m pytest -q -p no:cacheprovider", "java": "mvn -q -B test",
 	} {
 		t.Run(directory, func(t *testing.T) {
-			run := func(bug string, seed int) (string, error) {
-				return shell(t, fmt.Sprintf("cd %s && %s weir dev run --seed %d -- %s", directory, bug, seed, command))
+			run := func(bug string) (string, error) {
+				return shell(t, fmt.Sprintf("cd %s && %s weir dev run --seeds 1..5 -- %s", directory, bug, command))
 			}
-			var report string
-			var err error
-			for seed := 1; seed <= 5 && err == nil; seed++ {
-				report, err = run("BUG=1", seed)
-			}
+			report, err := run("BUG=1")
 			require.Error(t, err)
 			require.Regexp(t, `(?s)Assertion.*FAULT`, report)
 
-			for seed := 1; seed <= 5; seed++ {
-				report, err := run("", seed)
-				require.NoError(t, err, report)
-			}
+			report, err = run("")
+			require.NoError(t, err, report)
 		})
 	}
 }

@@ -63,6 +63,9 @@ const (
 	leastAimedGap       = 3
 	leastWidestAimedGap = 24
 	widestAimedGap      = 192
+	// The gaps grow with each fault, up to this factor. A long run repeats its moments, and would otherwise spend most of
+	// its time recovering.
+	mostGapGrowth = 8
 )
 
 // series draws the faults of a seed at one kind of moment.
@@ -71,8 +74,8 @@ type series struct {
 	spared int
 	aims   []aim
 	rng    *rand.Rand
-	// turn differs by one between consecutive seeds. They take turns at each pair of a first fault and a first gap, and
-	// so twenty of them leave none out, as twenty random draws would.
+	// turn differs by one between consecutive seeds. They take turns at the pairs of a first fault and a first gap, of
+	// which twenty random draws would miss a third.
 	turn      uint64
 	widestGap float64
 
@@ -101,6 +104,6 @@ func (s *series) count(possible Kind) (_ aim, isDue bool) {
 		choice = s.turn
 	}
 	s.drawn++
-	s.waitsOn = int(logUniform(s.rng, leastAimedGap, s.widestGap))
+	s.waitsOn = int(logUniform(s.rng, leastAimedGap, s.widestGap)) * min(s.drawn, mostGapGrowth)
 	return candidates[choice%choices], true
 }

@@ -111,7 +111,7 @@ func NewPlan(seed uint64, kinds, aimedKinds Kind) *Plan {
 	p := &Plan{rng: rand.New(rand.NewPCG(seed, 1)), allowed: aimedKinds}
 	for i, a := range aims {
 		s := series{moment: a.moment, spared: a.spared, aims: a.aims, rng: rand.New(rand.NewPCG(seed, uint64(4+i)))}
-		s.turn = seed + 8*uint64(i) // the series must not all have their earliest faults in the same seeds
+		s.turn = seed - 1 + 8*uint64(i) // the series must not all have their earliest faults in the same seeds
 		s.widestGap = logUniform(s.rng, leastWidestAimedGap, widestAimedGap)
 		p.aimed = append(p.aimed, s)
 	}

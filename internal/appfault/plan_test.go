@@ -10,9 +10,7 @@ import (
 
 func faultsOf(p *Plan, requests int) (faults []Fault) {
 	for range requests {
-		if f, isDue := p.CountRequest(); isDue {
-			faults = append(faults, f)
-		}
+		faults = append(faults, p.Count(Request, AllKinds)...)
 	}
 	return faults
 }
@@ -21,15 +19,15 @@ func TestAPlanHasOnlyItsKindsAndNoWideGap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const requests = 5000
 		seed := rapid.Uint64().Draw(t, "seed")
-		allowed := Kind(rapid.IntRange(1, int(AllKinds)).Draw(t, "allowed"))
+		allowed := Kind(rapid.IntRange(1, int(weightedKinds)).Draw(t, "allowed"))
 		kinds := SomeKinds(seed, allowed)
 		require.NotZero(t, kinds)
 		require.Zero(t, kinds&^allowed)
-		faults := faultsOf(NewPlan(seed, kinds), requests)
-		require.Equal(t, faults, faultsOf(NewPlan(seed, kinds), requests))
+		faults := faultsOf(NewPlan(seed, kinds, 0), requests)
+		require.Equal(t, faults, faultsOf(NewPlan(seed, kinds, 0), requests))
 		last := 0
 		for i, f := range faults {
-			require.Equal(t, i+1, f.Number)
+			require.Equal(t, i*seriesCount+1, f.Number)
 			require.NotZero(t, f.Kind&kinds)
 			require.Greater(t, f.Request, last)
 			require.LessOrEqual(t, f.Request-last, WidestGap)
@@ -37,7 +35,7 @@ func TestAPlanHasOnlyItsKindsAndNoWideGap(t *testing.T) {
 		}
 		require.Less(t, requests-last, WidestGap)
 	})
-	require.Empty(t, faultsOf(NewPlan(1, SomeKinds(1, 0)), 1000))
+	require.Empty(t, faultsOf(NewPlan(1, SomeKinds(1, 0), 0), 1000))
 }
 
 // A bug that lasts for 26 requests must be found wherever it lies.
@@ -45,7 +43,7 @@ func TestTwentySeedsLoseAResponseInEveryStretchOfALongRun(t *testing.T) {
 	const requests, stretch = 100_000, 26
 	isHit := make([]bool, requests/stretch+1)
 	for seed := uint64(1); seed <= 20; seed++ {
-		for _, f := range faultsOf(NewPlan(seed, SomeKinds(seed, AllKinds&^(KillInstance|CutInstance))), requests) {
+		for _, f := range faultsOf(NewPlan(seed, SomeKinds(seed, AllKinds&^InstanceKinds), 0), requests) {
 			if f.Kind&(LostResponse|HalfResponse) != 0 {
 				isHit[f.Request/stretch] = true
 			}
@@ -57,7 +55,7 @@ func TestTwentySeedsLoseAResponseInEveryStretchOfALongRun(t *testing.T) {
 func TestAnEpisodeIsBoundedAndARestFollowsIt(t *testing.T) {
 	overlapping := Fault{MayOverlap: true}
 	resting := func() *Pacer {
-		p := &Pacer{PerEpisode: 2, Recovery: 5 * time.Second, RestRequests: 10}
+		p := &Pacer{PerEpisode: 2, Recovery: 5 * time.Second, RestRequests: 10, ProgressRequests: 5}
 		require.True(t, p.Begin(Fault{}, 0))
 		require.False(t, p.Begin(Fault{}, time.Second))
 		require.True(t, p.Begin(overlapping, time.Second))
@@ -65,7 +63,7 @@ func TestAnEpisodeIsBoundedAndARestFollowsIt(t *testing.T) {
 		require.False(t, p.Begin(overlapping, 2*time.Second), "a chain of outages would never end")
 		require.False(t, p.IsCalm())
 		for range 100 { // retries do not count as a rest
-			p.CountRequest()
+			p.Count(Request)
 		}
 		p.End(3 * time.Second)
 		require.True(t, p.IsCalm())
@@ -79,7 +77,14 @@ func TestAnEpisodeIsBoundedAndARestFollowsIt(t *testing.T) {
 	fast := resting()
 	for range 10 {
 		require.False(t, fast.Begin(overlapping, 3*time.Second))
-		fast.CountRequest()
+		fast.Count(Request)
 	}
 	require.True(t, fast.Begin(Fault{}, 3*time.Second))
+
+	recovered := resting()
+	for range 2 {
+		require.False(t, recovered.Begin(overlapping, 3*time.Second))
+		recovered.Count(Delivery)
+	}
+	require.True(t, recovered.Begin(Fault{}, 3*time.Second))
 }

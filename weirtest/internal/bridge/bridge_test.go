@@ -227,6 +227,12 @@ func TestABrokenConnectionFailsAsASocketDoes(t *testing.T) {
 	for name, breakIt := range map[string]func(*rig){
 		"the server dies": func(r *rig) { r.server.Kill() },
 		"the client dies": func(r *rig) { r.Kill() },
+		"the request is lost": func(r *rig) {
+			r.onRequest = func(l *Link) {
+				l.Mute()
+				l.Reset()
+			}
+		},
 		"the response is lost": func(r *rig) {
 			r.onRequest = func(l *Link) { l.LoseResponse(func(int) (int, bool) { return 0, true }) }
 		},

@@ -56,7 +56,7 @@ func TestDevRunInjectsFaultsAndReturnsTheCommandsStatus(t *testing.T) {
 	output, _ := cmd.CombinedOutput()
 	require.Equal(t, 3, cmd.ProcessState.ExitCode(), "%s", output)
 	require.Regexp(t, `distinct: 12, amqp: (127.0.0.1:\d+,?){3}\n`, string(output))
-	require.Regexp(t, `(?s)Timeline of seed 2.*FAULT 1 +at request 1, a response from broker \d is lost`+
+	require.Regexp(t, `(?s)^Starting a cluster for seed 2.*Timeline of seed 2.*FAULT \d+ +at request \d+, `+
 		`.*every broker serves.*not their timing:\n.* dev run --seed 2 --longest-outage 300ms -- sh -c '`, string(output))
 	requireNothingLeft(t, temporary)
 }
@@ -64,7 +64,7 @@ func TestDevRunInjectsFaultsAndReturnsTheCommandsStatus(t *testing.T) {
 func TestDevRunHasEachKindOfFault(t *testing.T) {
 	kinds := map[string]string{
 		"kills": "is killed", "notices": "termination notice", "moves": "moves from broker",
-		"silences": "nothing passes|stands still", "lost-responses": "is lost",
+		"silences": "nothing passes|stands still", "lost-responses": "is lost|resets",
 	}
 	for kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
@@ -82,6 +82,55 @@ func TestDevRunHasEachKindOfFault(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDevRunRunsSeedsUntilOneFails(t *testing.T) {
+	const failTheThirdRun = `echo >>"$0"; test "$(wc -l <"$0")" -ne 3`
+	dir := filepath.Join(t.TempDir(), "clusters")
+	runs := filepath.Join(t.TempDir(), "runs")
+	cmd, _ := devRun(t, "--dir", dir, "--seeds", "4..9", "sh", "-c", failTheThirdRun, runs)
+	output, _ := cmd.CombinedOutput()
+	require.Equal(t, 1, cmd.ProcessState.ExitCode(), "%s", output)
+	require.Regexp(t, `(?s)for seed 4.*for seed 5.*for seed 6.* dev run --seed 6 -- sh[^\n]*\n$`, string(output))
+	require.DirExists(t, filepath.Join(dir, "seed-6"))
+	require.NoDirExists(t, filepath.Join(dir, "seed-7"))
+
+	cmd, temporary := devRun(t, "--seeds", "1-2", "true")
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Contains(t, string(output), "has passed the seeds 1 to 2")
+	requireNothingLeft(t, temporary)
+}
+
+// twoSetUps creates topics before any work, and again after work that has not been healed.
+const twoSetUps = `
+create() { for i in $(seq 15); do "$0" topic create "$1-$i" >/dev/null || exit 1; done; }
+create first
+for i in $(seq 12); do until echo $i | "$0" produce first-1; do :; done; done
+python3 -c 'import os, urllib.request as r
+r.build_opener(r.ProxyHandler({})).open(os.environ["WEIRTEST_CONTROL"] + "/resume", b"")' || exit 1
+create second`
+
+func TestDevRunSparesEachSetUp(t *testing.T) {
+	cmd, _ := devRun(t, "--seeds", "1..3", "--longest-outage", "300ms", "--", "sh", "-c", twoSetUps, weir)
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	for _, timeline := range strings.Split(string(output), "Timeline of seed")[1:] {
+		before, work, _ := strings.Cut(timeline, "the set-up has ended")
+		work, after, _ := strings.Cut(work, "the faults have ended")
+		require.Contains(t, work, "FAULT")
+		require.NotContains(t, before+after, "FAULT")
+	}
+}
+
+func TestDevRunRebalancesAGroup(t *testing.T) {
+	const consume = `"$0" topic create orders -p 3 && seq 30 | "$0" produce orders || exit 1
+timeout 20 "$0" consume orders --group billing >/dev/null; true`
+	others := "kills,notices,moves,silences,lost-responses"
+	cmd, _ := devRun(t, "--seed", "1", "--without", others, "--", "sh", "-c", consume, weir)
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Regexp(t, `FAULT.*the group "billing"`, string(output))
 }
 
 func TestDevRunLeavesNothingAfterASignal(t *testing.T) {
@@ -113,6 +162,9 @@ func TestDevRunNamesEachMistake(t *testing.T) {
 		want   string
 	}{
 		{"--seed 1", 1, "name the command to run"},
+		{"--seed 1 --seeds 1..2 true", 1, "give only one of them"},
+		{"--seeds 3..2 true", 1, "the last is less than the first"},
+		{"--seeds all true", 1, "expected A..B"},
 		{"--without crashes true", 1, "use any of kills, notices"},
 		{"--longest-outage 0s true", 1, "must be positive"},
 		{"no-such-command", 127, "no-such-command"},
