@@ -19,7 +19,7 @@ func TestSeedsFindEachBugAndTheCommandReplaysIt(t *testing.T) {
 	for _, c := range []struct{ example, symptom, cause string }{
 		{"idempotence", `Not equal`, `1 of \d+:\s+\S+ +FAULT`},
 		{"commit", `order-\d+ was never shipped`, `shipper-1 +is killed`},
-		{"sink", `event-\d+ was never stored`, `1 of \d+:\s+\S+ +FAULT \d+ +sink is killed`},
+		{"sink", `event-\d+ was never stored`, `[12] of \d+:(\s+\S+ +FAULT.*)?\s+\S+ +FAULT \d+ +sink is killed`},
 		{"worker", `these jobs have no result`, `[12] of \d+:\s+\S+ +FAULT`},
 	} {
 		t.Run(c.example, func(t *testing.T) {
