@@ -62,7 +62,7 @@ type App struct {
 	// do.
 	InstanceFaults InstanceFaults
 	// LongestOutage is the longest time for which a fault keeps anything away; the default is 70 s. Most last up to
-	// 15 s, but a third of the seeds also have outages of at least half this length.
+	// 15 s, but nearly half of the seeds also have outages of at least half this length.
 	LongestOutage time.Duration
 	// StableAddresses gives the replacement of a broker the address and the id of that broker, as in a StatefulSet. By
 	// default it has new ones, as in a fleet of spot instances.

@@ -16,12 +16,11 @@ const ms = time.Millisecond
 
 // aims lists for each moment the faults that show the usual mistakes around it.
 var aims = [...]struct {
-	moment Moments
-	// spared is how many of the first such moments have no fault.
-	spared int
-	aims   []aim
+	moment    Moments
+	firstGaps firstGaps
+	aims      []aim
 }{
-	{moment: Send, aims: []aim{
+	{Send, usualGaps, []aim{
 		{kind: LostRequest},              // the sender does not wait for a confirmation
 		{Crash, 4 * ms, 24 * ms},         // it takes the broker's answer to something else for one
 		{kind: LostResponse},             // it sends again what is stored
@@ -30,7 +29,7 @@ var aims = [...]struct {
 		{Crash, 2 * ms, 24 * ms},         // the broker has the message only in its memory
 		{KillInstance, 2 * ms, 200 * ms}, // it sends again after its restart
 	}},
-	{moment: Delivery, aims: []aim{
+	{Delivery, deliveryGaps, []aim{
 		{KillInstance, ms, 100 * ms},              // the messages count as done before the work is
 		{Rebalance, ms, 300 * ms},                 // the consumer holds records of a partition that it loses
 		{Reset, ms, 100 * ms},                     // the work needs the connection, or its acknowledgement does
@@ -39,7 +38,7 @@ var aims = [...]struct {
 		{kind: LostResponse},                      // the broker does not send the messages again
 		{CutInstance, ms, 300 * ms},               // two instances work on the same messages
 	}},
-	{moment: Ack, aims: []aim{
+	{Ack, usualGaps, []aim{
 		{KillInstance, ms, 4 * ms},       // the acknowledgement comes before the work, however short that is
 		{kind: LostRequest},              // a redelivery repeats the work
 		{Reset, ms, 30 * ms},             // the work after the acknowledgement needs the connection
@@ -47,15 +46,21 @@ var aims = [...]struct {
 		{Rebalance, ms, 100 * ms},        // the commit covers rows that are only in memory
 		{KillInstance, 4 * ms, 200 * ms}, // the consumer waits for the broker's answer, and then works
 	}},
-	// A member that has just joined holds no records yet.
-	{moment: Heartbeat, spared: 2, aims: []aim{
+	{Heartbeat, heartbeatGaps, []aim{
 		{Rebalance, ms, 100 * ms}, {Expiry, ms, time.Second}, {Rebalance, 100 * ms, 2 * time.Second},
 	}},
 }
 
-// firstGaps are the ranges in which the first fault at a kind of moment is due, counted in such moments. A Kafka
-// consumer may get all records of a test in one delivery, and a sink needs several before it has anything to lose.
-var firstGaps = [...][2]float64{{1, 2}, {2, 6}, {4, 20}}
+// firstGaps are the ranges in which a series has its first fault, counted in its moments.
+type firstGaps [3]struct{ least, most float64 }
+
+var (
+	usualGaps = firstGaps{{1, 2}, {2, 6}, {4, 20}}
+	// A consumer that prefetches may get all messages of a test in one delivery.
+	deliveryGaps = firstGaps{{1, 2}, {1, 2.5}, {2, 16}}
+	// A member that has just joined holds no records yet.
+	heartbeatGaps = firstGaps{{3, 4}, {4, 8}, {6, 22}}
+)
 
 // Each seed draws its widest gap between two aimed faults from this range, in moments. A gap is at least
 // leastAimedGap, so that the moment that a fault has spoiled can succeed.
@@ -70,10 +75,10 @@ const (
 
 // series draws the faults of a seed at one kind of moment.
 type series struct {
-	moment Moments
-	spared int
-	aims   []aim
-	rng    *rand.Rand
+	moment    Moments
+	firstGaps firstGaps
+	aims      []aim
+	rng       *rand.Rand
 	// turn differs by one between consecutive seeds. They take turns at the pairs of a first fault and a first gap, of
 	// which twenty random draws would miss a third.
 	turn      uint64
@@ -95,8 +100,8 @@ func (s *series) count(possible Kind) (_ aim, isDue bool) {
 		return aim{}, false
 	}
 	if s.waitsOn == 0 {
-		gap := firstGaps[s.turn/choices%uint64(len(firstGaps))]
-		s.waitsOn = s.spared + int(logUniform(s.rng, gap[0], gap[1]))
+		gap := s.firstGaps[s.turn/choices%uint64(len(s.firstGaps))]
+		s.waitsOn = int(logUniform(s.rng, gap.least, gap.most))
 		return s.count(possible)
 	}
 	choice := s.rng.Uint64()

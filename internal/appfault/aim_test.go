@@ -26,7 +26,7 @@ func TestTwentySeedsTryEveryKindAtTheFirstMoment(t *testing.T) {
 				wanted |= aim.kind & possible
 			}
 			for seed := uint64(1); seed <= 20 && wanted != 0; seed++ {
-				if f, moments := firstAimed(seed, a.moment, possible); moments == a.spared+1 {
+				if f, moments := firstAimed(seed, a.moment, possible); moments == int(a.firstGaps[0].least) {
 					tried |= f.Kind
 				}
 			}

@@ -110,7 +110,8 @@ const seriesCount = 1 + len(aims)
 func NewPlan(seed uint64, kinds, aimedKinds Kind) *Plan {
 	p := &Plan{rng: rand.New(rand.NewPCG(seed, 1)), allowed: aimedKinds}
 	for i, a := range aims {
-		s := series{moment: a.moment, spared: a.spared, aims: a.aims, rng: rand.New(rand.NewPCG(seed, uint64(4+i)))}
+		s := series{moment: a.moment, firstGaps: a.firstGaps, aims: a.aims}
+		s.rng = rand.New(rand.NewPCG(seed, uint64(4+i)))
 		s.turn = seed - 1 + 8*uint64(i) // the series must not all have their earliest faults in the same seeds
 		s.widestGap = logUniform(s.rng, leastWidestAimedGap, widestAimedGap)
 		p.aimed = append(p.aimed, s)
@@ -178,6 +179,9 @@ func (p *Plan) drawAimed(s *series, a aim, number int) Fault {
 		f.Delay = drawDuration(s.rng, a.least, a.most)
 	}
 	p.drawOutage(&f, s.rng)
+	if f.Kind == Cut && s.drawn == 1 { // only a silence that outlasts a sender's timeout shows what the sender does then
+		f.LongShare = drawLongShare(s.rng)
+	}
 	return f
 }
 
@@ -205,7 +209,7 @@ func (p *Plan) drawOutage(f *Fault, rng *rand.Rand) {
 		f.Lasts = drawDuration(rng, shortestSilence, longestSilence)
 	}
 	if p.hasLongOutage && rng.IntN(3) == 0 && f.Kind&GroupKinds == 0 {
-		f.LongShare = (1 + rng.Float64()) / 2
+		f.LongShare = drawLongShare(rng)
 	}
 	f.MayOverlap = rng.IntN(2) == 0
 	f.Choice = rng.Uint64()
@@ -213,6 +217,8 @@ func (p *Plan) drawOutage(f *Fault, rng *rand.Rand) {
 
 // Rand returns the generator for the choices of a fault.
 func (f Fault) Rand() *rand.Rand { return rand.New(rand.NewPCG(f.Choice, 0)) }
+
+func drawLongShare(rng *rand.Rand) float64 { return (1 + rng.Float64()) / 2 }
 
 func logUniform(rng *rand.Rand, least, most float64) float64 {
 	return least * math.Pow(most/least, rng.Float64())
