@@ -51,8 +51,8 @@ func (r *appRun) strikeGroup(f appfault.Fault, m appfault.Member, report func(te
 	}()
 }
 
-// linkWatcher counts the bytes of one connection toward the faults. It also follows those of Setup, because Run may go on
-// with that connection.
+// linkWatcher counts the bytes of one connection toward the faults. It also follows those of Setup, because Run may
+// go on with that connection.
 type linkWatcher struct {
 	run     *appRun
 	link    *bridge.Link

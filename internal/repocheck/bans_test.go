@@ -104,6 +104,7 @@ var exempt = []string{
 	"broker/internal/messaging/testrig",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
+	"internal/appfault/rebalance", // a client beside the user's application, on that application's clock
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

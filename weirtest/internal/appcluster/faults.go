@@ -89,8 +89,8 @@ func (in *Injector) IsStopped() bool { return in.stopped }
 // HasHealed reports whether the faults that have happened are over.
 func (in *Injector) HasHealed() bool { return in.ongoing == 0 && !in.isMoving && in.cluster.IsWhole() }
 
-// Count sets off the faults that wait for some bytes of a connection, before those are passed on. member is the one that
-// a heartbeat among them names.
+// Count sets off the faults that wait for some bytes of a connection, before those are passed on. member is the one
+// that a heartbeat among them names.
 func (in *Injector) Count(link *bridge.Link, moments appfault.Moments, member appfault.Member) {
 	client := link.Client()
 	for _, pacer := range []*appfault.Pacer{in.servers, in.instances, in.groups, in.linkPacer(client)} {

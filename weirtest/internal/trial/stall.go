@@ -65,8 +65,8 @@ func explainStall(dump string, stallTimeout time.Duration, isExact bool) *Failur
 	return f
 }
 
-const ownFault = "The application is not the cause. On a busy machine, raise StallTimeout. Otherwise this is a bug in " +
-	"weir, which its developers want to hear of."
+const ownFault = "The application is not the cause. On a busy machine, raise StallTimeout. Otherwise this is a " +
+	"bug in weir, which its developers want to hear of."
 
 func explainOwnStall(goroutines []Goroutine) string {
 	_, g, isFound := findObstacle(goroutines)
