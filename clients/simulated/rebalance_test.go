@@ -48,8 +48,11 @@ func watchPartitions(t testing.TB, w *weirtest.World, option kgo.Opt, wantsRebal
 	must(t, err)
 	defer client.Close()
 	const longest = 50 * time.Minute
-	for began := time.Now(); revoked.Load() == 0 || lost.Load() == 0; time.Sleep(time.Second) {
-		if !wantsRebalances && time.Since(began) > 2*time.Minute {
+	for began := time.Now(); revoked.Load() == 0 || lost.Load() == 0; time.Sleep(workTime) {
+		// Deliveries set faults off much more often than the heartbeats of an idle member do.
+		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: ordersTopic}).FirstErr())
+		client.PollFetches(nil) //nolint:staticcheck // franz-go takes nil for a poll that does not wait
+		if !wantsRebalances && time.Since(began) > 30*time.Second {
 			break
 		}
 		if time.Since(began) > longest {
