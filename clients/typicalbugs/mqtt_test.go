@@ -63,7 +63,9 @@ func publishWithPaho(_ context.Context, p process) error {
 func fillMQTT(_ context.Context, p process) error { return publishMQTT(p, atLeastOnce) }
 
 func publishMQTT(p process, qos byte) error {
-	return withPaho(pahoOptions(p, "producer"), func(client paho.Client) error {
+	// When Paho reconnects by itself, it completes the token of an unconfirmed message without an error, and keeps that
+	// message only in this client's memory.
+	return withPaho(pahoOptions(p, "producer").SetAutoReconnect(false), func(client paho.Client) error {
 		return p.sendEach(func(job string) error { return await(client.Publish(queueName, qos, false, job)) })
 	})
 }
