@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
@@ -53,7 +54,7 @@ func TestSeeds(t *testing.T) {
 		if r.OK() {
 			t.Log(strings.TrimSpace(report.String()))
 		} else {
-			t.Error(strings.TrimSpace(report.String()))
+			t.Error(report.String() + seedpage.WriteTemp(runSeed, workload.Options{Seed: r.Seed}, r.Replay()))
 		}
 		fmt.Printf("hash=%s\n", r.Hash)
 	}

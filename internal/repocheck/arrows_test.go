@@ -294,6 +294,12 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"internal/config/yamlfile", "internal/store/storefile", "internal/store/zonal", "internal/units", "internal/zone",
 	}},
 
+	"internal/timeline": {level: 0},
+	"internal/timeline/recording": {level: 60, may: []string{
+		"check", "fault", "internal/timeline", "metadata", "metadata/metadatapb",
+	}},
+	"internal/timeline/seedpage": {level: 62, below: true},
+
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},
 

@@ -99,6 +99,7 @@ var exempt = []string{
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
 	"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
+	"internal/timeline", "internal/timeline/",
 	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig", "internal/harness/benchtable",
 	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable",
 	"broker/internal/messaging/testrig",

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/testtier"
+	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -25,8 +27,11 @@ func run(t *testing.T, o workload.Options) *workload.Result {
 		o.Log = os.Stderr
 	}
 	first := cluster.Run(o)
-	require.NoError(t, first.Err, "seed %d", o.Seed)
 	o.Log = nil
+	if first.Err != nil {
+		replay := fmt.Sprintf("go test ./sim/cluster -run '^%s$' -seed %d", t.Name(), o.Seed)
+		t.Fatalf("seed %d: %v\n%s", o.Seed, first.Err, seedpage.WriteTemp(cluster.Run, o, replay))
+	}
 	second := cluster.Run(o)
 	require.Equal(t, first.Hash, second.Hash, "seed %d", o.Seed)
 	t.Logf("seed %d: hash=%016x events=%d virtual=%v ops=%d restarts=%d %+v", o.Seed, first.Hash, first.Events,

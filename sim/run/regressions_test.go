@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/timeline/seedpage"
+	"github.com/weirmq/weir/sim/workload"
 )
 
 // caught finds, in the note of a kept plan, the planted bug that it caught.
@@ -28,6 +30,10 @@ func TestKeptPlansPass(t *testing.T) {
 			require.NotEmpty(t, plan.Note, "a kept plan says what it was kept for")
 			p := testProgram(t, "plan")
 			r := p.replay(t.Context(), file, plan.Seed, time.Minute)
+			if !r.OK() && !r.Incomplete { // a run that hangs would hang this process too
+				r.File = filepath.Join("sim", "run", file)
+				t.Log(seedpage.WriteTemp(Replay(plan), workload.Options{}, r.Replay()))
+			}
 			require.Empty(t, r.Failure)
 			bug := caught.FindStringSubmatch(plan.Note)
 			if !mutant.Enabled || bug == nil {

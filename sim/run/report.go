@@ -79,12 +79,12 @@ func writeCounts(b *strings.Builder, ops int, c check.Counts) {
 func writeFaults(b *strings.Builder, fired []Fired) {
 	total, kinds := uint64(0), []string(nil)
 	for _, f := range fired {
-		if f.Count > 0 {
+		if f.Count > 0 && !f.isCrash() {
 			total += f.Count
 			kinds = append(kinds, fmt.Sprintf("%s %d", f.Fault, f.Count))
 		}
 	}
-	fmt.Fprintf(b, "faults: %d fired", total)
+	fmt.Fprintf(b, "other faults: %d fired", total)
 	if total > 0 {
 		b.WriteString(": " + strings.Join(kinds, ", "))
 	}

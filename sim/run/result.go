@@ -153,7 +153,8 @@ func (r *Result) Replay() string {
 // fill takes over what a run came to.
 func (r *Result) fill(from *workload.Result) {
 	r.Hash, r.Events, r.Virtual, r.Ops = Hash(from.Hash), from.Events, from.Virtual, from.Ops
-	r.Crashes, r.Objects, r.Restarts = from.Crashes, from.Objects, from.Restarts
+	r.Crashes = crashSites(from)
+	r.Objects, r.Restarts = from.Objects, from.Restarts
 	for _, f := range from.Fired {
 		r.Fired = append(r.Fired, Fired{f.Fault.String(), f.Count})
 	}

@@ -18,9 +18,10 @@ const (
 	PlanFile     = "plan.json" // the run as a plan; what clients saw is in check's files
 	StoryFile    = "story.txt"
 	TimelineFile = "timeline.json"
+	PageFile     = "page.html"
 )
 
-// Save writes a run into a folder, creating it: plan, history, story, timeline.
+// Save writes a run into a folder, creating it: plan, history, story, timeline, page.
 func Save(dir string, r *workload.Result, lives []Life) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("save the run: %w", err)
@@ -43,6 +44,7 @@ func Save(dir string, r *workload.Result, lives []Life) error {
 	story := Tell(r, lives)
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, StoryFile), []byte(story.String()), 0o644),
+		os.WriteFile(filepath.Join(dir, PageFile), savedPage(r, filepath.Join(dir, PlanFile)).Render(), 0o644),
 		WriteJSON(dir, TimelineFile, NewTimeline(r, lives)))
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/timeline/seedpage"
+	"github.com/weirmq/weir/sim/internal/story"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -45,10 +47,10 @@ func Tell(r *workload.Result, lives []Life) Story {
 	s := Story{Oracle: r.Oracle, Title: fmt.Sprintf("seed %d", r.Seed)}
 	for i := range r.Strikes { // before the deaths that they bring about at once
 		x := &r.Strikes[i]
-		s.Lines = append(s.Lines, Line{At: x.At, Node: x.Node, Event: describeStrike(&x.Strike)})
+		s.Lines = append(s.Lines, Line{At: x.At, Node: x.Node, Event: seedpage.DescribeStrike(&x.Strike)})
 	}
 	for _, hit := range r.Aimed {
-		s.Lines = append(s.Lines, Line{At: hit.At, Node: hit.Machine, Event: describeAim(hit.Aim)})
+		s.Lines = append(s.Lines, Line{At: hit.At, Node: hit.Machine, Event: seedpage.DescribeAim(hit.Aim)})
 	}
 	for _, l := range lives {
 		if !weirRuns(r, l.Machine) {
@@ -69,7 +71,7 @@ func Tell(r *workload.Result, lives []Life) Story {
 			s.Lines = append(s.Lines, l)
 		}
 	}
-	marked, subject := complaints(r.Verdict), subjectOf(r)
+	marked, subject := complaints(r.Verdict), story.SubjectOfRun(r.Verdict, r.Err)
 	s.Lines = append(s.Lines, featureLines(r, subject)...)
 	if r.History != nil {
 		for i := range r.History.Ops {
@@ -230,12 +232,4 @@ func wrap(text string, width int) []string {
 		text = strings.TrimLeft(text[at:], " ")
 	}
 	return append(lines, text)
-}
-
-func describeAim(aim workload.Aim) string {
-	text := fmt.Sprintf("%s inside the window %s", aim.Fault, aim.Window)
-	if aim.For > 0 {
-		text += " for " + aim.For.String()
-	}
-	return text
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/sim/internal/story"
 	"github.com/weirmq/weir/sim/workload"
@@ -30,17 +29,6 @@ const (
 	briefFault
 	operation
 )
-
-// subjectOf returns what the run's failure is about.
-func subjectOf(r *workload.Result) story.Subject {
-	if v := r.Verdict; v != nil && len(v.Violations) > 0 {
-		return story.SubjectOf(v.Violations[0].Text, v.Violations[0].Partition)
-	}
-	if r.Err == nil {
-		return story.Subject{}
-	}
-	return story.SubjectOf(r.Err.Error(), check.Partition{})
-}
 
 // featureLines returns what the clients of transactions and features did.
 func featureLines(r *workload.Result, subject story.Subject) (lines []Line) {

@@ -58,7 +58,7 @@ crashes: 5 at 2 distinct call sites
 objects: 51 uploaded, restarts: 6
 audits: 9, stale-generation commits rejected: 4, seeds corrupted beyond the fault model: 1
 minimum per seed: 2100 operations, 2 crashes, 21 objects
-faults: 8 fired: a 7, c 1
+other faults: 8 fired: a 7, c 1
 time: 60.0 s simulated in 6.00 s: 10.0x real, 2000 events, 333 events/s, 850 operations/s
 coverage probes: 1 of `), out.String())
 	require.True(t, strings.HasSuffix(out.String(), "hash="+s.Hash().String()+"\n"))

@@ -63,7 +63,9 @@ func (s *Summary) writeTotals(b *strings.Builder, sites bool) {
 	}
 	var faults uint64
 	for _, f := range s.Fired {
-		faults += f.Count
+		if !f.isCrash() {
+			faults += f.Count
+		}
 	}
 	fmt.Fprintf(b, "checked %d operations under %d faults and %d crashes (--details prints coverage)\n",
 		s.Ops, faults, s.Crashes)

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )
@@ -41,52 +41,10 @@ func Work(dir string, b mutant.Bug, row MutantRow) (*Worked, error) {
 	}})
 	r := Seed(Replay(plan), SeedOptions{Seed: plan.Seed, Keep: func(r *workload.Result, lives []Life) {
 		w.Story = Tell(r, lives).String()
-		w.Picture = picture(r, lives)
+		w.Picture = seedpage.Picture(r)
 	}})
 	w.Oracle, w.Cause = r.Oracle, r.Cause()
 	return w, nil
-}
-
-// picture draws the partition that the verdict complains of first; without a complaint, the first one.
-func picture(r *workload.Result, lives []Life) string {
-	if r.History == nil || len(r.History.Logs) == 0 {
-		return ""
-	}
-	p := r.History.Logs[0].Partition
-	if v := r.Verdict; v != nil && len(v.Violations) > 0 && v.Violations[0].Partition.Topic != "" {
-		p = v.Violations[0].Partition
-	}
-	page, err := check.Picture(r.History, p, annotations(r, lives))
-	if err != nil {
-		return ""
-	}
-	return string(page)
-}
-
-func annotations(r *workload.Result, lives []Life) []check.Annotation {
-	var list []check.Annotation
-	for _, l := range lives {
-		if weirRuns(r, l.Machine) {
-			text := "starts"
-			if !l.Up {
-				text = "dies"
-			}
-			list = append(list, check.Annotation{Tag: l.Machine, Start: int64(l.At), Text: text})
-		}
-	}
-	for i := range r.Strikes {
-		s := &r.Strikes[i]
-		list = append(list, check.Annotation{Tag: s.Node, Start: int64(s.At), Text: string(s.Strike.Kind),
-			Details: describeStrike(&s.Strike)})
-	}
-	if r.Plan != nil {
-		for _, s := range r.Plan.Faults {
-			list = append(list, check.Annotation{
-				Tag: "faults", Start: int64(s.At), End: int64(s.Ends()), Text: s.Kind.String(), Details: s.String(),
-			})
-		}
-	}
-	return list
 }
 
 // WorkInChild has a process with the bug on do Work by a command of its own.

@@ -185,6 +185,7 @@ func (a *actor) record(op check.Op, outcome check.Outcome) {
 	}
 	a.c.read = a.c.read || len(op.Records) > 0
 	a.c.trims.recorded(&op)
+	a.c.recorder.ended(&op, a.wire.line)
 	a.c.history.Ops = append(a.c.history.Ops, op)
 	a.c.stateJudge.recorded(&op, a.committing)
 }

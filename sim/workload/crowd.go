@@ -43,6 +43,7 @@ type Crowd struct {
 	faultLog     *faultlog.Log
 	boots        map[string]host.Time // when a node last started on each machine
 	transcript   *transcript          // nil unless the run is recorded
+	recorder     *recorder            // likewise
 	wallOffset   time.Duration        // of every node, once the clock errors have been waited out
 	backupDue    func()               // takes a backup that waits for pending offsets
 	skew         *skewWatch           // nil unless a backup waits for a partly uploaded transaction
@@ -282,6 +283,7 @@ func (a *actor) concerns(target string) bool {
 // count counts a fault that a client carried out.
 func (c *Crowd) count(kind fault.Kind) {
 	c.w.CountFault(kind)
+	c.recorder.fault(fault.Step{Kind: kind})
 	c.struck(kind, "")
 }
 

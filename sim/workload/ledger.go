@@ -184,6 +184,7 @@ func (l *Ledger) batch(b fsck.Batch) {
 		for _, rec := range records {
 			if b.Base <= rec.Offset && rec.Offset < end { // fsck shows each offset once
 				log.values[rec.Offset] = rec.Value
+				l.crowd.recorder.found(p, rec)
 			}
 		}
 	})

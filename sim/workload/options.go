@@ -16,7 +16,7 @@ type Options struct {
 	Settings *Settings     // instead of what the seed draws; not changed
 	Duration time.Duration // of the clients' work, virtual, instead of what the settings say
 	CrashAt  Crash         // one crash at this I/O call instead of those chosen on the way; zero = none
-	Record   bool          // fill Result.Plan
+	Record   bool          // fill Result.Plan and Result.Recording
 	StopAt   uint64        // event at which the run ends, undecided; 0 = it ends by itself
 
 	// Nothing below changes the run.

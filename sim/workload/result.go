@@ -9,6 +9,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/timeline/recording"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/story"
 )
@@ -41,7 +42,8 @@ type Result struct {
 	Windows    Windows
 	Aimed      []AimHit
 	Internal   InternalCalls
-	Transcript []story.Event // with Options.Record: what the features without a history did
+	Transcript []story.Event   // with Options.Record: what the features without a history did
+	Recording  *recording.Seed // with Options.Record: what the page of the run shows besides the history
 
 	Err    error     // why the run failed, sim.ErrStopped if it was stopped; nil if it passed
 	Oracle string    // what found the first failure, such as "history:Lost" or "online:AckedDurable"; "" if it passed

@@ -80,6 +80,7 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 	c.recordFaults(&cfg)
 	if o.Record {
 		c.transcript = &transcript{c: c}
+		c.recorder = newRecorder(c, &cfg, replay)
 	}
 	c.w = sim.New(cfg)
 	if len(s.Calms) > 0 { // a disk that stalls while the cluster forms would otherwise stall into the period
@@ -104,6 +105,7 @@ func (r *Runner) shareCalls(topology func(sim.Call)) func(sim.Call) {
 // Run runs all phases and checks the history. The caller adds the topology's counts and recorded faults.
 func (r *Runner) Run() *Result {
 	before := probe.Counts()
+	r.crowd.recorder.begin()
 	err := r.work()
 	if err == nil {
 		err = r.finish()
@@ -123,6 +125,7 @@ func (r *Runner) Run() *Result {
 	if r.o.Record {
 		p := r.crowd.Recorded(res)
 		res.Plan, res.Transcript = &p, r.crowd.transcript.events
+		res.Recording = r.crowd.recorder.finish(res)
 	}
 	return res
 }

@@ -28,6 +28,16 @@ type Event struct {
 	names   []string // of sessions, members, keys, users, queues and so on
 }
 
+// Values returns the records that the event names by their values.
+func (e *Event) Values() (values []string) {
+	for _, record := range e.records {
+		if valuePattern.MatchString(record) {
+			values = append(values, record)
+		}
+	}
+	return values
+}
+
 // Note returns an event whose text names its records.
 func Note(at host.Time, source, text string) Event {
 	records := valuePattern.FindAllString(text, -1)

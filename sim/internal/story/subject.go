@@ -19,6 +19,17 @@ type Subject struct {
 	records, words []string
 }
 
+// SubjectOfRun returns what the failure of a run is about. Both the verdict and the error may be nil.
+func SubjectOfRun(v *check.Verdict, err error) Subject {
+	if v != nil && len(v.Violations) > 0 {
+		return SubjectOf(v.Violations[0].Text, v.Violations[0].Partition)
+	}
+	if err == nil {
+		return Subject{}
+	}
+	return SubjectOf(err.Error(), check.Partition{})
+}
+
 // SubjectOf reads the first line of a message, because further ones describe the whole system. p is the partition of
 // the offsets in it, if that is known.
 func SubjectOf(message string, p check.Partition) Subject {

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/internal/timeline"
 	"github.com/weirmq/weir/sim/internal/interop"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 	"github.com/weirmq/weir/sim/run"
@@ -232,14 +233,14 @@ func TestSpotLossIsDrawnWithItsReplayCommand(t *testing.T) {
 	page := renderPage(t, e)
 	require.Contains(t, page, "<code>weir sim run --cluster --seed 7</code>")
 	require.Contains(t, page, "The slowest handover leaves 3.50 s")
-	svg := string(spotTimeline(e.SpotLoss))
-	require.Contains(t, page, svg)
-	for element, n := range map[string]int{`class="marker"`: 3, `class="ack"`: 2, `"leader lost"`: 1, `"leader"`: 1} {
-		require.Equal(t, n, strings.Count(svg, element), element)
+	require.Contains(t, page, string(spotLossFigure(e.SpotLoss)))
+	chart := spotLossChart(e.SpotLoss)
+	styles := map[timeline.Style]int{}
+	for _, item := range chart.Items {
+		styles[item.Style]++
 	}
-	levels, depth := stackMarkers(e.SpotLoss.Events, func(s float64) float64 { return 100 * s })
-	require.Equal(t, []int{0, 1, 0}, levels)
-	require.Equal(t, 2, depth)
+	require.Equal(t, map[timeline.Style]int{timeline.Ack: 2, timeline.Leader: 2, timeline.Leaderless: 1}, styles)
+	require.Len(t, chart.Steps, 3)
 }
 
 func TestTextFromResultsIsEscaped(t *testing.T) {
@@ -254,7 +255,7 @@ func TestTextFromResultsIsEscaped(t *testing.T) {
 	loss, p := e.SpotLoss, &e.SpotLoss.Partitions[0]
 	loss.Node, loss.Replay, loss.Events[0].Text, p.Name, p.Leaders[0].Node = hostile, hostile, hostile, hostile, hostile
 	page := renderPage(t, e)
-	require.NotContains(t, page, "<script")
+	require.NotContains(t, strings.Replace(page, timeline.Assets(), "", 1), "<script")
 	require.Contains(t, page, "&lt;script&gt;alert")
 }
 

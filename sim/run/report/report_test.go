@@ -58,6 +58,7 @@ func TestTheTemplateHasNoNumberOfItsOwn(t *testing.T) {
 
 func TestTheReportAsksTheNetworkForNothing(t *testing.T) {
 	got := render(t, "testdata/evidence", "testdata/docs")
+	got = strings.Replace(got, "createElementNS('http://www.w3.org/2000/svg'", "", 1) // a name, which nothing fetches
 	for _, outside := range []string{"http://", "https://", "src=\"", "@import", "url("} {
 		require.NotContains(t, got, outside)
 	}

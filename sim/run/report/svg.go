@@ -8,7 +8,10 @@ import (
 	"strings"
 )
 
-const chartWidth = 960.0
+const (
+	chartWidth = 960.0
+	plotLeft   = 190.0
+)
 
 // drawing is an SVG under construction. Colours are classes: the page's style gives them.
 type drawing struct {
@@ -36,11 +39,6 @@ func (d *drawing) line(class string, x1, y1, x2, y2 float64, title string) {
 	d.close("line", title)
 }
 
-func (d *drawing) circle(class string, x, y, r float64, title string) {
-	fmt.Fprintf(&d.b, `<circle class="%s" cx="%s" cy="%s" r="%s"`, class, px(x), px(y), px(r))
-	d.close("circle", title)
-}
-
 func (d *drawing) close(tag, title string) {
 	if title == "" {
 		d.b.WriteString("/>")
@@ -56,3 +54,14 @@ func (d *drawing) text(class, anchor string, x, y float64, text string) {
 }
 
 func (d *drawing) done() template.HTML { return template.HTML(d.b.String() + "</svg></div>") }
+
+// niceStep is the number of the form 1, 2 or 5 times a power of ten that is at least v.
+func niceStep(v float64) float64 {
+	for step := 0.001; ; step *= 10 {
+		for _, m := range []float64{1, 2, 5} {
+			if step*m >= v {
+				return step * m
+			}
+		}
+	}
+}

@@ -66,7 +66,6 @@ func TestAPlaceIsReachedByEitherKindOfWorld(t *testing.T) {
 	require.NotContains(t, got, "<li>by several</li>")
 }
 
-// The picture's script is porcupine's: another version of it may begin in another way.
 func TestThePictureIsDrawnWhenItIsSeen(t *testing.T) {
 	h := &check.History{
 		Ops:  []check.Op{{Client: 1, Kind: check.ListEnd, Partition: check.Partition{Topic: "t"}, Return: 1}},
@@ -75,5 +74,6 @@ func TestThePictureIsDrawnWhenItIsSeen(t *testing.T) {
 	page, err := check.Picture(h, check.Partition{Topic: "t"}, nil)
 	require.NoError(t, err)
 	got := written(t, &report.Evidence{Worked: &run.Worked{Picture: string(page)}})
+	require.Contains(t, got, `<iframe class="porcupine" sandbox="allow-scripts"`)
 	require.Contains(t, got, "new IntersectionObserver")
 }

@@ -3,10 +3,11 @@ package report
 import (
 	_ "embed" // the template and its style
 	"fmt"
-	"html"
 	"html/template"
 	"io"
 	"strings"
+
+	"github.com/weirmq/weir/internal/timeline"
 )
 
 //go:embed report.html.tmpl
@@ -50,7 +51,8 @@ func functions() template.FuncMap {
 		"workRows": workRows, "windowRows": windowRows, "hitWindows": hitWindows,
 		"outcome": outcome, "modelClaims": modelClaims, "longestGap": longestGap,
 
-		"spotTimeline": spotTimeline, "timeline": timeline, "latencyPlot": latencyPlot, "picture": picture,
+		"chartAssets":  func() template.HTML { return template.HTML(timeline.Assets()) },
+		"spotTimeline": spotLossFigure, "timeline": ratesFigure, "latencyPlot": latencyPlot, "picture": picture,
 	}
 }
 
@@ -66,23 +68,5 @@ func firstScreen(past *recorded) template.FuncMap {
 	}
 }
 
-// porcupine's page measures its texts when it draws, and a browser lays out no frame that is out of sight: all widths
-// would be 0. So it draws when it is seen first.
-const (
-	drawnAtOnce  = "\n      render(data)\n"
-	drawnIfShown = `
-      new IntersectionObserver((seen, watch) => {
-        if (seen.some((s) => s.isIntersecting)) {
-          watch.disconnect()
-          render(data)
-        }
-      }).observe(document.documentElement)
-`
-)
-
-// picture puts a page into a frame of its own that may run its script and reach nothing else.
-func picture(page string) template.HTML {
-	page = strings.Replace(page, drawnAtOnce, drawnIfShown, 1)
-	return template.HTML(`<iframe sandbox="allow-scripts" loading="lazy" title="Porcupine visualization" srcdoc="` +
-		html.EscapeString(page) + `"></iframe>`)
-}
+// picture puts Porcupine's page into a frame.
+func picture(page string) template.HTML { return template.HTML(timeline.PictureFrame(page)) }

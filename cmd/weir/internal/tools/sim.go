@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -24,6 +25,7 @@ check the history that clients observe. The same seed always produces the same r
 run that you can shrink, replay and keep as a regression test.
 
   weir sim run --seed 7                 run one seed
+  weir sim run --seed 7 --save seven    also write seven/page.html, which shows the run
   weir sim sweep --seeds 1..200         run many seeds, each in two processes
   weir sim worlds --every 100           check service with one fault at a time
   weir sim shrink --seed N --out p.json reduce a failing seed to a small plan
@@ -71,8 +73,9 @@ func simRunCommand() *cobra.Command {
 		Short: "Run one seed",
 		Long: `Run one seed, or a plan with --plan, and print the verdict, statistics and trace hash.
 
---save writes the plan, client history, story and timeline to a directory; weir sim check can check that
-history again.
+--save writes a page of the run to a directory. Open its page.html in a browser to see the partitions,
+WALs, clients and faults over time, follow a record, and read what led to a failure. The directory also
+gets the plan, the story as text, and the client history, which weir sim check can check again.
 
 --until EVENT stops after that event and prints the simulation state: machines, blocked tasks, unsynced
 writes, timers, links, connections, objects and pending faults. --trace and failure messages show event
@@ -110,7 +113,7 @@ func (f *simFlags) addTo(cmd *cobra.Command) {
 	flags.BoolVar(&f.log, "log", false, "print the broker's log with virtual timestamps")
 	flags.BoolVar(&f.trace, "trace", false,
 		"print every event: number, virtual seconds, kind, actor and arguments in hex, hash, task, description")
-	flags.StringVar(&f.save, "save", "", "write the plan, history, story and timeline to this directory")
+	flags.StringVar(&f.save, "save", "", "write the run's page.html, plan, history, story and timeline to this directory")
 	flags.BoolVar(&f.child, "json", false, "print the result as one line of JSON")
 	flags.BoolVar(&f.canary, "canary", false, "falsify one response; the run must then fail")
 	flags.BoolVar(&f.everyCanary, "every-canary", false, "as --canary, after falsifying a history for each checker")
@@ -161,7 +164,19 @@ func (f *simFlags) run(execute run.Func) (bool, error) {
 	if err == nil {
 		err = saved
 	}
+	if err == nil {
+		f.mentionPage()
+	}
 	return r.OK(), err
+}
+
+// mentionPage writes to standard error, because scripts take the hash from the last line of standard output.
+func (f *simFlags) mentionPage() {
+	if f.save == "" {
+		fmt.Fprintln(os.Stderr, "Add --save DIR for a page that shows this run and explains each fault code.")
+		return
+	}
+	fmt.Fprintln(os.Stderr, "See this run in a browser:", filepath.Join(f.save, run.PageFile))
 }
 
 // forPeople runs a world and prints its result.

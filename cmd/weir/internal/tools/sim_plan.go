@@ -127,6 +127,10 @@ first.
 A regression plan passes once its bug is fixed.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
+			if f.save != "" && len(files) > 1 {
+				return fmt.Errorf("--save %s: a directory holds one run, but %d plans were given; replay them one at a time",
+					f.save, len(files))
+			}
 			all := true
 			for _, file := range files {
 				plan, err := run.LoadPlan(file)

@@ -1,4 +1,4 @@
-package run
+package seedpage
 
 import (
 	"fmt"
@@ -8,22 +8,33 @@ import (
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// weirRuns tells whether a machine of a run is one that runs weir, and no client's.
-func weirRuns(r *workload.Result, machine string) bool {
-	c := r.Settings.Cluster
-	if c == nil {
-		return machine == workload.NodeMachine
-	}
-	for i := range c.Nodes {
-		if c.Nodes[i].Name == machine {
-			return true
-		}
-	}
-	return false
+// strikeMeanings is the legend of the events that befall the nodes of a cluster.
+var strikeMeanings = map[workload.StrikeKind]string{
+	workload.StrikeKill:   "a machine dies at an I/O call",
+	workload.StrikeStop:   "a node is stopped gracefully",
+	workload.StrikeNotice: "a node gets a termination notice, as a spot instance does",
+	workload.StrikeMove:   "an operator reassigns a partition",
+	workload.StrikeDrain:  "an operator reassigns all partitions of a broker",
+	workload.StrikeSplit:  "the controller leader is cut off from the other controllers",
+	workload.StrikeRemove: "a node stops for good, and its controller leaves the quorum",
+	workload.StrikeBlank:  "a machine dies, and comes back with empty local disks",
+	workload.StrikeRot:    "a machine dies, and a WAL frame that is pending upload is corrupted",
+	workload.StrikeVanish: "a machine dies, and none of its connections is reset",
+	workload.StrikeZombie: "a broker is paused in the middle of a commit, and then goes on",
+	workload.StrikeRefuse: "a firewall refuses the connections between a node and the others",
 }
 
-// describeStrike says what is done to a node, in one line.
-func describeStrike(s *workload.Strike) string {
+// aimMeanings is the legend of the faults that wait for a node to be inside a protocol window.
+var aimMeanings = map[workload.AimedFault]string{
+	workload.AimCrash:       "a machine loses power between two steps of a protocol",
+	workload.AimPause:       "a machine stands still between two steps of a protocol",
+	workload.AimStall:       "one task stands still between two steps of a protocol, and the others run on",
+	workload.AimStoreOutage: "the object store stops responding between two steps of a protocol",
+	workload.AimLag:         "a node hears nothing from the controllers between two steps of a protocol",
+}
+
+// DescribeStrike says what is done to a node, in one line.
+func DescribeStrike(s *workload.Strike) string {
 	text := string(s.Kind)
 	switch s.Kind {
 	case workload.StrikeKill:
@@ -94,3 +105,12 @@ func describeZombie(s *workload.Strike) string {
 }
 
 func inShort(d time.Duration) string { return d.Round(time.Millisecond).String() }
+
+// DescribeAim says what an aimed fault does, in one line.
+func DescribeAim(aim workload.Aim) string {
+	text := fmt.Sprintf("%s inside the window %s", aim.Fault, aim.Window)
+	if aim.For > 0 {
+		text += " for " + aim.For.String()
+	}
+	return text
+}

@@ -1,0 +1,66 @@
+// The inspector lists at most this many items, and this many records of one item.
+const listedItems = 200;
+const listedRecords = 60;
+
+// Inspector is the panel under the chart. It shows an item, the journey of a record, or the results of a search.
+class Inspector {
+  constructor(viewer) {
+    this.viewer = viewer;
+    this.node = element('div', { class: 'inspector', role: 'region', 'aria-live': 'polite', hidden: '' });
+  }
+
+  open(title, ...content) {
+    const close = button('Close', () => this.viewer.follow(undefined));
+    this.node.replaceChildren(element('p', { class: 'title' }, element('b', {}, title), close), ...content);
+    this.node.hidden = false;
+    this.node.scrollTop = 0;
+  }
+
+  close() {
+    this.node.hidden = true;
+  }
+
+  showItem(lane, item) {
+    const end = endOf(item) > item.from ? ` to ${seconds(endOf(item), 6)}` : '';
+    this.open(`${lane.name}, ${seconds(item.from, 6)}${end}`, element('p', {}, item.text), this.recordsOf(item));
+  }
+
+  // showJourney also offers the other records of the item through which the reader has come.
+  showJourney(record, stops, item) {
+    const zoom = button('Zoom to it', () => this.viewer.zoomTo(stops.map(({ item }) => momentOf(item))));
+    this.open(`Record ${record}`, this.list(stops));
+    this.node.firstChild.append(zoom);
+    if (item?.records.length > 1) {
+      this.node.append(this.recordsOf(item));
+    }
+  }
+
+  showMatches(text, matches) {
+    const title = matches.length > 0 ? `Items with “${text}”` : `No record is called “${text}”, and no item mentions it.`;
+    this.open(title, this.list(matches));
+  }
+
+  list(entries) {
+    const list = element('ol');
+    for (const { lane, item } of entries.slice(0, listedItems)) {
+      const time = button(seconds(momentOf(item), 6), () => this.viewer.reveal(lane, item), { class: 'link' });
+      list.append(element('li', {}, time, element('span', {}, item.text)));
+    }
+    if (entries.length > listedItems) {
+      list.append(element('li', {}, `${entries.length - listedItems} more are not listed.`));
+    }
+    return list;
+  }
+
+  recordsOf(item) {
+    const records = item.records ?? [];
+    const list = element('p', { class: 'records' }, records.length > 0 ? 'Follow a record of the selected item: ' : '');
+    for (const record of records.slice(0, listedRecords)) {
+      list.append(button(record, () => this.viewer.follow(record, item), { class: 'link' }), ' ');
+    }
+    if (records.length > listedRecords) {
+      list.append(`and ${records.length - listedRecords} more, which the search finds by name.`);
+    }
+    return list;
+  }
+}

@@ -1,0 +1,256 @@
+// The shortest period that can be shown.
+const shortestPeriod = 10_000;
+// A press that moves further than this many pixels is a drag, and not a click.
+const dragDistance = 4;
+
+// Viewer is one figure: its controls, and the period and the record that the reader has chosen.
+class Viewer {
+  constructor(figure, chart) {
+    this.figure = figure;
+    this.chart = chart;
+    this.journey = [];
+    this.revealed = new Set();
+    this.axis = shape('svg', { class: 'axis', 'aria-hidden': 'true' });
+    this.lanes = shape('svg', { class: 'lanes', role: 'img', tabindex: 0, 'aria-label': `Lanes over ${chart.clock}` });
+    this.tip = element('div', { class: 'tip', hidden: '' });
+    this.allLanes = element('input', { type: 'checkbox' });
+    this.hiddenLanes = element('span');
+    this.inspector = new Inspector(this);
+    const top = element('div', { class: 'top' }, this.controls(), this.axis);
+    const help = element('p', { class: 'key' }, 'Drag to move. Ctrl and the wheel, a double click, or + and − zoom. ' +
+      'Click an item to follow its record.');
+    figure.replaceChildren(top, this.lanes, this.tip, this.inspector.node, help, legendOf(chart));
+    this.listenToPointer();
+    this.listenToKeys();
+    this.journey = this.stopsOf(chart.record);
+    this.show(chart.focus ?? chart.whole);
+    // A figure within a closed <details> has no width until that opens.
+    new ResizeObserver(() => this.drawSoon()).observe(figure);
+  }
+
+  controls() {
+    const controls = element('div', { class: 'controls' },
+      button('Zoom in', () => this.zoom(0.5)),
+      button('Zoom out', () => this.zoom(2)),
+      button('Whole run', () => this.show(this.chart.whole)));
+    if (this.chart.focus) {
+      controls.append(button('The failure', () => this.show(this.chart.focus)));
+    }
+    const search = element('input', { type: 'search', placeholder: 'Find a record or any text', 'aria-label': 'Find' });
+    search.addEventListener('change', () => this.find(search.value.trim()));
+    this.allLanes.addEventListener('change', () => this.draw());
+    controls.append(search, element('label', {}, this.allLanes, ' All lanes', this.hiddenLanes));
+    return controls;
+  }
+
+  show({ from, to }) {
+    const { whole } = this.chart;
+    const margin = Math.max((whole.to - whole.from) / 50, shortestPeriod);
+    const length = clamp(to - from, shortestPeriod, whole.to - whole.from + 2 * margin);
+    // The end of a run has room after it, because a failure is found there.
+    const start = clamp(from, whole.from - margin, whole.to + Math.max(margin, length / 8) - length);
+    this.period = { from: start, to: start + length };
+    this.draw();
+  }
+
+  zoom(factor, around = (this.period.from + this.period.to) / 2) {
+    const { from, to } = this.period;
+    if (factor < 1 && to - from <= shortestPeriod) {
+      return;
+    }
+    this.show({ from: around - (around - from) * factor, to: around + (to - around) * factor });
+  }
+
+  pan(time) {
+    this.show({ from: this.period.from + time, to: this.period.to + time });
+  }
+
+  zoomTo(times) {
+    const from = times.reduce((a, b) => Math.min(a, b));
+    const to = times.reduce((a, b) => Math.max(a, b));
+    const margin = Math.max((to - from) / 10, second / 200);
+    this.show({ from: from - margin, to: to + margin });
+  }
+
+  reveal(lane, item) {
+    this.revealed.add(lane);
+    this.zoomTo([momentOf(item)]);
+  }
+
+  entries(matches) {
+    const entries = this.chart.lanes.flatMap((lane) => lane.items.filter(matches).map((item) => ({ lane, item })));
+    return entries.sort((a, b) => momentOf(a.item) - momentOf(b.item));
+  }
+
+  stopsOf(record) {
+    return record === undefined ? [] : this.entries((item) => item.records?.includes(record));
+  }
+
+  follow(record, item) {
+    this.journey = this.stopsOf(record);
+    if (record === undefined) {
+      this.inspector.close();
+    } else {
+      this.inspector.showJourney(record, this.journey, item);
+    }
+    this.draw();
+  }
+
+  find(text) {
+    const record = [text, `"${text}"`].find((name) => this.stopsOf(name).length > 0);
+    this.follow(record);
+    if (record !== undefined) {
+      this.zoomTo(this.journey.map(({ item }) => momentOf(item)));
+    } else if (text !== '') {
+      this.inspector.showMatches(text, this.entries((item) => item.text.includes(text)));
+    }
+  }
+
+  select(lane, item) {
+    this.follow(item?.records?.[0], item);
+    if (item && !item.records) {
+      this.inspector.showItem(lane, item);
+    }
+  }
+
+  visibleLanes() {
+    const wanted = new Set([...this.revealed, ...this.journey.map(({ lane }) => lane)]);
+    const hasStep = (lane) => this.chart.steps.some((step) => step.group === lane.group && step.lane === lane.name);
+    const isActive = (lane) => lane.level || itemsIn(lane, this.period).length > 0;
+    return this.chart.lanes.filter((lane) =>
+      this.allLanes.checked || wanted.has(lane) || ((!lane.isMinor || hasStep(lane)) && isActive(lane)));
+  }
+
+  drawSoon() {
+    cancelAnimationFrame(this.frame);
+    this.frame = requestAnimationFrame(() => this.draw());
+  }
+
+  draw() {
+    const lanes = this.visibleLanes();
+    const hidden = this.chart.lanes.length - lanes.length;
+    this.hiddenLanes.textContent = hidden > 0 ? ` (${hidden} hidden)` : '';
+    this.plot = new Plot(this.chart, lanes, this.period, Math.max(this.figure.clientWidth, 2 * labelWidth));
+    this.plot.drawAxis(this.axis);
+    this.plot.drawLanes(this.lanes, this.journey);
+    this.figure.dataset.from = this.period.from;
+    this.figure.dataset.to = this.period.to;
+  }
+
+  locate(event) {
+    const box = this.lanes.getBoundingClientRect();
+    const x = event.clientX - box.left;
+    const row = this.plot.rowAt(event.clientY - box.top);
+    const items = row && x >= labelWidth ? this.plot.itemsAt(row, x) : [];
+    return { x, time: this.plot.time(x), lane: row?.lane, items };
+  }
+
+  listenToPointer() {
+    let press;
+    this.lanes.addEventListener('pointerdown', (event) => {
+      press = { x: event.clientX, isDrag: false };
+    });
+    window.addEventListener('pointermove', (event) => {
+      if (press && (press.isDrag || Math.abs(event.clientX - press.x) > dragDistance)) {
+        this.pan(this.plot.time(press.x) - this.plot.time(event.clientX));
+        press = { x: event.clientX, isDrag: true };
+      }
+    });
+    window.addEventListener('pointerup', (event) => {
+      if (press && !press.isDrag) {
+        const { lane, items } = this.locate(event);
+        this.select(lane, items[0]);
+      }
+      press = undefined;
+    });
+    window.addEventListener('pointercancel', () => {
+      press = undefined;
+    });
+    this.lanes.addEventListener('pointermove', (event) => this.describe(event));
+    this.lanes.addEventListener('pointerleave', () => {
+      this.tip.hidden = true;
+    });
+    this.lanes.addEventListener('dblclick', (event) => this.zoom(0.25, this.locate(event).time));
+    this.lanes.addEventListener('wheel', (event) => {
+      // A plain wheel scrolls the page, which can be much longer than the screen. A pinch comes with ctrlKey too.
+      if (event.ctrlKey || event.metaKey) {
+        event.preventDefault();
+        this.zoom(Math.exp(clamp(event.deltaY, -60, 60) / 100), this.locate(event).time);
+      }
+    }, { passive: false });
+  }
+
+  listenToKeys() {
+    const stride = () => (this.period.to - this.period.from) / 5;
+    const actions = new Map([
+      ['+', () => this.zoom(0.5)],
+      ['=', () => this.zoom(0.5)],
+      ['-', () => this.zoom(2)],
+      ['ArrowLeft', () => this.pan(-stride())],
+      ['ArrowRight', () => this.pan(stride())],
+      ['Escape', () => this.follow(undefined)],
+    ]);
+    this.lanes.addEventListener('keydown', (event) => {
+      if (actions.has(event.key) && !event.ctrlKey && !event.metaKey) {
+        event.preventDefault();
+        actions.get(event.key)();
+      }
+    });
+  }
+
+  describe(event) {
+    const { x, time, lane, items } = this.locate(event);
+    const lines = items.slice(0, 3).map((item) => `${seconds(momentOf(item))}  ${item.text}`);
+    if (lane && x < labelWidth) {
+      lines.push(lane.about ? `${lane.name}: ${lane.about}` : lane.name);
+    } else if (lane?.level) {
+      lines.push(`${lane.level.unit}: ${levelAt(lane, time).toLocaleString('en')}`);
+    }
+    this.tip.hidden = lines.length === 0;
+    this.tip.replaceChildren(...lines.map((line) => element('div', {}, line)));
+    this.tip.style.left = `${Math.max(0, Math.min(event.clientX + 14, window.innerWidth - this.tip.offsetWidth - 24))}px`;
+    this.tip.style.top = `${Math.min(event.clientY + 16, window.innerHeight - this.tip.offsetHeight - 4)}px`;
+  }
+}
+
+async function loadChart(figure) {
+  const chart = JSON.parse(await unpack(figure.dataset.chart));
+  chart.lanes ??= [];
+  chart.steps ??= [];
+  const leaders = new Set();
+  for (const lane of chart.lanes) {
+    lane.items ??= [];
+    if (lane.level) {
+      lane.level.points ??= [];
+    }
+    lane.items.filter((item) => item.style === 'leader').forEach((item) => leaders.add(item.label));
+  }
+  chart.leaders = [...leaders].sort();
+  return chart;
+}
+
+// linkSteps lets a click on a step of the page's list zoom to it.
+function linkSteps(viewer) {
+  document.querySelectorAll('ol.steps > li').forEach((node, index) => {
+    const time = node.querySelector('time');
+    time.replaceChildren(button(time.textContent, () => {
+      viewer.zoomTo([viewer.chart.steps[index].at]);
+      viewer.figure.scrollIntoView();
+    }, { class: 'link' }));
+  });
+}
+
+function fillWhenSeen(frame) {
+  const observer = new IntersectionObserver(async (entries) => {
+    if (entries.some((entry) => entry.isIntersecting)) {
+      observer.disconnect();
+      frame.srcdoc = await unpack(frame.dataset.page);
+    }
+  });
+  observer.observe(frame);
+}
+
+document.querySelectorAll('iframe.porcupine').forEach(fillWhenSeen);
+for (const figure of document.querySelectorAll('figure.timeline')) {
+  linkSteps(new Viewer(figure, await loadChart(figure)));
+}
