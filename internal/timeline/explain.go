@@ -17,6 +17,8 @@ const (
 	stepsPerFaultLane = 2
 	// contextReach is how far from the nearest involved item another can be a step.
 	contextReach = 5 * time.Second
+	// faultReach is the same for faults, of which a seed has many in every second.
+	faultReach = 100 * time.Millisecond
 	// shortestFocus still shows the requests around a failure that took one instant.
 	shortestFocus = 20 * time.Millisecond
 )
@@ -82,7 +84,7 @@ func (c *Chart) contextNear(anchors []time.Duration, until time.Duration) (chose
 		for _, at := range anchors {
 			distance = min(distance, max(0, item.From-at, at-item.end()))
 		}
-		if distance <= contextReach {
+		if distance <= faultReach || distance <= contextReach && lane.Group != Faults {
 			near = append(near, candidate{lane, item, distance})
 		}
 	}

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ type recorder struct {
 	w    *sim.World
 	kept recording.Seed
 
+	putters   map[string]string // by key: the machine that last began a PUT, which takes effect outside its task
 	lastTimer time.Duration
 	// hasDoneIO says that the metadata can have changed since the last look at it. No command is applied without I/O.
 	hasDoneIO bool
@@ -29,13 +31,14 @@ type recorder struct {
 
 // newRecorder adds the recorder's hooks to those of cfg.
 func newRecorder(c *Crowd, cfg *sim.Config, replay bool) *recorder {
-	r := &recorder{c: c}
+	r := &recorder{c: c, putters: map[string]string{}}
 	r.kept.IsReplay = replay
 	r.kept.NodeName = func(host string) string { return cmp.Or(host, nodeMachine) }
 	r.kept.Replies = map[recording.Request]recording.Reply{}
 	r.kept.Places = map[recording.Place]check.Value{}
 	next := cfg.Hooks
 	cfg.OnEvent = chainHooks(r.event, next.OnEvent)
+	cfg.OnCall = chainHooks(r.call, next.OnCall)
 	cfg.OnFault = chainHooks(r.fault, next.OnFault)
 	cfg.OnDisturbance = chainHooks(r.fault, next.OnDisturbance)
 	cfg.OnDelete = chainHooks(r.deleted, next.OnDelete)
@@ -89,12 +92,16 @@ func (r *recorder) event(e sim.Event) {
 		r.hasDoneIO = true
 	case sim.KindTimer:
 		// A timer fires between tasks, when no lock is held. What it finds was applied before the clock advanced.
-		if r.hasDoneIO && r.c.metadata != nil {
-			r.c.metadata(func(s *metadata.State) { r.kept.Observe(r.lastTimer, s) })
-		}
-		r.hasDoneIO = false
+		r.observeMetadata()
 		r.lastTimer = e.At.Sub(0)
 	}
+}
+
+func (r *recorder) observeMetadata() {
+	if r.hasDoneIO && r.c.metadata != nil {
+		r.c.metadata(func(s *metadata.State) { r.kept.Observe(r.lastTimer, s) })
+	}
+	r.hasDoneIO = false
 }
 
 func (r *recorder) runsWeir(machine string) bool {
@@ -108,23 +115,29 @@ func (r *recorder) fault(s fault.Step) {
 	}
 }
 
+func (r *recorder) call(call sim.Call) {
+	if call.Op == sim.OpStorePut {
+		r.putters[call.Target] = call.Machine
+	}
+}
+
 func (r *recorder) put(key string, b []byte) {
 	if !strings.HasPrefix(key, RelayPrefix) { // a relay object carries a connection, and stores nothing
-		r.write(recording.Write{Key: key, IsWAL: strings.HasPrefix(key, "wal/") || zonalstores.Owns(key)}, b)
+		isWAL := strings.HasPrefix(key, "wal/") || zonalstores.Owns(key)
+		r.write(recording.Write{Node: r.putters[key], Key: key, IsWAL: isWAL}, b)
 	}
 }
 
 func (r *recorder) synced(path string, b []byte) {
 	if strings.Contains(path, "ring-") {
-		r.write(recording.Write{IsWAL: true}, b)
+		r.write(recording.Write{Node: r.c.runningMachine(), IsWAL: true}, b)
 	} else if r.c.settings.Node.FileStore {
-		r.write(recording.Write{Key: path}, b)
+		r.write(recording.Write{Node: r.c.runningMachine(), Key: path}, b)
 	}
 }
 
 func (r *recorder) write(w recording.Write, b []byte) {
 	w.At = r.now()
-	w.Node = r.c.runningMachine()
 	w.Values = slices.Collect(tokens(b))
 	if len(w.Values) > 0 {
 		r.kept.Writes = append(r.kept.Writes, w)
@@ -164,6 +177,10 @@ func (r *recorder) ended(op *check.Op, conn *line) {
 // finish returns the recording of a run that has come to res.
 func (r *recorder) finish(res *Result) *recording.Seed {
 	r.isOver = true
+	var panicked *sim.PanicError
+	if !errors.As(res.Err, &panicked) { // a task that has panicked may still hold the metadata's lock
+		r.observeMetadata()
+	}
 	subject := story.SubjectOfRun(res.Verdict, res.Err)
 	for _, e := range slices.Concat(res.Transcript, story.FromHistory(res.History)) {
 		r.kept.Notes = append(r.kept.Notes, recording.Note{

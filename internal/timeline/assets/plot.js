@@ -166,6 +166,7 @@ class Plot {
     const outlines = new Map();
     const labels = [];
     let covered = -Infinity;
+    let labelled = -Infinity;
     for (const item of items) {
       const x = this.x(item.from);
       const width = Math.max(this.x(endOf(item)) - x, style.least ?? thinnest);
@@ -174,9 +175,12 @@ class Plot {
       }
       covered = x + width;
       const tone = name === 'leader' ? ` tone${this.chart.leaders.indexOf(item.label) % leaderTones}` : '';
-      outlines.set(tone, `${outlines.get(tone) ?? ''}M${x.toFixed(1)} ${y}h${width.toFixed(1)}v${height}H${x.toFixed(1)}z`);
-      if (item.label && width > 3 * letterWidth) {
-        labels.push(shape('text', { class: 'on-item', x: x + 3, y: y + height / 2 + 3.5 }, fitText(item.label, width - 4)));
+      const outline = `M${x.toFixed(1)} ${y}h${width.toFixed(1)}v${height}H${x.toFixed(1)}z`;
+      outlines.set(tone, (outlines.get(tone) ?? '') + outline);
+      if (item.label && width > 3 * letterWidth && x >= labelled) {
+        const label = fitText(item.label, width - 4);
+        labels.push(shape('text', { class: 'on-item', x: x + 3, y: y + height / 2 + 3.5 }, label));
+        labelled = x + label.length * letterWidth;
       }
     }
     return [...[...outlines].map(([tone, d]) => shape('path', { class: `is-${name}${tone}`, d })), ...labels];

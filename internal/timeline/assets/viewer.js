@@ -113,12 +113,15 @@ class Viewer {
     }
   }
 
+  // visibleLanes leaves out the lanes in which nothing happens during the period, and counts the hidden minor ones.
   visibleLanes() {
     const wanted = new Set([...this.revealed, ...this.journey.map(({ lane }) => lane)]);
     const hasStep = (lane) => this.chart.steps.some((step) => step.group === lane.group && step.lane === lane.name);
     const isActive = (lane) => lane.level || itemsIn(lane, this.period).length > 0;
-    return this.chart.lanes.filter((lane) =>
-      this.allLanes.checked || wanted.has(lane) || ((!lane.isMinor || hasStep(lane)) && isActive(lane)));
+    const isMajor = (lane) => this.allLanes.checked || !lane.isMinor || hasStep(lane);
+    const active = this.chart.lanes.filter((lane) => wanted.has(lane) || isActive(lane));
+    const shown = active.filter((lane) => wanted.has(lane) || isMajor(lane));
+    return { shown, hidden: active.length - shown.length };
   }
 
   drawSoon() {
@@ -127,10 +130,9 @@ class Viewer {
   }
 
   draw() {
-    const lanes = this.visibleLanes();
-    const hidden = this.chart.lanes.length - lanes.length;
+    const { shown, hidden } = this.visibleLanes();
     this.hiddenLanes.textContent = hidden > 0 ? ` (${hidden} hidden)` : '';
-    this.plot = new Plot(this.chart, lanes, this.period, Math.max(this.figure.clientWidth, 2 * labelWidth));
+    this.plot = new Plot(this.chart, shown, this.period, Math.max(this.figure.clientWidth, 2 * labelWidth));
     this.plot.drawAxis(this.axis);
     this.plot.drawLanes(this.lanes, this.journey);
     this.figure.dataset.from = this.period.from;

@@ -31,6 +31,7 @@ type partition struct {
 	name        string
 	terms       []term
 	events      []event
+	seals       []Seal
 	settlements []settlement
 }
 
@@ -41,6 +42,13 @@ type term struct {
 	leaderEpoch int32
 	brokerEpoch int64
 	isDeleted   bool
+}
+
+// Seal is the end of a leader epoch.
+type Seal struct {
+	At          time.Duration
+	LeaderEpoch int32
+	End         int64 // the first offset that the epoch does not have
 }
 
 type event struct {
@@ -168,7 +176,8 @@ func (c *Cluster) observeStream(at time.Duration, s *metadata.State, known *stre
 	known.seenAt = c.index
 	move, isMoving := s.Move(known.id)
 	if isMoving && !known.isMoving && !move.Nobody {
-		known.note(at, "the controller begins to move %s to %s", known.name, c.nameOf(move.To))
+		text := fmt.Sprintf("the controller begins to move %s to %s", known.name, c.nameOf(move.To))
+		known.events = append(known.events, event{at: at, text: text})
 	}
 	known.isMoving = isMoving
 
@@ -198,7 +207,7 @@ func (st *stream) observeRange(at time.Duration, s *metadata.State, r metadata.R
 		return
 	}
 	if old.End == metadata.Open && r.End != metadata.Open {
-		st.note(at, "leader epoch %d of %s is closed, and the log continues at offset %d", r.LeaderEpoch, st.name, r.End)
+		st.seals = append(st.seals, Seal{at, r.LeaderEpoch, r.End})
 	}
 	for first := max(old.Frontier, st.logStart); first < r.Frontier; {
 		settled := settlement{at: at, first: first, end: r.Frontier}
@@ -209,10 +218,6 @@ func (st *stream) observeRange(at time.Duration, s *metadata.State, r metadata.R
 		st.settlements = append(st.settlements, settled)
 		first = max(settled.end, first+1)
 	}
-}
-
-func (p *partition) note(at time.Duration, format string, args ...any) {
-	p.events = append(p.events, event{at: at, text: fmt.Sprintf(format, args...)})
 }
 
 // begin starts a term, unless next continues the current one.
@@ -253,4 +258,24 @@ func (c *Cluster) SettledAt(partition string, offset int64, written time.Duratio
 		}
 	}
 	return 0, false
+}
+
+// SealOf returns the end of the leader epoch in which a node wrote to a partition at a time, if it has ended.
+func (c *Cluster) SealOf(partition, node string, written time.Duration) (_ Seal, ok bool) {
+	p := c.byName[partition]
+	if p == nil {
+		return Seal{}, false
+	}
+	var led *term
+	for i, t := range p.terms {
+		if t.node == node && t.at <= written {
+			led = &p.terms[i]
+		}
+	}
+	for _, s := range p.seals {
+		if led != nil && s.LeaderEpoch == led.leaderEpoch && s.At >= led.at {
+			return s, true
+		}
+	}
+	return Seal{}, false
 }

@@ -20,6 +20,11 @@ func (c *Cluster) Draw(chart *timeline.Chart, recordsAt RecordsAt) {
 		for _, e := range p.events {
 			lane.Add(timeline.Item{From: e.at, Style: timeline.Event, Text: e.text})
 		}
+		for _, s := range p.seals {
+			text := fmt.Sprintf("leader epoch %d of %s is sealed, and the next leader will write from offset %d on",
+				s.LeaderEpoch, p.name, s.End)
+			lane.Add(timeline.Item{From: s.At, Style: timeline.Event, Text: text})
+		}
 		for _, s := range p.settlements {
 			drawSettlement(chart, p.name, s, recordsAt)
 		}

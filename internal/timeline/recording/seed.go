@@ -25,7 +25,7 @@ type Seed struct {
 // Write is a synced write or a PUT that has records.
 type Write struct {
 	At     time.Duration
-	Node   string // "" for a PUT that took effect after its caller had given up
+	Node   string // "" if that is not known
 	Key    string // of the object; "" for a file
 	IsWAL  bool
 	Values []check.Value

@@ -165,7 +165,7 @@ func (d *drawing) drawStorage() {
 		records := names(w.Values)
 		held[w.Key] = records
 		item := timeline.Item{From: w.At, Style: timeline.Write, Records: records}
-		node := cmp.Or(w.Node, "a late PUT")
+		node := cmp.Or(w.Node, "a broker")
 		list := timeline.RecordList(records)
 		lane := d.chart.Lane(timeline.Store, "objects")
 		if w.IsWAL && w.Node != "" {

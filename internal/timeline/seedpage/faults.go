@@ -1,10 +1,10 @@
 package seedpage
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/timeline"
@@ -19,7 +19,12 @@ var background = []fault.Kind{
 	fault.SlowConsumer, fault.RepeatInit, fault.HalfOpen,
 }
 
-// drawFaults gives each kind of fault a lane. The faults of some nodes become the context of the failure; nil means all.
+// delays hold up one call for a time. The time of other faults that are no window is not a period of the run.
+var delays = []fault.Kind{
+	fault.DiskSlow, fault.DiskStall, fault.PacketDelay, fault.StoreSlow, fault.CallSlow, fault.ProcessStop,
+}
+
+// drawFaults gives each kind of fault a lane. The faults of some nodes become a failure's context; nil means all.
 func (d *drawing) drawFaults(nodes []string) {
 	roleOn := func(machines ...string) timeline.Role {
 		if nodes == nil || slices.ContainsFunc(machines, func(m string) bool { return slices.Contains(nodes, m) }) {
@@ -33,7 +38,7 @@ func (d *drawing) drawFaults(nodes []string) {
 		}
 	}
 	for _, f := range d.kept.Faults {
-		item := faultItem(f)
+		item := faultItem(f, d.chart.Whole.To)
 		if !slices.Contains(background, f.Step.Kind) && f.Step.Target != "" {
 			item.Role = roleOn(machinesOf(f, nodes)...)
 		}
@@ -63,11 +68,12 @@ func (d *drawing) drawFaults(nodes []string) {
 func (d *drawing) faultLane(kind fault.Kind) *timeline.Lane {
 	lane := d.chart.Lane(timeline.Faults, kind.String())
 	lane.About = FaultMeaning(kind.String())
-	lane.IsMinor = slices.Contains(background, kind)
+	// Twenty lanes of brief faults would push the failure off the screen. Those that are among its steps still show.
+	lane.IsMinor = slices.Contains(background, kind) || d.result.Oracle != "" && !kind.Info().Window
 	return lane
 }
 
-func faultItem(f recording.Fault) timeline.Item {
+func faultItem(f recording.Fault, end time.Duration) timeline.Item {
 	code := f.Step.Kind.String()
 	item := timeline.Item{From: f.At, Style: timeline.Fault, Text: "fault " + code}
 	// A volume of a cluster has a long name that says nothing to a reader.
@@ -76,8 +82,13 @@ func faultItem(f recording.Fault) timeline.Item {
 		item.Label = target
 		item.Text += " on " + strings.Replace(target, ">", " → ", 1)
 	}
-	if lasts := cmp.Or(f.Step.For, f.Step.Lasts()); lasts > 0 {
-		item.To = f.At + lasts
+	switch lasts := f.Step.Lasts(); {
+	case lasts == 0 || !f.Step.Kind.Info().Window && !slices.Contains(delays, f.Step.Kind):
+	case lasts > end-f.At && f.Step.Kind.Info().Window:
+		item.To = end
+		item.Text += " from now on"
+	default:
+		item.To = min(f.At+lasts, end)
 		item.Text += " for " + timeline.Length(lasts)
 	}
 	item.Text += ": " + FaultMeaning(code)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/timeline"
+	"github.com/weirmq/weir/internal/timeline/recording"
 )
 
 // findings tell the fate of the failure's record. They include what did not happen to it, which no step can show.
@@ -18,13 +19,26 @@ func (d *drawing) findings(s *subject) []string {
 	}
 	t := d.trace(s.record)
 	sentences := []string{d.describeAck(s.record, t), d.describeDurability(s.record, t)}
+	if seal, ok := d.sealWithout(t); ok {
+		sentences = append(sentences, fmt.Sprintf("But its leader epoch was sealed at %s without it: the next leader "+
+			"writes from offset %d on.", timeline.Seconds(seal.At), seal.End))
+	}
 	if t.upload == nil {
 		sentences = append(sentences, "No broker uploaded it.")
 	} else {
-		sentences = append(sentences, fmt.Sprintf("It was uploaded at %s.", timeline.Seconds(t.upload.At)))
+		sentences = append(sentences, fmt.Sprintf("A broker put it into an object at %s.", timeline.Seconds(t.upload.At)))
 	}
 	sentences = append(sentences, d.describeFinalLog(s.record, t))
 	return []string{strings.TrimSpace(strings.Join(sentences, " "))}
+}
+
+// sealWithout returns the seal of the leader epoch in which a record was written, if that leaves the record out.
+func (d *drawing) sealWithout(t *trace) (_ recording.Seal, ok bool) {
+	if t.write == nil || t.ack == nil || t.place == nil {
+		return recording.Seal{}, false
+	}
+	seal, isSealed := d.kept.SealOf(t.place.Partition.String(), t.write.Node, t.write.At)
+	return seal, isSealed && seal.End <= t.place.Offset
 }
 
 func (d *drawing) describeAck(v check.Value, t *trace) string {

@@ -49,7 +49,7 @@ func describeWorld(s *workload.Settings) string {
 	if s.Cluster == nil {
 		return "one standalone broker, called " + workload.NodeMachine
 	}
-	return fmt.Sprintf("a cluster of %d nodes", len(s.Cluster.Nodes))
+	return fmt.Sprintf("a cluster that starts with %d nodes", len(s.Cluster.Nodes))
 }
 
 // explain draws the faults too, because it decides which of them are near the failure.

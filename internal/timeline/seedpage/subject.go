@@ -85,12 +85,19 @@ func (d *drawing) involve(s *subject) {
 	if s.record != 0 {
 		d.chart.InvolveRecord(s.recordName())
 	}
-	if len(s.ops) > 0 || s.record != 0 {
-		return
-	}
-	// The message names no record, so the last events of the sessions and keys that it names have to explain it.
-	for _, item := range d.chart.Items {
-		if item.Style == timeline.Note && item.Role == timeline.Context {
+	seal, isSealedOut := d.sealWithout(d.trace(s.record))
+	isVague := len(s.ops) == 0 && s.record == 0
+	for lane, item := range d.chart.Items {
+		var isInvolved bool
+		switch item.Style {
+		case timeline.Event:
+			isInvolved = isSealedOut && lane.Name == s.partition && item.From == seal.At
+		case timeline.Leaderless: // a partition that is still out of service explains a stall
+			isInvolved = isVague && lane.Name == s.partition && item.To == d.chart.Whole.To
+		case timeline.Note: // without a record, the last events of the sessions and keys in the message have to do
+			isInvolved = isVague && s.partition == "" && item.Role == timeline.Context
+		}
+		if isInvolved {
 			item.Role = timeline.Involved
 		}
 	}
@@ -125,10 +132,18 @@ func (d *drawing) nodesOf(s *subject) (nodes []string) {
 
 // markContext marks what has happened to the failure's partition and to its nodes; nil means all nodes.
 func (d *drawing) markContext(s *subject, nodes []string) {
+	// Notes match a message by single words, such as a topic's name. They explain nothing about the history's clients.
+	isOfHistory := slices.ContainsFunc(d.history.Ops, func(op check.Op) bool {
+		return op.Partition.String() == s.partition
+	})
 	for lane, item := range d.chart.Items {
 		var isContext bool
 		switch item.Style {
-		case timeline.Leader, timeline.Leaderless, timeline.Gap:
+		case timeline.Note:
+			if isOfHistory && item.Role == timeline.Context {
+				item.Role = timeline.Unrelated
+			}
+		case timeline.Leader, timeline.Leaderless:
 			isContext = lane.Name == s.partition
 		case timeline.Event, timeline.Death:
 			isContext = lane.Name == s.partition ||
