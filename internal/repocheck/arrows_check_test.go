@@ -53,7 +53,7 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"cmd/weir/internal/storecheck",
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio",
-		"internal/importwire", "broker/internal/messaging/testrig",
+		"internal/importwire", "broker/internal/messaging/testrig", "internal/timeline/apppage",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
 		"internal/appfault/traffic", "internal/appfault/rebalance",

@@ -259,7 +259,7 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"weirtest/exact":               {level: 1, may: []string{"weirtest/internal/exactgo"}},
 	"weirtest/setup":               {level: 0},
 	"weirtest/internal/exactgo":    {level: 0},
-	"weirtest/internal/trial":      {level: 0},
+	"weirtest/internal/trial":      {level: 1, may: []string{"internal/timeline"}},
 	"weirtest/internal/bridge":     {level: 61, may: []string{"host", "sim"}},
 	"weirtest/internal/appcluster": {level: 70, below: true},
 
@@ -297,6 +297,9 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/timeline": {level: 0},
 	"internal/timeline/recording": {level: 60, may: []string{
 		"check", "fault", "internal/timeline", "metadata", "metadata/metadatapb",
+	}},
+	"internal/timeline/apppage": {level: 61, may: []string{
+		"broker/batch", "internal/timeline", "internal/timeline/recording",
 	}},
 	"internal/timeline/seedpage": {level: 62, below: true},
 

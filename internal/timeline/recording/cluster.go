@@ -84,6 +84,11 @@ func (c *Cluster) NoteLife(at time.Duration, node string, isUp bool) {
 	c.lives = append(c.lives, life{at, node, isUp})
 }
 
+// NoteLeader records who leads a partition, for a cluster whose metadata is out of reach. The node "" means nobody.
+func (c *Cluster) NoteLeader(at time.Duration, partition, node string, leaderEpoch int32) {
+	c.partition(partition).begin(at, term{node: node, leaderEpoch: leaderEpoch})
+}
+
 // Observe records how s differs from the metadata before it, and reports whether s is newer.
 func (c *Cluster) Observe(at time.Duration, s *metadata.State) bool {
 	index, _ := s.Index()
@@ -91,7 +96,6 @@ func (c *Cluster) Observe(at time.Duration, s *metadata.State) bool {
 		return false
 	}
 	if c.index == 0 {
-		c.byName = map[string]*partition{}
 		c.byStream = map[uint64]*stream{}
 		c.brokers = map[int32]metadata.Broker{}
 		c.wals = map[metadata.UUID]metadata.WAL{}
@@ -153,16 +157,23 @@ func (c *Cluster) observeWAL(at time.Duration, w metadata.WAL) {
 	}
 }
 
-func (c *Cluster) stream(id uint64, topic string, number int) *stream {
-	if known := c.byStream[id]; known != nil {
-		return known
+func (c *Cluster) partition(name string) *partition {
+	if c.byName == nil {
+		c.byName = map[string]*partition{}
 	}
-	name := fmt.Sprintf("%s/%d", topic, number)
 	if c.byName[name] == nil {
 		c.byName[name] = &partition{name: name}
 		c.partitions = append(c.partitions, c.byName[name])
 	}
-	added := &stream{partition: c.byName[name], id: id, ranges: map[int32]metadata.Range{}}
+	return c.byName[name]
+}
+
+func (c *Cluster) stream(id uint64, topic string, number int) *stream {
+	if known := c.byStream[id]; known != nil {
+		return known
+	}
+	added := &stream{partition: c.partition(fmt.Sprintf("%s/%d", topic, number)), id: id}
+	added.ranges = map[int32]metadata.Range{}
 	c.byStream[id] = added
 	c.streams = append(c.streams, added)
 	return added

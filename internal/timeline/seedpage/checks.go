@@ -9,6 +9,9 @@ type meaning struct {
 	rules    []int        // of docs/protocol.md, which are there to prevent it
 }
 
+// ScenarioOracle stands for the assertions of a scenario of weirtest.
+const ScenarioOracle = "scenario"
+
 // meanings is by workload.Result.Oracle.
 var meanings = map[string]meaning{
 	// The log.
@@ -345,6 +348,8 @@ var meanings = map[string]meaning{
 		"A partition stayed blocked after the operator had accepted its loss", "", []int{60}},
 	"liveness:ZoneLocal": {
 		"Records kept crossing zones although zone routing was on", "", nil},
+	ScenarioOracle: {
+		"An assertion or a step of the test's own scenario failed", "", nil},
 	"panic": {
 		"The code panicked", "", nil},
 	"world": {

@@ -112,7 +112,7 @@ func TestEveryCheckerHasAHeadline(t *testing.T) {
 		{"", `"((?:online|liveness|disk|store|beyond):[A-Z]\w+)"()`, simulator},
 		{"", `\b[oO]racle[A-Z]\w* += "([\w:]+)"()`, simulator},
 	}
-	checkers := map[string]bool{}
+	checkers := map[string]bool{ScenarioOracle: true}
 	for _, source := range sources {
 		for name := range pairs(source.pattern, source.text) {
 			checkers[source.prefix+name] = true
