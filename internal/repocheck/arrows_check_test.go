@@ -79,6 +79,7 @@ var libraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate"},
 	"github.com/twmb/franz-go/pkg/kerr": {
+		"internal/timeline/apppage", "internal/timeline/seedpage",
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
 		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident", "internal/appfault/rebalance",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",

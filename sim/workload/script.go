@@ -1,12 +1,14 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/probe"
 )
 
 const (
@@ -115,4 +117,15 @@ func (s *ScriptClient) retry(waitsFor string, attempt func(*host.Scope) bool) er
 		}
 		return nil
 	})
+}
+
+// Abandon returns the result so far of a recorded run whose script has failed, with err as its failure unless a
+// checker has found one. The recording ends there.
+func (s *ScriptClient) Abandon(err error) *Result {
+	c := s.a.c
+	res := c.Result(cmp.Or(c.w.Err(), err), check.Counts{}, probe.Counts())
+	if c.recorder != nil {
+		res.Recording = c.recorder.finish(res)
+	}
+	return res
 }
