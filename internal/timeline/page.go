@@ -107,7 +107,7 @@ func (p *Page) writeHeader(m *markup) {
 	if p.Failure != nil {
 		class = "failed"
 	}
-	m.printf("<header><b class=\"outcome %s\">%s</b> <b>%s</b> <span class=\"soft\">%s</span></header>\n",
+	m.printf("<header><b class=\"outcome %s\">%s</b> <b>%s</b> <span class=\"soft\">· %s</span></header>\n",
 		class, p.Outcome, p.Title, strings.Join(p.Facts, " · "))
 }
 

@@ -34,6 +34,14 @@ func Offsets(first, end int64) string {
 	return fmt.Sprintf("offsets %d to %d", first, end-1)
 }
 
+// List joins words as a sentence does.
+func List(words []string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
+}
+
 // RecordList prints a few records, or the first and the last of many.
 func RecordList(names []string) string {
 	switch n := len(names); {
@@ -42,7 +50,7 @@ func RecordList(names []string) string {
 	case n == 1:
 		return "record " + names[0]
 	case n <= 3:
-		return "records " + strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+		return "records " + List(names)
 	default:
 		return fmt.Sprintf("%d records (%s … %s)", n, names[0], names[n-1])
 	}

@@ -23,6 +23,8 @@ type recorder struct {
 	kept recording.Seed
 
 	putters   map[string]string // by key: the machine that last began a PUT, which takes effect outside its task
+	windows   []int             // of kept.Faults: those that healing ends
+	cuts      []int             // … and the links that stay cut until somebody mends them
 	lastTimer time.Duration
 	// hasDoneIO says that the metadata can have changed since the last look at it. No command is applied without I/O.
 	hasDoneIO bool
@@ -40,7 +42,7 @@ func newRecorder(c *Crowd, cfg *sim.Config, replay bool) *recorder {
 	cfg.OnEvent = chainHooks(r.event, next.OnEvent)
 	cfg.OnCall = chainHooks(r.call, next.OnCall)
 	cfg.OnFault = chainHooks(r.fault, next.OnFault)
-	cfg.OnDisturbance = chainHooks(r.fault, next.OnDisturbance)
+	cfg.OnDisturbance = chainHooks(r.disturbance, next.OnDisturbance)
 	cfg.OnDelete = chainHooks(r.deleted, next.OnDelete)
 	cfg.OnPut = func(key string, b []byte) {
 		r.put(key, b)
@@ -93,6 +95,7 @@ func (r *recorder) event(e sim.Event) {
 	case sim.KindTimer:
 		// A timer fires between tasks, when no lock is held. What it finds was applied before the clock advanced.
 		r.observeMetadata()
+		r.cuts = slices.DeleteFunc(r.cuts, r.endIfMended)
 		r.lastTimer = e.At.Sub(0)
 	}
 }
@@ -110,8 +113,42 @@ func (r *recorder) runsWeir(machine string) bool {
 }
 
 func (r *recorder) fault(s fault.Step) {
-	if r.isOn() {
-		r.kept.Faults = append(r.kept.Faults, recording.Fault{At: r.now(), Step: s, Node: r.c.runningMachine()})
+	if !r.isOn() {
+		return
+	}
+	if s.Kind.Info().Window {
+		r.windows = append(r.windows, len(r.kept.Faults))
+	}
+	r.addFault(s)
+}
+
+func (r *recorder) disturbance(s fault.Step) {
+	if from, to, _ := strings.Cut(s.Target, ">"); s.Kind == fault.CutOneWay && r.w.Blocked(from, to) {
+		r.cuts = append(r.cuts, len(r.kept.Faults))
+	}
+	r.addFault(s)
+}
+
+func (r *recorder) addFault(s fault.Step) {
+	r.kept.Faults = append(r.kept.Faults, recording.Fault{At: r.now(), Step: s, Node: r.c.runningMachine()})
+}
+
+func (r *recorder) endIfMended(cut int) bool {
+	f := &r.kept.Faults[cut]
+	if from, to, _ := strings.Cut(f.Step.Target, ">"); r.w.Blocked(from, to) {
+		return false
+	}
+	f.Until = r.lastTimer
+	return true
+}
+
+// healed notes that the faults which last for a time have ended.
+func (r *recorder) healed() {
+	if r == nil {
+		return
+	}
+	for _, i := range r.windows {
+		r.kept.Faults[i].Until = r.now()
 	}
 }
 

@@ -168,6 +168,7 @@ func (r *Runner) work() error {
 		return err
 	}
 	c.faultLog.Heal(c.w.Now())
+	c.recorder.healed()
 	c.aimer.healed, c.healedAt = true, c.w.Now()
 	if err := r.outlastOutage(); err != nil {
 		return err

@@ -56,15 +56,16 @@ func Explain(page *timeline.Page, run Run) *timeline.Page {
 	page.Facts = run.Facts
 	page.Outcome = "failed"
 	page.Replay = run.Replay
-	page.Failure.Headline = "The test failed: " + gist(run.Message)
+	message := withoutTrace(run.Message)
+	page.Failure.Headline = "The test failed: " + gist(message)
 	page.Failure.Reporter = "The test's message"
-	page.Failure.Message = run.Message
+	page.Failure.Message = message
 	page.Failure.Details = run.Output
 
 	chart := page.Chart
 	chart.Whole.To = max(chart.Whole.To, run.FailedAt)
 	if chart.Record == "" {
-		chart.Record = recordNamedIn(run.Message, chart)
+		chart.Record = recordNamedIn(message, chart)
 	}
 	if chart.Record != "" {
 		chart.InvolveRecord(chart.Record)
@@ -81,17 +82,24 @@ func Explain(page *timeline.Page, run Run) *timeline.Page {
 }
 
 var (
-	// testifyError is the part of a message of testify that says what is wrong, after the place and the stack.
-	testifyError = regexp.MustCompile(`(?s)^(\S+:)\s.*?\tError: +\t(.*?)(?:\n\s*(?:Diff:|Test:|Messages:)|$)`)
-	faultLength  = regexp.MustCompile(` for ((?:[\d.]+(?:h|m|s|ms|µs))+)\b`)
-	word         = regexp.MustCompile(`[\w.-]*\w`)
+	// testifyTrace is the stack with which a message of testify begins, and testifyIndent the margin of its other lines.
+	testifyTrace  = regexp.MustCompile(`(?s)\s*\tError Trace:.*?\tError: +\t`)
+	testifyIndent = regexp.MustCompile(`(?m)^\t(?: +\t)?`)
+	faultLength   = regexp.MustCompile(` for ((?:[\d.]+(?:h|m|s|ms|µs))+)\b`)
+	word          = regexp.MustCompile(`[\w.-]*\w`)
 )
+
+// withoutTrace lets a message of testify begin with what is wrong. Its place already names the line.
+func withoutTrace(message string) string {
+	if !testifyTrace.MatchString(message) {
+		return message
+	}
+	return testifyIndent.ReplaceAllString(testifyTrace.ReplaceAllString(message, " "), "")
+}
 
 // gist returns the beginning of a message as one line.
 func gist(message string) string {
-	if match := testifyError.FindStringSubmatch(message); match != nil {
-		message = match[1] + " " + match[2]
-	}
+	message, _, _ = strings.Cut(message, "\nTest:")
 	message, _, _ = strings.Cut(strings.TrimSpace(message), "\n\n")
 	line := strings.Join(strings.Fields(message), " ")
 	if first, _, _ := strings.Cut(message, "\n"); len(line) > headlineBytes/2 {

@@ -2,10 +2,8 @@ package apppage
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -89,15 +87,11 @@ func (c *catalog) firstDuplicate() (name, finding string) {
 		return "", ""
 	}
 	name = duplicates[0]
-	offsets := map[string][]string{}
-	for _, p := range c.places[name] {
-		offsets[p.partition] = append(offsets[p.partition], fmt.Sprint(p.offset))
-	}
 	var places []string
-	for _, partition := range slices.Sorted(maps.Keys(offsets)) {
-		places = append(places, fmt.Sprintf("in %s at offset %s", partition, strings.Join(offsets[partition], " and ")))
+	for _, p := range c.places[name] {
+		places = append(places, fmt.Sprintf("at offset %d of %s", p.offset, p.partition))
 	}
-	finding = fmt.Sprintf("Record %s is stored %d times: %s.", name, len(c.places[name]), strings.Join(places, ", and "))
+	finding = fmt.Sprintf("Record %s is stored more than once: %s.", name, timeline.List(places))
 	if others := len(duplicates) - 1; others > 0 {
 		finding += fmt.Sprintf(" Other records with more than one copy: %d.", others)
 	}

@@ -1,4 +1,4 @@
-const labelWidth = 170;
+const labelWidth = 160;
 const rightMargin = 14;
 const headingHeight = 20;
 const axisHeight = 22;
@@ -130,7 +130,7 @@ class Plot {
       const y = this.middleOf(step.group, step.lane);
       const marker = shape('g', { class: step.isFailure ? 'marker violation' : 'marker' });
       marker.append(shape('line', { x1: x, x2: x, y1: 0, y2: y ?? this.height }));
-      if (y !== undefined) {
+      if (y !== undefined && step.style !== 'fault') {
         marker.append(shape('circle', { cx: x, cy: y, r: 2.5 }));
       }
       svg.append(marker);
@@ -167,7 +167,7 @@ class Plot {
     const labels = [];
     let covered = -Infinity;
     let labelled = -Infinity;
-    for (const item of items) {
+    for (const [index, item] of items.entries()) {
       const x = this.x(item.from);
       const width = Math.max(this.x(endOf(item)) - x, style.least ?? thinnest);
       if (x + width < covered + 0.5) {
@@ -177,9 +177,12 @@ class Plot {
       const tone = name === 'leader' ? ` tone${this.chart.leaders.indexOf(item.label) % leaderTones}` : '';
       const outline = `M${x.toFixed(1)} ${y}h${width.toFixed(1)}v${height}H${x.toFixed(1)}z`;
       outlines.set(tone, (outlines.get(tone) ?? '') + outline);
-      if (item.label && width > 3 * letterWidth && x >= labelled) {
-        const label = fitText(item.label, width - 4);
-        labels.push(shape('text', { class: 'on-item', x: x + 3, y: y + height / 2 + 3.5 }, label));
+      // A fault is often an instant, so its label may use the room up to the next one.
+      const next = index + 1 < items.length ? this.x(items[index + 1].from) : this.right;
+      const room = name === 'fault' ? Math.max(width, next - x) : width;
+      if (item.label && room > 3 * letterWidth && x >= labelled) {
+        const label = fitText(item.label, room - 6);
+        labels.push(shape('text', { class: 'on-item', x: x + 6, y: y + height / 2 + 3.5 }, label));
         labelled = x + label.length * letterWidth;
       }
     }

@@ -1,7 +1,7 @@
 // The place of each style within a lane, as shares of the lane's height, and its words in the legend. Later styles are
 // drawn over earlier ones.
 const styles = {
-  fault: { top: 0.15, bottom: 0.85, least: 3, legend: 'fault' },
+  fault: { top: 0.15, bottom: 0.85, least: 4, legend: 'fault' },
   note: { top: 0.3, bottom: 0.7, legend: 'log line or other event' },
   unknown: { top: 0.62, bottom: 0.9, legend: 'outcome unknown' },
   succeeded: { top: 0.15, bottom: 0.6, legend: 'request succeeded' },
@@ -12,7 +12,7 @@ const styles = {
   gap: { top: 0.72, bottom: 0.86, legend: 'gap in acknowledgements' },
   ack: { top: 0.64, bottom: 0.94, legend: 'write acknowledged' },
   running: { top: 0.35, bottom: 0.65, legend: 'node runs' },
-  event: { top: 0.12, bottom: 0.88, least: 3, legend: 'start, fencing or takeover' },
+  event: { top: 0.12, bottom: 0.88, least: 3, legend: 'start, move, seal, fencing or takeover' },
   death: { top: 0.05, bottom: 0.95, least: 3, legend: 'node dies or stops' },
   pending: { top: 0.1, bottom: 0.7, legend: 'pending upload' },
   write: { top: 0.72, bottom: 0.96, legend: 'durable in a WAL' },

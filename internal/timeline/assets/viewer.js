@@ -15,6 +15,7 @@ class Viewer {
     this.tip = element('div', { class: 'tip', hidden: '' });
     this.allLanes = element('input', { type: 'checkbox' });
     this.hiddenLanes = element('span');
+    this.followed = element('span', { class: 'followed' });
     this.inspector = new Inspector(this);
     const top = element('div', { class: 'top' }, this.controls(), this.axis);
     const help = element('p', { class: 'key' }, 'Drag to move. Ctrl and the wheel, a double click, or + and − zoom. ' +
@@ -22,7 +23,7 @@ class Viewer {
     figure.replaceChildren(top, this.lanes, this.tip, this.inspector.node, help, legendOf(chart));
     this.listenToPointer();
     this.listenToKeys();
-    this.journey = this.stopsOf(chart.record);
+    this.trace(chart.record);
     this.show(chart.focus ?? chart.whole);
     // A figure within a closed <details> has no width until that opens.
     new ResizeObserver(() => this.drawSoon()).observe(figure);
@@ -39,7 +40,7 @@ class Viewer {
     const search = element('input', { type: 'search', placeholder: 'Find a record or any text', 'aria-label': 'Find' });
     search.addEventListener('change', () => this.find(search.value.trim()));
     this.allLanes.addEventListener('change', () => this.draw());
-    controls.append(search, element('label', {}, this.allLanes, ' All lanes', this.hiddenLanes));
+    controls.append(search, element('label', {}, this.allLanes, ' All lanes', this.hiddenLanes), this.followed);
     return controls;
   }
 
@@ -86,8 +87,17 @@ class Viewer {
     return record === undefined ? [] : this.entries((item) => item.records?.includes(record));
   }
 
-  follow(record, item) {
+  // trace draws a record's journey, and follow also lists it.
+  trace(record) {
     this.journey = this.stopsOf(record);
+    this.followed.replaceChildren();
+    if (record !== undefined) {
+      this.followed.append(button(`The pink line follows record ${record}`, () => this.follow(record), { class: 'link' }));
+    }
+  }
+
+  follow(record, item) {
+    this.trace(record);
     if (record === undefined) {
       this.inspector.close();
     } else {
@@ -130,6 +140,7 @@ class Viewer {
   }
 
   draw() {
+    this.tip.hidden = true;
     const { shown, hidden } = this.visibleLanes();
     this.hiddenLanes.textContent = hidden > 0 ? ` (${hidden} hidden)` : '';
     this.plot = new Plot(this.chart, shown, this.period, Math.max(this.figure.clientWidth, 2 * labelWidth));
@@ -242,11 +253,15 @@ function linkSteps(viewer) {
   });
 }
 
+// Porcupine's picture can be a hundred screens wide, so it opens at its first error. The escapes keep the tags of that
+// script from ending this one.
+const jumpToError = `\x3cscript>document.querySelector('#jump-link')?.dispatchEvent(new Event('click'))\x3c/script>`;
+
 function fillWhenSeen(frame) {
   const observer = new IntersectionObserver(async (entries) => {
     if (entries.some((entry) => entry.isIntersecting)) {
       observer.disconnect();
-      frame.srcdoc = await unpack(frame.dataset.page);
+      frame.srcdoc = (await unpack(frame.dataset.page)) + jumpToError;
     }
   });
   observer.observe(frame);

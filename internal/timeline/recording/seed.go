@@ -56,6 +56,8 @@ type Fault struct {
 	At   time.Duration
 	Step fault.Step
 	Node string // whose task met it, if any
+	// Until is when it was healed, if it had not ended by itself before. It is 0 if nothing has healed it.
+	Until time.Duration
 }
 
 // Note is something that a client did outside the history's operations.

@@ -78,11 +78,18 @@ func faultItem(f recording.Fault, end time.Duration) timeline.Item {
 	item := timeline.Item{From: f.At, Style: timeline.Fault, Text: "fault " + code}
 	// A volume of a cluster has a long name that says nothing to a reader.
 	target, _, _ := strings.Cut(f.Step.Target, ":"+sim.Shared)
+	target = strings.Replace(target, ">", " → ", 1)
 	if target != "" {
-		item.Label = target
-		item.Text += " on " + strings.Replace(target, ">", " → ", 1)
+		item.Text += " on " + target
 	}
-	switch lasts := f.Step.Lasts(); {
+	if f.Step.Kind.Info().On != fault.OnStore {
+		item.Label = target
+	}
+	lasts := f.Step.Lasts()
+	if f.Until > 0 {
+		lasts = min(lasts, f.Until-f.At)
+	}
+	switch {
 	case lasts == 0 || !f.Step.Kind.Info().Window && !slices.Contains(delays, f.Step.Kind):
 	case lasts > end-f.At && f.Step.Kind.Info().Window:
 		item.To = end

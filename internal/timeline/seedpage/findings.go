@@ -88,7 +88,7 @@ func (d *drawing) describeFinalLog(v check.Value, t *trace) string {
 	}
 	switch {
 	case len(places) > 0:
-		return "The final log has it " + join(places) + "."
+		return "The final log has it " + timeline.List(places) + "."
 	case isLogKnown:
 		return "The final log does not have it."
 	}

@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weirmq/weir/check"
@@ -153,11 +152,4 @@ func (d *drawing) markContext(s *subject, nodes []string) {
 			item.Role = timeline.Context
 		}
 	}
-}
-
-func join(parts []string) string {
-	if len(parts) < 2 {
-		return strings.Join(parts, "")
-	}
-	return strings.Join(parts[:len(parts)-1], ", ") + " and " + parts[len(parts)-1]
 }

@@ -66,7 +66,7 @@ func spotLossFigure(l *run.SpotLoss) template.HTML {
 }
 
 func spotLossChart(l *run.SpotLoss) *timeline.Chart {
-	chart := &timeline.Chart{Clock: "time since the notice"}
+	chart := &timeline.Chart{Clock: "since the notice"}
 	chart.Whole = timeline.Period{From: duration(l.From), To: duration(l.To)}
 	for _, p := range l.Partitions {
 		lane := chart.Lane(timeline.Partitions, p.Name)
@@ -81,11 +81,14 @@ func spotLossChart(l *run.SpotLoss) *timeline.Chart {
 			addLeaderless(ledUntil, s.From)
 			ledUntil = s.To
 			text := fmt.Sprintf("%s leads %s", s.Node, p.Name)
-			lane.Add(timeline.Item{From: duration(s.From), To: duration(s.To), Style: timeline.Leader, Label: s.Node, Text: text})
+			lane.Add(timeline.Item{
+				From: duration(s.From), To: duration(s.To), Style: timeline.Leader, Label: s.Node, Text: text,
+			})
 		}
 		addLeaderless(ledUntil, l.To)
 		for _, ack := range p.Acks {
-			lane.Add(timeline.Item{From: duration(ack), Style: timeline.Ack, Text: p.Name + " acknowledges a write"})
+			at := duration(ack) // it may be negative, so To cannot be left out
+			lane.Add(timeline.Item{From: at, To: at, Style: timeline.Ack, Text: p.Name + " acknowledges a write"})
 		}
 	}
 	for _, m := range l.Events {

@@ -238,6 +238,7 @@ func TestSpotLossIsDrawnWithItsReplayCommand(t *testing.T) {
 	styles := map[timeline.Style]int{}
 	for _, item := range chart.Items {
 		styles[item.Style]++
+		require.Equal(t, item.Style == timeline.Ack, item.To == item.From, item.Text)
 	}
 	require.Equal(t, map[timeline.Style]int{timeline.Ack: 2, timeline.Leader: 2, timeline.Leaderless: 1}, styles)
 	require.Len(t, chart.Steps, 3)

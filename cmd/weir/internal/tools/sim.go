@@ -165,18 +165,18 @@ func (f *simFlags) run(execute run.Func) (bool, error) {
 		err = saved
 	}
 	if err == nil {
-		f.mentionPage()
+		f.mentionPage(r.OK())
 	}
 	return r.OK(), err
 }
 
 // mentionPage writes to standard error, because scripts take the hash from the last line of standard output.
-func (f *simFlags) mentionPage() {
-	if f.save == "" {
+func (f *simFlags) mentionPage(hasPassed bool) {
+	if f.save != "" {
+		fmt.Fprintln(os.Stderr, "See this run in a browser:", filepath.Join(f.save, run.PageFile))
+	} else if f.plan == "" || !hasPassed {
 		fmt.Fprintln(os.Stderr, "Add --save DIR for a page that shows this run and explains each fault code.")
-		return
 	}
-	fmt.Fprintln(os.Stderr, "See this run in a browser:", filepath.Join(f.save, run.PageFile))
 }
 
 // forPeople runs a world and prints its result.
