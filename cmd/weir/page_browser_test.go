@@ -125,8 +125,9 @@ func TestClusterPageInChromium(t *testing.T) {
 
 	_, whole := tab.period()
 	tab.clickFirst("orders/0", "ack", 0)
-	require.Regexp(t, `(?s)Record c\d+#\d+.* sends .* durable in .* acknowledges .* uploads object`, tab.text(".inspector"))
-	require.Contains(t, tab.text(".inspector"), " reads ")
+	journey := tab.text(".inspector")
+	require.Regexp(t, `(?s)Record c\d+#\d+.* sends .* durable in .* acknowledges .* uploads object`, journey)
+	require.Contains(t, journey, " reads ")
 	require.GreaterOrEqual(t, evaluate[float64](tab, `document.querySelectorAll('.journey circle').length`), 5.0)
 	tab.press("Zoom in")
 	before, half := tab.period()

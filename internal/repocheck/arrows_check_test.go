@@ -41,6 +41,7 @@ var libraries = map[string][]string{
 		"sim/internal/interop", "broker/internal/messaging/testrig",
 	},
 	"github.com/stretchr/testify": {
+		"internal/timeline/pagetest",
 		"cmd/weir/internal/clitest", "internal/harness/optiontable", "broker/internal/messaging/testrig",
 	},
 	"go.etcd.io/raft/v3": {"controller"},

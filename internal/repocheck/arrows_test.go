@@ -294,7 +294,8 @@ var arrows = withBrokerArrows(map[string]arrow{
 		"internal/config/yamlfile", "internal/store/storefile", "internal/store/zonal", "internal/units", "internal/zone",
 	}},
 
-	"internal/timeline": {level: 0},
+	"internal/timeline":          {level: 0},
+	"internal/timeline/pagetest": {level: 1, may: []string{"internal/timeline"}},
 	"internal/timeline/recording": {level: 60, may: []string{
 		"check", "fault", "internal/timeline", "metadata", "metadata/metadatapb",
 	}},

@@ -42,7 +42,8 @@ func responseFrame(response kmsg.Response) []byte {
 
 func metadataFrames() (request, response []byte) {
 	topics := []kmsg.MetadataResponseTopic{{Topic: new("charges"), TopicID: topicID}}
-	return requestFrame(&kmsg.MetadataRequest{Version: 12}), responseFrame(&kmsg.MetadataResponse{Version: 12, Topics: topics})
+	return requestFrame(&kmsg.MetadataRequest{Version: 12}),
+		responseFrame(&kmsg.MetadataResponse{Version: 12, Topics: topics})
 }
 
 // produceFrames name their topic only by its id.
@@ -91,7 +92,8 @@ func TestARetriedRecordIsTheSubject(t *testing.T) {
 		Events: []Event{fault}, FailedAt: time.Second,
 		Message: "a_test.go:9: \n\tError Trace:\ta_test.go:9\n\tError:      \tShould be true\n\tTest:       \tTestA",
 	})
-	require.Equal(t, []string{`Record "b" is stored more than once: at offset 1 of charges/0 and at offset 2 of charges/0.`},
+	require.Equal(t,
+		[]string{`Record "b" is stored more than once: at offset 1 of charges/0 and at offset 2 of charges/0.`},
 		page.Failure.Findings)
 	require.Equal(t, []string{
 		`app sends record "b" for charges/0 to broker1`,

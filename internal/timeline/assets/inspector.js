@@ -36,7 +36,7 @@ class Inspector {
   }
 
   showMatches(text, matches) {
-    const title = matches.length > 0 ? `Items with “${text}”` : `No record is called “${text}”, and no item mentions it.`;
+    const title = matches.length > 0 ? `Items with “${text}”` : `No item mentions “${text}”.`;
     this.open(title, this.list(matches));
   }
 

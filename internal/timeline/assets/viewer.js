@@ -11,7 +11,7 @@ class Viewer {
     this.journey = [];
     this.revealed = new Set();
     this.axis = shape('svg', { class: 'axis', 'aria-hidden': 'true' });
-    this.lanes = shape('svg', { class: 'lanes', role: 'img', tabindex: 0, 'aria-label': `Lanes over ${chart.clock}` });
+    this.lanes = shape('svg', { class: 'lanes', role: 'img', tabindex: 0, 'aria-label': 'The run as lanes' });
     this.tip = element('div', { class: 'tip', hidden: '' });
     this.allLanes = element('input', { type: 'checkbox' });
     this.hiddenLanes = element('span');
@@ -92,7 +92,8 @@ class Viewer {
     this.journey = this.stopsOf(record);
     this.followed.replaceChildren();
     if (record !== undefined) {
-      this.followed.append(button(`The pink line follows record ${record}`, () => this.follow(record), { class: 'link' }));
+      const text = `The pink line follows record ${record}`;
+      this.followed.append(button(text, () => this.follow(record), { class: 'link' }));
     }
   }
 
@@ -221,7 +222,8 @@ class Viewer {
     }
     this.tip.hidden = lines.length === 0;
     this.tip.replaceChildren(...lines.map((line) => element('div', {}, line)));
-    this.tip.style.left = `${Math.max(0, Math.min(event.clientX + 14, window.innerWidth - this.tip.offsetWidth - 24))}px`;
+    const rightmost = Math.max(0, window.innerWidth - this.tip.offsetWidth - 24);
+    this.tip.style.left = `${Math.min(event.clientX + 14, rightmost)}px`;
     this.tip.style.top = `${Math.min(event.clientY + 16, window.innerHeight - this.tip.offsetHeight - 4)}px`;
   }
 }

@@ -92,7 +92,8 @@ func TestAFailureIsToldInWords(t *testing.T) {
 	t.Run("during the run", func(t *testing.T) {
 		failed := *r
 		failed.Oracle = "disk:Audit"
-		failed.Err = fmt.Errorf("seed 1, event 9, 2s: disk:Audit: offset %d of orders/0 is gone: &{ID:2}\nstate", record.Offset)
+		failed.Err = fmt.Errorf("seed 1, event 9, 2s: disk:Audit: offset %d of orders/0 is gone: &{ID:2}\nstate",
+			record.Offset)
 		page := New(&failed, "the replay command")
 		require.Equal(t, record.Value.String(), page.Chart.Record)
 		require.Empty(t, page.Failure.Picture)
