@@ -13,6 +13,7 @@ const (
 	lastInvolvedSteps  = 9
 	faultSteps         = 4
 	otherContextSteps  = 8
+	stepBytes          = 300
 	// stepsPerFaultLane keeps a fault that fires at a high rate from crowding out the others.
 	stepsPerFaultLane = 2
 	// contextReach is how far from the nearest involved item another can be a step.
@@ -52,7 +53,7 @@ func (c *Chart) Explain(found Discovery) {
 	for _, x := range append(c.contextNear(anchors, found.At), involved...) {
 		c.Steps = append(c.Steps, Step{
 			At: x.item.Moment(), Lane: x.lane.Name, Group: x.lane.Group,
-			Text: x.item.Text, Style: x.item.Style, Role: x.item.Role,
+			Text: Shorten(x.item.Text, stepBytes), Style: x.item.Style, Role: x.item.Role,
 		})
 	}
 	c.focusOn(anchors)

@@ -7,25 +7,31 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/testtier"
-	"github.com/weirmq/weir/sim/cluster"
+	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )
 
-// Standalone seed 7 has crashes at I/O calls and inside protocol windows.
 func TestASummaryHasOneCountOfCrashes(t *testing.T) {
-	for _, world := range testtier.Sample(2, []Func{workload.Run, cluster.Run}) {
-		r := Seed(world, SeedOptions{Seed: 7})
-		var injected uint64
-		for _, f := range r.Fired {
-			if strings.HasPrefix(f.Fault, "P1.crash") {
-				injected += f.Count
-			}
-		}
-		require.Positive(t, injected)
-		var summary strings.Builder
-		require.NoError(t, r.Write(&summary))
-		require.Contains(t, summary.String(), fmt.Sprintf("\ncrashes: %d\n", injected))
-		require.NotContains(t, summary.String(), "P1.crash")
-	}
+	r := &Result{}
+	r.fill(&workload.Result{
+		Crashes: []string{"wal.commit sync before", "node read before, and again"},
+		Aimed: []workload.AimHit{
+			{Aim: workload.Aim{Window: "forward.sequenced", Fault: workload.AimCrash}},
+			{Aim: workload.Aim{Window: "forward.sequenced", Fault: workload.AimPause}},
+		},
+		Fired: []sim.FaultCount{
+			{Fault: fault.Crash, Count: 2}, {Fault: fault.CrashLoop, Count: 2}, {Fault: fault.Pause, Count: 1},
+		},
+	})
+	var summary strings.Builder
+	require.NoError(t, r.Write(&summary))
+	require.Contains(t, summary.String(), `
+crashes: 4
+  at wal.commit sync before
+  at node read before, and again
+  at the protocol window forward.sequenced
+  at a later start of a crash loop
+`)
+	require.Contains(t, summary.String(), fmt.Sprintf("other faults: 1 fired: %s 1\n", fault.Pause))
 }

@@ -19,6 +19,9 @@ var background = []fault.Kind{
 	fault.SlowConsumer, fault.RepeatInit, fault.HalfOpen,
 }
 
+// forEver is longer than any run.
+const forEver = 24 * time.Hour
+
 // delays hold up one call for a time. The time of other faults that are no window is not a period of the run.
 var delays = []fault.Kind{
 	fault.DiskSlow, fault.DiskStall, fault.PacketDelay, fault.StoreSlow, fault.CallSlow, fault.ProcessStop,
@@ -39,7 +42,9 @@ func (d *drawing) drawFaults(nodes []string) {
 	}
 	for _, f := range d.kept.Faults {
 		item := faultItem(f, d.chart.Whole.To)
-		if !slices.Contains(background, f.Step.Kind) && f.Step.Target != "" {
+		// The far clients stay cut off to the end, so their faults would be among the steps of every late failure.
+		isAside := f.Step.Target == "" || strings.Contains(f.Step.Target, workload.FarClients)
+		if !isAside && !slices.Contains(background, f.Step.Kind) {
 			item.Role = roleOn(machinesOf(f, nodes)...)
 		}
 		d.faultLane(f.Step.Kind).Add(item)
@@ -91,7 +96,7 @@ func faultItem(f recording.Fault, end time.Duration) timeline.Item {
 	}
 	switch {
 	case lasts == 0 || !f.Step.Kind.Info().Window && !slices.Contains(delays, f.Step.Kind):
-	case lasts > end-f.At && f.Step.Kind.Info().Window:
+	case lasts > forEver:
 		item.To = end
 		item.Text += " from now on"
 	default:

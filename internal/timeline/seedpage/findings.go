@@ -13,9 +13,10 @@ import (
 )
 
 // findings tell the fate of the failure's record. They include what did not happen to it, which no step can show.
-func (d *drawing) findings(s *subject) []string {
+// Without a record, the checker's own words say most.
+func (d *drawing) findings(s *subject, message string) []string {
 	if s.record == 0 {
-		return nil
+		return []string{"In the checker's words: " + message}
 	}
 	t := d.trace(s.record)
 	sentences := []string{d.describeAck(s.record, t), d.describeDurability(s.record, t)}
@@ -66,7 +67,7 @@ func (d *drawing) describeDurability(v check.Value, t *trace) string {
 			timeline.Seconds(t.write.At))
 	}
 	for _, durable := range d.history.DurableAt {
-		if durable.Value == v {
+		if durable.Value == v && (t.upload == nil || time.Duration(durable.At) < t.upload.At) {
 			return fmt.Sprintf("It was on durable storage from %s.", timeline.Seconds(time.Duration(durable.At)))
 		}
 	}

@@ -66,11 +66,15 @@ func (d *drawing) explain() *timeline.Failure {
 	d.markContext(s, nodes)
 	d.drawFaults(nodes)
 	d.chart.Record = s.recordName()
-	d.chart.Explain(timeline.Discovery{
-		At: r.At.Sub(0), Text: describeDiscovery(message, r.Oracle, violation != nil), IsAfterwards: violation != nil,
-	})
+	brief := briefly(message, r.Oracle)
+	found := timeline.Discovery{At: r.At.Sub(0), Text: "The check fails: " + brief}
+	if violation != nil {
+		found.Text = "After the run, the check of the clients' history finds: " + brief
+		found.IsAfterwards = true
+	}
+	d.chart.Explain(found)
 	failure := &timeline.Failure{
-		Findings: d.findings(s), Reporter: "The message of the check " + r.Oracle, Message: message,
+		Findings: d.findings(s, brief), Reporter: "The message of the check " + r.Oracle, Message: message,
 		Details: details,
 	}
 	failure.Headline, failure.Rules = interpret(r.Oracle, message)
@@ -119,8 +123,8 @@ var (
 // discoveryLimit keeps the last step to a few lines. The whole message stands beside it.
 const discoveryLimit = 330
 
-// describeDiscovery returns a checker's message without what only a developer of that checker needs.
-func describeDiscovery(message, oracle string, isAfterwards bool) string {
+// briefly returns a checker's message without what only a developer of that checker needs.
+func briefly(message, oracle string) string {
 	text := eventPrefix.ReplaceAllString(message, "")
 	text = strings.Replace(text, oracle+": ", "", 1)
 	text, _, _ = strings.Cut(text, ": &{") // a dump of fsck's report follows
@@ -134,8 +138,5 @@ func describeDiscovery(message, oracle string, isAfterwards bool) string {
 		nanoseconds, _ := strconv.ParseInt(parts[2], 10, 64) // too many digits give the highest time
 		return parts[1] + timeline.Seconds(time.Duration(nanoseconds))
 	})
-	if isAfterwards {
-		return "After the run, the check of the clients' history finds: " + timeline.Shorten(text, discoveryLimit)
-	}
-	return "The check fails: " + timeline.Shorten(text, discoveryLimit)
+	return timeline.Shorten(text, discoveryLimit)
 }

@@ -1,6 +1,7 @@
 package seedpage
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -93,12 +94,29 @@ func (d *drawing) involve(s *subject) {
 			isInvolved = isSealedOut && lane.Name == s.partition && item.From == seal.At
 		case timeline.Leaderless: // a partition that is still out of service explains a stall
 			isInvolved = isVague && lane.Name == s.partition && item.To == d.chart.Whole.To
-		case timeline.Note: // without a record, the last events of the sessions and keys in the message have to do
-			isInvolved = isVague && s.partition == "" && item.Role == timeline.Context
 		}
 		if isInvolved {
 			item.Role = timeline.Involved
 		}
+	}
+	if isVague && s.partition == "" {
+		d.involveLastNotes()
+	}
+}
+
+// involveLastNotes explains a failure without a record by the last events of the sessions and keys that it names.
+func (d *drawing) involveLastNotes() {
+	const last = 8
+	var notes []*timeline.Item
+	for _, item := range d.chart.Items {
+		if item.Style == timeline.Note && item.Role == timeline.Context {
+			item.Role = timeline.Unrelated
+			notes = append(notes, item)
+		}
+	}
+	slices.SortStableFunc(notes, func(a, b *timeline.Item) int { return cmp.Compare(a.From, b.From) })
+	for _, item := range notes[max(0, len(notes)-last):] {
+		item.Role = timeline.Involved
 	}
 }
 

@@ -267,7 +267,7 @@ func TestReportIsShort(t *testing.T) {
 	small := passing()
 	e.Seeds, e.ClusterSeeds, e.SpotLoss, e.Mutants = small.Seeds, small.ClusterSeeds, small.SpotLoss, small.Mutants
 	page := regexp.MustCompile(`(?s)<dl id=.*?</dl>`).ReplaceAllString(renderPage(t, e), " ") // has nested details
-	hidden := regexp.MustCompile(`(?s)<style>.*?</style>|</summary>.*?</details>|<[^>]*>`)
+	hidden := regexp.MustCompile(`(?s)<style>.*?</style>|<script.*?</script>|</summary>.*?</details>|<[^>]*>`)
 	require.Less(t, len(strings.Fields(hidden.ReplaceAllString(page, " "))), 2600)
 }
 

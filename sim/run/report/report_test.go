@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/timeline"
 	"github.com/weirmq/weir/sim/run/report"
 )
 
@@ -27,7 +28,10 @@ func render(t *testing.T, dir, docs string) string {
 }
 
 func TestASmallReport(t *testing.T) {
-	got := render(t, "testdata/evidence", "testdata/docs")
+	whole := render(t, "testdata/evidence", "testdata/docs")
+	// The renderer has tests of its own, and the bytes of compressed data depend on the version of Go.
+	got := strings.Replace(whole, timeline.Assets(), "", 1)
+	got = regexp.MustCompile(`(data-chart|data-page)="[^"]*"`).ReplaceAllString(got, "$1")
 	golden := filepath.Join("testdata", "report.html")
 	if *update {
 		require.NoError(t, os.WriteFile(golden, []byte(got), 0o644))
@@ -35,7 +39,7 @@ func TestASmallReport(t *testing.T) {
 	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	require.True(t, string(want) == got, "the report differs; if this is meant: go test ./sim/run/report -update")
-	require.True(t, got == render(t, "testdata/evidence", "testdata/docs"), "equal evidence, equal bytes")
+	require.True(t, whole == render(t, "testdata/evidence", "testdata/docs"), "equal evidence, equal bytes")
 }
 
 func TestWithoutEvidenceTheReportSaysHowToGetIt(t *testing.T) {
