@@ -31,7 +31,7 @@ func (d *drawing) drawOperations() {
 		d.opItems = append(d.opItems, itemRef{lane, len(lane.Items)})
 		lane.Add(operationItem(name, op, d.kept.Replies[recording.RequestOf(op)]))
 		if op.Kind == check.Produce {
-			sends[op.Partition.String()] = append(sends[op.Partition.String()], time.Duration(op.Call))
+			sends[partitionOf(op)] = append(sends[partitionOf(op)], time.Duration(op.Call))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(sends)) {
@@ -148,3 +148,6 @@ func describeMarks(op *check.Op) string {
 	}
 	return fmt.Sprintf(" (log start %d, high watermark %d)", op.LogStart, op.HighWatermark)
 }
+
+// partitionOf returns the name of the lane of an operation's partition.
+func partitionOf(op *check.Op) string { return fmt.Sprint(op.Partition) }

@@ -74,7 +74,7 @@ func number(digits string) int64 {
 func (d *drawing) involve(s *subject) {
 	for i, ref := range d.opItems {
 		op := &d.history.Ops[i]
-		isAtNamedTime := slices.Contains(s.times, time.Duration(op.Return)) && op.Partition.String() == s.partition
+		isAtNamedTime := slices.Contains(s.times, time.Duration(op.Return)) && partitionOf(op) == s.partition
 		if isAtNamedTime && op.Kind == check.Produce && s.record == 0 && len(op.Values) > 0 {
 			s.record = op.Values[len(op.Values)-1]
 		}
@@ -151,7 +151,7 @@ func (d *drawing) nodesOf(s *subject) (nodes []string) {
 func (d *drawing) markContext(s *subject, nodes []string) {
 	// Notes match a message by single words, such as a topic's name. They explain nothing about the history's clients.
 	isOfHistory := slices.ContainsFunc(d.history.Ops, func(op check.Op) bool {
-		return op.Partition.String() == s.partition
+		return partitionOf(&op) == s.partition
 	})
 	for lane, item := range d.chart.Items {
 		var isContext bool
