@@ -63,12 +63,12 @@ func (d *drawing) describeAck(v check.Value, t *trace) string {
 // describeDurability also asks the history, which knows of the unsynced writes that a crash has kept.
 func (d *drawing) describeDurability(v check.Value, t *trace) string {
 	if t.write != nil {
-		return fmt.Sprintf("It became durable in the WAL of %s at %s.", cmp.Or(t.write.Node, "a broker"),
+		return fmt.Sprintf("The record became durable in the WAL of %s at %s.", cmp.Or(t.write.Node, "a broker"),
 			timeline.Seconds(t.write.At))
 	}
 	for _, durable := range d.history.DurableAt {
 		if durable.Value == v && (t.upload == nil || time.Duration(durable.At) < t.upload.At) {
-			return fmt.Sprintf("It was on durable storage from %s.", timeline.Seconds(time.Duration(durable.At)))
+			return fmt.Sprintf("The record was on durable storage from %s.", timeline.Seconds(time.Duration(durable.At)))
 		}
 	}
 	return "No sync or PUT had made it durable in any WAL."

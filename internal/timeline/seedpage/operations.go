@@ -54,7 +54,8 @@ func operationItem(client string, op *check.Op, reply recording.Reply) timeline.
 		item.Text += ", and never learns the outcome"
 	case op.Outcome == check.Failed:
 		item.Style = timeline.Failed
-		item.Text += fmt.Sprintf(", and at %s is told by %s that this has definitely failed", timeline.Seconds(item.To), node)
+		// The client may have moved on to the broker that the refusal names, so node is not the one that refused.
+		item.Text += fmt.Sprintf(", and at %s is told that this has definitely failed", timeline.Seconds(item.To))
 		if op.Code != 0 {
 			item.Text += " with " + errorName(op.Code)
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,9 @@ func New(r *workload.Result, replay string) *timeline.Page {
 		page.Title = fmt.Sprint("A plan of seed ", r.Seed)
 	}
 	d.drawRecords()
+	if slices.ContainsFunc(d.chart.Lanes, isInstance) {
+		page.Facts[0] += ", to which its autoscaler adds i-1, i-2 and so on"
+	}
 	switch {
 	case errors.Is(r.Err, sim.ErrStopped):
 		page.Outcome = "stopped"
@@ -43,6 +47,10 @@ func New(r *workload.Result, replay string) *timeline.Page {
 	}
 	d.drawFaults(nil)
 	return page
+}
+
+func isInstance(l *timeline.Lane) bool {
+	return l.Group == timeline.Nodes && strings.HasPrefix(l.Name, "i-")
 }
 
 func describeWorld(s *workload.Settings) string {

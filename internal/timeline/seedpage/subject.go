@@ -120,20 +120,25 @@ func (d *drawing) involveLastNotes() {
 	}
 }
 
-// nodesOf returns the nodes that a failure names, that handled its record, or that led its partition since the first
-// involved item. It returns nil if there are none.
+// nodesOf returns the nodes that a failure names, that handled its record, or that led its partition during the
+// involved items. It returns nil if there are none.
 func (d *drawing) nodesOf(s *subject) (nodes []string) {
 	since := d.result.At.Sub(0)
+	until := since
+	if len(s.ops) > 0 { // the history is judged long after its operations
+		until = 0
+	}
 	for lane, item := range d.chart.Items {
 		if item.Role == timeline.Involved {
 			since = min(since, item.From)
+			until = max(until, item.To)
 		}
 		if item.Style == timeline.Running && slices.Contains(s.words, lane.Name) {
 			nodes = append(nodes, lane.Name)
 		}
 	}
 	for lane, item := range d.chart.Items {
-		if item.Style == timeline.Leader && lane.Name == s.partition && item.To >= since {
+		if item.Style == timeline.Leader && lane.Name == s.partition && item.To >= since && item.From <= until {
 			nodes = append(nodes, item.Label)
 		}
 	}
