@@ -51,6 +51,7 @@ func (a *appTest) explain(failed *trial.Outcome) string {
 	fmt.Fprintf(&text, "weirtest: seed %d failed: %s\n\n", failed.Seed, printable(smallest.Failure.Text))
 	fmt.Fprintf(&text, "%s\n", listFaults(failed, smallest))
 	reliability := a.confirm(smallest, until)
+	fmt.Fprintf(&text, "%s\n\n", a.writePage(smallest))
 	shorten(smallest)
 	fmt.Fprintf(&text, "%s\n%s:\n    %s", story(smallest), reliability, a.replayCommand(smallest.Spec))
 	return text.String()

@@ -33,7 +33,7 @@ type Machine struct {
 
 // newMachine boots a machine. Only the driver may call it.
 func (r *appRun) newMachine(name string) *Machine {
-	m := &Machine{run: r, name: name, client: r.bridge.NewClient(name, r.watch)}
+	m := &Machine{run: r, name: name, client: r.bridge.NewClient(name, r.recorder.watch)}
 	r.machines.add(m)
 	return m
 }

@@ -42,6 +42,7 @@ type appRun struct {
 	cluster  *appcluster.Cluster
 	bridge   *bridge.Bridge
 	admin    *bridge.Client // for CreateTopic and the faults of groups; its requests set off no faults
+	recorder *pageRecorder
 	// authority is nil without TLS.
 	authority *certificateAuthority
 
@@ -80,12 +81,14 @@ func runTrial(t *testing.T, app *App, spec trial.Spec, reporter *trial.Reporter)
 func (r *appRun) drive() {
 	time.Sleep(time.Until(appEpoch))
 	err := r.startCluster()
+	r.recorder = newPageRecorder(r)
 	if err == nil {
 		go r.callTest(r.newMachine(testSource))
 	}
 	var heap heapWatch
 	for steps := 1; err == nil && !r.isOver(); steps++ {
 		r.reporter.Progress()
+		r.recorder.look()
 		err = r.bridge.Step()
 		if steps%stepsPerHeapCheck == 0 {
 			heap.collectIfLarge()
@@ -96,6 +99,7 @@ func (r *appRun) drive() {
 	}
 	r.summary.Hash = r.cluster.World.Hash()
 	r.summary.Virtual = time.Since(r.began)
+	r.summary.Page = r.recorder.draw()
 	r.reporter.Finish(r.summary)
 	// A check for leaked goroutines in TestMain would otherwise find the brokers' tasks.
 	_ = r.cluster.World.Close() // it returns the failure that has been reported

@@ -203,8 +203,8 @@ func (a *appTest) replay(spec trial.Spec) {
 func (a *appTest) showReplay(o *trial.Outcome) {
 	a.t.Helper()
 	if o.Failure != nil {
-		a.t.Fatalf("weirtest: seed %d failed, trace hash %016x: %s\n\n%s",
-			o.Seed, o.Hash, printable(o.Failure.Text), story(o))
+		a.t.Fatalf("weirtest: seed %d failed, trace hash %016x: %s\n\n%s\n%s",
+			o.Seed, o.Hash, printable(o.Failure.Text), story(o), a.writePage(o))
 	}
 	a.logPassed(o)
 	a.t.Log(story(o))

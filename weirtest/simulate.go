@@ -130,7 +130,7 @@ func (s *Scenario) runSeed(t testing.TB, seed uint64, fired map[string]bool) {
 		}
 	}()
 	o := workload.Options{Seed: seed, Settings: s.settings(), Log: &log}
-	result := cluster.RunScript(o, func(script *cluster.Script) error {
+	result := runWithPage(t, o, func(script *cluster.Script) error {
 		sim := &Sim{t: t, scenario: s, seed: seed, script: script, began: script.World().Now()}
 		s.Run(sim)
 		unfired := script.World().Unfired()

@@ -1,6 +1,10 @@
 package trial
 
-import "time"
+import (
+	"time"
+
+	"github.com/weirmq/weir/internal/timeline"
+)
 
 // Spec selects a run.
 type Spec struct {
@@ -44,6 +48,8 @@ type Summary struct {
 	InstanceFaults int
 	// HasOutlastedFaults says that the faults were ended by the timeout, and not by the test.
 	HasOutlastedFaults bool
+	// Page has the chart of a run that has failed.
+	Page *timeline.Page `json:",omitempty"`
 }
 
 // Outcome is everything that a run has reported.

@@ -167,6 +167,7 @@ func runCommandOn(cluster *localcluster.Cluster, cfg Config, seed uint64, events
 		return noCluster, err
 	}
 	defer faults.close()
+	page := recordForPage(faults)
 	controlURL, closeControl, err := serveControl(faults)
 	if err != nil {
 		return noCluster, err
@@ -183,6 +184,9 @@ func runCommandOn(cluster *localcluster.Cluster, cfg Config, seed uint64, events
 	events.note(fmt.Sprintf("the command has exited with status %d", end.status))
 	cfg.report("%s\nThis command repeats the seed's faults, but not their timing:\n    %s\n",
 		events.describe(seed, faults.requestCounts()), shellLine(cfg.Repeat(seed)))
+	if end.status != 0 && end.signal == 0 {
+		cfg.report("%s\n", page.write(cfg, seed, end.status))
+	}
 	return end, nil
 }
 

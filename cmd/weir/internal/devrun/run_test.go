@@ -35,7 +35,9 @@ func devRun(t *testing.T, args ...string) (cmd *exec.Cmd, temporary string) {
 func requireNothingLeft(t *testing.T, temporary string) {
 	entries, err := os.ReadDir(temporary)
 	require.NoError(t, err)
-	require.Empty(t, entries)
+	for _, entry := range entries {
+		require.Regexp(t, `^weir-dev-run-seed-.*\.html$`, entry.Name(), "only the page of a failure stays")
+	}
 	commandLines, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	require.NoError(t, err)
 	for _, file := range commandLines {
