@@ -51,6 +51,7 @@ func (a *appTest) explain(failed *trial.Outcome) string {
 	fmt.Fprintf(&text, "weirtest: seed %d failed: %s\n\n", failed.Seed, printable(smallest.Failure.Text))
 	fmt.Fprintf(&text, "%s\n", listFaults(failed, smallest))
 	reliability := a.confirm(smallest, until)
+	fmt.Fprintf(&text, "%s\n\n", a.writePage(smallest))
 	shorten(smallest)
 	fmt.Fprintf(&text, "%s\n%s:\n    %s", story(smallest), reliability, a.replayCommand(smallest.Spec))
 	return text.String()
@@ -139,7 +140,7 @@ func (a *appTest) confirm(smallest *trial.Outcome, until time.Time) string {
 	if time.Now().After(until) {
 		return "The search for fewer faults has run out of time. Replay this run with"
 	}
-	if a.isExact {
+	if a.binary.IsExact {
 		if again := a.launch(smallest.Spec); !isSameRun(smallest, again) {
 			return "Exact mode does not hold for this test, because a second run differed. " +
 				firstDifference(smallest, again) + "\nTry to replay it with"
@@ -166,7 +167,7 @@ func isSameRun(a, b *trial.Outcome) bool {
 
 func (a *appTest) replayCommand(spec trial.Spec) string {
 	command := "go test"
-	if a.isExact && !a.app.Exact {
+	if a.binary.IsExact && !a.app.Exact {
 		command = exactCommand
 	}
 	if spec.Call > 1 {

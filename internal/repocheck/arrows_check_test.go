@@ -41,6 +41,7 @@ var libraries = map[string][]string{
 		"sim/internal/interop", "broker/internal/messaging/testrig",
 	},
 	"github.com/stretchr/testify": {
+		"internal/timeline/pagetest",
 		"cmd/weir/internal/clitest", "internal/harness/optiontable", "broker/internal/messaging/testrig",
 	},
 	"go.etcd.io/raft/v3": {"controller"},
@@ -53,9 +54,10 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": {
 		"cmd/weir/internal/storecheck",
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio",
-		"internal/importwire", "broker/internal/messaging/testrig",
+		"internal/importwire", "broker/internal/messaging/testrig", "internal/timeline/apppage",
 		"broker/internal/kafka", "sim/workload", "internal/harness/reference", "weirtest", "bench", "bench/bare",
 		"broker/internal/groupcoord/offsetlog", "sim/internal/resident", "sim/internal/interop",
+		"internal/appfault/traffic", "internal/appfault/rebalance",
 		"sim/internal/queueclient", "sim/internal/modelclient", "internal/harness/kafkawire",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/admin", "cmd/weir/internal/server",
@@ -78,8 +80,9 @@ var libraries = map[string][]string{
 	},
 	"github.com/twmb/franz-go/pkg/kversion": {"cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate"},
 	"github.com/twmb/franz-go/pkg/kerr": {
+		"internal/timeline/apppage", "internal/timeline/seedpage",
 		"cmd/weir/internal/migrate/copier", "cmd/weir/internal/migrate/copier/kafkaio", "cmd/weir/internal/migrate",
-		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident",
+		"bench", "weirtest", "internal/harness/omb", "sim/internal/resident", "internal/appfault/rebalance",
 		"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 		"cmd/weir/internal/cli", "cmd/weir/internal/admin", "cmd/weir/internal/server",
 	},

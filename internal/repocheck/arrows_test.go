@@ -254,10 +254,12 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"weirtest":                        {level: 71, below: true},
 
 	"internal/appfault":            {level: 0},
+	"internal/appfault/traffic":    {level: 2, may: []string{"internal/appfault", "internal/harness/kafkawire"}},
+	"internal/appfault/rebalance":  {level: 2, may: []string{"internal/appfault", "internal/harness/kafkawire"}},
 	"weirtest/exact":               {level: 1, may: []string{"weirtest/internal/exactgo"}},
 	"weirtest/setup":               {level: 0},
 	"weirtest/internal/exactgo":    {level: 0},
-	"weirtest/internal/trial":      {level: 0},
+	"weirtest/internal/trial":      {level: 1, may: []string{"internal/timeline"}},
 	"weirtest/internal/bridge":     {level: 61, may: []string{"host", "sim"}},
 	"weirtest/internal/appcluster": {level: 70, below: true},
 
@@ -291,6 +293,16 @@ var arrows = withBrokerArrows(map[string]arrow{
 	"internal/config/zonalfile": {level: 68, may: []string{
 		"internal/config/yamlfile", "internal/store/storefile", "internal/store/zonal", "internal/units", "internal/zone",
 	}},
+
+	"internal/timeline":          {level: 0},
+	"internal/timeline/pagetest": {level: 1, may: []string{"internal/timeline"}},
+	"internal/timeline/recording": {level: 60, may: []string{
+		"check", "fault", "internal/timeline", "metadata", "metadata/metadatapb",
+	}},
+	"internal/timeline/apppage": {level: 61, may: []string{
+		"broker/batch", "internal/timeline", "internal/timeline/recording",
+	}},
+	"internal/timeline/seedpage": {level: 62, below: true},
 
 	"sim/run":        {level: 63, below: true},
 	"sim/run/report": {level: 64, below: true},

@@ -99,11 +99,13 @@ var exempt = []string{
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
 	"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
+	"internal/timeline", "internal/timeline/",
 	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig", "internal/harness/benchtable",
 	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable",
 	"broker/internal/messaging/testrig",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
+	"internal/appfault/rebalance", // a client beside the user's application, on that application's clock
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

@@ -87,7 +87,7 @@ func inBubble(t *testing.T, application func(*testing.T, *rig)) {
 		r.server.Boot(r.boot)
 		require.NoError(t, world.RunUntil(host.Time(time.Second)))
 		b := New(world)
-		r.Client = b.NewClient("application", func(l *Link, _ []byte) { r.onRequest(l) })
+		r.Client = b.NewClient("application", func(l *Link) Watcher { return onEachRequest(func() { r.onRequest(l) }) })
 		var isDone atomic.Bool
 		go func() {
 			defer isDone.Store(true)
@@ -227,6 +227,12 @@ func TestABrokenConnectionFailsAsASocketDoes(t *testing.T) {
 	for name, breakIt := range map[string]func(*rig){
 		"the server dies": func(r *rig) { r.server.Kill() },
 		"the client dies": func(r *rig) { r.Kill() },
+		"the request is lost": func(r *rig) {
+			r.onRequest = func(l *Link) {
+				l.Mute()
+				l.Reset()
+			}
+		},
 		"the response is lost": func(r *rig) {
 			r.onRequest = func(l *Link) { l.LoseResponse(func(int) (int, bool) { return 0, true }) }
 		},
@@ -301,3 +307,8 @@ func TestKeepAliveFindsAPeerThatHasDisappeared(t *testing.T) {
 		})
 	}
 }
+
+type onEachRequest func()
+
+func (f onEachRequest) Request([]byte) { f() }
+func (onEachRequest) Response([]byte)  {}
