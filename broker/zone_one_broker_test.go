@@ -95,3 +95,18 @@ func TestJavaLearnsTheDirectAddressesWhereverItAsks(t *testing.T) {
 		})
 	}
 }
+
+func TestAFetchGivesARoutedJavaConsumerNoAddressOfTheLeader(t *testing.T) {
+	r := newZonedCluster(t, 1)
+	for software, addresses := range map[string]int{javaSoftware: 0, franzSoftware: 1} {
+		r.at("b2:9092", func(c *wire) {
+			ask[*kmsg.ApiVersionsResponse](c, apiVersionsOf(software))
+			fetch := fetchOf(0)
+			fetch.SetVersion(16)
+			fetch.Topics[0].TopicID = ask[*kmsg.MetadataResponse](c, metadataOf(12, false, wireTopic)).Topics[0].TopicID
+			response := ask[*kmsg.FetchResponse](c, fetch)
+			assert.EqualValues(t, 1, response.Topics[0].Partitions[0].CurrentLeader.LeaderID, software)
+			assert.Len(t, response.Brokers, addresses, software)
+		})
+	}
+}

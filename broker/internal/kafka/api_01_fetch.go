@@ -166,7 +166,11 @@ func (f *fetchCall) leaders() []session.Endpoint {
 			hints = append(hints, &p.hint)
 		}
 	}
-	return f.srv.endpoints(f.c, hints)
+	endpoints := f.srv.endpoints(f.c, hints)
+	if keepsOtherAddresses(f.srv, f.c) {
+		return nil
+	}
+	return endpoints
 }
 
 // disown replaces the gathered results with NOT_LEADER_OR_FOLLOWER. This broker may have been fenced, so other brokers

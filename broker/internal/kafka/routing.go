@@ -85,6 +85,13 @@ func asCoordinator(broker session.Endpoint, fallbacks []session.Endpoint) sessio
 	return broker
 }
 
+// keepsOtherAddresses reports whether a Fetch response must name new leaders without their addresses. A routed Java
+// consumer may know a leader by another address than it would get now. It would apply the new one only to the moved
+// partitions, and then run two fetches in that broker's one session, which fail until its next refresh of metadata.
+func keepsOtherAddresses(s *Server, c *call) bool {
+	return routedZone(s, c) != "" && c.conn.hints.facts().KeepsConnections()
+}
+
 // replicaSetsFor keeps replicas in the leader's rack wherever zones are in use. The assignors of classic groups take
 // any replica in a member's rack for a local copy.
 func replicaSetsFor(s *Server, c *call, live []session.Endpoint) replicaSets {
