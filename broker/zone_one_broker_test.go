@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -107,6 +108,33 @@ func TestAFetchGivesARoutedJavaConsumerNoAddressOfTheLeader(t *testing.T) {
 			response := ask[*kmsg.FetchResponse](c, fetch)
 			assert.EqualValues(t, 1, response.Topics[0].Partitions[0].CurrentLeader.LeaderID, software)
 			assert.Len(t, response.Brokers, addresses, software)
+		})
+	}
+}
+
+func TestABrokerClosesNoDirectConnectionThatWouldOnlyComeBack(t *testing.T) {
+	for name, test := range map[string]struct {
+		minRate int64
+		acks    int16
+	}{
+		"acks=0 under load":                {0, 0},
+		"an unnamed client without a load": {lightMinRate, -1},
+	} {
+		r := zonedCluster{cluster: newCluster(t, 0), minRate: test.minRate}
+		r.form(metadata.LevelBoundedWork, 1)
+		r.at(directAddress, func(c *wire) {
+			for range 3 {
+				produce := produceOf(batchOf(batch.Options{}, "value"))
+				produce.Acks = test.acks
+				if test.acks == 0 {
+					c.send(produce)
+					c.sent = nil // it gets no response
+				} else {
+					ask[*kmsg.ProduceResponse](c, produce)
+				}
+				c.must(c.h.Sleep(c.sc, 21*time.Second))
+			}
+			assert.False(t, c.hangsUp(fetchOf(0)), name)
 		})
 	}
 }

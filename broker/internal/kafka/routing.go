@@ -134,10 +134,15 @@ func (c *conn) checkRoute(now host.Time) error {
 // withEscape.
 func (c *conn) shouldReroute() bool {
 	router, clientZone := c.srv.Router, c.client.Zone()
-	if c.hints.facts().KeepsConnections() {
+	switch facts := c.hints.facts(); {
+	case facts.KeepsConnections():
 		return router.IsRouted(clientZone)
+	case facts.IgnoresClose():
+		return false
+	case router.PrefersDirect(clientZone): // older releases of franz-go name themselves only on their first connection
+		return false
 	}
-	return !c.bypassesEntry(clientZone) && router.ShouldReroute(clientZone, c.openedAt)
+	return router.ShouldReroute(clientZone, c.openedAt)
 }
 
 // bypassesEntry reports whether the client gets direct addresses although its zone has routes. If the zone's only

@@ -101,6 +101,10 @@ func (c Client) Rebootstraps() bool {
 // DropsUnlisted reports whether the client abandons a broker as soon as its metadata no longer lists it.
 func (c Client) DropsUnlisted() bool { return c.all(dropsUnlisted) }
 
+// IgnoresClose reports whether the client is a producer with acks=0 that may dial the same address again after each
+// close, and lose records each time. It follows a new address at its next refresh of metadata, which Java's does not.
+func (c Client) IgnoresClose() bool { return c.all(sendsUnacknowledged) && !c.all(java) }
+
 // KeepsConnections reports whether the client goes on using a connection when its broker's address changes. It leaves
 // out producers with acks=0, which could lose records if the broker closed one that they had made to the new address.
 func (c Client) KeepsConnections() bool { return c.all(java) && !c.some(sendsUnacknowledged) }
