@@ -50,7 +50,8 @@ func TestAMistypedFlagOrCommandGetsASuggestion(t *testing.T) {
 		{"produce a --property parse.key=true", "use --key-separator"},
 		{"consume a --consumer.config f", "weir takes no client properties"},
 		{"group --reset-offsets --group g", "use weir group reset GROUP --to POSITION"},
-		{"group reset g --to-earliest", "use --to start"},
+		{"group reset g --to-earliest", "use --to start; weir commits the offsets at once, unless you add --dry-run"},
+		{"acl create --deny-host h", "use --host with --deny"},
 		{"group describe --group g", "give the group as an argument"},
 		{"acl --add", "use weir acl create"},
 

@@ -37,7 +37,6 @@ var flagSynonyms = map[string][]string{
 	"G":                    {"group"},
 	"J":                    {"json"},
 	"format":               {"json"},
-	"isolation-level":      {"read-committed"},
 	"compression-codec":    {"compression"},
 	"timeout-ms":           {"timeout"},
 	"topic-config":         {"config"},
@@ -55,8 +54,12 @@ var flagSynonyms = map[string][]string{
 // negativeNumber stands for an argument such as -5, which the parser takes for a flag.
 const negativeNumber = "-N"
 
+// resetsAtOnce warns those who expect a preview, as Kafka gives without --execute.
+const resetsAtOnce = "; weir commits the offsets at once, unless you add --dry-run"
+
 // flagTranslations are for flags that no single flag replaces. The first that matches applies.
 var flagTranslations = []translation{
+	{"topic move", "replicas", "name the one broker as an argument: weir topic move TOPIC PARTITION BROKER"},
 	{"topic", "replication-factor replicas r", "leave it out, because the object store keeps the copies"},
 	{"topic create", "if-not-exists", "leave it out; a topic that exists gives TOPIC_ALREADY_EXISTS and stays as it is"},
 	{"topic describe", "print-all print-configs a c", "use --all to add the settings that have their defaults"},
@@ -66,17 +69,19 @@ var flagTranslations = []translation{
 	{"produce", "l", "give the file on standard input: weir produce TOPIC < FILE"},
 	{"consume", "property formatter formatter-property", "use --key-separator, --offsets, --format or --json"},
 	{"consume", negativeNumber, "use --from -N for the last N records of each partition"},
+	{"consume", "isolation-level", "use --read-committed for read_committed; read_uncommitted is the default"},
 	{"consume", "C q", "leave it out"},
 	{"produce", "P", "leave it out"},
-	{"group", "reset-offsets", "use weir group reset GROUP --to POSITION"},
-	{"group reset", "to-earliest", "use --to start"},
-	{"group reset", "to-latest", "use --to end"},
-	{"group reset", "to-offset to-datetime by-duration", "use --to, which takes an offset, a time or an age"},
+	{"group", "reset-offsets", "use weir group reset GROUP --to POSITION" + resetsAtOnce},
+	{"group reset", "to-earliest", "use --to start" + resetsAtOnce},
+	{"group reset", "to-latest", "use --to end" + resetsAtOnce},
+	{"group reset", "to-offset to-datetime by-duration", "use --to with an offset, a time or an age" + resetsAtOnce},
 	{"group reset", "execute all-topics", "leave it out; weir resets all topics unless you give --topic or --dry-run"},
 	{"group describe", "members state offsets verbose", "leave it out, because weir shows all of these"},
 	{"acl", "add", "use weir acl create"},
 	{"acl", "remove", "use weir acl delete"},
 	{"acl", "deny-principal", "use --principal with --deny"},
+	{"acl", "deny-host", "use --host with --deny"},
 	{"acl", "resource-pattern-type", "use --prefixed for prefixes"},
 	{"config", "entity-type entity-name entity-default",
 		"weir config is for brokers; see also weir topic alter, weir quota and weir user"},
