@@ -3,6 +3,7 @@ package apppage
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -64,9 +65,7 @@ func Explain(page *timeline.Page, run Run) *timeline.Page {
 
 	chart := page.Chart
 	chart.Whole.To = max(chart.Whole.To, run.FailedAt)
-	if chart.Record == "" {
-		chart.Record = recordNamedIn(message, chart)
-	}
+	chooseSubject(page, message)
 	if chart.Record != "" {
 		chart.InvolveRecord(chart.Record)
 	}
@@ -79,6 +78,28 @@ func Explain(page *timeline.Page, run Run) *timeline.Page {
 	drawEvents(chart, run.Events)
 	chart.Explain(timeline.Discovery{At: run.FailedAt, Text: page.Failure.Headline, IsAfterwards: chart.Record != ""})
 	return page
+}
+
+// chooseSubject prefers the record that the message names to the duplicate that Draw has found. An application may
+// well tolerate that duplicate, and fail for another reason.
+func chooseSubject(page *timeline.Page, message string) {
+	duplicate := page.Chart.Record
+	named := recordNamedIn(message, page.Chart)
+	switch {
+	case named != "" && named != duplicate:
+		page.Chart.Record = named
+		page.Failure.Findings = nil
+	case duplicate != "" && !slices.Contains(quotedWords(message), duplicate):
+		page.Failure.Findings = append(page.Failure.Findings,
+			"The test's message does not name that record, so its copies need not be why the test failed.")
+	}
+}
+
+func quotedWords(message string) (words []string) {
+	for _, w := range word.FindAllString(message, -1) {
+		words = append(words, strconv.Quote(w))
+	}
+	return words
 }
 
 var (

@@ -92,9 +92,10 @@ func TestARetriedRecordIsTheSubject(t *testing.T) {
 		Events: []Event{fault}, FailedAt: time.Second,
 		Message: "a_test.go:9: \n\tError Trace:\ta_test.go:9\n\tError:      \tShould be true\n\tTest:       \tTestA",
 	})
-	require.Equal(t,
-		[]string{`Record "b" is stored more than once: at offset 1 of charges/0 and at offset 2 of charges/0.`},
-		page.Failure.Findings)
+	require.Equal(t, []string{
+		`Record "b" is stored more than once: at offset 1 of charges/0 and at offset 2 of charges/0.`,
+		"The test's message does not name that record, so its copies need not be why the test failed.",
+	}, page.Failure.Findings)
 	require.Equal(t, []string{
 		`app sends record "b" for charges/0 to broker1`,
 		`broker1 makes record "b" durable in its WAL, at offset 1 of charges/0`,
@@ -109,6 +110,7 @@ func TestARetriedRecordIsTheSubject(t *testing.T) {
 func TestTheSubjectIsNoGuess(t *testing.T) {
 	for _, c := range []struct{ values, message, record string }{
 		{"job-1 job-2", "job-2 was never done.", `"job-2"`},
+		{"job-1 job-2 job-3 job-3", "job-2 was never done.", `"job-2"`},
 		{"1 2", "expected 2", ""},
 		{"job-1 job-2 job-3 job-4", "got job-1 job-2 job-3 job-4", ""},
 		{"ping ping ping", "too slow", ""},
