@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
@@ -199,6 +200,26 @@ func TestNewProducersWaitForIdleOnesToExpire(t *testing.T) {
 		c.requireRetry(fit, fit+2)
 	})
 	require.Zero(t, from.b.Counters().ProducerStateBytes.Load())
+}
+
+// A broker rejects a batch before it leads the partition, and stores the retry afterwards. If it went on expecting that
+// batch, it would refuse the next one once the producer's state has expired.
+func TestARejectedBatchIsNoLongerExpectedOnceItIsStored(t *testing.T) {
+	const producer = 7
+	r := expiringCluster(t, 64<<10)
+	from := r.owner()
+	to := r.other(from)
+	r.do(from, func(c *wire) { c.requireRetry(producer, 0) })
+	r.do(to, func(c *wire) {
+		assert.Equal(t, kerr.NotLeaderForPartition.Code, c.produced(keyedBy(producer, 1)).ErrorCode)
+	})
+	r.moveTo(to)
+	r.do(to, func(c *wire) {
+		c.untilAccepted(func() int16 { return c.produced(keyedBy(producer, 1)).ErrorCode })
+		c.idle(2 * time.Minute)
+		assert.Zero(t, to.b.Counters().ProducerStateBytes.Load())
+		assert.Zero(t, c.produced(keyedBy(producer, 2)).ErrorCode)
+	})
 }
 
 func TestAClientThatFillsTheProducerMemoryLocksOutNoOtherAndHealthNamesIt(t *testing.T) {

@@ -279,3 +279,26 @@ func TestRestoreExposesNoTransactionWhoseAbortWasInALostUpload(t *testing.T) {
 		})
 	}
 }
+
+// The uploads with a transaction's record and its coordinator's entry are lost. The partition's next range has opened
+// with a state that knows the transaction, and the restored broker starts from that state.
+func TestRestoreEndsATransactionThatOnlyAnOpeningStateKnows(t *testing.T) {
+	r := startWithTopic(t, func(c *node.Config) {
+		c.ObjectWAL = true
+		c.UploadAge = time.Hour
+	})
+	w := r.newTransactor("w", false)
+	w.commit("committed")
+	require.NoError(t, r.stop())
+	before := r.w.Objects()
+
+	require.NoError(t, r.boot())
+	require.Zero(t, w.write("open"))
+	require.NoError(t, r.stop())
+	require.NoError(t, r.boot())
+	r.appendValues("after the gap")
+	r.crashAndLoseUploads(before)
+
+	require.Equal(t, 1, r.loseDisksAndRestore().Transactions.Aborted)
+	require.Equal(t, []string{"committed", "after the gap"}, r.committedValues())
+}
