@@ -53,7 +53,7 @@ func TestAChangeOfSizeNeedsOnlyARollingRestart(t *testing.T) {
 	awaitAll()
 	c.Run("topic create numbers --partitions 6")
 
-	for _, step := range []struct{ size, budget string }{{"large", "10"}, {"medium", "4"}, {"small", "2"}} {
+	for _, step := range []struct{ size, budget string }{{"large", "auto"}, {"medium", "4"}, {"small", "2"}} {
 		c.Run("init --resize " + step.size)
 		for i := range servers {
 			require.NoError(t, servers[i].Stop(time.Minute))

@@ -93,7 +93,8 @@ func TestDevRunRunsSeedsUntilOneFails(t *testing.T) {
 	cmd, _ := devRun(t, "--dir", dir, "--seeds", "4..9", "sh", "-c", failTheThirdRun, runs)
 	output, _ := cmd.CombinedOutput()
 	require.Equal(t, 1, cmd.ProcessState.ExitCode(), "%s", output)
-	require.Regexp(t, `(?s)for seed 4.*for seed 5.*for seed 6.* dev run --seed 6 -- sh[^\n]*\n$`, string(output))
+	require.Regexp(t, `(?s)for seed 4.*for seed 5.*for seed 6.* dev run --seed 6 -- sh[^\n]*\n[^\n]*seed-6-\d+\.html\n$`,
+		string(output))
 	require.DirExists(t, filepath.Join(dir, "seed-6"))
 	require.NoDirExists(t, filepath.Join(dir, "seed-7"))
 
