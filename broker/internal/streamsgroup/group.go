@@ -131,14 +131,21 @@ type member struct {
 func New(c Coordinator, after int32) *Group { return Load(c, &Stored{header: header{epoch: after}}) }
 
 // Load returns the live state of s. If the update that revoked a task was in a lost object, two members may own that
-// task. Load then removes the one with the higher id.
+// task. Load then removes the one with the higher id. If two members have one instance id, it removes both.
 func Load(c Coordinator, s *Stored) *Group {
 	g := &Group{
 		header: s.header, flushed: s.header, coord: c, topology: s.topology, targetEpoch: s.epoch,
 		statics: map[string]*member{}, owners: map[task]*member{}, hosted: map[processTask]int{},
 	}
+	holders := map[string]int{} // by instance id
+	for _, state := range s.members {
+		holders[state.instance]++
+	}
+	isOwned := func(h heldReplica) bool { return !h.standby && g.owners[h.task] != nil }
 	for _, state := range s.sortedMembers() {
-		if slices.ContainsFunc(state.held, func(h heldReplica) bool { return !h.standby && g.owners[h.task] != nil }) {
+		// Keeping the wrong holder would fence the live one for good, whereas an unknown member joins again.
+		sharesInstance := state.instance != "" && holders[state.instance] > 1
+		if sharesInstance || slices.ContainsFunc(state.held, isOwned) {
 			g.unflushed.removed = append(g.unflushed.removed, state.id)
 			continue
 		}

@@ -350,6 +350,20 @@ func FuzzDecodeUpdate(f *testing.F) {
 	})
 }
 
+// The log has lost the update in which a restarted static member replaced its earlier member id.
+func TestAGapInTheLogFencesNoStaticMember(t *testing.T) {
+	g := Load(newRig(t), &Stored{members: map[string]memberState{
+		"live":     {id: "live", instance: "restarted", epoch: 5},
+		"replaced": {id: "replaced", instance: "restarted", epoch: 5},
+		"steady":   {id: "steady", instance: "another", epoch: 5},
+	}})
+	_, err := g.sender(&Heartbeat{MemberID: "live", InstanceID: "restarted", Epoch: 5}, nil)
+	require.ErrorIs(t, err, errUnknownMember)
+	_, err = g.sender(&Heartbeat{MemberID: "steady", InstanceID: "another", Epoch: 5}, nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"live", "replaced"}, g.unflushed.removed)
+}
+
 func TestTasksFollowTheRacksOfTheirInputs(t *testing.T) {
 	r := newRig(t)
 	for _, racks := range [][]string{{"a", "b"}, {"b", "a"}} {
