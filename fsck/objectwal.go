@@ -266,9 +266,8 @@ func (w *objectWalk) checkWriters() {
 		if o == nil {
 			continue
 		}
-		issued := w.c.state.Live(o.broker, o.epoch) || w.c.state.Fenced(o.broker, o.epoch)
 		switch {
-		case o.generation > m.Generation || !issued:
+		case o.generation > m.Generation || !wasIssued(w.c.state, o.broker, o.epoch):
 			bad(o, fmt.Sprintf("metadata has this WAL at generation %d: the metadata is stale", m.Generation))
 		case o.flags != flagTombstone && o.broker != m.Broker:
 			bad(o, fmt.Sprintf("metadata assigns this WAL to broker %d", m.Broker))
@@ -276,4 +275,14 @@ func (w *objectWalk) checkWriters() {
 			bad(o, "that closed the WAL, but metadata lists it as open")
 		}
 	}
+}
+
+// wasIssued reports whether the cluster has given, or may have given, an epoch to a broker.
+func wasIssued(s *metadata.State, broker int32, epoch int64) bool {
+	if s.Live(broker, epoch) || s.Fenced(broker, epoch) {
+		return true
+	}
+	// A restore knows nothing of a broker that registered after the last snapshot and uploaded nothing.
+	restored := s.RestoredProducerIDs() > 0
+	return restored && epoch <= s.Progress().Epoch
 }

@@ -237,6 +237,29 @@ func TestALogWithoutADiskIsReadToItsEnd(t *testing.T) {
 	require.NoError(t, r.w.Close())
 }
 
+func TestATombstoneOfABrokerThatARestoreDoesNotKnowIsNotStaleMetadata(t *testing.T) {
+	r := newObjectRig(t, sim.Config{Seed: 3})
+	r.write(false)
+	snapshot := r.state.Clone()
+	s := r.still()
+	require.NoError(t, r.w.Close())
+	tombstone(r, s, 10)
+	restored, err := snapshot.Rebuild(metadata.Salvage{
+		Epoch: r.state.Progress().Epoch + 1, Nonce: metadata.UUID{9}, Disk: metadata.UUID{8},
+		WALStarts: map[metadata.UUID]uint64{metadata.UUID(r.id): 0},
+		Pieces:    []metadata.Piece{{Stream: r.topic, WAL: metadata.UUID(r.id), Coverage: metadata.Coverage{End: 9}}},
+	})
+	require.NoError(t, err)
+
+	r.state = snapshot
+	rep, _ := r.check(s, fsck.Options{})
+	require.ErrorContains(t, rep.Err(), "is stale")
+	r.state = restored
+	rep, seen := r.check(s, fsck.Options{})
+	require.NoError(t, rep.Err())
+	require.Equal(t, offsets(9), seen)
+}
+
 // spoilsObjects is one thing that goes wrong with a log of ten objects, of which the last three were put at once.
 type spoilsObjects struct {
 	name  string
