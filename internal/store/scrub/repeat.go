@@ -1,6 +1,8 @@
 package scrub
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -75,6 +77,7 @@ func (p *pass) advance(due turns, again map[metadata.ObjectID]bool, err error) {
 	if err != nil && !p.answered { // an outage of the store must not cost these objects their turn
 		p.readTo = due.from
 		p.unread = again
+		p.repeating = false // the pass in which the store returns may miss some of them too
 		return
 	}
 	// A pass that has missed objects which it cannot name is repeated, but only once. Otherwise one manifest that stays
@@ -84,5 +87,15 @@ func (p *pass) advance(due turns, again map[metadata.ObjectID]bool, err error) {
 	p.readTo = due.to
 	if p.repeating {
 		p.readTo = due.from
+		p.keepUnread(again)
+	}
+}
+
+// keepUnread adds objects to those that the next pass reads out of turn, as far as they fit.
+func (p *pass) keepUnread(ids map[metadata.ObjectID]bool) {
+	for _, id := range slices.SortedFunc(maps.Keys(ids), metadata.ObjectID.Compare) {
+		if len(p.unread) < unreadMax {
+			p.unread[id] = true
+		}
 	}
 }
