@@ -113,7 +113,7 @@ func refusalCases() []Case {
 		stale("read-lease-waited", 5, "the successor writes while the broker still trusts its read lease"),
 		stale("new-leader-waits", 6, "a new leader knows nothing of the read lease that its predecessor has granted"),
 		stale("read-lease", 7, "the broker trusts its whole lease, which the leader has not waited for"),
-		stale("sent-after", 10, "the answer to a heartbeat from before the fence arrives late"),
+		stale("sent-after", 9, "the answer to a heartbeat from before the fence arrives late"),
 		stale("checked-after", 8, "the store had no tombstone when the broker last looked"),
 		stale("clock-runs", 7, "the broker is paused, and its read lease with it; no acknowledged record is lost"),
 	}
