@@ -2,11 +2,13 @@ package objectstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/fanout"
 )
 
 // probePolicy is how Probe tries again: a store that is out for a moment must not keep a node from starting, and
@@ -58,14 +60,33 @@ func probeKey(sc *host.Scope, s *retrying, key string, content []byte) error {
 	if err != nil {
 		return fmt.Errorf("write a test object: %w", err)
 	}
-	if err := probeWritten(sc, s, key, content); err != nil {
-		return err
-	}
-	if err := probeSecond(sc, s, key, content); err != nil {
+	// The second object has the lower key although it is written later.
+	second := key[:len(key)-1]
+	err = probeTogether(sc, s.h,
+		func(sc *host.Scope) error { return probeWritten(sc, s, key, content) },
+		func(sc *host.Scope) error { return probeSecond(sc, s, second, key, content) })
+	if err != nil {
 		_ = s.Delete(sc, key) // a leftover is harmless
+		_ = s.Delete(sc, second)
 		return err
 	}
-	return probeDelete(sc, s, key)
+	return probeTogether(sc, s.h,
+		func(sc *host.Scope) error { return probeDelete(sc, s, key) },
+		func(sc *host.Scope) error {
+			probeChecksum(sc, s, second)
+			return s.Delete(sc, second)
+		})
+}
+
+// probeTogether runs tests at the same time, because every start of a node waits for their round trips. None cancels
+// another, so a store with two faults is always refused for the first.
+func probeTogether(sc *host.Scope, h host.Host, tests ...func(*host.Scope) error) error {
+	results := make([]error, len(tests))
+	err := fanout.Each(sc, h, len(tests), len(tests), func(sc *host.Scope, i int) error {
+		results[i] = tests[i](sc)
+		return nil
+	})
+	return cmp.Or(cmp.Or(results...), err)
 }
 
 // probeDelete deletes the test object and looks whether it is gone.
@@ -104,7 +125,6 @@ func probeWritten(sc *host.Scope, s *retrying, key string, content []byte) error
 		case err != nil:
 			return fmt.Errorf("write the test object a second time: %w", err)
 		default:
-			_ = s.Delete(sc, key) // the caller may continue with checked writes; a leftover is harmless
 			return fmt.Errorf("%s ignores conditional writes (If-None-Match): a second put-if-absent "+
 				"of %s succeeded: %w", s.Name(), key, ErrUnconditional)
 		}

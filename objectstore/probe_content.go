@@ -2,7 +2,6 @@ package objectstore
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,17 +12,12 @@ import (
 // ErrChecksum is the transient error of a put whose bytes did not fit their checksum when they reached the store.
 var ErrChecksum = errors.New("objectstore: the store has received other bytes than were sent")
 
-// probeSecond tests a second object beside the one at first. Its key is the lower one although it is written later.
-func probeSecond(sc *host.Scope, s *retrying, first string, nonce []byte) error {
-	key := first[:len(first)-1]
-	err := probeContent(sc, s, key, nonce)
-	if err == nil {
-		err = probeOrder(sc, s, key, first)
+// probeSecond writes and tests a second object at key, beside the one at first.
+func probeSecond(sc *host.Scope, s *retrying, key, first string, nonce []byte) error {
+	if err := probeContent(sc, s, key, nonce); err != nil {
+		return err
 	}
-	if err == nil {
-		probeChecksum(sc, s, key)
-	}
-	return cmp.Or(err, s.Delete(sc, key))
+	return probeOrder(sc, s, key, first)
 }
 
 // probeOrder refuses a store that lists by another order than that of keys, as rclone does by time. A node would start
