@@ -13,7 +13,10 @@ import (
 	"time"
 )
 
-const maxListKeys = 1000
+const (
+	maxListKeys    = 1000
+	checksumHeader = "X-Amz-Checksum-Crc32c"
+)
 
 // call is one request and its response.
 type call struct {
@@ -66,10 +69,21 @@ func (c *call) put() {
 		return
 	}
 	c.store.count(c.class, Total{Bytes: o.size})
+	// weir reads every upload back from a store that ignores checksums, which it does not do on S3.
+	checksum := c.r.Header.Get(checksumHeader)
+	if checksum != "" && checksum != o.checksum() {
+		o.release()
+		c.pace(0)
+		c.fail(http.StatusBadRequest, "BadDigest", "the body does not match its CRC32C")
+		return
+	}
 	c.pace(o.size)
 	if !c.store.bucket.put(c.key, o, c.r.Header.Get("If-None-Match") != "") {
 		c.fail(http.StatusPreconditionFailed, "PreconditionFailed", "the key exists")
 		return
+	}
+	if checksum != "" {
+		c.w.Header().Set(checksumHeader, checksum)
 	}
 	c.w.Header().Set("ETag", `"0"`)
 }

@@ -1,8 +1,10 @@
 package mems3
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"sync"
@@ -118,6 +120,15 @@ func (o *object) release() {
 	if o.refs.Add(-1) == 0 {
 		pool.give(o.pages)
 	}
+}
+
+// checksum returns the object's CRC32C as S3's header has it.
+func (o *object) checksum() string {
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	for _, page := range o.pages {
+		_, _ = sum.Write(page) // a hash never fails
+	}
+	return base64.StdEncoding.EncodeToString(sum.Sum(nil))
 }
 
 // slice returns the bytes from an offset to end or to the end of that page, whichever comes first.

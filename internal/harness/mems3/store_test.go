@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
 	"github.com/weirmq/weir/objectstore/storetest"
@@ -60,6 +61,17 @@ func TestRequestsAreCountedByKindAndPrefix(t *testing.T) {
 	require.Equal(t, Counts{
 		{Put, "wal"}: {2, 20}, {Get, "data"}: {1, 3}, {Head, "wal"}: {1, 0}, {Delete, ""}: {1, 0}, {List, "wal"}: {1, 0},
 	}, store.Counts().Since(earlier))
+}
+
+func TestALargeUploadIsConfirmedAsOnS3(t *testing.T) {
+	store, adapter, h := open(t, Latency{})
+	require.NoError(t, objectstore.Probe(h.Root(), h, adapter))
+	earlier := store.Counts()
+
+	const size = 2 << 20
+	body := objectstore.BytesBody(make([]byte, size))
+	require.NoError(t, confirm.Upload(h.Root(), h.Log(), adapter, adapter, "data/large", body))
+	require.Equal(t, Counts{{Put, "data"}: {1, size}, {Head, "data"}: {1, 0}}, store.Counts().Since(earlier))
 }
 
 func TestAListingContinuesPastOnePage(t *testing.T) {
