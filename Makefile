@@ -7,8 +7,8 @@ MODULE     := github.com/weirmq/weir
 SEED       ?= 1
 VERSION    ?= $(shell sed -n 's/^const devVersion = "\(.*\)"/\1/p' cmd/weir/version.go)
 PLATFORMS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-# weir supports the two newest releases of Go. go.mod names the older one.
-NEWER_GO   ?= go1.27.3
+# The newest release of Go. go.mod names the oldest that builds weir.
+NEWER_GO   ?= go1.27.5
 
 # The Go API stays compatible with every released commit. The files of the first are exempt from golangci-lint.
 BASELINE := 452693c

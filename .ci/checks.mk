@@ -204,7 +204,7 @@ verify-test: ## verify: the tests whose exhaustive loops the gate only samples
 		-skip $(call names,$(TIMED_TESTS) TestSmallWorlds) $(TESTFLAGS) $$selection
 
 verify-newer-go: export GOTOOLCHAIN = $(NEWER_GO)
-verify-newer-go: ## verify: make test and the examples on the newer of the two supported releases of Go
+verify-newer-go: ## verify: make test and the examples on the newest release of Go, or on another: NEWER_GO=VERSION
 	@$(MAKE) --no-print-directory test TESTFLAGS="-count=1 -timeout 30m $(TESTFLAGS)"
 	cd examples && $(GO) test -count=1 -timeout 30m ./...
 
@@ -252,10 +252,10 @@ verify-race: ## verify: the race detector on the tests that the gate has not sel
 verify-integration: cloudformation compose $(INTEGRATION_TOOLS) ## verify: object store servers, moto, Kubernetes and the remaining integration tests
 	$(INTEGRATION) -p 2 -run $(INTEGRATION_TESTS) -skip $(call names,$(SMOKE_TESTS)) $(INTEGRATION_PKGS)
 
-verify-kafka: bin/kafka/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: compare responses and logs with Apache Kafka's, and run its tools against weir (needs Java 17)
+verify-kafka: bin/kafka/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: compare responses and logs with Apache Kafka's, and run its tools against weir (needs Java 25)
 	$(CONFORMANCE) -skip 'UnderFaults|Recipe$$|^TestImport'
 
-verify-import: bin/kafka/pom.xml bin/flink/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: weir import from Apache Kafka and back, with kills, stock clients, Flink and Streams (needs Java 17)
+verify-import: bin/kafka/pom.xml bin/flink/pom.xml bin/python bin/node/node_modules/kafkajs ## verify: weir import from Apache Kafka and back, with kills, stock clients, Flink and Streams (needs Java 25)
 	$(CONFORMANCE) -run '^TestImport' -parallel 3 $(TESTFLAGS)
 
 verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml bin/iceberg/pom.xml ## verify: Kafka Connect, Iceberg's sink, MirrorMaker 2, Streams and a share consumer under faults; also Karapace: KARAPACE="python3 -m karapace"
@@ -284,7 +284,7 @@ verify-stock-clients: ## verify: stock Go clients and their consumer groups in t
 verify-typical-bugs: ## verify: the default seeds find the bug of each of a dozen small applications, and pass its fix
 	cd clients && $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./typicalbugs
 
-verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 17 and Maven)
+verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 25 and Maven)
 	cd examples && PATH="$(CURDIR)/bin:$$PATH" PYTHONPATH="$(CURDIR)/bin/python-example" PYTHONDONTWRITEBYTECODE=1 \
 		$(GO) test -tags languages -count=1 -timeout 30m -run DoubleCharge .
 

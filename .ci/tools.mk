@@ -2,10 +2,10 @@
 
 VERSITYGW    := v1.8.0
 AZURITE      := 3.37.0
-MOTO         := 5.2.1
-CFN_LINT     := 1.51.0
-KAFKA_PYTHON := 3.0.12
-BOTO3        := 1.45.8
+MOTO         := 5.2.7
+CFN_LINT     := 1.65.0
+KAFKA_PYTHON := 3.0.13
+BOTO3        := 1.45.15
 BOTO_QUERY   := 1.31.80
 ALIYUN_MNS   := 1.3.0
 PAHO_PYTHON  := 2.2.0
@@ -21,9 +21,9 @@ RABBITMQ     := 4.2.5
 PIKA         := 1.5.2
 CELERY       := 5.7.0
 PROMETHEUS   := 2.34.0
-GOLANGCI     := v2.12.2
+GOLANGCI     := v2.16.0
 APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
-GOVULNCHECK  := v1.10.0
+GOVULNCHECK  := v1.11.0
 ACTIONLINT   := v1.7.12
 
 # Pinned tools are installed once, outside the clone, and linked into bin.
@@ -54,7 +54,7 @@ bin/moto_server: $(TOOLS)/moto-$(MOTO)/moto_server
 # The extra "server" would add the dependencies of every AWS service; EC2 and Auto Scaling need only Flask.
 $(TOOLS)/moto-$(MOTO)/moto_server:
 	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
-		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.0.2
+		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.1.0
 	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
 	chmod +x $@
 

@@ -2,7 +2,7 @@
 
 .PHONY: bench compare-release stock-tools clientbench bench-failover failover-tools
 
-bench: bin/kafka/pom.xml ## measure throughput and latency (needs Java 17); one profile: BENCH='--only store' or '--only kafka'
+bench: bin/kafka/pom.xml ## measure throughput and latency (needs Java 25); one profile: BENCH='--only store' or '--only kafka'
 	$(GO) run ./bench --kafka-jars bin/kafka $(BENCH)
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.

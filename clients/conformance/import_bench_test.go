@@ -27,7 +27,7 @@ const (
 )
 
 // BenchmarkImport runs one Kafka broker, one copier and one weir server on the same machine. weir has --memory 2GiB,
-// and the object WAL on the 30 ms store. It needs Linux, Java 17 and about 8 GiB of memory, because the store keeps
+// and the object WAL on the 30 ms store. It needs Linux, Java 25 and about 8 GiB of memory, because the store keeps
 // every object in memory. Run `make bin/kafka/pom.xml`, and then in this directory:
 //
 //	go test -tags integration,kafka -timeout 15m -run '^$' -bench Import -benchtime 1x

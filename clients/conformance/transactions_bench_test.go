@@ -29,7 +29,7 @@ const (
 // BenchmarkTransactions commits transactions of two 100-byte records in two partitions, on one server at a time. Kafka
 // runs with the JVM's default compilers and collector. It does not sync its log by default, whereas weir always does.
 //
-// It needs Java 17. Run `make bin/kafka/pom.xml`, and then in this directory:
+// It needs Java 25. Run `make bin/kafka/pom.xml`, and then in this directory:
 //
 //	go test -tags integration,kafka -timeout 15m -run '^$' -bench Transactions -benchtime 1x -warm-up 60s
 func BenchmarkTransactions(b *testing.B) {

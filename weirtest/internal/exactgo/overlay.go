@@ -15,7 +15,7 @@ import (
 )
 
 // knownVersions are the releases of Go, with their patch releases, whose runtime the edits were checked against.
-var knownVersions = []string{"go1.26", "go1.27"}
+var knownVersions = []string{"go1.27"}
 
 // Knows reports whether the edits were checked against a version of Go, as runtime.Version and go env give it.
 func Knows(goVersion string) bool {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,11 +42,11 @@ func TestTheEditsApplyToThisToolchainAndLeaveItAlone(t *testing.T) {
 }
 
 func TestAnUnknownToolchainIsRefused(t *testing.T) {
-	for _, version := range []string{"go1.25.3", "go1.99rc1", "go1.260.1", "devel go1.26-abcdef", ""} {
+	for _, version := range []string{"go1.26.8", "go1.99rc1", "go1.270.1", "devel go1.27-abcdef", ""} {
 		_, err := writeOverlay("unread", version, t.TempDir())
-		require.ErrorContains(t, err, "does not know the runtime of "+version+". Use go1.26")
+		require.ErrorContains(t, err, "does not know the runtime of "+version+". Use go1.27")
 	}
-	_, err := writeOverlay(t.TempDir(), "go1.26.1 X:jsonv2", t.TempDir())
+	_, err := writeOverlay(t.TempDir(), "go1.27.1 X:jsonv2", t.TempDir())
 	require.ErrorContains(t, err, "does not know this runtime")
 }
 
@@ -59,7 +60,7 @@ func TestTheKnownVersionsAreThoseOfGoModAndTheMakefile(t *testing.T) {
 		return version.Lang("go" + string(match[1]))
 	}
 	tested := []string{find("go.mod", `(?m)^go (\S+)$`), find("Makefile", `(?m)^NEWER_GO +\?= go(\S+)$`)}
-	require.Equal(t, tested, knownVersions)
+	require.Equal(t, slices.Compact(tested), knownVersions)
 }
 
 func TestAnEditNeedsExactlyOnePlace(t *testing.T) {

@@ -16,9 +16,8 @@ type Goroutine struct {
 	stack  string
 }
 
-// goroutineHeader matches a state, and the labels that may follow it. Go 1.26 prints those within the state's brackets,
-// as labels:{"key": "value"}. Go 1.27 prints them behind the brackets, and quotes only what needs it.
-var goroutineHeader = regexp.MustCompile(`(?m)^goroutine \d+ [^\[\n]*\[([^\]{\n]*?)((?: labels:\{|\])[^\n]*):\n`)
+// goroutineHeader matches a state in brackets, and the labels that may follow it.
+var goroutineHeader = regexp.MustCompile(`(?m)^goroutine \d+ [^\[\n]*\[([^\]\n]*)\]([^\n]*):\n`)
 
 // labelPair matches a key and its value. Each is quoted, or is a word.
 var labelPair = regexp.MustCompile(`("(?:[^"\\]|\\.)*"|[\w./]*): ("(?:[^"\\]|\\.)*"|[\w./]*)`)

@@ -6,14 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheHeadersOfEachSupportedGoAreRead(t *testing.T) {
+func TestGoroutineHeadersAreRead(t *testing.T) {
 	const state = "chan receive (durable), synctest bubble 1"
 	const stack = "main.work()\n\t/app/main.go:7 +0x1d"
 	for name, c := range map[string]struct{ header, machine, note string }{
 		"no labels":    {`goroutine 7 [` + state + `]:`, "", ""},
 		"with threads": {`goroutine 7 gp=0xc000 m=nil [` + state + `]:`, "", ""},
-		"Go 1.26":      {`goroutine 7 [` + state + ` labels:{"note": "a]: \"b", "test.machine": "12"}]:`, "12", `a]: "b`},
-		"Go 1.27":      {`goroutine 7 [` + state + `] {note: "a]: \"b", test.machine: 12}:`, "12", `a]: "b`},
+		"labels":       {`goroutine 7 [` + state + `] {note: "a]: \"b", test.machine: 12}:`, "12", `a]: "b`},
 		"a label in a value": {
 			`goroutine 7 [` + state + `] {note: "test.machine: 3", other.test.machine: 4}:`, "", "test.machine: 3",
 		},

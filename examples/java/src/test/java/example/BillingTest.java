@@ -25,8 +25,10 @@ class BillingTest {
     /** Sends "heal" or "resume" to weir dev run. The response to "heal" comes once every broker serves. */
     private static void control(String action) throws IOException, InterruptedException {
         var request = HttpRequest.newBuilder(URI.create(CONTROL + "/" + action)).POST(HttpRequest.BodyPublishers.noBody());
-        var response = HttpClient.newHttpClient().send(request.build(), HttpResponse.BodyHandlers.ofString());
-        assertEquals(200, response.statusCode(), response.body());
+        try (var client = HttpClient.newHttpClient()) {
+            var response = client.send(request.build(), HttpResponse.BodyHandlers.ofString());
+            assertEquals(200, response.statusCode(), response.body());
+        }
     }
 
     @BeforeEach
