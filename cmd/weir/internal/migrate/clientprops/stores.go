@@ -3,6 +3,7 @@ package clientprops
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
@@ -184,12 +186,21 @@ func (o opener) decrypt(der []byte) ([]byte, error) {
 	return x509.MarshalPKCS8PrivateKey(key)
 }
 
+// withoutJKSPassword returns a JKS store whose password is empty. The password only guards a checksum at the end of
+// the file. Java skips that if it is given no password, but the library cannot.
+func withoutJKSPassword(data []byte) []byte {
+	const salt = "Mighty Aphrodite" // fixed by the format
+	entries := data[:max(0, len(data)-sha1.Size)]
+	checksum := sha1.Sum(slices.Concat([]byte(salt), entries))
+	return slices.Concat(entries, checksum[:])
+}
+
 func (o opener) openJKS(data []byte) (contents, error) {
+	if o.storePassword == "" {
+		data = withoutJKSPassword(data)
+	}
 	store := keystore.New(keystore.WithOrderedAliases())
-	err := store.Load(bytes.NewReader(data), []byte(o.storePassword))
-	// The password only guards a checksum at the end of the file, which Java skips if it is given no password.
-	unchecked := err != nil && o.storePassword == "" && strings.Contains(err.Error(), "invalid digest")
-	if err != nil && !unchecked {
+	if err := store.Load(bytes.NewReader(data), []byte(o.storePassword)); err != nil {
 		return contents{}, fmt.Errorf("open the JKS store: %w; check its password", err)
 	}
 	var found contents
