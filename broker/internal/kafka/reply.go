@@ -56,7 +56,7 @@ func encodeAs(correlation int32, flexible bool, resp kmsg.Response) reply {
 	if flexible {
 		buf = append(buf, 0)
 	}
-	buf = resp.AppendTo(buf)
+	buf = appendResponse(buf, resp)
 	binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
 	return reply{bufs: [][]byte{buf}, message: resp}
 }
