@@ -66,8 +66,9 @@ func probeKey(sc *host.Scope, s *retrying, key string, content []byte) error {
 		func(sc *host.Scope) error { return probeWritten(sc, s, key, content) },
 		func(sc *host.Scope) error { return probeSecond(sc, s, second, key, content) })
 	if err != nil {
-		_ = s.Delete(sc, key) // a leftover is harmless
-		_ = s.Delete(sc, second)
+		_ = probeTogether(sc, s.h, // a leftover is harmless
+			func(sc *host.Scope) error { return s.Delete(sc, key) },
+			func(sc *host.Scope) error { return s.Delete(sc, second) })
 		return err
 	}
 	return probeTogether(sc, s.h,
