@@ -121,7 +121,7 @@ func TestInstancesCanBeCutOffAndKilled(t *testing.T) {
 			require.Error(t, err, "a killed instance cannot say goodbye")
 		})
 		nextResult := func() error {
-			<-results
+			require.NoError(t, <-results)
 			return <-results
 		}
 		require.NoError(t, nextResult())

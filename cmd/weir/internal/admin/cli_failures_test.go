@@ -116,7 +116,8 @@ func TestProduceEndsWhileItWaitsForALine(t *testing.T) {
 	go func() { ended <- produceLines(ctx, cmd, client, &recordTemplate{topic: "t"}, time.Minute) }()
 	interrupt()
 	select {
-	case <-ended:
+	case err := <-ended:
+		t.Log("it ended with:", err)
 	case <-time.After(time.Minute):
 		t.Fatal("it waits for the next line")
 	}
