@@ -113,11 +113,12 @@ func (b gcsBucket) redundancy(ctx context.Context) (string, bool, error) {
 }
 
 func (b gcsBucket) response(err error) response {
+	noBucket := errors.Is(err, storage.ErrBucketNotExist)
 	if e, ok := errors.AsType[*googleapi.Error](err); ok {
 		return response{
 			status: e.Code, detail: cmp.Or(e.Message, e.Body),
-			noBucket: e.Code == http.StatusNotFound && e.Message != "" && !b.IsObjNotFoundErr(err),
+			noBucket: noBucket || e.Code == http.StatusNotFound && e.Message != "" && !b.IsObjNotFoundErr(err),
 		}
 	}
-	return response{noBucket: errors.Is(err, storage.ErrBucketNotExist)}
+	return response{noBucket: noBucket}
 }

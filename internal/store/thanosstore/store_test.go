@@ -198,6 +198,12 @@ func TestAMissingBucketIsTerminal(t *testing.T) {
 	}
 }
 
+func TestAnyNotFoundOfAGCSListingMeansAMissingBucket(t *testing.T) {
+	s := gcsAt(t, serve(t, http.NotFound))
+	_, err := s.List(nil, "", "", 1)
+	require.ErrorIs(t, err, objectstore.ErrTerminal)
+}
+
 func TestCancellationEndsAHangingRequest(t *testing.T) {
 	h := newHost(t)
 	for _, service := range services {
