@@ -152,8 +152,7 @@ func batchSteps() []sqsStep {
 		q("SendMessageBatch", entries(2, strings.Repeat("x", 600_000))),
 		q("SendMessageBatch", `"Entries":[{"Id":"a","MessageBody":"x"},{"Id":"a","MessageBody":"x"}]`),
 		q("SendMessageBatch", `"Entries":[{"Id":"a.b","MessageBody":"x"}]`),
-		q("SendMessageBatch", `"Entries":[{"Id":"a","MessageBody":"x"},{"Id":"b","MessageBody":"x","DelaySeconds":901}]`).
-			differs(`"SenderFault":true`, "AWS documents a Boolean, and moto sends a string"),
+		q("SendMessageBatch", `"Entries":[{"Id":"a","MessageBody":"x"},{"Id":"b","MessageBody":"x","DelaySeconds":901}]`),
 		q("SendMessageBatch", entries(2, "x")),
 		q("ReceiveMessage", `"MaxNumberOfMessages":10`),
 		q("ChangeMessageVisibilityBatch", `"Entries":[{"Id":"a","ReceiptHandle":"HANDLE","VisibilityTimeout":900},`+
