@@ -18,6 +18,8 @@ type damageExtent struct {
 	// then. pendingFrom has the first such offset of each partition once an audit has looked.
 	wal         bool
 	pendingFrom map[check.Partition]int64
+	// offline is what a running broker had given up before that audit, and which is therefore no longer pending.
+	offline []fsck.Span
 	// ranges replaces pendingFrom in a cluster.
 	ranges []damagedRange
 	// metadata says that a volume with the metadata or the node's identity was hit. It excuses the offsets for which
@@ -45,6 +47,7 @@ func (d *damageExtent) settle(report *fsck.Report) {
 	for i := range report.Streams {
 		s := &report.Streams[i]
 		d.pendingFrom[check.Partition{Topic: s.Topic, Index: s.Partition}] = s.PendingFrom
+		d.offline = append(d.offline, s.Holes...)
 	}
 }
 
@@ -68,7 +71,10 @@ func (d *damageExtent) wasHit(wal metadata.UUID) bool {
 // used again there.
 func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, durableAt host.Time, found check.Value) bool {
 	if d.ranges == nil {
-		return d.wal && offset >= d.pendingFrom[p]
+		covers := func(s fsck.Span) bool {
+			return s.Topic == p.Topic && s.Partition == p.Index && s.From <= offset && (s.To < 0 || offset < s.To)
+		}
+		return d.wal && offset >= d.pendingFrom[p] || found == 0 && slices.ContainsFunc(d.offline, covers)
 	}
 	had := func(r damagedRange) bool {
 		return r.Partition == p && offset >= r.from && (r.to == metadata.Open || offset < r.to) && durableAt <= r.at

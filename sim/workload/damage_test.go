@@ -63,3 +63,18 @@ func TestADamagedWALExcusesNoLaterRecord(t *testing.T) {
 	require.False(t, extent.inDamagedWAL(p, 60, 1001, 0))
 	require.False(t, extent.inDamagedWAL(p, 60, 1000, check.ValueOf(1, 1)))
 }
+
+func TestAHoleAtTheFirstAuditWasPendingWhenTheWALWasHit(t *testing.T) {
+	p := check.Partition{Topic: topicName}
+	withHole := func(from int64) *fsck.Report {
+		log := fsck.Stream{Topic: topicName, PendingFrom: 400, Holes: []fsck.Span{{Topic: topicName, From: from, To: 300}}}
+		return &fsck.Report{Streams: []fsck.Stream{log}}
+	}
+	extent := damageExtent{wal: true}
+	extent.settle(withHole(80))
+	extent.settle(withHole(20))
+	require.True(t, extent.inDamagedWAL(p, 80, 0, 0))
+	require.False(t, extent.inDamagedWAL(p, 80, 0, 7), "another record has taken the offset")
+	require.False(t, extent.inDamagedWAL(p, 79, 0, 0), "it was uploaded at the first audit")
+	require.False(t, extent.inDamagedWAL(p, 300, 0, 0), "it was uploaded at the first audit")
+}
