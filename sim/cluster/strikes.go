@@ -351,6 +351,10 @@ func (r *run) freeze(n *node, how workload.Freeze) {
 	}
 	n.gone = true
 	r.counts.Frozen++
+	if n.Controller {
+		// The others may be a bare majority, which loses its leader at each sync that outlasts an election timeout.
+		sim.EndSlowSyncs(r.w)
+	}
 	n.expel() // if it was on its way out: the operator goes on with that
 	if how == workload.FreezePaused {
 		n.m.Pause(24 * time.Hour)
