@@ -23,6 +23,14 @@ func appendResponse(dst []byte, resp kmsg.Response) []byte {
 	return resp.AppendTo(dst)
 }
 
+// clipString cuts a string that is too long for the protocol, and leaves no part of a character at its end.
+func clipString(s string) string {
+	if len(s) <= stringBytesMax {
+		return s
+	}
+	return strings.ToValidUTF8(s[:stringBytesMax], "")
+}
+
 // clipStrings cuts every string that v leads to. It first copies what slices and pointers refer to, because a response
 // may share that with the broker's state.
 func clipStrings(v reflect.Value) {
@@ -31,9 +39,7 @@ func clipStrings(v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		if v.Len() > stringBytesMax {
-			v.SetString(strings.ToValidUTF8(v.String()[:stringBytesMax], ""))
-		}
+		v.SetString(clipString(v.String()))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			clipStrings(v.Field(i))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -54,6 +55,24 @@ func TestEveryResponseIsEncodedHoweverLongItsStrings(t *testing.T) {
 					require.True(t, reflect.DeepEqual(response(c.text), sent), "key %d v%d was changed", a.key, version)
 				}
 			}
+		})
+	}
+}
+
+// Produce and Fetch responses are encoded without kmsg. A classic string's length would overflow.
+func TestWireCutsAStringThatIsTooLong(t *testing.T) {
+	longest := strings.Repeat("x", 32767)
+	for name, c := range map[string]struct {
+		flexible bool
+		want     []byte
+	}{
+		"classic":  {false, kbin.AppendString(nil, longest)},
+		"flexible": {true, kbin.AppendCompactString(nil, longest)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := wire{flexible: c.flexible}
+			w.str(longest + "y")
+			require.True(t, string(c.want) == string(w.buf), "%d bytes instead of %d", len(w.buf), len(c.want))
 		})
 	}
 }

@@ -25,6 +25,7 @@ func (w *wire) arrayLen(n int) {
 func (w *wire) bytesLen(n int) { w.arrayLen(n) }
 
 func (w *wire) str(s string) {
+	s = clipString(s)
 	if w.flexible {
 		w.buf = binary.AppendUvarint(w.buf, uint64(len(s))+1)
 	} else {
