@@ -123,7 +123,7 @@ func (r *run) damageObject() {
 	key := keys[rng.IntN(len(keys))]
 	r.extent.objects = []string{key}
 	if _, _, isWAL := objectwal.ParseKey(key); isWAL {
-		r.extent.wal = true
+		r.noteDamagedWAL()
 	}
 	if b.Delete {
 		r.w.DeleteObject(key)

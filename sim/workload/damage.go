@@ -15,11 +15,9 @@ import (
 // excuse these offsets and no others.
 type damageExtent struct {
 	// wal says that a WAL was hit. A standalone server has one, and its recovery may give up all that was not uploaded by
-	// then. pendingFrom has the first such offset of each partition once an audit has looked.
+	// then. pendingFrom has the first such offset of each partition.
 	wal         bool
 	pendingFrom map[check.Partition]int64
-	// offline is what a running broker had given up before that audit, and which is therefore no longer pending.
-	offline []fsck.Span
 	// ranges replaces pendingFrom in a cluster.
 	ranges []damagedRange
 	// metadata says that a volume with the metadata or the node's identity was hit. It excuses the offsets for which
@@ -38,7 +36,7 @@ type damagedRange struct {
 	at   host.Time
 }
 
-// settle takes the first audit after a WAL was hit. An upload that commits later may have read its records before.
+// settle takes the first report after a WAL was hit. An upload that commits later may have read its records before.
 func (d *damageExtent) settle(report *fsck.Report) {
 	if !d.wal || d.pendingFrom != nil {
 		return
@@ -47,7 +45,15 @@ func (d *damageExtent) settle(report *fsck.Report) {
 	for i := range report.Streams {
 		s := &report.Streams[i]
 		d.pendingFrom[check.Partition{Topic: s.Topic, Index: s.Partition}] = s.PendingFrom
-		d.offline = append(d.offline, s.Holes...)
+	}
+}
+
+// noteDamagedWAL limits the excuse of a standalone server's WAL to what is pending when a fault hits it. By the next
+// audit, the broker may have given those records up, and the excuse would have to take its word for which they were.
+func (r *run) noteDamagedWAL() {
+	r.extent.wal = true
+	if r.extent.pendingFrom == nil {
+		r.extent.settle(r.audits.look(fsck.Options{}))
 	}
 }
 
@@ -71,10 +77,7 @@ func (d *damageExtent) wasHit(wal metadata.UUID) bool {
 // used again there.
 func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, durableAt host.Time, found check.Value) bool {
 	if d.ranges == nil {
-		covers := func(s fsck.Span) bool {
-			return s.Topic == p.Topic && s.Partition == p.Index && s.From <= offset && (s.To < 0 || offset < s.To)
-		}
-		return d.wal && offset >= d.pendingFrom[p] || found == 0 && slices.ContainsFunc(d.offline, covers)
+		return d.wal && offset >= d.pendingFrom[p]
 	}
 	had := func(r damagedRange) bool {
 		return r.Partition == p && offset >= r.from && (r.to == metadata.Open || offset < r.to) && durableAt <= r.at

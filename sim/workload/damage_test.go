@@ -64,17 +64,19 @@ func TestADamagedWALExcusesNoLaterRecord(t *testing.T) {
 	require.False(t, extent.inDamagedWAL(p, 60, 1000, check.ValueOf(1, 1)))
 }
 
-func TestAHoleAtTheFirstAuditWasPendingWhenTheWALWasHit(t *testing.T) {
+func TestADamagedWALExcusesNoLossOfUploadedRecords(t *testing.T) {
 	p := check.Partition{Topic: topicName}
-	withHole := func(from int64) *fsck.Report {
-		log := fsck.Stream{Topic: topicName, PendingFrom: 400, Holes: []fsck.Span{{Topic: topicName, From: from, To: 300}}}
-		return &fsck.Report{Streams: []fsck.Stream{log}}
+	hole := fsck.Span{Topic: topicName, From: 10, To: 20}
+	report := &fsck.Report{
+		Streams:  []fsck.Stream{{Topic: topicName, PendingFrom: 400, Holes: []fsck.Span{hole}}},
+		Findings: []fsck.Finding{{Kind: fsck.Lost, Span: &hole}},
 	}
 	extent := damageExtent{wal: true}
-	extent.settle(withHole(80))
-	extent.settle(withHole(20))
-	require.True(t, extent.inDamagedWAL(p, 80, 0, 0))
-	require.False(t, extent.inDamagedWAL(p, 80, 0, 7), "another record has taken the offset")
-	require.False(t, extent.inDamagedWAL(p, 79, 0, 0), "it was uploaded at the first audit")
-	require.False(t, extent.inDamagedWAL(p, 300, 0, 0), "it was uploaded at the first audit")
+	extent.settle(report)
+	require.NotNil(t, extent.unaccounted(report))
+	require.False(t, extent.inDamagedWAL(p, 10, 0, 0))
+
+	extent.settle(&fsck.Report{Streams: []fsck.Stream{{Topic: topicName, PendingFrom: 500}}})
+	require.True(t, extent.inDamagedWAL(p, 400, 0, 0), "it was pending when the WAL was hit")
+	require.False(t, extent.inDamagedWAL(p, 399, 0, 0))
 }

@@ -92,7 +92,7 @@ func (r *run) onFault(s fault.Step) {
 	if s.Kind.Info().Promise == fault.Beyond && r.settings.Beyond != nil {
 		r.spoilt(s.String())
 		if s.Target == nodeMachine+":"+walVolume && s.Kind != fault.SwapVolumes {
-			r.extent.wal = true
+			r.noteDamagedWAL()
 		} else {
 			r.extent.metadata = true
 		}

@@ -74,6 +74,7 @@ func (r *run) damageRing() {
 		if how, ok := spoilOne(pick, v, path, r.settings.Node.WALCapacity, r.owedFrames()); ok {
 			r.rings = append(r.rings, RingDamage{At: r.w.Now().Sub(0), Pick: pick})
 			r.crash.spoilt++
+			r.noteDamagedWAL()
 			r.walSpoilt(how)
 		}
 		return

@@ -58,6 +58,7 @@ func (r *run) planTailLoss() {
 		pick := r.settings.Ring[r.crash.spoilt].Pick
 		r.rings = append(r.rings, RingDamage{At: now.Sub(0), Pick: pick, Tail: true})
 		r.crash.spoilt++
+		r.noteDamagedWAL()
 		if !r.settings.Node.ObjectWAL {
 			r.KillAndLoseRingTail(r.m, r.m.Volume(walVolume), "ring-"+id.String(), from, pick)
 			return
