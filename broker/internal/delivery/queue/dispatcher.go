@@ -73,10 +73,11 @@ type Dispatcher struct {
 	moving         map[int64]Record // by offset; a crash forgets them, and the moves begin again
 	movingBytes    int
 	moveFailures   moveFailures
-	indexed        int64 // with Policy.FIFO, the keys of the records below it are known
-	takes          int64 // scans so far with the mode Take
-	arrived        int64 // the end of the log at the latest Reserve
-	reservedUntil  int64 // when the reservations beyond the holders' room end; 0 if there are none
+	retrying       offsetSet // delivered records whose move has failed; their Lease.Until is the time of the retry
+	indexed        int64     // with Policy.FIFO, the keys of the records below it are known
+	takes          int64     // scans so far with the mode Take
+	arrived        int64     // the end of the log at the latest Reserve
+	reservedUntil  int64     // when the reservations beyond the holders' room end; 0 if there are none
 	admissions     admissions
 	measure        measure // of the latest Scan
 }
@@ -108,10 +109,18 @@ func (d *Dispatcher) Unstored() int { return len(d.changes) }
 // Moving returns how many moves have yet to be reported to Moved.
 func (d *Dispatcher) Moving() int { return len(d.moving) }
 
+// mayBeCopied reports whether a move of a delivered record has begun. One that has failed may still have stored its
+// copy, so the record's last lease must stay over. Otherwise a consumer could finish a dead letter within a lease.
+func (d *Dispatcher) mayBeCopied(offset int64) bool {
+	_, moving := d.moving[offset]
+	return moving || d.retrying.has(offset)
+}
+
 // Memory estimates the bytes of heap, with the records that are moving.
 func (d *Dispatcher) Memory() int {
 	const changeBytes = 48
-	return d.Ledger.Memory() + d.memory() + 2*d.Holds.all.memory() + cap(d.changes)*changeBytes + d.movingBytes
+	moves := d.movingBytes + d.retrying.memory()
+	return d.Ledger.Memory() + d.memory() + 2*d.Holds.all.memory() + cap(d.changes)*changeBytes + moves
 }
 
 // Count classifies the unfinished records below Next, as of the latest Scan. It leaves out the dead letters that have
@@ -145,6 +154,9 @@ func (d *Dispatcher) overwrite(change Entry) {
 	d.extend(change.Start)
 	for old := range d.leases.within(change.Range) {
 		d.remove(Entry{old.Range, old.value}, change.Lease)
+		if old.value.Count != change.Count {
+			d.retrying.remove(old.Range)
+		}
 	}
 	d.withdraw(change.Range)
 	d.backlog.leaving.remove(change.Range)
@@ -232,7 +244,7 @@ func (d *Dispatcher) Accept(offset int64, count int32, rules Rules, now int64) e
 	switch {
 	case offset < 0 || count < 1 || open && lease.Count < count:
 		return ErrReceipt
-	case open && rules.StrictReceipts && (lease.Count > count || lease.Until <= now):
+	case open && rules.StrictReceipts && (lease.Count > count || lease.Until <= now || d.mayBeCopied(offset)):
 		return ErrNotInFlight
 	case open:
 		d.Removed.Accepted += d.finish(one(offset))
@@ -251,7 +263,6 @@ func (d *Dispatcher) Withdraw(offset int64) {
 // count must be that of the latest delivery, so that a stale consumer cannot change another's lease (rule 78).
 func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now int64) error {
 	lease, open := d.lease(offset)
-	_, moving := d.moving[offset]
 	switch {
 	case offset < 0 || count < 1 || open && lease.Count < count:
 		return ErrReceipt
@@ -259,8 +270,8 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now 
 		return ErrNotInFlight
 	case d.Holds.all.has(offset):
 		return ErrNotInFlight
-	// A lease cannot be extended once the record is moving or, without LateExtensions, once the lease has ended.
-	case ms > 0 && (moving || lease.Until <= now && !rules.LateExtensions):
+	// A lease cannot be extended once a move has begun or, without LateExtensions, once the lease has ended.
+	case ms > 0 && (d.mayBeCopied(offset) || lease.Until <= now && !rules.LateExtensions):
 		return ErrNotInFlight
 	}
 	lease.Until = deadline(now, ms)
@@ -290,9 +301,9 @@ func (d *Dispatcher) reject(offset int64, keep bool) {
 }
 
 // Return undoes a delivery whose receipt has reached no consumer, so that it does not count. It does nothing if the
-// record has been delivered again since.
+// record has been delivered again since, or has begun to move.
 func (d *Dispatcher) Return(offset int64, count int32) {
-	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count {
+	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count && !d.mayBeCopied(offset) {
 		lease.Count, lease.Until = count-1, 0
 		d.set(Entry{one(offset), lease})
 	}
@@ -364,6 +375,9 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 	default:
 		lease.Until = deadline(now, d.moveFailures.add(offset, now))
 		d.set(Entry{one(offset), lease})
+		if lease.Count > 0 {
+			d.retrying.add(one(offset))
+		}
 	}
 }
 

@@ -21,3 +21,44 @@ func TestAFailedMoveIsRetriedSoonAndThenLessOften(t *testing.T) {
 	require.EqualValues(t, 500, failures.add(9, now), "the series has ended")
 	require.EqualValues(t, 500, failures.add(10, now+2*moveFailuresEndMs), "a much later failure begins a new one")
 }
+
+// A failed move may have stored its copy. The record's last receipt must then not put it under a lease again.
+func TestALeaseStaysOverOnceItsRecordHasBegunToMove(t *testing.T) {
+	const (
+		leasedAt = 1_000_000
+		movedAt  = leasedAt + 2000
+		count    = 1
+	)
+	take := func(d *Dispatcher, now int64) ([]Entry, []Move) {
+		s := &Scan{Policy: Policy{MaxCount: count}, End: 1, Max: 1, MaxBytes: 1, LeaseMs: 1000}
+		return scanAll(d, s, func(int64) Record { return Record{} }, now)
+	}
+	uses := map[string]func(*testing.T, *Dispatcher){
+		"returned": func(_ *testing.T, d *Dispatcher) { d.Return(0, count) },
+		"extended": func(t *testing.T, d *Dispatcher) {
+			require.ErrorIs(t, d.Hide(0, count, 60_000, Rules{LateExtensions: true}, movedAt), ErrNotInFlight)
+		},
+		"accepted strictly": func(t *testing.T, d *Dispatcher) {
+			require.ErrorIs(t, d.Accept(0, count, Rules{StrictReceipts: true}, movedAt), ErrNotInFlight)
+		},
+	}
+	for name, use := range uses {
+		t.Run(name, func(t *testing.T) {
+			d := NewDispatcher(Ledger{})
+			found, _ := take(d, leasedAt)
+			require.Len(t, found, 1)
+			_, moves := take(d, movedAt)
+			require.Len(t, moves, 1)
+
+			use(t, d)
+			d.Moved(0, false, movedAt)
+			use(t, d)
+
+			found, moves = take(d, movedAt+moveRetryMs)
+			require.Empty(t, found)
+			require.Equal(t, []Move{{Offset: 0, Reason: Exhausted}}, moves)
+			d.Moved(0, true, movedAt+moveRetryMs)
+			require.Zero(t, d.retrying.size)
+		})
+	}
+}
