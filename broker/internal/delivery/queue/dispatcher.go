@@ -109,11 +109,14 @@ func (d *Dispatcher) Unstored() int { return len(d.changes) }
 // Moving returns how many moves have yet to be reported to Moved.
 func (d *Dispatcher) Moving() int { return len(d.moving) }
 
-// mayBeCopied reports whether a move of a delivered record has begun. One that has failed may still have stored its
-// copy, so the record's last lease must stay over. Otherwise a consumer could finish a dead letter within a lease.
+// Retrying returns how many delivered records are unfinished after a failed move. The Ledger does not store which.
+func (d *Dispatcher) Retrying() int64 { return d.retrying.size }
+
+// mayBeCopied reports whether a delivered record is parked, or its move has begun. A failed move may still have stored
+// a copy, so the record's last lease must stay over. Otherwise a consumer could finish a dead letter within a lease.
 func (d *Dispatcher) mayBeCopied(offset int64) bool {
 	_, moving := d.moving[offset]
-	return moving || d.retrying.has(offset)
+	return moving || d.retrying.has(offset) || d.parked.all.has(offset)
 }
 
 // Memory estimates the bytes of heap, with the records that are moving.

@@ -29,8 +29,8 @@ func TestALeaseStaysOverOnceItsRecordHasBegunToMove(t *testing.T) {
 		movedAt  = leasedAt + 2000
 		count    = 1
 	)
-	take := func(d *Dispatcher, now int64) ([]Entry, []Move) {
-		s := &Scan{Policy: Policy{MaxCount: count}, End: 1, Max: 1, MaxBytes: 1, LeaseMs: 1000}
+	scan := func(d *Dispatcher, parks bool, now int64) ([]Entry, []Move) {
+		s := &Scan{Policy: Policy{MaxCount: count, Parks: parks}, End: 1, Max: 1, MaxBytes: 1, LeaseMs: 1000}
 		return scanAll(d, s, func(int64) Record { return Record{} }, now)
 	}
 	uses := map[string]func(*testing.T, *Dispatcher){
@@ -42,23 +42,34 @@ func TestALeaseStaysOverOnceItsRecordHasBegunToMove(t *testing.T) {
 			require.ErrorIs(t, d.Accept(0, count, Rules{StrictReceipts: true}, movedAt), ErrNotInFlight)
 		},
 	}
+	// failMove uses the receipt during a move, and after its failure.
+	failMove := func(t *testing.T, parks bool, use func(*testing.T, *Dispatcher)) *Dispatcher {
+		d := NewDispatcher(Ledger{})
+		found, _ := scan(d, parks, leasedAt)
+		require.Len(t, found, 1)
+		_, moves := scan(d, parks, movedAt)
+		require.Len(t, moves, 1)
+
+		use(t, d)
+		d.Moved(0, false, movedAt)
+		use(t, d)
+		return d
+	}
 	for name, use := range uses {
 		t.Run(name, func(t *testing.T) {
-			d := NewDispatcher(Ledger{})
-			found, _ := take(d, leasedAt)
-			require.Len(t, found, 1)
-			_, moves := take(d, movedAt)
-			require.Len(t, moves, 1)
-
-			use(t, d)
-			d.Moved(0, false, movedAt)
-			use(t, d)
-
-			found, moves = take(d, movedAt+moveRetryMs)
+			d := failMove(t, false, use)
+			found, moves := scan(d, false, movedAt+moveRetryMs)
 			require.Empty(t, found)
 			require.Equal(t, []Move{{Offset: 0, Reason: Exhausted}}, moves)
 			d.Moved(0, true, movedAt+moveRetryMs)
-			require.Zero(t, d.retrying.size)
+			require.Zero(t, d.Retrying())
+		})
+		t.Run(name+" while parked", func(t *testing.T) {
+			nextLeader := NewDispatcher(failMove(t, true, use).Ledger)
+			use(t, nextLeader)
+			found, _ := scan(nextLeader, true, movedAt+moveRetryMs)
+			require.Empty(t, found)
+			require.EqualValues(t, 1, nextLeader.Parked())
 		})
 	}
 }

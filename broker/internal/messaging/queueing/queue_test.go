@@ -285,6 +285,24 @@ func TestAMessageStaysWhenItsDeadLetterQueueIsGone(t *testing.T) {
 	require.NotZero(t, got[0].EarlierCount)
 }
 
+func TestAnIdleQueueRemembersThatAMoveHasFailed(t *testing.T) {
+	q := testrig.NewQueueCluster(t, 1)
+	q.Queue.Rules.LateExtensions = true
+	q.Do(q.Via, func(c *testrig.Client) { c.CreateTopic("small", 1, "max.message.bytes", "1000") })
+	q.Declare(testrig.Topic, func(s *bus.Settings) { s.DeadLetter = bus.DeadLetter{Queue: "small", MaxReceives: 1} })
+	body := strings.Repeat("x", 2000)
+	q.SendBodies(body)
+	last := q.Receive(1, 0, body)[0]
+	q.Receive(1, 0)
+	require.Contains(t, q.Stalls(), "cannot move its dead letters")
+
+	q.Pass(10 * time.Minute)
+	require.ErrorIs(t, q.Hide(last, time.Hour), bus.ErrNotInFlight)
+	q.Accept(last)
+	q.Pass(10 * time.Minute)
+	require.Zero(t, q.Loaded())
+}
+
 func TestANewDelayAppliesToTheMessagesThatWaitInAFIFOQueue(t *testing.T) {
 	q := testrig.NewQueueCluster(t, 1)
 	q.Declare(testrig.Topic, func(s *bus.Settings) { s.FIFO, s.Delay = true, 15*time.Minute })
