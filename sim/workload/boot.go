@@ -38,6 +38,7 @@ func (r *run) configAt(h host.Host, listen string) node.Config {
 func (r *run) Boot() {
 	r.crash.booted()
 	r.bootedAt = r.w.Now()
+	r.extent.noteStart(r.bootedAt)
 	r.usurped, r.stopping = 0, false
 	NoteBoot(&r.Crowd, r.m)
 	if r.settings.Tiny {

@@ -18,6 +18,9 @@ type damageExtent struct {
 	// then. pendingFrom has the first such offset of each partition.
 	wal         bool
 	pendingFrom map[check.Partition]int64
+	// restartedAt is when a standalone server first started after the latest hit, or 0 if it has not. That recovery has
+	// met the damage, which therefore explains the loss of no later record.
+	restartedAt host.Time
 	// ranges replaces pendingFrom in a cluster.
 	ranges []damagedRange
 	// metadata says that a volume with the metadata or the node's identity was hit. It excuses the offsets for which
@@ -52,8 +55,16 @@ func (d *damageExtent) settle(report *fsck.Report) {
 // audit, the broker may have given those records up, and the excuse would have to take its word for which they were.
 func (r *run) noteDamagedWAL() {
 	r.extent.wal = true
+	r.extent.restartedAt = 0
 	if r.extent.pendingFrom == nil {
 		r.extent.settle(r.audits.look(fsck.Options{}))
+	}
+}
+
+// noteStart is called when a standalone server starts.
+func (d *damageExtent) noteStart(now host.Time) {
+	if d.wal && d.restartedAt == 0 {
+		d.restartedAt = now
 	}
 }
 
@@ -77,7 +88,7 @@ func (d *damageExtent) wasHit(wal metadata.UUID) bool {
 // used again there.
 func (d *damageExtent) inDamagedWAL(p check.Partition, offset int64, durableAt host.Time, found check.Value) bool {
 	if d.ranges == nil {
-		return d.wal && offset >= d.pendingFrom[p]
+		return d.wal && offset >= d.pendingFrom[p] && (d.restartedAt == 0 || durableAt <= d.restartedAt)
 	}
 	had := func(r damagedRange) bool {
 		return r.Partition == p && offset >= r.from && (r.to == metadata.Open || offset < r.to) && durableAt <= r.at

@@ -80,3 +80,16 @@ func TestADamagedWALExcusesNoLossOfUploadedRecords(t *testing.T) {
 	require.True(t, extent.inDamagedWAL(p, 400, 0, 0), "it was pending when the WAL was hit")
 	require.False(t, extent.inDamagedWAL(p, 399, 0, 0))
 }
+
+func TestADamagedWALExcusesNoRecordAfterItsRecovery(t *testing.T) {
+	p := check.Partition{Topic: topicName}
+	var extent damageExtent
+	extent.noteStart(500)
+	extent.wal = true
+	require.True(t, extent.inDamagedWAL(p, 10, 2000, 0), "the server has not met the damage yet")
+
+	extent.noteStart(3000)
+	extent.noteStart(5000)
+	require.True(t, extent.inDamagedWAL(p, 10, 2000, 0))
+	require.False(t, extent.inDamagedWAL(p, 10, 4000, 0))
+}
