@@ -211,6 +211,7 @@ func (d *diskless) startRival() bool {
 	d.rivalEnd, d.commands = r.w.Now().Add(rivalLife), 0
 	r.w.After(host.Time(rivalLife), d.endRival)
 	r.faultLog.Begin(faultlog.Fenced, "takeover by a second server", nodeMachine, r.w.Now())
+	NoteBoot(&r.Crowd, m)
 	m.Boot(func(h host.Host, sc *host.Scope) {
 		cfg := r.WithStores(h, r.configAt(h, rivalMachine+":9092"))
 		cfg.Store = &rivalStore{cfg.Store, func() {
