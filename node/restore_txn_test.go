@@ -302,3 +302,43 @@ func TestRestoreEndsATransactionThatOnlyAnOpeningStateKnows(t *testing.T) {
 	require.Equal(t, 1, r.loseDisksAndRestore().Transactions.Aborted)
 	require.Equal(t, []string{"committed", "after the gap"}, r.committedValues())
 }
+
+// An upload is lost, and only the opening state of a range without records knows what it did to a transaction. The
+// restored broker does not always recover that state, and must still agree with the restore.
+func TestRestoreEndsTheTransactionsOfAPartitionWhoseLastRangeIsEmpty(t *testing.T) {
+	for mode := range 4 {
+		losesMarker, recoversWAL := mode&1 != 0, mode&2 != 0
+		t.Run(fmt.Sprintf("loses the marker %v, recovers the WAL %v", losesMarker, recoversWAL), func(t *testing.T) {
+			r := startWithTopic(t, func(c *node.Config) {
+				c.ObjectWAL = true
+				c.UploadAge = time.Hour
+			})
+			w := r.newTransactor("w", false)
+			w.commit("committed")
+			if losesMarker {
+				require.Zero(t, w.write("aborted"))
+			}
+			require.NoError(t, r.stop())
+			before := r.w.Objects()
+
+			require.NoError(t, r.boot())
+			if losesMarker {
+				require.Zero(t, w.end(false))
+			} else {
+				require.Zero(t, w.write("open"))
+			}
+			r.elapse(time.Second)
+			require.NoError(t, r.stop())
+			require.NoError(t, r.boot())
+			if recoversWAL {
+				r.newTransactor("in the WAL", false)
+			}
+			r.elapse(time.Second)
+			r.crashAndLoseUploads(before)
+
+			r.loseDisksAndRestore()
+			r.appendValues("after the gap")
+			require.Equal(t, []string{"committed", "after the gap"}, r.committedValues())
+		})
+	}
+}

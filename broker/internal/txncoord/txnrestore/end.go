@@ -178,7 +178,7 @@ func (e *ender) write(sc *host.Scope, p *plan) error {
 		if err != nil {
 			return fmt.Errorf("write to %s: %w", l.name, err)
 		}
-		if len(tail.Entries) > 0 {
+		if len(tail.Entries) > 0 || l.fromOpening && tail.State != nil {
 			tails, size = append(tails, tail), size+len(tail.State)
 		}
 		if size >= objectBytes || len(tails) > 0 && i == len(e.logs)-1 {
@@ -214,7 +214,7 @@ func (l *streamLog) tail(p *plan, now txn.Now) (t stream.Tail, err error) {
 	case l.unreadable != nil:
 	case l.kind == transactionLog:
 		l.endEntries(&t, p, now)
-	case len(markers) == 0:
+	case len(markers) == 0 && !l.fromOpening:
 	case l.kind == offsetsLog:
 		err = l.endOffsets(&t, markers)
 	default:
@@ -254,6 +254,11 @@ func (l *streamLog) endOffsets(t *stream.Tail, markers []partition.Marker) error
 // endRecords appends markers to a record partition. It applies them as a replay does and not as a leader does, because
 // a leader would treat a transaction that began before a gap as in doubt.
 func (l *streamLog) endRecords(t *stream.Tail, markers []partition.Marker) error {
+	if len(markers) == 0 { // no marker takes the state over a gap at the end
+		if err := l.records.SkipTo(t.Start); err != nil {
+			return err
+		}
+	}
 	for i, m := range markers {
 		b, err := l.records.MarkerBatch(m, t.Timestamp)
 		if err != nil {

@@ -35,10 +35,14 @@ type streamLog struct {
 	start, end int64 // end is past a gap at the end
 	gaps       []replica.Gap
 	unreadable error
+	// fromOpening says that the state is built on an opening state. The restore must then store it as a checkpoint.
+	// A recovery need not upload the opening state of a range without records, and the brokers would start from an
+	// older state, in which other transactions are open.
+	fromOpening bool
 	// unidentified has the offsets of the batches for which joinsTransactions holds.
 	unidentified []int64
 
-	// Of a participant. The state is kept only if it has open transactions.
+	// Of a participant. The state is kept only if it has open transactions, or with fromOpening.
 	markers []partition.LastMarker
 	open    []partition.OpenTransaction
 	records *partition.State
@@ -65,6 +69,7 @@ func (l *streamLog) newestState(sc *host.Scope, e *stream.Engine, logs *restore.
 	if errors.Is(err, stream.ErrNoObject) {
 		return checkpoint, at, nil
 	}
+	l.fromOpening = true
 	return opening, openedAt, err
 }
 
@@ -111,7 +116,7 @@ func (l *streamLog) loadRecords(sc *host.Scope, e *stream.Engine, snapshot []byt
 		return state.Apply(data)
 	})
 	l.markers, l.open = state.LastMarkers(), state.OpenTransactions()
-	if len(l.open) > 0 {
+	if len(l.open) > 0 || l.fromOpening {
 		l.records = state
 	}
 	return err
@@ -149,7 +154,10 @@ func (l *streamLog) loadGroups(sc *host.Scope, e *stream.Engine, snapshot []byte
 		l.markers = append(l.markers, partition.LastMarker(m))
 	}
 	for _, m := range store.AbortMarkers() {
-		l.open, l.groups = append(l.open, partition.OpenTransaction{Abort: partition.Marker(m)}), store
+		l.open = append(l.open, partition.OpenTransaction{Abort: partition.Marker(m)})
+	}
+	if len(l.open) > 0 || l.fromOpening {
+		l.groups = store
 	}
 	return err
 }
