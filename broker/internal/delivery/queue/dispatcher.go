@@ -273,6 +273,8 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now 
 		return ErrNotInFlight
 	case d.Holds.all.has(offset):
 		return ErrNotInFlight
+	case d.parked.all.has(offset): // a release would erase the mark, and the list of the targets that have a copy
+		return ErrNotInFlight
 	// A lease cannot be extended once a move has begun or, without LateExtensions, once the lease has ended.
 	case ms > 0 && (d.mayBeCopied(offset) || lease.Until <= now && !rules.LateExtensions):
 		return ErrNotInFlight

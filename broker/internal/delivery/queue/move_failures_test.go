@@ -73,3 +73,12 @@ func TestALeaseStaysOverOnceItsRecordHasBegunToMove(t *testing.T) {
 		})
 	}
 }
+
+func TestTheLastReceiptCannotTakeAParkedRecordBack(t *testing.T) {
+	const now = 1_000_000
+	d := NewDispatcher(Ledger{})
+	d.set(Entry{one(0), Lease{Count: 1, Until: parkedUntil}})
+	require.ErrorIs(t, d.Hide(0, 1, 0, Rules{}, now), ErrNotInFlight)
+	require.ErrorIs(t, d.Reject(0, 1, true, now), ErrNotInFlight)
+	require.EqualValues(t, 1, d.Parked())
+}
