@@ -57,11 +57,18 @@ func (c *Client) systemPropertiesOf(m *message) *pb.SystemProperties {
 	}
 	if m.key != "" {
 		p.MessageType = pb.MessageType_FIFO
-	} else if c.oneIn(2) {
+	} else if c.oneIn(2) && c.canOutwaitDeliveryTime() {
 		p.MessageType, p.DeliveryTimestamp = pb.MessageType_DELAY, &pb.Time{Seconds: now.Unix() + 2}
 	}
 	setSystemProperties(&m.content, p)
 	return p
+}
+
+// canOutwaitDeliveryTime reports whether a message with a delivery time becomes due within the run. A broker whose
+// clock is behind makes a longer delay of that time, and a queue keeps what is left of a delay when its clock is set.
+func (c *Client) canOutwaitDeliveryTime() bool {
+	_, behind := c.w.ClockError(c.w.Now())
+	return !c.settings.queue || behind < drainQuiet/2
 }
 
 func setSystemProperties(m *content, p *pb.SystemProperties) {
