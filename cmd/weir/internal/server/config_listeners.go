@@ -73,6 +73,7 @@ type listenerSpec struct {
 	mechanisms []string
 
 	serves *clientProtocol // nil for Kafka
+	port   string          // its name in --allow-anonymous
 }
 
 func (l *listenerSettings) flags(f *pflag.FlagSet) {
@@ -135,6 +136,7 @@ func (l *listenerSettings) validate(c *serverConfig) error {
 	if err := first.validate(); err != nil {
 		return fmt.Errorf("--listen %s: %w", c.Listen, err)
 	}
+	first.port = portKafka
 	l.specs = []listenerSpec{first}
 	for _, text := range l.more {
 		spec, err := parseListener(text, first)
@@ -145,6 +147,7 @@ func (l *listenerSettings) validate(c *serverConfig) error {
 			address, _, _ := strings.Cut(text, "?")
 			return fmt.Errorf("--listener %q: %w", address, err)
 		}
+		spec.port = portKafka + "-" + strings.ToLower(spec.name)
 		l.specs = append(l.specs, spec)
 	}
 	kafka := l.specs

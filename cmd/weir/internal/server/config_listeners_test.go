@@ -22,11 +22,11 @@ func TestListenersFromFlagsFileAndEnvironment(t *testing.T) {
 	)
 	want := []listenerSpec{
 		{"APPS", "127.0.0.1:9092", "b1.example:9092", "SSL", tlsnet.Files{Cert: "c", Key: "k", CA: "ca"}, "required",
-			"", nil, nil},
+			"", nil, nil, "kafka"},
 		{"EXTERNAL", "0.0.0.0:9094", "b1.example:9094", "SASL_SSL", tlsnet.Files{Cert: "c", Key: "k"}, "none",
-			"", []string{"PLAIN", "SCRAM-SHA-512"}, nil},
+			"", []string{"PLAIN", "SCRAM-SHA-512"}, nil, "kafka-external"},
 		{"SSL", "10.0.0.1:9095", "b1:19095", "SSL", tlsnet.Files{Cert: "c2", Key: "k2", CA: "ca"}, "required",
-			"", []string{}, nil},
+			"", []string{}, nil, "kafka-ssl"},
 	}
 	check := func(c serverConfig, err error) {
 		t.Helper()

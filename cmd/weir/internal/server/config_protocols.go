@@ -78,6 +78,7 @@ func (p *clientProtocol) parse(text string, index int, kafka []listenerSpec) (li
 		return spec, fmt.Errorf("--%s %q: %w", p.flag(), address, err)
 	}
 	spec.serves = p
+	spec.port = strings.ToLower(name)
 	return spec, nil
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -32,6 +33,8 @@ type clusterSecuritySettings struct {
 	tls  cli.ClusterTLS
 	mode string
 	http httpSecuritySettings
+
+	anonymous anonymousPorts
 }
 
 func (s *clusterSecuritySettings) flags(f *pflag.FlagSet) {
@@ -39,6 +42,7 @@ func (s *clusterSecuritySettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&s.mode, "cluster-tls-mode", tlsRequire,
 		"require, or accept and then prefer while enabling cluster TLS by rolling restart; both also admit plaintext")
 	s.http.flags(f)
+	s.anonymous.flags(f)
 }
 
 func (s *clusterSecuritySettings) validate(c *serverConfig) error {
@@ -50,7 +54,7 @@ func (s *clusterSecuritySettings) validate(c *serverConfig) error {
 	case s.tls.Enabled() && c.ClusterListen == "":
 		return errors.New("cluster TLS applies only in cluster mode; also set --cluster-listen")
 	}
-	if err := s.tls.Validate(); err != nil {
+	if err := cmp.Or(s.tls.Validate(), s.anonymous.validate(c.listeners.specs)); err != nil {
 		return err
 	}
 	encrypted := s.tls.Enabled() && s.mode != tlsAccept

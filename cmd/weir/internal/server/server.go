@@ -49,7 +49,7 @@ start needs no recovery. A second signal stops it immediately without losing ack
 			if err := c.load(cmd.Flags()); err != nil {
 				return storefile.Redact(err)
 			}
-			if err := cmp.Or(c.walStore.refuseUnused(&c), c.zonal.refuseUnused(&c)); err != nil {
+			if err := cmp.Or(c.walStore.refuseUnused(&c), c.zonal.refuseUnused(&c), c.refuseAnonymous()); err != nil {
 				return err
 			}
 			return runServer(&c)

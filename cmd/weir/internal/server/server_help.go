@@ -15,7 +15,8 @@ import (
 // serverFlagGroups are the sections of weir server --help-all; --help shows only the first. A flag is listed at the
 // first pattern that matches it.
 var serverFlagGroups = []struct{ title, patterns string }{
-	{"Common", "config data listen advertise http objstore-config wal memory retention retention-bytes help help-all"},
+	{"Common", "config data listen advertise http allow-anonymous objstore-config wal memory retention " +
+		"retention-bytes help help-all"},
 	{"Cluster", "cluster-listen cluster-advertise join form form-node node-id roles rack lease drain drain-delay " +
 		"gossip-listen gossip-advertise max-feature-level bootstrap-brokers"},
 	{"Zones and prices", "zone-* kubernetes-node prices"},

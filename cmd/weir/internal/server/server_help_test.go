@@ -28,8 +28,8 @@ func TestEveryServerFlagHasAGroup(t *testing.T) {
 func TestServerHelpShowsOnlyTheCommonFlags(t *testing.T) {
 	for _, line := range []string{"server --help", "server -h", "help server"} {
 		help := newCLI(t).Run(line)
-		require.Equal(t, strings.Fields("config data listen advertise http objstore-config wal memory retention "+
-			"retention-bytes help-all"), clitest.Submatches(`(?m)^ {6}--([\w-]+)`, help), line)
+		require.Equal(t, strings.Fields("config data listen advertise http allow-anonymous objstore-config wal memory "+
+			"retention retention-bytes help-all"), clitest.Submatches(`(?m)^ {6}--([\w-]+)`, help), line)
 		require.Contains(t, help, "weir server --help-all also lists", line)
 	}
 }
