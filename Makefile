@@ -12,7 +12,7 @@ NEWER_GO   ?= go1.27.5
 
 # The Go API stays compatible with every released commit. The files of the first are exempt from golangci-lint.
 BASELINE := 452693c
-RELEASES := $(BASELINE) 4b0234f b5745262 a30e20fe 09019e9d 77278726
+RELEASES := $(BASELINE) 4b0234f b5745262 a30e20fe 09019e9d 77278726 5d9a9307
 
 include .ci/tools.mk .ci/checks.mk bench/bench.mk
 

@@ -35,7 +35,7 @@ var (
 	gossip = flag.String("gossip", "", `"on" or "off"; "" = on in TestCluster, off in every other test`)
 	out    = flag.String("out", "", "folder for the history, jepsen.json and jepsen.html; \"\" = ../bin/jepsen")
 
-	release  = flag.String("release", "77278726", "commit that TestCluster upgrades from; \"\" = no upgrade")
+	release  = flag.String("release", "5d9a9307", "commit that TestCluster upgrades from; \"\" = no upgrade")
 	evidence = flag.String("evidence", "", "folder for jepsen.json once more, for weir sim report; \"\" = none")
 )
 

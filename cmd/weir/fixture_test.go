@@ -48,6 +48,11 @@ import (
 //     now count as one.
 //   - On a standalone server, partitions that were dormant through a stop and a crash.
 //
+// Those of version 0.7.0 add the formats of level 9:
+//
+//   - The compacted topics were compacted in steps.
+//   - In clusters that stopped cleanly, the brokers' route offers are light.
+//
 // A release that adds no format, such as version 0.6.0, has only two crashed fixtures, one with each kind of WAL.
 //
 // The expected values are in each archive's expected.json, recorded from what the release acknowledged to its clients.
@@ -81,6 +86,7 @@ var releases = []release{
 	{"a30e20fe", metadata.LevelDelivery},
 	{"09019e9d", metadata.LevelSafeguards},
 	{"77278726", metadata.LevelSafeguards},
+	{"5d9a9307", metadata.LevelBoundedWork},
 }
 
 // addsFormats reports whether the release is the first with its feature level.
@@ -484,6 +490,7 @@ func TestReleasedLogReplaysToTheIdenticalSnapshot(t *testing.T) {
 				_, replayed := s.TopicByName(fixtureTopic)
 				require.True(t, replayed)
 				require.Equal(t, f.routed(), len(routeEntities(s)) > 0)
+				require.Equal(t, f.hasLightOffers(), hasLightOffer(s))
 				require.Equal(t, want, s.Snapshot())
 			})
 		})

@@ -56,6 +56,9 @@ func (f fixture) write(t *testing.T, released string) string {
 		settings["zone-routing"] = "true"
 		settings["zone-routing-min-rate"] = "0"
 	}
+	if f.hasLightOffers() {
+		delete(settings, "zone-routing-min-rate")
+	}
 	if f.hasSafeguards() && f.nodes > 1 {
 		settings["balance"] = "false" // a move would upload the records that a crash should leave in a WAL
 	}
@@ -88,7 +91,7 @@ func (f fixture) write(t *testing.T, released string) string {
 		features.writeLate()
 		features.save(d.dir)
 	}
-	for f.routed() && !hasRelayObjects(t, d.dir) { // brokers delete them every few seconds
+	for f.routed() && !f.hasLightOffers() && !hasRelayObjects(t, d.dir) { // brokers delete them every few seconds
 		c.requireRecords(fixtureRecords, kgo.ClientID(routedClientID))
 		c.requireRecords(fixtureRecords, kgo.ClientID("fixture,zone=b"))
 		require.NoError(t, c.ctx.Err())

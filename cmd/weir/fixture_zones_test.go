@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,6 +23,18 @@ const routedClientID = "fixture,zone=a"
 // routed reports whether the fixture's nodes were in the zones a, b and c, with zone routing. Its metadata then has
 // routes, and after a crash its bucket has relay objects.
 func (f fixture) routed() bool { return f.nodes > 1 && f.hasDelivery() }
+
+// hasLightOffers reports whether the fixture's brokers had too little traffic for relay objects, and published that.
+func (f fixture) hasLightOffers() bool {
+	return f.routed() && !f.crashed && f.level >= metadata.LevelBoundedWork
+}
+
+func hasLightOffer(s *metadata.State) bool {
+	return slices.ContainsFunc(routeEntities(s), func(name string) bool {
+		entity := s.Entities().Get(metadatapb.EntityKind_ENTITY_KIND_ROUTE, name)
+		return strings.Contains(fmt.Sprint(entity), `"light":true`)
+	})
+}
 
 // configureRouting gives a node its zone back. The ports are only names, because aliasedHost binds free ones.
 func configureRouting(cfg *node.Config) {

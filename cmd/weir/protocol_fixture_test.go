@@ -48,6 +48,8 @@ import (
 //   - AMQP policies and operator policies, and a message with the TTL of a deleted policy.
 //   - A prefixed ACL with a hyphen, and a stored request budget.
 //
+// In those of version 0.7.0, the queues' state has version 4, which stores the clock that has set its deadlines.
+//
 // Clients must go on where they stopped: old receipts work, and leases and delays end on time.
 //
 // The writer chose the expected values, except for receipts and member epochs, which the release issued. Those and the

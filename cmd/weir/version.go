@@ -12,7 +12,7 @@ import (
 )
 
 // devVersion is the release this source tree is on its way to.
-const devVersion = "0.7.0-dev"
+const devVersion = "0.8.0-dev"
 
 // stampedVersion and stampedCommit are set with -ldflags -X by builds that have no git history, such as the image's.
 var stampedVersion, stampedCommit string
