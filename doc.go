@@ -1,5 +1,6 @@
 // Package weir is the root of the module: a broker for Kafka, MQTT, AMQP, SQS and RocketMQ clients that keeps its data
-// in object storage.
+// in object storage. The server is in cmd/weir.
 //
-// It is not the server, which is in cmd/weir, nor the way to run a broker inside a Go test, which is package weirtest.
+// The module's only Go API is package weirtest, which runs a broker inside a Go test, with its commands setup and
+// exact. Every other package may change or move in any release.
 package weir

@@ -22,14 +22,12 @@ PIKA         := 1.5.2
 CELERY       := 5.7.0
 PROMETHEUS   := 2.34.0
 GOLANGCI     := v2.16.0
-APIDIFF      := v0.0.0-20261211212107-2c960c75c82f
 GOVULNCHECK  := v1.11.0
 ACTIONLINT   := v1.7.12
 
 # Pinned tools are installed once, outside the clone, and linked into bin.
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir/tools
 GOLANGCI_BIN := $(TOOLS)/golangci-lint-$(GOLANGCI)/golangci-lint
-APIDIFF_BIN  := $(TOOLS)/apidiff-$(APIDIFF)/apidiff
 
 KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
 INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
@@ -97,9 +95,6 @@ chromium:
 
 $(GOLANGCI_BIN):
 	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)
-
-$(APIDIFF_BIN):
-	GOBIN="$(@D)" $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF)
 
 # Sets of Python packages. RocketMQ's client has its own, because it brings many packages. So has the release of
 # botocore that speaks SQS's query protocol and has move tasks.
