@@ -154,8 +154,9 @@ func (cg *consumerGroup) find(id, instance string) (*consumerMember, Kind) {
 	case m == nil:
 		return nil, UnknownMember
 	case m.id != id:
-		return nil, FencedInstance
+		return nil, cg.g.refuseInstance(m.id)
 	}
+	delete(cg.g.unconfirmed, id)
 	return m, OK
 }
 

@@ -103,7 +103,8 @@ func (cg *consumerGroup) heartbeat(e ConsumerHeartbeat) ConsumerHeartbeatResult 
 func (cg *consumerGroup) sender(e ConsumerHeartbeat, owned partitionSet) (*consumerMember, Kind) {
 	if e.Epoch == JoinEpoch {
 		m, k := cg.joiner(e.MemberID, e.InstanceID)
-		if m != nil && m.id != e.MemberID && m.epoch != StaticLeaveEpoch && !m.isClassic() {
+		replaces := m != nil && m.id != e.MemberID
+		if replaces && m.epoch != StaticLeaveEpoch && !m.isClassic() && !cg.g.unconfirmed[m.id] {
 			return nil, UnreleasedInstance
 		}
 		return m, k

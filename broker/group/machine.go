@@ -28,6 +28,7 @@ type machine struct {
 	byID         map[string]*member
 	statics      map[string]string // instance id → member id
 	promised     []promise         // ids handed out with MemberIDRequired
+	unconfirmed  map[string]bool   // by member id; see DoubtStaticMembers
 
 	storing   uint64        // id of the record that the generation waits for before it is announced; 0 = none
 	assigning bool          // the generation's assignment is on its way to the log
@@ -232,10 +233,11 @@ func (g *machine) find(id, instance string) (*member, Kind) {
 		case !ok:
 			return nil, UnknownMember
 		case owner != id:
-			return nil, FencedInstance
+			return nil, g.refuseInstance(owner)
 		}
 	}
 	if m := g.byID[id]; m != nil {
+		delete(g.unconfirmed, id)
 		return m, OK
 	}
 	return nil, UnknownMember

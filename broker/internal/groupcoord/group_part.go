@@ -66,11 +66,15 @@ func (g *groupPart) Serve() {
 		overrides[i] = gs.Overrides(id)
 	}
 	first := g.firstGeneration()
+	hasLoss := first > 0 || g.hasGaps()
 	config := gs.groupConfig()
 	g.Begin(func() {
 		g.tenure = Tenure{Since: gs.h.Now()}
 		g.coord, g.effects = group.NewCoordinator(gs.now(), config, store, g.effects[:0])
 		g.coord.SkipGenerations(first)
+		if hasLoss {
+			g.coord.DoubtStaticMembers()
+		}
 		g.coord.SetRacks(&gs.racks)
 		g.account.WeighWith(g.coord.Weigh)
 		g.account.Load(g.memory())
@@ -92,6 +96,12 @@ func (g *groupPart) firstGeneration() int32 {
 	var losses uint32
 	g.gs.member.Meta.Read(func(s *metadata.State) { losses = s.StateLosses(uint64(g.ID)) })
 	return int32(min(losses, 1000)) * 1_000_000
+}
+
+// hasGaps reports whether a restore or an accepted loss has left offsets without records in the partition.
+func (g *groupPart) hasGaps() (has bool) {
+	g.gs.member.Meta.Read(func(s *metadata.State) { has = len(replica.GapsOf(s, uint64(g.ID))) > 0 })
+	return has
 }
 
 func (gs *Groups) groupConfig() group.Config {

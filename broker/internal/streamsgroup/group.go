@@ -125,6 +125,7 @@ type member struct {
 	offsets, endOffsets []taskOffset
 	expires             host.Time // end of the session
 	deadline            host.Time // of a revocation; 0 = none
+	unconfirmed         bool      // see DoubtStaticMembers
 }
 
 // New returns a group that has never had members. Its epochs are above after.
@@ -161,6 +162,15 @@ func (g *Group) StartTimers() {
 		if m.isRevoking() {
 			g.setDeadline(m)
 		}
+	}
+}
+
+// DoubtStaticMembers follows Load if the log may have lost the update in which a restarted static member replaced its
+// earlier member id. Until a stored member is heard from, a process with its instance id is not fenced, and may take
+// its place.
+func (g *Group) DoubtStaticMembers() {
+	for _, m := range g.members {
+		m.unconfirmed = true
 	}
 }
 

@@ -380,3 +380,19 @@ func TestTasksFollowTheRacksOfTheirInputs(t *testing.T) {
 	r.send(r.join("a"))
 	require.Equal(t, epoch, r.g.epoch, "another topic has moved")
 }
+
+// The log has the member "stored", and has lost the update in which "live" replaced it.
+func TestAStaticMemberReplacesAnUnconfirmedOne(t *testing.T) {
+	r := newRig(t)
+	static := func(h Heartbeat) Heartbeat {
+		h.InstanceID = "pod"
+		return h
+	}
+	epoch := r.send(static(r.join("stored"))).Epoch
+	r.failOver()
+	r.g.DoubtStaticMembers()
+	require.Equal(t, UnknownMember, r.refusal(static(beat("live", epoch, nil))))
+	require.NotNil(t, r.send(static(r.join("live"))).Assignment)
+	require.Equal(t, FencedInstance, r.refusal(static(beat("stored", epoch, nil))))
+	require.Equal(t, UnreleasedInstance, r.refusal(static(r.join("third"))))
+}

@@ -91,6 +91,7 @@ func (g *Group) Heartbeat(h *Heartbeat) (Response, error) {
 	delay := g.updateTargets(h.Settings.Standbys)
 	g.reconcile(m, owned)
 	g.heard(m)
+	m.unconfirmed = false
 
 	r := Response{Epoch: m.epoch, Statuses: g.statuses(m, h, delay), Missing: g.layout.missing}
 	r.EndpointEpoch, r.Endpoints = g.endpointEpoch, g.endpointsFor(h)
@@ -113,7 +114,7 @@ func (g *Group) sender(h *Heartbeat, owned replicaSet) (*member, error) {
 		m = g.statics[h.InstanceID]
 	}
 	switch {
-	case m == nil:
+	case m == nil, m.id != h.MemberID && m.unconfirmed:
 		return nil, errUnknownMember
 	case m.id != h.MemberID:
 		return nil, refuse(FencedInstance, "another member has joined with this group.instance.id")
@@ -136,7 +137,7 @@ func (g *Group) joiner(m *member, instance string, limit int) (*member, error) {
 		return nil, refuse(FencedInstance, "the member has joined before with another group.instance.id")
 	case m != nil:
 		return m, nil
-	case static != nil && static.epoch != StaticLeaveEpoch:
+	case static != nil && static.epoch != StaticLeaveEpoch && !static.unconfirmed:
 		return nil, refuse(UnreleasedInstance,
 			"another member uses this group.instance.id; stop it, or wait for its session to end")
 	case static != nil:
