@@ -3,8 +3,10 @@ package oshost
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -142,12 +144,17 @@ type conn struct {
 	vec  net.Buffers // of the writer task's Writev: kept here to save an allocation
 	mute int         // writes until a close is in order; writer task only
 
+	accepted bool
+	// wroteAt is the host.Time of the latest write of an accepted connection whose close is in order. It is 0 before
+	// that, and once the peer has closed.
+	wroteAt atomic.Int64
+
 	mu          sync.Mutex // guards the deadlines last set
 	read, write host.Time
 }
 
 func (h *Host) newConn(c *net.TCPConn, accepted bool) (host.Conn, error) {
-	out := &conn{h: h, c: c, peer: host.Peer{Addr: c.RemoteAddr().String()}}
+	out := &conn{h: h, c: c, accepted: accepted, peer: host.Peer{Addr: c.RemoteAddr().String()}}
 	if accepted {
 		out.mute = host.OrderlyAfter
 		_ = c.SetLinger(0) // until speak; an error means that the connection is closed, as for deadlines
@@ -160,6 +167,9 @@ func (h *Host) newConn(c *net.TCPConn, accepted bool) (host.Conn, error) {
 
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.c.Read(p)
+	if err == io.EOF {
+		c.wroteAt.Store(0) // no input can follow, so a close resets nothing
+	}
 	return n, c.h.fail(err)
 }
 
@@ -174,15 +184,23 @@ func (c *conn) speak() {
 	}
 }
 
+func (c *conn) noteWrite() {
+	if c.accepted && c.mute == 0 {
+		c.wroteAt.Store(int64(c.h.Now()))
+	}
+}
+
 // RestartWriteCount makes an accepted connection count towards host.OrderlyAfter from zero, after a TLS handshake.
 func (c *conn) RestartWriteCount() {
 	c.mute = host.OrderlyAfter
+	c.wroteAt.Store(0)
 	_ = c.c.SetLinger(0) // an error means that it is closed
 }
 
 func (c *conn) Write(p []byte) (int, error) {
 	c.speak()
 	n, err := c.c.Write(p)
+	c.noteWrite()
 	return n, c.h.fail(err)
 }
 
@@ -207,6 +225,7 @@ func (c *conn) Writev(bufs [][]byte) (int64, error) {
 	c.vec = bufs
 	n, err := c.vec.WriteTo(c.c)
 	c.vec = nil
+	c.noteWrite()
 	return n, c.h.fail(err)
 }
 
@@ -228,5 +247,11 @@ func (c *conn) Peer() host.Peer { return c.peer }
 
 func (c *conn) Close() error {
 	c.h.disown(&c.h.handles, c)
+	// A client that has got nothing lately may be one that only sends. A reset tells it soonest that nobody reads.
+	wroteAt := host.Time(c.wroteAt.Swap(0))
+	until := wroteAt.Add(lingerTime)
+	if wroteAt != 0 && c.h.Now() < until {
+		return c.h.fail(c.h.lingerers.close(c.c, c.h.wallAt(until)))
+	}
 	return c.h.fail(c.c.Close())
 }

@@ -42,6 +42,8 @@ type Host struct {
 	dead    atomic.Bool
 	io      sync.RWMutex // read-held by every disk call, so that Close can wait for the last one
 
+	lingerers lingerers
+
 	mu      sync.Mutex // guards the fields below
 	handles map[io.Closer]struct{}
 	locks   map[io.Closer]struct{}
