@@ -64,11 +64,8 @@ func TestAClientThatBypassesItsEntryFollowsTheLoad(t *testing.T) {
 			c.must(c.h.Sleep(c.sc, 21*time.Second))
 		}
 		c.values(large)
-		c.must(c.h.Sleep(c.sc, 12*time.Second))
-		c.values("starts the wait for the close")
-		c.must(c.h.Sleep(c.sc, 21*time.Second))
-		c.values("still acknowledged")
-		assert.True(t, c.hangsUp(fetchOf(0)))
+		c.must(c.h.Sleep(c.sc, 15*time.Second))
+		assert.Equal(t, notLeaderOrFollower, c.producePlain(), "it has no idempotence, and is told to refresh")
 	})
 	require.Equal(t, entryAddress, r.leaderAddressFor(librdkafkaSoftware))
 

@@ -19,6 +19,9 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
+// untilRouted covers the assignment of a route and its notice.
+const untilRouted = 5 * time.Second
+
 // zonedCluster has routing on. Broker 1 is in zone a and leads wireTopic, and the client is in zone b.
 type zonedCluster struct {
 	*cluster
@@ -40,7 +43,7 @@ func (r zonedCluster) form(level metadata.Level, inZoneB int) {
 	for range inZoneB {
 		r.join("b")
 	}
-	r.pass(2 * time.Second)
+	r.pass(untilRouted)
 }
 
 func (r zonedCluster) join(rack string) *member {
@@ -125,7 +128,7 @@ func TestACoordinatorKeepsItsAddressWhenRoutesChange(t *testing.T) {
 	r.at("b1:9092", func(c *wire) { find(c) }) // creates the offsets topic on broker 1
 	for _, rack := range []string{"a", "b"} {
 		r.join(rack)
-		r.pass(2 * time.Second)
+		r.pass(untilRouted)
 		r.at("b1:9092", func(c *wire) {
 			found := find(c)
 			assert.Equal(t, "1000000001 b1:9700", fmt.Sprintf("%d %s:%d", found.NodeID, found.Host, found.Port))

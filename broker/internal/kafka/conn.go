@@ -42,6 +42,8 @@ type conn struct {
 	openedAt  host.Time
 	rerouteAt host.Time // reader task only; see checkRoute
 
+	steeredUntil host.Time // reader task only; see steer
+
 	enrollments enrollments  // reader task only
 	held        *heldBatches // reader task only; nil until a batch has to wait for its partition
 

@@ -115,6 +115,7 @@ func (h *connHints) admit(c *call) error {
 			return errHinted
 		}
 		c.refusesPartition = hint == failoverhint.RefusePartition
+		c.refusesBatches = h.conn.steer()
 	}
 	return nil
 }

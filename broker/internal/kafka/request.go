@@ -58,6 +58,7 @@ type call struct {
 	isDraft    bool // its response will be amended before it is encoded
 
 	refusesPartition bool // it gives failoverhint.RefusePartition, on its first partition
+	refusesBatches   bool // see conn.steer
 }
 
 // newCall is for every request but Produce, which is pooled.

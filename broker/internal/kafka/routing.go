@@ -137,7 +137,7 @@ func (c *conn) shouldReroute() bool {
 	switch facts := c.hints.facts(); {
 	case facts.KeepsConnections():
 		return router.IsRouted(clientZone)
-	case facts.IgnoresClose():
+	case facts.IgnoresClose(), facts.RepeatsOnNewAddress(): // steer moves the second kind
 		return false
 	case router.PrefersDirect(clientZone): // older releases of franz-go name themselves only on their first connection
 		return false

@@ -2,6 +2,7 @@ package zoneroute
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/session"
@@ -68,8 +69,9 @@ func (r *Router) Rewrite(brokers []session.Endpoint, clientZone string) {
 }
 
 // HasOneEntry reports whether a zone has a single broker, and that is the entry for some other.
-func (r *Router) HasOneEntry(clientZone string) bool {
-	t := r.table.Load()
+func (r *Router) HasOneEntry(clientZone string) bool { return r.table.Load().hasOneEntry(clientZone) }
+
+func (t *table) hasOneEntry(clientZone string) bool {
 	brokers, routed := 0, false
 	for _, m := range t.members {
 		if m.zone == clientZone {
@@ -83,8 +85,10 @@ func (r *Router) HasOneEntry(clientZone string) bool {
 
 // PrefersDirect reports whether a zone's routes save nothing and all depend on one machine.
 func (r *Router) PrefersDirect(clientZone string) bool {
-	return r.table.Load().isLight() && r.HasOneEntry(clientZone)
+	return r.table.Load().prefersDirect(clientZone)
 }
+
+func (t *table) prefersDirect(clientZone string) bool { return slices.Contains(t.direct, clientZone) }
 
 // Fallbacks returns an extra endpoint for each broker outside the client's zone, sorted by id. It has a second broker
 // id and a direct address, whatever the routes are. Without these endpoints, a client that loses all brokers of its

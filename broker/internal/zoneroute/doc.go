@@ -5,5 +5,5 @@
 // on none of this: without a route, clients get direct addresses. docs/format/tunnel.md describes the entities.
 //
 // One task follows the metadata, one publishes, and one serves each route of which this broker is the entry. They
-// share immutable tables.
+// share immutable tables. A table that changes working addresses takes effect after a notice.
 package zoneroute

@@ -125,7 +125,7 @@ func (e *entry) decline(reason error) {
 	text := fmt.Sprintf("broker %d cannot be the entry for broker %d: %v", r.Member.NodeID, e.target.ID, reason)
 	r.declined[e.target.Epoch] = problem{text, r.h.Now()}
 	r.h.Go(r.Gateway.Supervisor.Root, "zoneroute.probe", func(sc *host.Scope) {
-		for r.h.Sleep(sc, probeEvery) == nil && r.table.Load().byEpoch[e.target.Epoch] != nil {
+		for r.h.Sleep(sc, probeEvery) == nil && r.latest().byEpoch[e.target.Epoch] != nil {
 			if e.portIsUsable() && r.mux.Probe(sc, e.target) == nil {
 				break
 			}

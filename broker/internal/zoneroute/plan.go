@@ -14,11 +14,7 @@ type planner struct {
 // rebalance it also moves at most one route in each zone, to an entry that serves at least two routes fewer.
 func plan(t *table, rebalance bool) map[*member][]route {
 	p := planner{table: t, routes: map[*member][]route{}, ports: map[*member][]int32{}}
-	var zones []string
 	for _, target := range t.members {
-		if !slices.Contains(zones, target.zone) {
-			zones = append(zones, target.zone)
-		}
 		for _, r := range target.routes {
 			// Two brokers may have planned at once, and chosen the same port.
 			if entry := t.byEpoch[r.Entry]; entry != nil && p.canServe(entry, target) && !p.uses(entry, r.Port) {
@@ -26,7 +22,7 @@ func plan(t *table, rebalance bool) map[*member][]route {
 			}
 		}
 	}
-	for _, zone := range zones {
+	for _, zone := range t.zones() {
 		for _, target := range t.members {
 			if p.routeIndex(target, zone) < 0 {
 				p.assign(target, p.leastLoaded(target, zone))

@@ -32,7 +32,7 @@ func (r *Router) publish(sc *host.Scope) error {
 		traffic.minRate = r.pace().MinRate
 		traffic.sample(r.h.Now(), r.Gateway.OtherZoneBytes)
 		light := traffic.isLight(r.h.Now()) && r.Member.HasLevel(metadata.LevelBoundedWork)
-		t := r.table.Load()
+		t := r.latest()
 		changes := r.offerChanges(t, light)
 		rebalance := r.h.Now() >= rebalanceAt
 		if len(changes) == 0 && t.members[0].Epoch == r.Member.Epoch && (t != planned || rebalance) {

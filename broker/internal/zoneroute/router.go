@@ -55,7 +55,8 @@ type Router struct {
 	listener frontend.Listener // only its name and security; no name if the configured one does not exist
 	mux      *tunnel.Mux
 	fallback *frontend.Port
-	table    atomic.Pointer[table]
+	table    atomic.Pointer[table]  // the one in effect
+	pending  atomic.Pointer[change] // nil if that is the latest
 
 	mu       host.Mutex        // guards the fields below
 	declined map[int64]problem // by the target's epoch
@@ -133,12 +134,13 @@ func (r *Router) Stop(sc *host.Scope) { r.mux.Stop(sc) }
 func (r *Router) follow(sc *host.Scope) error {
 	var known tableInputs
 	var entries []*entry
+	var next change
 	for index := uint64(0); ; {
-		var err error
-		index, err = r.Member.Meta.Wait(sc, index, 0)
-		if err != nil {
+		applied, err := r.Member.Meta.Wait(sc, index, next.due)
+		if err != nil && !errors.Is(err, host.ErrTimeout) {
 			return nil // the broker is ending
 		}
+		index = max(index, applied)
 		var t *table
 		r.Member.Meta.Read(func(s *metadata.State) {
 			if inputs := inputsOf(s); !inputs.equal(known) {
@@ -146,13 +148,31 @@ func (r *Router) follow(sc *host.Scope) error {
 			}
 		})
 		if t != nil {
-			t.routedSince = r.routedSince(t)
-			t.lightUntil = r.lightUntil(t)
-			r.table.Store(t)
-			entries = r.updateEntries(sc, t, entries)
+			if rest, lost := r.table.Load().withoutLost(t); lost {
+				entries = r.updateEntries(sc, r.putInEffect(rest), entries)
+			}
+			next = change{t, r.dueAt(t)}
 			r.noteUnrouted(unroutedReason(t, known, r.Member.Epoch))
 		}
+		switch {
+		case next.table == nil:
+		case r.h.Now() < next.due:
+			r.pending.Store(new(next))
+		default:
+			inEffect := r.putInEffect(*next.table)
+			r.pending.Store(nil)
+			entries = r.updateEntries(sc, inEffect, entries)
+			next = change{}
+		}
 	}
+}
+
+// putInEffect takes a copy, because other tasks may be reading the pending table.
+func (r *Router) putInEffect(t table) *table {
+	t.routedSince = r.routedSince(&t)
+	t.lightUntil = r.lightUntil(&t)
+	r.table.Store(&t)
+	return &t
 }
 
 func (r *Router) updateEntries(sc *host.Scope, t *table, running []*entry) (next []*entry) {

@@ -71,6 +71,7 @@ type table struct {
 	byEpoch  map[int64]*member
 	absent   string   // names a broker that serves clients without an offer, if there is one
 	obsolete []string // the entities of epochs that have ended
+	direct   []string // the zones for which PrefersDirect is true
 	// routedSince says since when each zone has had an entry for this broker without a gap.
 	routedSince map[string]host.Time
 	// lightUntil is when the members last stopped being all light, or 0.
@@ -122,6 +123,9 @@ func readTable(s *metadata.State) *table {
 			t.absent = fmt.Sprint("broker ", b.ID)
 		}
 	}
+	if t.isLight() {
+		t.direct = slices.DeleteFunc(t.zones(), func(zone string) bool { return !t.hasOneEntry(zone) })
+	}
 	for _, name := range entities.Names(entityKind) {
 		if !current[name] {
 			t.obsolete = append(t.obsolete, name)
@@ -133,6 +137,16 @@ func readTable(s *metadata.State) *table {
 func (t *table) add(m *member) {
 	t.members = append(t.members, m)
 	t.byEpoch[m.Epoch] = m
+}
+
+// zones returns the zones of the members, in the order of their lowest ids.
+func (t *table) zones() (zones []string) {
+	for _, m := range t.members {
+		if !slices.Contains(zones, m.zone) {
+			zones = append(zones, m.zone)
+		}
+	}
+	return zones
 }
 
 func (t *table) member(id int32) *member {

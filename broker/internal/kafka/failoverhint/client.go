@@ -105,6 +105,12 @@ func (c Client) DropsUnlisted() bool { return c.all(dropsUnlisted) }
 // close, and lose records each time. It follows a new address at its next refresh of metadata, which Java's does not.
 func (c Client) IgnoresClose() bool { return c.all(sendsUnacknowledged) && !c.all(java) }
 
+// RepeatsOnNewAddress reports whether the client is a producer that closes its connection when its broker's address
+// changes, and then stores a second time the batches that were in flight.
+func (c Client) RepeatsOnNewAddress() bool {
+	return c.some(librdkafka|franzGo) && c.all(sendsWithoutIdempotence) && !c.some(sendsUnacknowledged)
+}
+
 // KeepsConnections reports whether the client goes on using a connection when its broker's address changes. It leaves
 // out producers with acks=0, which could lose records if the broker closed one that they had made to the new address.
 func (c Client) KeepsConnections() bool { return c.all(java) && !c.some(sendsUnacknowledged) }
