@@ -321,3 +321,23 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 		assert.Equal(t, len(ups), len(describe()))
 	})
 }
+
+func TestAReplacedBootstrapPasswordStaysInvalid(t *testing.T) {
+	r := saslCluster(t, 1)
+	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
+		return r.up.Upgrade(sc, metadata.LevelTransactions)
+	}))
+	r.do(r.broker(1), func(c *wire) {
+		var set, remove kmsg.AlterUserSCRAMCredentialsRequest
+		set.Upsertions = append(set.Upsertions, scramUpsertion(c, "admin", "replacement"))
+		remove.Deletions = append(remove.Deletions,
+			kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: "admin", Mechanism: set.Upsertions[0].Mechanism})
+		assert.Zero(t, ask[*kmsg.AlterUserSCRAMCredentialsResponse](c, &set).Results[0].ErrorCode)
+		refusal := ask[*kmsg.AlterUserSCRAMCredentialsResponse](c, &remove).Results[0]
+		if assert.NotNil(t, refusal.ErrorMessage) {
+			assert.Contains(t, *refusal.ErrorMessage, "--sasl-bootstrap-user")
+		}
+		first := &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00admin\x00secret")}
+		assert.EqualValues(t, saslAuthenticationFailed, c.external().logIn("PLAIN", first).ErrorCode)
+	})
+}

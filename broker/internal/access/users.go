@@ -21,6 +21,11 @@ const (
 	UserChangesMax = 200
 )
 
+// errBootstrapUser prevents a replaced password from working again: the bootstrap password is valid for as long as its
+// user has no stored credential.
+var errBootstrapUser = replica.Explain(ErrCredential, "deleting the last credential of the bootstrap user would make "+
+	"its bootstrap password valid again; first remove --sasl-bootstrap-user from every broker, and restart them")
+
 // Users is the cluster's users, and what their logins on this broker share.
 type Users struct {
 	deps          Deps
@@ -144,6 +149,9 @@ func (u *Users) Alter(sc *host.Scope, by *Client, changes []*UserChange) {
 		err = u.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) (list []*metadatapb.Entity, _ error) {
 			for _, c := range changes {
 				next := c.applyTo(table.Get(sasl.UserKind, c.Name))
+				if len(next) == 0 && c.Name == u.cfg.SASL.BootstrapUser {
+					c.Reject(errBootstrapUser)
+				}
 				if c.Err == nil {
 					list = append(list, metadata.NewEntity(sasl.UserKind, c.Name, next))
 				}
