@@ -292,6 +292,10 @@ func (s *Spec) settings(n *Node, nodes []*Node) map[string]string {
 	if n.ID == 1 && !slices.ContainsFunc(nodes[1:], (*Node).hasIdentity) { // ports may differ from the last run's
 		set["form"] = "true"
 	}
+	// A server refuses an empty setting, except one that turns a port off.
+	maps.DeleteFunc(set, func(name, value string) bool {
+		return name != "gossip-listen" && (value == "" || value == list(nil))
+	})
 	return set
 }
 

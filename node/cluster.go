@@ -168,6 +168,9 @@ func (n clusterMode) admit(sc *host.Scope) error {
 	if err := n.guard.verify(sc, clientView(n.client)); err != nil {
 		return err
 	}
+	if err := refuseStoredUsers(n.Node); err != nil {
+		return err
+	}
 	// The only controller has verified the stores before it served heartbeats, when no broker could show that it runs.
 	refuseWritten := func() error { return n.wals.refuseWritten(sc, n.Node, clientView(n.client)) }
 	if err := n.guard.retry(sc, refuseWritten); err != nil {

@@ -167,6 +167,7 @@ func TestANodeIsRefusedByAnotherCluster(t *testing.T) {
 	c.form()
 	other := c.peer("m1", 9)
 	other.cfg.Form = true
+	other.cfg.IgnoreClusters = []metadata.UUID{c.list[0].clusterID()}
 	c.boot(other)
 	c.until(time.Minute, "the other cluster is there", func() bool { return other.node != nil })
 	c.stop(other)

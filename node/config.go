@@ -48,7 +48,7 @@ type Config struct {
 	AdoptEmptyStore bool
 	// AdoptCopy accepts a data directory that is known to be a current copy; see ErrCopiedData.
 	AdoptCopy bool
-	// IgnoreClusters do not keep a new node from creating a cluster; see ErrFormerMember.
+	// IgnoreClusters do not keep a new node from creating a cluster; see ErrOtherCluster.
 	IgnoreClusters []metadata.UUID
 	// RefuseRunning makes Restore check, for up to 7 s, that the cluster is not running; see ErrStillRunning.
 	RefuseRunning bool
@@ -185,6 +185,9 @@ type Config struct {
 	FencingFault string
 	// DataStoreCannotFence says that FencingFault is about Store. Start then refuses to move a cluster's WALs into it.
 	DataStoreCannotFence bool
+	// RefuseStoredUsers says that no listener asks for a login, and that the operator has not confirmed that. Start
+	// then refuses a cluster that has users.
+	RefuseStoredUsers bool
 	// GivenFlags has, by name, the text of the server flags that were set and that nodes compare. It tells a default
 	// that was asked for from an omitted one; see Shared settings in docs/operate/configuration.md.
 	GivenFlags map[string]string

@@ -22,14 +22,16 @@ import (
 type growth struct {
 	*crowd
 	first, second *peer
+	cluster       metadata.UUID
 }
 
 // newGrowth leaves the server down and configured for a cluster. After a crash, only its WAL has the records.
 func newGrowth(t *testing.T, seed uint64, objectWAL, crashed bool) growth {
 	c := newCrowd(t, seed, 2)
-	g := growth{c, c.list[0], c.list[1]}
+	g := growth{crowd: c, first: c.list[0], second: c.list[1]}
 	g.first.cfg.ObjectWAL, g.first.cfg.UploadAge, g.first.cfg.Form = objectWAL, time.Hour, false
 	require.NoError(t, g.startStandalone())
+	g.cluster = g.first.clusterID()
 	require.NoError(t, c.client(g.first, produceAcked))
 	if crashed {
 		c.kill(g.first)
@@ -138,6 +140,7 @@ func TestRefusedConversionLeavesAStandaloneServer(t *testing.T) {
 		g := newGrowth(t, 1, objectWAL, true)
 		require.ErrorIs(t, g.startOnOtherStore(g.first), node.ErrWrongStore)
 		g.second.cfg.Form = true
+		g.second.cfg.IgnoreClusters = []metadata.UUID{g.cluster}
 		require.NoError(t, g.start(g.second))
 		require.ErrorIs(t, g.start(g.first), node.ErrWrongCluster)
 		require.NoError(t, g.startStandalone())

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -128,11 +129,12 @@ func (n *Node) placeWith(sc *host.Scope, pool *rpc.Pool) error {
 	return nil
 }
 
-// awaitFormerCluster waits for a controller of a cluster that lists the node. It returns nil if there is none.
+// awaitFormerCluster waits for a controller of a cluster that lists the node. It returns nil if the store holds no
+// cluster, and refuses one that does not list the node.
 func awaitFormerCluster(sc *host.Scope, n *Node, pool *rpc.Pool) (*api.StatusAnswer, error) {
 	former, err := findFormerClusters(sc, n)
 	if err != nil || len(former.ids) == 0 {
-		return nil, err
+		return nil, cmp.Or(err, former.refusal())
 	}
 	n.former, n.seeds = former, union(n.seeds, former.peers...)
 	if len(n.seeds) == 0 {

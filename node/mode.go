@@ -55,6 +55,9 @@ func (n standaloneMode) admit(*host.Scope) error {
 	if err := refuseUnsafeWALChange(n.Node, n.cfg.ObjectWAL); err != nil {
 		return err
 	}
+	if err := refuseStoredUsers(n.Node); err != nil {
+		return err
+	}
 	if _, err := checkLevel(n.controller, n.cfg.maxLevel()); err != nil {
 		return err
 	}

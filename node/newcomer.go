@@ -11,23 +11,24 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 )
 
-// ErrFormerMember is returned when a node with an empty data directory would create a cluster in place of the one that
-// it belonged to. Nothing was written.
-var ErrFormerMember = errors.New("node: the data directory is empty, but the object store holds a cluster that lists " +
-	"this node's address")
+// ErrOtherCluster is returned when a node with a new data directory would create a cluster in an object store that
+// holds one. The clients of that cluster would find its topics, offsets and users gone.
+var ErrOtherCluster = errors.New("node: the data directory is new, but the object store already holds a cluster")
 
-// formerClusters are the clusters in the object store that a node with an empty data directory may have belonged to,
-// because they list one of its addresses. The node must not form a new cluster in their place (rule 57).
+// formerClusters are the clusters that a node with an empty data directory finds in the object store. The node must not
+// form a new cluster beside them (rule 57).
 type formerClusters struct {
-	ids   []metadata.UUID
-	peers []string // the cluster addresses of their other nodes
+	ids    []metadata.UUID // those that list one of the node's addresses, so that it may have belonged to them
+	peers  []string        // the cluster addresses of their other nodes
+	others []metadata.UUID
 }
 
-// findFormerClusters looks for the clusters that list one of the node's addresses, or one that it is told to join.
-// Node ids prove nothing, because every cluster has a node 1.
+// findFormerClusters returns the clusters in the store that the node does not ignore. One counts as the node's own if
+// it lists an address of the node, or one that it is told to join. Node ids prove nothing: every cluster has a node 1.
 func findFormerClusters(sc *host.Scope, n *Node) (former formerClusters, err error) {
 	if n.cfg.Store == nil { // the embedded store serves no other node
 		return former, nil
@@ -62,6 +63,8 @@ func readFormerClusters(sc *host.Scope, b bucket.Bucket, cfg *Config, addresses 
 		if slices.ContainsFunc(roster.Addresses, ownAddress) || slices.ContainsFunc(roster.Endpoints, cfg.advertises) {
 			former.ids = append(former.ids, b.Cluster)
 			former.peers = union(former.peers, roster.Addresses...)
+		} else {
+			former.others = append(former.others, b.Cluster)
 		}
 	}
 	former.peers = slices.DeleteFunc(former.peers, func(addr string) bool { return addr == cfg.clusterAddr() })
@@ -97,19 +100,19 @@ func (c *Config) advertises(e metadata.Endpoint) bool {
 }
 
 func (f formerClusters) String() string {
-	names := make([]string, len(f.ids))
-	for i, id := range f.ids {
-		names[i] = id.Base64()
+	var names []string
+	for _, id := range slices.Concat(f.ids, f.others) {
+		names = append(names, id.Base64())
 	}
 	return strings.Join(names, ",")
 }
 
 // advice tells the operator how to proceed, with the safest option first.
 func (f formerClusters) advice() string {
-	return fmt.Sprintf("Check that --data is the right directory and that its volume is mounted. If this node lost its "+
-		"disk, start the other nodes with their data and join them with --cluster-listen and --join. Only if most "+
-		"controllers lost their data, stop every node and run weir restore. To create a separate, empty cluster and "+
-		"leave this one untouched, add --ignore-cluster=%s", f)
+	return fmt.Sprintf("Check that --data is the right directory and that its volume is mounted. If one node of a "+
+		"cluster lost its disk, start the others with their data and join them with --cluster-listen and --join. If a "+
+		"standalone server or most controllers lost their data, stop every node and run weir restore. For a separate, "+
+		"empty cluster, use another bucket or prefix, or add --ignore-cluster=%s, which leaves this one untouched", f)
 }
 
 // warn says why a node that was told to form a cluster waits instead.
@@ -120,12 +123,16 @@ func (f formerClusters) warn(h host.Host) {
 	}
 }
 
+// refusal returns nil if there are no such clusters.
 func (f formerClusters) refusal() error {
-	return fmt.Errorf("%w (cluster %s). %s", ErrFormerMember, f, f.advice())
+	if len(f.ids)+len(f.others) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w (%s). %s", ErrOtherCluster, f, f.advice())
 }
 
 // refuseFormerMember keeps a standalone server with an empty data directory from answering the clients of an existing
-// cluster. That could happen if the server had been converted to a cluster node and then lost its disk.
+// cluster, as after a start in another working directory or in a replaced container.
 func (n standaloneMode) refuseFormerMember(sc *host.Scope) error {
 	if n.known {
 		return nil
@@ -137,8 +144,35 @@ func (n standaloneMode) refuseFormerMember(sc *host.Scope) error {
 		return err
 	}
 	former, err := findFormerClusters(sc, n.Node)
-	if err == nil && len(former.ids) > 0 {
-		return former.refusal()
+	return cmp.Or(err, former.refusal())
+}
+
+// refuseOtherClusters runs once a new cluster has written its marker. It finds what findFormerClusters cannot: a
+// cluster that was created at the same time, one in the embedded store, and one of a level that has no markers.
+func (g *storeGuard) refuseOtherClusters(sc *host.Scope) error {
+	var ids []metadata.UUID
+	err := g.retry(sc, func() (err error) {
+		ids, err = sampleClusters(sc, g.guard.Store)
+		return err
+	})
+	ids = slices.DeleteFunc(ids, func(id metadata.UUID) bool {
+		return id == g.n.cluster || slices.Contains(g.n.cfg.IgnoreClusters, id)
+	})
+	return cmp.Or(err, formerClusters{others: ids}.refusal())
+}
+
+// sampleClusters returns the clusters that have a marker, or an object among the first keys of the store.
+func sampleClusters(sc *host.Scope, store objectstore.Store) ([]metadata.UUID, error) {
+	const sampleKeys = 1000
+	ids, err := bucket.Clusters(sc, store)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	page, err := store.List(sc, "", "", sampleKeys)
+	for _, info := range page {
+		if id, _, err := metadata.ParseKey(info.Key); err == nil && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
 }

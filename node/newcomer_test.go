@@ -1,13 +1,16 @@
 package node_test
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 )
@@ -84,12 +87,79 @@ func TestWipedOnlyNodeIsRefusedUntilItsClusterIsIgnored(t *testing.T) {
 		}
 		c.boot(p)
 		c.until(time.Minute, "it is refused", func() bool { return p.ended != nil })
-		require.ErrorIs(t, p.ended, node.ErrFormerMember)
+		require.ErrorIs(t, p.ended, node.ErrOtherCluster)
 		require.ErrorContains(t, p.ended, "--ignore-cluster="+cluster.Base64())
 		p.cfg.IgnoreClusters = []metadata.UUID{cluster}
 		c.boot(p)
 		c.until(time.Minute, "it serves", func() bool { return p.node != nil })
 		require.NotEqual(t, cluster, p.clusterID())
+	}
+}
+
+func TestANewDataDirectoryCreatesNoSecondCluster(t *testing.T) {
+	standalone := func(p *peer) { p.cfg.ClusterListen, p.cfg.Join = "", nil }
+	elsewhere := func(p *peer) { p.cfg.ClusterListen, p.cfg.Listen, p.cfg.Join = "n1:8", "n1:9093", nil }
+	for name, tc := range map[string]struct{ before, after func(*peer) }{
+		"a standalone server":          {standalone, standalone},
+		"a cluster where a server was": {standalone, elsewhere},
+		"a cluster at other addresses": {func(*peer) {}, elsewhere},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCrowd(t, 1, 1)
+			p := c.list[0]
+			tc.before(p)
+			c.boot(p)
+			c.until(time.Minute, "it serves", func() bool { return p.node != nil })
+			cluster := p.clusterID()
+			c.kill(p)
+			p.wipe()
+			before := bucketContent(c.w)
+			tc.after(p)
+			c.boot(p)
+			c.until(time.Minute, "it is refused", func() bool { return p.ended != nil })
+			require.ErrorIs(t, p.ended, node.ErrOtherCluster)
+			require.ErrorContains(t, p.ended, "--ignore-cluster="+cluster.Base64())
+			require.Equal(t, before, bucketContent(c.w))
+		})
+	}
+}
+
+func TestTwoServersThatStartTogetherDoNotShareABucket(t *testing.T) {
+	c := newCrowd(t, 1, 2)
+	for _, p := range c.list {
+		p.cfg.ClusterListen, p.cfg.Join = "", nil
+		c.boot(p)
+	}
+	refusal := func() error { return cmp.Or(c.list[0].ended, c.list[1].ended) }
+	c.until(time.Minute, "one is refused", func() bool { return refusal() != nil })
+	require.ErrorIs(t, refusal(), node.ErrOtherCluster)
+}
+
+func TestANodeWithoutLoginsRefusesAClusterWithUsers(t *testing.T) {
+	for _, standalone := range []bool{false, true} {
+		c := newCrowd(t, 1, 1)
+		p := c.list[0]
+		p.cfg.RefuseStoredUsers = true
+		if standalone {
+			p.cfg.ClusterListen, p.cfg.Join = "", nil
+		}
+		c.boot(p)
+		c.until(time.Minute, "it serves a cluster without users", func() bool { return p.node != nil })
+		require.NoError(t, c.w.Do(p.m, func(_ host.Host, sc *host.Scope) error {
+			add := &metadatapb.AlterEntities{Entities: []*metadatapb.Entity{
+				metadata.NewEntity(metadatapb.EntityKind_ENTITY_KIND_USER, "alice", []metadata.Config{{Key: "k", Value: "v"}}),
+			}}
+			p.node.Metadata().Read(func(s *metadata.State) { add.Version = s.Entities().Version() })
+			_, err := p.node.Metadata().Propose(sc, metadata.NewCommand(add))
+			return err
+		}))
+		c.kill(p)
+		c.boot(p)
+		c.until(time.Minute, "it is refused", func() bool { return p.ended != nil })
+		require.ErrorIs(t, p.ended, node.ErrStoredUsers)
+		p.cfg.RefuseStoredUsers = false
+		c.boot(p)
+		c.until(time.Minute, "it serves once that is allowed", func() bool { return p.node != nil })
 	}
 }
 

@@ -147,12 +147,14 @@ func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 			return err
 		}
 	}
+	if g.guard.Founder && !g.n.known {
+		if err := g.refuseOtherClusters(sc); err != nil {
+			return err
+		}
+	}
 	// The options to adopt a store apply to this first check only, not to the one before a later registration.
 	g.guard.Adopt, g.guard.AdoptEmpty = false, false
 	g.verified.Store(true)
-	if g.guard.Founder && !g.n.known {
-		g.reportOtherClusters(sc)
-	}
 	return nil
 }
 
@@ -215,37 +217,6 @@ func (g *storeGuard) claimEpoch(sc *host.Scope) error {
 	}
 	runningFile{g.n}.create(g.n.Metadata())
 	return nil
-}
-
-// reportOtherClusters tells the operator of a new cluster how to restore an existing one instead.
-func (g *storeGuard) reportOtherClusters(sc *host.Scope) {
-	log, store := g.n.h.Log(), g.guard.Store
-	marked, err := bucket.Clusters(sc, store)
-	ids := slices.Clone(marked)
-	var page []objectstore.Info
-	if err == nil {
-		page, err = store.List(sc, "", "", 1000) // a sample, for clusters of releases without markers
-	}
-	for _, info := range page {
-		if id, _, err := metadata.ParseKey(info.Key); err == nil && !slices.Contains(ids, id) {
-			ids = append(ids, id)
-		}
-	}
-	if err != nil {
-		log.Warn("could not list the clusters in the object store", "error", err)
-	}
-	for _, id := range ids {
-		if id == g.n.cluster {
-			continue
-		}
-		command := "none: it has no metadata snapshot; start it from its data directory"
-		if slices.Contains(marked, id) {
-			command = "only if its data directories are lost and none of its nodes runs: " +
-				"weir restore --data EMPTY-DIRECTORY --objstore-config FILE --cluster-id=" + id.Base64()
-		}
-		log.Warn("starting a new, empty cluster in an object store that holds another cluster", "store", store.Name(),
-			"cluster", id.Base64(), "uuid", id.String(), "restore", command)
-	}
 }
 
 // runBackups writes the marker and the metadata snapshots.

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -239,14 +238,14 @@ func TestEveryRoleRefusesTheWrongBucket(t *testing.T) {
 }
 
 func TestClustersShareABucket(t *testing.T) {
-	var log bytes.Buffer
-	r := newRig(t, sim.Config{Seed: 1, Log: &log})
+	r := newRig(t, sim.Config{Seed: 1})
 	r.change = func(*node.Config) {}
 	require.NoError(t, r.boot())
-	require.NotContains(t, log.String(), "weir restore")
+	var first metadata.UUID
+	r.node.Metadata().Read(func(s *metadata.State) { first, _ = s.Cluster() })
+	r.change = func(cfg *node.Config) { cfg.IgnoreClusters = []metadata.UUID{first} }
 	other := r.copyData("other")
 	require.NoError(t, other.boot())
-	require.Contains(t, log.String(), "--cluster-id="+r.node.ClusterID())
 	r.elapse(time.Minute)
 	require.NoError(t, errors.Join(r.ended, other.ended, r.stop(), other.stop()))
 

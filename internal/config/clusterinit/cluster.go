@@ -287,8 +287,6 @@ func (c *cluster) checkStore(o Options) error {
 	switch {
 	case err != nil:
 		return err
-	case file.Ignored != nil:
-		return file.Ignored
 	case file.S3.IsDirectoryBucket():
 		return errors.New("an S3 Express directory bucket can hold only the WAL; use a general purpose bucket")
 	case c.OwnStore && oneMachine(c.nodes):

@@ -162,9 +162,6 @@ func (c *cluster) checkZonalStore(o Options, settings []byte) (*storefile.File, 
 	if err != nil {
 		return nil, err
 	}
-	if file.Ignored != nil {
-		return nil, file.Ignored
-	}
 	return file, c.checkReach(o, file)
 }
 

@@ -27,8 +27,6 @@ const (
 // File is a parsed object store configuration.
 type File struct {
 	objectstore.Config
-	// Ignored describes content outside type, config and prefix; nil if there is none.
-	Ignored error
 
 	raw    []byte
 	source string // for errors, where the settings that a URL leaves out come from; "" for a file
@@ -59,16 +57,18 @@ func Parse(raw []byte) (_ *File, err error) {
 	if err := decoder.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
 		return nil, Explain(err, raw)
 	}
-	f := &File{raw: raw, Ignored: Redact(unknownKeys(doc.Unknown))}
-	var second map[string]yaml.Node
-	if err := decoder.Decode(&second); f.Ignored == nil && (len(second) > 0 || err != nil && !errors.Is(err, io.EOF)) {
-		f.Ignored = errors.New("the file has a second YAML document")
+	// A misindented sse_config or a misspelt prefix would otherwise leave the objects unencrypted, or elsewhere.
+	if err := unknownKeys(doc.Unknown); err != nil {
+		return nil, fmt.Errorf("%w; check the spelling and indentation, but do not change the prefix of a cluster that "+
+			"has data", err)
 	}
+	var second map[string]yaml.Node
+	if err := decoder.Decode(&second); len(second) > 0 || err != nil && !errors.Is(err, io.EOF) {
+		return nil, errors.New("the file has a second YAML document; remove it, or the --- before it")
+	}
+	f := &File{raw: raw}
 	f.Type, f.Prefix = objectstore.Type(strings.ToUpper(doc.Type)), doc.Prefix
 	if err := f.readConfig(&doc.Config); err != nil {
-		if f.Ignored != nil { // often the cause: a misindented section
-			return nil, fmt.Errorf("%w; %w", err, f.Ignored)
-		}
 		return nil, err
 	}
 	return f, nil

@@ -18,7 +18,6 @@ func TestTheThanosS3TemplateIsAccepted(t *testing.T) {
 	fill := strings.NewReplacer(` bucket: ""`, " bucket: b", ` endpoint: ""`, " endpoint: h")
 	f, err := Parse([]byte(fill.Replace(string(raw))))
 	require.NoError(t, err)
-	require.NoError(t, f.Ignored)
 	require.True(t, f.S3.SendContentMD5)
 	require.Equal(t, 90*time.Second, f.S3.HTTP.IdleConnTimeout)
 }
@@ -41,7 +40,7 @@ var invalid = [][2]string{
 	{minimal + "  http_config: {max_conns_per_host: '9'}", "without quotes"},
 	{"type: SWIFT", "must be S3, GCS, AZURE, ALIYUNOSS or FILESYSTEM"},
 	{"s3://bucket", "line 1: expected settings"},
-	{"type: S3\nbucket: b", `bucket is missing; unknown top-level keys ["bucket"]`},
+	{"type: S3\nbucket: b", `unknown top-level keys ["bucket"]`},
 	{minimal + "  prefix: p", "prefix is not a known setting"},
 	{minimal + "  sse_config: {typ: SSE-S3}", "line 5: typ is not a known setting"},
 	{minimal + "  http_config: {tls_config: {ca: f}}", "line 5: ca is not a known setting"},
@@ -62,14 +61,12 @@ func TestInvalidFilesNameTheCause(t *testing.T) {
 	}
 }
 
-func TestIgnoredContentIsReportedAndNotApplied(t *testing.T) {
+func TestUnknownContentIsRefused(t *testing.T) {
 	for extra, want := range map[string]string{
 		"Prefix: p": "Prefix", "sse_config: {type: SSE-S3}": "sse_config", "---\nprefix: p": "second YAML document",
 	} {
-		f, err := Parse([]byte(minimal + extra))
-		require.NoError(t, err)
-		require.ErrorContains(t, f.Ignored, want)
-		require.Empty(t, f.Prefix+f.S3.SSE.Type)
+		_, err := Parse([]byte(minimal + extra))
+		require.ErrorContains(t, err, want)
 	}
 }
 

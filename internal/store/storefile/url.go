@@ -53,11 +53,16 @@ var (
 // IsURL reports whether the value of a store's flag is meant as a URL. A path that exists is not, however it looks,
 // because earlier releases read every value as a path.
 func IsURL(value string) bool {
-	if !strings.Contains(value, "://") && !ownScheme.MatchString(value) {
+	if !LooksLikeURL(value) {
 		return false
 	}
 	_, err := os.Lstat(value)
 	return err != nil
+}
+
+// LooksLikeURL is IsURL without regard to the files that exist.
+func LooksLikeURL(value string) bool {
+	return strings.Contains(value, "://") || ownScheme.MatchString(value)
 }
 
 // ParseURL returns the configuration that a URL such as s3://bucket/prefix stands for. getenv is os.Getenv, and

@@ -61,7 +61,6 @@ func TestAURLStandsForAFile(t *testing.T) {
 	for _, c := range validURLs {
 		file, err := ParseURL(c.url, environment(c.variables))
 		require.NoError(t, err, c.url)
-		require.NoError(t, file.Ignored, c.url)
 		require.YAMLEq(t, strings.ReplaceAll(c.want, "\t", " "), string(file.YAML()), c.url)
 	}
 }
@@ -145,7 +144,6 @@ func FuzzParseURL(f *testing.F) {
 			require.NotContains(t, err.Error(), "\n")
 			return
 		}
-		require.NoError(t, file.Ignored)
 		if file.Type != objectstore.TypeFilesystem {
 			require.NotContains(t, value+file.S3.Endpoint, "@", "a valid URL is printed, so it has no credentials")
 		}

@@ -11,7 +11,7 @@
 //	http_client.go                             requests to the HTTP port
 //	client_profile.go                          client profiles
 //	flag_values.go, byte_size.go, config_*.go  flags with units and paths
-//	environment.go                             WEIR_ variables, and warnings about unknown ones
+//	environment.go                             WEIR_ variables, and the check of unknown ones
 //	secret.go, redact.go                       reading secrets, and keeping them out of messages
 //	listing.go, amounts.go, escape.go          tables, JSON, and output that is safe for a terminal
 //	signals.go                                 Ctrl-C, SIGTERM and SIGHUP

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"log/slog"
 	"regexp"
 	"slices"
@@ -18,7 +19,7 @@ func VariableName(flag string) string {
 }
 
 // foreignVariable matches NAME=value for the WEIR_ variables that are not settings, but that other programs set on
-// purpose, so that they deserve no warning.
+// purpose, so that they are neither refused nor logged.
 var foreignVariable = regexp.MustCompile(`^WEIR_(` + strings.Join([]string{
 	// Kubernetes sets these for each Service whose name starts with weir.
 	`(\w+_)?SERVICE_(HOST|PORT(_\w+)?)=`, `(\w+_)?PORT=(tcp|udp|sctp)://`,
@@ -29,66 +30,92 @@ var foreignVariable = regexp.MustCompile(`^WEIR_(` + strings.Join([]string{
 	`(BIN|RELEASE_BIN|VERSITYGW|JAVA_CLIENT|REAL_JSON|MUTANT|MUTATION|MUTATION_TRACE|SIM_\w+)=`,
 }, "|") + `)`)
 
-// WarnUnknownVariables warns of each WEIR_ variable in environ that no command reads: a misspelt one leaves a server
-// without the protection that it was meant to enable. Values are not logged, because they may be secrets.
-func WarnUnknownVariables(log *slog.Logger, cmd *cobra.Command, environ []string) {
+// CheckVariables refuses a WEIR_ variable in environ that is a near miss of one that the command reads: it would leave
+// a server without the protection that it was meant to enable, or send a command to another cluster. Other unknown ones
+// may belong to the user's scripts, and are only logged. Values are never shown, because they may be secrets.
+func CheckVariables(log *slog.Logger, cmd *cobra.Command, environ []string) error {
 	for _, variable := range environ {
 		name, _, _ := strings.Cut(variable, "=")
 		rest, ours := strings.CutPrefix(strings.ToUpper(name), envPrefix)
 		if !ours || foreignVariable.MatchString(variable) {
 			continue
 		}
-		known := knownVariables(cmd)
-		if slices.Contains(known, envPrefix+rest) && name == envPrefix+rest {
+		// Servers and clients often share an environment.
+		if slices.Contains(serverVariables(cmd), name) || slices.Contains(clientVariables(), name) {
 			continue
 		}
-		if FlagOnly[strings.ToLower(strings.ReplaceAll(rest, "_", "-"))] && rest != "CONFIG" {
-			log.Warn("ignoring an environment variable whose setting is accepted only as a flag", "name", name)
-			continue
+		flag := strings.ToLower(strings.ReplaceAll(rest, "_", "-"))
+		if FlagOnly[flag] && rest != "CONFIG" && cmd.Flags().Lookup(flag) != nil {
+			return fmt.Errorf("%s has no effect, because --%s is accepted only as a flag; unset it", name, flag)
 		}
-		attrs := []slog.Attr{slog.String("name", name)}
-		if near := nearestVariable(cmd, rest, known); near != "" {
-			attrs = append(attrs, slog.String("nearest", near))
+		if meant := meantVariable(rest, variablesOf(cmd)); meant != "" {
+			return fmt.Errorf("unknown environment variable %s; did you mean %s? Correct its name, or unset it",
+				Printable(name), meant)
 		}
-		log.LogAttrs(cmd.Context(), slog.LevelWarn, "ignoring an unknown environment variable", attrs...)
+		log.Warn("ignoring an unknown environment variable", "name", name)
 	}
+	return nil
 }
 
-// knownVariables lists the variables of servers and clients alike, which often share an environment.
-func knownVariables(cmd *cobra.Command) []string {
-	known := []string{"WEIR_CONFIG", "WEIR_BROKER", ProfileEnv, BootstrapPasswordEnv, clientEnvPrefix + "PASSWORD"}
-	// A command with --objstore-config takes server settings itself. For any other, use the flags of weir server.
-	if cmd.Flags().Lookup("objstore-config") == nil {
-		if server, _, err := cmd.Root().Find([]string{"server"}); err == nil {
-			cmd = server
-		}
+// takesServerSettings reports whether a command has the flags of weir server, as weir fsck does.
+func takesServerSettings(cmd *cobra.Command) bool {
+	return cmd.Flags().Lookup("objstore-config") != nil
+}
+
+// variablesOf lists the variables that a command reads.
+func variablesOf(cmd *cobra.Command) []string {
+	switch {
+	case takesServerSettings(cmd):
+		return serverVariables(cmd)
+	case cmd.Flags().Lookup("broker") != nil:
+		return clientVariables()
 	}
+	return nil
+}
+
+func serverVariables(cmd *cobra.Command) []string {
+	if server, _, err := cmd.Root().Find([]string{"server"}); err == nil && !takesServerSettings(cmd) {
+		cmd = server
+	}
+	names := []string{"WEIR_CONFIG", BootstrapPasswordEnv}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !FlagOnly[f.Name] {
-			known = append(known, VariableName(f.Name))
+			names = append(names, VariableName(f.Name))
 		}
 	})
-	var client ClientOptions
-	client.Flags(&cobra.Command{})
-	client.Inherited.VisitAll(func(f *pflag.Flag) { known = append(known, VariableName("client-"+f.Name)) })
-	return known
+	return names
 }
 
-// nearestVariable returns the known variable that is most like WEIR_ followed by rest, or "".
-func nearestVariable(cmd *cobra.Command, rest string, known []string) string {
-	isClient := cmd.Flags().Lookup("broker") != nil
-	if isClient && slices.Contains(known, clientEnvPrefix+rest) {
-		return clientEnvPrefix + rest
-	}
-	var names []string
-	for _, name := range known {
-		names = append(names, strings.TrimPrefix(name, envPrefix))
-	}
-	if near := NearestName(rest, names); near != "" {
-		return envPrefix + near
-	}
-	return ""
+func clientVariables() []string {
+	names := []string{"WEIR_BROKER", ProfileEnv, clientEnvPrefix + "PASSWORD"}
+	var client ClientOptions
+	client.Flags(&cobra.Command{})
+	client.Inherited.VisitAll(func(f *pflag.Flag) { names = append(names, VariableName("client-"+f.Name)) })
+	return names
 }
+
+// meantVariable returns the known variable of which WEIR_ followed by rest is a near miss, or "". A near miss differs
+// in at most a third of its letters, lacks a name's last words or its CLIENT_, or adds one of variableSuffixes.
+func meantVariable(rest string, known []string) string {
+	var near []string
+	for _, name := range known {
+		name = strings.TrimPrefix(name, envPrefix)
+		misspelt := 3*editDistance(rest, name) <= max(len(rest), len(name))
+		shortened := strings.HasPrefix(name, rest+"_") || name == "CLIENT_"+rest
+		extended := slices.ContainsFunc(variableSuffixes, func(suffix string) bool { return rest == name+suffix })
+		if misspelt || shortened || extended {
+			near = append(near, name)
+		}
+	}
+	if len(near) == 0 {
+		return ""
+	}
+	byDistance := func(a, b string) int { return editDistance(rest, a) - editDistance(rest, b) }
+	return envPrefix + slices.MinFunc(near, byDistance)
+}
+
+// variableSuffixes are what other programs append to the names of such settings.
+var variableSuffixes = []string{"_DIR", "_PATH", "_FILE", "_URL", "_ADDR", "_ADDRESS", "_ENABLED", "_TYPE"}
 
 // NearestName returns the name that differs from given in the smallest share of its letters, or "" if none is alike.
 func NearestName(given string, names []string) (nearest string) {

@@ -11,14 +11,14 @@ import (
 )
 
 // PrepareRoot gives the commands below root their common behaviour: profiles, units in flags, escaped output, signal
-// handling, suggestions and warnings about unknown variables. The caller adds all commands first, and prints their
+// handling, suggestions and the check of variables. The caller adds all commands first, and prints their
 // errors.
 func PrepareRoot(root *cobra.Command) {
 	root.SilenceUsage, root.SilenceErrors = true, true
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		surviveHangup()
 		escapeOutput(cmd)
-		WarnUnknownVariables(StderrLog(), cmd, os.Environ())
+		return CheckVariables(StderrLog(), cmd, os.Environ())
 	}
 	root.SetFlagErrorFunc(ExplainFlagError)
 	useProfilesBelow(root)

@@ -65,7 +65,9 @@ func TestNocloudRefusesBeforeWriting(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			amongStoreFiles(t)
-			t.Setenv("WEIR_OBJSTORE_CONFIG", c.storeVariable)
+			if c.storeVariable != "" {
+				t.Setenv("WEIR_OBJSTORE_CONFIG", c.storeVariable)
+			}
 			_, err := runWeir(strings.Fields(c.line)...)
 			require.ErrorContains(t, err, c.want+notLinkedAdvice)
 			entries, err := os.ReadDir(".")

@@ -63,6 +63,7 @@ type serverConfig struct {
 	markerInterval  time.Duration // set by openStore, because the store's file may be a pipe and is read once
 	fencingFault    string        // set by checkFencing
 	unsafeDataStore bool          // fencingFault is about the data store
+	storeIsDurable  bool          // set by openStore: --objstore-config names a bucket, or a directory that keeps data
 	walInBucket     bool          // set as the stores open: object WALs go to a store that is not a directory
 }
 
@@ -87,8 +88,8 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Data, "data", "./weir-data", "directory for the WAL, the metadata and the embedded object store")
 	f.Var(memoryFlag{&c.Memory, &c.memoryGiven}, "memory", "memory limit of the process; by default a quarter of the "+
 		"machine (two thirds with --roles controller), or three quarters of the cgroup limit if that is less")
-	f.StringVar(&c.WAL, "wal", WALOnVolume,
-		"WAL storage: volume, or object to use only the object store (each acknowledgement waits for a PUT)")
+	f.StringVar(&c.WAL, "wal", "", "WAL storage: volume, or object, where each acknowledgement waits for a PUT "+
+		"(default: object for a cluster's broker without --volumes, --volumes-ebs or --volumes-exec, otherwise volume)")
 	f.Var(&c.WALSize, "wal-size", "size of the WAL on a volume; fixed at creation")
 	f.Var(&c.MetaSize, "metadata-size", "size of the controller's metadata log; an existing log grows at the next start")
 	c.walCommit.lingerFlag(f, &c.WALLinger)
@@ -110,13 +111,12 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 // load takes the settings that no flag has set from the environment or the configuration file, and validates the
 // result.
 func (c *serverConfig) load(f *pflag.FlagSet) error {
-	fromFile := map[string]string{}
-	c.file = cli.PathFlagOrEnv(c.file, "config")
-	if c.file != "" {
-		var err error
-		if fromFile, err = readSettings(c.file, f, cli.StderrLog()); err != nil {
-			return err
-		}
+	if err := refuseEmptyFlags(f); err != nil {
+		return err
+	}
+	fromFile, err := c.readFile(f)
+	if err != nil {
+		return err
 	}
 	var bad error
 	f.VisitAll(func(fl *pflag.Flag) {
@@ -137,10 +137,14 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 	if bad != nil {
 		return bad
 	}
+	c.WAL = cmp.Or(c.WAL, c.defaultWAL())
 	if c.controllerOnly() && !c.memoryGiven {
 		c.Memory = defaultControllerMemory(os.DirFS("/"))
 	}
 	warnLiteralPaths(cli.StderrLog(), f)
+	if err := c.refuseURLsAsDirectories(); err != nil {
+		return err
+	}
 	if err := c.validate(); err != nil {
 		return err
 	}
@@ -151,9 +155,26 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 	)
 }
 
+// defaultWAL returns the kind of WAL without --wal. In a cluster, no other broker could read a WAL below --data, so
+// its records would be lost with the machine.
+func (c *serverConfig) defaultWAL() string {
+	if c.ClusterListen == "" || c.controllerOnly() || c.hasVolumeProvider() {
+		return WALOnVolume
+	}
+	return WALOfObjects
+}
+
+// hasVolumeProvider reports whether another broker can get at this node's WAL volume.
+func (c *serverConfig) hasVolumeProvider() bool {
+	return c.Volumes != "" || c.VolumesExec != "" || c.elastic.aws.useEBS
+}
+
 // setFlag sets a flag to a value from the environment or the file. It sets a list line by line, because pflag would
 // read only the first line.
 func setFlag(fl *pflag.Flag, value string) error {
+	if isEmptySetting(fl, value) {
+		return errEmptySetting
+	}
 	if fl.Value.Type() != "stringSlice" || !strings.Contains(value, "\n") {
 		return fl.Value.Set(value)
 	}
@@ -204,8 +225,6 @@ func (c *serverConfig) validate() error {
 		return fmt.Errorf("--wal-linger %s: must be between 1ms and %s", c.WALLinger, LingerMax)
 	case c.UploadAge < 10*time.Millisecond || c.UploadAge > 24*time.Hour:
 		return fmt.Errorf("--upload-age %s: must be between 10ms and 24h", c.UploadAge)
-	case c.Data == "":
-		return errors.New("--data is empty; specify a directory")
 	}
 	return nil
 }

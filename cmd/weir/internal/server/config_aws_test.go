@@ -25,8 +25,8 @@ func TestAWSFlagCombinations(t *testing.T) {
 		cluster + fleet + "--aws-spot-group a=x,a=y":                       "both the spot pool of zone a",
 		cluster + fleet + "--aws-spot-group a=x,y":                         `entry "y" of "a=x,y": expected ZONE=NAME`,
 
-		cluster + "--spot":              "must outlive its instance",
-		cluster + "--spot --wal object": "",
+		cluster + "--spot --wal volume": "must outlive its instance",
+		cluster + "--spot":              "",
 		cluster + fleet:                 "--fleet aws requires --aws-spot-group",
 		cluster + "--aws-spot-group a":  "only with --fleet aws",
 		cluster + fleet + "--aws-spot-group a --aws-on-demand-group a": `both name "a"`,

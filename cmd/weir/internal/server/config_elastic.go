@@ -141,7 +141,7 @@ func (e *elasticSettings) checkPools(flags, spot, onDemand string) error {
 
 // walUnderData reports whether the WAL is in the node's own data directory, where no other broker can recover it.
 func (e *elasticSettings) walUnderData(c *serverConfig) bool {
-	return c.WAL == WALOnVolume && c.Volumes == "" && c.VolumesExec == "" && !e.aws.useEBS
+	return c.WAL == WALOnVolume && !c.hasVolumeProvider()
 }
 
 // checkWAL refuses a WAL under --data on an instance that may be taken away with its disk.

@@ -20,17 +20,28 @@ import (
 	"github.com/weirmq/weir/internal/store/storefile"
 )
 
+// readFile returns the settings in the file that --config or its variable names, or none without such a file.
+func (c *serverConfig) readFile(f *pflag.FlagSet) (map[string]string, error) {
+	c.file = cli.PathFlagOrEnv(c.file, "config")
+	if c.file != "" {
+		return readSettings(c.file, f)
+	}
+	name := cli.VariableName("config")
+	if _, set := os.LookupEnv(name); set {
+		return nil, fmt.Errorf("%s: %w", name, errEmptySetting)
+	}
+	return nil, nil
+}
+
 // readSettings reads a flat YAML mapping of flag names to values.
-func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]string, error) {
+func readSettings(file string, f *pflag.FlagSet) (map[string]string, error) {
 	doc, err := readMapping(file)
 	if err != nil {
 		return nil, err
 	}
-	// An empty file only gets a warning, because earlier releases accept it. It may come from a failed template or a
-	// truncated copy.
+	// A failed template or a truncated copy would otherwise start a server without its logins or its bucket.
 	if len(doc) == 0 {
-		log.Warn("the configuration file is empty; authentication, TLS and ACLs are off unless flags or variables "+
-			"turn them on", "file", file)
+		return nil, fmt.Errorf("the configuration file %s has no settings; restore them, or start without --config", file)
 	}
 	out := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(doc)) {
@@ -49,12 +60,6 @@ func readSettings(file string, f *pflag.FlagSet, log *slog.Logger) (map[string]s
 			if out[name], err = expandConfigDir(out[name], file); err != nil {
 				return nil, err
 			}
-		}
-		// A key without a value, such as `http:`, counts as "", because files of earlier releases rely on that. It gets a
-		// warning, because a template with an unset variable looks the same.
-		if isNull(&node) && node.Value == "" {
-			log.Warn(`a setting has no value and counts as empty; write "" if that is intended`,
-				"file", file, "line", node.Line, "setting", name)
 		}
 	}
 	return out, nil
@@ -129,8 +134,12 @@ func settingValue(n *yaml.Node, flag *pflag.Flag) (string, error) {
 		return "", errors.New("takes one value")
 	case isPath && strings.Contains(n.Value, "\n"):
 		return "", errors.New("takes a path on one line")
-	case !isNull(n) || n.Value == "":
+	case !isNull(n):
 		return n.Value, nil
+	case n.Value == "" && offWhenEmpty[flag.Name]:
+		return "", errors.New(`has no value; give it one, write "" to turn it off, or remove the line to use the default`)
+	case n.Value == "":
+		return "", errors.New("has no value; give it one, or remove the line to use the default")
 	}
 	// An earlier release may have put the data into ./null. The advice below, to remove the line, would then make the
 	// server start an empty cluster.
@@ -159,9 +168,6 @@ func warnLiteralPaths(log *slog.Logger, f *pflag.FlagSet) {
 		path := flag.Value.String()
 		if !isPath || value.Secret || value.Store && storefile.IsURL(path) {
 			return
-		}
-		if flag.Name == "data" && storefile.IsURL(path) {
-			log.Warn("--data is a local directory even if it looks like a URL; give a bucket as --objstore-config")
 		}
 		if expanded, err := storefile.ExpandHome(path); err == nil && expanded == path {
 			return

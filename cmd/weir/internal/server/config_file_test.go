@@ -22,23 +22,6 @@ func TestSettingsInASecondYAMLDocumentAreRefused(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestAConfigurationFileWithoutSettingsIsReported(t *testing.T) {
-	f := pflag.NewFlagSet("server", pflag.ContinueOnError)
-	new(serverConfig).flags(f)
-	file := filepath.Join(t.TempDir(), "weir.yaml")
-	logOf := func(text string) string {
-		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-		h, log := loggingHost(t)
-		_, err := readSettings(file, f, h.Log())
-		require.NoError(t, err)
-		return log.text()
-	}
-	for _, text := range []string{"", " \r\n", "\ufeff", "# acls: true\n", "---\n", "{}", "null"} {
-		require.Regexp(t, "WARN.*is empty; authentication.*weir.yaml", logOf(text), "%q", text)
-	}
-	require.Empty(t, logOf("upload-age: 3s"))
-}
-
 func TestSettingsAcceptCommonSpellings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "weir.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("wal_size: 0.5GiB\nauto-create-topics: no\nupload-age: 1d\n"), 0o600))

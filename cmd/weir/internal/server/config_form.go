@@ -38,7 +38,7 @@ func (s *formSettings) flags(f *pflag.FlagSet) {
 	f.Int32Var(&s.node, "form-node", noFormNode, "the controller with this --node-id forms the cluster, unless the "+
 		"object store already holds one; safe to leave set on all controllers")
 	f.StringSliceVar(&s.ignore, "ignore-cluster", nil, "create a new cluster although the object store holds the "+
-		"clusters with these IDs, which list this node; their data is left untouched")
+		"clusters with these IDs; their data is left untouched")
 	f.BoolVar(&s.adoptCopy, "adopt-copy", false, "accept a data directory that was copied after a crash; if the "+
 		"original has run since, offsets are reused; only as a flag")
 	f.BoolVar(&s.adoptEmpty, "adopt-empty-store", false, "accept an object store that has none of this cluster's "+

@@ -92,7 +92,7 @@ func (c *serverConfig) openWALStore(
 	if path == "" {
 		return nil, nil
 	}
-	file, err := readStoreFile(h, path, true)
+	file, err := readStoreFile(h, path)
 	if err != nil {
 		return nil, err
 	}

@@ -13,30 +13,38 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 )
 
-func TestUnknownVariablesAreReportedWithTheNearestName(t *testing.T) {
+func TestANearMissOfAVariableIsRefused(t *testing.T) {
+	const logged = "ignoring an unknown"
 	for _, c := range []struct{ command, variables, want string }{
-		{"server", "WEIR_SASL_MECHANISM=secret", "name=WEIR_SASL_MECHANISM nearest=WEIR_SASL_MECHANISMS\n"},
-		{"server", "WEIR_ACL=true", "nearest=WEIR_ACLS\n"},
-		{"server", "weir_acls=true", "nearest=WEIR_ACLS\n"},
-		{"server", "WEIR_OBJSTORE=x", "nearest=WEIR_OBJSTORE_CONFIG\n"},
-		{"server", "WEIR_PORT=9092", "name=WEIR_PORT"},
-		{"server", "WEIR_QQQQ=", "name=WEIR_QQQQ\n"},
+		{"server", "WEIR_SASL_MECHANISM=secret", "WEIR_SASL_MECHANISM; did you mean WEIR_SASL_MECHANISMS?"},
+		{"server", "WEIR_ACL=true", "WEIR_ACLS?"},
+		{"server", "weir_acls=true", "WEIR_ACLS?"},
+		{"server", "WEIR_OBJSTORE=secret", "WEIR_OBJSTORE_CONFIG?"},
+		{"server", "WEIR_OBJECT_STORE_CONFIG=secret", "WEIR_OBJSTORE_CONFIG?"},
+		{"server", "WEIR_DATA_DIR=/d", "WEIR_DATA?"},
+		{"server", "WEIR_CONFIG_FILE=f", "WEIR_CONFIG?"},
 		{"server", "WEIR_ADOPT_STORE=true", "only as a flag"},
-		{"produce", "WEIR_SASL_MECHANISM=PLAIN", "nearest=WEIR_CLIENT_SASL_MECHANISM\n"},
-		{"produce", "WEIR_BROKERS=a", "nearest=WEIR_BROKER\n"},
+		{"server", "WEIR_PORT=9092 WEIR_HOME=/h WEIR_VERSION=1 WEIR_IMAGE=i WEIR_URL=u WEIR_BROKERS=a", logged},
+		{"produce", "WEIR_SASL_MECHANISM=PLAIN", "WEIR_CLIENT_SASL_MECHANISM?"},
+		{"produce", "WEIR_BROKERS=a", "WEIR_BROKER?"},
+		{"produce", "WEIR_ACL=true", logged},
 		{"produce", "WEIR_ACLS=true WEIR_CONFIG=f WEIR_CLIENT_USER=a WEIR_CLIENT_PASSWORD=b HOME=/", ""},
 		{"server", "WEIR_CLIENT_TLS_CA=f WEIR_SASL_BOOTSTRAP_PASSWORD=p WEIR_BIN=b WEIR_CLUSTER_TLS_CA=f", ""},
 		{"server", "WEIR_SERVICE_HOST=a WEIR_SERVICE_PORT=1 WEIR_BROKER_SERVICE_PORT_KAFKA=1 WEIR_PORT=tcp://a:1 " +
-			"WEIR_0_PORT_9092_TCP=tcp://a:1 WEIR_PORT_9092_TCP_ADDR=a", ""},
+			"WEIR_0_PORT_9092_TCP=tcp://a:1 WEIR_PORT_9092_TCP_ADDR=a WEIR_HTTP_PORT=tcp://a:1", ""},
 	} {
 		cmd, _, err := rootCommand().Find([]string{c.command})
 		require.NoError(t, err)
 		require.NoError(t, cmd.ParseFlags(nil))
 		var log strings.Builder
-		cli.WarnUnknownVariables(slog.New(slog.NewTextHandler(&log, nil)), cmd, strings.Fields(c.variables))
-		require.Contains(t, log.String(), c.want, c.variables)
-		require.Equal(t, c.want == "", log.Len() == 0, log.String())
-		require.NotContains(t, log.String(), "secret")
+		err = cli.CheckVariables(slog.New(slog.NewTextHandler(&log, nil)), cmd, strings.Fields(c.variables))
+		if c.want == "" || c.want == logged {
+			require.NoError(t, err, c.variables)
+			require.Equal(t, c.want == logged, strings.Contains(log.String(), logged), c.variables)
+			continue
+		}
+		require.ErrorContains(t, err, c.want, c.variables)
+		require.NotContains(t, err.Error(), "secret")
 	}
 }
 
@@ -66,7 +74,7 @@ func TestNoSettingTakesNullOrAMapping(t *testing.T) {
 		}
 	})
 	for file, want := range map[string]string{
-		"data:":              "--data is empty",
+		"data:":              "data has no value",
 		"data: |\n  x\n":     "on one line",
 		"data: ~bob/x":       "absolute path",
 		"data: /x/${POD}":    "not expanded",
@@ -77,7 +85,7 @@ func TestNoSettingTakesNullOrAMapping(t *testing.T) {
 		_, err := settings(t, file)
 		require.ErrorContains(t, err, want, file)
 	}
-	c, err := settings(t, "http:\ndata: 'null'\nlisten: &a 127.0.0.1:1\nadvertise: *a")
+	c, err := settings(t, "http: ''\ndata: 'null'\nlisten: &a 127.0.0.1:1\nadvertise: *a")
 	require.NoError(t, err)
 	require.Equal(t, []string{"", "null", "127.0.0.1:1"}, []string{c.HTTP, c.Data, c.Advertise})
 }

@@ -174,7 +174,7 @@ func (c Clouds) openWALBucket(h *oshost.Host, path string, callMax time.Duration
 // openBucketWithin returns a bucket that gives up on a call after callMax. It may omit the keys that do not begin with
 // listed from its listing.
 func (c Clouds) openBucketWithin(h *oshost.Host, path, listed string, callMax time.Duration) (fsck.Bucket, error) {
-	cfg, err := readStoreFile(h, path, false)
+	cfg, err := readStoreFile(h, path)
 	if err != nil {
 		return nil, err
 	}

@@ -193,7 +193,7 @@ func (f *recoverFlags) stoppedStore(sc *host.Scope, h host.Host) (objectstore.St
 		}
 		return nil, nil
 	}
-	file, err := readStoreFile(h, path, false)
+	file, err := readStoreFile(h, path)
 	if err != nil {
 		return nil, err
 	}

@@ -153,7 +153,7 @@ func TestHTTPClientAgainstTLSAndAToken(t *testing.T) {
 
 func TestErrorsRepeatNoSecret(t *testing.T) {
 	const s = clitest.PlantedSecret
-	member := "server --cluster-listen 127.0.0.1:1 --objstore-config store.yaml --data= "
+	member := "server --cluster-listen 127.0.0.1:1 --objstore-config store.yaml --upload-age 1ms "
 	for _, args := range []string{
 		"--gossip-key " + s + "!", "--gossip-key-file " + s, "--gossip-key= " + s, "-gossip-key=" + s, "--gosip-key=" + s,
 		"--http-token " + clitest.PlantedPrefix, "--http-token-file " + s,
@@ -162,7 +162,7 @@ func TestErrorsRepeatNoSecret(t *testing.T) {
 	} {
 		out, err := runWeir(strings.Fields(member + args)...)
 		require.Error(t, err, args)
-		require.NotContains(t, err.Error(), "--data is empty", args)
+		require.NotContains(t, err.Error(), "--upload-age", args)
 		require.NotContains(t, out+err.Error(), clitest.PlantedPrefix, args)
 	}
 	const s3 = "type: S3\nconfig:\n  bucket: b\n"
@@ -173,7 +173,7 @@ func TestErrorsRepeatNoSecret(t *testing.T) {
 		"{type: FILESYSTEM, config: {directory: d}, secret_key:" + s + "}",
 	} {
 		h, log := loggingHost(t)
-		_, err := readStoreFile(h, clitest.SecretFile(t, file), true)
+		_, err := readStoreFile(h, clitest.SecretFile(t, file))
 		require.Error(t, err, file)
 		require.NotContains(t, log.text()+err.Error(), clitest.PlantedPrefix, file)
 	}

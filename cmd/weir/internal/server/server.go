@@ -123,7 +123,6 @@ func runServer(c *serverConfig) error {
 	if err != nil {
 		return err
 	}
-	c.warnVolatile(h.Log())
 	if c.controllerOnly() {
 		watchControllerMemory(real, n, c.Memory)
 	}
@@ -158,6 +157,9 @@ func (c *serverConfig) complete(
 	if err != nil {
 		return err
 	}
+	if err := c.checkVolatile(h.Log()); err != nil {
+		return err
+	}
 	cfg.MarkerInterval = c.markerInterval
 	_, err = untilSignal(signals, func() (struct{}, error) { return struct{}{}, c.walStore.open(h, c, faults, cfg) })
 	if err != nil {
@@ -169,6 +171,7 @@ func (c *serverConfig) complete(
 	}
 	cfg.FencingFault = c.fencingFault
 	cfg.DataStoreCannotFence = c.unsafeDataStore
+	cfg.RefuseStoredUsers = !c.asksForLogin() && !c.allowsAnonymous(portKafka)
 	err = c.eachSection(func(s configSection) error { return s.apply(h, c, cfg) })
 	cfg.DrainDelay = c.drainDelay.orDefault(&cfg.Listeners) // now that the listeners are known
 	return err
@@ -274,6 +277,7 @@ func waitForEnd(
 		return err
 	}
 	h.Close(nil)
+	h.AwaitClosedConnections()
 	return nil
 }
 

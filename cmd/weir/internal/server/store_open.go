@@ -24,7 +24,7 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 	if c.ObjStore == "" {
 		return nil, nil
 	}
-	file, err := readStoreFile(h, c.ObjStore, c.startsNewCluster())
+	file, err := readStoreFile(h, c.ObjStore)
 	if err != nil {
 		return nil, err
 	}
@@ -34,6 +34,7 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 	}
 	c.markerInterval = file.RewriteInterval()
 	c.walInBucket = file.Type != objectstore.TypeFilesystem
+	c.storeIsDurable = c.walInBucket || describeVolatile("", file.Filesystem.Directory) == ""
 	c.listeners.encryptedAtRest = c.listeners.encryptedAtRest || file.S3.SSE.Type != ""
 	go c.clouds.warnAboutBucket(h.Log(), file)
 	return cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
@@ -76,9 +77,8 @@ func (c *serverConfig) startsNewCluster() bool {
 	return c.Form || c.forming.selects(c) || len(c.Join) == 0
 }
 
-// readStoreFile reads an object store's URL or file, and resolves its directory. Unknown top-level keys are an error
-// if strict and otherwise a warning: an existing cluster's objects were written without them.
-func readStoreFile(h host.Host, path string, strict bool) (*storefile.File, error) {
+// readStoreFile reads an object store's URL or file, and resolves its directory.
+func readStoreFile(h host.Host, path string) (*storefile.File, error) {
 	if storefile.IsURL(path) {
 		return storefile.ParseURL(path, os.Getenv)
 	}
@@ -87,14 +87,8 @@ func readStoreFile(h host.Host, path string, strict bool) (*storefile.File, erro
 		return nil, fmt.Errorf("read the object store config: %w", err)
 	}
 	file, err := storefile.Parse(raw)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
-	case file.Ignored != nil && strict:
-		return nil, fmt.Errorf("%s: %w; check the spelling and indentation", path, file.Ignored)
-	case file.Ignored != nil:
-		h.Log().Warn("ignoring part of the object store config; do not change the prefix of an existing cluster",
-			"file", path, "error", file.Ignored)
 	}
 	if file.Type == objectstore.TypeFilesystem {
 		if file.Filesystem.Directory, err = expandConfigDir(file.Filesystem.Directory, path); err != nil {
@@ -156,7 +150,7 @@ func checkStore(
 		return store, err
 	}
 	if objectWAL {
-		return nil, fmt.Errorf("%w; --wal object needs conditional writes: use --wal volume or another store", err)
+		return nil, fmt.Errorf("%w; the object WAL needs conditional writes: use --wal volume or another store", err)
 	}
 	h.Log().Warn("object store has no conditional writes; weir checks each key before uploading, "+
 		"which does not stop two copies of one data directory that run at the same time", "error", err)

@@ -38,7 +38,7 @@ func TestAStoreWithoutConditionalWritesNeedsAVolumeWAL(t *testing.T) {
 	files, err := openDirectory(sc, h, t.TempDir())
 	require.NoError(t, err)
 	_, err = checkStore(sc, h, overwritingStore{files}, true, nil)
-	require.ErrorContains(t, err, "--wal object needs conditional writes")
+	require.ErrorContains(t, err, "use --wal volume")
 
 	store, err := checkStore(sc, h, overwritingStore{files}, false, nil)
 	require.NoError(t, err)
@@ -50,33 +50,14 @@ func TestAStoreWithoutConditionalWritesNeedsAVolumeWAL(t *testing.T) {
 	require.Equal(t, []objectstore.Info{{Key: "k", Size: 5}}, all)
 }
 
-func TestUnknownStoreKeysStopOnlyANewCluster(t *testing.T) {
-	for _, c := range []struct {
-		join                   []string
-		form, hasData, refused bool
-	}{
-		{refused: true},
-		{join: []string{"peer"}, form: true, refused: true},
-		{join: []string{"peer"}},
-		{hasData: true},
-	} {
-		h, log := loggingHost(t)
-		cfg := serverConfig{Data: t.TempDir(), ObjStore: filepath.Join(t.TempDir(), "store.yaml")}
-		cfg.Join, cfg.Form = c.join, c.form
-		text := "type: FILESYSTEM\nPrefix: typo\nconfig:\n  directory: " + t.TempDir()
-		require.NoError(t, os.WriteFile(cfg.ObjStore, []byte(text), 0o600))
-		if c.hasData {
-			require.NoError(t, os.MkdirAll(filepath.Join(cfg.Data, "meta", "log"), 0o755))
-		}
-		store, err := cfg.openStore(h)
-		if c.refused {
-			require.ErrorContains(t, err, "Prefix")
-			continue
-		}
-		require.NoError(t, err)
-		require.NotContains(t, store.Name(), "typo")
-		require.Contains(t, log.text(), "Prefix")
-	}
+func TestUnknownStoreKeysStopANodeThatJoins(t *testing.T) {
+	h, _ := loggingHost(t)
+	cfg := serverConfig{Data: t.TempDir(), ObjStore: filepath.Join(t.TempDir(), "store.yaml")}
+	cfg.Join = []string{"peer"}
+	text := "type: FILESYSTEM\nPrefix: typo\nconfig:\n  directory: " + t.TempDir()
+	require.NoError(t, os.WriteFile(cfg.ObjStore, []byte(text), 0o600))
+	_, err := cfg.openStore(h)
+	require.ErrorContains(t, err, "Prefix")
 }
 
 // localCloud stands in for a cloud's bucket.

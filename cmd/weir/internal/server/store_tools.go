@@ -8,7 +8,7 @@ import (
 
 // ReadStore reads a store's URL or file as a new server reads --objstore-config.
 func (c Clouds) ReadStore(h host.Host, value string) (*storefile.File, error) {
-	file, err := readStoreFile(h, value, true)
+	file, err := readStoreFile(h, value)
 	if err != nil {
 		return nil, err
 	}

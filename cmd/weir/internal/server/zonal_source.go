@@ -85,7 +85,7 @@ func (z *zonalSource) read() zonalReading {
 	reading := zonalReading{limits: list.Limits}
 	free := !list.Priced
 	for _, store := range list.Stores {
-		file, err := readStoreFile(z.h, store.Source, true)
+		file, err := readStoreFile(z.h, store.Source)
 		if err != nil {
 			return zonalReading{err: fmt.Errorf("the store of zone %q: %w", store.Zone, err)}
 		}
