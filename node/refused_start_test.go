@@ -116,7 +116,7 @@ func TestARefusedConversionLeavesTheDataToTheOlderRelease(t *testing.T) {
 		for _, objectWAL := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", object WAL ", objectWAL), func(t *testing.T) {
 				c := newCrowd(t, 1, 2)
-				g := growth{c, c.list[0], c.list[1]}
+				g := growth{crowd: c, first: c.list[0], second: c.list[1]}
 				g.first.cfg.Form = false
 				g.first.cfg.ObjectWAL = objectWAL
 				upgraded := g.first.cfg

@@ -80,7 +80,7 @@ func TestTheWALMayLeaveAStoreThatCannotFenceButNotEnterOne(t *testing.T) {
 
 func TestAConversionToAnUnsafeObjectWALLeavesTheServerAtItsFeatureLevel(t *testing.T) {
 	c := newCrowd(t, 1, 2)
-	g := growth{c, c.list[0], c.list[1]}
+	g := growth{crowd: c, first: c.list[0], second: c.list[1]}
 	g.first.cfg.Form = false
 	upgraded := g.first.cfg
 	withUnsafeObjectWAL(&upgraded)
@@ -102,7 +102,7 @@ func TestAConversionToAnUnsafeObjectWALLeavesTheServerAtItsFeatureLevel(t *testi
 // A server with an object WAL has no files for the converter, so it takes another path into the cluster.
 func TestAConversionThatLeavesTheWALStoreForAnUnsafeOneKeepsTheFeatureLevel(t *testing.T) {
 	c := newCrowd(t, 1, 2)
-	g := growth{c, c.list[0], c.list[1]}
+	g := growth{crowd: c, first: c.list[0], second: c.list[1]}
 	g.first.cfg.Form = false
 	g.first.cfg.ObjectWAL = true
 	upgraded := g.first.cfg
