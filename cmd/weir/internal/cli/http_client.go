@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 
@@ -57,6 +58,9 @@ func (t HTTPTarget) Get(ctx context.Context, path string) (*http.Response, error
 		return nil, fmt.Errorf("%w: %w", ErrNoHTTPServer, err)
 	case resp.StatusCode == http.StatusUnauthorized:
 		err = errors.New("the HTTP token is missing or wrong; set --http-token-file or WEIR_HTTP_TOKEN")
+	case resp.StatusCode == http.StatusForbidden:
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status is enough if this fails
+		err = fmt.Errorf("HTTP status 403: %s", Printable(strings.TrimSpace(string(reason))))
 	case resp.StatusCode == http.StatusBadRequest && req.URL.Scheme == "http":
 		err = errors.New("HTTP status 400; if it uses TLS, use https:// in --http")
 	default:
