@@ -204,30 +204,6 @@ sasl.password=%s
 ssl.ca.location=%s
 %s`
 
-// With their default timeouts, some clients wait for minutes for a machine that has disappeared.
-const (
-	javaTimeouts = `# These limit the wait for a broker whose machine has disappeared.
-request.timeout.ms=5000
-socket.connection.setup.timeout.ms=2000
-metadata.recovery.rebootstrap.trigger.ms=5000
-`
-	librdkafkaTimeouts = `# These limit the wait for a broker whose machine has disappeared.
-# Without enable.idempotence, a producer may write a batch twice if its acknowledgement takes longer.
-# With it, a producer writes only five partitions of a broker for each PUT of its WAL, so it needs few partitions or a
-# high budget.
-socket.timeout.ms=5000
-socket.connection.setup.timeout.ms=2000
-`
-)
-
-// clientTuning returns the last lines of a client's file. A single node needs no timeouts: no other could take over.
-func (c *cluster) clientTuning(timeouts string) string {
-	if len(c.nodes) == 1 {
-		return c.clientZone()
-	}
-	return timeouts + c.clientZone()
-}
-
 func (c *cluster) addClient(t *tree) error {
 	dir := filepath.Join(c.dir, profile.ClientDir)
 	if err := c.addAdminKey(t, dir); err != nil {
@@ -243,8 +219,8 @@ func (c *cluster) addClient(t *tree) error {
 	password := strings.TrimSpace(string(c.files[passwordFile]))
 	ca := strings.ReplaceAll(strings.TrimSpace(string(c.ca.cert)), "\n", " \\\n  ")
 	t.secret(dir, javaFile, fmt.Appendf(nil, javaText, brokers, password, ca,
-		c.javaProducerSettings()+c.clientTuning(javaTimeouts)))
+		c.javaRetrySettings()+c.javaProducerSettings()+c.clientZone()))
 	t.secret(dir, librdkafkaFile, fmt.Appendf(nil, librdkafkaText, brokers, password,
-		filepath.Join(dir, "ca.crt"), c.lingerSetting()+c.clientTuning(librdkafkaTimeouts)))
+		filepath.Join(dir, "ca.crt"), c.librdkafkaSettings()+c.clientZone()))
 	return nil
 }

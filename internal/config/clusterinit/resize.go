@@ -16,8 +16,7 @@ import (
 // The beginnings of the lines that a size decides.
 var (
 	nodeSizeLines = []string{sizeHelp, sharedMemoryHelp, "memory:", "wal-budget:", "gather-leaders-below:"}
-	lingerLines   = []string{lingerHelp, "linger.ms="}
-	javaSizeLines = slices.Concat(lingerLines, []string{batchHelp, "batch.size=", "max.request.size=", "buffer.memory="})
+	javaSizeLines = []string{lingerHelp, "linger.ms=", batchHelp, "batch.size=", "max.request.size=", "buffer.memory="}
 )
 
 // Resize gives the cluster in o.Dir the size o.Size. It is the only operation that changes files, and it keeps every
@@ -34,7 +33,7 @@ func Resize(o Options) (Result, error) {
 	}
 	edits := []edit{
 		{filepath.Join(profile.ClientDir, javaFile), javaSizeLines, c.javaProducerSettings()},
-		{filepath.Join(profile.ClientDir, librdkafkaFile), lingerLines, c.lingerSetting()},
+		{filepath.Join(profile.ClientDir, librdkafkaFile), librdkafkaSizeLines, c.librdkafkaSettings()},
 	}
 	nodeLines := nodeSizeLines
 	if c.hasFleet() { // the capacity of the earlier size's machine would mislead the autoscaler

@@ -34,8 +34,7 @@ var kafkaCures = []struct{ marker, linger, cure string }{
 		"With idempotence, max.in.flight.requests.per.connection cannot exceed 5."},
 	{"rdkafka", "linger.ms", librdkafkaCure},
 	{"confluent-kafka", "linger.ms", librdkafkaCure},
-	{"kgo", "ProducerLinger", "Use Produce instead of ProduceSync, and raise ProducerLinger and ProducerBatchMaxBytes. " +
-		"Without idempotence, raise MaxProduceRequestsInflightPerBroker."},
+	{"kgo", "ProducerLinger", "Use Produce instead of ProduceSync, and raise ProducerLinger and ProducerBatchMaxBytes."},
 	{"sarama", "Producer.Flush.Frequency",
 		"Use an AsyncProducer or SendMessages, and raise Producer.Flush.Frequency and Net.MaxOpenRequests."},
 	{"kafka-go", "", "Pass many messages to each WriteMessages or set Async, and raise BatchSize and BatchBytes."},
@@ -52,9 +51,9 @@ const idempotentWindow = 5
 // idempotentLibrdkafkaCure is for a client whose partitions take turns. Neither lingering nor a higher budget gives it
 // the latency of other clients.
 const idempotentLibrdkafkaCure = "With enable.idempotence, librdkafka writes only five partitions of a broker at a " +
-	"time, and the others wait for their turn. Set enable.idempotence=false, if a retry may duplicate or reorder " +
-	"records. Otherwise use a client that puts all partitions in one request, such as Java's or franz-go, or give " +
-	"each producer fewer partitions. For records without a key, raising sticky.partitioning.linger.ms does that."
+	"time, and the others wait for their turn. Use a client that puts all partitions in one request, such as " +
+	"Java's or franz-go, or give each producer fewer partitions. For records without a key, raising " +
+	"sticky.partitioning.linger.ms does that."
 
 // cures are by protocol.
 var cures = map[string]string{

@@ -190,7 +190,8 @@ func TestIdempotentLibrdkafkaIsNotAdvisedToLingerOrToPayMore(t *testing.T) {
 	client := Client{Protocol: "Kafka", Name: "rdkafka"}
 	for _, cause := range []Cause{ClientWindow, WALBudget} {
 		advice := Advise(Report{Cause: cause, Window: 5}, client, Budget{PutsPerSecond: 10})
-		assert.Contains(t, advice, "Set enable.idempotence=false, if a retry may duplicate or reorder records.")
+		assert.Contains(t, advice, "give each producer fewer partitions")
+		assert.NotContains(t, advice, "idempotence=false", "no advice may cause duplicates")
 		assert.NotContains(t, advice, "Raise linger.ms")
 		assert.NotContains(t, advice, "weir.wal.budget")
 	}

@@ -67,7 +67,7 @@ func sizeText(r clusterinit.Result) string {
 	text += fmt.Sprintf("Producers need the settings in the .properties files of %s.\n",
 		shellPath(r.Dir, profile.ClientDir))
 	if r.Size.GatherBelowMiB > 0 && len(r.Nodes) > 1 {
-		text += fmt.Sprintf("Below %d MiB/s one node leads all partitions, so every client needs those files' timeouts.\n",
+		text += fmt.Sprintf("Below %d MiB/s one node leads all partitions, so clients notice its loss only by a timeout.\n",
 			r.Size.GatherBelowMiB)
 	}
 	return text
