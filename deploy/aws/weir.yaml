@@ -44,8 +44,8 @@ Parameters:
     Default: ""
     AllowedPattern: ^(|unlimited|([0-9]+[dhm])+)$
     Description: >-
-      How long InitCommand lets topics keep their records, such as 12h, 7d or unlimited. By default that is 1d, and a
-      cluster that is restored from ExistingBucket keeps its own.
+      How long InitCommand lets topics keep their records, such as 12h, 7d or unlimited. By default a new cluster
+      keeps them without a limit, and one that is restored from ExistingBucket keeps its own setting.
   ReleaseUrl:
     Type: String
     Default: ""
@@ -688,8 +688,7 @@ Outputs:
         --aws-on-demand-group ${Zone1}=${OnDemand1},${Zone2}=${OnDemand2},${Zone3}=${OnDemand3}"
       - Domain: !If [InUsEast1, ec2.internal, !Sub "${AWS::Region}.compute.internal"]
         Bucket: !If [NewBucket, !Ref DataBucket, !Ref ExistingBucket]
-        # A default for a restored cluster would delete its older records as soon as it starts.
-        RetentionFlag: !If [HasRetention, !Sub " --retention ${Retention}", !If [NewBucket, " --retention 1d", ""]]
+        RetentionFlag: !If [HasRetention, !Sub " --retention ${Retention}", ""]
         Address1: !If [NewVpc, !Sub "${Network}.0.10", !Select [0, !Ref NodeAddresses]]
         Address2: !If [NewVpc, !Sub "${Network}.16.10", !Select [1, !Ref NodeAddresses]]
         Address3: !If [NewVpc, !Sub "${Network}.32.10", !Select [2, !Ref NodeAddresses]]

@@ -32,7 +32,8 @@ func (p *template) requireImage(r launchReference, size sizes.Size) {
 
 func TestTemplateHasTheSizesOfTheTable(t *testing.T) {
 	p := loadTemplate(t, testRegion, "10.90")
-	require.Contains(t, p.initCommand(), " --size large --retention 1d ", "the default is the priced cluster")
+	require.Contains(t, p.initCommand(), " --size large ", "the default is the priced cluster")
+	require.NotContains(t, p.initCommand(), "--retention", "only the operator may have records deleted")
 	require.Len(t, p.Mappings["Sizes"], len(sizes.All()))
 	userData := p.launch().UserData
 	for _, size := range sizes.All() {
