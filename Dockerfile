@@ -19,4 +19,5 @@ WORKDIR /var/lib/weir
 VOLUME /var/lib/weir
 EXPOSE 9092 9192 9644
 ENTRYPOINT ["weir"]
+# A published port is open to the network, so the server starts only with a login or with WEIR_ALLOW_ANONYMOUS.
 CMD ["server", "--listen=:9092", "--advertise=127.0.0.1:9092", "--http=:9644"]

@@ -30,6 +30,7 @@ services:
       - --advertise=127.0.0.1:9092
       - --listener=COMPOSE://:9094?protocol=PLAINTEXT&advertise=weir:9094
       - --http=:9644
+      - --allow-anonymous=kafka,kafka-compose,http # the ports below are published only on loopback
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     volumes: ["data:/var/lib/weir"]
     stop_grace_period: 1m

@@ -66,7 +66,7 @@ func installRelease(t *testing.T, n *namespace, args ...string) *release {
 	})
 	n.secret("admin", map[string]string{"password": password})
 	n.secret("http-token", map[string]string{"token": "test-token-of-the-http-port"})
-	n.helm(append([]string{"install", "weir", "weir", required, "--values=testdata/secure.yaml"}, args...)...)
+	n.helm(append([]string{"install", "weir", "weir", imageAndStore, "--values=testdata/secure.yaml"}, args...)...)
 	return r
 }
 

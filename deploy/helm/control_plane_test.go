@@ -27,9 +27,10 @@ import (
 )
 
 const (
-	adminToken  = "test-admin-token"
-	waitTimeout = 3 * time.Minute
-	required    = "--set=image.repository=weir,objectStore.secret=objstore"
+	adminToken    = "test-admin-token"
+	waitTimeout   = 3 * time.Minute
+	imageAndStore = "--set=image.repository=weir,objectStore.secret=objstore"
+	required      = imageAndStore + ",allowAnonymous={cluster,kafka,mqtt,amqp,amqp-management,sqs,mns,rocketmq,remoting}"
 )
 
 var weirBinary string

@@ -23,7 +23,8 @@ func TestChartServesOtherProtocols(t *testing.T) {
 	for _, want := range []string{"--mqtt-listen=:1883", "containerPort: 1883", "port: 1883, targetPort: mqtt"} {
 		require.Contains(t, out, want)
 	}
-	require.NotContains(t, out, "sqs")
+	require.NotContains(t, out, "sqs-listen")
+	require.NotContains(t, out, "name: sqs")
 }
 
 func TestChartMountsTheAccessKeyFile(t *testing.T) {

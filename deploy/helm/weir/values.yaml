@@ -147,8 +147,10 @@ external:
   trafficPolicy: Local
   sourceRanges: []
   loadBalancerClass: ""
-  # Allows external.protocols without SASL or required client certificates.
+  # Allows external.protocols without SASL or required client certificates, and so also without TLS.
   allowUnauthenticated: false
+  # Allows external.protocols with SASL but without clientTLS.secret, such as behind a load balancer with TLS.
+  allowUnencrypted: false
   # Kafka clients also connect to each broker.
   brokers:
     # LoadBalancer, NodePort, PodIP or HostPort; only the last two work with autoscaling. Default: external.type.
@@ -159,6 +161,11 @@ external:
     annotations: {}
     # With NodePort, a broker's port is this multiple of 1000 plus its node id.
     nodePortBase: 30000
+
+# The ports that any pod may use without a login or a certificate: kafka, cluster, http, and the names under protocols.
+# A release needs sasl or required client certificates unless this lists its clients' ports, and clusterTLS.secret with
+# the mode require unless it lists cluster.
+allowAnonymous: []
 
 clientTLS:
   # A Secret with tls.crt and tls.key, valid for RELEASE.NAMESPACE.svc and *.RELEASE-broker.NAMESPACE.svc.CLUSTERDOMAIN.
@@ -181,7 +188,8 @@ clusterTLS:
   mode: require
 
 http:
-  # A Secret with the key token.
+  # A Secret with the key token, which scrapes must then send. Without one, and unless allowAnonymous lists http, the
+  # port serves only the probes, the console's /login, and metrics with aliases for the names of topics and groups.
   tokenSecret: ""
   # A Secret with tls.crt and tls.key.
   tlsSecret: ""

@@ -36,6 +36,9 @@
 - --cluster-advertise={{ $host }}:9192
 - --join={{ join "," $join }}
 - --gossip-listen=
+{{- with include "weir.allowAnonymous" . }}
+- --allow-anonymous={{ . }}
+{{- end }}
 {{- if .zone }}
 - --rack={{ .zone }}
 {{- else if eq .zoneSource "pod" }}

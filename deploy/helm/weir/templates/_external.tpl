@@ -39,8 +39,11 @@ loadBalancerClass: {{ quote .external.loadBalancerClass }}
 {{- $v := .Values }}
 {{- $e := $v.external }}
 {{- $access := include "weir.brokerAccess" . }}
-{{- if not (or $v.sasl.mechanisms (eq $v.clientTLS.clientAuth "required") $e.allowUnauthenticated) }}
+{{- if not (or (include "weir.identifiesClients" .) $e.allowUnauthenticated) }}
   {{- fail "external.protocols would admit anyone; set sasl.mechanisms or clientTLS.clientAuth=required, or on a private network external.allowUnauthenticated" }}
+{{- end }}
+{{- if not (or $v.clientTLS.secret $e.allowUnencrypted $e.allowUnauthenticated) }}
+  {{- fail "external.protocols would carry passwords and records unencrypted; set clientTLS.secret, or external.allowUnencrypted on a private network or behind a load balancer with TLS" }}
 {{- end }}
 {{- range without $e.protocols "kafka" }}
   {{- if not (get ($v.protocols | default dict) .) }}

@@ -1,5 +1,6 @@
 {{- include "weir.validate" . }}
 {{- include "weir.validateZones" . }}
+{{- include "weir.validateAnonymous" . }}
 {{- range $role := list "controller" "broker" }}
 {{- $context := dict "root" $ "role" $role }}
 {{- $own := get $.Values $role }}
