@@ -62,6 +62,7 @@ func (b *Broker) newMessaging(topics *replica.Topics, admins *admin.Admin) *mess
 		Supervisor: b.sup, Reconciler: b.reconciler, Member: b.member, Storage: b.storage, Topics: topics,
 		Partitions: b.partitions, Admin: admins, Forwarder: b.forwarder, Groups: b.groups, QueueState: b.delivery.Queues(),
 		Gateway: b.gateway, Memory: b.clients, Counters: &b.counters.Queues, WithinGroupLimit: b.withinGroupLimit,
+		Health: b.HealthFacts,
 	}, messaging.Config{
 		Listeners:   cfg.Listeners,
 		QueueMemory: cfg.ClientMemory.Size(cfg.Slabs) / 2,

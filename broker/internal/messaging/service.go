@@ -25,6 +25,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/rpc"
 )
@@ -44,6 +45,7 @@ type Deps struct {
 	Gateway    *frontend.Gateway
 	Memory     *clientmem.Pool
 	Counters   *stats.QueueCounters
+	Health     func() health.Facts
 	// WithinGroupLimit calls create, unless the consumer group is new and its tenant may have no more.
 	WithinGroupLimit func(group string, create func() error) error
 }
@@ -89,6 +91,7 @@ func New(d Deps, cfg Config) *Service {
 	s.amqp = amqp.NewServer(amqp.Deps{
 		Gateway: d.Gateway, Member: d.Member, Forwarder: d.Forwarder, Bus: s.Bus, ClientMemory: d.Memory,
 		Serving: d.Storage.CanServeReads, HasTopic: func(id [16]byte) bool { return d.Topics.ByID(id) != nil },
+		Health: d.Health,
 	}, cfg.Listeners)
 	s.servers = []frontend.Frontend{
 		s.mqtt,

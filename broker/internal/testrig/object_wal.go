@@ -31,7 +31,7 @@ func everyListener() broker.Listeners {
 	at := func(port string) []broker.Listener { return []broker.Listener{{Listen: ":" + port}} }
 	return broker.Listeners{
 		MQTT: at(MQTTPort), AMQP: at(AMQPPort), SQS: at(SQSPort), RocketMQ: at(GRPCPort), Remoting: at(RemotingPort),
-		HTTP: nethttp.Framing{}, GRPC: simgrpc.Transport{},
+		AMQPManagement: at(ManagementPort), HTTP: nethttp.Framing{}, GRPC: simgrpc.Transport{},
 	}
 }
 

@@ -28,25 +28,43 @@ var unreportedNodeFigures = []string{
 }
 
 // nodeRows shows the live brokers, which every client may know.
-func (s *Server) nodeRows() (rows []object) {
-	for _, broker := range s.deps.Member.Brokers() {
+func (k *apiCall) nodeRows() (rows []object, _ error) {
+	all, err := k.clusterAlarms()
+	if err != nil {
+		return nil, err
+	}
+	raised := map[int32]alarms{}
+	for _, b := range all {
+		raised[b.broker] = b.alarms
+	}
+	for _, broker := range k.s.deps.Member.Brokers() {
 		row := object{
-			"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": s.ratesMode(),
-			"mem_alarm": false, "disk_free_alarm": false, "being_drained": false, "enabled_plugins": []string{},
-			"os_pid": "0",
+			"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": k.s.ratesMode(),
+			"mem_alarm": raised[broker.ID].memory(), "disk_free_alarm": raised[broker.ID].disk(),
+			"being_drained": false, "enabled_plugins": []string{}, "os_pid": "0",
 		}
 		for _, figure := range unreportedNodeFigures {
 			row[figure] = 0
 		}
 		rows = append(rows, row)
 	}
-	return rows
+	return rows, nil
 }
 
-func listNodes(k *apiCall) (any, error) { return k.list(k.s.nodeRows(), nil) }
+func listNodes(k *apiCall) (any, error) {
+	rows, err := k.nodeRows()
+	if err != nil {
+		return nil, err
+	}
+	return k.list(rows, nil)
+}
 
 func getNode(k *apiCall) (any, error) {
-	for _, row := range k.s.nodeRows() {
+	rows, err := k.nodeRows()
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
 		if row["name"] == k.path["node"] {
 			return row, nil
 		}
@@ -141,6 +159,14 @@ func checkHealth(k *apiCall) (any, error) {
 		return k.failCheck("the broker is stopping")
 	case !k.s.deps.Serving():
 		return k.failCheck("the broker cannot confirm that it owns its partitions")
+	case k.path["check"] == "alarms":
+		all, err := k.clusterAlarms()
+		if err != nil {
+			return nil, err
+		}
+		return k.checkAlarms(all)
+	case k.path["check"] == "local-alarms", k.path["check"] == "": // RabbitMQ's older checks fail during an alarm too
+		return k.checkAlarms(k.s.localAlarms())
 	}
 	return object{"status": "ok"}, nil
 }

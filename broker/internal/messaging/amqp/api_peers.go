@@ -30,11 +30,13 @@ const (
 type peerRequest struct {
 	Subjects []subject    `json:"subjects,omitempty"`
 	Clients  *clientQuery `json:"clients,omitempty"`
+	Alarms   bool         `json:"alarms,omitempty"`
 }
 
 type peerResponse struct {
 	Readings []reading  `json:"readings,omitempty"` // one for each subject
 	Clients  clientPage `json:"clients,omitzero"`
+	Alarms   alarms     `json:"alarms,omitempty"`
 }
 
 var errSilentPeer = errors.New("did not respond")
@@ -58,6 +60,9 @@ func (s *Server) servePeer(_ *host.Scope, _ *rpc.Peer, body []byte) ([]byte, err
 	response := peerResponse{Readings: s.traffic.read(request.Subjects)}
 	if request.Clients != nil {
 		response.Clients = s.directory.serve(request.Clients)
+	}
+	if request.Alarms {
+		response.Alarms = s.ownAlarms()
 	}
 	return json.Marshal(response)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/host"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/observe/health"
 )
 
 const (
@@ -31,6 +32,7 @@ type Deps struct {
 	ClientMemory *clientmem.Pool
 	Serving      func() bool // the broker may serve reads
 	HasTopic     func(id [16]byte) bool
+	Health       func() health.Facts
 }
 
 // Server is one broker's AMQP front end.
