@@ -29,6 +29,8 @@ type Listeners struct {
 	AMQPHeartbeat time.Duration
 	// MQTTKeepAlive is the longest keep-alive interval of an MQTT 5 client, in whole seconds. 0 is no limit.
 	MQTTKeepAlive time.Duration
+	// MQTTOrigins are the sites whose pages may connect over WebSocket, as browsers write them: https://app.example.com.
+	MQTTOrigins []string
 	// HTTP frames the requests of SQS, MNS and AMQPManagement, which require it.
 	HTTP httpwire.Framing
 	// EncryptedAtRest says that the storage is encrypted, so that SQS's clients may ask for that.

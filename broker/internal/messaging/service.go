@@ -86,7 +86,7 @@ func New(d Deps, cfg Config) *Service {
 	s.mqtt = mqtt.NewServer(mqtt.Deps{
 		Gateway: d.Gateway, Member: d.Member, Storage: d.Storage, Topics: d.Topics, Admin: d.Admin, Forwarder: d.Forwarder,
 		Partitions: d.Partitions, Bus: s.Bus, ClientMemory: d.Memory, Coordinators: d.Groups.Memory(),
-		KeepAliveMax: cfg.Listeners.MQTTKeepAlive,
+		KeepAliveMax: cfg.Listeners.MQTTKeepAlive, Origins: cfg.Listeners.MQTTOrigins,
 	}, cfg.Listeners.MQTT)
 	s.amqp = amqp.NewServer(amqp.Deps{
 		Gateway: d.Gateway, Member: d.Member, Forwarder: d.Forwarder, Bus: s.Bus, ClientMemory: d.Memory,

@@ -39,6 +39,7 @@ const (
 	statusNoContent    = 204
 	statusBadRequest   = 400
 	statusUnauthorized = 401
+	statusForbidden    = 403
 	statusNotFound     = 404
 	statusBadMethod    = 405
 	statusTooLarge     = 413
@@ -161,11 +162,12 @@ func (c *apiConn) run(k *apiCall) (any, error) {
 		return nil, precondition("malformed HTTP request: %v", err)
 	}
 	k.request = request
+	if err := c.refuseWebPages(request); err != nil {
+		return nil, &apiError{status: statusForbidden, Kind: "forbidden", Reason: err.Error()}
+	}
 	switch {
 	case c.Suspended():
 		return nil, errSuspended
-	case request.Header.Get("Origin") != "": // or any page could use a browser's login and its network
-		return nil, precondition("requests from web pages are refused")
 	case request.Length > apiBodyMax:
 		return nil, errBodyTooLarge
 	}
@@ -187,6 +189,15 @@ func (c *apiConn) run(k *apiCall) (any, error) {
 	defer release()
 	arriving.Release()
 	return k.serve()
+}
+
+// refuseWebPages applies to a listener with logins too, because a browser repeats its user's password for any page.
+func (c *apiConn) refuseWebPages(request *httpwire.Request) error {
+	guard := c.Listener.WebGuard()
+	if c.Listener.Security.RequiresLogin() {
+		return guard.CheckSite(request.Host, request.Header)
+	}
+	return guard.Check(request.Host, request.Header)
 }
 
 func (c *apiConn) logIn(authorization string) (*access.Client, error) {

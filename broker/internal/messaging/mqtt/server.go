@@ -63,6 +63,7 @@ type Deps struct {
 	ClientMemory *clientmem.Pool
 	Coordinators *coordinator.Memory
 	KeepAliveMax time.Duration // see frontend.Listeners.MQTTKeepAlive
+	Origins      []string      // see frontend.Listeners.MQTTOrigins
 }
 
 // Server is one broker's MQTT front end. Without listeners it still stores sessions for other brokers.

@@ -1,12 +1,14 @@
 package mqtt
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttproto"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire"
 )
 
 const (
@@ -38,7 +40,7 @@ func (t *transport) open() error {
 	if err := t.fill(); err != nil || !mqttproto.IsHTTP(t.unread[0]) {
 		return err
 	}
-	response, err := mqttproto.Upgrade(t)
+	response, err := mqttproto.Upgrade(t, t.refuseWebPages)
 	if response != nil {
 		t.c.setWriteDeadline(t.limit)
 		_, _ = t.c.Write(response) // the next read fails too
@@ -49,6 +51,24 @@ func (t *transport) open() error {
 	}
 	t.webSocket = true
 	t.packets = &mqttproto.FrameReader{From: t, Ping: t.c.out.pong}
+	return nil
+}
+
+// refuseWebPages refuses the handshake of a page whose site is not allowed. A page cannot borrow an MQTT login from its
+// browser, so a listener with logins serves any site unless the operator has listed some.
+func (t *transport) refuseWebPages(header httpwire.Header) error {
+	guard := t.c.Listener.WebGuard()
+	guard.Origins = t.c.s.deps.Origins
+	if !t.c.Listener.Security.RequiresLogin() {
+		if err := guard.CheckHost(header.Get("Host")); err != nil {
+			return err
+		}
+	} else if len(guard.Origins) == 0 {
+		return nil
+	}
+	if err := guard.CheckSite(header.Get("Host"), header); err != nil {
+		return fmt.Errorf("%w; to allow %.100q, add it to --mqtt-allowed-origins", err, header.Get("Origin"))
+	}
 	return nil
 }
 

@@ -88,10 +88,13 @@ func (k *call) admit() (*signature, error) {
 	if k.Length > k.proto.bodyBytesMax {
 		return nil, k.tooLarge()
 	}
-	if !k.nc.Listener.Security.RequiresLogin() {
-		return nil, nil
+	if k.nc.Listener.Security.RequiresLogin() {
+		return k.findSigner()
 	}
-	return k.findSigner()
+	if err := k.nc.Listener.WebGuard().Check(k.Host, k.Header); err != nil {
+		return nil, codeDenied.errorf("%v", err)
+	}
+	return nil, nil
 }
 
 const hostBytesMax = 300

@@ -26,11 +26,6 @@ func handleQuery(k *call) (*httpwire.Response, error) {
 	if k.Method != "GET" && k.Method != "POST" {
 		return nil, codeUnsupported.errorf("the query protocol of SQS uses GET and POST")
 	}
-	// Any web page can make a browser submit a form, also to a private listener that needs no login.
-	foreign := k.Header.Get("Origin") != "" || strings.HasSuffix(k.Header.Get("Sec-Fetch-Site"), "-site")
-	if foreign && k.Header.Get("Authorization") == "" {
-		return nil, codeUnsigned.errorf("a request from a web page needs an Authorization header")
-	}
 	f, err := parseForm(k.Target, k.body)
 	switch {
 	case err != nil:

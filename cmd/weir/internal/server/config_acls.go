@@ -49,12 +49,7 @@ func (s *aclSettings) validate(*serverConfig) error {
 	return nil
 }
 
-func (s *aclSettings) apply(h host.Host, _ *serverConfig, cfg *node.Config) error {
-	for _, user := range s.SuperUserList() {
-		if user == "User:ANONYMOUS" {
-			h.Log().Warn("every unauthenticated client is a super user (--acl-super-users)")
-		}
-	}
+func (s *aclSettings) apply(_ host.Host, _ *serverConfig, cfg *node.Config) error {
 	cfg.Authorization = s.Authorization
 	return nil
 }

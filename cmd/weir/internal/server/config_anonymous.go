@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/node"
 )
 
@@ -152,5 +153,6 @@ func (c *serverConfig) refuseAnonymous() error {
 	}
 	return fmt.Errorf("anyone who reaches these ports could use them without a login or a certificate:\n%s"+
 		"Secure them (weir init writes the files for that), or listen on 127.0.0.1. If you trust everyone on the "+
-		"network, set --%s=%s", &list, anonymousFlag, strings.Join(allowed, ","))
+		"network, set %[2]s=%[4]s or add --%[3]s=%[4]s",
+		&list, cli.VariableName(anonymousFlag), anonymousFlag, strings.Join(allowed, ","))
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
+	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/store/storefile"
@@ -59,6 +60,7 @@ type listenerSettings struct {
 	amqpConsumerTimeout time.Duration
 	amqpHeartbeat       time.Duration
 	mqttKeepAlive       time.Duration
+	mqttOrigins         []string
 
 	specs []listenerSpec // every listener, with --listen first; set by validate
 }
@@ -101,6 +103,8 @@ func (l *listenerSettings) flags(f *pflag.FlagSet) {
 		"heartbeat timeout that the broker proposes to AMQP clients; 0 proposes none")
 	f.DurationVar(&l.mqttKeepAlive, "mqtt-keep-alive", 0,
 		"longest keep-alive interval that the broker grants to MQTT 5 clients; 0 is no limit")
+	f.StringSliceVar(&l.mqttOrigins, "mqtt-allowed-origins", nil, "sites whose web pages may connect to MQTT, such as "+
+		"https://app.example.com (default: none without a login, and any with one)")
 	l.sasl.flags(f)
 	f.BoolVar(&l.encryptedAtRest, "encrypted-at-rest", false, "declare that the volumes and buckets are encrypted, so "+
 		"that SQS accepts SqsManagedSseEnabled; an sse_config in --objstore-config implies it")
@@ -160,7 +164,23 @@ func (l *listenerSettings) validate(c *serverConfig) error {
 			l.specs = append(l.specs, spec)
 		}
 	}
-	return l.sasl.validate(l.specs)
+	return cmp.Or(l.validateOrigins(), l.sasl.validate(l.specs))
+}
+
+// validateOrigins also normalizes them.
+func (l *listenerSettings) validateOrigins() error {
+	for i, text := range l.mqttOrigins {
+		origin, err := httpwire.ParseOrigin(text)
+		if err != nil {
+			return fmt.Errorf("--mqtt-allowed-origins %q: %w", text, err)
+		}
+		l.mqttOrigins[i] = origin
+	}
+	servesMQTT := func(s listenerSpec) bool { return s.port == "mqtt" }
+	if len(l.mqttOrigins) > 0 && !slices.ContainsFunc(l.specs, servesMQTT) {
+		return errors.New("--mqtt-allowed-origins applies only with --mqtt-listen; set that too, or remove it")
+	}
+	return nil
 }
 
 // parseListener parses a value of --listener. What it leaves out comes from first.
@@ -311,6 +331,7 @@ func (l *listenerSettings) apply(h host.Host, c *serverConfig, cfg *node.Config)
 	cfg.Listeners.AMQPConsumerTimeout = cmp.Or(l.amqpConsumerTimeout, -1) // the flag's 0 means no limit
 	cfg.Listeners.AMQPHeartbeat = cmp.Or(l.amqpHeartbeat, -1)
 	cfg.Listeners.MQTTKeepAlive = l.mqttKeepAlive
+	cfg.Listeners.MQTTOrigins = l.mqttOrigins
 	cfg.Listeners.EncryptedAtRest = l.encryptedAtRest
 	cfg.Listeners.SASL, err = l.sasl.open(h.Log())
 	return err
@@ -347,20 +368,16 @@ func (s *listenerSpec) open(h host.Host, pendingFiles int) (broker.Listener, err
 	return l, nil
 }
 
-// warn logs a warning if the listener is not on loopback, and either admits unauthenticated clients or receives
-// passwords unencrypted.
+// warn logs a warning if the listener receives passwords unencrypted from a network. It cannot refuse them, because a
+// load balancer or a service mesh in front of it may provide the TLS.
 func (s *listenerSpec) warn(log *slog.Logger) {
-	name, _, _ := net.SplitHostPort(s.listen)
 	clients := "Kafka"
+	sendsSecrets := s.offers(broker.Plain, broker.OAuthBearer)
 	if s.serves != nil {
 		clients = s.serves.name
+		sendsSecrets = sendsSecrets || s.usesSASL() && s.serves.clearPasswords
 	}
-	switch {
-	case name == "localhost" || net.ParseIP(name).IsLoopback():
-	case !s.usesSASL() && s.clientAuth != clientAuthRequired:
-		log.Warn(clients+" listener accepts unauthenticated clients from the network; require SASL or client certificates",
-			"listener", s.name, "address", s.listen)
-	case !s.usesTLS() && (s.offers(broker.Plain, broker.OAuthBearer) || s.serves != nil && s.serves.clearPasswords):
+	if sendsSecrets && !s.usesTLS() && offLoopback(s.listen) {
 		log.Warn(clients+" listener receives passwords or tokens without encryption; enable TLS",
 			"listener", s.name, "address", s.listen)
 	}

@@ -49,6 +49,8 @@ func TestInvalidListenerSettings(t *testing.T) {
 		"--sasl-mechanisms OAUTHBEARER --sasl-oauth-jwks f":     "--sasl-oauth-issuer",
 		"--sasl-oauth-jwks f":                                   "no listener offers OAUTHBEARER",
 		"--sasl-bootstrap-user admin":                           "no listener offers PLAIN or SCRAM",
+		"--mqtt-allowed-origins https://a.test":                 "only with --mqtt-listen",
+		"--mqtt-allowed-origins a.test":                         "expected a scheme and a host",
 		"--sasl-max-session 1ms":                                "at least 1s",
 		"--listener-name SASL_SSL":                              "cannot have the protocol PLAINTEXT",
 		"--listener localhost:9094":                             "expected NAME://host:port",
@@ -66,18 +68,27 @@ func TestInvalidListenerSettings(t *testing.T) {
 	}
 }
 
+func TestKeysOfTokensNeedHTTPSOffLoopback(t *testing.T) {
+	const oauth = "--sasl-mechanisms OAUTHBEARER --sasl-oauth-issuer i --sasl-oauth-audience a --sasl-oauth-jwks "
+	for source, refused := range map[string]bool{
+		"http://id.test/keys": true, "HTTP://id.test/keys": true, "http://localhost@id.test/": true,
+		"https://id.test/keys": false, "http://localhost:8080/keys": false, "keys.json": false,
+	} {
+		_, err := settings(t, "", strings.Fields(oauth+source)...)
+		require.Equal(t, refused, err != nil, "%s: %v", source, err)
+	}
+}
+
 func TestListenerWarnings(t *testing.T) {
 	const open, tls = "--listen 0.0.0.0:9092 --advertise b1:9092 ", "--tls-cert c --tls-key k "
 	for args, want := range map[string]string{
-		"":                        "",
-		"--sasl-mechanisms PLAIN": "",
-		open:                      "unauthenticated",
-		open + tls:                "unauthenticated",
-		open + tls + "--tls-client-ca ca --tls-client-auth optional": "unauthenticated",
-		open + tls + "--tls-client-ca ca":                            "",
-		open + tls + "--sasl-mechanisms PLAIN":                       "",
-		open + "--sasl-mechanisms SCRAM-SHA-256":                     "",
-		open + "--sasl-mechanisms SCRAM-SHA-256,PLAIN":               "without encryption",
+		"":                                       "",
+		"--sasl-mechanisms PLAIN":                "",
+		open:                                     "",
+		open + tls + "--tls-client-ca ca":        "",
+		open + tls + "--sasl-mechanisms PLAIN":   "",
+		open + "--sasl-mechanisms SCRAM-SHA-256": "",
+		open + "--sasl-mechanisms SCRAM-SHA-256,PLAIN": "without encryption",
 	} {
 		c, err := settings(t, "", strings.Fields(args)...)
 		require.NoError(t, err)

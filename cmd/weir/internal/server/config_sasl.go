@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -63,6 +64,9 @@ func (s *saslSettings) validate(listeners []listenerSpec) error {
 		return errors.New("OAUTHBEARER needs --sasl-oauth-jwks, --sasl-oauth-issuer and --sasl-oauth-audience")
 	case !oauth && s.oauth.JWKS != "":
 		return errors.New("--sasl-oauth-jwks is set, but no listener offers OAUTHBEARER; add it to --sasl-mechanisms")
+	case isPlainHTTPOffLoopback(s.oauth.JWKS):
+		return errors.New("--sasl-oauth-jwks uses plain HTTP, so anyone on the network path could forge tokens; " +
+			"use https, a loopback address, or a file with the keys")
 	case s.bootstrapUser != "" && !offered(broker.Plain, broker.ScramSHA256, broker.ScramSHA512):
 		return errors.New("--sasl-bootstrap-user is set, but no listener offers PLAIN or SCRAM; set --sasl-mechanisms")
 	case s.bootstrapUser == "" && s.passwordFile != "":
@@ -71,6 +75,11 @@ func (s *saslSettings) validate(listeners []listenerSpec) error {
 		return fmt.Errorf("--sasl-max-session %s: must be at least 1s, or 0 for no limit", s.maxSession)
 	}
 	return nil
+}
+
+func isPlainHTTPOffLoopback(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && u.Scheme == "http" && offLoopback(u.Host)
 }
 
 func (s *saslSettings) open(log *slog.Logger) (cfg broker.SASL, err error) {
@@ -87,9 +96,6 @@ func (s *saslSettings) open(log *slog.Logger) (cfg broker.SASL, err error) {
 	}
 	if s.oauth.JWKS == "" {
 		return cfg, nil
-	}
-	if strings.HasPrefix(s.oauth.JWKS, "http://") {
-		log.Warn("--sasl-oauth-jwks uses plain HTTP, so anyone on the network path can forge tokens; use https")
 	}
 	verifier, err := jwtauth.New(s.oauth, log)
 	if err != nil {

@@ -6,15 +6,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/node"
 )
@@ -40,7 +38,8 @@ type clusterSecuritySettings struct {
 func (s *clusterSecuritySettings) flags(f *pflag.FlagSet) {
 	s.tls.Flags(f)
 	f.StringVar(&s.mode, "cluster-tls-mode", tlsRequire,
-		"require, or accept and then prefer while enabling cluster TLS by rolling restart; both also admit plaintext")
+		"require, or accept and then prefer while enabling cluster TLS by rolling restart; both also admit "+
+			"plaintext, and need --allow-anonymous=cluster")
 	s.http.flags(f)
 	s.anonymous.flags(f)
 }
@@ -59,11 +58,15 @@ func (s *clusterSecuritySettings) validate(c *serverConfig) error {
 	}
 	encrypted := s.tls.Enabled() && s.mode != tlsAccept
 	s.http.exposesPasswords = c.controllerOnly() && !encrypted && offLoopback(c.ClusterListen)
+	s.http.anonymous = c.allowsAnonymous(portHTTP)
+	s.http.advertised = httpwire.HostOf(c.Advertise)
 	return s.http.validate(c.HTTP)
 }
 
 func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.Config) error {
-	s.warnExposed(h.Log(), c, cfg.GossipListen)
+	if offLoopback(c.HTTP) && s.http.hasToken() && s.http.files.Cert == "" {
+		h.Log().Warn("the HTTP token travels unencrypted; set --http-tls-cert and --http-tls-key", "address", c.HTTP)
+	}
 	if !s.tls.Enabled() {
 		return nil
 	}
@@ -79,8 +82,8 @@ func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.
 		return fmt.Errorf("other nodes would reject --cluster-tls-cert %s: %w; it must chain to --cluster-tls-ca, allow "+
 			"serverAuth and clientAuth, and contain --cluster-tls-server-name if that is set", s.tls.Files.Cert, err)
 	}
-	for _, listener := range c.listeners.specs {
-		warnSharedCA(h.Log().With("listener", listener.name), credentials.CAs(), listener.files.CA)
+	if err := c.refuseSharedCA(credentials.CAs()); err != nil {
+		return err
 	}
 	cfg.ClusterNetwork = tlsnet.Network{
 		Host: h, Client: credentials.PeerConfig(s.tls.ServerName), DialPlaintext: s.mode == tlsAccept,
@@ -92,49 +95,32 @@ func (s *clusterSecuritySettings) apply(h host.Host, c *serverConfig, cfg *node.
 	return nil
 }
 
-// warnExposed warns of each listener that other machines can use without authenticating.
-func (s *clusterSecuritySettings) warnExposed(log *slog.Logger, c *serverConfig, gossipListen string) {
-	switch {
-	case s.mode != tlsRequire:
-		log.Warn("the cluster port still admits unauthenticated plaintext; finish the rolling restart with "+
-			"--cluster-tls-mode require", "address", c.ClusterListen, "mode", s.mode)
-	case !s.tls.Enabled() && offLoopback(c.ClusterListen):
-		log.Warn("the cluster port is unauthenticated: anyone who reaches it can administer the cluster; set "+
-			"--cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca", "address", c.ClusterListen)
-	}
-	if gossipListen != "" && c.GossipKey == "" && (s.tls.Enabled() || offLoopback(gossipListen)) {
-		log.Warn(`gossip is unauthenticated and unencrypted; set --gossip-key-file, or disable it with --gossip-listen ""`,
-			"address", gossipListen)
-	}
-	switch {
-	case !offLoopback(c.HTTP):
-	case !s.http.hasToken():
-		log.Warn("the HTTP port is unauthenticated: anyone who reaches it can read the console, metrics and profiles; "+
-			"set --http-token-file", "address", c.HTTP)
-	case s.http.files.Cert == "":
-		log.Warn("the HTTP token travels unencrypted; set --http-tls-cert and --http-tls-key", "address", c.HTTP)
-	}
-}
-
 // offLoopback reports whether a listen address may be reachable from other machines.
 func offLoopback(addr string) bool {
-	name, _, err := net.SplitHostPort(addr)
-	return err == nil && !strings.EqualFold(name, "localhost") && !net.ParseIP(name).IsLoopback()
+	return addr != "" && !httpwire.NamesLoopback(addr)
 }
 
-// warnSharedCA warns if a CA in the file for Kafka clients is, or was signed by, a CA of the cluster.
-func warnSharedCA(log *slog.Logger, clusterCAs []*x509.Certificate, clientCAFile string) {
-	clients, err := tlsnet.Load(tlsnet.Files{CA: clientCAFile}, nil)
-	if err != nil {
-		return // the Kafka listeners report it
+// refuseSharedCA refuses a cluster port on a network that the certificates of clients would open. That is so if a CA of
+// a listener's clients is, or was signed by, a CA of the cluster.
+func (c *serverConfig) refuseSharedCA(clusterCAs []*x509.Certificate) error {
+	if !offLoopback(c.ClusterListen) || c.allowsAnonymous(portCluster) {
+		return nil
 	}
-	for _, client := range clients.CAs() {
-		if slices.ContainsFunc(clusterCAs, func(ca *x509.Certificate) bool {
-			return slices.Equal(ca.RawSubjectPublicKeyInfo, client.RawSubjectPublicKeyInfo) ||
-				client.CheckSignatureFrom(ca) == nil
-		}) {
-			log.Warn("--cluster-tls-ca trusts a CA of Kafka clients, so a client certificate can administer the cluster "+
-				"and bypass ACLs; use a separate CA for the cluster", "ca", tlsnet.Subject(client))
+	for _, listener := range c.listeners.specs {
+		clients, err := tlsnet.Load(tlsnet.Files{CA: listener.files.CA}, nil)
+		if err != nil {
+			continue // the listener reports it
+		}
+		for _, client := range clients.CAs() {
+			if slices.ContainsFunc(clusterCAs, func(ca *x509.Certificate) bool {
+				return slices.Equal(ca.RawSubjectPublicKeyInfo, client.RawSubjectPublicKeyInfo) ||
+					client.CheckSignatureFrom(ca) == nil
+			}) {
+				return fmt.Errorf("--cluster-tls-ca trusts %s, a CA of the clients of listener %s, so any of them could "+
+					"administer the cluster and bypass ACLs; give the cluster a CA of its own, and until it has one add %s "+
+					"to --%s", tlsnet.Subject(client), listener.name, portCluster, anonymousFlag)
+			}
 		}
 	}
+	return nil
 }

@@ -39,9 +39,12 @@ func addConsole(mux *http.ServeMux, prices cost.Prices, current func() *node.Nod
 }
 
 // addConsoleUsers adds the routes that act as a weir user.
-func addConsoleUsers(mux *http.ServeMux, security httpSecuritySettings, log *slog.Logger, current func() *node.Node) {
+func addConsoleUsers(
+	mux *http.ServeMux, addr string, security httpSecuritySettings, log *slog.Logger, current func() *node.Node,
+) {
 	mux.Handle(userapi.Prefix, userapi.New(userapi.Config{
 		Log: log, Disabled: security.readOnly, HasToken: security.hasToken(), ExposesPasswords: security.exposesPasswords,
+		NeedsLogin: security.needsToken(addr),
 		Relay: func() userapi.Relay {
 			if n := current(); n != nil {
 				return node.NewConsoleRelay(n)

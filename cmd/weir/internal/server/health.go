@@ -15,17 +15,17 @@ func addHealthRoutes(mux *http.ServeMux, serving func() bool, current func() *no
 		report := nodeHealth(current())
 		ready := serving() && report.Ready && (!r.URL.Query().Has("strict") || !report.Outage())
 		if ready && r.URL.Query().Has("voter") && !report.Voting {
-			writeProbe(w, false, "voting", report.Problems)
+			writeProbe(w, r, false, "voting", report.Problems)
 			return
 		}
-		writeProbe(w, ready, "ready", report.Problems)
+		writeProbe(w, r, ready, "ready", report.Problems)
 	})
-	mux.HandleFunc("/livez", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("/livez", func(w http.ResponseWriter, r *http.Request) {
 		report := nodeHealth(current())
 		if report.Live {
 			report.Problems = nil
 		}
-		writeProbe(w, report.Live, "live", report.Problems)
+		writeProbe(w, r, report.Live, "live", report.Problems)
 	})
 }
 
@@ -36,8 +36,9 @@ func nodeHealth(n *node.Node) health.Report {
 	return n.Health()
 }
 
-// writeProbe writes the verdict, and then a line for each problem.
-func writeProbe(w http.ResponseWriter, ok bool, verdict string, problems []health.Problem) {
+// writeProbe writes the verdict, and then a line for each problem. A stranger gets only the causes, because the
+// messages name queues, clients and addresses.
+func writeProbe(w http.ResponseWriter, r *http.Request, ok bool, verdict string, problems []health.Problem) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	if !ok {
@@ -45,7 +46,10 @@ func writeProbe(w http.ResponseWriter, ok bool, verdict string, problems []healt
 		verdict = "not " + verdict
 	}
 	for _, p := range problems {
-		verdict += fmt.Sprintf("\n%s: %s", p.Cause, p.Message)
+		verdict += "\n" + string(p.Cause)
+		if !isStranger(r) {
+			verdict += ": " + p.Message
+		}
 	}
 	_, _ = fmt.Fprintln(w, verdict) // it fails only if the client has gone
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/host/oshost"
@@ -45,8 +44,8 @@ func startHTTP(
 	mux := http.NewServeMux()
 	addHealthRoutes(mux, s.ready.Load, current)
 	addConsole(mux, prices, current)
-	addConsoleUsers(mux, security, log, current)
-	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
+	addConsoleUsers(mux, addr, security, log, current)
+	mux.Handle(metricsPath, metricsHandler(reg, current))
 	mux.Handle("GET "+UsagePath, UsageHandler(current))
 	mux.Handle("GET "+cli.StatusPath, statusHandler(current))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -55,8 +54,8 @@ func startHTTP(
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	s.server = &http.Server{
-		Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 10 * time.Minute, MaxHeaderBytes: 64 << 10,
-		ConnState: newHTTPConns(oshost.OpenFilesMax()).track,
+		Handler: security.guard(addr, mux), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 10 * time.Minute,
+		MaxHeaderBytes: 64 << 10, ConnState: newHTTPConns(oshost.OpenFilesMax()).track,
 	}
 	if err := security.secure(s.server, log); err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -32,7 +31,9 @@ type httpSecuritySettings struct {
 	files            tlsnet.Files
 	token, tokenFile string
 	readOnly         bool
-	exposesPasswords bool // see userapi.Config
+	exposesPasswords bool   // see userapi.Config
+	anonymous        bool   // --allow-anonymous names this port
+	advertised       string // the host of --advertise
 }
 
 func (s *httpSecuritySettings) flags(f *pflag.FlagSet) {
@@ -103,16 +104,18 @@ type tokenGuard struct {
 func (g *tokenGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// The escaped path is what the mux routes by.
 	path := r.URL.EscapedPath()
-	if path == "/readyz" || path == "/livez" || isForConsoleUsers(path) || g.authorized(r) {
+	switch {
+	case g.authorized(r):
 		g.next.ServeHTTP(w, r)
+		return
+	case isForStrangers(path):
+		g.next.ServeHTTP(w, asStranger(r))
 		return
 	}
 	w.Header().Add("WWW-Authenticate", `Basic realm="weir", charset="UTF-8"`)
 	w.Header().Add("WWW-Authenticate", `Bearer realm="weir"`)
 	if path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") {
-		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		w.WriteHeader(http.StatusUnauthorized)
-		_, _ = io.WriteString(w, tokenPage) // it fails only if the client has gone
+		writePage(w, http.StatusUnauthorized, tokenPage)
 		return
 	}
 	http.Error(w, "send the HTTP token as a bearer token, or as the password with any user name", http.StatusUnauthorized)

@@ -65,17 +65,13 @@ func TestSecurityWarnings(t *testing.T) {
 	keyed := clitest.ClusterTLSArgs(files) + "--gossip-key-file " + clitest.SecretFile(t, clitest.PlantedSecret)
 	kafka := fmt.Sprintf(" --tls-cert %s --tls-key %s --tls-client-ca ", clients.Cert, clients.Key)
 	for args, want := range map[string][]string{
-		"":                                    nil,
-		local + "--http [::1]:1":              nil,
-		wide + keyed:                          nil,
-		wide:                                  {"cluster port is unauthenticated", "gossip is unauthenticated"},
-		wide + "--gossip-listen=":             {"cluster port is unauthenticated"},
-		local + clitest.ClusterTLSArgs(files): {"gossip is unauthenticated"},
-		wide + keyed + " --cluster-tls-mode prefer":            {"still admits unauthenticated plaintext"},
-		wide + keyed + kafka + clients.CA:                      nil,
-		wide + keyed + kafka + files.CA:                        {"client certificate can administer"},
-		"--http 0.0.0.0:1":                                     {"HTTP port is unauthenticated"},
-		"--http 0.0.0.0:1" + token:                             {"token travels unencrypted"},
+		"":                                nil,
+		local + "--http [::1]:1":          nil,
+		wide + keyed:                      nil,
+		wide + keyed + kafka + clients.CA: nil,
+		local + keyed + kafka + files.CA:  nil,
+		"--http 0.0.0.0:1":                nil,
+		"--http 0.0.0.0:1" + token:        {"token travels unencrypted"},
 		"--http :1 --http-tls-cert c --http-tls-key k" + token: nil,
 	} {
 		log, err := applySecurity(t, args)
@@ -85,6 +81,10 @@ func TestSecurityWarnings(t *testing.T) {
 			require.Contains(t, log, text, args)
 		}
 	}
+	_, err := applySecurity(t, wide+keyed+kafka+files.CA)
+	require.ErrorContains(t, err, "give the cluster a CA of its own")
+	_, err = applySecurity(t, wide+keyed+kafka+files.CA+" --allow-anonymous=cluster")
+	require.NoError(t, err)
 }
 
 func TestHTTPToken(t *testing.T) {

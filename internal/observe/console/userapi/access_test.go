@@ -66,6 +66,8 @@ func TestUnsecuredServerServesLoopbackOnly(t *testing.T) {
 	r.browser().fails("acls", nil, http.StatusNotFound, "--acls")
 	assert.Empty(t, ask[records.Page](r.browser(), "records?topic=t", nil).Records)
 
+	r.api.cfg.NeedsLogin = true
+	r.browser().refusesEveryRoute(http.StatusForbidden, "--allow-anonymous=http")
 	r.api.cfg.HasToken = true
 	r.browser().refusesEveryRoute(http.StatusForbidden, "token does not give access")
 	r.api.cfg.Disabled = true

@@ -41,6 +41,8 @@ type Config struct {
 	Disabled bool
 	// HasToken is set if the HTTP port has a token. The server then counts as secured, and has no anonymous access.
 	HasToken bool
+	// NeedsLogin is set if the port may not serve anonymous clients, even those that seem to be on this machine.
+	NeedsLogin bool
 	// ExposesPasswords is set if a password would cross the network to a broker unencrypted. It disables logins.
 	ExposesPasswords bool
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/observe/console"
 )
 
@@ -48,6 +49,9 @@ func (a *API) identify(r *http.Request, c caller) (standing, error) {
 	case a.cfg.HasToken:
 		return off("The HTTP token does not give access to records, and this cluster has no users to log in as. " +
 			"Start every broker with --sasl-mechanisms."), nil
+	case a.cfg.NeedsLogin:
+		return off("This port is open to the network, and this cluster has no users to log in as. " +
+			"Start every broker with --sasl-mechanisms, or this node with --allow-anonymous=http."), nil
 	case !isLocal(r):
 		return off("This cluster has no users, so the console shows records only at localhost and without a proxy. " +
 			"Use an SSH tunnel, or start every broker with --sasl-mechanisms."), nil
@@ -136,7 +140,7 @@ func (a *API) serveLogin(w http.ResponseWriter, r *http.Request, c caller) error
 	if err := readJSON(r, loginBytesMax, &form); err != nil {
 		return err
 	}
-	end, err := a.sessions.beginLogin(hostOf(r.RemoteAddr))
+	end, err := a.sessions.beginLogin(httpwire.HostOf(r.RemoteAddr))
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/weirmq/weir/internal/httpwire"
 )
 
 // decode decodes one packet from a client.
@@ -180,6 +182,8 @@ func TestTreeAgreesWithMatches(t *testing.T) {
 const upgrade = "GET /mqtt HTTP/1.1\r\nupgrade: WebSocket\r\nConnection: keep-alive, Upgrade\r\n" +
 	"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: x, mqtt\r\n\r\n"
 
+func admitAll(httpwire.Header) error { return nil }
+
 func TestUpgrade(t *testing.T) {
 	for request, want := range map[string]string{
 		upgrade: "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n",
@@ -188,7 +192,7 @@ func TestUpgrade(t *testing.T) {
 		"GET / HTTP/1.1\r\n\r\n":                       "400 Bad Request",
 		"GET /" + strings.Repeat("a", upgradeBytesMax): "431 Request",
 	} {
-		response, err := Upgrade(strings.NewReader(request))
+		response, err := Upgrade(strings.NewReader(request), admitAll)
 		require.Contains(t, string(response), want)
 		require.Equal(t, request == upgrade, err == nil)
 	}
@@ -213,7 +217,7 @@ func FuzzWebSocket(f *testing.F) {
 	f.Add([]byte(upgrade + frames))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		r := bufio.NewReader(bytes.NewReader(input))
-		if _, err := Upgrade(r); err != nil {
+		if _, err := Upgrade(r, admitAll); err != nil {
 			r.Reset(bytes.NewReader(input))
 		}
 		data, _ := io.ReadAll(&FrameReader{From: r, Ping: func(p []byte) { require.LessOrEqual(t, len(p), 125) }})

@@ -9,6 +9,8 @@ import (
 	"io"
 	"math"
 	"strings"
+
+	"github.com/weirmq/weir/internal/httpwire"
 )
 
 // upgradeBytesMax bounds the HTTP request that opens a WebSocket.
@@ -24,8 +26,8 @@ type Source interface {
 func IsHTTP(first byte) bool { return first >= 'A' && first <= 'Z' }
 
 // Upgrade reads the opening handshake of RFC 6455, for any path, and returns the HTTP response to send. If it refuses
-// the request, it returns both a response and an error. After an error from r there is no response.
-func Upgrade(r io.ByteReader) (response []byte, _ error) {
+// the request, or admit does, it returns both a response and an error. After an error from r there is no response.
+func Upgrade(r io.ByteReader, admit func(httpwire.Header) error) (response []byte, _ error) {
 	var request strings.Builder
 	for !strings.HasSuffix(request.String(), "\r\n\r\n") {
 		if request.Len() == upgradeBytesMax {
@@ -38,15 +40,19 @@ func Upgrade(r io.ByteReader) (response []byte, _ error) {
 		request.WriteByte(b)
 	}
 	start, rest, _ := strings.Cut(request.String(), "\r\n")
-	key := headerValues(rest, "Sec-WebSocket-Key")
+	header := parseHeader(rest)
+	key := header.Values("Sec-WebSocket-Key")
 	switch {
-	case !strings.HasPrefix(start, "GET ") || !hasToken(rest, "Upgrade", "websocket") ||
-		!hasToken(rest, "Connection", "upgrade") || len(key) != 1:
+	case !strings.HasPrefix(start, "GET ") || !hasToken(header, "Upgrade", "websocket") ||
+		!hasToken(header, "Connection", "upgrade") || len(key) != 1:
 		return refuseUpgrade("400 Bad Request", "this port serves MQTT, over TCP or WebSocket")
-	case !hasToken(rest, "Sec-WebSocket-Version", "13"):
+	case !hasToken(header, "Sec-WebSocket-Version", "13"):
 		return refuseUpgrade("426 Upgrade Required", "only WebSocket version 13 is supported")
-	case !hasToken(rest, "Sec-WebSocket-Protocol", "mqtt"):
+	case !hasToken(header, "Sec-WebSocket-Protocol", "mqtt"):
 		return refuseUpgrade("400 Bad Request", "the request must offer the WebSocket subprotocol mqtt")
+	}
+	if err := admit(header); err != nil {
+		return refuseUpgrade("403 Forbidden", err.Error())
 	}
 	accept := sha1.Sum([]byte(key[0] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 	return []byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
@@ -59,21 +65,20 @@ func refuseUpgrade(status, reason string) ([]byte, error) {
 		"Content-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s\n", status, len(reason)+1, reason), errors.New(reason)
 }
 
-// headerValues returns the comma-separated values of all header lines with that name.
-func headerValues(lines, name string) (values []string) {
+func parseHeader(lines string) httpwire.Header {
+	header := httpwire.Header{}
 	for line := range strings.SplitSeq(lines, "\r\n") {
-		if key, list, _ := strings.Cut(line, ":"); strings.EqualFold(key, name) {
-			for value := range strings.SplitSeq(list, ",") {
-				values = append(values, strings.TrimSpace(value))
-			}
+		if name, value, found := strings.Cut(line, ":"); found {
+			header.Add(name, strings.TrimSpace(value))
 		}
 	}
-	return values
+	return header
 }
 
-func hasToken(lines, name, token string) bool {
-	for _, value := range headerValues(lines, name) {
-		if strings.EqualFold(value, token) {
+// hasToken reports whether the comma-separated values of the header lines with that name include token.
+func hasToken(header httpwire.Header, name, token string) bool {
+	for value := range strings.SplitSeq(strings.Join(header.Values(name), ","), ",") {
+		if strings.EqualFold(strings.TrimSpace(value), token) {
 			return true
 		}
 	}
