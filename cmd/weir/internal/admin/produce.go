@@ -1,12 +1,10 @@
 package admin
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -33,12 +31,17 @@ func produceCommand() *cobra.Command {
 		Use:   "produce TOPIC",
 		Short: "Write the lines of standard input as records",
 		Long: `Write each line of standard input as one record and wait until all are durable (acks=all).
+Lines end with LF or CRLF. A byte order mark at the start is dropped, and input with that of UTF-16 becomes UTF-8.
 A topic that does not exist is created if the broker allows it.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if timeout <= 0 {
 				return errors.New("--timeout must be above 0")
 			}
+			if cmd.Flags().Changed("key-separator") && t.separator == "" {
+				return errors.New("--key-separator is empty; give the text between key and value, such as : or \\t")
+			}
+			t.keyOptional = cmd.Flags().Changed("key")
 			opts, err := produceOptions(codec, t.partition)
 			if err = cmp.Or(err, t.complete(args[0], headers)); err != nil {
 				return err
@@ -66,7 +69,7 @@ A topic that does not exist is created if the broker allows it.`,
 	conn.ZoneFlag(f)
 	f.StringVarP(&t.separator, "key-separator", "K", "",
 		`split each line into key and value at the first SEPARATOR, such as : or \t`)
-	f.StringVarP(&t.key, "key", "k", "", "key of every record whose line has none")
+	f.StringVarP(&t.key, "key", "k", "", "key of every record whose line has none; '' leaves those without a key")
 	f.StringArrayVarP(&headers, "header", "H", nil, "header of every record as key=value (repeatable)")
 	f.Var(&t.timestamp, "timestamp", "timestamp of every record, as RFC 3339 or Unix milliseconds (default: now)")
 	f.BoolVarP(&t.tombstones, "tombstones", "Z", false, "write empty values as null, which compaction deletes")
@@ -158,38 +161,4 @@ func explainRefusal(err error) error {
 	const causes = "the topic is read-only until its import is promoted (see weir import status), " +
 		"or a limit such as the tenant's --max-storage is reached (see weir tenant describe)"
 	return rewordedError{err, strings.Replace(err.Error(), kerr.PolicyViolation.Description, causes, 1)}
-}
-
-// line is a line of standard input, or why there is none any more.
-type line struct {
-	number int
-	text   string
-	err    error
-}
-
-// linesOf reads lines until the last one or ctx ends: whoever waits at a terminal can be interrupted.
-func linesOf(ctx context.Context, r io.Reader) <-chan line {
-	lines := make(chan line, 256)
-	go func() { // it may outlive ctx in a read, and ends with the process
-		defer close(lines)
-		in := bufio.NewReaderSize(r, 64<<10)
-		for number := 1; ; number++ {
-			text, err := in.ReadString('\n')
-			next := line{number: number, text: strings.TrimSuffix(text, "\n")}
-			if err != nil && !errors.Is(err, io.EOF) {
-				next.err = err
-			}
-			if text != "" || next.err != nil {
-				select {
-				case lines <- next:
-				case <-ctx.Done():
-					return
-				}
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
-	return lines
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ type recordTemplate struct {
 	timestamp  timestampFlag
 	tombstones bool
 	batchMax   int // the topic's max.message.bytes
+
+	keyOptional bool // a line may lack the separator
 }
 
 // Upper bounds of what a batch of one record, and each header, adds to the keys and values.
@@ -40,16 +43,25 @@ func (t *recordTemplate) complete(topic string, headers []string) error {
 }
 
 func (t *recordTemplate) record(in line) (*kgo.Record, error) {
+	if errors.Is(in.err, bufio.ErrTooLong) {
+		return nil, fmt.Errorf("MESSAGE_TOO_LARGE: line %d has more than %d MiB, which no topic accepts; split it",
+			in.number, bufferedBytesMax>>20)
+	}
 	if in.err != nil {
-		return nil, fmt.Errorf("read standard input: %w", in.err)
+		return nil, fmt.Errorf("read line %d of standard input: %w", in.number, in.err)
 	}
 	r := &kgo.Record{
 		Topic: t.topic, Partition: max(t.partition, 0), Value: []byte(in.text), Headers: t.headers,
 		Timestamp: t.timestamp.time,
 	}
-	if key, value, ok := strings.Cut(in.text, t.separator); ok && t.separator != "" {
-		r.Key, r.Value = []byte(key), []byte(value)
-	} else if t.key != "" {
+	switch key, value, found := strings.Cut(in.text, t.separator); {
+	case t.separator != "" && found:
+		r.Key = []byte(key)
+		r.Value = []byte(value)
+	case t.separator != "" && !t.keyOptional: // the whole line would be stored as a value without a key
+		return nil, fmt.Errorf("line %d has no key separator %q; correct the line or -K, or give such lines a key with -k",
+			in.number, t.separator)
+	case t.key != "":
 		r.Key = []byte(t.key)
 	}
 	if t.tombstones && len(r.Value) == 0 {
