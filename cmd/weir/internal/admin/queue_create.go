@@ -18,9 +18,6 @@ import (
 // fifoSuffix ends the name of a FIFO queue in SQS, whose clients go by it.
 const fifoSuffix = ".fifo"
 
-// sqsRetention is the retention period of a queue that an SQS or MNS client creates.
-const sqsRetention = 4 * 24 * time.Hour
-
 func queueCreate(conn *cli.ClientOptions) *cobra.Command {
 	var settings manage.QueueSettings
 	cmd := &cobra.Command{
@@ -42,8 +39,8 @@ stays as it is. One with other settings, or a Kafka topic of that name, is an er
 	f.DurationVar(&settings.Lease, "lease", 30*time.Second,
 		"how long a received message is hidden from other consumers (SQS's visibility timeout)")
 	f.DurationVar(&settings.Delay, "delay", 0, "how long a new message waits before it can be received")
-	f.DurationVar(&settings.TTL, "ttl", sqsRetention,
-		"drop a message that is not accepted within this time (SQS's retention period); 0 keeps it for ever")
+	f.DurationVar(&settings.TTL, "ttl", 0,
+		"drop a message that is not accepted within this time (SQS's retention period; default: never)")
 	f.StringVar(&settings.DeadLetter, "dead-letter", "", "existing `queue` that takes a message after --max-receives")
 	f.Int32Var(&settings.MaxReceives, "max-receives", 0, "deliveries of a message before it becomes a dead letter")
 	runUnhurried(cmd, conn, func(ctx context.Context, client *kgo.Client, names []string) error {

@@ -14,7 +14,7 @@ func TestQueueCreate(t *testing.T) {
 	weir.Run("topic create orders")
 	const jobs = "jobs --lease 2m --delay 5s --ttl 1d --dead-letter dead --max-receives 5"
 	for _, c := range []struct{ arguments, want string }{
-		{"dead --ttl 0", "created queue dead\n"},
+		{"dead", "created queue dead\n"},
 		{jobs, "created queue jobs\n"},
 		{jobs, "queue jobs already exists with these settings\n"},
 		{"a.fifo b.fifo --fifo", "created queue a.fifo\ncreated queue b.fifo\n"},
@@ -45,8 +45,8 @@ func TestQueueCreate(t *testing.T) {
 		queues[i].Visible, queues[i].InFlight, queues[i].Delayed = nil, nil, nil
 	}
 	require.Equal(t, []manage.Queue{
-		{Queue: "a.fifo", Topic: "a.fifo", Type: "FIFO", Lease: 30, TTL: 345600},
-		{Queue: "b.fifo", Topic: "b.fifo", Type: "FIFO", Lease: 30, TTL: 345600},
+		{Queue: "a.fifo", Topic: "a.fifo", Type: "FIFO", Lease: 30},
+		{Queue: "b.fifo", Topic: "b.fifo", Type: "FIFO", Lease: 30},
 		{Queue: "dead", Topic: "dead", Type: "standard", Lease: 30},
 		{Queue: "jobs", Topic: "jobs", Type: "standard", Lease: 120, Delay: 5, TTL: 86400, DeadLetter: "dead"},
 	}, queues)
