@@ -138,5 +138,6 @@ func TestAProfileStaysWithItsCluster(t *testing.T) {
 	c.Fails("topic list --profile weir-cluster", "the environment or a driver file names "+other)
 	c.Fails("topic list --profile weir-cluster -b "+absent, "profile.yaml is in use")
 	require.NoError(t, os.WriteFile("weir-cluster/client/profile.yaml", []byte("borker: a:1"), 0o600))
-	c.Run("topic list")
+	c.Fails("topic list", "--profile none ignores it")
+	c.Run("topic list --profile none")
 }

@@ -100,6 +100,13 @@ func (p *Profile) Lists(port Port, addresses string) bool {
 	return len(list) > 0
 }
 
+// SharesAddress reports whether two profiles have an address in common, and so lead to the same cluster.
+func (p *Profile) SharesAddress(other *Profile) bool {
+	return slices.ContainsFunc(Ports, func(port Port) bool {
+		return slices.ContainsFunc(other.addresses[port], func(address string) bool { return p.Lists(port, address) })
+	})
+}
+
 func splitAddresses(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
 // endpoint is an address in a form that can be compared. Names are not resolved.

@@ -56,20 +56,33 @@ func search() (*Profile, error) {
 	case !isAbsent(err): // do not fall back to the user's profile, which may be for another cluster
 		return nil, fmt.Errorf("read the profile: %w; --profile %s ignores it", err, None)
 	}
+	path := UserPath()
+	if path == "" {
+		return nil, nil
+	}
+	p, err := Load(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w; --profile %s ignores it", err, None)
+	}
+	return p, nil
+}
+
+// UserPath returns the path of the profile in the user's configuration directory, or "" if there is none.
+func UserPath() string {
 	dir := os.Getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return nil, nil
+			return ""
 		}
 		dir = filepath.Join(home, ".config")
 	}
 	path := filepath.Join(dir, "weir", FileName)
 	// A service user often inherits a home directory that it may not read.
 	if _, err := os.Stat(path); err != nil {
-		return nil, nil
+		return ""
 	}
-	return Load(path)
+	return path
 }
 
 func isAbsent(err error) bool {
@@ -87,7 +100,7 @@ func loadIfTrusted(path string, info fs.FileInfo) (*Profile, error) {
 	}
 	p, err := Load(path)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; --profile %s ignores it", err, None)
 	}
 	dir := resolved(filepath.Dir(path)) + string(filepath.Separator)
 	for _, s := range settings {

@@ -126,15 +126,11 @@ func ApplyProfile(cmd *cobra.Command, brokers string) (ProfileUse, error) {
 
 // findProfile returns the profile for a command that was given these addresses. If the profile does not list one of
 // them, it may be for another cluster, and is not applied. An explicit --profile is applied even then, provided that
-// the address is on the command line too; otherwise that is an error.
+// the address is on the command line too; otherwise that is an error. A profile that nobody has named is announced.
 func findProfile(cmd *cobra.Command, addresses map[profile.Port]string) (ProfileUse, error) {
 	f := cmd.Flags()
 	name := PathFlagOrEnv(f.Lookup("profile").Value.String(), "profile")
 	p, err := profile.Find(name)
-	if err != nil && name == "" && len(addresses) > 0 { // the command may not be meant for that cluster at all
-		cmd.PrintErrf("warning: using no profile: %v\n", err)
-		return ProfileUse{}, nil
-	}
 	if p == nil || err != nil {
 		return ProfileUse{}, err
 	}
@@ -149,6 +145,15 @@ func findProfile(cmd *cobra.Command, addresses map[profile.Port]string) (Profile
 				"list; remove that address, or --profile", address, p.Path)
 		}
 	}
+	if name != "" {
+		return ProfileUse{Profile: p}, nil
+	}
+	if len(addresses) == 0 {
+		if err := refuseGuess(cmd, p); err != nil {
+			return ProfileUse{}, err
+		}
+	}
+	cmd.PrintErrln("using the profile", Printable(p.Path))
 	return ProfileUse{Profile: p}, nil
 }
 
@@ -175,17 +180,11 @@ func givenSetting(f *pflag.FlagSet, port profile.Port, name string) (string, boo
 func (u ProfileUse) setAddresses(cmd *cobra.Command, ports []profile.Port) error {
 	f := cmd.Flags()
 	known := slices.ContainsFunc(ports, func(port profile.Port) bool { return len(u.Addresses(port)) > 0 })
-	switch recovers := cmd.Name() == "recover"; {
-	case recovers && !known: // the profile of a standalone server
+	switch {
+	case cmd.Name() == "recover" && !known: // the profile of a standalone server
 		return nil
 	case !known:
 		return fmt.Errorf("the profile %s has no %s address; add one, or pass --%[2]s", u.Path, ports[0])
-	case recovers: // weir recover cannot be undone, so it must not guess its target
-		data := f.Lookup("data").DefValue
-		if _, err := os.Stat(data); err == nil {
-			return fmt.Errorf("there is both a profile, %s, and a standalone server's %s; pass --cluster %s or --data %[2]s",
-				u.Path, data, u.Addresses(profile.Cluster)[0])
-		}
 	}
 	var err error
 	for _, port := range ports {
