@@ -106,6 +106,8 @@ func brokerConfigEntries(s *Server) (entries []configEntry) {
 	}
 	static("advertised.listeners", s.advertisedListeners(), topicconfig.String,
 		"The address given to clients.")
+	static("allow.everyone.if.no.acl.found", strconv.FormatBool(s.access.ACLs.AllowsUnmatched()), topicconfig.Boolean,
+		"Whether everyone may use a resource that no ACL matches.")
 	static("broker.id", strconv.Itoa(int(s.Member.NodeID)), topicconfig.Int, "This node's id.")
 	static("listeners", "PLAINTEXT://"+s.Addr(), topicconfig.String, "The address this broker listens on.")
 	static("log.dirs", logDir, topicconfig.List, "The name under which the WAL and the object store are reported.")
