@@ -93,6 +93,9 @@ func (m *migration) only(topics ...string) *migration {
 // command returns `weir import` with args, both addresses and the test's topics.
 func (m *migration) command(args ...string) *exec.Cmd {
 	target := []string{"--broker", m.weir.addr, "--profile", "none"}
+	if args[0] == "run" && !slices.Contains(args, "--acls") { // the shared Kafka enforces ACLs, and most weirs do not
+		target = append(target, "--without-acls")
+	}
 	return exec.Command(weirBinary, slices.Concat([]string{"import"}, args, m.selection, m.sourceFlags, target)...)
 }
 

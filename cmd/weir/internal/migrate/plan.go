@@ -25,6 +25,9 @@ func planCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := im.CheckExposure(ctx, false); err != nil {
+				plan.Notes = append(plan.Notes, "run will refuse, because "+err.Error())
+			}
 			var findings []string
 			for _, t := range plan.Topics {
 				if t.Problem != "" {

@@ -37,11 +37,17 @@ func runCommand(o *options) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&run.SkipExpired, "skip-expired", false, "go on if Kafka deletes records before they are copied")
 	acls := f.Bool("acls", false, "first add all of Kafka's ACLs to weir")
+	unguarded := f.Bool("without-acls", false, "copy although weir may let users read what Kafka's ACLs deny them")
 	quotas := f.Bool("quotas", false, "first set all of Kafka's client quotas on weir")
 	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
 		run.Notice = notifier(cmd)
 		run.Report = reporter(cmd, progressLines)
 		return o.withBoth(cmd, topics, func(ctx context.Context, im *copier.Importer) error {
+			if !*unguarded {
+				if err := im.CheckExposure(ctx, *acls); err != nil {
+					return fmt.Errorf("nothing was copied, because %w. To copy regardless, pass --without-acls", err)
+				}
+			}
 			if *acls {
 				if err := im.CopyACLs(ctx, run.Notice); err != nil {
 					return fmt.Errorf("--acls: %w", err)

@@ -2,10 +2,12 @@ package kafkaio
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/internal/kafkaops"
@@ -37,6 +39,15 @@ func (r *Reader) ACLs(ctx context.Context) ([]ACL, error) {
 		}
 	}
 	return acls, nil
+}
+
+// DeniesUnknownTopic reports whether the user may not describe a topic that no ACL names. It creates no topic.
+func (r *Reader) DeniesUnknownTopic(ctx context.Context) bool {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(rand.Text() + ".weir-import-check")}}
+	req.AllowAutoTopicCreation = false
+	resp, err := req.RequestWith(ctx, r.client)
+	return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code
 }
 
 // CreateACLs adds ACLs, and describes those that the cluster refuses.
