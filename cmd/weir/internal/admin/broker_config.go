@@ -97,15 +97,17 @@ func configAlter(conn *cli.ClientOptions) *cobra.Command {
 				return err
 			}
 			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
+				if len(resets) > 0 {
+					if err := checkResets(resets, brokerSettingNames(ctx, adm), "weir config describe"); err != nil {
+						return fmt.Errorf("alter the broker settings: %w", err)
+					}
+				}
 				results, err := adm.AlterBrokerConfigs(ctx, changes)
 				for _, r := range results {
 					err = cmp.Or(err, cli.KafkaError(r.Err, r.ErrMessage))
 				}
 				if err != nil {
 					return fmt.Errorf("alter the broker settings: %w", explainBrokerSetting(err, changedSettings(changes)))
-				}
-				if len(resets) > 0 {
-					warnOfUnknownResets(cmd, resets, brokerSettingNames(ctx, adm))
 				}
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), "altered the broker settings")
 				return err

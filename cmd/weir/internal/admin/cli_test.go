@@ -110,7 +110,7 @@ func TestGroupResetAndJSONListings(t *testing.T) {
 		[{"topic":"t","partition":0,"committed":1,"highWatermark":3,"lag":2,"member":""}]}`, c.Run("group describe g --json"))
 	require.Equal(t, "2\n3\n", c.Run("consume t -e -g g"))
 
-	c.Write("", "group", "reset", "\x1b[2Jevil", "--topic", "t", "--to", "end")
+	c.Write("", "group", "reset", "\x1b[2Jevil", "--topic", "t", "--to", "end", "--create")
 	require.Contains(t, c.Run("group list"), `"\x1b[2Jevil"`)
 
 	c.Run("topic alter t --partitions 3 -c retention.ms=7d -c retention.bytes=1Gi")

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
@@ -22,7 +24,7 @@ func (r resetRow) Cells() []string {
 
 func groupReset(conn *cli.ClientOptions) *cobra.Command {
 	var r kafkaops.Reset
-	var dryRun bool
+	var dryRun, create bool
 	cmd := &cobra.Command{
 		Use: "reset GROUP", Short: "Set the offsets of a group that has no members", Args: cobra.ExactArgs(1),
 		Example: "  weir group reset billing --to 2h --dry-run\n  weir group reset billing --topic orders -p 0 --to 1500",
@@ -34,6 +36,9 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 				changes, err := r.Plan(ctx, adm)
 				if errors.Is(err, kafkaops.ErrNoOffsets) {
 					err = fmt.Errorf("%w with --topic", err)
+				}
+				if err == nil && !create {
+					err = requireGroup(ctx, client, r.Group, changes)
 				}
 				if err == nil && !dryRun {
 					err = kafkaops.CommitReset(ctx, adm, r.Group, changes)
@@ -53,8 +58,26 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 	cmd.Flags().StringSliceVarP(&r.Topics, "topic", "t", nil, "topics to reset (default: all that have offsets)")
 	cmd.Flags().Int32SliceVarP(&r.Partitions, "partition", "p", nil, "reset only these `partitions`, such as 0,2")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the offsets without committing them")
+	cmd.Flags().BoolVar(&create, "create", false, "create the group if it does not exist")
 	cobra.CheckErr(cmd.MarkFlagRequired("to"))
 	return cli.WithJSON(cmd)
+}
+
+// requireGroup refuses the reset of a mistyped group, which would create that group and leave the intended one as it is.
+func requireGroup(ctx context.Context, client *kgo.Client, name string, changes []kafkaops.OffsetChange) error {
+	if slices.ContainsFunc(changes, func(c kafkaops.OffsetChange) bool { return c.Previous >= 0 }) {
+		return nil
+	}
+	_, err := kafkaops.DescribeGroup(ctx, client, name)
+	if !errors.Is(err, kafkaops.ErrNoGroup) && !errors.Is(err, kerr.GroupIDNotFound) {
+		return err
+	}
+	hint := "see weir group list"
+	groups, _ := kadm.NewClient(client).ListGroups(ctx) // they serve only a suggestion
+	if near := cli.Suggest(name, groups.Groups()); near != "" {
+		hint = "did you mean " + cli.Printable(near) + "?"
+	}
+	return fmt.Errorf("%w, and only --create makes one; %s", kafkaops.ErrNoGroup, hint)
 }
 
 func groupDeleteCommand(conn *cli.ClientOptions) *cobra.Command {

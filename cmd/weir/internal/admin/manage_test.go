@@ -31,7 +31,7 @@ func TestManagementCommands(t *testing.T) {
 	require.Equal(t, "moved 0  remaining 0\n", weir.Run("queue redrive parked --to jobs"))
 	require.Equal(t, 700, strings.Count(weir.Run("consume jobs -e"), "job\n"))
 
-	weir.Run("group reset billing --topic jobs --to end")
+	weir.Run("group reset billing --topic jobs --to end --create")
 	weir.Fails("group delete billing --rocketmq-topic jobs", "has that RocketMQ group")
 	require.Contains(t, weir.Run("group describe billing"), "700", "the Kafka group of that name keeps its offsets")
 }

@@ -111,18 +111,20 @@ func suggestSetting(refusal error, given, known []string) error {
 	return refusal
 }
 
-// warnOfUnknownResets reports mistyped names in --reset, which the broker accepts.
-func warnOfUnknownResets(cmd *cobra.Command, resets, known []string) {
+// checkResets refuses a mistyped name in --reset. The broker would accept it, and leave the intended setting in force.
+// known is empty if the broker does not tell the names.
+func checkResets(resets, known []string, seeAlso string) error {
 	for _, name := range resets {
 		if len(known) == 0 || slices.Contains(known, name) {
 			continue
 		}
-		hint := ""
+		hint := "see " + seeAlso
 		if near := cli.Suggest(name, known); near != "" {
-			hint = "; did you mean " + near + "?"
+			hint = "did you mean " + near + "?"
 		}
-		cmd.PrintErrf("warning: --reset %s is not a known setting%s\n", cli.Printable(name), hint)
+		return fmt.Errorf("--reset %s is not a known setting; %s", cli.Printable(name), hint)
 	}
+	return nil
 }
 
 func changedSettings(changes []kadm.AlterConfig) (names []string) {
@@ -173,7 +175,7 @@ func alterableSettingNames() (names []string) {
 // brokerSettingNames adds the settings that a broker only reports to those that it can alter.
 func brokerSettingNames(ctx context.Context, adm *kadm.Client) []string {
 	names := alterableSettingNames()
-	configs, _ := describeAnyBroker(ctx, adm) // they serve only a warning
+	configs, _ := describeAnyBroker(ctx, adm) // the names that can be altered are known without them
 	for _, config := range configs {
 		names = append(names, config.Key)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAMistypedTopicOrSettingGetsASuggestion(t *testing.T) {
-	weir, addr := startCLI(t)
+	weir, _ := startCLI(t)
 	weir.Run("topic create orders")
 	weir.Run("config alter -c auto.create.topics.enable=false")
 	const orders = "UNKNOWN_TOPIC_OR_PARTITION: no such topic; did you mean orders?"
@@ -38,20 +38,20 @@ func TestAMistypedTopicOrSettingGetsASuggestion(t *testing.T) {
 		require.NotRegexp(t, "did you mean|no such topic", err.Error(), "the names are right")
 	}
 
+	weir.Run("group reset shipping --topic orders --to end --create")
 	for _, c := range []struct{ line, want string }{
-		{"topic alter orders --reset retention.m", "did you mean retention.ms?"},
+		{"topic alter orders --reset retention.m -c retention.bytes=7", "did you mean retention.ms?"},
+		{"topic alter orders --reset zzz", "see weir topic describe --all"},
 		{"config alter --reset log.retention.m", "did you mean log.retention.ms?"},
-		{"topic alter orders --reset retention.ms", ""},
-		{"config alter --reset log.retention.hours", ""},
+		{"group reset shiping --topic orders --to end", "did you mean shipping?"},
+		{"group reset other --topic orders --to end --dry-run", "only --create makes one"},
 	} {
-		var warnings strings.Builder
-		root := rootCommand()
-		root.SetErr(&warnings)
-		_, err := clitest.Execute(root, "", strings.Fields(c.line+" -b "+addr)...)
-		require.NoError(t, err, c.line)
-		_, hint, _ := strings.Cut(warnings.String(), "is not a known setting; ")
-		require.Equal(t, c.want, strings.TrimSpace(hint), c.line)
+		weir.Fails(c.line, c.want)
 	}
+	require.Contains(t, weir.Run("topic describe orders"), "retention.bytes=-1", "a refused command changes nothing")
+	require.NotContains(t, weir.Run("group list"), "shiping")
+	weir.Run("topic alter orders --reset retention.ms")
+	weir.Run("config alter --reset log.retention.hours")
 }
 
 func TestEveryClusterCommandHasAStandaloneAction(t *testing.T) {

@@ -31,11 +31,11 @@ func topicAlter(conn *cli.ClientOptions) *cobra.Command {
 			}
 			return cli.WithAdmin(cmd, conn, func(ctx context.Context, adm *kadm.Client) error {
 				var err error
-				if len(changes) > 0 {
-					err = alterTopicConfigs(ctx, adm, args[0], changes)
+				if len(resets) > 0 {
+					err = checkResets(resets, topicSettingNames(ctx, adm, args[0]), "weir topic describe --all")
 				}
-				if err == nil && len(resets) > 0 {
-					warnOfUnknownResets(cmd, resets, topicSettingNames(ctx, adm, args[0]))
+				if err == nil && len(changes) > 0 {
+					err = alterTopicConfigs(ctx, adm, args[0], changes)
 				}
 				if err == nil && cmd.Flags().Changed("partitions") {
 					err = growTopic(ctx, adm, args[0], partitions)
