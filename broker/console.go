@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/internal/lag"
 	"github.com/weirmq/weir/internal/observe/console"
 )
 
@@ -104,9 +105,13 @@ func (b *Broker) reportOffsets(r *console.Groups) {
 		}
 		offsets := console.GroupOffsets{Group: console.Name(g.Group), Type: g.Type, Topic: g.Topic}
 		for _, p := range g.positions {
-			finished := math.MaxInt64 - p.Floor - p.Remaining(math.MaxInt64)
-			offsets.Positions = append(offsets.Positions,
-				console.Position{Partition: p.Partition, Offset: p.Floor, Finished: finished})
+			from := max(p.Floor, p.LogStart)
+			position := console.Position{Partition: p.Partition, Offset: p.Floor, Finished: p.Settled(from, math.MaxInt64)}
+			if p.Floor == lag.NoCommit {
+				position.Offset = from
+				position.Uncommitted = true
+			}
+			offsets.Positions = append(offsets.Positions, position)
 		}
 		r.Offsets = append(r.Offsets, offsets)
 	}

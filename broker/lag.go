@@ -2,11 +2,15 @@ package broker
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/delivery"
+	"github.com/weirmq/weir/broker/internal/delivery/queue"
+	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/lag"
 )
 
 // GapsTag is a tagged field on a partition of ListOffsets, with which a client asks for the offsets that lag leaves
@@ -17,18 +21,21 @@ const GapsTag = kafka.GapsTag
 // offset below 0 deletes that group's progress in the topic.
 const ResetMetadata = kafka.ResetMetadata
 
-// GroupLag is how far one group is behind in one topic. It covers the partitions for which the group has committed an
-// offset or, for a share group, has delivery state.
+// GroupLag is how far one group is behind in one topic. It covers all partitions of a topic in which the group has a
+// committed offset or an assignment. For a share group or a queue, it covers those that have delivery state.
 type GroupLag struct {
 	Group string `json:"group"`
 	Type  string `json:"type"` // classic, consumer, share, streams or queue
 	Topic string `json:"topic"`
 	// Lag is the number of offsets below the high watermarks that the group has not finished, without those that were
-	// lost. MaxLag is that of the partition that is furthest behind.
+	// deleted or lost. MaxLag is that of the partition that is furthest behind.
 	Lag        int64 `json:"lag"`
 	MaxLag     int64 `json:"maxLag"`
 	Partitions int   `json:"partitions"`
 	Unknown    int   `json:"unknown"` // partitions left out of Lag because their leader did not respond
+	// Progress is the sum of the committed offsets, and of the offsets above them that are finished.
+	Progress int64 `json:"progress"`
+	Assigned bool  `json:"assigned"` // a member of a classic, consumer or streams group reads the topic
 }
 
 // groupPositions is a GroupLag that waits for the high watermarks.
@@ -59,9 +66,11 @@ func (b *Broker) ConsumerLag(sc *host.Scope) []GroupLag {
 	for i, g := range groups {
 		g.Partitions = len(g.positions)
 		for _, p := range g.positions {
+			g.Progress += p.Finished()
 			if end, known := ends[p.Key]; known {
-				lag := p.Remaining(end)
-				g.Lag, g.MaxLag = g.Lag+lag, max(g.MaxLag, lag)
+				behind := p.Lag(end)
+				g.Lag += behind
+				g.MaxLag = max(g.MaxLag, behind)
 			} else {
 				g.Unknown++
 			}
@@ -80,16 +89,23 @@ func (b *Broker) groupPositions() (list []groupPositions) {
 			list = append(list, groupPositions{GroupLag: id})
 		}
 		last := &list[len(list)-1]
-		p.Gaps = b.shares.Topics.Gaps(p.Topic, p.Partition)
-		last.positions = append(last.positions, p)
+		last.positions = append(last.positions, p.In(b.shares.Topics))
 	}
 	topics := b.shares.Topics
 	for g := range b.groups.AllCommitted {
-		for _, o := range g.Offsets {
-			if t := topics.Live(o.Topic); t != nil && o.Offset >= 0 {
-				var p delivery.Position
-				p.Topic, p.Partition, p.Floor = t.ID, o.Partition, o.Offset
-				add(GroupLag{Group: g.ID, Type: string(g.Type), Topic: t.Name}, p)
+		committed := offsetsByTopic(g)
+		for _, name := range slices.Sorted(maps.Keys(committed)) {
+			t := topics.Live(name)
+			if t == nil {
+				continue
+			}
+			id := GroupLag{Group: g.ID, Type: string(g.Type), Topic: name, Assigned: slices.Contains(g.Assigned, name)}
+			for n := range int32(len(t.Partitions)) {
+				offset, ok := committed[name][n]
+				if !ok {
+					offset = lag.NoCommit
+				}
+				add(id, delivery.Position{Key: delivery.Key{Topic: t.ID, Partition: n}, Progress: queue.Progress{Floor: offset}})
 			}
 		}
 	}
@@ -106,4 +122,22 @@ func (b *Broker) groupPositions() (list []groupPositions) {
 		}
 	}
 	return list
+}
+
+// offsetsByTopic returns the topics in which a group has a lag, each with its committed offsets by partition.
+func offsetsByTopic(g groupcoord.Committed) map[string]map[int32]int64 {
+	topics := map[string]map[int32]int64{}
+	for _, name := range g.Assigned {
+		topics[name] = nil
+	}
+	for _, o := range g.Offsets {
+		if o.Offset < 0 {
+			continue
+		}
+		if topics[o.Topic] == nil {
+			topics[o.Topic] = map[int32]int64{}
+		}
+		topics[o.Topic][o.Partition] = o.Offset
+	}
+	return topics
 }

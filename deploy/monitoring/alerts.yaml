@@ -210,6 +210,20 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is falling behind in {{ $labels.topic }}"
           runbook: Run weir group describe GROUP. Restart or add consumers. Delete the group, and with it its offsets, only if it is retired.
+      # The lag alone cannot tell: it falls when retention deletes unread records. A queue's lag includes delayed messages.
+      # last_over_time bridges a rebalance, in which a group without commits has no series. The last line spares a live
+      # consumer that is behind by only the marker that ends a transaction.
+      - alert: WeirConsumerStalled
+        expr: >-
+          max by (job, group, topic) (last_over_time(weir_group_lag{type=~"classic|consumer|share|streams"}[2m])) > 0
+          and max by (job, group, topic) (last_over_time(weir_group_lag[2m] offset 10m)) > 0
+          unless max by (job, group, topic) (changes(weir_group_progress[10m])) > 0
+          unless max by (job, group, topic) (weir_group_max_partition_lag <= 1 and weir_group_assigned == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has unread records in {{ $labels.topic }} and commits nothing"
+          runbook: Run weir group describe GROUP. Start its consumers, or find out why they do not commit. Delete the group, and with it its offsets, only if it is retired.
       - alert: WeirTransactionStuck
         expr: weir_transaction_oldest_age_seconds > 1200
         for: 5m

@@ -12,44 +12,50 @@ import (
 	"github.com/weirmq/weir/broker"
 )
 
-// subtractGaps takes the offsets that a restore or an accepted loss has skipped out of a group's lag. If a broker does
-// not tell them, the lag stays an upper bound.
-func subtractGaps(ctx context.Context, client *kgo.Client, lags kadm.GroupLag) {
+// gapList is the value of a broker.GapsTag.
+type gapList []byte
+
+// fetchGaps returns the offsets that a restore or an accepted loss has skipped in the listed partitions. If a broker
+// does not tell them, the lag stays an upper bound.
+func fetchGaps(ctx context.Context, client *kgo.Client, ends kadm.ListedOffsets) map[partition]gapList {
 	req := kmsg.NewPtrListOffsetsRequest()
-	for _, l := range lags.Sorted() {
-		if l.Lag <= 0 {
-			continue
+	for topic, partitions := range ends {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, end := range partitions {
+			if end.Err != nil || end.Offset <= 0 {
+				continue
+			}
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = end.Partition, -1
+			p.UnknownTags.Set(broker.GapsTag, nil)
+			t.Partitions = append(t.Partitions, p)
 		}
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != l.Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: l.Topic})
+		if len(t.Partitions) > 0 {
+			req.Topics = append(req.Topics, t)
 		}
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = l.Partition, -1
-		p.UnknownTags.Set(broker.GapsTag, nil)
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, p)
 	}
 	if len(req.Topics) == 0 {
-		return
+		return nil
 	}
 	resp, _ := req.RequestWith(ctx, client) // an error may concern only some brokers
 	if resp == nil {
-		return
+		return nil
 	}
+	gaps := map[partition]gapList{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			p.UnknownTags.Each(func(tag uint32, gaps []byte) {
-				if l, asked := lags.Lookup(t.Topic, p.Partition); asked && tag == broker.GapsTag {
-					l.Lag -= offsetsInGaps(gaps, l.End.Offset-l.Lag, l.End.Offset)
-					lags[t.Topic][p.Partition] = l
+			p.UnknownTags.Each(func(tag uint32, value []byte) {
+				if tag == broker.GapsTag {
+					gaps[partition{t.Topic, p.Partition}] = value
 				}
 			})
 		}
 	}
+	return gaps
 }
 
-// offsetsInGaps counts the offsets of [from, to) that lie in the gaps of a broker.GapsTag.
-func offsetsInGaps(gaps []byte, from, to int64) (n int64) {
+// count returns how many offsets of [from, to) lie in the gaps.
+func (gaps gapList) count(from, to int64) (n int64) {
 	const gapBytes = 16
 	for gap := range slices.Chunk(gaps[:len(gaps)-len(gaps)%gapBytes], gapBytes) {
 		start, end := int64(binary.BigEndian.Uint64(gap)), int64(binary.BigEndian.Uint64(gap[8:]))

@@ -3,21 +3,47 @@ package delivery
 import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
+	"github.com/weirmq/weir/internal/lag"
 )
 
 // Position is a group's progress in a partition. A committed offset is a Progress with only a Floor.
 type Position struct {
 	Key
 	queue.Progress
-	Gaps    []replica.Gap // of the partition
-	Spilled int64         // delayed messages that wait outside the partition
+	Spilled int64 // delayed messages that wait outside the partition
+
+	LogStart int64         // set by In
+	gaps     []replica.Gap // set by In
 }
 
-// Remaining counts the offsets below end that are neither done nor in a gap.
-func (p Position) Remaining(end int64) int64 {
-	n := p.Progress.Remaining(end) + p.Spilled
-	for _, g := range p.Gaps {
-		n -= p.Progress.Remaining(min(g.To, end)) - p.Progress.Remaining(min(g.From, end))
+// In returns p with what the metadata knows of its partition, which Lag and Settled need.
+func (p Position) In(topics *replica.Topics) Position {
+	p.LogStart = topics.LogStart(p.Topic, p.Partition)
+	p.gaps = topics.Gaps(p.Topic, p.Partition)
+	return p
+}
+
+// Lag returns the group's lag in a partition that ends at end.
+func (p Position) Lag(end int64) int64 { return lag.Of(p.LogStart, end, p.Floor, p.Settled) }
+
+// Settled counts the offsets of [from, to) that are done or in a gap, less the spilled messages, which are done in the
+// partition but still wait.
+func (p Position) Settled(from, to int64) int64 {
+	open := func(from, to int64) int64 { return max(0, p.Remaining(to)-p.Remaining(from)) }
+	n := to - from - open(from, to) - p.Spilled
+	for _, g := range p.gaps {
+		n += open(max(g.From, from), min(g.To, to))
+	}
+	return n
+}
+
+// Finished counts the offsets below the floor, and those that are done above it.
+func (p Position) Finished() int64 {
+	n := max(0, p.Floor)
+	for _, r := range p.Runs {
+		if r.Deliveries == queue.Done {
+			n += r.Length
+		}
 	}
 	return n
 }

@@ -2,22 +2,27 @@ package groupcoord
 
 import "github.com/weirmq/weir/broker/group"
 
-// Committed is a classic or consumer group with its committed offsets, sorted by topic and partition.
+// Committed is a classic, consumer or streams group with its committed offsets, sorted by topic and partition.
 type Committed struct {
 	group.Listed
-	Offsets []group.Offset
+	Offsets  []group.Offset
+	Assigned []string // see group.Coordinator.AssignedTopics
 }
 
-// AllCommitted yields the loaded groups of this broker that have offsets for existing topics. It locks a coordinator
-// for one group at a time and does not check the fence, so it is for monitoring only.
+// AllCommitted yields the loaded groups of this broker that have assignments, or offsets for existing topics. It locks
+// a coordinator for one group at a time and does not check the fence, so it is for monitoring only.
 func (gs *Groups) AllCommitted(yield func(Committed) bool) {
 	for _, g := range gs.coordinatorParts() {
 		var groups []group.Listed
 		_ = g.Do(func() { groups = g.coord.List() }) // a stopped coordinator's groups belong to its successor
 		for _, listed := range groups {
-			var offsets []group.Offset
-			_ = g.Do(func() { offsets = g.coord.Store().Offsets(listed.ID) })
-			if offsets = gs.counting(offsets); len(offsets) > 0 && !yield(Committed{listed, offsets}) {
+			c := Committed{Listed: listed}
+			_ = g.Do(func() {
+				c.Offsets = g.coord.Store().Offsets(listed.ID)
+				c.Assigned = g.coord.AssignedTopics(listed.ID)
+			})
+			c.Offsets = gs.counting(c.Offsets)
+			if len(c.Offsets)+len(c.Assigned) > 0 && !yield(c) {
 				return
 			}
 		}

@@ -57,10 +57,9 @@ func (c *call) localGroup(sc *host.Scope) (g manage.RocketMQGroup, _ error) {
 		if err != nil {
 			return g, err
 		}
-		p.Gaps = deps.Topics.Gaps(t.ID, p.Partition)
 		g.Progress = append(g.Progress, manage.Progress{
 			Topic: c.client.Namespace.Strip(t.Name), Partition: p.Partition, Start: max(p.Floor, start), End: end,
-			Lag: p.Remaining(end) - p.Remaining(start),
+			Lag: p.In(deps.Topics).Lag(end),
 		})
 	}
 	return g, nil

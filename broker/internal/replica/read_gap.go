@@ -23,6 +23,15 @@ func (ts *Topics) Gaps(topic metadata.UUID, n int32) (gaps []Gap) {
 	return gaps
 }
 
+// LogStart returns the log start offset of a partition. Any broker knows it.
+func (ts *Topics) LogStart(topic metadata.UUID, n int32) (offset int64) {
+	ts.meta.Read(func(s *metadata.State) {
+		p, _ := s.Partition(topic, n)
+		offset = p.LogStart
+	})
+	return offset
+}
+
 // GapsOf returns the gaps of a stream in ascending order.
 func GapsOf(s *metadata.State, id uint64) (gaps []Gap) {
 	st, _ := s.Outline(id)

@@ -104,9 +104,7 @@ func (s *Service) findLags(sc *host.Scope, states []delivery.Result, offsets []O
 	ends := s.HighWatermarks(sc, keys)
 	for i, key := range keys {
 		if end, known := ends[key]; known {
-			gaps := s.Topics.Gaps(key.Topic, key.Partition)
-			position := delivery.Position{Key: key, Progress: states[i].Progress, Gaps: gaps}
-			offsets[i].Lag = position.Remaining(end)
+			offsets[i].Lag = delivery.Position{Key: key, Progress: states[i].Progress}.In(s.Topics).Lag(end)
 		}
 	}
 }

@@ -94,6 +94,17 @@ type Member struct {
 	Assignment, Target   Assignment
 }
 
+// Inputs returns the topics that the group's tasks read. It may repeat some.
+func (g *Group) Inputs() (topics []string) {
+	for _, s := range g.topology.Subtopologies {
+		topics = append(topics, s.Sources...)
+		for _, t := range s.Repartitions {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
+}
+
 // currentLayout returns the layout for the topics that exist now. Unlike refreshLayout it stores nothing, because
 // describing a group must not change it.
 func (g *Group) currentLayout() *layout {

@@ -3,6 +3,8 @@ package console
 import (
 	"maps"
 	"slices"
+
+	"github.com/weirmq/weir/internal/lag"
 )
 
 // groupTotal is a group while its offsets are added up.
@@ -34,18 +36,18 @@ func (b *builder) addGroups() {
 		}
 	}
 	b.addOffsets(groups, offsets)
-	lag, complete := int64(0), !b.point.Partial && !slices.ContainsFunc(b.sample.Reports, lacksGroups)
+	total, complete := int64(0), !b.point.Partial && !slices.ContainsFunc(b.sample.Reports, lacksGroups)
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		g := groups[id]
 		if g.Partitions > 0 && !g.unknown {
 			g.Lag = ptr(g.lag)
 		}
-		lag, complete = lag+g.lag, complete && !g.unknown
+		total, complete = total+g.lag, complete && !g.unknown
 		b.out.Groups = append(b.out.Groups, g.GroupRow)
 	}
 	b.out.Summary.Totals.Groups = len(groups)
 	if b.point.Pending != nil && complete {
-		b.point.Lag = &lag // a partial sum would look like consumers catching up
+		b.point.Lag = &total // a partial sum would look like consumers catching up
 	}
 }
 
@@ -74,12 +76,16 @@ func (b *builder) addOffsets(groups map[string]*groupTotal, offsets []GroupOffse
 			groups[o.Group] = g
 		}
 		for _, p := range o.Positions {
-			row := Offset{Group: o.Group, Topic: o.Topic, Partition: p.Partition, Offset: p.Offset}
+			row := Offset{Group: o.Group, Topic: o.Topic, Partition: p.Partition}
+			if !p.Uncommitted {
+				row.Offset = ptr(p.Offset)
+			}
 			if p.Partition >= 0 && int(p.Partition) < len(t.partitions) {
 				row.End = t.partitions[p.Partition].End
 			}
 			if row.End != nil {
-				row.Lag = ptr(max(0, *row.End-p.Offset-p.Finished))
+				finished := func(_, _ int64) int64 { return p.Finished }
+				row.Lag = ptr(lag.Of(t.partitions[p.Partition].Start, *row.End, p.Offset, finished))
 				g.lag += *row.Lag
 			}
 			g.Partitions, g.unknown = g.Partitions+1, g.unknown || row.End == nil

@@ -103,11 +103,14 @@ type GroupOffsets struct {
 	Positions []Position `json:"positions"`
 }
 
-// Position is a committed offset, or a share group's start offset with the number of finished offsets above it.
+// Position is a committed offset or a share group's start offset. Finished counts the offsets above both it and the log
+// start that need no consumer.
 type Position struct {
 	Partition int32 `json:"p"`
 	Offset    int64 `json:"o"`
 	Finished  int64 `json:"f,omitempty"`
+	// Uncommitted says that the group has no offset in the partition. Offset is then the log start.
+	Uncommitted bool `json:"u,omitempty"`
 }
 
 // Name makes a client's string valid UTF-8 of bounded length. One that it changes gets a hash, to stay distinct.

@@ -155,7 +155,7 @@ type Offset struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
+	Offset    *int64 `json:"offset"` // nil without a commit
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"`
 }

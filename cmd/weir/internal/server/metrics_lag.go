@@ -26,6 +26,10 @@ var (
 
 	metricMaxLag = gauge("group_max_partition_lag", "Lag of the partition that is furthest behind.",
 		"group", "type", "topic")
+	metricProgress = gauge("group_progress", "Sum of a group's committed or finished offsets in a topic.",
+		"group", "type", "topic")
+	metricAssigned = gauge("group_assigned", "1 if a member of a classic, consumer or streams group reads the topic.",
+		"group", "type", "topic")
 	metricLagUnknown = gauge("group_lag_unknown_partitions",
 		"Group partitions left out of the lag because their leader did not respond.")
 	metricLagOmitted = gauge("group_lag_omitted", "Pairs of group and topic that are summed as (other).")
@@ -53,6 +57,7 @@ func emitLags(lags []broker.GroupLag, emit emitFunc) {
 		rest := broker.GroupLag{Group: otherLabel, Type: otherLabel, Topic: otherLabel, Partitions: 1}
 		for _, l := range lags[lagPairsMax:] {
 			rest.Lag, rest.MaxLag = rest.Lag+l.Lag, max(rest.MaxLag, l.MaxLag)
+			rest.Progress += l.Progress
 		}
 		lags = append(lags[:lagPairsMax], rest)
 	}
@@ -61,6 +66,8 @@ func emitLags(lags []broker.GroupLag, emit emitFunc) {
 			group := groupLabel(l.Group)
 			emit(metricLag, float64(l.Lag), group, l.Type, l.Topic)
 			emit(metricMaxLag, float64(l.MaxLag), group, l.Type, l.Topic)
+			emit(metricProgress, float64(l.Progress), group, l.Type, l.Topic)
+			emit(metricAssigned, oneIf(l.Assigned), group, l.Type, l.Topic)
 		}
 	}
 }

@@ -107,7 +107,7 @@ export const userViews = {
     ['readOnly', '', (readOnly, row) => readOnly ? '' : editButton(topic, row), 'number fixed'],
   ], {sort: '-source', filter: {topic}, size: 200, actions: [growButton(topic)]})]},
   groups: {title: 'Groups', parts: () => [table('user/groups', 'Groups', [
-    ['group', 'Group', link('group'), 'wrap'], ['type', 'Type', text], state,
+    ['group', 'Group', link('group'), 'wrap'], ['type', 'Type', text], state, number('lag', 'Lag'),
   ], {sort: 'group', empty: 'You can see no groups. A group appears when a consumer joins it or commits an offset.'})]},
   group: {parent: 'groups', parts: group => [
     groupTiles(group),

@@ -87,7 +87,7 @@ var routes = map[string]route{
 	"GET topics":       {serve: table(listTopics), needs: "Describe on the topic"},
 	"GET partitions":   {serve: table(listPartitions), needs: "Describe on the topic"},
 	"GET settings":     {serve: table(listSettings), needs: "DescribeConfigs on the topic"},
-	"GET groups":       {serve: table(listGroups), needs: "Describe on the group"},
+	"GET groups":       {serve: serveGroups, needs: "Describe on the group"},
 	"GET group":        {serve: serveGroup, needs: "Describe on the group"},
 	"GET members":      {serve: table(listMembers), needs: "Describe on the group and its topics"},
 	"GET offsets":      {serve: table(listOffsets), needs: "Describe on the group and its topics"},

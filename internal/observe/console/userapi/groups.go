@@ -10,14 +10,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/weirmq/weir/internal/kafkaops"
+	"github.com/weirmq/weir/internal/observe/console"
 )
 
 type groupRow struct {
 	Group string `json:"group"`
 	Type  string `json:"type"`
 	State string `json:"state"`
+	Lag   *int64 `json:"lag"`
+}
+
+// lagsAtOnce bounds the groups that one request describes at a time.
+const lagsAtOnce = 8
+
+// serveGroups measures the lag of only the groups on the page, unless the lag decides which those are.
+func serveGroups(q *request) error {
+	rows, err := listGroups(q)
+	if err != nil {
+		return err
+	}
+	byLag := strings.TrimPrefix(q.params.Get("sort"), "-") == "lag" || q.params.Has("lag")
+	if byLag {
+		q.measureLags(rows)
+	}
+	page, err := console.Select(rows, q.params)
+	if err != nil {
+		return err
+	}
+	if !byLag {
+		q.measureLags(page.Rows)
+	}
+	return writeJSON(q.w, page)
+}
+
+// measureLags leaves the lag of a group unknown if the user may not describe it, or the request runs out of time.
+func (q *request) measureLags(rows []groupRow) {
+	var tasks errgroup.Group
+	tasks.SetLimit(lagsAtOnce)
+	for i := range rows {
+		tasks.Go(func() error {
+			if g, err := kafkaops.DescribeGroup(q.ctx, q.kafka, rows[i].Group); err == nil {
+				rows[i].Lag = known(g.TotalLag())
+			}
+			return nil
+		})
+	}
+	_ = tasks.Wait() // no task fails
 }
 
 func listGroups(q *request) (rows []groupRow, _ error) {
@@ -26,7 +67,7 @@ func listGroups(q *request) (rows []groupRow, _ error) {
 		return nil, err
 	}
 	for _, g := range resp.Groups {
-		rows = append(rows, groupRow{g.Group, g.GroupType, g.GroupState})
+		rows = append(rows, groupRow{g.Group, g.GroupType, g.GroupState, nil})
 	}
 	slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Group, b.Group) })
 	return rows, kerr.ErrorForCode(resp.ErrorCode)
@@ -45,20 +86,11 @@ func serveGroup(q *request) error {
 	if err != nil {
 		return err
 	}
-	lag := int64(0)
-	for _, o := range g.Offsets {
-		if o.Lag < 0 { // a partial sum would look like consumers catching up
-			lag = -1
-			break
-		}
-		lag += o.Lag
-	}
 	return writeJSON(q.w, struct {
 		groupRow
 		Protocol string `json:"protocol"`
 		Members  int    `json:"members"`
-		Lag      *int64 `json:"lag"`
-	}{groupRow{g.Name, g.Type, g.State}, g.Protocol, len(g.Members), known(lag)})
+	}{groupRow{g.Name, g.Type, g.State, known(g.TotalLag())}, g.Protocol, len(g.Members)})
 }
 
 type memberRow struct {
