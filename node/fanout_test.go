@@ -35,6 +35,7 @@ const (
 type fanOut struct {
 	*crowd
 	sticky, silent bool
+	clean          bool // the clients have clean sessions
 	dials          int
 	received       int64
 	drops          []host.Time
@@ -63,7 +64,7 @@ func (f *fanOut) stayConnected(id int, use func(*host.Scope, host.Conn)) {
 	h.Go(nil, "test.mqtt", func(sc *host.Scope) {
 		for to := f.list[0]; h.Sleep(sc, 100*time.Millisecond) == nil; {
 			if conn, err := h.Network().Dial(sc, to.m.Name()+":1883"); err == nil {
-				connect := mqttconn.Connect{ClientID: fmt.Sprintf("%04d", id), Clean: true}
+				connect := mqttconn.Connect{ClientID: fmt.Sprintf("%04d", id), Clean: f.clean}
 				_, _ = conn.Write(connect.Encode(mqttconn.V311)) // use meets any error too
 				use(sc, conn)
 				_ = conn.Close()
@@ -77,22 +78,33 @@ func (f *fanOut) stayConnected(id int, use func(*host.Scope, host.Conn)) {
 	})
 }
 
-func (f *fanOut) Write(p []byte) (int, error) {
-	f.received += int64(len(p))
-	return len(p), nil
+// receive acknowledges messages until the connection ends, in whatever way.
+func (f *fanOut) receive(conn host.Conn) {
+	for {
+		p, err := mqttconn.V311.Read(conn)
+		if err != nil {
+			return
+		}
+		if p.Type == mqttconn.TypePublish {
+			f.received += fanPacket
+			_, _ = conn.Write(mqttconn.Ack(mqttconn.TypePuback, p.ID)) // the next read meets any error too
+		}
+	}
 }
 
 func (f *fanOut) start() {
 	f.form()
 	for id := range fanSubscribers {
 		f.stayConnected(id, func(_ *host.Scope, conn host.Conn) {
-			_, _ = conn.Write(mqttconn.Subscribe{ID: 1, Filter: "t"}.Encode(mqttconn.V311))
-			_, _ = io.Copy(f, conn) // until the connection ends, in whatever way
+			_, _ = conn.Write(mqttconn.Subscribe{ID: 1, Filter: "t", QoS: 1}.Encode(mqttconn.V311))
+			f.receive(conn)
 		})
 	}
-	const overhead = 6 // the fixed header and the topic
-	publish := mqttconn.Publish{Topic: "t", Payload: bytes.Repeat([]byte("x"), fanPacket-overhead)}.Encode(mqttconn.V311)
+	const overhead = 8 // the fixed header, the topic and the packet identifier
+	payload := bytes.Repeat([]byte("x"), fanPacket-overhead)
+	publish := mqttconn.Publish{ID: 1, QoS: 1, Topic: "t", Payload: payload}.Encode(mqttconn.V311)
 	f.stayConnected(fanSubscribers, func(sc *host.Scope, conn host.Conn) {
+		f.clients.Host().Go(sc, "test.acks", func(*host.Scope) { _, _ = io.Copy(io.Discard, conn) })
 		for f.clients.Host().Sleep(sc, time.Second/2) == nil {
 			if f.silent {
 				continue
@@ -181,6 +193,15 @@ func TestClientsThatComeBackAreLeftAlone(t *testing.T) {
 	f.pass(2 * time.Minute)
 	require.Len(t, f.drops, drops)
 	require.Contains(t, f.explain().Connections, "put a load balancer")
+}
+
+func TestSubscribersWithCleanSessionsStay(t *testing.T) {
+	f := newFanOut(t, 2)
+	f.clean = true
+	f.start()
+	f.pass(time.Minute)
+	require.LessOrEqual(t, len(f.drops), 1, "only the publisher may move")
+	require.Contains(t, f.explain().Connections, "keeps its clients")
 }
 
 func TestFanOutIsMeasuredWhileConnectionsStay(t *testing.T) {

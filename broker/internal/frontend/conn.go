@@ -40,6 +40,7 @@ type Conn struct {
 	suspended       atomic.Bool
 	onSuspend       hook
 	hintTaker       atomic.Pointer[HintTaker]
+	mobility        mobility
 
 	description Description // without its Name and Software
 	name        atomic.Pointer[clientName]

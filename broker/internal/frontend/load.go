@@ -44,26 +44,30 @@ func (g *Gateway) ConnectionLimit() int64 {
 	return min(limit, max(l.alwaysAdmitted, l.memory.Limit()/max(each, 1)))
 }
 
-// Relieve ends connections as r asks, no faster than Shed, and returns how many. The oldest go first, so a client that
-// comes back to this broker is the last to be chosen again.
+// Relieve ends connections as r asks, no faster than Shed, and returns how many. It ends only those whose end does no
+// harm. The oldest go first, so a client that comes back to this broker is the last to be chosen again.
 func (g *Gateway) Relieve(sc *host.Scope, r load.Relief) (ended int) {
 	conns := slices.DeleteFunc(g.openConns(), func(c *Conn) bool { return c.followsMetadata })
-	traffic := make([]float64, len(conns))
+	before := make([]int64, len(conns))
 	for i, c := range conns {
-		traffic[i] = float64(c.transferred())
+		before[i] = c.transferred()
 	}
 	if g.h.Sleep(sc, r.Period) != nil {
 		return 0
 	}
+	var movable []*Conn
+	var traffic []float64
 	for i, c := range conns {
-		traffic[i] = (float64(c.transferred()) - traffic[i]) / r.Period.Seconds()
+		if c.isMovable() { // or else the oldest connections that must stay would take up every round
+			movable = append(movable, c)
+			traffic = append(traffic, float64(c.transferred()-before[i])/r.Period.Seconds())
+		}
 	}
 	r.Connections = min(r.Connections, max(1, int(r.Period/shedEvery)))
 	chosen := r.Choose(traffic)
 	for _, i := range chosen {
-		if c := conns[i]; c.Scope.Err() == nil && !c.Draining() {
+		if movable[i].move() {
 			g.counters.ConnectionsMoved.Add(1)
-			c.Dismiss()
 			ended++
 		}
 		if g.h.Sleep(sc, r.Period/time.Duration(len(chosen))) != nil {

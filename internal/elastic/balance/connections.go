@@ -42,6 +42,7 @@ type rounds struct {
 	share            float64 // of its movable connections, to end in the next round
 	futile           int     // rounds without effect, less those with an effect
 	relieved         bool    // connections were ended in the present overload
+	barren           bool    // the last round found no connection that may end
 	doublings        int     // how often its wait of overloadPolls has doubled
 
 	ended  int                    // connections ended in the last round; 0 once its effect is judged
@@ -89,6 +90,9 @@ func (p *connectionPlanner) decide(view *load.Cluster) (orders []order, notes []
 			r.judge(b.ID, brokers)
 		}
 		note := "is sending clients to other brokers"
+		if r.barren {
+			note = "keeps its clients, because no connection can both help and end without losing or repeating messages"
+		}
 		switch {
 		case !p.overloaded(b, r):
 			continue

@@ -66,6 +66,7 @@ func (b *Balancer) runRound(sc *host.Scope, leader Leader, relieve Relieve, o or
 		ended = o.relief.Connections // it may have ended them, so judge the round like any other
 	}
 	o.rounds.ended = ended
+	o.rounds.barren = ended == 0
 }
 
 func (b *Balancer) setConnectionState(state string) {

@@ -94,6 +94,7 @@
 //     metric weir_connections_max reports it.
 //   - A round ends 5% of the broker's connections, and that share doubles up to 20% while rounds have an effect. It
 //     ends at most 50 a second, and no more than the other brokers can take within the target.
+//   - A connection stays if its end would delete or repeat something. Its protocol decides that; see package frontend.
 //   - The oldest connections go first. One stays if it has more traffic than another broker has room for. If egress
 //     is the cause, one with under a quarter of the mean traffic stays too.
 //   - If under a quarter of the clients turn up elsewhere, the next round is 5% again, after 8, 16 and then 32 polls.

@@ -40,7 +40,7 @@ func DecodeRelief(b []byte) (r Relief, _ error) {
 // qualify.
 func (r Relief) Choose(traffic []float64) (chosen []int) {
 	var least, moved float64
-	if r.Traffic > 0 { // under a quarter of the mean traffic is not worth a disconnect, which may publish an MQTT will
+	if r.Traffic > 0 { // under a quarter of the mean traffic is not worth a disconnect
 		for _, t := range traffic {
 			least += t / float64(4*len(traffic))
 		}

@@ -33,6 +33,7 @@ type channel struct {
 	closing       bool        // the broker has closed it, and waits for the client to agree
 	arriving      *arriving   // between basic.publish and the end of its body
 	lastQueue     string      // the queue declared last, which an empty queue name stands for
+	wantsConfirms bool        // the client has selected confirm mode
 	hasPublished  bool        // admit has charged the channel's memory to its first message
 	transactional bool        // set under c.mu, because the management API reads it too
 	postponed     []*arriving // the messages of the open transaction
@@ -274,6 +275,7 @@ func (ch *channel) selectConfirms(m *wire.Method) error {
 	if ch.transactional {
 		return precondition("cannot switch from tx to confirm mode")
 	}
+	ch.wantsConfirms = true
 	ch.c.locked(func() { ch.confirming = !ch.timedOut.Load() }) // a timeout ends the confirms for good
 	return ch.reply(m, wire.Method{ID: wire.ConfirmSelectOK}, nil)
 }

@@ -114,6 +114,9 @@ func (s *Server) serve(socket *frontend.Conn, port int) {
 	}
 	s.h.Go(c.Scope, "broker.amqp.write", c.out.run)
 	err := c.handshake()
+	if err == nil {
+		c.MoveWhenSettled(&c.mu, c.endsHarmlessly)
+	}
 	for err == nil {
 		err = c.serveFrame()
 	}
@@ -223,6 +226,18 @@ func (c *conn) serveFrame() error {
 	if err != nil {
 		return c.readFailure(err)
 	}
+	if !c.BeginRequest() {
+		return errShuttingDown
+	}
+	defer c.EndRequest()
+	err = c.dispatch(f)
+	if c.owns {
+		c.Pin()
+	}
+	return err
+}
+
+func (c *conn) dispatch(f wire.Frame) (err error) {
 	switch f.Type {
 	case wire.FrameHeartbeat:
 		return c.refreshHost()

@@ -170,6 +170,9 @@ func (k *consumer) subscribe(m *wire.Method) (err error) {
 		return err
 	}
 	k.endsQueue = info.Lifetime.AutoDelete
+	if k.noAck || k.endsQueue || info.Effective().Lifetime.Expires > 0 {
+		c.Pin()
+	}
 	k.hasDeadRoute = info.DeadRoute.Enabled
 	k.queue = queueOf(&info)
 	k.counted = isQuorum(&info)
@@ -238,7 +241,7 @@ func (k *consumer) Credit() bus.Credit {
 	credit := ch.window.credit(&k.source, queuedef.BatchMax)
 	crowded := c.crowded()
 	switch {
-	case k.ended || c.out.sealed:
+	case k.ended || c.out.sealed || c.Moving():
 		return bus.Credit{}
 	case credit.Messages == 0:
 		k.waitFor(&ch.starved)
@@ -283,7 +286,7 @@ func (k *consumer) Offer(deliveries []bus.Delivery) int {
 	protocol.Enter(c.s.h, protocol.AMQPLeased)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k.ended || c.out.sealed || len(c.out.frames) >= 4*outputBytesMax {
+	if k.ended || c.out.sealed || c.Moving() || len(c.out.frames) >= 4*outputBytesMax {
 		return 0
 	}
 	k.reply()
@@ -350,6 +353,9 @@ func (ch *channel) get(m *wire.Method) error {
 	}
 	if err := c.awaitCopies(&info); err != nil {
 		return err
+	}
+	if m.NoAck {
+		c.Pin()
 	}
 	from := &source{queue: queueOf(&info), counted: isQuorum(&info)}
 	c.s.setTimeout(from, &info)

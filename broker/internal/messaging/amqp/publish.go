@@ -39,6 +39,9 @@ func (ch *channel) beginPublish(m *wire.Method) error {
 	if m.Immediate {
 		return unsupported("immediate=true")
 	}
+	if !ch.wantsConfirms {
+		ch.c.Pin()
+	}
 	ch.arriving = &arriving{exchange: m.Exchange, key: m.Key, mandatory: m.Mandatory}
 	return nil
 }

@@ -122,6 +122,7 @@ func (s *Server) serve(accepted *frontend.Conn) {
 		c.close(err)
 		return
 	}
+	c.MoveWhenSettled(&c.mu, c.endsHarmlessly)
 	// In a new task, because logging in and taking the session have grown the stack of this one.
 	s.spawn("broker.mqtt.read", func(*host.Scope) { c.close(c.read()) })
 }
@@ -241,6 +242,9 @@ func (c *conn) read() error {
 		if err != nil {
 			return err
 		}
+		if !c.BeginRequest() {
+			return errShuttingDown
+		}
 		c.CountRequest()
 		received.packets.Add(1)
 		received.bytes.Add(int64(h.Size()))
@@ -255,6 +259,7 @@ func (c *conn) read() error {
 		if err != nil {
 			return err
 		}
+		c.EndRequest()
 	}
 }
 

@@ -276,6 +276,7 @@ func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsessio
 		}
 	}
 	c.willTopic = p.Will.Topic
+	c.Pin()
 	command.Will = &mqttsession.Will{Delay: p.WillDelay, Author: c.willAuthor()}
 	command.Will.Record, command.Will.Retain = newRecord(p.Will, c.clientID, c.user), p.Will.Retain
 	if refusal := c.s.logs.checkSize(c.hub.layout, &command.Will.Message); refusal != nil {

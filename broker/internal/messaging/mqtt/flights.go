@@ -47,6 +47,7 @@ func (s *sender) begin(d delivery) {
 		}})
 		s.c.saver.dirty = s.c.saver.dirty || d.lease == nil
 	} else {
+		s.c.Pin()
 		s.c.feed.endLease(d.lease, true)
 	}
 	if d.qos == 2 {

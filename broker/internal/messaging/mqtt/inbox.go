@@ -132,6 +132,9 @@ func (in *inbox) read(h mqttproto.Header) error {
 		memory.Release(charge)
 		return err
 	}
+	if p.QoS == 0 {
+		c.Pin()
+	}
 	if c.steps.running.Load() || p.Retain && in.retainingWaits(p.QoS) {
 		c.steps.add(step{publish: new(p), bytes: charge})
 		return nil

@@ -220,7 +220,7 @@ func (s *sender) collect(w *write) {
 		}
 		if len(s.queue) > 0 && s.queue[0].after <= c.saver.durable {
 			s.encode(w, pop(&s.queue), &filter)
-		} else if !c.serving || throttle > 0 || len(s.queue) >= flightsMax || !s.beginNext(&filter) {
+		} else if !c.serving || c.Moving() || throttle > 0 || len(s.queue) >= flightsMax || !s.beginNext(&filter) {
 			break
 		}
 	}

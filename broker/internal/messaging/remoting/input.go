@@ -105,10 +105,17 @@ func (c *conn) readRequest(in *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
+	if !c.nc.BeginRequest() {
+		return errHungUp
+	}
+	defer c.nc.EndRequest()
 	takeBuffered(in, wire.PrefixBytes)
 	frame, err := c.readHeader(in, prefix)
 	if err != nil {
 		return err
+	}
+	if frame.Flags&wire.IsOneWay != 0 { // the client would not notice that the next one is lost
+		c.nc.Pin()
 	}
 	k := &call{c: c, s: c.s, request: frame, op: operations[frame.Code], unread: prefix.BodyBytes}
 	k.sc, k.cancel = c.calls.Child(c.h.Now().Add(callMax + transferTime(prefix.BodyBytes)))

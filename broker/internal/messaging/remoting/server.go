@@ -196,6 +196,7 @@ func (s *Server) serve(nc *frontend.Conn, address string) {
 	}
 	remove := s.conns.add(c)
 	defer remove()
+	nc.MoveWhenSettled(&c.mu, c.endsHarmlessly)
 	s.h.Go(nc.Scope, "remoting.write", c.writeAll)
 	c.readAll()
 	c.stopReading(s.h.Now().Add(stallMax))
@@ -210,6 +211,10 @@ func (s *Server) serve(nc *frontend.Conn, address string) {
 	c.await(nil, func() bool { return c.pulls+c.others == c.detached })
 	c.leaveAll()
 }
+
+// endsHarmlessly is false for a consumer, whose queues would go to others that repeat what it has not committed. c.mu
+// is held.
+func (c *conn) endsHarmlessly() bool { return len(c.groups)+c.pulls+c.others+c.out.bytes == 0 }
 
 // stopReading ends reading and long polls at once, and lets responses be written until the given time. A later call can
 // only bring that time forward.

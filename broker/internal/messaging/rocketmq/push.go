@@ -108,6 +108,7 @@ func (k *call) beginPush(p *poll, assigned int32, attemptID string) error {
 		if len(k.consumers) >= pushConsumersMax && !k.dropIdleConsumer(now) {
 			return refuse(pb.Code_TOO_MANY_REQUESTS, "a connection has at most %d push consumers", pushConsumersMax)
 		}
+		k.nc.Pin() // only this connection renews its leases
 		p.push = &pushConsumer{leases: k.queues.NewLeases()}
 		p.push.leases.AgeMax = renewalMax
 		k.consumers[key] = p.push

@@ -98,6 +98,7 @@ func (s *Server) serve(nc *frontend.Conn) {
 	c.stopAccepting = stopAccepting
 	nc.OnDrain(func(host.Time) { stopAccepting() })
 	nc.OnSuspend(nc.Cancel)
+	nc.MoveByAsking(stopAccepting)
 	if nc.Draining() || nc.Suspended() {
 		return // gRPC clients try their next address, and report UNAVAILABLE if there is none
 	}

@@ -253,8 +253,8 @@ func (k *call) refuse(r *refusal, bytes int) *httpwire.Response {
 // respond writes the response, and reports whether the connection is good for another request.
 func (k *call) respond(resp *httpwire.Response) bool {
 	// Close if that was asked for, if unread input remains, if the client has not logged in, or if the broker is suspended
-	// or draining.
-	resp.Close = k.Close || !k.read || !k.loggedIn || k.nc.Suspended() || k.nc.Draining()
+	// or draining, or if the balancer moves the client.
+	resp.Close = k.Close || !k.read || !k.loggedIn || k.nc.Suspended() || k.nc.Draining() || k.nc.Moving()
 	resp.Header = append(resp.Header, httpwire.Field{Name: k.proto.requestIDHeader, Value: k.id})
 	head := k.cfg.HTTP.AppendHead(make([]byte, 0, 256), resp)
 	if k.Method == "HEAD" {

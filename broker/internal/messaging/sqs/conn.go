@@ -70,7 +70,9 @@ func (s *Server) serve(nc *frontend.Conn, proto *protocol) {
 	c.loggedIn = !nc.Listener.Security.RequiresLogin()
 	c.polls, c.endPolls = nc.Scope.Child(0)
 	nc.OnSuspend(nc.Cancel)
-	for c.awaitRequest() == nil && c.exchange() {
+	nc.MoveByAsking(nc.DismissIfIdle) // a request in progress gets a response with Connection: close
+	for c.awaitRequest() == nil && nc.BeginRequest() && c.exchange() {
+		nc.EndRequest()
 	}
 }
 

@@ -56,7 +56,7 @@ const (
 func (e *elasticSettings) flags(f *pflag.FlagSet) {
 	f.BoolVar(&e.balance, "balance", true, "move partitions to even out load; set it on every controller")
 	f.BoolVar(&e.balanceConnections, "balance-connections", true, "end some non-Kafka connections of an overloaded "+
-		"broker, so that they move to others; this publishes MQTT wills and deletes exclusive AMQP queues; "+
+		"broker, so that they move to others; none ends if that would lose or repeat a message; "+
 		"set it on every controller")
 	f.Var(&e.gatherBelow, "gather-leaders-below", "keep all partition leaders on one broker while the cluster's "+
 		"producers send fewer bytes per second than this, such as 3MiB, so that only one WAL is written; "+
