@@ -20,7 +20,14 @@ export const field = (label, control, hint) =>
 
 export const problem = (severity, message) => el('p', {class: `problem ${severity}`, role: 'alert'}, sentence(message));
 
-// form calls submit with its values, once at a time, and shows the error that it throws.
+// consent enables a button only while its box is ticked.
+function consent(confirm) {
+  const box = Object.assign(el('input', {type: 'checkbox'}), {onchange: () => { confirm.disabled = !box.checked; }});
+  return el('label', {}, box, ' I have checked, and want to send it again');
+}
+
+// form calls submit with its values, once at a time, and shows the error that it throws. After an unknown outcome, it
+// submits again only with the user's consent.
 export function form(title, children, label, submit, otherButtons = []) {
   const failure = el('div', {hidden: ''}), confirm = el('button', {class: 'primary'}, label);
   const node = el('form', {class: 'stack', method: 'post'}, el('h2', {}, title), ...children, failure,
@@ -33,6 +40,10 @@ export function form(title, children, label, submit, otherButtons = []) {
     } catch (error) {
       failure.replaceChildren(problem('critical', error.message));
       failure.hidden = false;
+      if (error.unknownOutcome) {
+        failure.append(consent(confirm));
+        return;
+      }
     }
     confirm.disabled = false;
   };

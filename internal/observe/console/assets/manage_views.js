@@ -1,11 +1,11 @@
 // Connections, MQTT sessions, exchanges and a tenant's usage, and the actions on queues.
 import {badge, bytes, count, dateTime, el, meter, number, plural, seconds, text} from './format.js';
 import {button, dialog, field, input} from './forms.js';
-import {post, table} from './table.js';
+import {alter, table} from './table.js';
 
 // The label names the row, so that a table replaces a button whose row has changed.
 const confirmed = (label, name, warning, route, request) => button(label, () =>
-  dialog(`${label} ${name}?`, [el('p', {}, warning)], label, () => post(`user/${route}`, {}, request)),
+  dialog(`${label} ${name}?`, [el('p', {}, warning)], label, () => alter(`user/${route}`, {}, request)),
 {'aria-label': `${label} ${name}`});
 
 export const purgeButton = name => confirmed('Purge', name,
@@ -20,7 +20,7 @@ export const redriveButton = name => button('Redrive', () => {
   ], 'Move', async ({to, limit}) => {
     let moved = 0, step = {}, refusal;
     do {
-      step = await post('user/redrive', {}, {name, to, limit: limit ? limit - moved : 0, ends: step.ends});
+      step = await alter('user/redrive', {}, {name, to, limit: limit ? limit - moved : 0, ends: step.ends});
       moved += step.moved;
       refusal ??= step.refusal;
       progress.textContent = `Moved ${plural(moved, 'message')}${step.ends ? '…' : `; ${count(step.remaining)} remaining.`}`;

@@ -2,7 +2,7 @@
 import {badge, count, dateTime, el, href, plural, sentence} from './format.js';
 import {button, dialog, field, input, pairs, position, positionHint, problem, select, textarea} from './forms.js';
 import {brief, encode, payload} from './payload.js';
-import {currentRoute, get, post, save} from './table.js';
+import {alter, currentRoute, get, post, save} from './table.js';
 
 const tailMs = 1000, tailBackoffMaxMs = 15e3, retryMs = 400, rowsMax = 1000;
 // A search goes on by itself for so many pages that find nothing.
@@ -82,11 +82,11 @@ function produce(topic, done) {
     field('Value', typed(textarea('value', {rows: 7, autofocus: ''}), 'text')),
     field('Headers', textarea('headers', {rows: 2, placeholder: 'name=value'}), 'One on each line.'),
     field('Partition', input('partition', {type: 'number', min: 0, max: 2 ** 31 - 1, placeholder: 'By the key’s hash, or any'})),
-  ], 'Produce', async v => done(await post('user/produce', {topic}, {
+  ], 'Produce', async v => done(await alter('user/produce', {topic}, {
     key: encode(v.key, v.keyFormat, 'key'), value: encode(v.value, v.valueFormat, 'value'),
     headers: pairs(v.headers, 'header').map(([key, value]) => ({key, value: encode(value)})),
     partition: v.partition === '' ? null : Number(v.partition),
-  })));
+  }, 'the record may or may not have been stored; check the topic before you try again')));
 }
 
 // filterForm keeps its values in the URL.

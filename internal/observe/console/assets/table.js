@@ -37,6 +37,18 @@ async function request(route, query, body, timeoutMs = ofUser(route) ? 35e3 : 80
 export const get = async (route, query = {}) => (await request(route, query)).json();
 export const post = async (route, query, body) => (await request(route, query, JSON.stringify(body))).json();
 
+// alter is post for a request that has an effect. If its response is lost, or a gateway gives up on it, the error says
+// that the outcome is unknown, because a second attempt may repeat the effect.
+export async function alter(route, query, body, doubt = 'the change may or may not have been made; check before you try again') {
+  try {
+    return await post(route, query, body);
+  } catch (error) {
+    if (error.status && error.status !== 502 && error.status !== 504) throw error;
+    const message = error.message.includes(doubt) ? error.message : `no response has arrived, so ${doubt}`;
+    throw Object.assign(new Error(message), {unknownOutcome: true});
+  }
+}
+
 export async function save(route, query, name) {
   const href = URL.createObjectURL(await (await request(route, query, undefined, 150e3)).blob());
   el('a', {href, download: name}).click();

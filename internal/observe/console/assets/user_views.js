@@ -3,7 +3,7 @@ import {badge, bytes, count, dateTime, duration, el, href, link, number, patch, 
 import {button, dialog, field, input, pairs, position, positionHint, textarea} from './forms.js';
 import {exchangeTables, manageViews, purgeButton, redriveButton} from './manage_views.js';
 import {recordList, recordPage} from './records.js';
-import {get, paced, post, table} from './table.js';
+import {alter, get, paced, table} from './table.js';
 
 const state = ['state', 'State', badge], unitsHint = 'Times and sizes can have units, such as 7d and 1GiB.';
 const partitionCount = attributes => input('partitions', {type: 'number', min: 1, max: 2 ** 31 - 1, ...attributes});
@@ -14,18 +14,18 @@ export const createTopicButton = () => button('Create topic', () => dialog('Crea
   field('Settings', textarea('settings', {rows: 3, placeholder: 'retention.ms=7d'}), `One on each line. ${unitsHint}`),
 ], 'Create', async ({topic, partitions, settings}) => {
   const values = pairs(settings, 'setting').map(([key, value]) => [key, value.trim()]);
-  await post('user/create', {topic}, {partitions: Number(partitions), settings: Object.fromEntries(values)});
+  await alter('user/create', {topic}, {partitions: Number(partitions), settings: Object.fromEntries(values)});
   location.hash = href('records', {name: topic});
 }), {class: 'primary'});
 
 const growButton = topic => button('Add partitions', () => dialog(`Add partitions to ${topic}`, [
   field('New number of partitions', partitionCount({required: ''}), 'This cannot be undone, and keys will map to other partitions.'),
-], 'Add partitions', ({partitions}) => post('user/grow', {topic}, {partitions: Number(partitions)})));
+], 'Add partitions', ({partitions}) => alter('user/grow', {topic}, {partitions: Number(partitions)})));
 
 const editButton = (topic, {key, value, doc}) => button('Edit', () => dialog(key, [
   el('p', {class: 'muted'}, doc ?? ''),
   field('Value', input('value', {value}), `Leave it empty to return to the default. ${unitsHint}`),
-], 'Save', v => post('user/configure', {topic}, {settings: {[key]: v.value.trim() || null}})), {'aria-label': `Edit ${key}`});
+], 'Save', v => alter('user/configure', {topic}, {settings: {[key]: v.value.trim() || null}})), {'aria-label': `Edit ${key}`});
 
 function preview(changes) {
   const shownMax = 500, row = (tag, name, ...cells) =>
@@ -48,7 +48,7 @@ export const resetButton = group => button('Reset offsets', () => {
     field('Topic', input('topic', {placeholder: 'All that have offsets'})),
     field('Partitions', input('partition', {placeholder: 'All'})), shown,
   ], 'Preview', async (values, confirm) => {
-    if (plan) return post('user/reset', {group}, {changes: plan.changes.map(({previous, ...change}) => change)});
+    if (plan) return alter('user/reset', {group}, {changes: plan.changes.map(({previous, ...change}) => change)});
     const before = edits, planned = await get('user/reset', {group, ...values, to: position(values.to)});
     if (before !== edits) return false;
     plan = planned;

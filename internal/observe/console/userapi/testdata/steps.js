@@ -116,6 +116,21 @@ const steps = {
     await see('The record is stored at');
     await rows(1);
   },
+  async unknownOutcome() {
+    const lost = () => { throw new TypeError('Failed to fetch'); };
+    for (const respond of [lost, () => new Response('<h1>Bad Gateway</h1>', {status: 502}), () => new Response('{"par')]) {
+      const restore = intercept(path => path.endsWith('/produce') ? respond() : null);
+      await click('Produce');
+      await click('Produce');
+      await see('may or may not have been stored');
+      restore();
+      const confirm = scope().querySelector('.primary');
+      if (!confirm.disabled) throw new Error('the form is ready to repeat the record');
+      scope().querySelector('[type=checkbox]').click();
+      if (confirm.disabled) throw new Error('the user cannot send the record again');
+      await click('Cancel');
+    }
+  },
   async retries() {
     let restore = failRecords(503); // the first page
     await open('#/records?name=orders&contains=again&tail=on');
@@ -140,6 +155,10 @@ const steps = {
     type('value', '1h');
     await click('Save');
     await until('the new value', () => all('td b').some(b => b.textContent === '3600000 1 h'));
+  },
+  async groups() {
+    await open('#/groups');
+    await until('the lag of billing', () => all('tr').some(row => /^billing\s.*\s\d\d$/s.test(row.innerText.trim())));
   },
   async group() {
     await open('#/group?name=shipping');
