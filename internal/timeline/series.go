@@ -11,9 +11,9 @@ import (
 // fraction of it.
 const shortestGap = 500 * time.Millisecond
 
-// AddGaps adds the periods in which a producer had sent something to the lane's partition, and the partition
-// acknowledged nothing. A partition to which nobody writes has no gap. The lane must have its acknowledgements.
-func (l *Lane) AddGaps(sends []time.Duration, end time.Duration) {
+// AddGaps adds the periods in which some producer waited for the lane's partition, and the partition acknowledged
+// nothing. A partition for which nobody waits has no gap. The lane must have its acknowledgements.
+func (l *Lane) AddGaps(waits []Period) {
 	var acks []time.Duration
 	for i := range l.Items {
 		if l.Items[i].Style == Ack {
@@ -21,15 +21,31 @@ func (l *Lane) AddGaps(sends []time.Duration, end time.Duration) {
 		}
 	}
 	slices.Sort(acks)
-	slices.Sort(sends)
-	for _, ack := range append(acks, end) {
-		if len(sends) > 0 && ack-sends[0] >= shortestGap {
-			text := fmt.Sprintf("%s acknowledges no write for %s", l.Name, Length(ack-sends[0]))
-			l.Add(Item{From: sends[0], To: ack, Style: Gap, Text: text})
+	for _, wait := range merge(waits) {
+		first, _ := slices.BinarySearch(acks, wait.From)
+		last, _ := slices.BinarySearch(acks, wait.To)
+		from := wait.From
+		for _, to := range append(acks[first:last:last], wait.To) {
+			if to-from >= shortestGap {
+				text := fmt.Sprintf("%s acknowledges no write for %s", l.Name, Length(to-from))
+				l.Add(Item{From: from, To: to, Style: Gap, Text: text})
+			}
+			from = to
 		}
-		answered, _ := slices.BinarySearch(sends, ack)
-		sends = sends[answered:]
 	}
+}
+
+// merge sorts periods, and joins those that touch.
+func merge(periods []Period) (merged []Period) {
+	slices.SortFunc(periods, func(a, b Period) int { return cmp.Compare(a.From, b.From) })
+	for _, p := range periods {
+		if last := len(merged) - 1; last >= 0 && p.From <= merged[last].To {
+			merged[last].To = max(merged[last].To, p.To)
+		} else {
+			merged = append(merged, p)
+		}
+	}
+	return merged
 }
 
 // Sum turns changes of a quantity into the points of a Level.

@@ -79,19 +79,28 @@ func TestALargePageKeepsWhatIsNearTheFailureAndSaysSo(t *testing.T) {
 func TestAGapNeedsAWaitingProducer(t *testing.T) {
 	type times = []time.Duration
 	for name, c := range map[string]struct {
-		sends, acks times
-		gaps        []times
+		waits []times
+		acks  times
+		gaps  []times
 	}{
-		"prompt":         {times{0, 20 * ms}, times{10 * ms, 30 * ms}, nil},
-		"idle":           {times{0, 5000 * ms}, times{10 * ms, 5010 * ms}, nil},
-		"retried":        {times{100 * ms, 2900 * ms}, times{3000 * ms}, []times{{100 * ms, 3000 * ms}}},
-		"never answered": {times{0, 50 * ms}, times{10 * ms}, []times{{50 * ms, 9000 * ms}}},
+		"prompt":          {[]times{{0, 10 * ms}, {20 * ms, 30 * ms}}, times{10 * ms, 30 * ms}, nil},
+		"idle":            {[]times{{0, 10 * ms}, {5000 * ms, 5010 * ms}}, times{10 * ms, 5010 * ms}, nil},
+		"refused at once": {[]times{{0, 10 * ms}, {7000 * ms, 7010 * ms}}, times{7010 * ms}, nil},
+		"overlapping":     {[]times{{300 * ms, 700 * ms}, {0, 400 * ms}}, times{700 * ms}, []times{{0, 700 * ms}}},
+		"overtaken": {
+			[]times{{0, 2000 * ms}, {10 * ms, 20 * ms}}, times{20 * ms, 2000 * ms}, []times{{20 * ms, 2000 * ms}},
+		},
+		"given up": {[]times{{50 * ms, 900 * ms}}, times{9000 * ms}, []times{{50 * ms, 900 * ms}}},
 	} {
+		var waits []timeline.Period
+		for _, w := range c.waits {
+			waits = append(waits, timeline.Period{From: w[0], To: w[1]})
+		}
 		lane := &timeline.Lane{}
 		for _, at := range c.acks {
 			lane.Add(timeline.Item{From: at, Style: timeline.Ack})
 		}
-		lane.AddGaps(c.sends, 9000*ms)
+		lane.AddGaps(waits)
 		var gaps []times
 		for _, item := range lane.Items[len(c.acks):] {
 			gaps = append(gaps, times{item.From, item.To})

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,7 +22,7 @@ type trafficDrawing struct {
 	topics  topicNames
 	records *catalog
 	decoder *batch.Decoder
-	sends   map[string][]time.Duration // by partition
+	waits   map[string]*partitionWaits // by partition
 	// positions are the offsets that were last asked for. A fetch in a session names only those that have changed.
 	positions map[position]int64
 	hasOpaque bool
@@ -37,13 +36,13 @@ type position struct {
 func (t *Tap) draw(chart *timeline.Chart) *trafficDrawing {
 	d := &trafficDrawing{
 		chart: chart, topics: t.topics, records: newCatalog(), decoder: batch.NewDecoder(largestBatch),
-		sends: map[string][]time.Duration{}, positions: map[position]int64{},
+		waits: map[string]*partitionWaits{}, positions: map[position]int64{},
 	}
 	for _, x := range t.exchanges {
 		d.exchange(x)
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.sends)) {
-		chart.Lane(timeline.Partitions, name).AddGaps(d.sends[name], chart.Whole.To)
+	for _, name := range slices.Sorted(maps.Keys(d.waits)) {
+		d.waits[name].drawGaps(chart.Lane(timeline.Partitions, name), chart.Whole.To)
 	}
 	return d
 }
@@ -109,7 +108,7 @@ func (d *trafficDrawing) produce(x *exchange, item *timeline.Item, request *kmsg
 			eachRecord(d.decoder, p.Records, func(r *batch.Record) { sent[name] = append(sent[name], d.records.name(topic, r)) })
 			item.Records = append(item.Records, sent[name]...)
 			if request.Acks != 0 {
-				d.sends[name] = append(d.sends[name], x.sent)
+				d.waitsOf(name).attempt(cmp.Or(sent[name]...), x)
 			}
 		}
 	}
@@ -129,7 +128,15 @@ func (d *trafficDrawing) produce(x *exchange, item *timeline.Item, request *kmsg
 	return code
 }
 
+func (d *trafficDrawing) waitsOf(partition string) *partitionWaits {
+	if d.waits[partition] == nil {
+		d.waits[partition] = &partitionWaits{retried: map[string]int{}}
+	}
+	return d.waits[partition]
+}
+
 func (d *trafficDrawing) acknowledge(x *exchange, first place, records []string) {
+	delete(d.waitsOf(first.partition).retried, cmp.Or(records...))
 	for i, name := range records {
 		p := place{first.partition, first.offset + int64(i)}
 		d.records.place(name, p)

@@ -19,7 +19,7 @@ const observerClient = 99
 
 // drawOperations draws the history, and the gaps of the partitions that it writes to.
 func (d *drawing) drawOperations() {
-	sends := map[string][]time.Duration{} // by partition
+	waits := map[string][]timeline.Period{} // by partition
 	for i := range d.history.Ops {
 		op := &d.history.Ops[i]
 		name := fmt.Sprint("client ", op.Client)
@@ -29,15 +29,21 @@ func (d *drawing) drawOperations() {
 		lane := d.chart.Lane(timeline.Clients, name)
 		lane.IsMinor = op.Client == observerClient
 		d.opItems = append(d.opItems, itemRef{lane, len(lane.Items)})
-		lane.Add(operationItem(name, op, d.kept.Replies[recording.RequestOf(op)]))
-		if op.Kind == check.Produce {
-			sends[partitionOf(op)] = append(sends[partitionOf(op)], time.Duration(op.Call))
+		item := operationItem(name, op, d.kept.Replies[recording.RequestOf(op)])
+		lane.Add(item)
+		if op.Kind != check.Produce {
+			continue
 		}
+		wait := timeline.Period{From: item.From, To: item.To}
+		if item.To < item.From { // its client still waited when the run ended
+			wait.To = d.chart.Whole.To
+		}
+		waits[partitionOf(op)] = append(waits[partitionOf(op)], wait)
 	}
-	for _, name := range slices.Sorted(maps.Keys(sends)) {
+	for _, name := range slices.Sorted(maps.Keys(waits)) {
 		lane := d.chart.Lane(timeline.Partitions, name)
 		lane.IsMinor = false
-		lane.AddGaps(sends[name], d.chart.Whole.To)
+		lane.AddGaps(waits[name])
 	}
 }
 
@@ -71,6 +77,8 @@ func operationItem(client string, op *check.Op, reply recording.Reply) timeline.
 		item.Style = timeline.Succeeded
 		if response := describeResponse(op); response != "" {
 			item.Text += fmt.Sprintf(", and at %s %s %s", timeline.Seconds(item.To), node, response)
+		} else if op.Kind == check.Produce && item.To > item.From {
+			item.Text += ", which takes " + timeline.Length(item.To-item.From)
 		}
 	}
 	return item
