@@ -60,7 +60,12 @@ var quickCases = []struct {
 		e.Sweep.Idle = []string{"MQTT deliveries"}
 	}, "PASS: 49 of 50 claims held", "mqtt", "not exercised", "7 of 8 pass, 1 not exercised"},
 	{"no reassignment", func(e *Evidence) { e.ClusterSeeds[0].Cluster.Moves = 0 },
-		"INCOMPLETE: Too few seeds, or none, exercised 1 of the 10", "moves", "not exercised", "reassignments: 0"},
+		"INCOMPLETE: Too few seeds, or none, exercised 1 of the 50", "moves", "not exercised", "reassignments: 0"},
+	{"claims of two groups are missed", func(e *Evidence) {
+		e.ClusterSeeds[0].Cluster.Moves = 0
+		withoutCorruption(e)
+	}, "INCOMPLETE: Too few seeds, or none, exercised 2 of the 50 claims, including 1 of the 10 of linearizability. " +
+		"A longer --for", "corruption", "not exercised", "2 of the 50 claims"},
 	{"no fault", withoutCorruption,
 		"PASS: 49 of 50", "corruption", "not exercised", "exercised the other 1"},
 	{"failed seed", func(e *Evidence) { e.Clusters.Failed = []run.Brief{{Oracle: "history:NotLinear"}} },

@@ -38,13 +38,13 @@ func judge(e *Evidence) verdict {
 
 // passReasons says what a report that passed has shown, and what it has not.
 func passReasons(e *Evidence) []string {
-	idle := 0
-	for _, g := range assessGroups(e) {
-		idle += g.count(statusIncomplete)
-	}
+	idle := idleClaims(e)
 	reasons := []string{fmt.Sprintf("%d of %d claims held under faults in %s.", len(claims)-idle, len(claims), runsOf(e))}
 	if idle > 0 {
 		reasons = append(reasons, fmt.Sprintf("Too few seeds, or none, exercised the other %d.", idle))
+	}
+	if idle > 0 && isQuick(e) {
+		reasons = append(reasons, longerRun)
 	}
 	if !isQuick(e) {
 		reasons = append(reasons,
@@ -52,6 +52,17 @@ func passReasons(e *Evidence) []string {
 	}
 	return reasons
 }
+
+// idleClaims counts the claims of all groups that lack evidence.
+func idleClaims(e *Evidence) (idle int) {
+	for _, g := range assessGroups(e) {
+		idle += g.count(statusIncomplete)
+	}
+	return idle
+}
+
+// longerRun is the remedy for a quick report's claims without evidence.
+const longerRun = "A longer --for runs more seeds."
 
 // runsOf counts the seeds of each sweep, and their operations.
 func runsOf(e *Evidence) string {
@@ -139,8 +150,8 @@ func omissions(e *Evidence) []string {
 	}
 	if isQuick(e) {
 		if first := assessGroups(e)[0]; first.count(statusIncomplete) > 0 {
-			list = append(list, fmt.Sprintf("Too few seeds, or none, exercised %d of the %d claims of linearizability.",
-				first.count(statusIncomplete), len(first.Claims)))
+			list = append(list, fmt.Sprintf("Too few seeds, or none, exercised %d of the %d claims, including %d of the %d "+
+				"of linearizability.", idleClaims(e), len(claims), first.count(statusIncomplete), len(first.Claims)), longerRun)
 		}
 		return list
 	}
