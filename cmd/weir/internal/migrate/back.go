@@ -25,9 +25,11 @@ func backCommand(o *options) *cobra.Command {
 	paceFlags(cmd, &back.Pace)
 	f := cmd.Flags()
 	f.BoolVar(&back.Translate, "translate", false, "go on past gaps: records get other offsets, and groups follow them")
+	f.BoolVar(&back.Forced, "forced", false, "also copy the topics that were promoted with --force")
 	release := f.Bool("release", false, "copy nothing, and let weir's retention and compaction run again")
 	cmd.MarkFlagsMutuallyExclusive("release", "translate")
 	cmd.MarkFlagsMutuallyExclusive("release", "once")
+	cmd.MarkFlagsMutuallyExclusive("release", "forced")
 	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
 		if *release {
 			return o.withWeir(cmd, topics, releaseHolds(cmd))

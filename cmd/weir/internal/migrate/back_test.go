@@ -25,6 +25,22 @@ func TestBackNamesATopicThatWasCreatedOnWeir(t *testing.T) {
 	r.Run(backOnce + " --exclude new")
 }
 
+func TestBackKeepsARehearsalOffKafka(t *testing.T) {
+	r := newRig(t)
+	r.kafka.produce("t", "a b")
+	r.Run(runOnce)
+	r.Run("import promote --all --force")
+	r.weir.produce("t", "test")
+	r.weir.commit("g", "t", 1)
+	r.Fails(backOnce, "promoted with --force")
+	require.EqualValues(t, 2, r.kafka.end("t"))
+	offsets, err := r.kafka.FetchOffsets(t.Context(), "g")
+	require.NoError(t, err)
+	require.Empty(t, offsets)
+	r.Run(backOnce + " --forced")
+	r.kafka.requireLog("t", "0:a 1:b 2:test")
+}
+
 // bestGzip compresses better than weir does.
 type bestGzip struct{}
 

@@ -27,6 +27,7 @@ const createdOnWeir = "it was created on weir, and only imported topics go back;
 type BackOptions struct {
 	Pace
 	Translate bool // go on past a gap, with other offsets
+	Forced    bool // also take the topics that were promoted by force
 	Report    func(BackStatus)
 }
 
@@ -202,6 +203,9 @@ func (r *backCopier) obstacle(s *survey, t *topic) error {
 		if writtenBeforeBack(p) {
 			return rules.Foreign(p.Index, p.promotedEnd())
 		}
+	}
+	if t.stored.Forced && t.note.Producer == nil && !r.options.Forced { // test records would reach the live cluster
+		return errors.New("it was promoted with --force, as in a rehearsal; pass --forced if Kafka should get its records")
 	}
 	return r.stops[t.name]
 }
