@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/usage"
 )
@@ -83,12 +85,12 @@ func (b *billFlags) run(cmd *cobra.Command, _ []string) error {
 	}
 	ctx, cancel := cli.Interrupted(cmd)
 	defer cancel()
-	rows, err := readUsage(ctx, &b.conn, usage.NewTally(from, to, step))
+	rows, err := b.readUsage(ctx, usage.NewTally(from, to, step), from.Time().Before(now.Add(-usage.Retention)))
 	if err != nil {
 		return err
 	}
 	report := newBillReport(tariff, from, to, rows, b.tenant)
-	report.addWarnings(now, b.tenant)
+	report.addWarnings(now)
 	for _, warning := range report.Warnings {
 		cmd.PrintErrln("warning: " + warning)
 	}
@@ -140,15 +142,17 @@ func parseBillHour(flag, text string, fallback usage.Hour) (usage.Hour, error) {
 
 func formatHour(h usage.Hour) string { return h.Time().Format(time.RFC3339) }
 
-// readUsage adds up the tally's partitions of the usage topic.
-func readUsage(ctx context.Context, conn *cli.ClientOptions, tally *usage.Tally) ([]usage.Row, error) {
-	client, err := cli.Dial(ctx, conn)
+// readUsage adds up the tally's partitions of the usage topic. It fails where the bill would be too low: if the period
+// is so old that retention may have deleted a part, or if the tenant is mistyped.
+func (b *billFlags) readUsage(ctx context.Context, tally *usage.Tally, isOld bool) ([]usage.Row, error) {
+	client, err := cli.Dial(ctx, &b.conn)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
 	for _, partition := range tally.Partitions() {
-		err := (&usageReader{client: client, tally: tally, partition: partition}).readAll(ctx)
+		reader := &usageReader{client: client, tally: tally, partition: partition}
+		err := reader.readAll(ctx)
 		_, denied := errors.AsType[*kadm.AuthError](err)
 		if denied || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			return nil, fmt.Errorf("only operators may read usage; log in as a super user, or as a user without a tenant "+
@@ -157,8 +161,19 @@ func readUsage(ctx context.Context, conn *cli.ClientOptions, tally *usage.Tally)
 		if err != nil {
 			return nil, fmt.Errorf("read partition %d of the topic %s: %w", partition, usage.Topic, err)
 		}
+		if isOld && reader.trimmed {
+			return nil, fmt.Errorf("usage is kept for %d days, so a part of the period may be gone; pass a later --from",
+				usage.Retention/cost.Day)
+		}
 	}
-	return tally.Rows()
+	rows, err := tally.Rows()
+	if err != nil || b.tenant == "" || slices.ContainsFunc(rows, func(r usage.Row) bool { return r.Tenant == b.tenant }) {
+		return rows, err
+	}
+	if _, err := fetchTenants(ctx, client, b.tenant); err != nil {
+		return nil, fmt.Errorf("--tenant %.40q has no usage in the period: %w", b.tenant, err)
+	}
+	return rows, nil
 }
 
 // usageReader sends its own fetches, because a consumer shows only records, and cannot tell when it has passed the gap
@@ -168,6 +183,7 @@ type usageReader struct {
 	tally     *usage.Tally
 	partition int32
 	next      int64
+	trimmed   bool // records were deleted from the start of the partition
 }
 
 var errUsageTopicOrdinary = errors.New(
@@ -216,6 +232,7 @@ func (r *usageReader) read(ctx context.Context) (done bool, _ error) {
 	}
 	if got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset > r.next {
 		r.next = got.LogStartOffset
+		r.trimmed = true
 		return false, nil
 	}
 	decoded, next := kgo.ProcessFetchPartition(

@@ -71,16 +71,9 @@ func newBillReport(t *usage.Tariff, from, to usage.Hour, rows []usage.Row, tenan
 	return r
 }
 
-func (r *billReport) addWarnings(now time.Time, tenant string) {
-	if oldest := now.Add(-usage.Retention); r.From.Before(oldest) {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("usage is kept for %d days, so any from before %s may be missing",
-			usage.Retention/cost.Day, oldest.UTC().Format(time.DateOnly)))
-	}
+func (r *billReport) addWarnings(now time.Time) {
 	if r.To.Add(billSettling).After(now) {
 		r.Warnings = append(r.Warnings, "the period is not over or has just ended, so its usage may still grow")
-	}
-	if tenant != "" && len(r.Lines) == 0 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("no tenant named %.40q has usage in the period", tenant))
 	}
 }
 

@@ -104,6 +104,10 @@ func TestBillOfAServer(t *testing.T) {
 		_, err = bill(user)
 		require.ErrorContains(t, err, "only operators may read usage")
 	}
+	_, err = bill("admin", "--tenant", "othre")
+	require.ErrorContains(t, err, `--tenant "othre" has no usage`)
+	_, err = bill("admin", "--tenant", "other", "--from", "2020-01", "--to", "2020-02")
+	require.NoError(t, err, "an idle tenant owes nothing")
 	s.admin.Run("tenant delete 007 --delete-data")
 
 	period := []string{"--from", "2020-01", "--to", "2999-01", "--tenant", "007"}
@@ -115,7 +119,7 @@ func TestBillOfAServer(t *testing.T) {
 		require.Len(t, report.Lines, 1)
 		require.Greater(t, report.Total.Requests, uint64(3))
 		require.Equal(t, cli.Decimal(int64(report.Total.Requests))+".00", report.Total.Amount)
-		require.Len(t, report.Warnings, 2)
+		require.Len(t, report.Warnings, 1)
 	}, time.Minute, 100*time.Millisecond)
 	out, err = bill("admin", append(period, "--csv", "--by", "hour")...)
 	require.NoError(t, err)

@@ -45,7 +45,7 @@ func groupList(cmd *cobra.Command) func(context.Context, *kgo.Client) error {
 		// An older cluster refuses this, and its Kafka groups are still listed.
 		refusal, isRefusal := errors.AsType[*manage.Error](err)
 		if err != nil && (!isRefusal || refusal.Code != manage.NeedsUpgrade) {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning: RocketMQ's gRPC groups are not listed:", cli.Printable(err.Error()))
+			grpc.Warnings = append(grpc.Warnings, "RocketMQ's gRPC groups are not listed: "+cli.Printable(err.Error()))
 		}
 		for _, g := range grpc.Rows {
 			if groups[g.Name].ProtocolType == "" { // a reset leaves such a Kafka group behind
