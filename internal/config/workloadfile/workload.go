@@ -17,7 +17,6 @@ const (
 	messageRateMax = 1e10
 	minutesMax     = 100_000_000 // fits a time.Duration
 	skewMax        = 5
-	warningsMax    = 20
 )
 
 // File is a workload file. An optional key that is absent leaves its field zero, unless the field says otherwise.
@@ -48,8 +47,6 @@ type File struct {
 	Duration     time.Duration
 	BacklogBytes int64
 	DrainRatio   float64 // 1 if absent
-
-	Warnings []string
 }
 
 // RatePoint is the produce rate at a time.
@@ -94,10 +91,9 @@ func Parse(file string, data []byte) (File, error) {
 	}
 	f.readRates(d)
 	f.readBenchmarkKeys(d)
-	if d.Errors() > 0 {
-		return File{}, d.Err()
+	if err := d.Err(); err != nil {
+		return File{}, err
 	}
-	f.Warnings = unknownKeys(d.Unknown())
 	return f, nil
 }
 
@@ -117,16 +113,6 @@ func (f *File) readBenchmarkKeys(d *yamlfile.Document) {
 	f.DrainRatio = number("backlogDrainRatio", 1, 1)
 	f.Warmup = time.Duration(number("warmupDurationMinutes", 1, minutesMax) * float64(time.Minute))
 	f.Duration = time.Duration(number("testDurationMinutes", 0, minutesMax) * float64(time.Minute))
-}
-
-func unknownKeys(keys []yamlfile.Value) (warnings []string) {
-	for _, v := range keys[:min(len(keys), warningsMax)] {
-		warnings = append(warnings, fmt.Sprintf("line %d: field %.60q is not supported and has no effect", v.Line, v.Name))
-	}
-	if len(keys) > warningsMax {
-		warnings = append(warnings, fmt.Sprintf("%d more fields have no effect", len(keys)-warningsMax))
-	}
-	return warnings
 }
 
 // readRates reads producerRateList, or else producerRate.

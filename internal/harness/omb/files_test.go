@@ -71,8 +71,8 @@ func TestParseWorkload(t *testing.T) {
 	} {
 		require.Equal(t, want, mustWorkload(t, text))
 	}
-	require.Equal(t, []string{`line 10: field "rampStartRate" is not supported and has no effect`},
-		mustWorkload(t, sampleWorkload+"rampStartRate: 5").Warnings)
+	_, err := parseWorkload(sampleWorkload + "rampStartRate: 5")
+	require.ErrorContains(t, err, `10: unknown key "rampStartRate"`)
 }
 
 func TestAWorkloadWrittenForTheCostEstimateRuns(t *testing.T) {

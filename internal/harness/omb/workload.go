@@ -79,7 +79,7 @@ func newWorkload(f workloadfile.File) (Workload, error) {
 		Keys:        cmp.Or(KeyDistributor(f.KeyDistributor), NoKey),
 		MessageSize: f.MessageSize, PayloadFile: f.PayloadFile, RandomRatio: f.RandomRatio,
 		Warmup: f.Warmup, Duration: cmp.Or(f.Duration, defaultDuration),
-		BacklogBytes: f.BacklogBytes, DrainRatio: f.DrainRatio, Warnings: f.Warnings,
+		BacklogBytes: f.BacklogBytes, DrainRatio: f.DrainRatio,
 	}
 	w.Rate.Daily = f.Daily
 	for _, p := range f.Rates {

@@ -130,14 +130,10 @@ func TestRateListsOfTheBenchmarkBecomeADay(t *testing.T) {
 	}
 }
 
-func TestUnknownKeysAreWarningsOfTheEstimate(t *testing.T) {
-	w, err := ParseWorkload("w.yaml", []byte(fixedWorkload+"producerRatelist: []\n"+aliasBomb()+`name: "\e[2J"`))
+func TestTheNameOfAWorkloadIsPrintable(t *testing.T) {
+	w, err := ParseWorkload("w.yaml", []byte(fixedWorkload+`name: "\e[2J"`))
 	require.NoError(t, err)
 	require.Equal(t, "[2J", w.Name)
-	warnings := cost.Estimate(w, cost.DefaultDeployment(), 100<<20).Warnings
-	require.Len(t, warnings, 21)
-	require.Equal(t, `line 6: field "producerRatelist" is not supported and has no effect`, warnings[0])
-	require.Equal(t, "12 more fields have no effect", warnings[20])
 }
 
 // aliasBomb returns keys that would expand to 10^30 values; the last has the anchor a30.
@@ -154,6 +150,7 @@ func TestBadWorkloadsNameFileLineAndKey(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", "w.yaml: empty"},
 		{"- 1", "w.yaml:1: expected a workload"},
+		{fixedWorkload + "producerRatelist: []", `w.yaml:6: unknown key "producerRatelist"`},
 		{fixedWorkload + "---\n" + fixedWorkload, "w.yaml:6: a second YAML document"},
 		{fixedWorkload + "name: a: b", "w.yaml:6: invalid YAML"},
 		{fixedWorkload + "name: caf\xe9\n", `w.yaml:6: invalid YAML near "name: caf\xe9": save the file as UTF-8`},

@@ -54,7 +54,7 @@ func dailyWorkload(file string, f workloadfile.File) (cost.Workload, error) {
 	}
 	w := cost.Workload{
 		Name: cmp.Or(f.Name, file), Topics: f.Topics, PartitionsPerTopic: f.PartitionsPerTopic, MessageSize: f.MessageSize,
-		Producers: f.Producers, Subscriptions: f.Subscriptions, Consumers: f.Consumers, Warnings: f.Warnings,
+		Producers: f.Producers, Subscriptions: f.Subscriptions, Consumers: f.Consumers,
 		Keyed: f.Skew > 0 || f.KeyDistributor != "" && f.KeyDistributor != "NO_KEY", Skew: f.Skew,
 	}
 	points := f.Rates
