@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/elastic/load"
+	elastic "github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/internal/harness/mqttconn"
 )
 
@@ -88,7 +88,7 @@ var reliefCases = []struct {
 // relieve returns how many connections a broker ends when it is asked to end all.
 func relieve(q *testrig.QueueCluster) (ended int) {
 	require.NoError(q.T, q.World.Do(q.Via.Machine, func(_ host.Host, sc *host.Scope) error {
-		ended = q.Via.Broker.Relieve(sc, load.Relief{Connections: 9, Heaviest: math.MaxInt, Period: time.Second})
+		ended = q.Via.Broker.Relieve(sc, elastic.Relief{Connections: 9, Heaviest: math.MaxInt, Period: time.Second})
 		return nil
 	}))
 	return ended
