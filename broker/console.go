@@ -98,13 +98,14 @@ func (b *Broker) groupMembers(g group.Listed) (members []console.Member) {
 
 func (b *Broker) reportOffsets(r *console.Groups) {
 	room := console.OffsetsMax
-	for _, g := range b.groupPositions() {
-		if room -= len(g.positions); room < 0 {
+	for g, positions := range b.groupPositions {
+		if room -= len(positions); room < 0 {
 			r.Truncated = true
 			return
 		}
 		offsets := console.GroupOffsets{Group: console.Name(g.Group), Type: g.Type, Topic: g.Topic}
-		for _, p := range g.positions {
+		for _, p := range positions {
+			p = p.In(b.shares.Topics)
 			from := max(p.Floor, p.LogStart)
 			position := console.Position{Partition: p.Partition, Offset: p.Floor, Finished: p.Settled(from, math.MaxInt64)}
 			if p.Floor == lag.NoCommit {

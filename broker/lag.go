@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/delivery"
-	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
+	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/lag"
 )
@@ -38,12 +38,6 @@ type GroupLag struct {
 	Assigned bool  `json:"assigned"` // a member of a classic, consumer or streams group reads the topic
 }
 
-// groupPositions is a GroupLag that waits for the high watermarks.
-type groupPositions struct {
-	GroupLag
-	positions []delivery.Position
-}
-
 // ConsumerLag returns the lag of the groups whose offsets this broker stores, sorted by group and topic. Together, the
 // brokers of a cluster report each group once. It asks the partitions' leaders, and waits some seconds for one that
 // does not respond. A broker without a lease reports nothing.
@@ -51,31 +45,32 @@ func (b *Broker) ConsumerLag(sc *host.Scope) []GroupLag {
 	if b.sup.Draining() || !b.storage.CanServeReads() {
 		return nil
 	}
-	groups := b.groupPositions()
 	var keys []delivery.Key
 	seen := map[delivery.Key]bool{}
-	for _, g := range groups {
-		for _, p := range g.positions {
+	for _, positions := range b.groupPositions {
+		for _, p := range positions {
 			if !seen[p.Key] {
 				seen[p.Key], keys = true, append(keys, p.Key)
 			}
 		}
 	}
 	ends := b.shares.HighWatermarks(sc, keys)
-	lags := make([]GroupLag, len(groups))
-	for i, g := range groups {
-		g.Partitions = len(g.positions)
-		for _, p := range g.positions {
+	var lags []GroupLag
+	for g, positions := range b.groupPositions {
+		g.Partitions = len(positions)
+		for _, p := range positions {
 			g.Progress += p.Finished()
 			if end, known := ends[p.Key]; known {
-				behind := p.Lag(end)
+				behind := p.In(b.shares.Topics).Lag(end)
 				g.Lag += behind
 				g.MaxLag = max(g.MaxLag, behind)
-			} else {
+			} else if seen[p.Key] {
 				g.Unknown++
+			} else { // it has appeared meanwhile, and is left to the next measurement
+				g.Partitions--
 			}
 		}
-		lags[i] = g.GroupLag
+		lags = append(lags, g)
 	}
 	slices.SortFunc(lags, func(a, b GroupLag) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Type, b.Type))
@@ -83,45 +78,52 @@ func (b *Broker) ConsumerLag(sc *host.Scope) []GroupLag {
 	return lags
 }
 
-func (b *Broker) groupPositions() (list []groupPositions) {
-	add := func(id GroupLag, p delivery.Position) { // a group's positions arrive sorted by topic
-		if len(list) == 0 || list[len(list)-1].GroupLag != id {
-			list = append(list, groupPositions{GroupLag: id})
-		}
-		last := &list[len(list)-1]
-		last.positions = append(last.positions, p.In(b.shares.Topics))
-	}
+// groupPositions yields each group and topic with its positions. It holds those of one at a time, because a single
+// commit gives a group a position in every partition of the topic.
+func (b *Broker) groupPositions(yield func(GroupLag, []delivery.Position) bool) {
 	topics := b.shares.Topics
 	for g := range b.groups.AllCommitted {
 		committed := offsetsByTopic(g)
 		for _, name := range slices.Sorted(maps.Keys(committed)) {
-			t := topics.Live(name)
-			if t == nil {
-				continue
-			}
 			id := GroupLag{Group: g.ID, Type: string(g.Type), Topic: name, Assigned: slices.Contains(g.Assigned, name)}
-			for n := range int32(len(t.Partitions)) {
-				offset, ok := committed[name][n]
-				if !ok {
-					offset = lag.NoCommit
-				}
-				add(id, delivery.Position{Key: delivery.Key{Topic: t.ID, Partition: n}, Progress: queue.Progress{Floor: offset}})
+			if t := topics.Live(name); t != nil && !yield(id, committedPositions(t, committed[name])) {
+				return
 			}
 		}
 	}
 	for id, positions := range b.delivery.AllPositions {
-		for _, p := range positions {
-			if t := topics.ByID(p.Topic); t != nil && !t.Deleting {
-				add(GroupLag{Group: id, Type: "share", Topic: t.Name}, p)
+		for len(positions) > 0 { // they are sorted by topic
+			topic := positions[0].Topic
+			n := slices.IndexFunc(positions, func(p delivery.Position) bool { return p.Topic != topic })
+			if n < 0 {
+				n = len(positions)
 			}
+			t := topics.ByID(topic)
+			if t != nil && !t.Deleting && !yield(GroupLag{Group: id, Type: "share", Topic: t.Name}, positions[:n]) {
+				return
+			}
+			positions = positions[n:]
 		}
 	}
 	for _, q := range b.messaging.Queues.Positions() {
-		for _, p := range q.Partitions {
-			add(GroupLag{Group: q.Queue, Type: "queue", Topic: q.Topic}, p)
+		if len(q.Partitions) > 0 && !yield(GroupLag{Group: q.Queue, Type: "queue", Topic: q.Topic}, q.Partitions) {
+			return
 		}
 	}
-	return list
+}
+
+// committedPositions returns a position for each partition of a topic.
+func committedPositions(t *replica.Topic, committed map[int32]int64) []delivery.Position {
+	positions := make([]delivery.Position, len(t.Partitions))
+	for n := range int32(len(positions)) {
+		offset, ok := committed[n]
+		if !ok {
+			offset = lag.NoCommit
+		}
+		positions[n].Key = delivery.Key{Topic: t.ID, Partition: n}
+		positions[n].Floor = offset
+	}
+	return positions
 }
 
 // offsetsByTopic returns the topics in which a group has a lag, each with its committed offsets by partition.

@@ -235,9 +235,12 @@ func TestLagCoversPartitionsOnOtherBrokersAndForgetsWhatIsDeleted(t *testing.T) 
 	reader := r.reader("m")
 	r.requireAcquired(reader.fetch(nil), [3]int64{0, 9, 1})
 	require.Zero(t, reader.acknowledge(ackOf(5, 7, ackAccept)))
-	shared := broker.GroupLag{Group: deliveryGroup, Type: "share", Topic: testTopic, Lag: 7, MaxLag: 7, Partitions: 1}
+	shared := broker.GroupLag{
+		Group: deliveryGroup, Type: "share", Topic: testTopic, Lag: 7, MaxLag: 7, Partitions: 1, Progress: 3,
+	}
 	require.ElementsMatch(t, []broker.GroupLag{
-		{Group: "billing", Type: "classic", Topic: testTopic, Lag: 6 + 16 + 26, MaxLag: 26, Partitions: 3}, shared,
+		{Group: "billing", Type: "classic", Topic: testTopic, Lag: 6 + 16 + 26, MaxLag: 26, Partitions: 3, Progress: 12},
+		shared,
 	}, r.recentLag())
 
 	r.atCoordinator(func(k *client) error {

@@ -228,6 +228,6 @@ func TestQueuesAreReportedOnceAsLag(t *testing.T) {
 	want := broker.GroupLag{Group: testrig.Topic, Type: "queue", Topic: testrig.Topic, Lag: 3, MaxLag: 3, Partitions: 1}
 	require.Equal(t, []broker.GroupLag{want}, lags())
 	q.Accept(q.Receive(2, time.Hour, "a", "b")[1])
-	want.Lag, want.MaxLag = 2, 2
+	want.Lag, want.MaxLag, want.Progress = 2, 2, 1
 	require.Equal(t, []broker.GroupLag{want}, lags())
 }
