@@ -215,7 +215,7 @@ groups:
       # consumer that is behind by only the marker that ends a transaction.
       - alert: WeirConsumerStalled
         expr: >-
-          max by (job, group, topic) (last_over_time(weir_group_lag{type=~"classic|consumer|share|streams"}[2m])) > 0
+          max by (job, group, topic) (last_over_time(weir_group_lag{type!="queue", topic!="(other)"}[2m])) > 0
           and max by (job, group, topic) (last_over_time(weir_group_lag[2m] offset 10m)) > 0
           unless max by (job, group, topic) (changes(weir_group_progress[10m])) > 0
           unless max by (job, group, topic) (weir_group_max_partition_lag <= 1 and weir_group_assigned == 1)

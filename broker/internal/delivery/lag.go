@@ -29,6 +29,7 @@ func (p Position) Lag(end int64) int64 { return lag.Of(p.LogStart, end, p.Floor,
 // Settled counts the offsets of [from, to) that are done or in a gap, less the spilled messages, which are done in the
 // partition but still wait.
 func (p Position) Settled(from, to int64) int64 {
+	p.Floor = max(0, p.Floor) // lag.NoCommit would overflow Remaining
 	open := func(from, to int64) int64 { return max(0, p.Remaining(to)-p.Remaining(from)) }
 	n := to - from - open(from, to) - p.Spilled
 	for _, g := range p.gaps {

@@ -63,7 +63,7 @@ func groupReset(conn *cli.ClientOptions) *cobra.Command {
 	return cli.WithJSON(cmd)
 }
 
-// requireGroup refuses the reset of a mistyped group, which would create that group and leave the intended one as it is.
+// requireGroup refuses the reset of a mistyped group, which would create it and leave the intended one as it is.
 func requireGroup(ctx context.Context, client *kgo.Client, name string, changes []kafkaops.OffsetChange) error {
 	if slices.ContainsFunc(changes, func(c kafkaops.OffsetChange) bool { return c.Previous >= 0 }) {
 		return nil

@@ -57,7 +57,8 @@ func TestEveryViewShowsTheSameLag(t *testing.T) {
 			require.Equal(c, want, g.TotalLag(), name)
 			rows := clitest.GetConsole[console.Page[console.GroupRow]](c, addr, "groups?group="+name).Rows
 			require.Len(c, rows, 1)
-			require.Equal(c, &want, rows[0].Lag, name)
+			require.NotNil(c, rows[0].Lag, name)
+			require.Equal(c, want, *rows[0].Lag, name)
 		}
 		require.Regexp(c, `\nweir_group_progress\{group="overtaken".*\} 30\n`, scrape)
 		require.Regexp(c, `\nweir_group_assigned\{group="overtaken".*\} 0\n`, scrape)

@@ -9,8 +9,8 @@ import (
 
 type acl = kmsg.CreateACLsRequestCreation
 
-// LostDenial returns an ACL of the source that denies reading a selected topic, that weir lacks, and that an ACL of weir
-// contradicts.
+// LostDenial returns an ACL of the source that denies reading a selected topic, that weir lacks, and that an ACL of
+// weir contradicts.
 func LostDenial(source, weir []acl, selected func(topic string) bool) (denial acl, lost bool) {
 	for _, denial := range source {
 		if !decidesReads(denial, kmsg.ACLPermissionTypeDeny) || namesOneTopic(denial) && !selected(denial.ResourceName) {
