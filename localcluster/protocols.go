@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/weirmq/weir/internal/httpwire"
 )
 
 // Listeners are a broker's addresses for the protocols besides Kafka's. One is empty if its protocol is off.
@@ -53,6 +55,10 @@ func (s *Spec) planListeners(nodes []*Node, reserve func(addr string) (string, e
 		port, err := strconv.Atoi(portText)
 		if err != nil {
 			return fmt.Errorf("%s %q: expected the host:port of the first broker", setting, first)
+		}
+		if s.Brokers == 0 && !httpwire.NamesLoopback(first) { // the brokers behind it would think that they are private
+			return fmt.Errorf("%s %q: the load balancer of a fleet listens only on loopback; use 127.0.0.1, or add a "+
+				"fixed broker with --brokers", setting, first)
 		}
 		for _, n := range nodes {
 			if balances := s.Brokers == 0 && n.ID == 1; !n.Broker && !balances {

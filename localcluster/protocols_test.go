@@ -22,6 +22,14 @@ func TestEachBrokerGetsItsOwnProtocolAddress(t *testing.T) {
 	require.ErrorContains(t, err, `sqs-listen "9324": expected the host:port of the first broker`)
 }
 
+func TestTheLoadBalancerOfAFleetStaysOnLoopback(t *testing.T) {
+	for addr, refused := range map[string]bool{":1883": true, "0.0.0.0:1883": true, "localhost:1883": false} {
+		spec := Spec{Set: map[string]string{"mqtt-listen": addr}}
+		err := spec.planListeners([]*Node{{ID: 1, Controller: true}}, func(addr string) (string, error) { return addr, nil })
+		require.Equal(t, refused, err != nil, addr)
+	}
+}
+
 func TestRemotingRoutesNameTheLoadBalancerOfAFleet(t *testing.T) {
 	set := map[string]string{"remoting-listen": "127.0.0.1:9876"}
 	n := &Node{Broker: true, instance: "fleet-1", Listeners: Listeners{Remoting: "127.0.0.1:40000"}}

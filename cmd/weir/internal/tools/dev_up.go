@@ -43,7 +43,7 @@ With --scale MIN..MAX, the autoscaler runs between MIN and MAX broker processes 
 replaces those that exit. There are no other brokers unless --brokers is given. Clients connect to
 --base-port as usual. To scale within seconds under a small load, the nodes run with capacity=1MiB,
 load-interval=1s, scale-lead=5s and scale-cooldown=15s; --set overrides these. Without --brokers,
---mqtt-listen and the like are load balancers, which send each new connection to the next broker.
+--mqtt-listen and the like are load balancers on loopback, which send each connection to the next broker.
 
 With --zones, the nodes take the racks a, b, c and so on in turn. --zone-routing also sets
 zone-routing-min-rate=0, so that even a small load goes through the object store; --set overrides it.
