@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 )
 
 // refusedPorts returns the value of --allow-anonymous that a server with these flags asks for, or "" if it would start.
@@ -69,6 +71,16 @@ func TestPortsOffLoopbackNeedAnIdentityOrTheFlag(t *testing.T) {
 		t.Run(test.args, func(t *testing.T) {
 			require.Equal(t, test.want, refusedPorts(t, test.args))
 		})
+	}
+}
+
+func TestOnlyComposeOpensThePortsOfTheImage(t *testing.T) {
+	for file, want := range map[string]string{"Dockerfile": "kafka", "deploy/compose/compose.yaml": ""} {
+		text, err := os.ReadFile("../../../../" + file)
+		require.NoError(t, err)
+		flags := clitest.Submatches(`(?:"|- )(--(?:listen|listener|advertise|http|allow-anonymous)=[^"\s]+)`, string(text))
+		require.NotEmpty(t, flags)
+		require.Equal(t, want, refusedPorts(t, strings.Join(flags, " ")), file)
 	}
 }
 

@@ -43,7 +43,7 @@ func replaceNames(families []*dto.MetricFamily, cluster string) {
 		for _, series := range family.Metric {
 			series.Label = slices.Clone(series.Label) // a collector may keep its labels for the next scrape
 			for i, label := range series.Label {
-				if slices.Contains(privateLabels, label.GetName()) {
+				if slices.Contains(privateLabels, label.GetName()) && label.GetValue() != otherLabel { // alerts select by it
 					series.Label[i] = &dto.LabelPair{Name: label.Name, Value: new(aliasOf(label.GetValue(), cluster))}
 				}
 			}

@@ -89,6 +89,7 @@ func TestStrangersSeeNoNames(t *testing.T) {
 	lag := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "lag"}, []string{"group", "topic", "type"})
 	lag.WithLabelValues("layoffs", "payroll", "classic").Set(7)
 	lag.WithLabelValues("layoffs", "bonuses", "classic").Set(8)
+	lag.WithLabelValues(otherLabel, otherLabel, "classic").Set(9)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(lag)
 	mux := http.NewServeMux()
@@ -98,7 +99,7 @@ func TestStrangersSeeNoNames(t *testing.T) {
 	})
 	for path, want := range map[string]string{
 		"/readyz":   "^ready\nqueue_stalled\n$",
-		metricsPath: `(lag\{group="hidden-\w{16}",topic="hidden-\w{16}",type="classic"\} [78]\n){2}$`,
+		metricsPath: `topic="\(other\)".* 9\n(lag\{group="hidden-\w{16}",topic="hidden-\w{16}",type="classic"\} [78]\n){2}$`,
 	} {
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		stranger, operator := httptest.NewRecorder(), httptest.NewRecorder()
