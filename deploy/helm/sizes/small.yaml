@@ -2,7 +2,7 @@
 # Java producers need these settings, and librdkafka's the first:
 #   linger.ms=125 batch.size=262144 max.request.size=4194304 buffer.memory=134217728
 #
-# One pod leads all partitions under a light load, so every client also needs the timeouts of docs/operate/sizing.md.
+# One pod leads all partitions under a light load, so Java clients also need the timeouts of docs/operate/sizing.md.
 walBudget: 2
 controller:
   memory: 896Mi
