@@ -93,6 +93,9 @@ func (n *Node) setListeners(set map[string]string, front *Node) {
 		default:
 			set[setting] = addr
 		}
+		if strings.HasPrefix(set[setting], "[") { // YAML would take an IPv6 address, or the wildcard, for a list
+			set[setting] = strconv.Quote(set[setting])
+		}
 	}
 }
 

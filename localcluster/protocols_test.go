@@ -30,6 +30,13 @@ func TestTheLoadBalancerOfAFleetStaysOnLoopback(t *testing.T) {
 	}
 }
 
+func TestAWildcardAddressIsQuoted(t *testing.T) {
+	set := map[string]string{"mqtt-listen": ":1883"}
+	n := &Node{Broker: true, Listeners: Listeners{MQTT: "[::]:1883"}}
+	n.setListeners(set, n)
+	require.Equal(t, `"[::]:1883"`, set["mqtt-listen"])
+}
+
 func TestRemotingRoutesNameTheLoadBalancerOfAFleet(t *testing.T) {
 	set := map[string]string{"remoting-listen": "127.0.0.1:9876"}
 	n := &Node{Broker: true, instance: "fleet-1", Listeners: Listeners{Remoting: "127.0.0.1:40000"}}
