@@ -138,21 +138,22 @@ func (s *listenerSpec) remedy() string {
 }
 
 // refuseAnonymous refuses to start with a port that strangers on the network could use, unless the operator has
-// allowed that. It names all such ports at once, so that one more start is enough.
+// allowed that. It names all such ports at once, so that one more start is enough, and on one line, because weir dev
+// repeats only that of a node's error.
 func (c *serverConfig) refuseAnonymous() error {
 	allowed := slices.Clone(c.security.anonymous.names)
-	var list strings.Builder
+	var refused []string
 	for _, port := range c.openPorts() {
 		if offLoopback(port.address) && !c.allowsAnonymous(port.name) {
 			allowed = append(allowed, port.name)
-			fmt.Fprintf(&list, "  %s on %s: %s\n", port.name, port.address, port.remedy)
+			refused = append(refused, fmt.Sprintf("%s on %s (%s)", port.name, port.address, port.remedy))
 		}
 	}
-	if list.Len() == 0 {
+	if len(refused) == 0 {
 		return nil
 	}
-	return fmt.Errorf("anyone who reaches these ports could use them without a login or a certificate:\n%s"+
-		"Secure them (weir init writes the files for that), or listen on 127.0.0.1. If you trust everyone on the "+
-		"network, set %[2]s=%[4]s or add --%[3]s=%[4]s",
-		&list, cli.VariableName(anonymousFlag), anonymousFlag, strings.Join(allowed, ","))
+	return fmt.Errorf("anyone who reaches these ports could use them without a login or a certificate: %s. "+
+		"Secure them, as weir init does, or listen on 127.0.0.1. If you trust everyone on the network, set "+
+		"%[2]s=%[4]s or add --%[3]s=%[4]s",
+		strings.Join(refused, ", "), cli.VariableName(anonymousFlag), anonymousFlag, strings.Join(allowed, ","))
 }
