@@ -69,8 +69,8 @@ $(TOOLS)/cfn-lint-$(CFN_LINT)/cfn-lint:
 bin/kube-apiserver bin/kube-controller-manager: $(TOOLS)/conda/kubernetes-server-$(KUBERNETES)/installed
 bin/etcd: $(TOOLS)/conda/etcd-$(ETCD)/installed
 bin/helm: $(TOOLS)/conda/kubernetes-helm-$(HELM)/installed
-bin/prometheus bin/promtool: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
-bin/prometheus bin/promtool $(KUBERNETES_TOOLS):
+bin/prometheus: $(TOOLS)/conda/prometheus-$(PROMETHEUS)/installed
+bin/prometheus $(KUBERNETES_TOOLS):
 	mkdir -p bin && ln -sf $(<D)/$@ $@
 
 bin/docker-compose: $(TOOLS)/conda/docker-compose-$(COMPOSE)/installed
@@ -88,6 +88,16 @@ $(TOOLS)/conda/%/installed:
 	rm -rf "$(@D)"
 	micromamba create --quiet --yes --prefix "$(@D)" --override-channels --channel conda-forge \
 		"$$(sed -E 's/-([^-]+)$$/==\1/' <<<$*)"
+	touch $@
+
+# conda-forge's prometheus lacks promtool. Debian's package is only unpacked, because installing it starts a server.
+bin/promtool: $(TOOLS)/debian/prometheus/installed
+	mkdir -p bin && ln -sf $(<D)/usr/$@ $@
+
+$(TOOLS)/debian/%/installed:
+	rm -rf "$(@D)" && mkdir -p "$(@D)"
+	cd "$(@D)" && { apt-get download $* || { apt-get update -qq && apt-get download $*; }; }
+	cd "$(@D)" && dpkg-deb --extract $*_*.deb . && rm $*_*.deb
 	touch $@
 
 chromium:
