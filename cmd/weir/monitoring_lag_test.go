@@ -15,10 +15,11 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 )
 
-// lagTest is a unit test of promtool. Its series have one sample a minute.
+// lagTest is a unit test of promtool.
 const lagTest = `rule_files: [%q]
 tests:
-  - input_series:
+  - interval: 1m
+    input_series:
       - {series: 'weir_group_lag%[2]s', values: %[3]q}
       - {series: 'weir_group_max_partition_lag%[2]s', values: %[3]q}
       - {series: 'weir_group_progress%[2]s', values: %[4]q}
