@@ -35,8 +35,8 @@ func (r *Router) dueAt(next *table) host.Time {
 	return r.h.Now().Add(r.notice())
 }
 
-// withoutLost returns t without the members that next lacks, and whether there are any. The routes through a lost broker
-// end without notice. All other addresses stay, so direct is not computed again.
+// withoutLost returns t without the members that next lacks, and whether there are any. The routes through a lost
+// broker end without notice. All other addresses stay, so direct is not computed again.
 func (t *table) withoutLost(next *table) (rest table, lost bool) {
 	rest = *t
 	rest.members = nil
