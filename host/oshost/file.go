@@ -51,7 +51,7 @@ func openFile(h *Host, full, name string, flag host.Flag) (*file, error) {
 		return nil, err
 	}
 	align, err := directAlign(f)
-	if err == nil && align > 0 {
+	if err == nil && usableAlignment(align) {
 		return &file{h: h, f: f, name: name, align: align}, nil
 	}
 	_ = f.Close() // nothing was written through it
@@ -59,6 +59,13 @@ func openFile(h *Host, full, name string, flag host.Flag) (*file, error) {
 		return nil, err
 	}
 	return openPlain(h, full, name, mode&^os.O_EXCL)
+}
+
+// usableAlignment reports whether I/O in whole pages meets an alignment. ZFS reports its record size, which is 128 KiB
+// by default, and the first write of a WAL would fail checkAligned.
+func usableAlignment(align int) bool {
+	const page = 4096
+	return align > 0 && page%align == 0
 }
 
 // makeParent makes the directories above full. Where something is in the way that is no directory once it is
