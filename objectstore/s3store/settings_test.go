@@ -144,7 +144,7 @@ func TestALargeUploadIsReadBackUnlessTheServerHasRejectedAChecksum(t *testing.T)
 
 func TestSettingsReachTheServer(t *testing.T) {
 	const sse, md5 = "X-Amz-Server-Side-Encryption", "PUT Content-Md5: XUFAKrxLKna5cZ2REBfFkg=="
-	const aws = "s3.us-west-2.amazonaws.com"
+	const aws, dualStack = "s3.us-west-2.amazonaws.com", "s3.dualstack.us-west-2.amazonaws.com"
 	for name, c := range map[string]struct {
 		change func(*config)
 		want   []string
@@ -156,9 +156,14 @@ func TestSettingsReachTheServer(t *testing.T) {
 		"OSS":      {func(c *config) { c.Endpoint = "oss-eu-west-1.aliyuncs.com" }, []string{md5}, "Crc32c"},
 		"list v1":  {func(c *config) { c.ListVersion = "v1" }, []string{"marker=after"}, "list-type"},
 		"sig v2":   {func(c *config) { c.SignatureV2 = true }, []string{md5, "Authorization: AWS a:"}, "AWS4"},
-		"IPv4":     {func(c *config) { c.Endpoint, c.DisableDualstack = aws, true }, []string{aws}, "dualstack"},
-		"IPv6":     {func(c *config) { c.Endpoint = aws }, []string{"dualstack"}, aws},
-		"SSE-S3":   {func(c *config) { c.SSE.Type = "SSE-S3" }, []string{"PUT " + sse + ": AES256"}, "GET " + sse},
+		"IPv4":     {func(c *config) { c.Endpoint, c.DisableDualstack = dualStack, true }, []string{aws}, "dualstack"},
+		"AWS":      {func(c *config) { c.Endpoint = aws }, []string{aws}, "dualstack"},
+		"IPv6":     {func(c *config) { c.Endpoint = dualStack }, []string{dualStack}, aws},
+		"new region": {
+			func(c *config) { c.Endpoint, c.Region = "s3.xx-new-1.amazonaws.com", "xx-new-1" },
+			[]string{"s3.xx-new-1.amazonaws.com"}, "us-east-1",
+		},
+		"SSE-S3": {func(c *config) { c.SSE.Type = "SSE-S3" }, []string{"PUT " + sse + ": AES256"}, "GET " + sse},
 		"SSE-KMS": {
 			func(c *config) { c.SSE = objectstore.SSEConfig{Type: "SSE-KMS", KMSKeyID: "key"} },
 			[]string{sse + ": aws:kms", sse + "-Aws-Kms-Key-Id: key"}, sse + "-Context",

@@ -91,7 +91,7 @@ func open(cfg objectstore.S3Config, remedies *remedies) (*Store, error) {
 		return nil, fmt.Errorf("use s3 bucket %s at %s: %w", cfg.Bucket, cfg.Endpoint, err)
 	}
 	core.SetAppInfo("weir", "")
-	core.SetS3EnableDualstack(!cfg.DisableDualstack)
+	keepEndpoint(core, cfg)
 	return &Store{
 		core: *core, transport: transport, pool: pool, bucket: cfg.Bucket, endpoint: cfg.Endpoint, region: cfg.Region,
 		credentials: keys, putOptions: &putOptions, listV1: cfg.ListVersion == "v1", sessions: sessions,
