@@ -44,7 +44,7 @@ func (n clusterMode) open(sc *host.Scope) (_ broker.Cluster, err error) {
 	}
 	return &member{
 		h: n.h, client: n.client, pool: n.peers, node: n.id(), maxLevel: n.cfg.maxLevel(), rumours: &n.rumours,
-		inbound: &n.inbound, storeCannotFence: n.cfg.FencingFault != "",
+		inbound: &n.inbound, fencingFault: n.cfg.fencingFault,
 	}, nil
 }
 

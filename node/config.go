@@ -183,6 +183,8 @@ type Config struct {
 	Waits *health.Waits
 	// FencingFault, unless empty, says why one of the node's stores cannot fence. Health reports it as an outage.
 	FencingFault string
+	// LaterFencingFault, unless nil, is like FencingFault for a store that stops fencing while the node runs.
+	LaterFencingFault func() string
 	// DataStoreCannotFence says that FencingFault is about Store. Start then refuses to move a cluster's WALs into it.
 	DataStoreCannotFence bool
 	// RefuseStoredUsers says that no listener asks for a login, and that the operator has not confirmed that. Start

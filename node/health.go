@@ -53,7 +53,7 @@ func (n *Node) Health() health.Report {
 	f.Unreachable = n.inbound.suspected.Load() || n.inbound.unreachable.Load()
 	f.FailingTasks = failing.Of(n.h.Log()).Failing()
 	f.SettingsDiffer = n.settings.Warning()
-	f.FencingFault = n.cfg.FencingFault
+	f.FencingFault = n.cfg.fencingFault()
 	f.Damage = n.PartitionCount().Damage
 	f.StoreFailing, f.StoreDenied = n.store.Failing()
 	f.StoreFailing = max(f.StoreFailing, n.outages.Outage())

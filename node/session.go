@@ -21,7 +21,7 @@ type member struct {
 	rumours  *rumours
 	inbound  *inboundWatch
 
-	storeCannotFence bool
+	fencingFault func() string
 }
 
 // Sync implements broker.Cluster.
@@ -70,7 +70,7 @@ const rateSpan = 1e9
 func (r *reporter) report(q *api.HeartbeatRequest) {
 	r.client.Read(func(s *metadata.State) { q.Applied, _ = s.Index() })
 	q.MaxLevel = uint32(r.maxLevel)
-	q.StoreCannotFence = r.storeCannotFence
+	q.StoreCannotFence = r.fencingFault() != ""
 	if r.stalls != nil {
 		q.RecoveryStalls = r.stalls()
 	}

@@ -43,3 +43,11 @@ func writesToDataStore(wals []metadata.WAL) bool {
 	}
 	return false
 }
+
+// fencingFault says why one of the node's stores cannot fence, or returns "".
+func (c *Config) fencingFault() string {
+	if c.FencingFault != "" || c.LaterFencingFault == nil {
+		return c.FencingFault
+	}
+	return c.LaterFencingFault()
+}

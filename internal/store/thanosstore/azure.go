@@ -26,7 +26,6 @@ type azureBucket struct {
 	account   *service.Client
 	container *container.Client
 	create    atomic.Bool // the next upload creates a missing container
-	markers   markerCache
 }
 
 func withoutAzureRetries(ctx context.Context) context.Context {
@@ -98,11 +97,10 @@ func (b *azureBucket) list(
 	ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool,
 ) error {
 	opts := container.ListBlobsFlatOptions{Prefix: &prefix, MaxResults: new(int32(want))}
-	if after != "" { // an unknown number of keys must be skipped
-		opts.Marker, opts.MaxResults = b.markers.take(prefix, after), new(int32(pageSize))
+	if after != "" { // without it, a listing would page through every soft-deleted blob before after
+		opts.StartFrom = &after
+		opts.MaxResults = new(int32(want + 1)) // StartFrom is inclusive
 	}
-	resume := pageMarker{prefix: prefix}
-	defer func() { b.markers.add(resume) }()
 	for {
 		page, err := b.container.NewListBlobsFlatPager(&opts).NextPage(ctx)
 		if err != nil {
@@ -111,12 +109,9 @@ func (b *azureBucket) list(
 		if page.Segment == nil {
 			return errors.New("the list response has no Blobs element")
 		}
-		for i, blob := range page.Segment.BlobItems {
+		for _, blob := range page.Segment.BlobItems {
 			if blob.Name == nil || blob.Properties == nil || blob.Properties.ContentLength == nil {
 				return errors.New("the list response has a blob without a name or size")
-			}
-			if i == 0 {
-				resume.firstKey, resume.marker = *blob.Name, opts.Marker
 			}
 			if !visit(objectstore.Info{Key: *blob.Name, Size: *blob.Properties.ContentLength}) {
 				return nil
@@ -125,6 +120,7 @@ func (b *azureBucket) list(
 		if opts.Marker = page.NextMarker; opts.Marker == nil || *opts.Marker == "" {
 			return nil
 		}
+		opts.MaxResults = new(int32(pageSize)) // a server may ignore StartFrom, so that many keys must be skipped
 	}
 }
 

@@ -19,6 +19,7 @@ type response struct {
 	status     int
 	detail     string // the service's error code or message
 	noBucket   bool
+	policy     bool   // a policy has refused the request, with the status of a failed condition
 	correction string // the setting to change, if no retry can succeed without that
 	denial     string // what to do about a denial that more rights would not end
 }
@@ -29,6 +30,8 @@ func classify(p provider, op objectstore.Op, err error) error {
 	switch {
 	case resp.noBucket:
 		return objectstore.Terminal(errors.New("the bucket or container does not exist; create it or correct its name"))
+	case resp.policy: // taken for an existing object, it would make the WAL repeat its write for ever
+		return objectstore.Denied(fmt.Errorf("status %d: %s; change the policy or the bucket", resp.status, resp.detail))
 	case op == objectstore.OpPutIfAbsent && p.IsConditionNotMetErr(err):
 		return objectstore.ErrExists
 	case p.IsObjNotFoundErr(err) && (op == objectstore.OpGet || op == objectstore.OpHead || op == objectstore.OpDelete):

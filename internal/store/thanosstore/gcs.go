@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"cloud.google.com/go/storage"
@@ -116,9 +117,17 @@ func (b gcsBucket) response(err error) response {
 	noBucket := errors.Is(err, storage.ErrBucketNotExist)
 	if e, ok := errors.AsType[*googleapi.Error](err); ok {
 		return response{
-			status: e.Code, detail: cmp.Or(e.Message, e.Body),
+			status: e.Code, detail: cmp.Or(e.Message, e.Body), policy: isPolicyRefusal(e),
 			noBucket: noBucket || e.Code == http.StatusNotFound && e.Message != "" && !b.IsObjNotFoundErr(err),
 		}
 	}
 	return response{noBucket: noBucket}
+}
+
+// isPolicyRefusal reports whether status 412 comes from an organization policy, and not from the request's condition.
+// Some of those refusals have the condition's reason too, but all name their constraint.
+func isPolicyRefusal(e *googleapi.Error) bool {
+	otherReason := func(item googleapi.ErrorItem) bool { return item.Reason != "conditionNotMet" }
+	return e.Code == http.StatusPreconditionFailed &&
+		(slices.ContainsFunc(e.Errors, otherReason) || strings.Contains(e.Message, "constraints/"))
 }

@@ -2,6 +2,8 @@ package thanosstore
 
 import (
 	"bytes"
+	"crypto/md5"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -154,6 +156,8 @@ func (m *mockBucket) serveOSS(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodPut:
 		if body, err := io.ReadAll(r.Body); err != nil {
 			respond(w, http.StatusBadRequest, "<Error><Code>IncompleteBody</Code></Error>")
+		} else if sum := md5.Sum(body); r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) {
+			respond(w, http.StatusBadRequest, "<Error><Code>InvalidDigest</Code></Error>")
 		} else if !m.put(key, body, r.Header.Get("X-Oss-Forbid-Overwrite") == "true") {
 			respond(w, http.StatusConflict, "<Error><Code>FileAlreadyExists</Code></Error>")
 		}
@@ -172,7 +176,7 @@ func (m *mockBucket) serveOSS(w http.ResponseWriter, r *http.Request) {
 // serveAzureList uses the next page's first key as the marker.
 func (m *mockBucket) serveAzureList(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	page, next := m.page(q.Get("prefix"), q.Get("marker"), q.Get("maxresults"))
+	page, next := m.page(q.Get("prefix"), max(q.Get("startFrom"), q.Get("marker")), q.Get("maxresults"))
 	var items []byte
 	for _, info := range page {
 		items = fmt.Appendf(items,

@@ -3,10 +3,13 @@ package thanosstore
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 
 	alioss "github.com/aliyun/aliyun-oss-go-sdk/oss"
 	"github.com/thanos-io/objstore"
@@ -18,7 +21,10 @@ import (
 
 // ossBucket sends requests through the OSS SDK. The Thanos provider ignores contexts, takes only a permanent key, has
 // no conditional write, and sends a HEAD before every range read.
-type ossBucket struct{ sdk *alioss.Bucket }
+type ossBucket struct {
+	sdk       *alioss.Bucket
+	versioned *atomic.Bool // a response to a conditional write has had a version id
+}
 
 func openOSS(file *storefile.File) (*Store, error) {
 	cfg, err := readOSSConfig(file)
@@ -51,7 +57,8 @@ func openOSS(file *storefile.File) (*Store, error) {
 		return nil, err
 	}
 	name := fmt.Sprintf("oss bucket %s at %s", cfg.Bucket, cfg.Endpoint)
-	return &Store{bucket: ossBucket{sdk}, name: name, transport: transport, role: role}, nil
+	bucket := ossBucket{sdk: sdk, versioned: new(atomic.Bool)}
+	return &Store{bucket: bucket, name: name, transport: transport, newChecksum: md5.New, role: role}, nil
 }
 
 func (ossBucket) Close() error { return nil }
@@ -62,9 +69,25 @@ func (b ossBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...
 		return err
 	}
 	params := objstore.ApplyObjectUploadOptions(opts...)
+	// OSS rejects a damaged body only for its Content-MD5. The SDK compares the CRC-64 after the object is stored.
+	checksum := base64.StdEncoding.EncodeToString(r.(uploadBody).checksum)
+	var header http.Header
 	// The SDK takes Content-Length from a LimitedReader.
-	return b.sdk.PutObject(key, io.LimitReader(r, size), alioss.WithContext(ctx),
-		alioss.ContentType(params.ContentType), alioss.ForbidOverWrite(params.IfNotExists))
+	err = b.sdk.PutObject(key, io.LimitReader(r, size), alioss.WithContext(ctx), alioss.ContentMD5(checksum),
+		alioss.ContentType(params.ContentType), alioss.ForbidOverWrite(params.IfNotExists), alioss.GetResponseHeader(&header))
+	if params.IfNotExists && alioss.GetVersionId(header) != "" {
+		b.versioned.Store(true)
+	}
+	return err
+}
+
+// FencingFault says why the store has stopped enforcing conditional writes, or returns "". It sends no request.
+func (s *Store) FencingFault() string {
+	if b, isOSS := s.bucket.(ossBucket); !isOSS || !b.versioned.Load() {
+		return ""
+	}
+	return s.name + " now has versioning, so OSS ignores conditional writes for good, and a failover can lose " +
+		"acknowledged records. Stop each broker gracefully, and restart it with its WAL in another store or on a volume"
 }
 
 func (b ossBucket) GetRange(ctx context.Context, key string, off, length int64) (io.ReadCloser, error) {

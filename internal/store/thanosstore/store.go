@@ -47,14 +47,14 @@ type Store struct {
 	bucket      provider
 	name        string
 	transport   *storehttp.Pool
-	newChecksum func() hash.Hash // if set, uploads read the body twice, first for its checksum
+	newChecksum func() hash.Hash // uploads read the body twice, first for its checksum
 	role        *ramRole         // nil unless requests need its credentials
 }
 
 // uploadBody is the reader that a provider's Upload receives.
 type uploadBody struct {
 	*storehttp.Body
-	checksum []byte // set if the Store needs it
+	checksum []byte
 }
 
 // Name implements objectstore.Store.
@@ -119,24 +119,19 @@ func (s *Store) put(
 	sc *host.Scope, op objectstore.Op, key string, body objectstore.Body, opts ...objstore.ObjectUploadOption,
 ) error {
 	return s.call(sc, op, key, func(ctx context.Context) error {
-		var checksum []byte
-		if s.newChecksum != nil {
-			sum := s.newChecksum()
-			if err := storehttp.Checksum(sc, body, sum); err != nil {
-				return err
-			}
-			checksum = sum.Sum(nil)
+		sum := s.newChecksum()
+		if err := storehttp.Checksum(sc, body, sum); err != nil {
+			return err
 		}
 		r, err := storehttp.OpenBody(sc, body)
 		if err != nil {
 			return err
 		}
 		opts = append(opts, objstore.WithContentType("application/octet-stream"))
-		if err := r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, checksum}, opts...)); err != nil {
+		if err := r.Stop(s.bucket.Upload(ctx, key, uploadBody{r, sum.Sum(nil)}, opts...)); err != nil {
 			return err
 		}
-		// GCS and Azure verify the request's checksum. OSS responds with its own, which the SDK compares.
-		confirm.Verified(body)
+		confirm.Verified(body) // each of the services verifies the request's checksum
 		return nil
 	})
 }

@@ -33,6 +33,8 @@ type CloudStore interface {
 	io.Closer
 	// Warning describes a costly or obsolete setting of the bucket, or returns "".
 	Warning(ctx context.Context) string
+	// FencingFault says why the store has stopped enforcing conditional writes, or returns "". It sends no request.
+	FencingFault() string
 }
 
 // AWS is what a server uses of AWS besides S3. All methods but Groups need the instance metadata.

@@ -62,6 +62,7 @@ type serverConfig struct {
 
 	markerInterval  time.Duration // set by openStore, because the store's file may be a pipe and is read once
 	fencingFault    string        // set by checkFencing
+	fencingStores   []CloudStore  // see cloudsFor
 	unsafeDataStore bool          // fencingFault is about the data store
 	storeIsDurable  bool          // set by openStore: --objstore-config names a bucket, or a directory that keeps data
 	walInBucket     bool          // set as the stores open: object WALs go to a store that is not a directory

@@ -101,7 +101,7 @@ func (c *serverConfig) openWALStore(
 	}
 	go c.clouds.warnAboutBucket(h.Log(), file)
 	store, err := cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
-		store, err := c.clouds.buildStore(sc, h, file)
+		store, err := c.cloudsFor(role).buildStore(sc, h, file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, file.WithSource(err))
 		}

@@ -170,6 +170,7 @@ func (c *serverConfig) complete(
 		return err
 	}
 	cfg.FencingFault = c.fencingFault
+	cfg.LaterFencingFault = c.laterFencingFault
 	cfg.DataStoreCannotFence = c.unsafeDataStore
 	cfg.RefuseStoredUsers = !c.asksForLogin() && !c.allowsAnonymous(portKafka)
 	err = c.eachSection(func(s configSection) error { return s.apply(h, c, cfg) })

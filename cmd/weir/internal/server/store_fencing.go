@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/internal/store/fenceprobe"
 	"github.com/weirmq/weir/internal/store/journal"
+	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -50,6 +52,30 @@ func (c *serverConfig) checkFencing(sc *host.Scope, h host.Host, store objectsto
 		c.unsafeDataStore = role == dataStore
 	}
 	return nil
+}
+
+// cloudsFor returns the adapters with which to open a store. They add it to fencingStores if the node fences there.
+func (c *serverConfig) cloudsFor(role storeRole) Clouds {
+	clouds := c.clouds
+	if clouds.OpenStore == nil || !c.fencesIn(role) {
+		return clouds
+	}
+	clouds.OpenStore = func(file *storefile.File) (CloudStore, error) {
+		store, err := c.clouds.OpenStore(file)
+		if err == nil {
+			c.fencingStores = append(c.fencingStores, store)
+		}
+		return store, err
+	}
+	return clouds
+}
+
+// laterFencingFault says why a store that has passed checkFencing no longer fences, or returns "".
+func (c *serverConfig) laterFencingFault() (fault string) {
+	for _, store := range c.fencingStores {
+		fault = cmp.Or(fault, store.FencingFault())
+	}
+	return fault
 }
 
 // fencesIn reports whether the node may fence a WAL or a journal in the store with that role, or be fenced there.

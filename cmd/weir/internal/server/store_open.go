@@ -38,7 +38,7 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 	c.listeners.encryptedAtRest = c.listeners.encryptedAtRest || file.S3.SSE.Type != ""
 	go c.clouds.warnAboutBucket(h.Log(), file)
 	return cli.OnHost(h, func(sc *host.Scope) (objectstore.Store, error) {
-		store, err := c.clouds.buildStore(sc, h, file)
+		store, err := c.cloudsFor(dataStore).buildStore(sc, h, file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.ObjStore, file.WithSource(err))
 		}

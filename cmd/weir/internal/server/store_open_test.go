@@ -64,6 +64,7 @@ func TestUnknownStoreKeysStopANodeThatJoins(t *testing.T) {
 type localCloud struct{ objectstore.Store }
 
 func (localCloud) Close() error                   { return nil }
+func (localCloud) FencingFault() string           { return "" }
 func (localCloud) Warning(context.Context) string { return "" }
 
 func TestAServerPacesItsMarkerOnlyOnGCS(t *testing.T) {
