@@ -115,6 +115,11 @@ func (c *serverConfig) load(f *pflag.FlagSet) error {
 	if err := refuseEmptyFlags(f); err != nil {
 		return err
 	}
+	return c.completeFlags(f)
+}
+
+// completeFlags is load for a command line that has been checked.
+func (c *serverConfig) completeFlags(f *pflag.FlagSet) error {
 	fromFile, err := c.readFile(f)
 	if err != nil {
 		return err
