@@ -113,7 +113,8 @@ func (a *produceAdmission) admit(sc *host.Scope, b *sentBatch) {
 		a.refuse(b, b.topicCode)
 	case b.first && a.call.refusesPartition: // a failover hint, which makes the client refresh its metadata
 		a.refuse(b, codeNotLeaderOrFollower)
-	case a.call.refusesBatches: // the client is about to close this connection, and would send the batch again
+	case a.call.refusesBatches && b.topic.Has(b.item.partition):
+		// The client is about to close this connection, and would send the batch again.
 		a.refuse(b, codeNotLeaderOrFollower)
 	default:
 		a.holdOrAppend(sc, b)
