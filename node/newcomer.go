@@ -147,6 +147,14 @@ func (n standaloneMode) refuseFormerMember(sc *host.Scope) error {
 	return cmp.Or(err, former.refusal())
 }
 
+// createsCluster reports whether no broker has served the node's cluster yet. Going by the node's identity instead
+// would let a supervisor's restart pass a refusal, because that is stored by then. A diskless server is fenced by the
+// head of its journal.
+func (g *storeGuard) createsCluster(v bucket.View) (unused bool) {
+	v.Read(func(s *metadata.State) { unused = s.Progress().Epoch == 0 })
+	return unused && g.guard.Founder && !g.n.cfg.Diskless
+}
+
 // refuseOtherClusters runs once a new cluster has written its marker. It finds what findFormerClusters cannot: a
 // cluster that was created at the same time, one in the embedded store, and one of a level that has no markers.
 func (g *storeGuard) refuseOtherClusters(sc *host.Scope) error {

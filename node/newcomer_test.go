@@ -3,6 +3,7 @@ package node_test
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -133,6 +134,10 @@ func TestTwoServersThatStartTogetherDoNotShareABucket(t *testing.T) {
 	refusal := func() error { return cmp.Or(c.list[0].ended, c.list[1].ended) }
 	c.until(time.Minute, "one is refused", func() bool { return refusal() != nil })
 	require.ErrorIs(t, refusal(), node.ErrOtherCluster)
+	p := c.list[slices.IndexFunc(c.list, func(p *peer) bool { return p.ended != nil })]
+	c.boot(p)
+	c.until(time.Minute, "its restart ends", func() bool { return p.ended != nil || p.node != nil })
+	require.ErrorIs(t, p.ended, node.ErrOtherCluster)
 }
 
 func TestANodeWithoutLoginsRefusesAClusterWithUsers(t *testing.T) {

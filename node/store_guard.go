@@ -147,7 +147,7 @@ func (g *storeGuard) verify(sc *host.Scope, v bucket.View) error {
 			return err
 		}
 	}
-	if g.guard.Founder && !g.n.known {
+	if g.createsCluster(v) {
 		if err := g.refuseOtherClusters(sc); err != nil {
 			return err
 		}
