@@ -292,10 +292,12 @@ func (s *Spec) settings(n *Node, nodes []*Node) map[string]string {
 	if n.ID == 1 && !slices.ContainsFunc(nodes[1:], (*Node).hasIdentity) { // ports may differ from the last run's
 		set["form"] = "true"
 	}
-	// A server refuses an empty setting, except one that turns a port off.
-	maps.DeleteFunc(set, func(name, value string) bool {
-		return name != "gossip-listen" && (value == "" || value == list(nil))
-	})
+	// A server refuses these if they are empty.
+	for _, name := range []string{"join", "notice-file", zonalSetting} {
+		if set[name] == "" || set[name] == list(nil) {
+			delete(set, name)
+		}
+	}
 	return set
 }
 

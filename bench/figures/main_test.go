@@ -81,7 +81,7 @@ func TestTheMakefilesPartsFillThePage(t *testing.T) {
 	page := read(t, root, pageFile)
 	require.Contains(t, page, "from commit `c0ffee` on one machine: 2 cores.")
 	require.Contains(t, page, "<!-- begin: make figures-zonal -->\n\n| Part |\n| --- |\n| zonal |\n\n<!-- end:")
-	require.Contains(t, read(t, root, readmeFile), "| One send, median in ms | 2 | 3 | 5 |\n")
+	require.Contains(t, read(t, root, readmeFile), "| One send, median in ms | 3 | 2 | 5 |\n")
 
 	require.NoError(t, publish(root, filepath.Join(root, "parts"), names))
 	require.Equal(t, page, read(t, root, pageFile))

@@ -38,9 +38,6 @@ A topic that does not exist is created if the broker allows it.`,
 			if timeout <= 0 {
 				return errors.New("--timeout must be above 0")
 			}
-			if cmd.Flags().Changed("key-separator") && t.separator == "" {
-				return errors.New("--key-separator is empty; give the text between key and value, such as : or \\t")
-			}
 			t.keyOptional = cmd.Flags().Changed("key")
 			opts, err := produceOptions(codec, t.partition)
 			if err = cmp.Or(err, t.complete(args[0], headers)); err != nil {

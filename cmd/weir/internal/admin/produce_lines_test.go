@@ -60,7 +60,7 @@ func TestProduceSplitsKeysOrFails(t *testing.T) {
 		{"missing", "a,1\nb;2\nc,3\n", []string{"-K", ","}, `^.*"key":"a".*\n$`, `line 2 has no key separator ","`},
 		{"default", "b;2\n", []string{"-K", ",", "-k", "k"}, `"key":"k".*"value":"b;2"`, ""},
 		{"keyless", "b;2\n", []string{"-K", ",", "-k", ""}, `"key":null.*"value":"b;2"`, ""},
-		{"unset", "a,1\n", []string{"-K", ""}, `^$`, "--key-separator is empty"},
+		{"unset", "a,1\n", []string{"-K", ""}, `^$`, "--key-separator: the value is empty"},
 	} {
 		weir.Run("topic create " + c.topic)
 		_, err := weir.Try(c.input, append([]string{"produce", c.topic}, c.flags...)...)

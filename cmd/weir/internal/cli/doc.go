@@ -11,6 +11,7 @@
 //	http_client.go                             requests to the HTTP port
 //	client_profile.go                          client profiles
 //	flag_values.go, byte_size.go, config_*.go  flags with units and paths
+//	empty.go                                   the refusal of empty values
 //	environment.go                             WEIR_ variables, and the check of unknown ones
 //	secret.go, redact.go                       reading secrets, and keeping them out of messages
 //	listing.go, amounts.go, escape.go          tables, JSON, and output that is safe for a terminal

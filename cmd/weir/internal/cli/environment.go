@@ -40,6 +40,9 @@ func CheckVariables(log *slog.Logger, cmd *cobra.Command, environ []string) erro
 		if !ours || foreignVariable.MatchString(variable) {
 			continue
 		}
+		if broker := cmd.Flags().Lookup("broker"); variable == "WEIR_BROKER=" && broker != nil && !broker.Changed {
+			return fmt.Errorf("%s: %w", name, ErrEmptySetting)
+		}
 		// Servers and clients often share an environment.
 		if slices.Contains(serverVariables(cmd), name) || slices.Contains(clientVariables(), name) {
 			continue
@@ -73,16 +76,20 @@ func variablesOf(cmd *cobra.Command) []string {
 	return nil
 }
 
+// serverVariables lists the variables of weir server, and those of a command that takes some of its settings.
 func serverVariables(cmd *cobra.Command) []string {
-	if server, _, err := cmd.Root().Find([]string{"server"}); err == nil && !takesServerSettings(cmd) {
-		cmd = server
-	}
 	names := []string{"WEIR_CONFIG", BootstrapPasswordEnv}
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+	add := func(f *pflag.Flag) {
 		if !FlagOnly[f.Name] {
 			names = append(names, VariableName(f.Name))
 		}
-	})
+	}
+	if server, _, err := cmd.Root().Find([]string{"server"}); err == nil {
+		server.Flags().VisitAll(add)
+	}
+	if takesServerSettings(cmd) {
+		cmd.Flags().VisitAll(add)
+	}
 	return names
 }
 

@@ -11,13 +11,16 @@ import (
 )
 
 // PrepareRoot gives the commands below root their common behaviour: profiles, units in flags, escaped output, signal
-// handling, suggestions and the check of variables. The caller adds all commands first, and prints their
+// handling, suggestions and the checks of flags and variables. The caller adds all commands first, and prints their
 // errors.
 func PrepareRoot(root *cobra.Command) {
 	root.SilenceUsage, root.SilenceErrors = true, true
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		surviveHangup()
 		escapeOutput(cmd)
+		if err := RefuseEmptyFlags(cmd.Flags()); err != nil {
+			return err
+		}
 		return CheckVariables(StderrLog(), cmd, os.Environ())
 	}
 	root.SetFlagErrorFunc(ExplainFlagError)

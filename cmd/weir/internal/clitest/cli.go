@@ -1,6 +1,7 @@
 package clitest
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -73,4 +74,5 @@ func InNewDirectory(t *testing.T) {
 	for _, name := range []string{cli.ProfileEnv, "WEIR_BROKER", "HOME", "XDG_CONFIG_HOME"} {
 		t.Setenv(name, "")
 	}
+	require.NoError(t, os.Unsetenv("WEIR_BROKER")) // commands refuse an empty one
 }

@@ -112,14 +112,6 @@ func (c *serverConfig) flags(f *pflag.FlagSet) {
 // load takes the settings that no flag has set from the environment or the configuration file, and validates the
 // result.
 func (c *serverConfig) load(f *pflag.FlagSet) error {
-	if err := refuseEmptyFlags(f); err != nil {
-		return err
-	}
-	return c.completeFlags(f)
-}
-
-// completeFlags is load for a command line that has been checked.
-func (c *serverConfig) completeFlags(f *pflag.FlagSet) error {
 	fromFile, err := c.readFile(f)
 	if err != nil {
 		return err
@@ -178,8 +170,8 @@ func (c *serverConfig) hasVolumeProvider() bool {
 // setFlag sets a flag to a value from the environment or the file. It sets a list line by line, because pflag would
 // read only the first line.
 func setFlag(fl *pflag.Flag, value string) error {
-	if isEmptySetting(fl, value) {
-		return errEmptySetting
+	if strings.TrimSpace(value) == "" && !cli.MayBeEmpty(fl.Name) {
+		return cli.ErrEmptySetting
 	}
 	if fl.Value.Type() != "stringSlice" || !strings.Contains(value, "\n") {
 		return fl.Value.Set(value)

@@ -28,7 +28,7 @@ func (c *serverConfig) readFile(f *pflag.FlagSet) (map[string]string, error) {
 	}
 	name := cli.VariableName("config")
 	if _, set := os.LookupEnv(name); set {
-		return nil, fmt.Errorf("%s: %w", name, errEmptySetting)
+		return nil, fmt.Errorf("%s: %w", name, cli.ErrEmptySetting)
 	}
 	return nil, nil
 }
@@ -136,8 +136,8 @@ func settingValue(n *yaml.Node, flag *pflag.Flag) (string, error) {
 		return "", errors.New("takes a path on one line")
 	case !isNull(n):
 		return n.Value, nil
-	case n.Value == "" && offWhenEmpty[flag.Name]:
-		return "", errors.New(`has no value; give it one, write "" to turn it off, or remove the line to use the default`)
+	case n.Value == "" && cli.MayBeEmpty(flag.Name):
+		return "", errors.New(`has no value; give it one, write "" for none, or remove the line to use the default`)
 	case n.Value == "":
 		return "", errors.New("has no value; give it one, or remove the line to use the default")
 	}

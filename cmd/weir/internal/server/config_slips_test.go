@@ -23,10 +23,10 @@ func TestAConfigurationFileWithoutSettingsIsRefused(t *testing.T) {
 	}
 	t.Setenv("WEIR_CONFIG", "")
 	_, err := settings(t, "")
-	require.ErrorIs(t, err, errEmptySetting)
+	require.ErrorIs(t, err, cli.ErrEmptySetting)
 }
 
-func TestNoSettingIsEmptyUnlessThatClosesAPort(t *testing.T) {
+func TestNoSettingIsEmptyUnlessThatMeansNone(t *testing.T) {
 	serverCommand("", Clouds{}).Flags().VisitAll(func(f *pflag.Flag) {
 		if cli.FlagOnly[f.Name] || f.Name == anonymousFlag { // --allow-anonymous= allows nothing
 			return
@@ -38,8 +38,9 @@ func TestNoSettingIsEmptyUnlessThatClosesAPort(t *testing.T) {
 			_, asFlag := settings(t, "", "--"+f.Name+"=")
 			t.Setenv(cli.VariableName(f.Name), "")
 			_, asVariable := settings(t, "")
+			meansNone := f.Name == "http" || f.Name == "gossip-listen" || f.Name == "rack"
 			for i, err := range []error{inFile, asFlag, asVariable} {
-				require.Equal(t, f.Name == "http" || f.Name == "gossip-listen", err == nil, "way %d: %v", i, err)
+				require.Equal(t, meansNone, err == nil, "way %d: %v", i, err)
 			}
 		})
 	})

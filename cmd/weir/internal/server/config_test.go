@@ -29,6 +29,9 @@ func settings(t *testing.T, file string, args ...string) (serverConfig, error) {
 	if err := f.Parse(args); err != nil {
 		return c, err
 	}
+	if err := cli.RefuseEmptyFlags(f); err != nil {
+		return c, err
+	}
 	return c, c.load(f)
 }
 

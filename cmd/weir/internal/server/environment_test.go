@@ -28,6 +28,8 @@ func TestANearMissOfAVariableIsRefused(t *testing.T) {
 		{"produce", "WEIR_SASL_MECHANISM=PLAIN", "WEIR_CLIENT_SASL_MECHANISM?"},
 		{"produce", "WEIR_BROKERS=a", "WEIR_BROKER?"},
 		{"produce", "WEIR_ACL=true", logged},
+		{"produce", "WEIR_BROKER=", "the value is empty"},
+		{"recover", "WEIR_WAL_OBJSTORE_CONFIG=f WEIR_CLUSTER_LISTEN=a WEIR_SASL_BOOTSTRAP_USER=u", ""},
 		{"produce", "WEIR_ACLS=true WEIR_CONFIG=f WEIR_CLIENT_USER=a WEIR_CLIENT_PASSWORD=b HOME=/", ""},
 		{"server", "WEIR_CLIENT_TLS_CA=f WEIR_SASL_BOOTSTRAP_PASSWORD=p WEIR_BIN=b WEIR_CLUSTER_TLS_CA=f", ""},
 		{"server", "WEIR_SERVICE_HOST=a WEIR_SERVICE_PORT=1 WEIR_BROKER_SERVICE_PORT_KAFKA=1 WEIR_PORT=tcp://a:1 " +

@@ -41,9 +41,6 @@ if the WAL volumes are stored elsewhere:
 
 	weir fsck n1 n2 n3 --volumes DIR --objstore-config FILE`,
 		RunE: func(cmd *cobra.Command, dirs []string) error {
-			if err := refuseEmptyFlags(cmd.Flags()); err != nil {
-				return err
-			}
 			volumes := c.Volumes
 			if len(dirs) > 0 {
 				c.Volumes = "" // a setting that one process alone refuses
@@ -51,7 +48,7 @@ if the WAL volumes are stored elsewhere:
 			if c.Diskless {
 				c.WAL = WALOfObjects // only a server must say so
 			}
-			if err := c.completeFlags(cmd.Flags()); err != nil {
+			if err := c.load(cmd.Flags()); err != nil {
 				return err
 			}
 			check := checkData
