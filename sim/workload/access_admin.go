@@ -191,6 +191,9 @@ func (k *accessClient) change(c *brokerConn, a alteration) func() bool {
 			if k.c.mayLackFeatureLevel() {
 				allowed = append(allowed, codeLevelTooLow)
 			}
+			if slices.ContainsFunc(part.Writes, k.deletesBootstrapCredential) { // it may be the last one
+				allowed = append(allowed, codeUnacceptableCredential)
+			}
 			invalid := slices.ContainsFunc(part.Writes, isInvalidEntry)
 			if invalid {
 				allowed = append(allowed, codeInvalidEntry, codeUnacceptableCredential)
@@ -204,6 +207,10 @@ func (k *accessClient) change(c *brokerConn, a alteration) func() bool {
 		}
 		return stored
 	}
+}
+
+func (k *accessClient) deletesBootstrapCredential(e check.AccessEntry) bool {
+	return e.Table == check.Users && e.User == k.flags.bootstrap && e.Value == 0
 }
 
 func isInvalidEntry(e check.AccessEntry) bool {
