@@ -32,8 +32,8 @@ const (
 	frontTopicName = "beside"
 	// backlogTime is how long the load runs before the event, so that a WAL has dozens of commits to recover.
 	backlogTime = 3 * time.Second
-	// routesTime lets new brokers assign their routes.
-	routesTime = 2 * time.Second
+	// routesTime lets new brokers assign their routes, and the notice of that change end.
+	routesTime = 5 * time.Second
 	// uploadTime is the default upload age and a second. Only a partition whose records are uploaded stays dormant.
 	uploadTime = 11 * time.Second
 	// loadSteps is how many of its steps get an event. Under load, some message is at every step all the time.
