@@ -1,6 +1,7 @@
 package zoneroute
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -35,18 +36,28 @@ func (r *Router) dueAt(next *table) host.Time {
 	return r.h.Now().Add(r.notice())
 }
 
-// withoutLost returns t without the members that next lacks, and whether there are any. The routes through a lost
-// broker end without notice. All other addresses stay, so direct is not computed again.
-func (t *table) withoutLost(next *table) (rest table, lost bool) {
+// withoutBroken returns t without the routes that next shows to be broken, and whether there may be any: those of a
+// lost broker, and those that their entry has declined. They end without notice. All other addresses stay, so direct is
+// not computed again.
+func (t *table) withoutBroken(next *table) (rest table, changed bool) {
 	rest = *t
 	rest.members = nil
 	rest.byEpoch = map[int64]*member{}
 	for _, m := range t.members {
-		if next.byEpoch[m.Epoch] != nil {
-			rest.add(m)
+		now := next.byEpoch[m.Epoch]
+		if now == nil {
+			changed = true
+			continue
 		}
+		kept := *m
+		kept.routes = slices.DeleteFunc(slices.Clone(m.routes), func(r route) bool {
+			entry := next.byEpoch[r.Entry]
+			return entry != nil && slices.Contains(entry.Declined, m.Epoch)
+		})
+		changed = changed || len(kept.routes) < len(m.routes)
+		rest.add(&kept)
 	}
-	return rest, len(rest.members) < len(t.members)
+	return rest, changed
 }
 
 // hasAddressesOf reports whether every client would keep its addresses if next replaced t.

@@ -148,7 +148,7 @@ func (r *Router) follow(sc *host.Scope) error {
 			}
 		})
 		if t != nil {
-			if rest, lost := r.table.Load().withoutLost(t); lost {
+			if rest, changed := r.table.Load().withoutBroken(t); changed {
 				entries = r.updateEntries(sc, r.putInEffect(rest), entries)
 			}
 			next = change{t, r.dueAt(t)}

@@ -164,7 +164,8 @@ func (t *table) entryFor(target *member, zone string) (*member, route) {
 		return nil, route{}
 	}
 	for _, r := range target.routes {
-		if entry := t.byEpoch[r.Entry]; entry != nil && entry.zone == zone {
+		entry := t.byEpoch[r.Entry]
+		if entry != nil && entry.zone == zone && !slices.Contains(entry.Declined, target.Epoch) {
 			return entry, r
 		}
 	}
