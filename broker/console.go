@@ -99,7 +99,8 @@ func (b *Broker) groupMembers(g group.Listed) (members []console.Member) {
 func (b *Broker) reportOffsets(r *console.Groups) {
 	room := console.OffsetsMax
 	for g, positions := range b.groupPositions {
-		if room -= len(positions); room < 0 {
+		room -= len(positions)
+		if room < 0 {
 			r.Truncated = true
 			return
 		}
