@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -31,11 +30,24 @@ func stayConnected(ctx context.Context, addr string, id int, use func(net.Conn))
 			continue
 		}
 		stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-		connect := mqttconn.Connect{ClientID: fmt.Sprintf("%04d", id), Clean: true}
-		_, _ = conn.Write(connect.Encode(mqttconn.V311)) // use meets any error too
+		connect := mqttconn.Connect{ClientID: fmt.Sprintf("%04d", id)} // weir moves no subscriber of a clean session
+		_, _ = conn.Write(connect.Encode(mqttconn.V311))               // use meets any error too
 		use(conn)
 		stop()
 		_ = conn.Close()
+	}
+}
+
+// acknowledgeAll reads until the connection ends, in whatever way.
+func acknowledgeAll(conn net.Conn) {
+	for {
+		packet, err := mqttconn.V311.Read(conn)
+		if err != nil {
+			return
+		}
+		if packet.Type == mqttconn.TypePublish {
+			_, _ = conn.Write(mqttconn.Ack(mqttconn.TypePuback, packet.ID)) // the next read meets any error too
+		}
 	}
 }
 
@@ -80,16 +92,17 @@ func TestScaleUnderFanOut(t *testing.T) {
 	for id := range subscribers {
 		go stayConnected(t.Context(), first.MQTT, id, func(conn net.Conn) {
 			connects.Add(1)
-			_, _ = conn.Write(mqttconn.Subscribe{ID: 1, Filter: "t"}.Encode(mqttconn.V311))
-			_, _ = io.Copy(io.Discard, conn) // until the connection ends, in whatever way
+			_, _ = conn.Write(mqttconn.Subscribe{ID: 1, Filter: "t", QoS: 1}.Encode(mqttconn.V311))
+			acknowledgeAll(conn)
 		})
 	}
 	awaitSpread(t, first.Cluster, 1, subscribers, 0, 0.1)
 
 	publishing, stop := context.WithCancel(t.Context())
 	defer stop()
-	publish := mqttconn.Publish{Topic: "t", Payload: bytes.Repeat([]byte("x"), 997)}.Encode(mqttconn.V311)
+	publish := mqttconn.Publish{ID: 1, QoS: 1, Topic: "t", Payload: bytes.Repeat([]byte("x"), 995)}.Encode(mqttconn.V311)
 	go stayConnected(publishing, first.MQTT, subscribers, func(conn net.Conn) {
+		go acknowledgeAll(conn) // it only reads the broker's acknowledgements
 		for range time.Tick(100 * time.Millisecond) {
 			if _, err := conn.Write(publish); err != nil {
 				return
