@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/stamp"
 	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/internal/window"
@@ -45,6 +44,8 @@ type Collector struct {
 	clock stamp.Clock
 	seen  map[uint64]stamp.Seen // by the index at which objects were destroyed
 
+	unfinished map[string]*objectstore.Listing // by prefix, for the next sweep
+
 	relays   relayObjects
 	walsOnly bool // the store is a separate WAL store, which has no data objects
 	zonal    bool // the store is a zonal store
@@ -58,16 +59,13 @@ var ErrRefused = errors.New("collector: the controller refused to remove metadat
 
 // New returns a collector that may always work.
 func New(h host.Host, cfg Config, store objectstore.Store, books Books) *Collector {
-	return &Collector{h: h, cfg: cfg, store: store, books: books, may: func() bool { return true }}
+	return &Collector{
+		h: h, cfg: cfg, store: store, books: books, may: func() bool { return true },
+		unfinished: map[string]*objectstore.Listing{},
+	}
 }
 
-const (
-	forgetBatch = 1000 // the most of one Forget command
-	sweepPage   = 1000 // keys that are judged at one index
-	// listPage is how many keys are listed at a time: a store of files reads all of a directory for each page of it, and
-	// S3 has to give them all within one attempt.
-	listPage = 5 * sweepPage
-)
+const forgetBatch = 1000 // the most of one Forget command
 
 // deleteKeys returns the indexes of the keys that it deleted and the first error. A key that cannot be deleted does
 // not hold up the others.
@@ -150,40 +148,6 @@ func (c *Collector) forget(sc *host.Scope, done []*metadatapb.ObjectID) error {
 		return fmt.Errorf("%w of deleted objects: %s (%s)", ErrRefused, r.GetDetail(), r.GetRefusal())
 	}
 	return nil
-}
-
-// Swept counts what a sweep did.
-type Swept struct{ Listed, Deleted int }
-
-// Sweep lists the whole store and deletes the keys that are garbage, and no others. A key once garbage stays
-// garbage, so a sweep may stop anywhere, run twice, or race with puts that land late.
-func (c *Collector) Sweep(sc *host.Scope) (Swept, error) {
-	var s Swept
-	known, first := c.takeCensus(sc)
-	c.relays.beginSweep()
-	after := ""
-	for {
-		infos, err := c.store.List(sc, "", after, listPage)
-		if err != nil {
-			return s, fmt.Errorf("sweep: list after %q: %w", after, err)
-		}
-		for page := range slices.Chunk(infos, sweepPage) {
-			gone, err := c.deleteKeys(sc, c.garbage(page, known))
-			if errors.Is(err, ErrOver) {
-				return s, err
-			}
-			if len(gone) > 0 {
-				probe.Hit(probe.CollectorSwept)
-			}
-			s.Deleted, first = s.Deleted+len(gone), cmp.Or(first, err)
-		}
-		s.Listed += len(infos)
-		if len(infos) < listPage {
-			return s, first
-		}
-		after = infos[len(infos)-1].Key
-		first = cmp.Or(first, c.Destroyed(sc)) // listing a large bucket must not delay retention
-	}
 }
 
 // trimOf returns below which position nobody asks a WAL of objects for anything. Of a released one nothing is asked.

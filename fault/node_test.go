@@ -58,7 +58,7 @@ func TestEachStoreCallOfANodeIsOneOpportunity(t *testing.T) {
 			for _, key := range []string{"test/a", "test/b"} {
 				require.NoError(t, n.Store().Put(sc, key, objectstore.BytesBody([]byte("x"))))
 			}
-			_, err = n.Store().List(sc, "test/", "", 10)
+			_, err = objectstore.List(sc, n.Store(), "test/", "", 10)
 			require.NoError(t, err)
 			require.Equal(t, []fault.Count{{Kind: fault.PartialList, Fired: 1}}, i.Fired())
 		})

@@ -256,28 +256,20 @@ func (s *store) Head(sc *host.Scope, key string) (objectstore.Info, error) {
 	return s.Store.Head(sc, key)
 }
 
-// List implements objectstore.Store. A partial list says that there is more, so the rest is asked for, as a client
-// does: it is another call, a moment later.
-func (s *store) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+// List implements objectstore.Store. A partial list is a short page that says that there is more.
+func (s *store) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	const op = objectstore.OpList
-	if err := s.begin(sc, op, prefix); err != nil {
-		return nil, err
+	if err := s.begin(sc, op, q.Prefix); err != nil {
+		return objectstore.Page{}, err
 	}
-	page, err := s.Store.List(sc, prefix, after, limit)
-	if err != nil || len(page) < 2 {
+	page, err := s.Store.List(sc, q)
+	if err != nil || len(page.Objects) < 2 {
 		return page, err
 	}
-	step, ok := s.struck(PartialList, op, prefix)
+	step, ok := s.struck(PartialList, op, q.Prefix)
 	if !ok {
 		return page, nil
 	}
-	page = page[:1+step.Rand().IntN(len(page)-1)]
-	if err := s.begin(sc, op, prefix); err != nil {
-		return nil, err
-	}
-	rest, err := s.Store.List(sc, prefix, page[len(page)-1].Key, limit-len(page))
-	if err != nil {
-		return nil, err
-	}
-	return append(page, rest...), nil
+	q.Limit = 1 + step.Rand().IntN(len(page.Objects)-1) // only the store can make the token for a shorter page
+	return s.Store.List(sc, q)
 }

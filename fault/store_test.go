@@ -148,7 +148,7 @@ func TestAListThatEndsEarlyIsGoneOnWith(t *testing.T) {
 		for i := range 4 {
 			require.NoError(t, m.put(fmt.Sprint("k", i), "x"))
 		}
-		_, err := m.store.List(m.root, "k", "", 10)
+		_, err := objectstore.List(m.root, m.store, "k", "", 10)
 		require.ErrorIs(t, err, fault.ErrUnavailable, "the fifth call lists the first half, the sixth the rest")
 		require.Empty(t, m.i.Unfired())
 	})
@@ -156,7 +156,7 @@ func TestAListThatEndsEarlyIsGoneOnWith(t *testing.T) {
 		for i := range 5 {
 			require.NoError(t, m.put(fmt.Sprint("k", i), "x"))
 		}
-		page, err := m.store.List(m.root, "k", "", 4)
+		page, err := objectstore.List(m.root, m.store, "k", "", 4)
 		require.NoError(t, err)
 		require.Len(t, page, 4)
 		for i := range page {

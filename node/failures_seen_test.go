@@ -40,11 +40,11 @@ func (s *pickyStore) GetRange(sc *host.Scope, key string, off int64, dst []byte)
 	return s.Store.GetRange(sc, key, off, dst)
 }
 
-func (s *pickyStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+func (s *pickyStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	if s.denied == "list" {
-		return nil, errPolicy
+		return objectstore.Page{}, errPolicy
 	}
-	return s.Store.List(sc, prefix, after, limit)
+	return s.Store.List(sc, q)
 }
 
 func TestHealthNamesTheTasksThatABucketPolicyBreaks(t *testing.T) {

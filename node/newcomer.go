@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -160,7 +159,7 @@ func (g *storeGuard) createsCluster(v bucket.View) (unused bool) {
 func (g *storeGuard) refuseOtherClusters(sc *host.Scope) error {
 	var ids []metadata.UUID
 	err := g.retry(sc, func() (err error) {
-		ids, err = sampleClusters(sc, g.guard.Store)
+		ids, err = sampleClusters(sc, g.guard.Bucket)
 		return err
 	})
 	ids = slices.DeleteFunc(ids, func(id metadata.UUID) bool {
@@ -169,15 +168,14 @@ func (g *storeGuard) refuseOtherClusters(sc *host.Scope) error {
 	return cmp.Or(err, formerClusters{others: ids}.refusal())
 }
 
-// sampleClusters returns the clusters that have a marker, or an object among the first keys of the store.
-func sampleClusters(sc *host.Scope, store objectstore.Store) ([]metadata.UUID, error) {
-	const sampleKeys = 1000
-	ids, err := bucket.Clusters(sc, store)
+// sampleClusters returns the clusters that have a marker, or an object in a sample of the store.
+func sampleClusters(sc *host.Scope, b bucket.Bucket) ([]metadata.UUID, error) {
+	ids, err := bucket.Clusters(sc, b.Store)
 	if err != nil {
 		return nil, err
 	}
-	page, err := store.List(sc, "", "", sampleKeys)
-	for _, info := range page {
+	objects, err := b.Sample(sc)
+	for _, info := range objects {
 		if id, _, err := metadata.ParseKey(info.Key); err == nil && !slices.Contains(ids, id) {
 			ids = append(ids, id)
 		}

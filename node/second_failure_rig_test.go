@@ -147,9 +147,9 @@ func (s troubledStore) Head(sc *host.Scope, key string) (info objectstore.Info, 
 	return info, err
 }
 
-func (s troubledStore) List(sc *host.Scope, prefix, after string, limit int) (page []objectstore.Info, err error) {
-	err = s.send(sc, "LIST", prefix, func() error {
-		page, err = s.Store.List(sc, prefix, after, limit)
+func (s troubledStore) List(sc *host.Scope, q objectstore.Query) (page objectstore.Page, err error) {
+	err = s.send(sc, "LIST", q.Prefix, func() error {
+		page, err = s.Store.List(sc, q)
 		return err
 	})
 	return page, err

@@ -116,14 +116,14 @@ func (s *zonalStore) Head(sc *host.Scope, key string) (objectstore.Info, error) 
 	return s.Store.Head(sc, key)
 }
 
-func (s *zonalStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+func (s *zonalStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	if err := s.reach(sc); err != nil {
-		return nil, err
+		return objectstore.Page{}, err
 	}
 	if s.all.unlistable[s.zone] {
-		return nil, host.ErrTimeout
+		return objectstore.Page{}, host.ErrTimeout
 	}
-	return s.Store.List(sc, prefix, after, limit)
+	return s.Store.List(sc, q)
 }
 
 // zonalRig is a standalone server with an object WAL and zonal stores, which uploads nothing by itself.

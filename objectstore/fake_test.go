@@ -73,8 +73,8 @@ func (s *scripted) Head(sc *host.Scope, key string) (objectstore.Info, error) {
 	return objectstore.Info{Key: key, Size: size}, s.next(sc)
 }
 
-func (s *scripted) List(sc *host.Scope, prefix, _ string, _ int) ([]objectstore.Info, error) {
-	return []objectstore.Info{{Key: prefix + "/a", Size: 1}}, s.next(sc)
+func (s *scripted) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	return objectstore.Page{Objects: []objectstore.Info{{Key: q.Prefix + "/a", Size: 1}}}, s.next(sc)
 }
 
 func (s *scripted) Delete(sc *host.Scope, _ string) error { return s.next(sc) }

@@ -42,14 +42,14 @@ func CheckKey(key string) error {
 	return nil
 }
 
-// CheckList returns nil if the arguments of a List call make sense, else a terminal error.
-func CheckList(prefix, after string, limit int) error {
-	if limit <= 0 {
-		return Terminal(fmt.Errorf("objectstore: list limit %d must be positive", limit))
+// Check returns a terminal error for a query that no store accepts.
+func (q Query) Check() error {
+	if q.Limit <= 0 {
+		return Terminal(fmt.Errorf("objectstore: list limit %d must be positive", q.Limit))
 	}
-	if len(prefix) > MaxKey || len(after) > MaxKey {
+	if len(q.Prefix) > MaxKey || len(q.After) > MaxKey {
 		return fmt.Errorf("list: %w: prefix of %d and start of %d bytes, at most %d are allowed",
-			ErrBadKey, len(prefix), len(after), MaxKey)
+			ErrBadKey, len(q.Prefix), len(q.After), MaxKey)
 	}
 	return nil
 }

@@ -135,9 +135,9 @@ func (m *Metered) Head(sc *host.Scope, key string) (Info, error) {
 }
 
 // List implements Store.
-func (m *Metered) List(sc *host.Scope, prefix, after string, limit int) ([]Info, error) {
+func (m *Metered) List(sc *host.Scope, q Query) (Page, error) {
 	start := m.clock.Now()
-	page, err := m.store.List(sc, prefix, after, limit)
+	page, err := m.store.List(sc, q)
 	return page, m.count(OpList, start, 0, err)
 }
 

@@ -61,13 +61,18 @@ func (s *prefixed) Head(sc *host.Scope, key string) (Info, error) {
 	return info, err
 }
 
-func (s *prefixed) List(sc *host.Scope, prefix, after string, limit int) ([]Info, error) {
-	if after != "" {
-		after = s.prefix + after
+func (s *prefixed) List(sc *host.Scope, q Query) (Page, error) {
+	q.Prefix = s.prefix + q.Prefix
+	if q.After != "" {
+		q.After = s.prefix + q.After
 	}
-	page, err := s.store.List(sc, s.prefix+prefix, after, limit)
-	for i := range page {
-		page[i].Key = strings.TrimPrefix(page[i].Key, s.prefix)
+	page, err := s.store.List(sc, q)
+	for i, info := range page.Objects {
+		key, inside := strings.CutPrefix(info.Key, s.prefix)
+		if !inside { // it would pass for one of our keys
+			return Page{}, Terminal(fmt.Errorf("list %s in %s: %w", q.Prefix, s.store.Name(), outsidePrefix(info.Key)))
+		}
+		page.Objects[i].Key = key
 	}
 	return page, err
 }

@@ -150,7 +150,7 @@ func probeReads(sc *host.Scope, s *retrying, key string, content []byte) error {
 		return fmt.Errorf("read the test object: %w", wrongForGood(err))
 	}
 	err = s.call(sc, OpList, key, func(sc *host.Scope) error {
-		page, err := s.store.List(sc, key, "", 2)
+		page, err := List(sc, s.store, key, "", 2)
 		if err == nil && (len(page) != 1 || page[0] != (Info{Key: key, Size: int64(len(content))})) {
 			err = fmt.Errorf("%w: %s in %s is not listed with its size, got %v", errWrong, key, s.Name(), page)
 		}

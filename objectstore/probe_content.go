@@ -24,7 +24,7 @@ func probeSecond(sc *host.Scope, s *retrying, key, first string, nonce []byte) e
 // on it while it is empty and take records, but could not verify the store at its next start.
 func probeOrder(sc *host.Scope, s *retrying, lower, higher string) error {
 	err := s.call(sc, OpList, lower, func(sc *host.Scope) error {
-		page, err := s.store.List(sc, lower, "", 3)
+		page, err := List(sc, s.store, lower, "", 3)
 		if err == nil && len(page) == 2 && page[0].Key == higher {
 			err = fmt.Errorf("%w: %s lists %s before %s; use a store that lists in key order",
 				errWrong, s.Name(), higher, lower)

@@ -204,13 +204,22 @@ func (s *retrying) Head(sc *host.Scope, key string) (info Info, err error) {
 	return info, err
 }
 
-func (s *retrying) List(sc *host.Scope, prefix, after string, limit int) (page []Info, err error) {
-	err = s.call(sc, OpList, prefix, func(sc *host.Scope) error {
-		page, err = s.store.List(sc, prefix, after, limit)
+// List gives an attempt twice the time of one that has timed out. A request for a page can take long every time,
+// because of the deleted keys that the store passes over.
+func (s *retrying) List(sc *host.Scope, q Query) (page Page, err error) {
+	patient := *s
+	err = patient.call(sc, OpList, q.Prefix, func(sc *host.Scope) error {
+		page, err = s.store.List(sc, q)
+		if errors.Is(err, host.ErrTimeout) {
+			patient.policy.Attempt = min(2*patient.policy.Attempt, listPatience*s.policy.Attempt)
+		}
 		return err
 	})
 	return page, err
 }
+
+// listPatience is the most by which the bound of an attempt to list grows.
+const listPatience = 4
 
 func (s *retrying) Delete(sc *host.Scope, key string) error {
 	return s.call(sc, OpDelete, key, func(sc *host.Scope) error { return s.store.Delete(sc, key) })

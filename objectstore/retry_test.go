@@ -35,7 +35,7 @@ var everyCall = []struct {
 		return err
 	}},
 	{"list", func(sc *host.Scope, s objectstore.Store) error {
-		page, err := s.List(sc, "p", "", 10)
+		page, err := objectstore.List(sc, s, "p", "", 10)
 		if err == nil && (len(page) != 1 || page[0].Key != "p/a") {
 			err = fmt.Errorf("list: %v", page)
 		}

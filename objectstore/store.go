@@ -16,9 +16,8 @@ type Store interface {
 	GetRange(sc *host.Scope, key string, off int64, dst []byte) error
 	// Head tells about the object at key; ErrNotFound if there is none.
 	Head(sc *host.Scope, key string) (Info, error)
-	// List returns at most limit objects with keys > after that begin with prefix, in key order. Fewer
-	// than limit means there are no more. The prefix need not end at a slash. limit must be positive.
-	List(sc *host.Scope, prefix, after string, limit int) ([]Info, error)
+	// List sends one request for a page of keys. Callers use a [Listing], [List] or [All].
+	List(sc *host.Scope, q Query) (Page, error)
 	// Delete makes key absent; a missing key is no error.
 	Delete(sc *host.Scope, key string) error
 	// Name tells people which store this is: "file store weir-data/store", "s3 bucket b at host".

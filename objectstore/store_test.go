@@ -222,13 +222,13 @@ func (s broken) GetRange(sc *host.Scope, key string, off int64, dst []byte) erro
 	return s.Store.GetRange(sc, key, off, dst)
 }
 
-func (s broken) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+func (s broken) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	if s.unlisted {
-		return nil, nil
+		return objectstore.Page{}, nil
 	}
-	page, err := s.Store.List(sc, prefix, after, limit)
+	page, err := s.Store.List(sc, q)
 	if s.unsorted {
-		slices.Reverse(page)
+		slices.Reverse(page.Objects)
 	}
 	return page, err
 }
@@ -270,10 +270,10 @@ func (s *once) GetRange(sc *host.Scope, key string, off int64, dst []byte) error
 	return s.broken.GetRange(sc, key, off, dst)
 }
 
-func (s *once) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+func (s *once) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	s.lists++
 	s.unlisted = s.lists == 1
-	return s.broken.List(sc, prefix, after, limit)
+	return s.broken.List(sc, q)
 }
 
 func TestTheProbeForgivesOneWrongAnswer(t *testing.T) {

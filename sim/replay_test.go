@@ -140,7 +140,7 @@ func toilOnStore(s objectstore.Store, sc *host.Scope, r *rand.Rand) {
 	case 3:
 		s.Head(sc, key)
 	case 4:
-		s.List(sc, "", "", 10)
+		objectstore.List(sc, s, "", "", 10)
 	case 5:
 		s.Delete(sc, key)
 	}

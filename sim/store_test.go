@@ -132,7 +132,7 @@ func TestAStormPasses(t *testing.T) {
 		w.Storm(host.Time(10 * time.Second))
 		for h.Now(); w.Now() < host.Time(20*time.Second); {
 			before := w.Now()
-			_, err := w.Store(h).List(sc, "", "", 10)
+			_, err := objectstore.List(sc, w.Store(h), "", "", 10)
 			if errors.Is(err, sim.ErrUnavailable) {
 				refused++
 			}
@@ -159,7 +159,7 @@ func TestAStaleListShowsThePast(t *testing.T) {
 		w.DeleteObject("gone")
 		w.PutObject("new", []byte("n"))
 		for range 50 {
-			page, err := s.List(sc, "", "", 10)
+			page, err := objectstore.List(sc, s, "", "", 10)
 			if err != nil {
 				return err
 			}
@@ -174,7 +174,7 @@ func TestAStaleListShowsThePast(t *testing.T) {
 		if err := h.Sleep(sc, time.Minute); err != nil {
 			return err
 		}
-		page, err := s.List(sc, "", "", 10)
+		page, err := objectstore.List(sc, s, "", "", 10)
 		if err != nil || len(page) != 1 || page[0].Key != "new" {
 			t.Errorf("a minute later: %v, %v", page, err)
 		}
@@ -240,7 +240,7 @@ func TestAReplacedObjectNeverLeavesAListing(t *testing.T) {
 		h.Sleep(sc, time.Minute)
 		w.PutObject("k", []byte("another"))
 		for range 20 {
-			page, err := w.Store(h).List(sc, "", "", 10)
+			page, err := objectstore.List(sc, w.Store(h), "", "", 10)
 			if err != nil || len(page) != 1 {
 				t.Errorf("list: %v, %v", page, err)
 			}

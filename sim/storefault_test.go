@@ -66,7 +66,7 @@ var storeFaults = []storeFault{
 	{fault.PartUnknown, func(v storeCaller) error { return v.putLarge() },
 		sim.ErrNoAnswer, func(w *sim.World) bool { return present(w) == (w.StoreCounts().OrphanParts == 0) }},
 	{fault.PartialList, func(v storeCaller) error {
-		page, err := v.s.List(v.sc, "", "", 10)
+		page, err := objectstore.List(v.sc, v.s, "", "", 10)
 		if v.w.StoreCounts().Lists != 2 || len(page) != 2 || page[0].Key != "gone" || page[1].Key != "old" {
 			return fmt.Errorf("%v in %d lists, %w", page, v.w.StoreCounts().Lists, err)
 		}

@@ -309,14 +309,13 @@ func (s *storeView) Head(sc *host.Scope, key string) (objectstore.Info, error) {
 }
 
 // List implements objectstore.Store.
-func (s *storeView) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	if err := objectstore.CheckList(prefix, after, limit); err != nil {
-		return nil, err
+func (s *storeView) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	if err := q.Check(); err != nil {
+		return objectstore.Page{}, err
 	}
 	w := s.inc.w
-	var page []objectstore.Info
-	want, early := limit, false
-	r := &request{op: OpStoreList, key: prefix}
+	var page objectstore.Page
+	r := &request{op: OpStoreList, key: q.Prefix}
 	r.effect = func() error {
 		w.store.counts.Lists++
 		asOf := w.now
@@ -324,28 +323,27 @@ func (s *storeView) List(sc *host.Scope, prefix, after string, limit int) ([]obj
 			asOf -= w.lasts(s, 0, w.cfg.Store.StaleMax)
 			w.fire(&w.store.target, s)
 		}
-		got := w.store.list(prefix, after, want, asOf)
-		early = false
-		if len(got) >= 2 {
+		page = q.Page(w.store.list(q.Prefix, q.Start(), q.Limit, asOf))
+		if len(page.Objects) > 0 {
 			if s := r.hit(fault.PartialList); s != nil {
-				got, early = got[:1+s.Rand().IntN(len(got)-1)], true
+				page = shortPage(q, page.Objects[:s.Rand().IntN(len(page.Objects))])
 			}
 		}
-		page = append(page, got...)
-		w.note(KindStore, hashString(prefix), uint64(OpStoreList)<<56|uint64(len(got)), uint64(asOf))
+		w.note(KindStore, hashString(q.Prefix), uint64(OpStoreList)<<56|uint64(len(page.Objects)), uint64(asOf))
 		return nil
 	}
-	for {
-		if err := s.do(sc, r); err != nil {
-			return nil, err
-		}
-		if !early || len(page) == limit {
-			return page, nil
-		}
-		// The store said that there is more: the rest is asked for as a client does, a moment later.
-		after, want = page[len(page)-1].Key, limit-len(page)
-		r.done, r.err = false, nil
+	if err := s.do(sc, r); err != nil {
+		return objectstore.Page{}, err
 	}
+	return page, nil
+}
+
+// shortPage is the page of a store that has given up among deleted keys, after it found the objects or none.
+func shortPage(q objectstore.Query, objects []objectstore.Info) objectstore.Page {
+	if len(objects) == 0 {
+		return objectstore.Page{Next: q.Start() + "\x00"} // a new token, which passes no key
+	}
+	return objectstore.Page{Objects: objects, Next: objects[len(objects)-1].Key}
 }
 
 // list returns a page as it would have been at asOf, but for the sizes of objects replaced since.

@@ -12,23 +12,23 @@ import (
 
 // List implements objectstore.Store. It reads the directories that can hold keys of this page, and no
 // others, each once; a page therefore costs one listing of every directory on its way.
-func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	if err := objectstore.CheckList(prefix, after, limit); err != nil {
-		return nil, err
+func (s *Store) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	if err := q.Check(); err != nil {
+		return objectstore.Page{}, err
 	}
-	base := prefix[:strings.LastIndexByte(prefix, '/')+1]
+	base := q.Prefix[:strings.LastIndexByte(q.Prefix, '/')+1]
 	if base != "" && objectstore.CheckKey(base[:len(base)-1]) != nil {
-		return nil, sc.Err() // no key begins like that
+		return objectstore.Page{}, sc.Err() // no key begins like that
 	}
-	from, ok := below(after, base)
+	from, ok := below(q.Start(), base)
 	if !ok {
-		return nil, sc.Err()
+		return objectstore.Page{}, sc.Err()
 	}
-	w := walk{s: s, sc: sc, limit: limit}
-	if err := w.dir(base, prefix[len(base):], from); err != nil {
-		return nil, s.fail(objectstore.OpList, prefix, err)
+	w := walk{s: s, sc: sc, limit: q.Limit}
+	if err := w.dir(base, q.Prefix[len(base):], from); err != nil {
+		return objectstore.Page{}, s.fail(objectstore.OpList, q.Prefix, err)
 	}
-	return w.page, nil
+	return q.Page(w.page), nil
 }
 
 // walk collects one page in key order.

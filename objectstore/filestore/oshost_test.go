@@ -174,7 +174,7 @@ func TestForeignFilesAreNotListed(t *testing.T) {
 	for _, name := range []string{".hidden", "ünïcode", "back\\slash"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "v/objects/a", name), nil, 0o600))
 	}
-	page, err := s.List(h.Root(), "", "", 10)
+	page, err := objectstore.List(h.Root(), s, "", "", 10)
 	require.NoError(t, err)
 	require.Equal(t, []objectstore.Info{{Key: "a/b"}}, page)
 }

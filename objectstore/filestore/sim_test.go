@@ -154,7 +154,7 @@ func survives(sc *host.Scope, s objectstore.Store, done int) error {
 			want = append(want, objectstore.Info{Key: key, Size: int64(len(got))})
 		}
 	}
-	page, err := s.List(sc, "", "", 100)
+	page, err := objectstore.List(sc, s, "", "", 100)
 	if err == nil && !slices.Equal(page, want) {
 		err = fmt.Errorf("after %d acknowledged steps: list %v, want %v", done, page, want)
 	}

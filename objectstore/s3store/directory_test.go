@@ -59,7 +59,7 @@ func TestDirectoryBucketIsPagedInKeyOrder(t *testing.T) {
 	}
 	var got []string
 	for after := want[9]; ; after = got[len(got)-1] {
-		page, err := s.List(nil, "wal/a/00", after, 15)
+		page, err := objectstore.List(nil, s, "wal/a/00", after, 15)
 		require.NoError(t, err)
 		for _, info := range page {
 			got = append(got, info.Key)

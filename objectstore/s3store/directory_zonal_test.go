@@ -20,7 +20,7 @@ import (
 func listAll(t *testing.T, s objectstore.Store, prefix, after string, limit int) (keys []string) {
 	t.Helper()
 	for {
-		page, err := s.List(nil, prefix, after, limit)
+		page, err := objectstore.List(nil, s, prefix, after, limit)
 		require.NoError(t, err)
 		for _, info := range page {
 			keys = append(keys, info.Key)

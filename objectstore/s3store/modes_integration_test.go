@@ -41,7 +41,7 @@ func TestDeleteAllSendsBatchesThroughTheWrappers(t *testing.T) {
 	errs := objectstore.DeleteAll(h.Root(), h, objectstore.WithRetry(h, meter, objectstore.Policy{}), keys[1:])
 	require.Equal(t, make([]error, 1500), errs)
 	require.EqualValues(t, 2, meter.Totals()[objectstore.OpDelete].Calls)
-	left, err := s.List(h.Root(), "", "", 10)
+	left, err := objectstore.List(h.Root(), s, "", "", 10)
 	require.NoError(t, err)
 	require.Equal(t, []objectstore.Info{{Key: keys[0]}}, left)
 }

@@ -56,7 +56,7 @@ func TestAnswersAreClassified(t *testing.T) {
 	absent := func(s *s3store.Store) error { return s.PutIfAbsent(nil, "k", body) }
 	get := func(s *s3store.Store) error { return s.GetRange(nil, "k", 0, make([]byte, 1)) }
 	head := func(s *s3store.Store) error { _, err := s.Head(nil, "k"); return err }
-	list := func(s *s3store.Store) error { _, err := s.List(nil, "", "", 1); return err }
+	list := func(s *s3store.Store) error { _, err := objectstore.List(nil, s, "", "", 1); return err }
 	remove := func(s *s3store.Store) error { return s.Delete(nil, "k") }
 	transient := errors.New("neither definite nor terminal")
 	for _, c := range []struct {
@@ -271,7 +271,7 @@ func TestAListingOutOfOrderIsRefused(t *testing.T) {
 			<Contents><Key>b</Key><Size>1</Size></Contents><Contents><Key>a</Key><Size>1</Size></Contents>
 			</ListBucketResult>`)
 	})
-	_, err := s.List(nil, "", "", 10)
+	_, err := objectstore.List(nil, s, "", "", 10)
 	require.ErrorIs(t, err, objectstore.ErrTerminal)
 	require.ErrorContains(t, err, "use a store that lists in key order")
 }

@@ -82,7 +82,7 @@ func requests(t *testing.T, change func(*config)) string {
 		reject(http.StatusBadRequest, "Recorded")(w, r)
 	})
 	_, head := s.Head(nil, "k")
-	_, list := s.List(nil, "", "after", 1)
+	_, list := objectstore.List(nil, s, "", "after", 1)
 	for _, err := range []error{head, list, s.PutIfAbsent(nil, "k", hello), s.GetRange(nil, "k", 0, make([]byte, 1))} {
 		require.ErrorContains(t, err, "status 400")
 	}

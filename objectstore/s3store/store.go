@@ -38,6 +38,8 @@ type Store struct {
 	listV1      bool
 	remedies    *remedies
 	sessions    *credentialCache // nil unless the bucket is a directory bucket
+	// clientFor returns a client for a region whose requests end with ctx.
+	clientFor func(ctx context.Context, region string) (*minio.Core, error)
 }
 
 var _ objectstore.Store = (*Store)(nil)
@@ -95,8 +97,23 @@ func open(cfg objectstore.S3Config, remedies *remedies) (*Store, error) {
 	return &Store{
 		core: *core, transport: transport, pool: pool, bucket: cfg.Bucket, endpoint: cfg.Endpoint, region: cfg.Region,
 		credentials: keys, putOptions: &putOptions, listV1: cfg.ListVersion == "v1", sessions: sessions,
-		remedies: remedies,
+		remedies: remedies, clientFor: boundClients(cfg, options),
 	}, nil
+}
+
+func boundClients(cfg objectstore.S3Config, options minio.Options) func(context.Context, string) (*minio.Core, error) {
+	return func(ctx context.Context, region string) (*minio.Core, error) {
+		bound := options
+		bound.Region = region
+		bound.Transport = boundTransport{options.Transport, ctx}
+		core, err := minio.NewCore(cfg.Endpoint, &bound)
+		if err != nil {
+			return nil, err
+		}
+		core.SetAppInfo("weir", "")
+		keepEndpoint(core, cfg)
+		return core, nil
+	}
 }
 
 // Close closes idle connections. Calls under way go on.
@@ -245,49 +262,10 @@ func (s *Store) orAbsent(sc *host.Scope, op objectstore.Op, key string, err erro
 	if !errors.Is(err, objectstore.ErrDenied) || s.sessions != nil { // a session covers its whole bucket
 		return err
 	}
-	if page, lerr := s.List(sc, key, "", 1); lerr != nil || len(page) > 0 && page[0].Key == key {
+	if page, lerr := objectstore.List(sc, s, key, "", 1); lerr != nil || len(page) > 0 && page[0].Key == key {
 		return err
 	}
 	return fmt.Errorf("%s %s in %s: %w", op, key, s.Name(), objectstore.ErrNotFound)
-}
-
-// List implements objectstore.Store.
-func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	if err := objectstore.CheckList(prefix, after, limit); err != nil {
-		return nil, err
-	}
-	if err := sc.Err(); err != nil {
-		return nil, fmt.Errorf("list %s in %s: %w", prefix, s.Name(), err)
-	}
-	if s.sessions != nil {
-		return s.listDirectory(sc, prefix, after, limit)
-	}
-	var page []objectstore.Info
-	ctx, l := withLater(sc)
-	for obj := range s.core.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{
-		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: min(limit, pageSize), UseV1: s.listV1,
-	}) {
-		if obj.Err != nil {
-			return nil, s.explain(sc, l, objectstore.OpList, prefix, obj.Err)
-		}
-		if obj.Key <= after {
-			return nil, objectstore.Terminal(fmt.Errorf("list %s in %s: the server lists %q after %q; use a store that lists "+
-				"in key order, or if it treats keys as paths, as SeaweedFS does, keep other objects out of weir's prefix",
-				prefix, s.Name(), obj.Key, after))
-		}
-		after = obj.Key
-		if objectstore.CheckKey(obj.Key) != nil {
-			continue // not one of ours: the bucket is shared
-		}
-		page = append(page, objectstore.Info{Key: obj.Key, Size: obj.Size})
-		if len(page) == limit {
-			return page, nil
-		}
-	}
-	if err := sc.Err(); err != nil { // the iterator stops without a word when its context ends
-		return nil, fmt.Errorf("list %s in %s: %w", prefix, s.Name(), err)
-	}
-	return page, nil
 }
 
 // Delete implements objectstore.Store.

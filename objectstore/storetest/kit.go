@@ -78,7 +78,7 @@ func gone(sc *host.Scope, s objectstore.Store, key string) error {
 	if err := s.GetRange(sc, key, 0, make([]byte, 1)); !errors.Is(err, objectstore.ErrNotFound) {
 		return fmt.Errorf("get %s: got %v, want ErrNotFound", key, err)
 	}
-	page, err := s.List(sc, key, "", 1)
+	page, err := objectstore.List(sc, s, key, "", 1)
 	if err != nil {
 		return fmt.Errorf("list %s: %w", key, err)
 	}

@@ -142,7 +142,7 @@ func keyCharacters(sc *host.Scope, h host.Host, s objectstore.Store) error {
 		if err := is("put-if-absent "+key, err, objectstore.ErrExists); err != nil {
 			return err
 		}
-		page, err := s.List(sc, key, "", 1)
+		page, err := objectstore.List(sc, s, key, "", 1)
 		if err != nil || len(page) != 1 || page[0] != (objectstore.Info{Key: key, Size: 50}) {
 			return fmt.Errorf("list %q: got %v, %v", key, page, err)
 		}
@@ -176,7 +176,7 @@ func badKeys(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 			}
 		}
 	}
-	page, err := s.List(sc, "", "", 1)
+	page, err := objectstore.List(sc, s, "", "", 1)
 	if err != nil || len(page) != 0 {
 		return fmt.Errorf("list after refused keys: got %v, %v; want nothing", page, err)
 	}
@@ -187,7 +187,7 @@ func probe(sc *host.Scope, h host.Host, s objectstore.Store) error {
 	if err := objectstore.Probe(sc, h, s); err != nil {
 		return err
 	}
-	page, err := s.List(sc, "", "", 1)
+	page, err := objectstore.List(sc, s, "", "", 1)
 	if err != nil || len(page) != 0 {
 		return fmt.Errorf("list after the probe: got %v, %v; want nothing", page, err)
 	}
@@ -201,7 +201,7 @@ func endedScope(sc *host.Scope, _ host.Host, s objectstore.Store) error {
 	ended, cancel := sc.Child(0)
 	cancel()
 	_, head := s.Head(ended, "a")
-	_, listed := s.List(ended, "", "", 1)
+	_, listed := objectstore.List(ended, s, "", "", 1)
 	return first(
 		is("put", s.Put(ended, "a", objectstore.BytesBody(nil)), host.ErrCancelled),
 		is("put-if-absent", s.PutIfAbsent(ended, "b", objectstore.BytesBody(nil)), host.ErrCancelled),

@@ -120,7 +120,7 @@ func churn(sc *host.Scope, h host.Host, s objectstore.Store) error {
 	if err != nil {
 		return err
 	}
-	page, err := s.List(sc, "churn", "", 10)
+	page, err := objectstore.List(sc, s, "churn", "", 10)
 	if err != nil || len(page) != 0 {
 		return fmt.Errorf("list after all was deleted: got %v, %v", page, err)
 	}

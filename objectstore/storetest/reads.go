@@ -135,7 +135,7 @@ func listPages(sc *host.Scope, h host.Host, s objectstore.Store, keys []string, 
 	if err != nil {
 		return err
 	}
-	_, err = s.List(sc, "", "", 0)
+	_, err = objectstore.List(sc, s, "", "", 0)
 	return first(is("list with limit 0", err, objectstore.ErrTerminal), allPages(sc, s, all))
 }
 
@@ -149,7 +149,7 @@ func onePage(
 			want = append(want, info)
 		}
 	}
-	got, err := s.List(sc, prefix, after, limit)
+	got, err := objectstore.List(sc, s, prefix, after, limit)
 	if err != nil {
 		return fmt.Errorf("list prefix %q after %q limit %d: %w", prefix, after, limit, err)
 	}
@@ -164,7 +164,7 @@ func allPages(sc *host.Scope, s objectstore.Store, all []objectstore.Info) error
 	for limit := 1; limit <= len(all)+1; limit++ {
 		var got []objectstore.Info
 		for after := ""; ; {
-			page, err := s.List(sc, "", after, limit)
+			page, err := objectstore.List(sc, s, "", after, limit)
 			if err != nil {
 				return fmt.Errorf("list after %q: %w", after, err)
 			}

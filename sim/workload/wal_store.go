@@ -199,23 +199,16 @@ func (s *namedStore) Delete(sc *host.Scope, key string) error {
 	return s.world.Delete(sc, s.c.stores.physical(s.name, key))
 }
 
-func (s *namedStore) List(sc *host.Scope, prefix, after string, limit int) (page []objectstore.Info, err error) {
-	const least = 1000 // so that skipping the keys of other stores takes few requests
-	for from := after; ; {
-		all, err := s.world.List(sc, prefix, from, max(limit, least))
-		if err != nil {
-			return nil, err
-		}
-		for _, info := range all {
-			from = info.Key
-			if store, key := s.c.stores.logical(info.Key); store == s.name && key > after {
-				page = append(page, objectstore.Info{Key: key, Size: info.Size})
-			}
-		}
-		if len(page) >= limit || len(all) < max(limit, least) {
-			return page[:min(len(page), limit)], nil
+func (s *namedStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	q.Limit = max(q.Limit, objectstore.ServicePage) // so that skipping the keys of other stores takes few requests
+	all, err := s.world.List(sc, q)
+	page := objectstore.Page{Next: all.Next}
+	for _, info := range all.Objects {
+		if store, key := s.c.stores.logical(info.Key); store == s.name && key > q.After {
+			page.Objects = append(page.Objects, objectstore.Info{Key: key, Size: info.Size})
 		}
 	}
+	return page, err
 }
 
 // WALBuckets returns the run's WAL stores for fsck.

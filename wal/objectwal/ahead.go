@@ -3,7 +3,6 @@ package objectwal
 import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/objectstore"
 )
 
 const (
@@ -75,16 +74,11 @@ func scanMemory(keep, logBytes int64) int64 {
 // list fills p.sizes and returns their sum. It does not retry, because the scan works without a listing too.
 func (p *prefetcher) list(sc *host.Scope) (bytes int64) {
 	p.sizes = map[uint64]int64{}
-	after := ""
-	if p.next > 0 {
-		after = Key(p.c.log, p.next-1)
-	}
 	for {
-		var page []objectstore.Info
-		err := p.c.once(sc, func(sc *host.Scope) (err error) {
-			page, err = p.c.list(sc, after, listPage)
-			return err
-		})
+		from := p.listedEnd
+		brief, cancel := p.c.listingScope(sc)
+		page, err := p.c.list(brief, from, listPage)
+		cancel()
 		if err != nil {
 			return bytes
 		}
@@ -96,10 +90,9 @@ func (p *prefetcher) list(sc *host.Scope) (bytes int64) {
 				bytes += info.Size
 			}
 		}
-		if len(page) < listPage {
+		if len(page) < listPage || p.listedEnd <= from {
 			return bytes
 		}
-		after = page[len(page)-1].Key
 	}
 }
 

@@ -23,11 +23,11 @@ type misleadingStore struct {
 	change func([]objectstore.Info) ([]objectstore.Info, error)
 }
 
-func (s *misleadingStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	page, err := s.Store.List(sc, prefix, after, limit)
+func (s *misleadingStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	page, err := s.Store.List(sc, q)
 	if change := s.change; change != nil && err == nil {
 		s.change = nil
-		return change(page)
+		page.Objects, err = change(page.Objects)
 	}
 	return page, err
 }
@@ -143,5 +143,31 @@ func TestALogIsReadWithoutAScope(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, rec.Entries, 3)
 		return l.ReadAt(nil, rec.Entries[2].Extent, make([]byte, 5000))
+	})
+}
+
+// unlisting never responds to a listing.
+type unlisting struct {
+	objectstore.Store
+	h host.Host
+}
+
+func (s unlisting) List(sc *host.Scope, _ objectstore.Query) (objectstore.Page, error) {
+	return objectstore.Page{}, s.h.Sleep(sc, time.Hour)
+}
+
+func TestARecoveryWithoutListingsEndsSoonAndStillSeesALostKey(t *testing.T) {
+	const objects = 20
+	run(t, func(r *rig) { r.cfg.Objects = 2 * objects }, func(r *rig) error {
+		r.fill(t, objects)
+		require.NoError(t, r.store.Delete(r.sc, objectwal.Key(testID, 10)))
+		began := r.h.Now()
+		_, rec, err := objectwal.Fence(r.sc, r.h, objectwal.ReadConfig{Store: unlisting{r.store, r.h}}, recoverer)
+		require.NoError(t, err)
+		require.Len(t, rec.Entries, objects-1)
+		require.Len(t, rec.Damage, 1)
+		require.Equal(t, objects*object, rec.End)
+		require.Less(t, r.h.Now().Sub(began), 8*time.Second)
+		return nil
 	})
 }

@@ -146,13 +146,6 @@ func (c *client) head(sc *host.Scope, key string) (info objectstore.Info, err er
 	}
 }
 
-// list returns one page of the log's keys. It repeats a slow request, but not one that fails.
-func (c *client) list(sc *host.Scope, after string, limit int) ([]objectstore.Info, error) {
-	return backoff.RepeatIfSlow(sc, c.h, backoff.Slow, func(sc *host.Scope) ([]objectstore.Info, error) {
-		return c.store.List(sc, prefix(c.log), after, limit)
-	})
-}
-
 // put puts body at key if that is absent: nil = the key holds it by this very call, ErrExists = it is taken, perhaps by
 // an earlier attempt. Any other outcome that may pass is not known, and the put is repeated.
 func (c *client) put(sc *host.Scope, key string, body []byte, before func() error) error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -138,26 +139,28 @@ func (w *walk) run(sc *host.Scope) error {
 
 // shown returns below which sequence the objects behind w.at say that all was acknowledged. They were in flight when
 // the log ended, so that says nothing new, unless the store has lost a key. A listing will do: it is one witness more,
-// and never the end.
+// and never the end. If the store does not list in time, the next keys are asked for.
 func (w *walk) shown(sc *host.Scope) (uint64, error) {
-	for t := (tries{}); ; {
-		page, err := w.list(sc, Key(w.log, w.at), shownPage)
-		for i := len(page) - 1; err == nil && i >= 0; i-- { // the last one knows most
-			sequence, ours := parseKey(w.log, page[i].Key)
-			if !ours || page[i].Size == headerSize {
-				continue
-			}
-			if h, e := w.header(sc, sequence); e == nil {
-				return h.durable, nil
-			}
+	brief, cancel := w.listingScope(sc)
+	defer cancel()
+	page, err := w.list(brief, w.at+1, shownPage)
+	for t := (tries{}); err != nil; {
+		if w.again(brief, &t, err) != nil {
+			return w.shownByNextKeys(sc)
 		}
+		page, err = w.list(brief, w.at+1, shownPage)
+	}
+	for _, info := range slices.Backward(page) { // the last one knows most
+		sequence, ours := parseKey(w.log, info.Key)
+		if !ours || info.Size == headerSize {
+			continue
+		}
+		h, err := w.header(sc, sequence)
 		if err == nil {
-			return 0, nil
-		}
-		if err := w.again(sc, &t, err); err != nil {
-			return 0, fmt.Errorf("scan past the end: %w", err)
+			return h.durable, nil
 		}
 	}
+	return 0, nil
 }
 
 // shownPage is more than what was ever in flight.

@@ -181,8 +181,11 @@ func sequenceOf(pos wal.Position) uint64 { return uint64(pos / span) }
 // Position returns where the object of a sequence begins.
 func Position(sequence uint64) wal.Position { return wal.Position(sequence) * span }
 
+// Prefix begins the keys of all logs.
+const Prefix = "wal/"
+
 // prefix is what the keys of a log begin with.
-func prefix(id wal.UUID) string { return "wal/" + id.String() + "/" }
+func prefix(id wal.UUID) string { return Prefix + id.String() + "/" }
 
 // Key returns the key of a sequence of the log called id.
 func Key(id wal.UUID, sequence uint64) string { return fmt.Sprintf("%s%016d", prefix(id), sequence) }
@@ -195,7 +198,7 @@ func parseKey(id wal.UUID, key string) (uint64, bool) {
 
 // ParseKey returns the log and the sequence of a key, and false for one that is of no log.
 func ParseKey(key string) (id wal.UUID, sequence uint64, ok bool) {
-	rest, ours := strings.CutPrefix(key, "wal/")
+	rest, ours := strings.CutPrefix(key, Prefix)
 	name, digits, _ := strings.Cut(rest, "/")
 	if !ours || len(name) != hex.EncodedLen(len(id)) {
 		return id, 0, false

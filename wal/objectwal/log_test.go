@@ -433,7 +433,7 @@ func TestKeysGoWhenMetadataCarriesTheTrim(t *testing.T) {
 // sweep deletes what is garbage of a log that is trimmed to trim and was ended at end (0 = it was not), as a collector
 // does once it is released: below the one, and from the other on.
 func sweep(sc *host.Scope, store objectstore.Store, id wal.UUID, trim, end wal.Position) error {
-	page, err := store.List(sc, "wal/"+id.String()+"/", "", 1000)
+	page, err := objectstore.List(sc, store, "wal/"+id.String()+"/", "", 1000)
 	if err != nil {
 		return err
 	}

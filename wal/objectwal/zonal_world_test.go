@@ -81,11 +81,11 @@ func (s unsteadyStore) Head(sc *host.Scope, key string) (objectstore.Info, error
 	return s.Store.Head(sc, key)
 }
 
-func (s unsteadyStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+func (s unsteadyStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	if err := s.reach(sc); err != nil {
-		return nil, err
+		return objectstore.Page{}, err
 	}
-	return s.Store.List(sc, prefix, after, limit)
+	return s.Store.List(sc, q)
 }
 
 // open returns the stores of a list. The machine cannot reach those of some zones for a while.

@@ -111,8 +111,8 @@ func (s progressStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.
 }
 
 // List implements objectstore.Store.
-func (s progressStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	page, err := s.Store.List(sc, prefix, after, limit)
+func (s progressStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	page, err := s.Store.List(sc, q)
 	return page, s.progress.advance(err)
 }
 

@@ -3,7 +3,6 @@ package forget
 import (
 	"cmp"
 	"errors"
-	"path"
 	"slices"
 	"time"
 
@@ -167,24 +166,26 @@ func (j *job) swept(sc *host.Scope, id metadata.UUID) bool {
 			return errors.Is(err, bucket.ErrWrongWALStore) && w.Store.ID != current.ID
 		}
 	}
-	return j.onlyTombstones(sc, store, id)
+	// What a holder has left is mostly above the trim, where a listing passes no deleted keys.
+	return j.onlyTombstones(sc, store, id, wal.Position(w.Trim)) && (w.Trim == 0 || j.onlyTombstones(sc, store, id, 0))
 }
 
 // sweptZonal is swept for the configured zonal stores. Nobody sweeps one that has left the configuration.
 func (j *job) sweptZonal(sc *host.Scope, id metadata.UUID) bool {
 	sc, cancel := sc.Child(j.h.Now().Add(zonalListMax))
 	defer cancel()
-	unswept := func(z bucket.MeteredStore) bool { return !z.Refused && !j.onlyTombstones(sc, z.Store, id) }
+	unswept := func(z bucket.MeteredStore) bool { return !z.Refused && !j.onlyTombstones(sc, z.Store, id, 0) }
 	return !slices.ContainsFunc(j.cfg.WALStores.Zonal.Current(), unswept)
 }
 
 // zonalListMax keeps a zonal store that has stopped responding from holding up the forgetting of brokers.
 const zonalListMax = 2 * time.Second
 
-func (j *job) onlyTombstones(sc *host.Scope, store objectstore.Store, id metadata.UUID) bool {
+func (j *job) onlyTombstones(sc *host.Scope, store objectstore.Store, id metadata.UUID, from wal.Position) bool {
 	const page = 1000
 	released := func(wal.UUID) (wal.Position, bool) { return objectwal.Everything, true }
-	keys, err := store.List(sc, path.Dir(objectwal.Key(wal.UUID(id), 0))+"/", "", page)
+	prefix, after := objectwal.KeysFrom(wal.UUID(id), from)
+	keys, err := objectstore.List(sc, store, prefix, after, page)
 	failing.Forget.For(store.Name()).Every(walDelay).Report(j.h.Log(), err)
 	return err == nil && len(keys) < page &&
 		!slices.ContainsFunc(keys, func(key objectstore.Info) bool { return objectwal.Garbage(key, released) })

@@ -54,7 +54,7 @@ func TestRequestsAreCountedByKindAndPrefix(t *testing.T) {
 	deleted, err := adapter.DeleteBatch(sc, []string{"wal/1/a", "wal/1/missing"})
 	require.NoError(t, err)
 	require.Equal(t, []bool{true, true}, deleted)
-	left, err := adapter.List(sc, "wal/", "", 10)
+	left, err := objectstore.List(sc, adapter, "wal/", "", 10)
 	require.NoError(t, err)
 	require.Empty(t, left)
 
@@ -79,7 +79,7 @@ func TestAListingContinuesPastOnePage(t *testing.T) {
 	for i := range maxListKeys + 5 {
 		store.bucket.put(fmt.Sprintf("k/%04d", i), mustObject(t, nil), false)
 	}
-	listed, err := adapter.List(h.Root(), "k/", "k/0001", 2*maxListKeys)
+	listed, err := objectstore.List(h.Root(), adapter, "k/", "k/0001", 2*maxListKeys)
 	require.NoError(t, err)
 	require.Len(t, listed, maxListKeys+3)
 	require.EqualValues(t, 2, store.Counts().Of(List).Requests)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
@@ -21,40 +22,56 @@ const sampledObjects = 16
 // evidence is what the keys of data objects and object WALs tell about a store.
 type evidence struct {
 	epoch       int64                    // the highest in a key of the cluster
-	wals        map[metadata.UUID]uint64 // the lowest sequence of each object WAL
+	wals        map[metadata.UUID]uint64 // the first sequence of each WAL in use that has an object
 	inUse       []metadata.WAL           // object WALs that had open or pending ranges before the listing
 	uncommitted int                      // keys that the metadata has neither committed nor given up
 	present     int                      // how many of the sampled objects the store has
 	absent      []metadata.ObjectID      // the sampled objects that it lacks
 }
 
-// survey lists the whole store if complete is set. Otherwise it lists one page, which is a random sample because keys
-// start with a hash, to notice what an older release wrote after a rollback.
+// survey lists all data objects if complete is set. Otherwise it lists a sample, to notice what an older release wrote
+// after a rollback.
 func (g *Guard) survey(sc *host.Scope, v View, complete bool) (*evidence, error) {
 	e := &evidence{wals: map[metadata.UUID]uint64{}}
-	if complete {
-		g.Host.Log().Info("the object store has no marker of this cluster; checking its keys", "store", g.Store.Name())
-		if err := g.sample(sc, v, e); err != nil {
-			return nil, err
+	note := func(info objectstore.Info) {
+		cluster, id, err := metadata.ParseKey(info.Key)
+		if err == nil && cluster == g.Cluster {
+			v.Read(func(s *metadata.State) { e.note(s, id) })
 		}
 	}
-	listed := 0
-	for info, err := range g.List(sc, "", "") {
+	if !complete {
+		objects, err := g.Sample(sc)
+		for _, info := range objects {
+			note(info)
+		}
+		return e, err
+	}
+	g.Host.Log().Info("the object store has no marker of this cluster; checking its keys", "store", g.Store.Name())
+	if err := g.sample(sc, v, e); err != nil {
+		return nil, err
+	}
+	for info, err := range g.DataObjects(sc) {
 		if err != nil {
 			return nil, err
 		}
-		if id, sequence, ok := objectwal.ParseKey(info.Key); ok {
-			if _, seen := e.wals[metadata.UUID(id)]; !seen {
-				e.wals[metadata.UUID(id)] = sequence
-			}
-		} else if cluster, id, err := metadata.ParseKey(info.Key); err == nil && cluster == g.Cluster {
-			v.Read(func(s *metadata.State) { e.note(s, id) })
+		note(info)
+	}
+	return e, g.findWALs(sc, e)
+}
+
+// findWALs notes the first object of each WAL in use. It looks at the deleted keys below a WAL's trim only if there is
+// no object above it.
+func (g *Guard) findWALs(sc *host.Scope, e *evidence) error {
+	for _, w := range e.inUse {
+		first, found, err := objectwal.First(sc, g.Store, wal.UUID(w.ID), wal.Position(w.Trim))
+		if err != nil {
+			return err
 		}
-		if listed++; listed == listPage && !complete {
-			break
+		if found {
+			e.wals[w.ID] = first
 		}
 	}
-	return e, nil
+	return nil
 }
 
 func (e *evidence) note(s *metadata.State, id metadata.ObjectID) {

@@ -13,7 +13,6 @@ import (
 )
 
 const (
-	listPage  = 1000
 	readTries = 8       // before bytes that fail their checks count as corrupt in the store
 	readBytes = 8 << 20 // of one request
 )
@@ -62,7 +61,7 @@ func terminalIfFull(err error) error {
 func Clusters(sc *host.Scope, store objectstore.Store) ([]metadata.UUID, error) {
 	var ids []metadata.UUID
 	for after := ""; ; {
-		page, err := store.List(sc, Prefix, after, 1)
+		page, err := objectstore.List(sc, store, Prefix, after, 1)
 		if err != nil || len(page) == 0 {
 			return ids, err
 		}
@@ -80,23 +79,7 @@ func (b Bucket) key(name string) string { return Prefix + b.Cluster.String() + "
 
 // List yields the objects of the whole store whose keys start with prefix and are greater than after. An error ends it.
 func (b Bucket) List(sc *host.Scope, prefix, after string) iter.Seq2[objectstore.Info, error] {
-	return func(yield func(objectstore.Info, error) bool) {
-		for limit := listPage; ; limit = 5 * listPage { // a file store reads its whole root for each page
-			page, err := b.Store.List(sc, prefix, after, limit)
-			if err != nil {
-				yield(objectstore.Info{}, err)
-				return
-			}
-			for _, info := range page {
-				if after = info.Key; !yield(info, nil) {
-					return
-				}
-			}
-			if len(page) < limit {
-				return
-			}
-		}
-	}
+	return objectstore.All(sc, b.Store, prefix, after)
 }
 
 // Has reports whether key exists. Unlike a listing, the response is current.

@@ -166,16 +166,19 @@ func (g *Guard) checkClaim(sc *host.Scope, v View, newest metadata.Registration)
 // full for the claim, which is harmless. Or it is an old copy of the bucket, and then also lacks what the epoch wrote.
 func (g *Guard) checkUnclaimed(sc *host.Scope, v View, epoch int64) error {
 	var prefix string
+	var trim wal.Position
+	var log wal.UUID // zero if prefix is the key of a data object
 	v.Read(func(s *metadata.State) {
 		for _, w := range s.WALs() {
 			if w.OfObjects() && !w.Store.Separate() && w.HolderEpoch == epoch && w.OpenRanges > 0 &&
 				s.ZonalList(w.ID).Version == 0 {
-				prefix = path.Dir(objectwal.Key(wal.UUID(w.ID), 0))
+				log, trim = wal.UUID(w.ID), wal.Position(w.Trim)
+				prefix = path.Dir(objectwal.Key(log, 0))
 			}
 		}
 		for _, id := range slices.Backward(s.Objects()) {
 			if id.Epoch == epoch {
-				prefix = id.Key(g.Cluster)
+				prefix, log = id.Key(g.Cluster), wal.UUID{}
 				break
 			}
 		}
@@ -183,7 +186,14 @@ func (g *Guard) checkUnclaimed(sc *host.Scope, v View, epoch int64) error {
 	if prefix == "" {
 		return nil
 	}
-	if page, err := g.Store.List(sc, prefix, "", 1); err != nil || len(page) > 0 {
+	var found bool
+	var err error
+	if log == (wal.UUID{}) {
+		found, err = g.Has(sc, prefix)
+	} else {
+		_, found, err = objectwal.First(sc, g.Store, log, trim)
+	}
+	if err != nil || found {
 		return err
 	}
 	reason := fmt.Sprintf("it lacks broker epoch %d and %s, so it is an old or incomplete copy", epoch, prefix)

@@ -43,6 +43,7 @@ type Publisher struct {
 	Private    bool          // the store is inside the data directory, so a clone has its own
 
 	saved    SnapshotID // the last snapshot that this publisher stored
+	oldest   SnapshotID // the first that it has not deleted
 	savedAt  host.Time
 	size     int64     // its bytes
 	covered  uint64    // up to this log index, nothing but its RecordBackup has changed the metadata
@@ -224,7 +225,7 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 	if recorded == id.Index+1 {
 		p.covered = recorded
 	}
-	p.Guard.prune(sc, s)
+	p.oldest = p.Guard.prune(sc, s, p.oldest)
 	return nil
 }
 

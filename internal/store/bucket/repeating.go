@@ -62,9 +62,9 @@ func (s repeatingStore) Head(sc *host.Scope, key string) (objectstore.Info, erro
 	})
 }
 
-func (s repeatingStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	return backoff.RepeatIfSlow(sc, s.clock, backoff.Slow, func(sc *host.Scope) ([]objectstore.Info, error) {
-		return s.Store.List(sc, prefix, after, limit)
+func (s repeatingStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	return backoff.RepeatIfSlow(sc, s.clock, backoff.Slow, func(sc *host.Scope) (objectstore.Page, error) {
+		return s.Store.List(sc, q)
 	})
 }
 

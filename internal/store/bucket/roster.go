@@ -37,7 +37,15 @@ func (b Bucket) Roster(sc *host.Scope) (Roster, error) {
 
 // Newest returns the newest snapshot that this release can read, or nil. known may be one that listings omit.
 func (b Bucket) Newest(sc *host.Scope, known SnapshotID) (*metadata.State, error) {
-	ids, _, err := b.Snapshots(sc)
+	s, err := b.newestFrom(sc, known, known)
+	if s != nil || err != nil || known == (SnapshotID{}) {
+		return s, err
+	}
+	return b.newestFrom(sc, SnapshotID{}, known)
+}
+
+func (b Bucket) newestFrom(sc *host.Scope, first, known SnapshotID) (*metadata.State, error) {
+	ids, _, err := b.snapshotsFrom(sc, first)
 	if err != nil {
 		return nil, err
 	}

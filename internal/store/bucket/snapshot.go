@@ -35,10 +35,21 @@ func (b Bucket) stopKey(epoch int64) string { return b.key(fmt.Sprintf(stopForma
 
 // Snapshots lists the snapshots, oldest first, and the epochs that have stop records.
 func (b Bucket) Snapshots(sc *host.Scope) (ids []SnapshotID, stops []int64, err error) {
-	for info, err := range b.List(sc, b.key(snapshotsDir), "") {
-		if err != nil {
-			return nil, nil, err
-		}
+	return b.snapshotsFrom(sc, SnapshotID{})
+}
+
+// snapshotsFrom is Snapshots, but may leave out those before first. Each of those was once a key, now deleted.
+func (b Bucket) snapshotsFrom(sc *host.Scope, first SnapshotID) (ids []SnapshotID, stops []int64, err error) {
+	floor := ""
+	if first != (SnapshotID{}) {
+		key := b.SnapshotKey(first)
+		floor = key[:len(key)-1] // sorts just before it, and before the stop records
+	}
+	objects, err := b.ListFrom(sc, b.key(snapshotsDir), floor)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, info := range objects {
 		var id SnapshotID
 		if _, err := fmt.Sscanf(info.Key, b.key(snapshotFormat), &id.Epoch, &id.Index); err == nil {
 			ids = append(ids, id)
@@ -118,14 +129,16 @@ func (b Bucket) confirmState(sc *host.Scope, key string) error {
 	return err
 }
 
-// prune deletes what the stored snapshot of s makes obsolete. The next call retries what fails.
-func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
+// prune deletes what the stored snapshot of s makes obsolete. It begins at oldest, which an earlier call has returned,
+// and so retries what has failed.
+func (b Bucket) prune(sc *host.Scope, s *metadata.State, oldest SnapshotID) SnapshotID {
+	newest := snapshotID(s)
+	ids, stops, err := b.timed(putTimeout).snapshotsFrom(sc, oldest)
 	sc, cancel := sc.Child(b.Host.Now().Add(putTimeout))
 	defer cancel()
-	newest := snapshotID(s)
-	ids, stops, err := b.Snapshots(sc)
 	ids = slices.DeleteFunc(ids, func(id SnapshotID) bool { return id.Compare(newest) >= 0 })
-	for _, id := range b.withoutFallback(sc, ids, s.Progress().Backup) {
+	obsolete := b.withoutFallback(sc, slices.Clone(ids), s.Progress().Backup)
+	for _, id := range obsolete {
 		err = cmp.Or(err, b.Store.Delete(sc, b.SnapshotKey(id)))
 	}
 	for _, epoch := range stops {
@@ -138,6 +151,11 @@ func (b Bucket) prune(sc *host.Scope, s *metadata.State) {
 	if err != nil && !errors.Is(err, host.ErrCancelled) {
 		b.Host.Log().Warn("could not delete old metadata snapshots", "error", err)
 	}
+	kept := slices.IndexFunc(ids, func(id SnapshotID) bool { return !slices.Contains(obsolete, id) })
+	if err != nil || kept < 0 {
+		return oldest
+	}
+	return ids[kept]
 }
 
 // withoutFallback removes from the older snapshots the one that serves if the newest is corrupt. That is the last of
@@ -169,7 +187,9 @@ func (b Bucket) Save(sc *host.Scope, s *metadata.State, timeout time.Duration) e
 	}
 	m = Marker{Progress: s.Progress(), Snapshot: snapshotID(s), Addresses: m.Addresses}
 	if err = b.within(sc, timeout, func(sc *host.Scope) error { return b.PutMarker(sc, m) }); err == nil {
-		b.prune(sc, s)
+		sc, cancel := sc.Child(b.Host.Now().Add(putTimeout)) // a stop does not wait for a long listing
+		defer cancel()
+		b.prune(sc, s, SnapshotID{})
 	}
 	return err
 }

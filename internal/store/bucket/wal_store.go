@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -174,11 +173,11 @@ func (ws *WALStores) adopt(sc *host.Scope, store metadata.WALStore, wals []metad
 		if x.Store.ID != store.ID || ws.AdoptEmpty {
 			continue
 		}
-		page, err := w.Store.List(sc, path.Dir(objectwal.Key(wal.UUID(x.ID), 0))+"/", "", 1)
+		_, found, err := objectwal.First(sc, w.Store, wal.UUID(x.ID), wal.Position(x.Trim))
 		if err != nil {
 			return fmt.Errorf("WAL store %s: %w", w.Store.Name(), err)
 		}
-		if len(page) == 0 {
+		if !found {
 			return fmt.Errorf("%w: %q has neither its marker nor any object of WAL %s, which may hold acknowledged "+
 				"records. If anything under wal/ may have been deleted, stop every broker and replace --adopt-store with "+
 				"--abandon-wal-store=%s, which gives up the records that were not uploaded. A WAL that is unused, or commits "+
@@ -337,10 +336,10 @@ func holdsData(store objectstore.Store) error {
 
 // holdsOnly reports whether a store has keys under one prefix and none under another.
 func holdsOnly(sc *host.Scope, store objectstore.Store, prefix, other string) (bool, error) {
-	page, err := store.List(sc, prefix, "", 1)
+	page, err := objectstore.List(sc, store, prefix, "", 1)
 	if err != nil || len(page) == 0 {
 		return false, err
 	}
-	page, err = store.List(sc, other, "", 1)
+	page, err = objectstore.List(sc, store, other, "", 1)
 	return err == nil && len(page) == 0, err
 }

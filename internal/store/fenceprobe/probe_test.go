@@ -85,7 +85,7 @@ func TestOnlyStoresWithAtomicConditionsPass(t *testing.T) {
 				var left []objectstore.Info
 				require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, sc *host.Scope) (err error) {
 					verdict = fenceprobe.Check(sc, h, modelStore{w.Store(h), h, c.model})
-					left, err = w.Store(h).List(sc, "", "", 1)
+					left, err = objectstore.List(sc, w.Store(h), "", "", 1)
 					return err
 				}))
 				require.NoError(t, w.Close())

@@ -33,6 +33,7 @@ type Journal struct {
 
 	compacting atomic.Bool
 	snapshot   uint64 // sequence of the newest intact snapshot; owned by the task that set compacting
+	pruned     uint64 // this writer has deleted the keys below it; owned likewise
 }
 
 // Open takes the journal over and returns its state. The previous writer can add nothing afterwards.
@@ -144,10 +145,15 @@ func (j *Journal) prune(sc *host.Scope, keep uint64) error {
 	if err := j.markPruned(sc, segments); err != nil {
 		return err
 	}
-	if err := j.deleteBelow(sc, snapshotsDir, keep); err != nil {
+	if err := j.deleteBelow(sc, snapshotsDir, j.pruned, keep); err != nil {
 		return err
 	}
-	return j.deleteBelow(sc, recordsDir, segments*uint64(j.head.SegmentRecords))
+	end := segments * uint64(j.head.SegmentRecords)
+	if err := j.deleteBelow(sc, recordsDir, j.pruned, end); err != nil {
+		return err
+	}
+	j.pruned = end
+	return nil
 }
 
 // markPruned marks every segment below end, in ascending order.
@@ -171,9 +177,9 @@ func (j *Journal) markPruned(sc *host.Scope, end uint64) error {
 }
 
 // deleteBelow deletes the keys in dir whose numbers are below end. It works from a listing, so that it also removes
-// what late PUTs and fenced writers left.
-func (j *Journal) deleteBelow(sc *host.Scope, dir string, end uint64) error {
-	numbers, err := list(sc, j.b, j.head.dir(dir))
+// what late PUTs and fenced writers left. An earlier call has deleted the keys below from.
+func (j *Journal) deleteBelow(sc *host.Scope, dir string, from, end uint64) error {
+	numbers, err := list(sc, j.b, j.head, dir, from)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storetest"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -187,4 +188,24 @@ func FuzzDecode(f *testing.F) {
 			require.Equal(t, wrap(recordMagic, body), r.encode())
 		}
 	})
+}
+
+func TestDeletedKeysArePassedAtMostOnceAndNotByAStart(t *testing.T) {
+	const pages = 50
+	for _, dir := range []string{recordsDir, snapshotsDir} {
+		t.Run(dir, func(t *testing.T) {
+			withJournal(t, func(r *rig) {
+				require.NoError(t, r.open(t).append(30))
+				store := &storetest.Littered{Store: r.b.Store, At: r.head.dir(dir) + "0", Pages: pages}
+				r.b.Store = store
+				w := r.open(t)
+				require.EqualValues(t, 30, w.index())
+				require.Zero(t, store.Empty.Load())
+				require.NoError(t, w.append(40))
+				require.EqualValues(t, pages, store.Empty.Load())
+				require.Len(t, r.keys(snapshotsDir), 2)
+				require.LessOrEqual(t, len(r.keys(recordsDir)), 12)
+			})
+		})
+	}
 }

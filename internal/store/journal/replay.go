@@ -77,7 +77,7 @@ func (r *replay) run(sc *host.Scope, finish func(*replay) error) error {
 
 // loadSnapshot reads the newest intact snapshot.
 func (r *replay) loadSnapshot(sc *host.Scope) error {
-	sequences, err := list(sc, r.b, r.head.dir(snapshotsDir))
+	sequences, err := r.listSnapshots(sc)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (r *replay) readToEnd(sc *host.Scope) error {
 		if applied == readAhead {
 			continue
 		}
-		later, err := r.b.Store.List(sc, r.head.dir(recordsDir), r.head.key(recordsDir, r.next), 1)
+		later, err := objectstore.List(sc, r.b.Store, r.head.dir(recordsDir), r.head.key(recordsDir, r.next), 1)
 		if err != nil || len(later) == 0 {
 			return err
 		}
@@ -181,16 +181,57 @@ func readRecord(sc *host.Scope, b bucket.Bucket, head Head, sequence uint64) (re
 	})
 }
 
-// list returns the numbers that end the keys in dir, ascending.
-func list(sc *host.Scope, b bucket.Bucket, dir string) ([]uint64, error) {
-	var numbers []uint64
-	for info, err := range b.List(sc, dir, "") {
-		if err != nil {
-			return nil, err
-		}
-		if n, err := strconv.ParseUint(strings.TrimPrefix(info.Key, dir), 16, 64); err == nil {
+// list returns the numbers that end the keys in dir, ascending. It may leave out those below first.
+func list(sc *host.Scope, b bucket.Bucket, head Head, dir string, first uint64) ([]uint64, error) {
+	floor := ""
+	if first > 0 {
+		floor = head.key(dir, first-1)
+	}
+	objects, err := b.ListFrom(sc, head.dir(dir), floor)
+	return numbersOf(objects, head.dir(dir)), err
+}
+
+func numbersOf(objects []objectstore.Info, dir string) (numbers []uint64) {
+	for _, info := range objects {
+		n, err := strconv.ParseUint(strings.TrimPrefix(info.Key, dir), 16, 64)
+		if err == nil {
 			numbers = append(numbers, n)
 		}
 	}
-	return numbers, nil
+	return numbers
+}
+
+// listSnapshots returns the sequences of the snapshots, ascending. If the deleted ones make that slow, it begins after
+// the pruned segments, in which no snapshot is of use.
+func (r *replay) listSnapshots(sc *host.Scope) ([]uint64, error) {
+	dir := r.head.dir(snapshotsDir)
+	objects, whole, err := r.b.Glance(sc, dir, objectstore.LargePage)
+	if err != nil || whole {
+		return numbersOf(objects, dir), err
+	}
+	segments, err := prunedSegments(sc, r.b, r.head)
+	if err != nil {
+		return nil, err
+	}
+	return list(sc, r.b, r.head, snapshotsDir, segments*uint64(r.head.SegmentRecords))
+}
+
+// prunedSegments counts the segments that are marked as pruned. They are the first ones, so a search finds the last.
+func prunedSegments(sc *host.Scope, b bucket.Bucket, head Head) (count uint64, _ error) {
+	for step, growing := uint64(1), true; step > 0; {
+		marked, err := b.Has(sc, head.key(prunedDir, count+step-1))
+		if err != nil {
+			return 0, err
+		}
+		if marked {
+			count += step
+		}
+		growing = growing && marked
+		if growing {
+			step *= 2
+		} else {
+			step /= 2
+		}
+	}
+	return count, nil
 }

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"hash/fnv"
 	"io"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/weirmq/weir/host"
@@ -24,11 +22,8 @@ const (
 
 	readBytes   = 8 << 20
 	bufferBytes = 256 << 10
-	// listPage is large because a file store reads its whole directory for each page. S3 needs one request for every
-	// keysPerRequest keys, and charges as much for that request as for listCost reads.
-	listPage       = 5000
-	keysPerRequest = 1000
-	listCost       = 12
+	// listCost is the price on S3 of one request for a page of keys, in reads.
+	listCost = 12
 
 	// A pass waits while backlogMax suspects are unchecked, which leaves room for the suspects that failed reads report.
 	backlogMax = suspectsMax / 4
@@ -131,7 +126,7 @@ func (p *pass) findMissing(sc *host.Scope) error {
 		p.progress.manifests.Store(0)
 		return nil
 	}
-	// list charges one request for every keysPerRequest keys. The rest of the listings' price is charged at the end, so
+	// Each page is charged at once as one request. The rest of the listings' price is charged at the end, so
 	// that it delays the next pass and not this one, whose findings would otherwise come hours later.
 	price := 0
 	defer func() { p.charge(price) }()
@@ -139,8 +134,9 @@ func (p *pass) findMissing(sc *host.Scope) error {
 	counted := false
 	err := p.cover(func() error {
 		roots, cluster := p.roots(), p.cluster() // before the listing, which cannot have later objects
-		listed, err := p.list(sc)
-		price += (listCost - 1) * (len(listed)/keysPerRequest + 1)
+		keys := newListed(p)
+		defer func() { price += (listCost - 1) * keys.requests }()
+		err := keys.glance(sc)
 		if err != nil {
 			return err
 		}
@@ -149,8 +145,7 @@ func (p *pass) findMissing(sc *host.Scope) error {
 			if o.Manifest {
 				manifests++
 			}
-			_, found := slices.BinarySearch(listed, fingerprint(o.ID.Key(cluster), int64(o.Size)))
-			return found, nil
+			return keys.has(sc, o.ID.Key(cluster), int64(o.Size))
 		})
 		if err == nil && !counted { // a later round visits some objects again
 			counted = true
@@ -163,33 +158,6 @@ func (p *pass) findMissing(sc *host.Scope) error {
 		p.Counters.Passes.Add(1)
 	}
 	return err
-}
-
-// list returns the sorted fingerprints of all keys, which take 8 MB for a million.
-func (p *pass) list(sc *host.Scope) (listed []uint64, err error) {
-	for after := ""; ; {
-		if err := p.pace(sc, 0); err != nil {
-			return listed, err
-		}
-		page, err := p.cfg.Store.List(sc, "", after, listPage)
-		if err != nil {
-			return listed, err
-		}
-		p.charge(max(1, len(page)/keysPerRequest))
-		for _, info := range page {
-			listed, after = append(listed, fingerprint(info.Key, info.Size)), info.Key
-		}
-		if len(page) < listPage {
-			slices.Sort(listed)
-			return listed, nil
-		}
-	}
-}
-
-func fingerprint(key string, size int64) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write(strconv.AppendInt([]byte(key+" "), size, 10)) // a hash takes everything
-	return h.Sum64()
 }
 
 // findCorrupt suspects the objects that are due and whose checksum differs from the one that they were committed with.

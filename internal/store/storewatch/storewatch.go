@@ -198,9 +198,9 @@ func (s *Store) Head(sc *host.Scope, key string) (info objectstore.Info, err err
 }
 
 // List implements objectstore.Store.
-func (s *Store) List(sc *host.Scope, prefix, after string, limit int) (page []objectstore.Info, err error) {
+func (s *Store) List(sc *host.Scope, q objectstore.Query) (page objectstore.Page, err error) {
 	err = s.do(sc, func(sc *host.Scope) error {
-		page, err = s.Store.List(sc, prefix, after, limit)
+		page, err = s.Store.List(sc, q)
 		return err
 	})
 	return page, err

@@ -93,35 +93,33 @@ func (*azureBucket) IsObjNotFoundErr(err error) bool {
 	return bloberror.HasCode(err, bloberror.BlobNotFound)
 }
 
-func (b *azureBucket) list(
-	ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool,
-) error {
-	opts := container.ListBlobsFlatOptions{Prefix: &prefix, MaxResults: new(int32(want))}
-	if after != "" { // without it, a listing would page through every soft-deleted blob before after
-		opts.StartFrom = &after
-		opts.MaxResults = new(int32(want + 1)) // StartFrom is inclusive
+func (b *azureBucket) list(ctx context.Context, q objectstore.Query) (page objectstore.Page, _ error) {
+	opts := container.ListBlobsFlatOptions{Prefix: &q.Prefix, MaxResults: new(int32(q.Limit))}
+	if q.After != "" { // without it, a listing would page through every soft-deleted blob before After
+		opts.StartFrom = &q.After
+		opts.MaxResults = new(int32(q.Limit + 1)) // StartFrom is inclusive
 	}
-	for {
-		page, err := b.container.NewListBlobsFlatPager(&opts).NextPage(ctx)
-		if err != nil {
-			return err
-		}
-		if page.Segment == nil {
-			return errors.New("the list response has no Blobs element")
-		}
-		for _, blob := range page.Segment.BlobItems {
-			if blob.Name == nil || blob.Properties == nil || blob.Properties.ContentLength == nil {
-				return errors.New("the list response has a blob without a name or size")
-			}
-			if !visit(objectstore.Info{Key: *blob.Name, Size: *blob.Properties.ContentLength}) {
-				return nil
-			}
-		}
-		if opts.Marker = page.NextMarker; opts.Marker == nil || *opts.Marker == "" {
-			return nil
-		}
+	if q.Token != "" {
+		opts.Marker = &q.Token
 		opts.MaxResults = new(int32(pageSize)) // a server may ignore StartFrom, so that many keys must be skipped
 	}
+	result, err := b.container.NewListBlobsFlatPager(&opts).NextPage(ctx)
+	if err != nil {
+		return page, err
+	}
+	if result.Segment == nil {
+		return page, errors.New("the list response has no Blobs element")
+	}
+	for _, blob := range result.Segment.BlobItems {
+		if blob == nil || blob.Name == nil || blob.Properties == nil || blob.Properties.ContentLength == nil {
+			return page, errors.New("the list response has a blob without a name or size")
+		}
+		page.Objects = append(page.Objects, objectstore.Info{Key: *blob.Name, Size: *blob.Properties.ContentLength})
+	}
+	if result.NextMarker != nil {
+		page.Next = *result.NextMarker
+	}
+	return page, nil
 }
 
 func (b *azureBucket) warning(ctx context.Context) string {

@@ -74,20 +74,29 @@ func (b gcsBucket) Upload(ctx context.Context, key string, r io.Reader, opts ...
 	return w.Close()
 }
 
-func (b gcsBucket) list(ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool) error {
-	query := &storage.Query{Prefix: prefix, StartOffset: after}
+func (b gcsBucket) list(ctx context.Context, q objectstore.Query) (page objectstore.Page, _ error) {
+	query := &storage.Query{Prefix: q.Prefix, StartOffset: q.After}
 	if err := query.SetAttrSelection([]string{"Name", "Size"}); err != nil {
-		return err
+		return page, err
 	}
 	objects := b.Handle().Objects(ctx, query)
-	objects.PageInfo().MaxSize = want + 1 // StartOffset is inclusive
+	objects.PageInfo().MaxSize = q.Limit + 1 // StartOffset is inclusive
+	objects.PageInfo().Token = q.Token
 	for {
 		attrs, err := objects.Next()
 		if errors.Is(err, iterator.Done) {
-			return nil
+			return page, nil
 		}
-		if err != nil || !visit(objectstore.Info{Key: attrs.Name, Size: attrs.Size}) {
-			return err
+		if token := objects.PageInfo().Token; err != nil && token != q.Token {
+			return objectstore.Page{Next: token}, nil // the iterator has passed empty pages, which a retry need not repeat
+		}
+		if err != nil {
+			return page, err
+		}
+		page.Objects = append(page.Objects, objectstore.Info{Key: attrs.Name, Size: attrs.Size})
+		if objects.PageInfo().Remaining() == 0 { // the next call would send another request
+			page.Next = objects.PageInfo().Token
+			return page, nil
 		}
 	}
 }

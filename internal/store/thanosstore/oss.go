@@ -125,23 +125,23 @@ func (b ossBucket) IsConditionNotMetErr(err error) bool {
 	return ok && e.Code == "FileAlreadyExists"
 }
 
-func (b ossBucket) list(ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool) error {
-	for {
-		page, err := b.sdk.ListObjects(
-			alioss.WithContext(ctx), alioss.Prefix(prefix), alioss.Marker(after), alioss.MaxKeys(want))
-		if err != nil {
-			return err
-		}
-		for _, object := range page.Objects {
-			if !visit(objectstore.Info{Key: object.Key, Size: object.Size}) {
-				return nil
-			}
-		}
-		if !page.IsTruncated {
-			return nil
-		}
-		after = page.NextMarker
+func (b ossBucket) list(ctx context.Context, q objectstore.Query) (page objectstore.Page, _ error) {
+	result, err := b.sdk.ListObjects(
+		alioss.WithContext(ctx), alioss.Prefix(q.Prefix), alioss.Marker(cmp.Or(q.Token, q.After)), alioss.MaxKeys(q.Limit))
+	if err != nil {
+		return page, err
 	}
+	for _, object := range result.Objects {
+		page.Objects = append(page.Objects, objectstore.Info{Key: object.Key, Size: object.Size})
+	}
+	if !result.IsTruncated {
+		return page, nil
+	}
+	if result.NextMarker == "" {
+		return page, errors.New("the list response is truncated, but has no marker to continue from")
+	}
+	page.Next = result.NextMarker
+	return page, nil
 }
 
 func (b ossBucket) warning(context.Context) string {

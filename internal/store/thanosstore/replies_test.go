@@ -60,7 +60,7 @@ func TestAnAzureListingStartsAtItsKey(t *testing.T) {
 		assert.Equal(t, "wal/2", r.URL.Query().Get("startFrom"))
 		m.serveAzureList(w, r)
 	}))
-	page, err := s.List(nil, "wal/", "wal/2", 10)
+	page, err := objectstore.List(nil, s, "wal/", "wal/2", 10)
 	require.NoError(t, err)
 	require.Equal(t, []objectstore.Info{{Key: "wal/3"}}, page)
 }

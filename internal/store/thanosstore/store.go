@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"slices"
 
 	"github.com/thanos-io/objstore"
 
@@ -32,9 +33,8 @@ type thanosBucket interface {
 // provider is a Thanos bucket plus the operations that its interface lacks.
 type provider interface {
 	thanosBucket
-	// list visits the objects under prefix in key order until visit returns false. It starts at or before the first
-	// key greater than after. want is a page size hint.
-	list(ctx context.Context, prefix, after string, want int, visit func(objectstore.Info) bool) error
+	// list sends one request. The page may begin before the first key greater than q.After.
+	list(ctx context.Context, q objectstore.Query) (objectstore.Page, error)
 	// response extracts the service's response from an SDK error; it is zero if there was none.
 	response(err error) response
 	// warning implements Store.Warning.
@@ -188,35 +188,25 @@ func (s *Store) Head(sc *host.Scope, key string) (info objectstore.Info, err err
 }
 
 // List implements objectstore.Store.
-func (s *Store) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	if err := objectstore.CheckList(prefix, after, limit); err != nil {
-		return nil, err
+func (s *Store) List(sc *host.Scope, q objectstore.Query) (page objectstore.Page, err error) {
+	err = q.Check()
+	if err != nil {
+		return page, err
 	}
-	var page []objectstore.Info
-	err := s.call(sc, objectstore.OpList, prefix, func(ctx context.Context) error {
-		var previous string
-		var unordered error
-		err := s.bucket.list(ctx, prefix, after, min(limit, pageSize), func(info objectstore.Info) bool {
-			if objectstore.CheckKey(info.Key) != nil {
-				return true // another program's object
-			}
-			if info.Key <= previous {
-				unordered = objectstore.Terminal(fmt.Errorf("the server lists %q after %q, not in key order; "+
-					"use a bucket without a hierarchical namespace", info.Key, previous))
-				return false
-			}
-			if previous = info.Key; info.Key > after {
-				page = append(page, info)
-			}
-			return len(page) < limit
-		})
-		if err != nil {
-			return err
-		}
-		return unordered
+	q.Limit = min(q.Limit, pageSize)
+	err = s.call(sc, objectstore.OpList, q.Prefix, func(ctx context.Context) error {
+		page, err = s.bucket.list(ctx, q)
+		return err
 	})
 	if err != nil {
-		return nil, err
+		return objectstore.Page{}, err
+	}
+	page.Objects = slices.DeleteFunc(page.Objects, func(info objectstore.Info) bool {
+		return objectstore.CheckKey(info.Key) != nil // another program's object
+	})
+	// Only leading keys are dropped, so that the caller sees a page that is out of order.
+	for len(page.Objects) > 0 && page.Objects[0].Key <= q.After {
+		page.Objects = page.Objects[1:]
 	}
 	return page, nil
 }

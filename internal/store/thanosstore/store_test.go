@@ -139,7 +139,7 @@ func TestPagedListingIsLinearAndSeesNewKeys(t *testing.T) {
 		seen, after := 0, ""
 		for more := true; more; {
 			m.put(after+"+", nil, false) // between the previous page and the next
-			page, err := s.List(nil, "", after, limit)
+			page, err := objectstore.List(nil, s, "", after, limit)
 			require.NoError(t, err)
 			require.Equal(t, after+"+", page[0].Key, service.name)
 			seen, after, more = seen+len(page)-1, page[len(page)-1].Key, len(page) == limit
@@ -154,7 +154,7 @@ var operations = []func(*host.Scope, *Store) error{
 	func(sc *host.Scope, s *Store) error {
 		return s.PutIfAbsent(sc, "k", objectstore.BytesBody([]byte("x")))
 	},
-	func(sc *host.Scope, s *Store) error { _, err := s.List(sc, "", "", 1); return err },
+	func(sc *host.Scope, s *Store) error { _, err := objectstore.List(sc, s, "", "", 1); return err },
 	func(sc *host.Scope, s *Store) error { return s.GetRange(sc, "k", 0, make([]byte, 1)) },
 	func(sc *host.Scope, s *Store) error { _, err := s.Head(sc, "k"); return err },
 	func(sc *host.Scope, s *Store) error { return s.Delete(sc, "k") },
@@ -200,7 +200,7 @@ func TestAMissingBucketIsTerminal(t *testing.T) {
 
 func TestAnyNotFoundOfAGCSListingMeansAMissingBucket(t *testing.T) {
 	s := gcsAt(t, serve(t, http.NotFound))
-	_, err := s.List(nil, "", "", 1)
+	_, err := objectstore.List(nil, s, "", "", 1)
 	require.ErrorIs(t, err, objectstore.ErrTerminal)
 }
 

@@ -172,21 +172,18 @@ func (r *Recovery) listStore(sc *host.Scope, store objectstore.Store, from uint6
 	if from > 0 {
 		after = r.Format.Key(from - 1)
 	}
-	for {
+	for keys := objectstore.NewListing(store, r.Format.Prefix(), after); !keys.Done(); {
 		page, err := insist(sc, r.Host, func(sc *host.Scope) ([]objectstore.Info, error) {
-			return store.List(sc, r.Format.Prefix(), after, listPage)
+			return keys.Next(sc, listPage)
 		})
 		if err != nil {
 			return nil, err
 		}
 		for _, info := range page {
-			after = info.Key
 			if sequence, ours := r.Format.Sequence(info.Key); ours && info.Size > 0 && info.Size <= maxObjectBytes {
 				sizes[sequence] = int(info.Size)
 			}
 		}
-		if len(page) < listPage {
-			return sizes, nil
-		}
 	}
+	return sizes, nil
 }

@@ -77,9 +77,10 @@ func (v bucketView) PutIfAbsent(sc *host.Scope, key string, body objectstore.Bod
 	return v.Store.PutIfAbsent(sc, key, body)
 }
 
-func (v bucketView) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	page, err := v.Store.List(sc, prefix, after, limit)
-	return slices.DeleteFunc(page, func(info objectstore.Info) bool { return Owns(info.Key) }), err
+func (v bucketView) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	page, err := v.Store.List(sc, q)
+	page.Objects = slices.DeleteFunc(page.Objects, func(info objectstore.Info) bool { return Owns(info.Key) })
+	return page, err
 }
 
 // view is a zonal store as one process reaches it.
@@ -160,17 +161,17 @@ func (v *view) Delete(sc *host.Scope, key string) error {
 }
 
 // List also notices recoveries, because each begins by listing the keys of its WAL.
-func (v *view) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
-	dir := path.Dir(prefix)
+func (v *view) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	dir := path.Dir(q.Prefix)
 	if _, begun := v.p.recoveries[dir]; !begun && strings.HasPrefix(dir, "wal/") {
 		v.p.recoveries[dir] = v.p.z.meetRecovery()
 	}
 	if v.store.refusesListing && strings.HasPrefix(dir, "wal/") {
 		v.store.refusesListing = false
-		return nil, v.failAfter(sc, time.Millisecond, sim.ErrUnavailable)
+		return objectstore.Page{}, v.failAfter(sc, time.Millisecond, sim.ErrUnavailable)
 	}
-	if err := v.reach(sc, prefix); err != nil {
-		return nil, err
+	if err := v.reach(sc, q.Prefix); err != nil {
+		return objectstore.Page{}, err
 	}
-	return v.objects.List(sc, prefix, after, limit)
+	return v.objects.List(sc, q)
 }

@@ -48,11 +48,11 @@ type listedStore struct {
 	err error
 }
 
-func (s listedStore) List(_ *host.Scope, _, after string, _ int) ([]objectstore.Info, error) {
-	if s.key > after {
-		return []objectstore.Info{{Key: s.key}}, nil
+func (s listedStore) List(_ *host.Scope, q objectstore.Query) (objectstore.Page, error) {
+	if s.key > q.After {
+		return objectstore.Page{Objects: []objectstore.Info{{Key: s.key}}}, nil
 	}
-	return nil, s.err
+	return objectstore.Page{}, s.err
 }
 
 func TestFormNodeFormsOnlyInAStoreWithoutACluster(t *testing.T) {

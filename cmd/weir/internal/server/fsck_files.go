@@ -108,9 +108,6 @@ type storeBucket struct {
 	listed string // the prefix of the keys that List returns
 }
 
-// listPage is how many keys are asked for at a time.
-const listPage = 1000
-
 // bucketCallMax bounds one call with its retries.
 const bucketCallMax = 2 * time.Minute
 
@@ -118,19 +115,13 @@ const bucketCallMax = 2 * time.Minute
 func (b storeBucket) List() ([]fsck.Object, error) {
 	return cli.OnHost(b.h, func(sc *host.Scope) ([]fsck.Object, error) {
 		var list []fsck.Object
-		for after := ""; ; {
-			page, err := b.store.List(sc, b.listed, after, listPage)
+		for x, err := range objectstore.All(sc, b.store, b.listed, "") {
 			if err != nil {
 				return nil, err
 			}
-			for _, x := range page {
-				list = append(list, fsck.Object{Key: x.Key, Size: x.Size})
-				after = x.Key
-			}
-			if len(page) < listPage {
-				return list, nil
-			}
+			list = append(list, fsck.Object{Key: x.Key, Size: x.Size})
 		}
+		return list, nil
 	})
 }
 

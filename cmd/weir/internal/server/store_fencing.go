@@ -118,27 +118,31 @@ func (c *serverConfig) usesAlready(sc *host.Scope, store objectstore.Store, role
 	// The absence of WAL objects proves nothing, because an object WAL that was trimmed to its end has no key until its
 	// tombstone is written. So any uploaded record counts as use here. Once the node has the metadata, it refuses a
 	// cluster whose WALs are all elsewhere.
-	hasWAL, err := hasAnyKey(sc, store, walObjects)
-	if err != nil || hasWAL {
-		return hasWAL, err
+	uploaded, err := hasRecords(sc, store)
+	if err != nil || uploaded {
+		return uploaded, err
 	}
-	return hasRecords(sc, store)
+	return hasAnyKey(sc, store, walObjects) // a WAL deletes no key before its first upload
 }
 
-// hasRecords looks for an uploaded object. Their keys begin with a hexadecimal hash, so most of them sort
-// before weir's other keys, and one page is enough.
+// hasRecords looks for an uploaded object.
 func hasRecords(sc *host.Scope, store objectstore.Store) (bool, error) {
-	const pageSize = 1000
-	page, err := store.List(sc, "", "", pageSize)
-	return slices.ContainsFunc(page, func(object objectstore.Info) bool {
-		_, _, err := metadata.ParseKey(object.Key)
-		return err == nil
-	}), err
+	for _, prefix := range bucket.DataPrefixes() {
+		objects, err := objectstore.List(sc, store, prefix, "", objectstore.ServicePage)
+		found := slices.ContainsFunc(objects, func(object objectstore.Info) bool {
+			_, _, err := metadata.ParseKey(object.Key)
+			return err == nil
+		})
+		if err != nil || found {
+			return found, err
+		}
+	}
+	return false, nil
 }
 
 func hasAnyKey(sc *host.Scope, store objectstore.Store, prefixes ...string) (bool, error) {
 	for _, prefix := range prefixes {
-		page, err := store.List(sc, prefix, "", 1)
+		page, err := objectstore.List(sc, store, prefix, "", 1)
 		if err != nil || len(page) > 0 {
 			return len(page) > 0, err
 		}

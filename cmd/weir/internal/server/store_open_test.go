@@ -45,7 +45,7 @@ func TestAStoreWithoutConditionalWritesNeedsAVolumeWAL(t *testing.T) {
 	require.Contains(t, log.text(), "has no conditional writes")
 	require.NoError(t, store.PutIfAbsent(sc, "k", objectstore.BytesBody([]byte("first"))))
 	require.ErrorIs(t, store.PutIfAbsent(sc, "k", objectstore.BytesBody(nil)), objectstore.ErrExists)
-	all, err := files.List(sc, "", "", 10)
+	all, err := objectstore.List(sc, files, "", "", 10)
 	require.NoError(t, err)
 	require.Equal(t, []objectstore.Info{{Key: "k", Size: 5}}, all)
 }

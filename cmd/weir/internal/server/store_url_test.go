@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore"
 )
 
 func TestErrorsOfAnS3URLNameItsParametersAndVariables(t *testing.T) {
@@ -43,7 +44,7 @@ func TestErrorsOfAnS3URLNameItsParametersAndVariables(t *testing.T) {
 		require.NoError(t, err)
 		store, err := Clouds{}.buildStore(h.Root(), h, file)
 		if err == nil {
-			_, err = store.List(h.Root(), "", "", 1)
+			_, err = objectstore.List(h.Root(), store, "", "", 1)
 		}
 		require.ErrorContains(t, err, c.want)
 		require.NotRegexp(t, "access_key|insecure|http_config", err.Error())

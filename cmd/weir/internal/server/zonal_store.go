@@ -232,12 +232,12 @@ func (s *zonalStore) Head(sc *host.Scope, key string) (objectstore.Info, error) 
 }
 
 // List implements objectstore.Store.
-func (s *zonalStore) List(sc *host.Scope, prefix, after string, limit int) ([]objectstore.Info, error) {
+func (s *zonalStore) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, error) {
 	store, err := s.reach()
 	if err != nil {
-		return nil, err
+		return objectstore.Page{}, err
 	}
-	return store.List(sc, prefix, after, limit)
+	return store.List(sc, q)
 }
 
 // Delete implements objectstore.Store.

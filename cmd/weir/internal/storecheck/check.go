@@ -195,7 +195,7 @@ func (c *checker) fail(sc *host.Scope, f finding) bool {
 }
 
 func (c *checker) stillResponds(sc *host.Scope) bool {
-	_, err := objectstore.WithRetry(c.h, c.store, briefRetries).List(sc, "absent/", "", 1)
+	_, err := objectstore.List(sc, objectstore.WithRetry(c.h, c.store, briefRetries), "absent/", "", 1)
 	return err == nil
 }
 

@@ -176,7 +176,7 @@ func (c *checker) listOwnKeys(sc *host.Scope, store objectstore.Store) ([]string
 func listInOrder(sc *host.Scope, store objectstore.Store) ([]string, error) {
 	var keys []string
 	for after := ""; ; after = keys[len(keys)-1] {
-		page, err := store.List(sc, "", after, listPage)
+		page, err := objectstore.List(sc, store, "", after, listPage)
 		for _, object := range page {
 			keys = append(keys, object.Key)
 		}

@@ -33,7 +33,7 @@ const (
 
 // reach lists the new prefix. Without that right the check could not find its objects again, so it writes none.
 func (c *checker) reach(sc *host.Scope) bool {
-	_, err := objectstore.WithRetry(c.h, c.store, briefRetries).List(sc, "", "", 1)
+	_, err := objectstore.List(sc, objectstore.WithRetry(c.h, c.store, briefRetries), "", "", 1)
 	if err == nil || isInterrupted(sc) {
 		return err == nil
 	}
@@ -129,7 +129,7 @@ func (c *checker) mayHoldCluster(sc *host.Scope) bool {
 	}
 	for _, prefix := range prefixes {
 		for _, marks := range []string{storebucket.Prefix, storebucket.WALPrefix} {
-			if found, err := store.List(sc, prefix+marks, "", 1); err != nil || len(found) > 0 {
+			if found, err := objectstore.List(sc, store, prefix+marks, "", 1); err != nil || len(found) > 0 {
 				return true
 			}
 		}
