@@ -27,6 +27,8 @@ var (
 	ErrClosed = errors.New("host: closed")
 	// ErrRefused is returned by Dial when nobody listens at the address.
 	ErrRefused = errors.New("host: connection refused")
+	// ErrHandshake accompanies ErrRefused when a process does listen, but one end has rejected the other's TLS handshake.
+	ErrHandshake = errors.New("check the certificates of both ends")
 	// ErrReset is returned by a connection that its peer or the network broke.
 	ErrReset = errors.New("host: connection reset")
 	// ErrInUse is returned by Listen when the address is taken.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/weirmq/weir/host"
 )
@@ -12,6 +13,8 @@ import (
 const (
 	deleteBatchSize   = 1000 // the limit of S3's DeleteObjects
 	deleteConcurrency = 16
+	// The pause before a batch is sent again is what the store asks for, within these bounds.
+	batchPauseMin, batchPauseMax = 200 * time.Millisecond, 5 * time.Second
 )
 
 // BatchDeleter is a Store that deletes many keys in one request. A wrapper forwards it with [DeleteBatch].
@@ -35,7 +38,7 @@ func DeleteBatch(sc *host.Scope, store Store, keys []string) ([]bool, error) {
 func DeleteAll(sc *host.Scope, h host.Host, store Store, keys []string) []error {
 	deleted := make([]bool, len(keys))
 	for from := 0; from < len(keys); from += deleteBatchSize {
-		confirmed, err := DeleteBatch(sc, store, keys[from:min(from+deleteBatchSize, len(keys))])
+		confirmed, err := deleteBatchAgain(sc, h, store, keys[from:min(from+deleteBatchSize, len(keys))])
 		if err != nil {
 			break // individual deletes retry, and report the cause for each key
 		}
@@ -48,6 +51,21 @@ func DeleteAll(sc *host.Scope, h host.Host, store Store, keys []string) []error 
 		}
 	}
 	return deleteEach(sc, h, store, keys, pending)
+}
+
+// deleteBatchAgain is DeleteBatch with a second attempt after a quick, transient failure. A store that throttles one
+// batch would otherwise get a thousand single requests for each that remains.
+func deleteBatchAgain(sc *host.Scope, h host.Host, store Store, keys []string) ([]bool, error) {
+	deleted, err := DeleteBatch(sc, store, keys)
+	if err == nil || Definite(err) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrTimeout) ||
+		len(keys) <= deleteConcurrency { // those are one wave of single requests
+		return deleted, err
+	}
+	err = h.Sleep(sc, min(max(wished(err), batchPauseMin), batchPauseMax))
+	if err != nil {
+		return nil, err
+	}
+	return DeleteBatch(sc, store, keys)
 }
 
 // deleteEach deletes the keys at the pending indexes in concurrent waves. A wave that fails entirely may mean an

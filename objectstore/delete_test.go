@@ -1,6 +1,7 @@
 package objectstore_test
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"testing"
@@ -60,4 +61,26 @@ func TestDeleteAllRetriesUnconfirmedKeysIndividually(t *testing.T) {
 	want[1000] = errFlaky
 	require.Equal(t, want, errs)
 	require.Equal(t, 2, s.calls)
+}
+
+// throttledOnce fails its first batch.
+type throttledOnce struct {
+	objectstore.Store
+	batches int
+}
+
+func (s *throttledOnce) DeleteBatch(_ *host.Scope, keys []string) ([]bool, error) {
+	s.batches++
+	if s.batches == 1 {
+		return nil, errors.New("slow down")
+	}
+	return slices.Repeat([]bool{true}, len(keys)), nil
+}
+
+func TestDeleteAllSendsAFailedBatchAgain(t *testing.T) {
+	store := &throttledOnce{} // it has no Delete, so a single request would panic
+	onSim(t, nil, func(sc *host.Scope, h host.Host, _ *scripted) error {
+		return errors.Join(objectstore.DeleteAll(sc, h, store, numberedKeys(2500))...)
+	})
+	require.Equal(t, 4, store.batches)
 }

@@ -37,6 +37,8 @@ type Pool struct {
 	closed atomic.Bool
 	stats  poolStats
 
+	explainAt atomic.Int64 // the host.Time from which explainProbe may log again
+
 	mu    host.Mutex // guards the fields below; taken before a link's
 	links map[linkKey]*link
 	none  host.Cond // signalled when links becomes empty

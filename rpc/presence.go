@@ -58,7 +58,12 @@ func (p *Pool) Probe(sc *host.Scope, addr string, timeout time.Duration) (respon
 	sc, cancel := sc.Child(p.h.Now().Add(timeout))
 	defer cancel()
 	err := p.greet(sc, path{addr: addr})
-	refused = errors.Is(err, host.ErrRefused) || errors.Is(err, host.ErrReset) || errors.Is(err, io.EOF)
+	ended := errors.Is(err, host.ErrReset) || errors.Is(err, io.EOF)
+	rejected := errors.Is(err, host.ErrHandshake) // only a running process can do that
+	if ended || rejected {
+		p.explainProbe(addr, err)
+	}
+	refused = ended || errors.Is(err, host.ErrRefused) && !rejected
 	if !refused || p.cfg.Router == nil {
 		return err == nil, refused
 	}
@@ -68,6 +73,16 @@ func (p *Pool) Probe(sc *host.Scope, addr string, timeout time.Duration) (respon
 		}
 	}
 	return false, true
+}
+
+// explainProbe logs, at most once a minute, why a port that accepts connections has not responded. Other messages would
+// only say that it refuses them.
+func (p *Pool) explainProbe(addr string, err error) {
+	now, next := p.h.Now(), p.explainAt.Load()
+	if now >= host.Time(next) && p.explainAt.CompareAndSwap(next, int64(now.Add(time.Minute))) {
+		p.h.Log().Info("a peer's port accepts connections and ends them; if the peer is running, look in its log for "+
+			"too many connections or a failed TLS handshake", "peer", addr, "error", err)
+	}
 }
 
 func (p *Pool) greet(sc *host.Scope, to path) error {

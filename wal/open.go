@@ -47,8 +47,9 @@ func birth(h host.Host, f host.File, name string, sb *superblock) error {
 	if err != nil {
 		return err
 	}
+	whole := size / BlockSize * BlockSize // direct I/O cannot read the end of a file that was cut inside a block
 	for slot := 0; slot < 2 && size >= 2*BlockSize; slot++ {
-		if _, err := f.ReadAt(block, slotOffset(slot, size)); err != nil {
+		if _, err := f.ReadAt(block, slotOffset(slot, whole)); err != nil {
 			return fmt.Errorf("read superblock %s: %w", slotName(slot), err)
 		}
 		old, st, _ := decodeSuperblock(block)

@@ -209,6 +209,9 @@ func (f *file) Size() (int64, error) {
 	if err != nil {
 		return 0, f.wrap("stat", err)
 	}
+	if info.Size() < 0 { // callers allocate by it
+		return 0, fmt.Errorf("oshost: the file system gives the size of %s as %d: %w", f.name, info.Size(), host.ErrIO)
+	}
 	return info.Size(), nil
 }
 

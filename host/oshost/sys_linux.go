@@ -22,6 +22,9 @@ func directAlign(f *os.File) (int, error) {
 		err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &st)
 		if err == nil && st.Mask&unix.STATX_DIOALIGN != 0 {
 			align = int(max(st.Dio_offset_align, st.Dio_mem_align))
+			if st.Dio_offset_align == 0 || st.Dio_mem_align == 0 { // either says that the file has no direct I/O
+				align = 0
+			}
 		}
 		return nil // an old kernel's refusal leaves the common case
 	})
@@ -94,7 +97,7 @@ func space(path string) (free, total int64, err error) {
 	if err := unix.Statfs(path, &st); err != nil {
 		return 0, 0, err
 	}
-	return int64(st.Bavail) * st.Frsize, int64(st.Blocks) * st.Frsize, nil
+	return blockBytes(st.Bavail, st.Frsize), blockBytes(st.Blocks, st.Frsize), nil
 }
 
 func birthTime(path string) (time.Time, error) {

@@ -31,7 +31,7 @@ func space(path string) (free, total int64, err error) {
 	if err := unix.Statfs(path, &st); err != nil {
 		return 0, 0, err
 	}
-	return int64(st.Bavail) * int64(st.Bsize), int64(st.Blocks) * int64(st.Bsize), nil
+	return blockBytes(uint64(st.Bavail), int64(st.Bsize)), blockBytes(st.Blocks, int64(st.Bsize)), nil
 }
 
 // birthTime is of no use here, where a copy may keep it.

@@ -18,10 +18,12 @@ import (
 )
 
 // MaxSize is the largest object in bytes: what S3 takes in one PUT.
-const MaxSize = 5 << 30
+const MaxSize = objectstore.MaxSize
 
 // pageSize is the most keys S3 lists in one answer.
 const pageSize = 1000
+
+var errNoSize = errors.New("the response does not give the object's size")
 
 // Store keeps objects in a bucket.
 type Store struct {
@@ -221,6 +223,9 @@ func (b rangeBody) ObjectSize() int64 {
 // checkRange returns nil if an answer with that Content-Range and length is the n bytes at off. Without
 // Content-Range the answer is the whole object, which may be what was asked for.
 func checkRange(contentRange string, length, off int64, n int) error {
+	if contentRange == "" && length < 0 { // ErrRange would say that the object is truncated
+		return errNoSize
+	}
 	if contentRange == "" {
 		start, err := objectstore.Span(off, n, length)
 		if err != nil || start == 0 && length == int64(n) {
@@ -231,6 +236,9 @@ func checkRange(contentRange string, length, off int64, n int) error {
 	var from, to, size int64
 	if _, err := fmt.Sscanf(contentRange, "bytes %d-%d/%d", &from, &to, &size); err != nil {
 		return fmt.Errorf("the server returned Content-Range %q: %w", contentRange, err)
+	}
+	if size < 0 {
+		return errNoSize
 	}
 	start, err := objectstore.Span(off, n, size)
 	if err != nil {
@@ -252,6 +260,9 @@ func (s *Store) Head(sc *host.Scope, key string) (objectstore.Info, error) {
 	if err != nil {
 		err = s.explain(sc, l, objectstore.OpHead, key, err)
 		return objectstore.Info{}, s.orAbsent(sc, objectstore.OpHead, key, err)
+	}
+	if info.Size < 0 {
+		return objectstore.Info{}, fmt.Errorf("%s %s in %s: %w", objectstore.OpHead, key, s.Name(), errNoSize)
 	}
 	return objectstore.Info{Key: key, Size: info.Size}, nil
 }

@@ -40,6 +40,7 @@ type client struct {
 	bound time.Duration // of one call; 0 = none
 	log   wal.UUID
 	reads *host.Semaphore // bounds the concurrent GETs; nil = no bound
+	taken takenKey        // owned by the one task that puts
 }
 
 // once makes one call within its bound.
@@ -164,6 +165,9 @@ func (b sealedBody) CRC32C() uint32 { return b.crc }
 
 // putSealed is put for a body whose checksum is known.
 func (c *client) putSealed(sc *host.Scope, key string, body sealedBody, before func() error) error {
+	if err := c.awaitTaken(sc, key); err != nil {
+		return err
+	}
 	for t := (tries{}); ; {
 		if err := before(); err != nil {
 			return err
@@ -175,6 +179,7 @@ func (c *client) putSealed(sc *host.Scope, key string, body sealedBody, before f
 			return nil
 		}
 		if errors.Is(err, objectstore.ErrExists) {
+			c.taken.note(key)
 			return objectstore.ErrExists
 		}
 		if err := c.again(sc, &t, err); err != nil {

@@ -276,7 +276,7 @@ func (c *client) judge(sc *host.Scope, sequence uint64, own []byte) (stored bool
 		h, err := c.header(sc, sequence)
 		switch {
 		case errors.Is(err, objectstore.ErrNotFound):
-			return false, c.h.Sleep(sc, firstPause)
+			return false, nil
 		case sc.Err() != nil:
 			return false, sc.Err()
 		case errors.Is(err, objectstore.ErrTerminal):

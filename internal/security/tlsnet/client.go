@@ -46,7 +46,7 @@ func Client(sc *host.Scope, clock host.Clock, raw host.Conn, cfg *tls.Config) (h
 	case errors.Is(err, io.EOF), errors.Is(err, host.ErrReset), errors.As(err, &header):
 		return nil, fmt.Errorf("TLS handshake: %w; check that the server has TLS enabled on this port", host.ErrReset)
 	}
-	return nil, fmt.Errorf("TLS handshake: %w: %w", host.ErrRefused, err)
+	return nil, rejected(fmt.Errorf("TLS handshake: %w: %w", host.ErrRefused, err))
 }
 
 // Network is a host.Network that adds TLS to the network of Host.
@@ -88,3 +88,6 @@ func (n Network) Listen(addr string) (host.Listener, error) {
 	}
 	return NewListener(n.Host, l, n.Server), nil
 }
+
+// rejected marks the error of a handshake that a live peer took part in.
+func rejected(err error) error { return fmt.Errorf("%w; %w", err, host.ErrHandshake) }

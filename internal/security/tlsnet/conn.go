@@ -97,7 +97,7 @@ func hostError(err error) error {
 		}
 	}
 	if isAlert(err) { // unlike a reset, callers report it: the peer rejected this end's certificate
-		return fmt.Errorf("%w: %w", host.ErrRefused, err)
+		return rejected(fmt.Errorf("%w: %w", host.ErrRefused, err))
 	}
 	return fmt.Errorf("%w: %w", host.ErrReset, err)
 }

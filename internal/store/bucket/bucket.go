@@ -12,10 +12,7 @@ import (
 	"github.com/weirmq/weir/objectstore"
 )
 
-const (
-	readTries = 8       // before bytes that fail their checks count as corrupt in the store
-	readBytes = 8 << 20 // of one request
-)
+const readTries = 8 // before bytes that fail their checks count as corrupt in the store
 
 // Bucket is one cluster's part of an object store.
 type Bucket struct {
@@ -96,7 +93,7 @@ func (b Bucket) Has(sc *host.Scope, key string) (bool, error) {
 func Read[T any](sc *host.Scope, b Bucket, key string, parse func([]byte) (T, error)) (v T, err error) {
 	for range readTries {
 		var raw []byte
-		if raw, err = b.get(sc, key); err == nil {
+		if raw, err = objectstore.ReadAll(sc, b.Store, key); err == nil {
 			if v, err = parse(raw); err == nil {
 				return v, nil
 			}
@@ -111,15 +108,6 @@ func Read[T any](sc *host.Scope, b Bucket, key string, parse func([]byte) (T, er
 // Unusable reports whether an error of Read means that the object is absent or corrupt.
 func Unusable(err error) bool {
 	return errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, ErrCorrupt)
-}
-
-func (b Bucket) get(sc *host.Scope, key string) ([]byte, error) {
-	info, err := b.Store.Head(sc, key)
-	raw := make([]byte, info.Size)
-	for at := int64(0); err == nil && at < info.Size; at += readBytes {
-		err = b.Store.GetRange(sc, key, at, raw[at:min(at+readBytes, info.Size)])
-	}
-	return raw, err
 }
 
 // Marker reads the cluster marker.

@@ -15,6 +15,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/service"
 	"github.com/go-kit/log"
+	"github.com/thanos-io/objstore"
 	"github.com/thanos-io/objstore/providers/azure"
 
 	"github.com/weirmq/weir/internal/store/storefile"
@@ -148,4 +149,16 @@ func (*azureBucket) response(err error) response {
 		resp.correction = "name a container of lowercase letters, digits and hyphens"
 	}
 	return resp
+}
+
+// Attributes needs only the size. Thanos also requires the time of the last change.
+func (b *azureBucket) Attributes(ctx context.Context, key string) (objstore.ObjectAttributes, error) {
+	properties, err := b.container.NewBlobClient(key).GetProperties(ctx, nil)
+	if err != nil {
+		return objstore.ObjectAttributes{}, err
+	}
+	if properties.ContentLength == nil {
+		return objstore.ObjectAttributes{}, errors.New("the response does not give the blob's size")
+	}
+	return objstore.ObjectAttributes{Size: *properties.ContentLength}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"github.com/weirmq/weir/objectstore"
@@ -62,4 +63,19 @@ type redacted struct{ error }
 func (e redacted) Unwrap() error { return e.error }
 func (e redacted) Error() string {
 	return signatureParameter.ReplaceAllString(strings.Join(strings.Fields(e.error.Error()), " "), "sig=REDACTED")
+}
+
+// guarded calls an SDK, and returns an error in place of a runtime panic. The SDKs and Thanos dereference optional
+// parts of a response without a check, so a server or proxy that omits one would end the process.
+func guarded[T any](call func() (T, error)) (result T, err error) {
+	defer func() {
+		switch cause := recover().(type) {
+		case nil:
+		case runtime.Error:
+			err = fmt.Errorf("the response is malformed: %w", cause)
+		default:
+			panic(cause)
+		}
+	}()
+	return call()
 }

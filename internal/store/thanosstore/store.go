@@ -69,7 +69,8 @@ func (s *Store) Close() error {
 // Warning describes a setting of the bucket that is costly or obsolete, and how to change it. It returns "" if there is
 // none, or if the credentials may not read the settings. It sends at most one request.
 func (s *Store) Warning(ctx context.Context) string {
-	return s.bucket.warning(withoutAzureRetries(ctx))
+	warning, _ := guarded(func() (string, error) { return s.bucket.warning(withoutAzureRetries(ctx)), nil })
+	return warning
 }
 
 // softDeleteWarning takes the number of days and the command that disables soft delete.
@@ -149,7 +150,7 @@ func (s *Store) StreamRange(sc *host.Scope, key string, off, n int64, read func(
 				return err
 			}
 		}
-		r, err := s.bucket.GetRange(ctx, key, off, n)
+		r, err := guarded(func() (io.ReadCloser, error) { return s.bucket.GetRange(ctx, key, off, n) })
 		if err != nil {
 			return err
 		}
@@ -170,18 +171,26 @@ func (s *Store) StreamRange(sc *host.Scope, key string, off, n int64, read func(
 
 // span resolves a range against the object's size.
 func (s *Store) span(ctx context.Context, key string, off int64, n int) (int64, error) {
-	attrs, err := s.bucket.Attributes(ctx, key)
+	size, err := s.size(ctx, key)
 	if err != nil {
 		return 0, err
 	}
-	return objectstore.Span(off, n, attrs.Size)
+	return objectstore.Span(off, n, size)
+}
+
+func (s *Store) size(ctx context.Context, key string) (int64, error) {
+	attrs, err := guarded(func() (objstore.ObjectAttributes, error) { return s.bucket.Attributes(ctx, key) })
+	if err == nil && attrs.Size < 0 {
+		return 0, fmt.Errorf("the response gives the object's size as %d", attrs.Size)
+	}
+	return attrs.Size, err
 }
 
 // Head implements objectstore.Store.
 func (s *Store) Head(sc *host.Scope, key string) (info objectstore.Info, err error) {
 	err = s.call(sc, objectstore.OpHead, key, func(ctx context.Context) error {
-		attrs, err := s.bucket.Attributes(ctx, key)
-		info = objectstore.Info{Key: key, Size: attrs.Size}
+		size, err := s.size(ctx, key)
+		info = objectstore.Info{Key: key, Size: size}
 		return err
 	})
 	return info, err
@@ -195,7 +204,7 @@ func (s *Store) List(sc *host.Scope, q objectstore.Query) (page objectstore.Page
 	}
 	q.Limit = min(q.Limit, pageSize)
 	err = s.call(sc, objectstore.OpList, q.Prefix, func(ctx context.Context) error {
-		page, err = s.bucket.list(ctx, q)
+		page, err = guarded(func() (objectstore.Page, error) { return s.bucket.list(ctx, q) })
 		return err
 	})
 	if err != nil {

@@ -114,7 +114,7 @@ func within(sc *host.Scope, h host.Host, limit time.Duration, do func(*host.Scop
 // readWhole makes one attempt to read the object at key. It returns no bytes for one that is too large for a WAL.
 func readWhole(sc *host.Scope, store objectstore.Store, key string) ([]byte, error) {
 	info, err := store.Head(sc, key)
-	if err != nil || info.Size == 0 || info.Size > maxObjectBytes {
+	if err != nil || info.Size <= 0 || info.Size > maxObjectBytes {
 		return nil, err
 	}
 	object := make([]byte, info.Size)

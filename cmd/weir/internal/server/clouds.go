@@ -33,6 +33,8 @@ type CloudStore interface {
 	io.Closer
 	// Warning describes a costly or obsolete setting of the bucket, or returns "".
 	Warning(ctx context.Context) string
+	// Unsupported returns an error if the bucket is known to be of a kind that weir cannot use.
+	Unsupported(ctx context.Context) error
 	// FencingFault says why the store has stopped enforcing conditional writes, or returns "". It sends no request.
 	FencingFault() string
 }

@@ -105,6 +105,10 @@ func (c *serverConfig) openWALStore(
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, file.WithSource(err))
 		}
+		err = c.refuseUnsupported(file)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
 		if err := c.probeWALStore(sc, h, store); err != nil {
 			return nil, file.WithSource(err)
 		}

@@ -128,12 +128,7 @@ func (b storeBucket) List() ([]fsck.Object, error) {
 // Get implements fsck.Bucket.
 func (b storeBucket) Get(key string) ([]byte, error) {
 	return cli.OnHost(b.h, func(sc *host.Scope) ([]byte, error) {
-		info, err := b.store.Head(sc, key)
-		var raw []byte
-		if err == nil {
-			raw = make([]byte, info.Size)
-			err = b.store.GetRange(sc, key, 0, raw)
-		}
+		raw, err := objectstore.ReadAll(sc, b.store, key)
 		if errors.Is(err, objectstore.ErrNotFound) {
 			return nil, fmt.Errorf("%w: %w", fsck.ErrMissing, err)
 		}

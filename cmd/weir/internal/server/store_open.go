@@ -46,11 +46,16 @@ func (c *serverConfig) openStore(h host.Host) (objectstore.Store, error) {
 		if err != nil {
 			return nil, file.WithSource(err)
 		}
+		err = c.refuseUnsupported(file)
+		if err != nil {
+			return nil, err
+		}
 		return store, c.checkFencing(sc, h, store, dataStore)
 	})
 }
 
-// warnAboutBucket logs costly or obsolete settings of a GCS, Azure or OSS bucket. A start does not wait for it.
+// warnAboutBucket logs costly, obsolete or unsupported settings of a GCS, Azure or OSS bucket. A start does not wait
+// for it.
 func (c Clouds) warnAboutBucket(log *slog.Logger, file *storefile.File) {
 	if !isCloudStore(file) {
 		return
@@ -65,6 +70,25 @@ func (c Clouds) warnAboutBucket(log *slog.Logger, file *storefile.File) {
 	if warning := store.Warning(ctx); warning != "" {
 		log.Warn(warning, "store", store.Name())
 	}
+	err = store.Unsupported(ctx)
+	if err != nil {
+		log.Error("the object store is not supported", "error", err)
+	}
+}
+
+// refuseUnsupported keeps a new cluster out of a bucket that weir cannot use. Any other node must still reach its data.
+func (c *serverConfig) refuseUnsupported(file *storefile.File) error {
+	if !isCloudStore(file) || c.waits == nil || c.Diskless || !c.startsNewCluster() {
+		return nil
+	}
+	store, err := c.clouds.openStore(file)
+	if err != nil {
+		return file.WithSource(err)
+	}
+	defer func() { _ = store.Close() }() // nothing was written
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	return store.Unsupported(ctx)
 }
 
 // startsNewCluster reports whether the node neither joins a cluster nor has data of one.

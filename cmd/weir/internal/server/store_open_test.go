@@ -63,9 +63,10 @@ func TestUnknownStoreKeysStopANodeThatJoins(t *testing.T) {
 // localCloud stands in for a cloud's bucket.
 type localCloud struct{ objectstore.Store }
 
-func (localCloud) Close() error                   { return nil }
-func (localCloud) FencingFault() string           { return "" }
-func (localCloud) Warning(context.Context) string { return "" }
+func (localCloud) Close() error                      { return nil }
+func (localCloud) FencingFault() string              { return "" }
+func (localCloud) Unsupported(context.Context) error { return nil }
+func (localCloud) Warning(context.Context) string    { return "" }
 
 func TestAServerPacesItsMarkerOnlyOnGCS(t *testing.T) {
 	amongStoreFiles(t)

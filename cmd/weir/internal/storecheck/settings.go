@@ -120,6 +120,13 @@ func (c *checker) otherSettings(ctx context.Context) []finding {
 			findings = append(findings, finding{grade: warning, subject: "Settings", text: problem, remedy: remedy})
 		}
 	}
+	if adapter, asks := c.adapter.(interface{ Unsupported(context.Context) error }); asks {
+		err := adapter.Unsupported(ctx)
+		if err != nil {
+			problem, remedy, _ := strings.Cut(err.Error(), "; ")
+			findings = append(findings, finding{grade: failed, subject: "Settings", text: problem, remedy: remedy})
+		}
+	}
 	if adapter, reads := c.adapter.(redundancyReader); reads {
 		findings = append(findings, judgeRedundancy(ctx, adapter))
 	}
