@@ -23,7 +23,7 @@ import (
 type Config struct {
 	Every time.Duration // destroyed objects are looked for
 	Grace time.Duration // the bytes of a destroyed object stay, for reads that looked it up before
-	Sweep time.Duration // the whole store is listed for garbage keys: abandoned and late puts
+	Sweep time.Duration // the store is listed for garbage keys: abandoned and late puts
 	First time.Duration // the first sweep after the start; by then late puts of the last run have landed
 }
 

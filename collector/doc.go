@@ -1,6 +1,6 @@
 // Package collector deletes the bytes of objects that nothing refers to any more, and of keys that nothing ever
 // will (PROTOCOL rules 34, 35): destroyed in metadata → grace → bytes → Forget; and garbage, which a sweep of the
-// whole store finds.
+// store finds.
 //
 // It is not the judge: metadata says what is destroyed and what is garbage, and both stay so for ever, so a
 // collector may stop anywhere, run twice, or be one that does not know yet that it should have stopped: what it

@@ -201,7 +201,7 @@ var infos = [kindCount]Info{
 	PartLost:       {ID: "O4.part-lost", On: OnStore, When: "a put of several parts"},
 	PartUnknown:    {ID: "O4.complete-unknown", On: OnStore, When: "a put of several parts"},
 	StaleList:      {ID: "O5.stale-list", On: OnStore, When: "a list"},
-	PartialList:    {ID: "O5.partial-list", On: OnStore, When: "a list that finds two keys or more", Real: true},
+	PartialList:    {ID: "O5.partial-list", On: OnStore, When: "a list that finds a key; on a server, two", Real: true},
 	GhostGet:       {ID: "O5.ghost-get", On: OnStore, When: "a get or head of an object deleted a moment ago"},
 	DeleteLost:     {ID: "O5.delete-lost", On: OnStore, When: "a delete", Real: true},
 	DeleteLate: {

@@ -132,12 +132,13 @@ func (c *checker) checkObject(id metadata.ObjectID, key string, size uint64, sum
 	case o.err != nil:
 		c.badObject(id, key, o.err.Error())
 		return
-	case o.size != int64(size):
-		c.badObject(id, key, fmt.Sprintf("it has %d bytes, metadata says %d", o.size, size))
 	case o.writer != writer{cluster, id.Broker, id.Epoch, id.Seq}:
 		c.badObject(id, key, fmt.Sprintf("its footer names broker %d, epoch %d, sequence %d of cluster %s",
 			o.writer.broker,
 			o.writer.epoch, o.writer.seq, o.writer.cluster))
+		return // brokers serve nothing of it, so its blocks are no evidence of anything
+	case o.size != int64(size):
+		c.badObject(id, key, fmt.Sprintf("it has %d bytes, metadata says %d", o.size, size))
 	}
 	c.objects[id] = o
 	spoilt := false
@@ -157,6 +158,7 @@ func (c *checker) checkObject(id metadata.ObjectID, key string, size uint64, sum
 			f.Span = s.span(x.first, x.end)
 		} else {
 			f.What += "; this block holds no live data"
+			f.Do = "no record is lost, so weir recover has nothing to accept; test the store with weir check"
 		}
 		c.find(f)
 	}

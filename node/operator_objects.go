@@ -145,7 +145,11 @@ const (
 )
 
 // Inspection does the work of a broker's scrub for a server that is stopped.
-type Inspection struct{ scrubber *scrub.Scrubber }
+type Inspection struct {
+	scrubber *scrub.Scrubber
+	// Partial says that some objects were only looked for, and not read.
+	Partial bool
+}
 
 // Inspect looks for lost objects in the store of a Stopped server, and updates the losses that the metadata records. A
 // nil store means the embedded one. Inspect refuses a store that the server's last run did not use, because an older
@@ -170,10 +174,17 @@ func (o Operator) Inspect(sc *host.Scope, store objectstore.Store) (*Inspection,
 	}
 	always := func(*metadata.State) bool { return true }
 	s := scrub.New(scrub.Config{Host: n.h, Meta: o.Meta, Store: store, Leads: always})
-	if err := s.Inspect(sc, inspectBytes); err != nil {
+	partial, err := s.Inspect(sc, inspectBytes)
+	if err != nil {
 		return nil, fmt.Errorf("inspect %s: %w", store.Name(), err)
 	}
-	return &Inspection{s}, nil
+	return &Inspection{scrubber: s, Partial: partial}, nil
+}
+
+// Complete reads every object, as weir fsck does.
+func (i *Inspection) Complete(sc *host.Scope) (err error) {
+	i.Partial, err = i.scrubber.Inspect(sc, -1)
+	return err
 }
 
 // Unrecorded returns the losses that the inspection found but could not record in the metadata.

@@ -23,7 +23,7 @@
 //	O2 AckedDurable  once a Put returned nil the object survives every crash until it is replaced or deleted
 //	O3 OneWinner     of any number of PutIfAbsent calls for an absent key at most one returns nil
 //	O4 ExactRange    GetRange fills all of dst or returns an error; it never returns fewer bytes
-//	O5 KeyOrder      List returns keys in strictly ascending byte order, each greater than after
+//	O5 KeyOrder      the pages of a listing have keys in strictly ascending byte order, each greater than After
 //
 // Concurrency: a Store is safe for use by many tasks. A Body is used by one call at a time.
 package objectstore

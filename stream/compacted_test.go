@@ -36,7 +36,7 @@ func TestCompactedObjectFormatIsStable(t *testing.T) {
 	want, err := os.ReadFile(name)
 	require.NoError(t, err)
 	require.Equal(t, string(want), hex.Dump(p))
-	runs, err := DescribeObject(p)
+	runs, err := DescribeObject("", p)
 	require.NoError(t, err)
 	require.Equal(t, []CommitEntry{
 		{ID: 7, Epoch: 2, Start: 10, End: farOffset + 2, MaxTimestamp: 70, Bytes: 107, Compacted: true},

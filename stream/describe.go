@@ -1,13 +1,17 @@
 package stream
 
-// DescribeObject verifies a whole data object and returns its runs of records and its checkpoints, as a commit of it
-// would list them. The byte counts include block headers.
-func DescribeObject(p []byte) ([]CommitEntry, error) {
+// DescribeObject verifies a whole data object that was read from key, and returns its runs of records and its
+// checkpoints, as a commit of it would list them. The byte counts include block headers.
+func DescribeObject(key string, p []byte) ([]CommitEntry, error) {
 	if len(p) < footerSize {
 		return nil, formatErr("%d bytes are less than a footer", len(p))
 	}
 	end := len(p) - footerSize
 	f, err := decodeFooter(p[end:], int64(len(p)))
+	if err != nil {
+		return nil, err
+	}
+	err = f.checkKey(key)
 	if err != nil {
 		return nil, err
 	}

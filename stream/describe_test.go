@@ -19,13 +19,13 @@ func FuzzDescribeObject(f *testing.F) {
 	}
 	sample, err := hex.DecodeString(strings.Join(digits, ""))
 	require.NoError(f, err)
-	runs, err := DescribeObject(sample)
+	runs, err := DescribeObject("", sample)
 	require.NoError(f, err)
 	require.NotEmpty(f, runs)
 	f.Add(sample)
 	f.Add(sample[1:])
 	f.Fuzz(func(t *testing.T, p []byte) {
-		runs, _ := DescribeObject(p)
+		runs, _ := DescribeObject("", p)
 		for _, run := range runs {
 			require.LessOrEqual(t, run.Start, run.End)
 			require.Less(t, run.Bytes+run.CheckpointBytes, int64(len(p)))

@@ -106,11 +106,11 @@ func (s *Stream) Split(sc *host.Scope, x Extent) ([]Extent, error) {
 }
 
 func (s *Stream) splitObject(sc *host.Scope, x Extent) (parts []Extent, err error) {
-	blocks, err := s.e.objects.index(sc, s.r.st.id, *x.loc)
+	blocks, err := s.e.objects.dataToEnd(sc, s.r.st.id, *x.loc, x.Start)
 	if err != nil {
-		return nil, withID(err, s.r.st.id)
+		return nil, err
 	}
-	for _, b := range dataFrom(blocks, s.r.st.id, *x.loc, x.Start) {
+	for _, b := range blocks {
 		part := Extent{Kind: ExtentRun, Start: max(b.start, x.Start), End: min(b.end, x.End), MaxTimestamp: b.maxTs,
 			loc: x.loc, block: &b}
 		if part.Start == b.start && part.End == b.end {
@@ -120,9 +120,6 @@ func (s *Stream) splitObject(sc *host.Scope, x Extent) (parts []Extent, err erro
 			part.Kind = ExtentEntry
 		}
 		parts = append(parts, part)
-	}
-	if len(parts) == 0 || parts[len(parts)-1].End < x.End {
-		return nil, withID(x.loc.damage(0, "its index lacks offsets that metadata assigns to it", nil), s.r.st.id)
 	}
 	return parts, nil
 }

@@ -40,8 +40,8 @@ const (
 // holdsRecords reports whether k is a known kind other than a checkpoint.
 func (k blockKind) holdsRecords() bool { return k == blockData || k == blockCompacted }
 
-// WriterID is the identity of who writes objects: cluster, broker and broker epoch as the owner packs them.
-// To this package it is opaque; with the sequence it names an object for ever.
+// WriterID is the identity of who writes objects: the cluster (16 bytes), the broker (4) and the broker epoch (8), both
+// big-endian. With the sequence it names an object for ever.
 type WriterID [28]byte
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

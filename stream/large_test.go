@@ -255,7 +255,7 @@ func TestAMergedObjectHoldsDataAboveItsCheckpoint(t *testing.T) {
 		return r.stop(sc)
 	})
 	merged, _ := r.w.Object("merged")
-	runs, err := stream.DescribeObject(merged)
+	runs, err := stream.DescribeObject("", merged)
 	require.NoError(t, err)
 	require.Len(t, runs, 2)
 	require.Equal(t, [2]int64{x.next, 0}, [2]int64{runs[0].End, runs[1].End})

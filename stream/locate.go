@@ -37,7 +37,7 @@ func (e *Engine) resolve(sc *host.Scope, id ID, loc Location, offset int64) (Loc
 		})
 		if i < 0 {
 			why := fmt.Sprintf("the manifest does not list offset %d", offset)
-			return Location{}, withID(loc.damage(0, why, nil), id)
+			return Location{}, e.objects.lacks(id, loc, why)
 		}
 		loc = children[i]
 	}

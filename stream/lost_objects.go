@@ -31,6 +31,17 @@ func (o *objectCache) reportDamage(err error) {
 	}
 }
 
+// lacks reports that a valid object or manifest does not hold what metadata places at loc, and returns that as an
+// error. It drops the cached index, so that reads succeed once the right object is back.
+func (o *objectCache) lacks(id ID, loc Location, why string) error {
+	o.indexes.Forget(loc.Key)
+	err := withID(loc.damage(0, why, nil), id)
+	o.reportDamage(err)
+	return err
+}
+
+const lacksOffsets = "its index lacks offsets that metadata lists"
+
 // RetryUploads resumes the uploads of ranges that had stopped because their state is in a damaged object. It skips the
 // streams for which blocked returns true. blocked must not call the engine.
 func (e *Engine) RetryUploads(blocked func(ID) bool) {

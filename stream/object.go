@@ -140,6 +140,19 @@ func dataFrom(blocks []block, id ID, loc Location, from int64) []block {
 	return blocks[i:j]
 }
 
+// dataToEnd returns id's data blocks in the object at loc from an offset on, which must reach loc's end.
+func (o *objectCache) dataToEnd(sc *host.Scope, id ID, loc Location, from int64) ([]block, error) {
+	index, err := o.index(sc, id, loc)
+	if err != nil || from >= loc.End {
+		return nil, withID(err, id)
+	}
+	blocks := dataFrom(index, id, loc, from)
+	if len(blocks) == 0 || blocks[len(blocks)-1].end < loc.End {
+		return nil, o.lacks(id, loc, lacksOffsets)
+	}
+	return blocks, nil
+}
+
 // readCheckpoint reads the checkpoint of id at loc.Start.
 func (e *Engine) readCheckpoint(sc *host.Scope, id ID, loc Location, p rangeget.Priority) ([]byte, error) {
 	loc, err := e.resolve(sc, id, loc, loc.Start)
@@ -171,7 +184,7 @@ func (o *objectCache) checkpoint(sc *host.Scope, id ID, loc Location, p rangeget
 			return slices.Clone(state), nil
 		}
 	}
-	return nil, withID(loc.damage(0, "it lacks the checkpoint that metadata lists at that offset", nil), id)
+	return nil, o.lacks(id, loc, "it lacks the checkpoint that metadata lists at that offset")
 }
 
 // pinCheckpoint pins the checkpoint block want. If that takes a GET, it brings the others of its span along.

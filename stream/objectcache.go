@@ -126,6 +126,10 @@ func (o *objectCache) fetchIndex(sc *host.Scope, loc Location, priority rangeget
 		if f, err = decodeFooter(tail[foot-at:], loc.Size); err != nil {
 			return loc.damage(foot, "its footer is not valid", err)
 		}
+		err = f.checkKey(loc.Key)
+		if err != nil {
+			return loc.damage(foot, "it has the content of another object", err)
+		}
 		if f.indexPos < at {
 			return nil
 		}

@@ -93,9 +93,7 @@ func (e *Engine) addObject(sc *host.Scope, c *cursor, loc Location) (n int, full
 		return n, full || beforeLarge, err
 	}
 	if n == 0 && c.pos < c.limit && c.left > 0 {
-		d := loc.damage(0, "its index lacks offsets that metadata lists", nil)
-		d.ID = c.id
-		return 0, false, d
+		return 0, false, e.objects.lacks(c.id, loc, lacksOffsets)
 	}
 	return n, false, nil
 }

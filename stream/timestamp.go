@@ -177,11 +177,11 @@ func (e *Engine) walkObject(
 		}
 		return false, err
 	}
-	blocks, err := e.objects.index(sc, id, loc)
+	blocks, err := e.objects.dataToEnd(sc, id, loc, pos)
 	if err != nil {
 		return false, err
 	}
-	for _, b := range dataFrom(blocks, id, loc, pos) {
+	for _, b := range blocks {
 		if !want(b.maxTs) {
 			continue
 		}

@@ -16,7 +16,7 @@ func (r *rig) storedEnd() (end int64) {
 	ends := map[int64]int64{}
 	for _, key := range r.w.Objects() {
 		raw, _ := r.w.Object(key)
-		runs, err := stream.DescribeObject(raw)
+		runs, err := stream.DescribeObject("", raw)
 		require.NoError(r, err)
 		for _, run := range runs {
 			ends[run.Start] = max(ends[run.Start], run.End)

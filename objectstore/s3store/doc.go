@@ -18,8 +18,8 @@
 //	S1 BodyAtRest    when Put returns, no goroutine of the client reads the body any more, nor will
 //	S2 ExactAnswer   a ranged answer is checked against Content-Range before it counts
 //	S3 WholeUpload   a request that ends early cannot be taken for a shorter object: its checksum fails
-//	S4 ListedInOrder a listing that is not in key order is refused: paging over it would skip objects. A directory
-//	                 bucket is listed in full and sorted instead
+//	S4 ListedInOrder a listing that is not in key order is refused by objectstore.Listing: paging over it would
+//	                 skip objects. A directory bucket is listed in full and sorted instead
 //
 // Concurrency: a Store is safe for use by many tasks; connections are bounded by Config.HTTP.
 package s3store

@@ -21,11 +21,11 @@ import (
 )
 
 // Half of the seeds run the scrub, and fail if any fault or merge makes it record a loss. Once the rest of the run is
-// over, some without a restore delete objects with records, checkpoints or a manifest, corrupt a block, and mostly kill
-// every node. Each object must be reported with no consumer at work, within 2 minutes plus 200 ms per live object, and
-// all must heal when it is put back, even if an operator then accepts the loss. A second set is then lost for good and
-// accepted. read_committed consumers must reach the end, and the audit excuses only the batches that fsck no longer
-// found, and the transactions whose markers were among them.
+// over, some without a restore delete objects with records, checkpoints or a manifest, corrupt or replace another, and
+// mostly kill every node. Each object must be reported with no consumer at work, within 2 minutes plus 200 ms per live
+// object, and all must heal when it is put back, even if an operator then accepts the loss. A second set is then lost
+// for good and accepted. read_committed consumers must reach the end, and the audit excuses only the batches that fsck
+// no longer found, and the transactions whose markers were among them.
 
 const (
 	oracleFalseLoss  = "online:FalseLoss"
@@ -288,7 +288,7 @@ func (d *lossDrill) tryProduce(a *actor, sc *host.Scope, p check.Partition) (ack
 }
 
 // damage deletes an object with records, the newest checkpoints of two partitions and sometimes a manifest, and
-// corrupts one block.
+// corrupts or replaces another.
 func (d *lossDrill) damage(batches []storedBatch) {
 	batches = slices.DeleteFunc(slices.Clone(batches), func(b storedBatch) bool { return b.place.Key == "" })
 	var doomed []string
@@ -321,7 +321,7 @@ func (d *lossDrill) damage(batches []storedBatch) {
 		at := pick(d.rng, batches...).place
 		content, _ := d.c.w.Object(at.Key)
 		d.originals[at.Key], d.corrupted = slices.Clone(content), at.Key
-		d.c.w.FlipObject(at.Key, int(at.At), 1)
+		d.corrupt(at)
 	}
 }
 

@@ -101,7 +101,7 @@ func (r *run) readObjects(sc *host.Scope, ids []metadata.ObjectID) error {
 		for i, id := range batch {
 			g.Go("restore.read", func(sc *host.Scope) error {
 				pieces[i], errs[i] = bucket.Read(sc, r.Bucket, id.Key(r.Cluster),
-					func(raw []byte) ([]metadata.Piece, error) { return piecesOf(id, raw) })
+					func(raw []byte) ([]metadata.Piece, error) { return piecesOf(r.Cluster, id, raw) })
 				if bucket.Unusable(errs[i]) {
 					return nil
 				}
@@ -124,11 +124,11 @@ func (r *run) readObjects(sc *host.Scope, ids []metadata.ObjectID) error {
 }
 
 // piecesOf returns what a data object holds. A manifest adds nothing, because its children are in the listing.
-func piecesOf(id metadata.ObjectID, raw []byte) (pieces []metadata.Piece, err error) {
+func piecesOf(cluster metadata.UUID, id metadata.ObjectID, raw []byte) (pieces []metadata.Piece, err error) {
 	if _, err := manifest.Decode(id, raw); err == nil {
 		return nil, nil
 	}
-	runs, err := stream.DescribeObject(raw)
+	runs, err := stream.DescribeObject(id.Key(cluster), raw)
 	if errors.Is(err, stream.ErrVersion) {
 		return nil, err
 	} else if err != nil {

@@ -101,14 +101,8 @@ func (s *Scrubber) checkManifest(
 func (s *Scrubber) checkData(
 	sc *host.Scope, l metadata.Loss, extents []metadata.Extent,
 ) (unreadable []metadata.Extent, missing bool, err error) {
-	key, runs := l.Object.Key(s.cluster()), make([]stream.Run, len(extents))
-	for i, x := range extents {
-		runs[i] = stream.Run{ID: stream.ID(x.Stream), Location: stream.Location{
-			Key: key, Size: int64(l.Size), Epoch: stream.Epoch(x.LeaderEpoch), Start: x.Start, End: x.End,
-		}}
-	}
 	w := stream.Rewriter{Host: s.cfg.Host, Store: s.cfg.Store}
-	runs, missing, err = w.Verify(sc, runs)
+	runs, missing, err := w.Verify(sc, runsOf(l.Object.Key(s.cluster()), l.Size, extents))
 	for _, r := range runs {
 		x := metadata.Extent{Stream: uint64(r.ID), LeaderEpoch: int32(r.Epoch), Start: r.Start, End: r.End}
 		if n := len(unreadable); n > 0 && continues(unreadable[n-1], x) {
@@ -118,6 +112,16 @@ func (s *Scrubber) checkData(
 		}
 	}
 	return unreadable, missing, err
+}
+
+func runsOf(key string, size uint64, extents []metadata.Extent) []stream.Run {
+	runs := make([]stream.Run, len(extents))
+	for i, x := range extents {
+		runs[i] = stream.Run{ID: stream.ID(x.Stream), Location: stream.Location{
+			Key: key, Size: int64(size), Epoch: stream.Epoch(x.LeaderEpoch), Start: x.Start, End: x.End,
+		}}
+	}
+	return runs
 }
 
 func continues(x, next metadata.Extent) bool {

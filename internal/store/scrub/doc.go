@@ -18,12 +18,13 @@
 // search that finds such a loss earlier. The live broker with the lowest ID runs it, in two kinds of passes. Each kind
 // may use half of --scrub-rate (default 16 requests per second):
 //
-//   - The pass for missing or truncated objects starts every 20 minutes. It needs a listing of the bucket, and one GET
-//     per manifest. Every 1,000 listed keys count as 12 requests, their price on S3. At the default rate, it finds a
-//     missing object within an hour among up to about 700,000.
+//   - The pass for missing or truncated objects starts every 20 minutes. It needs a listing of the data objects, and
+//     one GET per manifest. Each page of up to 1,000 keys counts as 12 requests, its price on S3, even if it is empty.
+//     At the default rate, it finds a missing object within an hour among up to about 700,000.
 //   - The pass for corrupt objects starts every hour, and reads the objects whose turns have come, so that each is read
 //     once in --scrub-period (default 7 days). It needs one GET per manifest, and one per object or 8 MiB. At the
-//     default rate, that covers about 25 TiB on a store that delivers 80 MB/s to one request.
+//     default rate, that covers about 25 TiB on a store that delivers 80 MB/s to one request. It compares the checksum
+//     and, because that cannot tell two objects of the same shape apart, the footer, the index and the block headers.
 //
 // A period below 8 hours has 8 passes for corrupt objects, and one below 160 minutes as many listings, at least 30 s
 // apart. If either kind cannot keep its schedule, health reports the task scrub_schedule, and the log names the remedy.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -64,18 +63,18 @@ type pass struct {
 }
 
 // Inspect looks for every live object at once and checks what it finds, on a server that is stopped. It also reads
-// objects, up to about readMax bytes.
-func (s *Scrubber) Inspect(sc *host.Scope, readMax int64) error {
+// objects, up to about readMax bytes or all if that is negative, and reports whether it has left some unread for that.
+func (s *Scrubber) Inspect(sc *host.Scope, readMax int64) (partial bool, _ error) {
 	p := &pass{Scrubber: s, random: s.cfg.Host.Rand("scrub"), budget: readMax, await: s.Tend}
 	if err := p.findMissing(sc); err != nil && !errors.Is(err, errIncomplete) {
-		return err
+		return false, err
 	}
 	p.unread = map[metadata.ObjectID]bool{}
 	err := p.findCorrupt(sc, func(metadata.ObjectID) bool { return true })
 	if err != nil && !errors.Is(err, errEnough) && !errors.Is(err, errIncomplete) {
-		return err
+		return false, err
 	}
-	return s.Tend(sc)
+	return errors.Is(err, errEnough), s.Tend(sc)
 }
 
 // pace waits until n more requests are allowed.
@@ -160,7 +159,7 @@ func (p *pass) findMissing(sc *host.Scope) error {
 	return err
 }
 
-// findCorrupt suspects the objects that are due and whose checksum differs from the one that they were committed with.
+// findCorrupt suspects the objects that are due and whose content is not what was committed.
 // A read that fails for another reason, such as denied access, does not end the pass, but is its result.
 func (p *pass) findCorrupt(sc *host.Scope, isDue func(metadata.ObjectID) bool) error {
 	cluster := p.cluster()
@@ -172,7 +171,7 @@ func (p *pass) findCorrupt(sc *host.Scope, isDue func(metadata.ObjectID) bool) e
 		if p.known(o.ID) {
 			return false, nil
 		}
-		var sum uint32
+		read := newContent(o)
 		key := o.ID.Key(cluster)
 		for at := uint64(0); at < o.Size; at += readBytes {
 			n := int(min(readBytes, o.Size-at))
@@ -180,7 +179,7 @@ func (p *pass) findCorrupt(sc *host.Scope, isDue func(metadata.ObjectID) bool) e
 			if err != nil {
 				return false, err
 			}
-			sum, err = p.addRange(sc, sum, key, int64(at), int64(n))
+			read, err = p.addRange(sc, read, key, int64(at), int64(n))
 			if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrRange) {
 				return false, sc.Err()
 			}
@@ -192,24 +191,24 @@ func (p *pass) findCorrupt(sc *host.Scope, isDue func(metadata.ObjectID) bool) e
 				return true, sc.Err()
 			}
 		}
-		return sum == o.CRC, nil
+		return p.isCommitted(&read, key), nil
 	}
 	err := p.cover(func() error { return p.walk(sc, nil, p.roots(), verify) })
 	return cmp.Or(failure, err)
 }
 
-// addRange returns the checksum sum, continued over a range of an object.
-func (p *pass) addRange(sc *host.Scope, sum uint32, key string, at, n int64) (continued uint32, err error) {
-	began, table := p.cfg.Host.Now(), crc32.MakeTable(crc32.Castagnoli)
+// addRange returns read, continued over a range of its object.
+func (p *pass) addRange(sc *host.Scope, read content, key string, at, n int64) (continued content, err error) {
+	began := p.cfg.Host.Now()
 	buffer := make([]byte, min(n, bufferBytes))
 	err = objectstore.StreamRange(sc, p.cfg.Store, key, at, n, func(r io.Reader) error {
-		continued = sum // a retry begins again
+		continued = read // a retry begins again
 		for left := n; left > 0; left -= int64(len(buffer)) {
 			piece := buffer[:min(left, int64(len(buffer)))]
 			if _, err := io.ReadFull(r, piece); err != nil {
 				return err
 			}
-			continued = crc32.Update(continued, table, piece)
+			continued.add(piece)
 		}
 		return nil
 	})

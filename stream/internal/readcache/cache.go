@@ -211,3 +211,13 @@ func (e *Entry[K, V]) Wait(sc *host.Scope) error {
 	}
 	return s.Wait(sc, 0)
 }
+
+// Forget drops the value of a key, unless it is pinned.
+func (c *Cache[K, V]) Forget(key K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[key]; e != nil && e.pins == 0 {
+		e.unlist()
+		c.drop(e)
+	}
+}

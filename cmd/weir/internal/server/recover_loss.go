@@ -104,6 +104,9 @@ func (r *recovery) caveat() string {
 	switch {
 	case r.uninspected != nil:
 		return "objects were not checked: " + r.uninspected.Error()
+	case level >= metadata.LevelRecovery && r.inspection != nil && r.inspection.Partial:
+		return "only a part of the objects was read; weir fsck reads them all, and so does --accept-loss if it finds " +
+			"no loss otherwise"
 	case level >= metadata.LevelRecovery:
 		return ""
 	case r.where == inCluster:
@@ -247,6 +250,13 @@ func (r *recovery) accept(sc *host.Scope, chosen lossTarget) error {
 		partitions, holesErr := r.acceptHoles(sc, slices.Compact(holed))
 		objects, objectsErr := r.acceptObjects(sc, lost)
 		return errors.Join(holesErr, objectsErr, acceptedLosses{partitions, objects}.print(r.out, r.JSON))
+	}
+	if r.inspection != nil && r.inspection.Partial { // weir fsck may have found a loss among the unread objects
+		err := r.inspection.Complete(sc)
+		if err != nil {
+			return fmt.Errorf("read all objects: %w", err)
+		}
+		return r.accept(sc, chosen)
 	}
 	err := errors.New("no partition of that topic is offline because of data loss, or has a lost object")
 	if chosen.partition >= 0 {
