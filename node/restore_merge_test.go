@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"testing"
@@ -78,8 +79,12 @@ func TestAPartlyAppliedCopyCanBeCopiedAgain(t *testing.T) {
 			cmd.Inputs = append(cmd.Inputs, &metadatapb.ObjectID{Broker: id.Broker, Epoch: id.Epoch, Seq: root.ID.Seq})
 		}
 		key, runs := r.keyOf(id), r.runs()
+		cluster, _, err := metadata.ParseKey(key)
+		require.NoError(t, err)
+		writer := binary.BigEndian.AppendUint32(cluster[:], uint32(id.Broker))
+		writer = binary.BigEndian.AppendUint64(writer, uint64(id.Epoch))
 		require.NoError(t, r.w.Do(r.m, func(h host.Host, sc *host.Scope) error {
-			w := stream.Rewriter{Host: h, Store: r.w.Store(h), ObjectBytes: 8 << 20}
+			w := stream.Rewriter{Host: h, Store: r.w.Store(h), Writer: stream.WriterID(writer), ObjectBytes: 8 << 20}
 			w.NextKey = func() (uint64, string) { return id.Seq, key }
 			out, err := w.Copy(sc, runs)
 			if err == nil {

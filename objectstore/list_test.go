@@ -47,7 +47,9 @@ func TestAListingEndsWithAllKeysOrAnError(t *testing.T) {
 			pages: pages{"": page("1"), "1": page("2", "p/b"), "2": page("3"), "3": page("4", "p/c"), "4": page("")},
 			keys:  []string{"p/b", "p/c"},
 		},
-		"more keys than wanted": {pages: pages{"": page("1", "p/b", "p/c", "p/d", "p/e")}, keys: []string{"p/b", "p/c", "p/d"}},
+		"more keys than wanted": {
+			pages: pages{"": page("1", "p/b", "p/c", "p/d", "p/e")}, keys: []string{"p/b", "p/c", "p/d"},
+		},
 		"a page out of order":   {pages: pages{"": page("", "p/c", "p/b")}, failure: "key order"},
 		"a repeated page":       {pages: pages{"": page("1", "p/b"), "1": page("", "p/b")}, failure: "key order"},
 		"the start is ignored":  {pages: pages{"": page("", "p/a")}, failure: "key order"},

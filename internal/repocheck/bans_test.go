@@ -101,7 +101,7 @@ var exempt = []string{
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
 	"internal/timeline", "internal/timeline/",
 	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig", "internal/harness/benchtable",
-	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable",
+	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable", "internal/harness/badstore",
 	"broker/internal/testrig",
 	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",

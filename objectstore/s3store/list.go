@@ -41,8 +41,8 @@ func (s *Store) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, err
 	return page, nil
 }
 
-// listPage sends one request. The iterator of minio-go hides the pages and their tokens, and its calls for one page take
-// no context, so each request gets a client whose transport adds the context.
+// listPage sends one request. The iterator of minio-go hides the pages and their tokens, and its calls for one page
+// take no context, so each request gets a client whose transport adds the context.
 func (s *Store) listPage(ctx context.Context, q objectstore.Query) (contents []minio.ObjectInfo, next string, _ error) {
 	region, err := s.core.GetBucketLocation(ctx, s.bucket) // configured or cached
 	if err != nil {

@@ -8,16 +8,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/internal/harness/badstore"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/objectstore/storetest"
 )
 
 func TestNoMalformedResponseCausesAPanic(t *testing.T) {
-	var reply atomic.Pointer[storetest.Reply]
+	var reply atomic.Pointer[badstore.Reply]
 	s := against(t, func(w http.ResponseWriter, r *http.Request) { reply.Load().ServeHTTP(w, r) })
-	for _, r := range storetest.MalformedReplies() {
+	for _, r := range badstore.MalformedReplies() {
 		reply.Store(&r)
-		require.NoError(t, storetest.Survives(nil, s), "%+v", r)
+		require.NoError(t, badstore.Survives(nil, s), "%+v", r)
 	}
 }
 

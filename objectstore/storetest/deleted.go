@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -45,4 +46,14 @@ func (s *Littered) List(sc *host.Scope, q objectstore.Query) (objectstore.Page, 
 		return page, nil
 	}
 	return objectstore.Page{Objects: page.Objects[:before], Next: s.At + "#0"}, nil
+}
+
+// StreamRange implements objectstore.RangeStreamer.
+func (s *Littered) StreamRange(sc *host.Scope, key string, off, n int64, read func(io.Reader) error) error {
+	return objectstore.StreamRange(sc, s.Store, key, off, n, read)
+}
+
+// DeleteBatch implements objectstore.BatchDeleter.
+func (s *Littered) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
+	return objectstore.DeleteBatch(sc, s.Store, keys)
 }

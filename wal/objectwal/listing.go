@@ -14,7 +14,8 @@ import (
 )
 
 // listMax is how long a recovery waits for a listing. It works without one, and partitions are offline meanwhile.
-const listMax = 2 * time.Second
+// The wait is no progress, so a longer one would make the leader replace a recoverer whose store is merely slow.
+const listMax = backoff.Slow + 500*time.Millisecond
 
 // listingScope returns a scope that ends after listMax.
 func (c *client) listingScope(sc *host.Scope) (*host.Scope, func()) {

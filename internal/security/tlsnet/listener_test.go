@@ -47,6 +47,7 @@ func TestRejectedClientsAreLoggedOnceAndDisturbNoOther(t *testing.T) {
 				_, err = conn.Read(make([]byte, 1))
 			}
 			require.ErrorIs(t, err, host.ErrRefused)
+			require.ErrorIs(t, err, host.ErrHandshake)
 			require.ErrorContains(t, err, c.err)
 		}
 		r.requireLogged(c.logged)

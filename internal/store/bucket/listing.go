@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"io"
 	"iter"
 	"slices"
 	"time"
@@ -134,7 +135,6 @@ func (b Bucket) timed(page time.Duration) Bucket {
 	return b
 }
 
-// timedPages is only for listings, so it does not forward the optional methods of a store.
 type timedPages struct {
 	objectstore.Store
 	clock host.Clock
@@ -145,4 +145,14 @@ func (s timedPages) List(sc *host.Scope, q objectstore.Query) (objectstore.Page,
 	sc, cancel := sc.Child(s.clock.Now().Add(s.limit))
 	defer cancel()
 	return s.Store.List(sc, q)
+}
+
+// StreamRange implements objectstore.RangeStreamer.
+func (s timedPages) StreamRange(sc *host.Scope, key string, off, n int64, read func(io.Reader) error) error {
+	return objectstore.StreamRange(sc, s.Store, key, off, n, read)
+}
+
+// DeleteBatch implements objectstore.BatchDeleter.
+func (s timedPages) DeleteBatch(sc *host.Scope, keys []string) ([]bool, error) {
+	return objectstore.DeleteBatch(sc, s.Store, keys)
 }

@@ -2,12 +2,14 @@ package scrub
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/manifest"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/objectstore/storetest"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -49,4 +51,29 @@ func TestAPassReachesTheChildrenOfAReplacedManifest(t *testing.T) {
 	want := map[metadata.ObjectID]int{kept.ID: 1, stays.ID: 1, replaced.ID: 1, successor.ID: 1, moves.ID: 1}
 	require.Equal(t, want, visits)
 	require.NoError(t, w.Close())
+}
+
+func TestAPassListsNoDeletedWALKeysAndPaysForEmptyPages(t *testing.T) {
+	key := metadata.ObjectID{Broker: 1, Epoch: 1, Seq: 1}.Key(metadata.UUID{})
+	for at, empty := range map[string]int{"wal/0": 0, key[:8]: 50} {
+		w := sim.New(sim.Config{Seed: 1})
+		w.PutObject(key, []byte{1})
+		require.NoError(t, w.Do(w.Machine("m"), func(h host.Host, sc *host.Scope) error {
+			store := &storetest.Littered{Store: w.Store(h), At: at, Pages: 50}
+			s := New(Config{Host: h, Meta: noLosses{}, Store: store, Leads: func(*metadata.State) bool { return true }})
+			began := h.Now()
+			keys := newListed(&pass{Scrubber: s, perCall: time.Second, paidTo: began})
+			require.NoError(t, keys.glance(sc))
+			for size, want := range []bool{false, true} {
+				found, err := keys.has(sc, key, int64(size))
+				require.NoError(t, err)
+				require.Equal(t, want, found)
+			}
+			require.EqualValues(t, empty, store.Empty.Load())
+			require.Greater(t, keys.requests, empty)
+			require.GreaterOrEqual(t, h.Now().Sub(began), time.Duration(empty)*time.Second)
+			return nil
+		}))
+		require.NoError(t, w.Close())
+	}
 }

@@ -10,19 +10,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/objectstore/storetest"
+	"github.com/weirmq/weir/internal/harness/badstore"
 )
 
 func TestNoMalformedResponseCausesAPanic(t *testing.T) {
 	for name, open := range map[string]func(*testing.T, string) *Store{"gcs": gcsAt, "azure": azureAt, "oss": ossAt} {
 		t.Run(name, func(t *testing.T) {
-			var reply atomic.Pointer[storetest.Reply]
+			var reply atomic.Pointer[badstore.Reply]
 			s := open(t, serve(t, func(w http.ResponseWriter, r *http.Request) { reply.Load().ServeHTTP(w, r) }))
 			h := newHost(t)
-			for _, r := range storetest.MalformedReplies() {
+			for _, r := range badstore.MalformedReplies() {
 				reply.Store(&r)
 				sc, cancel := h.Root().Child(h.Now().Add(2 * time.Second))
-				require.NoError(t, storetest.Survives(sc, s), "%+v", r)
+				require.NoError(t, badstore.Survives(sc, s), "%+v", r)
 				s.Warning(sc)
 				_ = s.Unsupported(sc)
 				_, _, _ = s.Redundancy(sc)
