@@ -56,6 +56,8 @@ type Config struct {
 	// Gossip tells where this node's gossip is reached, and what it says of the nodes if all is asked for; for Status
 	// and Overview. It must not block. nil = there is none.
 	Gossip func(all bool) (addr string, seen []api.Sighting)
+	// Ping reports whether a node's process responds on another path than its cluster port before sc ends. It may be nil.
+	Ping func(sc *host.Scope, node int32) bool
 	// Home names the broker that should lead so many new partitions in a term, or returns false to have them spread. It
 	// must not block. nil = they are always spread.
 	Home func(term uint64, partitions int) (broker int32, gathered bool)

@@ -77,7 +77,6 @@ type Controller struct {
 
 	leaderHeardAt uint64 // the tick of the leader's last message
 	elections     electionLog
-	refused       refusedPort // the last one, until the leases or a heartbeat have taken it
 	vacancy       vacancy
 
 	snapshots snapshotter
@@ -105,7 +104,7 @@ type event struct {
 	transfer    uint64
 	suspect     lease.Epoch // unless it is zero: epochs begin with 1
 	unreachable uint64
-	refused     *refusedPort
+	dead        *deadNode
 	died        error // the log, of this
 }
 

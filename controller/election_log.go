@@ -12,6 +12,7 @@ import (
 type electionLog struct {
 	leader api.Hint  // as last logged; Member is 0 while there is none
 	lostAt host.Time // 0 before the first leader
+	reason string    // why this member has forgotten the leader ahead of the election timeout, until that is logged
 }
 
 // isNews reports whether note would log anything.
@@ -21,12 +22,15 @@ func (e *electionLog) isNews(leader, term uint64) bool {
 
 // note logs that the leader has changed to next, as seen by the member self.
 func (e *electionLog) note(h host.Host, self uint64, next api.Hint) {
-	was := e.leader
+	was, early := e.leader, e.reason
 	e.leader = next
+	e.reason = ""
 	if was.Member != 0 {
 		e.lostAt = h.Now()
 		reason := "it has been silent for an election timeout"
-		if next.Term > was.Term {
+		if early != "" {
+			reason = early
+		} else if next.Term > was.Term {
 			reason = "a controller has called an election"
 		} else if was.Member == self {
 			reason = "this node no longer reaches a quorum"

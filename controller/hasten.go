@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // hasten has the members of a cluster that was down elect a leader at once, one of them after the other, not when an
@@ -22,7 +23,19 @@ func (c *Controller) hasten() {
 	}
 }
 
-// vacancy is a leader whose port refuses connections.
+// forgetFormerLeader lets a leader that has restarted, or has stepped down, be replaced at once. Raft would ignore its
+// request for a pre-vote until the election timeout, because the request comes while that very member is the leader.
+func (c *Controller) forgetFormerLeader(m *raftpb.Message) {
+	if m.GetType() != raftpb.MsgPreVote {
+		return
+	}
+	status := c.node.BasicStatus()
+	if m.GetFrom() == status.Lead && m.GetTerm() > status.GetTerm() {
+		c.replaceLeader(status.Lead, "it has restarted or stepped down")
+	}
+}
+
+// vacancy is a leader that is presumed dead, or that no longer leads.
 type vacancy struct {
 	leader uint64 // 0 if there is none
 	since  uint64 // in ticks
@@ -34,7 +47,8 @@ const campaignTicks = 2
 
 // replaceLeader begins an election without its timeout. Like hasten it disturbs nobody: a majority must have forgotten
 // the leader too, and otherwise that leader's next message makes this member follow it again.
-func (c *Controller) replaceLeader(leader uint64) {
+func (c *Controller) replaceLeader(leader uint64, reason string) {
+	c.elections.reason = reason
 	_ = c.node.ForgetLeader() // a follower always accepts it
 	c.vacancy = vacancy{leader, c.ticks}
 	c.campaignInTurn()

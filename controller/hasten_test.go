@@ -82,3 +82,51 @@ func TestALeaderThatRefusesOneFollowerStays(t *testing.T) {
 	require.True(t, leads)
 	require.Equal(t, term, now)
 }
+
+func TestAShortCutCausesNoElection(t *testing.T) {
+	const tick = 50 * time.Millisecond
+	for name, c := range map[string]struct {
+		responds bool
+		length   time.Duration
+	}{
+		"of every port":       {false, 3 * tick / 2},
+		"of the cluster port": {true, 6 * tick},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newWorld(1, sim.Faults{}, 3)
+			defer x.w.Close()
+			x.ping = func(*host.Scope, int32) bool { return c.responds }
+			x.settled(t)
+			leader := x.leader()
+			_, term := leader.up.Leads()
+			for range 20 {
+				for _, other := range x.nodes {
+					if other != leader {
+						x.w.Machine(leader.name).RefuseDials(other.name, c.length)
+						x.w.Machine(leader.name).RejectOwnDials(x.w.Machine(other.name), c.length)
+					}
+				}
+				require.NoError(t, x.w.RunUntil(x.w.Now().Add(3*time.Second)))
+			}
+			leads, now := leader.up.Leads()
+			require.True(t, leads)
+			require.Equal(t, term, now)
+		})
+	}
+}
+
+func TestALeaderThatRestartsAtOnceIsReplacedBeforeAnElectionTimeout(t *testing.T) {
+	const timeout = 10 * 50 * time.Millisecond
+	x := newWorld(1, sim.Faults{}, 3)
+	defer x.w.Close()
+	x.settled(t)
+	for range 20 {
+		n := x.leader()
+		x.w.Machine(n.name).Kill()
+		x.boot(n)
+		from := x.w.Now()
+		require.NoError(t, x.w.Run(func() bool { return x.leader() != nil }))
+		require.Less(t, time.Duration(x.w.Now()-from), timeout-50*time.Millisecond)
+		x.settled(t)
+	}
+}

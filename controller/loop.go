@@ -101,6 +101,7 @@ func (c *Controller) handle(e event) {
 	case e.proposal != nil:
 		c.admit(e.proposal)
 	case e.msg != nil:
+		c.forgetFormerLeader(e.msg)
 		if err := c.node.Step(e.msg); err != nil {
 			c.h.Log().Debug("raft message dropped", "from", e.msg.GetFrom(), "error", err.Error())
 		}
@@ -116,8 +117,8 @@ func (c *Controller) handle(e event) {
 		c.node.ReportSnapshot(e.report.member, status)
 	case e.unreachable != 0:
 		c.node.ReportUnreachable(e.unreachable)
-	case e.refused != nil:
-		c.noteRefusal(*e.refused)
+	case e.dead != nil:
+		c.noteDead(*e.dead)
 	case e.read != nil:
 		c.ask(e.read)
 	case e.beat != nil:
@@ -232,6 +233,7 @@ func (c *Controller) observe() {
 // logElection logs a change of leader, except on a standalone server.
 func (c *Controller) logElection() {
 	if c.grants == nil || !c.elections.isNews(c.leader.Load(), c.term.Load()) {
+		c.elections.reason = "" // the leader's next message came in the same turn
 		return
 	}
 	// A new member hears from the leader before it learns that leader's node id.
@@ -317,6 +319,7 @@ func (c *Controller) applyAll(entries []*raftpb.Entry) (answers []answer, err er
 		c.applied = e.GetIndex()
 		if r.GetRefusal() == metadatapb.Refusal_REFUSAL_NONE {
 			c.size.note(e.GetIndex(), cmd, len(e.GetData()), metadata.RangeCount(c.state)-ranges)
+			c.noteFence(cmd)
 		}
 		if p := c.claim(e.GetData()); p != nil {
 			answers = append(answers, answer{p, r})

@@ -9,21 +9,22 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// sign is the last heartbeat of a broker that this member granted, kept for people and for what it says is durable:
-// what is fenced, and when, lease.Grants decides.
+// sign is the last heartbeat of a broker that this member granted, kept for people, for what it says is durable,
+// and as evidence that this member is not cut off. lease.Grants decides what is fenced, and when.
 type sign struct {
-	at   host.Time
-	beat api.HeartbeatRequest
+	at      host.Time
+	arrived host.Time // before the quorum round that granted it
+	beat    api.HeartbeatRequest
 }
 
 // noteSign keeps what a granted heartbeat told. Those that one round granted come in any order.
-func (c *Controller) noteSign(q api.HeartbeatRequest) {
+func (c *Controller) noteSign(q api.HeartbeatRequest, arrived host.Time) {
 	c.signsMu.Lock()
 	defer c.signsMu.Unlock()
 	if last := c.signs[q.Broker].beat; last.Epoch > q.Epoch || last.Epoch == q.Epoch && last.Number > q.Number {
 		return
 	}
-	c.signs[q.Broker] = sign{c.h.Now(), q}
+	c.signs[q.Broker] = sign{c.h.Now(), arrived, q}
 }
 
 // signOf returns the last heartbeat of a broker, if this member granted one.

@@ -2,6 +2,8 @@ package controller
 
 import (
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
@@ -10,21 +12,27 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/rpc"
 )
 
 // When a process dies, its kernel closes its connections and refuses new ones. A controller that sees both need not
 // wait for a lease or an election timeout (rule 120). A firewall can look the same, so a refusal is never proof.
 
-// portProbes is how often a disconnected node's port is dialled, a quarter of a tick apart. Together they outlast a
-// read lease, and each refusal wakes the raft task, so that the fence need not wait for a tick.
-const portProbes = 12
+// For how many ticks a node's port must refuse before the node is presumed dead. A node that responds to gossip has
+// only lost its cluster port, as when a proxy restarts, so Raft's own timeout comes first.
+const (
+	silentRefusalTicks  = 2
+	runningRefusalTicks = 2 * electionTicks
+)
 
-// refusedPort says that a node has no connection to this controller, and that its port has refused one.
-type refusedPort struct {
+// deadNode is a node that is presumed dead, and whose port has just refused another dial.
+type deadNode struct {
 	node  int32
 	epoch int64 // of its broker, as it was before the dial; 0 if none was live
-	at    host.Time
+	// othersHeard says that, between the first refusal and this one, this controller granted a new heartbeat of every
+	// other live broker. So it is not this controller that is cut off.
+	othersHeard bool
 }
 
 // portWatch dials the nodes that have disconnected from a server.
@@ -64,25 +72,52 @@ func (w *portWatch) setProbing(node int32, probing bool) (changed bool) {
 	return changed
 }
 
+// probe dials a node four times a tick, and tells the raft task of each refusal once the node is presumed dead.
 func (w *portWatch) probe(sc *host.Scope, node int32) {
 	c := w.c
-	for attempt := range portProbes {
+	sc, cancel := sc.Child(0)
+	defer cancel()
+	patience := w.patience(sc, node)
+	// After the patience, the dials must outlast an election, the other brokers' heartbeats and a read lease.
+	outlast := electionTicks*c.cfg.Tick + 2*c.cfg.Lease.ReadLease()
+	var firstRefusal host.Time
+	for began := c.h.Now(); c.h.Now() < began.Add(patience()+outlast); {
 		addr, epoch := c.watchedPort(node)
 		if addr == "" || c.done.Done() || w.server.IsConnected(node) {
 			return
 		}
+		othersHeard := firstRefusal != 0 && c.hasHeardOthers(node, firstRefusal)
 		responded, refused := c.cfg.Pool.Probe(sc, addr, c.cfg.Tick)
-		if responded {
+		switch {
+		case responded || w.server.IsConnected(node):
 			return
-		}
-		// The first attempt does not count, because a live node needs a moment to connect again.
-		if refused && attempt > 0 && !w.server.IsConnected(node) {
-			c.queue.TryPush(event{refused: &refusedPort{node, epoch, c.h.Now()}})
+		case !refused:
+		case firstRefusal == 0:
+			firstRefusal = c.h.Now()
+		case c.h.Now().Sub(firstRefusal) >= patience():
+			c.queue.TryPush(event{dead: &deadNode{node, epoch, othersHeard}})
 		}
 		if c.h.Sleep(sc, c.cfg.Tick/4) != nil {
 			return
 		}
 	}
+}
+
+// patience pings a node until sc ends. Its result tells for how long the port must refuse, given the responses so far.
+func (w *portWatch) patience(sc *host.Scope, node int32) func() time.Duration {
+	c := w.c
+	var ticks atomic.Int64
+	if !host.Buggify(c.h, "controller.probe.hasty") { // no guarantee may rest on the wait
+		ticks.Store(silentRefusalTicks)
+	}
+	if c.cfg.Ping != nil {
+		c.h.Go(sc, "controller.ping", func(sc *host.Scope) {
+			if c.cfg.Ping(sc, node) {
+				ticks.Store(runningRefusalTicks)
+			}
+		})
+	}
+	return func() time.Duration { return time.Duration(ticks.Load()) * c.cfg.Tick }
 }
 
 // watchedPort returns the address of a node whose death this controller would act on, or "". A leader watches the live
@@ -103,56 +138,57 @@ func (c *Controller) watchedPort(node int32) (addr string, epoch int64) {
 	return "", 0
 }
 
-// noteRefusal runs in the raft task.
-func (c *Controller) noteRefusal(r refusedPort) {
-	probe.Hit(probe.ControllerPortRefused)
-	c.refused = r
-	status := c.node.BasicStatus()
-	isLeader := func(m api.Member) bool { return m.ID == status.Lead && m.Node == r.node }
-	if status.RaftState == raft.StateFollower && slices.ContainsFunc(c.Members(), isLeader) {
-		c.replaceLeader(status.Lead)
-	} else {
-		c.campaignInTurn() // the other voters may have seen the refusal only since the last attempt
-	}
-	c.due()
+// hasHeardOthers reports whether this member has granted, to every live broker except one, a heartbeat that arrived
+// after a moment. Each grant took a quorum round.
+func (c *Controller) hasHeardOthers(except int32, after host.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !slices.ContainsFunc(c.state.Brokers(), func(b metadata.Broker) bool {
+		last, _ := c.signOf(b.ID)
+		return b.Live && b.ID != except && (last.beat.Epoch != b.Epoch || last.arrived <= after)
+	})
 }
 
-// shortenLease passes the last refusal on to the leases. It stays valid for a lease, because this member may be elected
-// only after it, and then hears of the other brokers later still.
-func (c *Controller) shortenLease(now host.Time) {
-	r := c.refused
-	if r.epoch == 0 || now >= r.at.Add(c.cfg.Lease.Length) {
-		return
+// noteDead runs in the raft task.
+func (c *Controller) noteDead(d deadNode) {
+	probe.Hit(probe.ControllerPortRefused)
+	status := c.node.BasicStatus()
+	isLeader := func(m api.Member) bool { return m.ID == status.Lead && m.Node == d.node }
+	if status.RaftState == raft.StateFollower && slices.ContainsFunc(c.Members(), isLeader) {
+		c.replaceLeader(status.Lead, "it has disconnected, and its cluster port refuses connections")
+	} else {
+		c.campaignInTurn() // the other voters may have presumed the leader dead only since the last attempt
 	}
-	if e := (lease.Epoch{Broker: r.node, Epoch: r.epoch}); c.mayFenceEarly(e, now) {
-		c.grants.Refused(e)
-		c.refused = refusedPort{}
+	epoch := lease.Epoch{Broker: d.node, Epoch: d.epoch}
+	if d.othersHeard && c.mayFenceEarly(epoch) {
+		c.due() // notes a pause of this member, which the broker is not blamed for
+		c.grants.Refused(epoch, c.h.Now())
+		c.due()
 	}
 }
 
 // mayFenceEarly reports whether the store alone fences the WALs of an epoch, and another broker could take over.
-func (c *Controller) mayFenceEarly(e lease.Epoch, now host.Time) bool {
+func (c *Controller) mayFenceEarly(e lease.Epoch) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !fencedByStore(c.state, e) {
-		return false
-	}
 	hasSuccessor := false
 	for _, b := range c.state.Brokers() {
-		last, heard := c.signOf(b.ID)
-		heard = heard && last.beat.Epoch == b.Epoch
-		switch {
-		case !b.Live:
-		case heard && last.beat.StoreCannotFence:
+		last, _ := c.signOf(b.ID)
+		if b.Live && last.beat.Epoch == b.Epoch && last.beat.StoreCannotFence {
 			return false
-		case b.ID == e.Broker:
-		case !heard: // it may yet report that the store cannot fence
-			return false
-		case !b.Draining && now < last.at.Add(c.cfg.Lease.Length):
-			hasSuccessor = true
 		}
+		hasSuccessor = hasSuccessor || b.Live && !b.Draining && b.ID != e.Broker
 	}
-	return hasSuccessor
+	return hasSuccessor && fencedByStore(c.state, e)
+}
+
+// noteFence passes a command that was applied on to the leases, if it is a fence.
+func (c *Controller) noteFence(cmd *metadatapb.Command) {
+	fence := cmd.GetFence()
+	if fence != nil && c.grants != nil {
+		age := c.h.Wall().Sub(time.UnixMilli(cmd.GetWallMs()))
+		c.grants.FenceApplied(fence.GetBroker(), age, c.h.Now())
+	}
 }
 
 // fencedByStore reports whether all WALs of an epoch are object WALs without zonal stores. A zonal store can lose a

@@ -72,9 +72,6 @@ func (c *Controller) ask(r *read) {
 
 // heard takes a heartbeat.
 func (c *Controller) heard(b *beat) {
-	if c.refused.node == b.epoch.Broker {
-		c.refused = refusedPort{}
-	}
 	if c.grants == nil || !c.leads.Load() {
 		b.future.Complete(0, ErrNotLeader)
 		return
@@ -278,7 +275,6 @@ func (c *Controller) due() {
 		probe.Hit(probe.ControllerStoodStill)
 		c.grants.Stood(still)
 	}
-	c.shortenLease(now)
 	for _, e := range c.grants.Due(now) {
 		probe.Hit(probe.ControllerFenceDecided)
 		c.logFencing(e)

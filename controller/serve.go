@@ -146,6 +146,7 @@ func (c *Controller) serveHeartbeat(sc *host.Scope, req []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
+	arrived := c.h.Now()
 	b := &beat{epoch: lease.Epoch{Broker: q.Broker, Epoch: q.Epoch}, number: q.Number}
 	b.future.Init(c.h)
 	if err := c.queue.Push(sc, event{beat: b}); err != nil {
@@ -159,7 +160,7 @@ func (c *Controller) serveHeartbeat(sc *host.Scope, req []byte) ([]byte, error) 
 	case lease.WhyNotLeader:
 		return nil, ErrNotLeader
 	case lease.WhyNone:
-		c.noteSign(q)
+		c.noteSign(q, arrived)
 	}
 	return api.HeartbeatAnswer{Number: q.Number, Why: uint8(why)}.Encode(), nil
 }

@@ -20,7 +20,7 @@ func TestAnOlderHeartbeatDoesNotTakeANewerOnesPlace(t *testing.T) {
 			{Broker: 1, Epoch: 2, Number: 5}, {Broker: 1, Epoch: 2, Number: 4}, {Broker: 1, Epoch: 1, Number: 9},
 			{Broker: 2, Epoch: 1, Number: 1}, {Broker: 2, Epoch: 2, Number: 1},
 		} {
-			c.noteSign(q)
+			c.noteSign(q, 0)
 		}
 		one, _ := c.signOf(1)
 		require.EqualValues(t, 5, one.beat.Number)

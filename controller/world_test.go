@@ -35,6 +35,7 @@ type world struct {
 	lives  []*worldLease
 	end    bool // clients begin nothing any more
 	idle   int  // clients that have ended
+	ping   func(*host.Scope, int32) bool
 }
 
 type worldNode struct {
@@ -95,6 +96,7 @@ func (x *world) live(h host.Host, sc *host.Scope, n *worldNode) error {
 	cfg := small
 	cfg.Cluster, cfg.Pool, cfg.Node, cfg.Addr = worldCluster, pool, self.Node, n.name+":7"
 	cfg.Lease, cfg.Tick = leases, 50*time.Millisecond
+	cfg.Ping = func(sc *host.Scope, node int32) bool { return x.ping != nil && x.ping(sc, node) }
 	if n != x.nodes[0] {
 		cfg.Join = x.names[:1]
 	}

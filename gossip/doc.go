@@ -3,8 +3,9 @@
 // simgossip over host.Network, in simulation too; gossiptest is what both must do.
 //
 // It is a hint, never a proof. A member shown alive may be dead, one shown gone may be serving, and two nodes may see
-// different members for as long as they like. It shows people what is there (weir cluster status). No lease, fence,
-// ownership, placement or acknowledgement may rest on it, and with gossip off everything else works as well.
+// different members for as long as they like. It shows people what is there (weir cluster status), and a response
+// to a ping makes a controller slower to presume a node dead. No lease, fence, ownership, placement or acknowledgement
+// may rest on it, and with gossip off everything else works as well.
 //
 // docs/format/gossip.md draws what a member reports.
 //

@@ -20,6 +20,9 @@ type Membership interface {
 	// or ErrClosed after Leave.
 	Wait(sc *host.Scope, after uint64, until host.Time) (uint64, error)
 
+	// Ping reports whether a process of a node responds to this one before sc ends. It may give up sooner.
+	Ping(sc *host.Scope, node int32) bool
+
 	// SetLoad says how loaded this node is from now on. It is cheap: others hear of the last one, later.
 	SetLoad(load Load)
 

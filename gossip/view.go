@@ -273,6 +273,11 @@ func (v *View) Lives() []Life {
 	return out
 }
 
+// LivesOf returns the lives of a node that have an address, and have not said that they leave.
+func (v *View) LivesOf(node int32) []Life {
+	return slices.DeleteFunc(v.Lives(), func(l Life) bool { return l.Node != node || l.Left || l.Addr == "" })
+}
+
 // Stats returns what was refused so far.
 func (v *View) Stats() Stats {
 	v.mu.Lock()

@@ -91,6 +91,12 @@ func (n *Node) seen(all bool) (addr string, list []api.Sighting) {
 	return (*g).Addr(), list
 }
 
+// ping implements controller.Config.Ping.
+func (n *Node) ping(sc *host.Scope, node int32) bool {
+	g := n.rumours.up.Load()
+	return g != nil && (*g).Ping(sc, node)
+}
+
 // startGossip starts gossip if it is configured. Optional gossip that fails is retried in the background.
 func (n *Node) startGossip(sc *host.Scope) error {
 	if n.cfg.GossipListen == "" || n.cfg.Gossip == nil {

@@ -32,6 +32,16 @@ func (m *Machine) RefuseDials(from string, d time.Duration) {
 	m.resetAccepted(from)
 }
 
+// RejectOwnDials has the machine's own firewall refuse its dials to another one for d. The other one refuses nothing.
+func (m *Machine) RejectOwnDials(to *Machine, d time.Duration) {
+	w := m.w
+	l := w.link(m.name, to.name)
+	l.rejectsUntil = max(l.rejectsUntil, w.now.Add(d))
+	disturbed(w, fault.CutOneWay, m.name+">"+to.name, d)
+	w.note(KindNet, hashString(m.name), to.id, 7)
+	to.resetAccepted(m.name)
+}
+
 // RefusedAt is when the machine last refused a dial, for whatever reason, or 0.
 func (m *Machine) RefusedAt() host.Time { return m.refusedAt }
 

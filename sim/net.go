@@ -45,6 +45,7 @@ type link struct {
 	sender  *Machine
 
 	refusesUntil host.Time // by Machine.RefuseDials
+	rejectsUntil host.Time // by Machine.RejectOwnDials
 }
 
 // cut reports whether nothing passes, and connections break if that lasts.
@@ -307,6 +308,11 @@ func (d *dialing) arrive() {
 	l := w.network.listeners[d.addr]
 	if l == nil && !m.Alive() && w.net.IntN(2) == 0 {
 		return // the machine is off, not only the process
+	}
+	if w.now < d.there.rejectsUntil {
+		d.err = host.ErrRefused
+		d.answer()
+		return
 	}
 	closed := l == nil || w.now < d.there.refusesUntil
 	if closed || len(l.backlog) >= maxBacklog || w.hit(t, d.inc.m.rates, fault.DialRefused) != nil {

@@ -10,6 +10,7 @@ type refusalStepper struct {
 func refusalNext(s refusalState, off Rules, emit func(Step, refusalState)) {
 	n := refusalStepper{s, off, emit}
 	n.time()
+	n.network()
 	n.controllers()
 	n.writer()
 	n.reader()
@@ -39,6 +40,31 @@ func (n refusalStepper) time() {
 	n.try(n.off.Has(refusalClock), refusalTick, func(s *refusalState) { s.granted = older(s.granted) })
 }
 
+func (n refusalStepper) network() {
+	if n.from.takeover != takeoverNone {
+		return
+	}
+	n.try(true, refusalClosePort, func(s *refusalState) { s.closed = true })
+	n.try(n.from.cut == cutAhead, refusalCutLeader, func(s *refusalState) { s.cut = cutLasts })
+	n.try(n.from.cut == cutLasts, refusalHealLeader, func(s *refusalState) { s.cut = cutHealed })
+	n.try(true, refusalDial, func(s *refusalState) {
+		switch {
+		case !s.closed && s.cut != cutLasts:
+			s.evidence = evidenceNone
+		case s.evidence == evidenceNone:
+			s.evidence = evidenceRefused
+		case s.evidence == evidenceOthersHeard || n.off.Has(refusalOthersHeard):
+			s.evidence = evidenceRefusedAgain
+		}
+	})
+	n.try(n.from.evidence == evidenceRefused && n.from.cut != cutLasts, refusalHearOthers, func(s *refusalState) {
+		s.evidence = evidenceOthersHeard
+		if n.off.Has(refusalRefusedAgain) {
+			s.evidence = evidenceRefusedAgain
+		}
+	})
+}
+
 func (n refusalStepper) controllers() {
 	live := n.from.takeover == takeoverNone
 	// Only a heartbeat that is granted matters, so the leader grants it as it is sent, and the answer takes its time.
@@ -61,7 +87,11 @@ func (n refusalStepper) controllers() {
 	})
 	waited := n.from.granted >= refusalReadTicks || n.off.Has(refusalReadWait)
 	advance := func(s *refusalState) { s.takeover++ }
-	n.try(live && waited, refusalFence, advance)
+	n.try(live && waited && n.from.evidence == evidenceRefusedAgain, refusalFence, func(s *refusalState) {
+		s.takeover = takeoverFenced
+		s.wronged = !s.closed
+		s.closed, s.cut, s.evidence = false, cutAhead, evidenceNone // they no longer matter
+	})
 	n.try(n.from.takeover == takeoverFenced, refusalTombstone, advance)
 	n.try(n.from.takeover == takeoverRecovered, refusalSuccessorAck, advance)
 }

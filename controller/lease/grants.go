@@ -55,8 +55,7 @@ type granted struct {
 	still   time.Duration // since then, for which the leader stood still
 	suspect bool
 	decided bool
-	refused bool // its port has refused a connection since its last heartbeat
-	early   bool // it was decided for that reason, within its lease
+	early   bool // it is due within its lease, by Refused
 }
 
 // asksMax bounds the heartbeats that wait: several of each broker of the largest cluster.
@@ -71,11 +70,11 @@ type Grants struct {
 	live  []granted // sorted by epoch
 	asks  []ask     // in the order in which they came
 
-	early []earlyFence // the recent ones
+	pausedUntil map[int32]host.Time // by broker, the first time at which it may be fenced early
 }
 
 // NewGrants returns the side of a member that does not lead. cfg is filled in.
-func NewGrants(cfg Config) *Grants { return &Grants{cfg: cfg} }
+func NewGrants(cfg Config) *Grants { return &Grants{cfg: cfg, pausedUntil: map[int32]host.Time{}} }
 
 // Lead begins a leadership: now is when the first entry of its term was applied, live the epochs that are live
 // as of it. Whatever a former leader granted ends within a lease from now: no round of an older term can be
@@ -120,8 +119,6 @@ func (g *Grants) Ask(e Epoch, number uint64) Why {
 	if why := g.judge(e); why != WhyNone {
 		return why
 	}
-	i, _ := g.find(e)
-	g.live[i].refused = false
 	if len(g.asks) == asksMax {
 		return WhyBusy
 	}
@@ -205,12 +202,8 @@ func (g *Grants) Stood(d time.Duration) {
 func (g *Grants) Due(now host.Time) []Epoch {
 	var due []Epoch
 	for i := range g.live {
-		if e := &g.live[i]; !e.decided && now >= g.dueAt(e) {
+		if e := &g.live[i]; !e.decided && (e.early || now >= g.ends(e)) {
 			e.decided = true
-			if now < g.ends(e) {
-				e.early = true
-				g.noteEarlyFence(e.epoch.Broker, now)
-			}
 			due = append(due, e.epoch)
 		}
 	}
@@ -221,8 +214,8 @@ func (g *Grants) Due(now host.Time) []Epoch {
 func (g *Grants) Next() (host.Time, bool) {
 	next, any := host.Time(0), false
 	for i := range g.live {
-		if e := &g.live[i]; !e.decided && (!any || g.dueAt(e) < next) {
-			next, any = g.dueAt(e), true
+		if e := &g.live[i]; !e.decided && (!any || g.ends(e) < next) {
+			next, any = g.ends(e), true
 		}
 	}
 	return next, any

@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -26,30 +27,24 @@ func renew(g *lease.Grants, e lease.Epoch, now host.Time) {
 	g.Done(g.Begin(), now)
 }
 
+// refuse reports whether a refusal of an epoch's port decides its fence.
+func refuse(g *lease.Grants, e lease.Epoch, now host.Time) bool {
+	g.Refused(e, now)
+	return slices.Contains(g.Due(now), e) && g.DecidedEarly(e)
+}
+
 func TestARefusalWaitsForTheReadLease(t *testing.T) {
 	g, first, _ := defaultLeader(t)
 	renew(g, first, ms(500))
-	g.Refused(first)
-	require.Empty(t, g.Due(ms(700)))
-	require.Equal(t, []lease.Epoch{first}, g.Due(ms(720)))
-	require.True(t, g.DecidedEarly(first))
+	require.False(t, refuse(g, first, ms(700)))
+	require.Empty(t, g.Due(ms(720)), "the refusal was not kept")
+	require.True(t, refuse(g, first, ms(720)))
 }
 
 func TestAHeartbeatOutweighsARefusal(t *testing.T) {
 	g, first, _ := defaultLeader(t)
-	g.Refused(first)
 	g.Ask(first, 1)
-	require.Empty(t, g.Due(ms(3000)))
-}
-
-func TestEarlyFencesAreALeaseApart(t *testing.T) {
-	g, first, second := defaultLeader(t)
-	g.Refused(first)
-	g.Refused(second)
-	require.Equal(t, []lease.Epoch{first}, g.Due(ms(1000)))
-	require.Empty(t, g.Due(ms(3000)))
-	require.Equal(t, []lease.Epoch{second}, g.Due(ms(3200)), "its lease has run out")
-	require.False(t, g.DecidedEarly(second))
+	require.False(t, refuse(g, first, ms(1000)))
 }
 
 func TestAFlappingPortCausesOneFailoverInFiveMinutes(t *testing.T) {
@@ -57,16 +52,39 @@ func TestAFlappingPortCausesOneFailoverInFiveMinutes(t *testing.T) {
 	failovers := 0
 	for at := ms(1000); at < ms(550_000); at += ms(1000) {
 		renew(g, live, at)
-		g.Refused(live)
-		g.Due(at + ms(500))
-		if g.DecidedEarly(live) {
+		if refuse(g, live, at+ms(500)) {
 			failovers++
+			g.FenceApplied(live.Broker, 0, at+ms(500))
 			g.Gone(live)
 			live.Epoch += 10
 			g.Born(live, at+ms(500))
 		}
 	}
 	require.Equal(t, 2, failovers)
+}
+
+func TestThePauseBetweenEarlyFencesFollowsTheLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(g *lease.Grants, e lease.Epoch)
+		fenced bool
+	}{
+		"a fence that this member applied as a follower": {
+			func(g *lease.Grants, e lease.Epoch) { g.FenceApplied(e.Broker, time.Second, 0) }, false},
+		"a fence from a clock that is ahead": {
+			func(g *lease.Grants, e lease.Epoch) { g.FenceApplied(e.Broker, -time.Hour, ms(-400_000)) }, true},
+		"an old fence in a replayed log": {
+			func(g *lease.Grants, e lease.Epoch) { g.FenceApplied(e.Broker, time.Hour, 0) }, true},
+		"a fence of another broker": {
+			func(g *lease.Grants, e lease.Epoch) { g.FenceApplied(e.Broker+1, 0, 0) }, true},
+		"a decision that was never committed": {
+			func(g *lease.Grants, e lease.Epoch) { require.True(t, refuse(g, e, ms(500))) }, true},
+	} {
+		g, e, _ := defaultLeader(t)
+		c.before(g, e)
+		g.Deposed()
+		g.Lead(ms(1000), []lease.Epoch{e})
+		require.Equal(t, c.fenced, refuse(g, e, ms(2000)), name)
+	}
 }
 
 func TestTheReadLeaseCountsFromTheSendingOfAHeartbeat(t *testing.T) {

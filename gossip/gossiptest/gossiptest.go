@@ -51,6 +51,7 @@ func Run(t *testing.T, newRig func(t *testing.T) Rig) {
 		{"a partition heals", heals},
 		{"a long partition heals without whom they joined by", healsLater},
 		{"waits end", waits},
+		{"only a member that runs responds to a ping", pings},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, newRig(t)) })
 	}
@@ -297,6 +298,23 @@ func waits(t *testing.T, r Rig) {
 		}
 		if _, err := a.M.Wait(sc, a.M.Members().Version, 0); !errors.Is(err, host.ErrClosed) {
 			return fmt.Errorf("a wait after leave says %w", err)
+		}
+		return nil
+	})
+}
+
+func pings(t *testing.T, r Rig) {
+	nodes := three(t, r)
+	r.Kill(nodes[2])
+	r.Pass(1)
+	do(t, r, nodes[0], func(h host.Host, sc *host.Scope) error {
+		if !nodes[0].M.Ping(sc, 2) {
+			return errors.New("a member that runs does not respond")
+		}
+		sc, cancel := sc.Child(h.Now().Add(200 * time.Millisecond))
+		defer cancel()
+		if nodes[0].M.Ping(sc, 3) {
+			return errors.New("a member that was killed responds")
 		}
 		return nil
 	})

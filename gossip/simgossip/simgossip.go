@@ -94,6 +94,11 @@ func (g *Gossip) Wait(sc *host.Scope, after uint64, until host.Time) (uint64, er
 	return g.view.Wait(sc, after, until)
 }
 
+// Ping implements gossip.Membership with one exchange.
+func (g *Gossip) Ping(sc *host.Scope, node int32) bool {
+	return slices.ContainsFunc(g.view.LivesOf(node), func(l gossip.Life) bool { return g.exchange(sc, l.Addr) == nil })
+}
+
 // SetLoad implements gossip.Membership: the next round carries it.
 func (g *Gossip) SetLoad(load gossip.Load) { g.view.SetLoad(load) }
 

@@ -16,6 +16,7 @@ const (
 	ReadsTrustLease      ID = "reads-trust-lease"
 	ReadLeaseNotWaited   ID = "read-lease-not-waited"
 	VolumeFencedEarly    ID = "volume-fenced-early"
+	IsolatedLeaderFences ID = "isolated-leader-fences"
 )
 
 func core() []Bug {
@@ -32,6 +33,7 @@ func core() []Bug {
 		{ReadsTrustLease, "broker", "rule 120", "a broker on an object WAL answers fetches for its whole lease"},
 		{ReadLeaseNotWaited, "controller/lease", "rule 120", "a broker whose port refuses is fenced in its read lease"},
 		{VolumeFencedEarly, "controller", "rule 120", "a refusal shortens the lease of a broker with a volume WAL too"},
+		{IsolatedLeaderFences, "controller", "rule 120", "a leader that is cut off fences the brokers that it cannot dial"},
 	}
 }
 

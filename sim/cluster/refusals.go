@@ -14,21 +14,25 @@ const (
 	// workLiveFences counts the live brokers that were fenced within their leases.
 	workLiveFences = "live brokers fenced after a refusal"
 	coreRefusalGap = 3 * time.Second
-	// refusalLeases is for how many leases a refusal can matter: the leader remembers it for one, and its fence may be
-	// late.
+	// refusalLeases is for how many leases a refusal can matter: its fence may be committed late.
 	refusalLeases = 3
 )
 
 // drawRefusals makes live brokers look dead in half of the runs. The first refusal comes before any kill, because the
-// controller leader seldom fences the same broker early twice.
+// controller leader does not fence a broker early that was fenced before.
 func drawRefusals(rng *rand.Rand, c *workload.ClusterSettings) {
 	if rng.IntN(2) == 0 {
 		return
 	}
 	for _, at := range steadily(rng, coreRefusalGap) {
+		// A controller leader is back from a short cut before the others have replaced it.
+		length := workload.Between(rng, coreLease/4, 2*coreLease)
+		if rng.IntN(3) == 0 {
+			length = workload.Between(rng, coreLease/30, coreLease/6)
+		}
 		c.Strikes = append(c.Strikes, workload.Strike{
 			At: at - coreRefusalGap + coreEventGap*3/4, Kind: workload.StrikeRefuse, Partition: rng.Int32N(corePartitions),
-			Grace: workload.Between(rng, coreLease/4, 2*coreLease), After: rng.IntN(4) == 0,
+			Grace: length, After: rng.IntN(4) == 0,
 		})
 	}
 }
@@ -42,7 +46,7 @@ func (r *run) refuse(s *workload.Strike, n *node) {
 	for _, other := range r.nodes {
 		if other != n {
 			n.m.RefuseDials(other.Name, s.Grace)
-			other.m.RefuseDials(n.Name, outbound)
+			n.m.RejectOwnDials(other.m, outbound)
 		}
 	}
 }
