@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -44,9 +45,6 @@ const (
 
 	compareWait = 500 * time.Millisecond // for one answer that a start can do without
 	askTells    = 5 * time.Second        // between two lines that say what a start waits for
-
-	leaseDefault = 3 * time.Second
-	doubleWait   = 2 * time.Second // longer than a lease takes to be fenced
 )
 
 // foundsFile on the node's volume says that this node founds the cluster that it names, until it has an identity. A
@@ -329,33 +327,31 @@ func (n *Node) forgetFounding() error {
 
 // refuseDouble refuses to go on while a broker lives that has this node's id and another disk: it may be another node
 // that is alive, or this one before it lost its data, whose lease runs out.
-func (n *Node) refuseDouble(sc *host.Scope, meta metadata.Service) error {
-	length := n.cfg.Lease
-	if length == 0 {
-		length = leaseDefault
+func (n *Node) refuseDouble(sc *host.Scope, client *remote.Client) error {
+	var other metadata.Broker
+	var known, released bool
+	client.Read(func(s *metadata.State) {
+		other, known = s.Broker(n.id())
+		released = s.NodeIDReleased(n.id())
+	})
+	twin := runsElsewhere(sc, n, client)
+	// A broker that is only fenced may still run, unless this node has taken over its address.
+	mayRun := other.Live || !other.Deregistered && !released && other.Address != "" && other.Address != n.cfg.clusterAddr()
+	if !known || !mayRun || other.Disk == n.identity.Disk && !twin {
+		return nil
 	}
-	until := n.h.Now().Add(3*length + doubleWait)
-	twin := runsElsewhere(sc, n, meta)
-	for told := false; ; told = true {
-		var b metadata.Broker
-		var known bool
-		meta.Read(func(s *metadata.State) { b, known = s.Broker(n.id()) })
-		switch {
-		case !known || !b.Live || b.Disk == n.identity.Disk && !twin:
-			return nil
-		case n.h.Now() >= until && twin:
-			return errTwin(b.Address)
-		case n.h.Now() >= until:
-			probe.Hit(probe.NodeTaken)
-			return fmt.Errorf("%w: broker %d is alive at %s, with the data directory %s; this one is %s",
-				ErrNodeTaken, b.ID, b.Address, b.Disk, n.identity.Disk)
-		}
-		if !told {
-			n.h.Log().Warn("waiting for a broker with the same node id to stop",
-				"broker", b.ID, "address", b.Address, "at most", 3*length+doubleWait)
-		}
-		if err := n.h.Sleep(sc, askPause); err != nil {
-			return err
-		}
+	n.h.Log().Warn("waiting for a broker with the same node id to stop", "broker", other.ID, "address", other.Address)
+	stopped, err := n.awaitStop(sc, clientView(client), func(s *metadata.State) bool {
+		other, _ = s.Broker(n.id())
+		return other.Live
+	})
+	switch {
+	case err != nil || stopped:
+		return err
+	case twin:
+		return errTwin(other.Address)
 	}
+	probe.Hit(probe.NodeTaken)
+	return fmt.Errorf("%w: broker %d is alive at %s, with the data directory %s; this one is %s",
+		ErrNodeTaken, other.ID, other.Address, other.Disk, n.identity.Disk)
 }

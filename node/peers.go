@@ -70,12 +70,12 @@ func hasNoPeers(n *Node) bool {
 	return !slices.ContainsFunc(brokers, func(b metadata.Broker) bool { return b.ID != n.id() && b.Address != "" })
 }
 
-// runsElsewhere reports whether the metadata has a live broker with this node's id and disk at another address, and a
+// runsElsewhere reports whether the metadata has a broker with this node's id and disk at another address, and a
 // node responds there. This data directory is then a copy, and its lock is no proof that the last run is dead (rule 8).
 func runsElsewhere(sc *host.Scope, n *Node, meta metadata.Service) bool {
 	var b metadata.Broker
 	meta.Read(func(s *metadata.State) { b, _ = s.Broker(n.id()) })
-	if !n.known || !b.Live || b.Disk != n.identity.Disk || b.Address == "" || b.Address == n.cfg.clusterAddr() {
+	if !n.known || b.Deregistered || b.Disk != n.identity.Disk || b.Address == "" || b.Address == n.cfg.clusterAddr() {
 		return false
 	}
 	_, err := status(sc, n.pool, b.Address)

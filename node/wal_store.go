@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/weirmq/weir/collector"
 	"github.com/weirmq/weir/host"
@@ -26,6 +25,8 @@ type walStores struct {
 	bucket.WALStores
 	meters  []*objectstore.Metered
 	outages []*storewatch.Store
+
+	writersStopped bool // refuseWritten has passed; WALStores.MayAbandon notices a writer that returns later
 }
 
 // open wraps the configured stores. A broker also checks that they are not mixed up with the data store; a
@@ -67,7 +68,10 @@ func (ws *walStores) verify(sc *host.Scope, n *Node, v bucket.View) error {
 		return nil
 	}
 	var needed bucket.WALNeeds
-	v.Read(func(s *metadata.State) { needed = bucket.NeededWALStores(s, n.cfg.ObjectWAL) })
+	v.Read(func(s *metadata.State) {
+		needed = bucket.NeededWALStores(s, n.cfg.ObjectWAL)
+		ws.NoteStart(s)
+	})
 	if err := ws.Verify(sc, needed); err != nil {
 		return err
 	}
@@ -79,44 +83,29 @@ func (ws *walStores) verify(sc *host.Scope, n *Node, v bucket.View) error {
 	return ws.refuseWritten(sc, n, v)
 }
 
-// writerWaitLeases is how many leases a broker waits for the writers of an abandoned store to be fenced. A crashed one
-// is fenced a lease after the controllers have a leader; the rest allows for further elections.
-const writerWaitLeases = 4
-
-// refuseWritten refuses to abandon a WAL store while another broker has an open WAL there and keeps renewing its lease.
-// That broker may still be able to recover the store's WALs, whose records this broker would declare lost.
+// refuseWritten refuses to abandon a WAL store while another broker runs and has its WAL there. That broker may still be
+// able to recover the store's WALs, whose records this broker would declare lost.
 func (ws *walStores) refuseWritten(sc *host.Scope, n *Node, v bucket.View) error {
-	if ws.Abandoned.IsZero() {
+	if ws.Abandoned.IsZero() || ws.writersStopped {
 		return nil
 	}
-	leases := n.leases()
-	if err := leases.Fill(); err != nil {
+	n.h.Log().Warn("waiting for the leases of any brokers that write to the abandoned WAL store to expire")
+	var open metadata.WAL
+	stopped, err := n.awaitStop(sc, v, func(s *metadata.State) (found bool) {
+		open, found = openWALIn(s, ws.Abandoned, n.id())
+		return found
+	})
+	if err != nil {
 		return err
 	}
-	limit := writerWaitLeases * leases.Length
-	for waited := time.Duration(0); ; waited += leases.Every { // time without a quorum does not count
-		if err := v.Sync(sc); err != nil {
-			return err
-		}
-		var open metadata.WAL
-		var found bool
-		v.Read(func(s *metadata.State) { open, found = openWALIn(s, ws.Abandoned, n.id()) })
-		switch {
-		case !found:
-			return nil
-		case waited >= limit:
-			return fmt.Errorf("%w: --abandon-wal-store names %q, but broker %d is running and has its WAL there. If that "+
-				"store works, remove --abandon-wal-store and give this node the same --wal-objstore-config as broker %[3]d. "+
-				"If it is lost for good, stop every broker before starting any with the flag",
-				ErrWrongWALStore, open.Store.Name, open.Holder)
-		case waited == 0:
-			n.h.Log().Warn("waiting for the leases of brokers that write to the abandoned WAL store to expire",
-				"broker", open.Holder, "wait", limit)
-		}
-		if err := n.h.Sleep(sc, leases.Every); err != nil {
-			return err
-		}
+	if !stopped {
+		return fmt.Errorf("%w: --abandon-wal-store names %q, but broker %d is running and has its WAL there. If that "+
+			"store works, remove --abandon-wal-store and give this node the same --wal-objstore-config as broker %[3]d. "+
+			"If it is lost for good, stop every broker before starting any with the flag",
+			ErrWrongWALStore, open.Store.Name, open.Holder)
 	}
+	ws.writersStopped = true
+	return nil
 }
 
 // openWALIn returns an open WAL in store that a broker other than self holds. Fencing a broker ends its hold on a WAL,

@@ -77,7 +77,14 @@ func (r *recovery) abandon(sc *host.Scope) error {
 		return fmt.Errorf("read current metadata: %w", err)
 	}
 	var lost []metadata.OwedRange
-	r.rc.meta.Read(func(s *metadata.State) { lost = append(s.OpenOn(r.w.ID), s.Owed(r.w.ID)...) })
+	var refusal error
+	r.rc.meta.Read(func(s *metadata.State) {
+		lost = append(s.OpenOn(r.w.ID), s.Owed(r.w.ID)...)
+		refusal = r.rc.cfg.WALStores.MayAbandon(s)
+	})
+	if refusal != nil {
+		return refusal
+	}
 	for _, x := range lost {
 		mark := &metadatapb.MarkHole{
 			Wal: r.w.ID[:], Generation: r.w.Generation, Stream: x.Stream, LeaderEpoch: x.LeaderEpoch, From: x.From, To: x.To,

@@ -55,7 +55,8 @@ type WALStores struct {
 
 	verified atomic.Bool // a Verify has passed, so Adopt no longer applies to a marker that is lost later
 
-	ownID atomic.Pointer[metadata.UUID] // see OwnID
+	ownID      atomic.Pointer[metadata.UUID] // see OwnID
+	startIndex atomic.Pointer[uint64]        // see NoteStart
 }
 
 // WALNeeds is what a broker or a restore needs of the separate WAL stores.
@@ -121,6 +122,26 @@ func (ws *WALStores) Find(sc *host.Scope, want metadata.WALStore) (objectstore.S
 // IsAbandoned reports whether the operator has declared a store lost.
 func (ws *WALStores) IsAbandoned(store metadata.WALStore) bool {
 	return store.Separate() && store.ID == ws.Abandoned
+}
+
+// NoteStart records the metadata as of the node's start. Only its first call counts.
+func (ws *WALStores) NoteStart(s *metadata.State) {
+	index, _ := s.Index()
+	ws.startIndex.CompareAndSwap(nil, &index)
+}
+
+// MayAbandon returns ErrWrongWALStore if a broker has opened a WAL in the abandoned store since this node started. The
+// store works then, whatever the operator has declared, and that broker can recover its WALs.
+func (ws *WALStores) MayAbandon(s *metadata.State) error {
+	start := ws.startIndex.Load()
+	for _, w := range s.WALs() {
+		if start != nil && ws.IsAbandoned(w.Store) && w.Opened > *start {
+			return fmt.Errorf("%w: --abandon-wal-store names %q, but broker %d has opened a WAL there since this node "+
+				"started. Remove the flag, and give this node the same --wal-objstore-config as broker %[3]d",
+				ErrWrongWALStore, w.Store.Name, w.Broker)
+		}
+	}
+	return nil
 }
 
 // Verify returns ErrWrongWALStore unless every needed store is configured, adopted or abandoned.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -223,6 +224,13 @@ func (c *clusterClient) drain(sc *host.Scope, w io.Writer, id int32, wait time.D
 // drained tells how far the drain of a broker epoch is.
 func drained(s *metadata.State, id int32, epoch int64) (line string, done bool, err error) {
 	if !s.Live(id, epoch) {
+		// A fenced broker has not finished its drain, and removing its machine now could lose the WAL.
+		unrecovered := func(w metadata.WAL) bool {
+			return w.Broker == id && w.State == metadatapb.WalState_WAL_STATE_RECOVERING && !w.Lost
+		}
+		if slices.ContainsFunc(s.WALs(), unrecovered) {
+			return fmt.Sprintf("broker %d was fenced before it had drained; waiting for its WAL to be recovered", id), false, nil
+		}
 		return fmt.Sprintf("broker %d has left the cluster", id), true, nil
 	}
 	for _, r := range brokerRows(s) {

@@ -74,6 +74,13 @@ func TestADrainIsToldUntilItIsDone(t *testing.T) {
 	require.True(t, done)
 	require.Contains(t, line, "has left")
 	require.Equal(t, "left", brokerRows(b.s)[0].state)
+
+	second, _ := b.s.Broker(2)
+	b.ok(&metadatapb.Drain{Broker: 2, Epoch: second.Epoch})
+	b.ok(&metadatapb.Fence{Broker: 2, Epoch: second.Epoch})
+	line, done, _ = drained(b.s, 2, second.Epoch)
+	require.False(t, done)
+	require.Contains(t, line, "waiting for its WAL to be recovered")
 }
 
 func TestBrokerListShowsTheFirstListener(t *testing.T) {
