@@ -223,6 +223,7 @@ func TestConnectionsFromOneAddressAreLimited(t *testing.T) {
 		}
 		for _, want := range []int64{2, 3, 4, 4} {
 			assert.Equal(t, want, connect())
+			assert.InDelta(t, float64(want)/4, w.node.Broker().LimitUse(), 1e-9)
 		}
 		list[0].close()
 		c.must(c.h.Sleep(c.sc, time.Second))

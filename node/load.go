@@ -51,6 +51,7 @@ func (n *Node) machineCounters() load.MachineCounters {
 	counters := n.Broker().Counters()
 	m := load.MachineCounters{
 		Memory: uint64(counters.ClientMemoryBytes.Load()), MemoryLimit: uint64(counters.ClientMemoryLimit.Load()),
+		LimitUse: uint64(1000 * n.Broker().LimitUse()),
 	}
 	if n.cfg.CPUTime != nil {
 		m.CPUTime = uint64(n.cfg.CPUTime())

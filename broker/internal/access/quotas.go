@@ -53,6 +53,13 @@ func (q *Quotas) Limits(now host.Time, table *quota.Table, client quota.Client) 
 	return q.ledger.Limits(now, table, client)
 }
 
+// Use returns the largest share that clients have recently used of a quota.
+func (q *Quotas) Use() float64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.ledger.Use(q.deps.Supervisor.Host.Now())
+}
+
 // CountThrottle adds a throttled request to the metrics.
 func (q *Quotas) CountThrottle(k quota.Kind, wait time.Duration) {
 	c := q.deps.Counters

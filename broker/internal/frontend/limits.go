@@ -98,6 +98,16 @@ func (l *connLimits) admit(slot connSlot, settings *clustersettings.Values) erro
 	return nil
 }
 
+// counts returns the number of connections, and the most that come from one address.
+func (l *connLimits) counts() (open, fromOneAddress int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range l.byIP {
+		fromOneAddress = max(fromOneAddress, n)
+	}
+	return l.open, fromOneAddress
+}
+
 func (l *connLimits) release(slot connSlot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/internal/tenant"
 )
 
 // Load returns the counters that the listeners know.
@@ -42,6 +43,24 @@ func (g *Gateway) ConnectionLimit() int64 {
 		each = l.bytes / l.open
 	}
 	return min(limit, max(l.alwaysAdmitted, l.memory.Limit()/max(each, 1)))
+}
+
+// ConnectionUse returns the largest share in use of the limits on connections: the broker's, an address's or a
+// tenant's.
+func (g *Gateway) ConnectionUse() float64 {
+	open, fromOneAddress := g.limits.counts()
+	perAddress := g.topics.AppliedSettings().Values[clustersettings.ConnectionsPerIP]
+	use := max(float64(open)/float64(max(g.ConnectionLimit(), 1)), float64(fromOneAddress)/float64(max(perAddress, 1)))
+	tenants := g.Access.Tenants.Table().Tenants
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, t := range tenants {
+		limit := t.Limits[tenant.Connections]
+		if limit > 0 {
+			use = max(use, float64(g.byTenant[t.Namespace])/float64(limit))
+		}
+	}
+	return use
 }
 
 // Relieve ends connections as r asks, no faster than Shed, and returns how many. It ends only those whose end does no

@@ -228,6 +228,24 @@ func (c *sessionCache) makeRoomLocked(n tenant.Namespace, sessions, partitions i
 	return true
 }
 
+// FetchSessionUse returns the share of the cache for fetch sessions that a new session could not take over.
+func (s *Server) FetchSessionUse() float64 {
+	c := &s.fetchSessions
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var active sessionCount
+	for e := c.lru.Back(); e != nil; e = e.Prev() {
+		slot := &e.Value.(*incrementalSession).slot
+		if c.h.Now().Sub(slot.used) > sessionEvictAfter {
+			break
+		}
+		active.sessions++
+		active.partitions += slot.partitions
+	}
+	return max(float64(active.sessions)/float64(max(c.maxSessions(), 1)),
+		float64(active.partitions)/float64(max(c.maxPartitions, 1)))
+}
+
 func (c *sessionCache) close(id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -80,6 +80,14 @@ func (s *Service) admitsSession(group string) bool {
 	return free > 0 && s.charge(group)
 }
 
+// SessionUse returns the share in use of the broker's limits on sessions and on their partitions.
+func (s *Service) SessionUse() float64 {
+	limit := s.Topics.AppliedSettings().Int(clustersettings.ShareSessions)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(float64(s.sessions)/float64(max(limit, 1)), float64(s.subscribed)/subscriptionsMax)
+}
+
 // SessionRequest opens, continues or closes a session.
 type SessionRequest struct {
 	Group, Member string

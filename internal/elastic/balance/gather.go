@@ -13,6 +13,7 @@ import (
 const (
 	gatherTargetShare  = machine.GatherTargetShare
 	gatherMachineShare = 1.0 / 3 // of the broker's cores, client memory and request rate
+	gatherLimitUse     = 0.5     // of any limit that holds for each broker
 	gatherPartitions   = machine.GatherPartitions
 	// spreadFactor is the multiple of any limit above which the leaders are spread again.
 	spreadFactor = 1.5
@@ -35,12 +36,15 @@ type gatherer struct {
 	home     int32 // while gathered
 	polls    int   // in a row with a light load, or since the leaders were gathered
 	delay    int   // the polls that gathering waits for
+
+	previous []measure // of the last poll; nil if that was not seen
 }
 
 // measure is an amount that the home would have to bear, and the limit below which it is light.
 type measure struct {
 	what          string
 	amount, limit float64
+	recent        float64 // over the last poll interval, if amount is a smoothed rate
 }
 
 func (m measure) share() float64 {
@@ -57,6 +61,7 @@ func (g *gatherer) watches(view *load.Cluster) bool {
 
 // interrupt restarts the wait. A failover or a stall holds clients back, so a busy cluster may look light.
 func (g *gatherer) interrupt() {
+	g.previous = nil
 	if !g.gathered {
 		g.polls = 0
 	}
@@ -130,24 +135,49 @@ func chooseHome(partitions []load.Partition, brokers []*load.Broker) *load.Broke
 // heaviest returns the measure that is nearest to its limit, or furthest above it. Each is a sum over the cluster, so
 // that moving the leaders hardly changes it.
 func (g *gatherer) heaviest(view *load.Cluster, home *load.Broker) measure {
-	var rates load.Rates
+	measures := g.measures(view, home)
+	previous := g.previous
+	g.previous = slices.Clone(measures)
+	// Smoothing would hide a surge for eight polls. A single poll is too little, because producers send in bursts.
+	for i := range previous {
+		surge := (previous[i].recent + measures[i].recent) / 2
+		if surge > spreadFactor*measures[i].limit {
+			measures[i].amount = max(measures[i].amount, surge)
+		}
+	}
+	return slices.MaxFunc(measures, func(a, b measure) int { return cmp.Compare(a.share(), b.share()) })
+}
+
+func (g *gatherer) measures(view *load.Cluster, home *load.Broker) []measure {
+	var rates, recent load.Rates
 	for i := range view.Partitions {
 		rates = rates.Add(view.Partitions[i].Rates)
+		recent = recent.Add(view.Partitions[i].Recent)
 	}
-	var busyCores, memory float64
+	var all load.Machine
 	for _, b := range view.Brokers {
-		busyCores += view.Machines[b.ID].BusyCores
-		memory += view.Machines[b.ID].Memory
+		m := view.Machines[b.ID]
+		all.BusyCores += m.BusyCores
+		all.RecentCores += m.RecentCores
+		all.Memory += m.Memory
+		all.LimitUse += m.LimitUse
 	}
-	own := view.Machines[home.ID]
-	return slices.MaxFunc([]measure{
-		{"the produce rate", rates.In, g.below},
-		{"egress", home.Egress(rates) + view.Clients[home.ID].Egress, gatherTargetShare * g.target * home.Capacity},
-		{"the request rate", rates.Requests, gatherMachineShare * requestCapacity},
-		{"CPU use", busyCores, gatherMachineShare * own.Cores},
-		{"client memory", memory, gatherMachineShare * own.MemoryLimit},
-		{"the partition count", float64(view.Count()), gatherPartitions},
-	}, func(a, b measure) int { return cmp.Compare(a.share(), b.share()) })
+	own, clients := view.Machines[home.ID], view.Clients[home.ID]
+	return []measure{
+		{what: "the produce rate", amount: rates.In, recent: recent.In, limit: g.below},
+		{
+			what: "egress", amount: home.Egress(rates) + clients.Egress, recent: home.Egress(recent) + clients.Recent,
+			limit: gatherTargetShare * g.target * home.Capacity,
+		},
+		{
+			what: "the request rate", amount: rates.Requests, recent: recent.Requests,
+			limit: gatherMachineShare * requestCapacity,
+		},
+		{what: "CPU use", amount: all.BusyCores, recent: all.RecentCores, limit: gatherMachineShare * own.Cores},
+		{what: "client memory", amount: all.Memory, limit: gatherMachineShare * own.MemoryLimit},
+		{what: "the use of a limit on connections, sessions, groups or rates", amount: all.LimitUse, limit: gatherLimitUse},
+		{what: "the partition count", amount: float64(view.Count()), limit: gatherPartitions},
+	}
 }
 
 // gather moves each partition to the home, or to the broker that it is pinned to.

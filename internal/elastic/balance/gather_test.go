@@ -51,16 +51,45 @@ func TestEachKindOfLoadSpreadsTheLeaders(t *testing.T) {
 		"CPU use":             func(c *cluster) { c.Machines[0] = load.Machine{Cores: 2, BusyCores: 1.1} },
 		"client memory":       func(c *cluster) { c.Machines[0] = load.Machine{MemoryLimit: 90 * mib, Memory: 46 * mib} },
 		"the partition count": func(c *cluster) { c.add(1500, 2, 0, 0) },
+		"a limit on":          func(c *cluster) { c.Machines[0] = load.Machine{LimitUse: 0.8} },
 		"backlog of uploads":  func(c *cluster) { c.Brokers[0].Backlogged = true },
 	} {
 		t.Run(want, func(t *testing.T) {
 			c := newGatheredCluster(t)
 			raise(c)
-			require.NotEmpty(t, c.poll(delayMin))
+			require.NotEmpty(t, c.poll(1))
 			require.Contains(t, c.state, want)
 			require.NotContains(t, c.counts(), 0)
 		})
 	}
+}
+
+func TestASurgeSpreadsTheLeadersBeforeTheSmoothedRateShowsIt(t *testing.T) {
+	for name, test := range map[string]struct {
+		multiples []float64 // of the threshold, in each poll
+		spreads   bool      // at the last poll
+	}{
+		"a surge":               {[]float64{0.9, 1.6, 1.6}, true},
+		"a steep surge":         {[]float64{0.5, 4}, true},
+		"bursts of a low rate":  {[]float64{0, 2.7, 0, 0, 2.7, 0}, false},
+		"a rate near the limit": {[]float64{1.4, 1.4, 1.4}, false},
+	} {
+		c := newGatheredCluster(t)
+		for i, multiple := range test.multiples {
+			c.Partitions[0].Recent.In = multiple * threshold
+			moves := c.poll(1)
+			require.Equal(t, test.spreads && i == len(test.multiples)-1, len(moves) > 0, "%s, poll %d", name, i)
+		}
+	}
+}
+
+func TestLeadersAreNotGatheredIfOneBrokerCouldNotAdmitAllClients(t *testing.T) {
+	c := newLightCluster()
+	for id := range c.Machines {
+		c.Machines[id] = load.Machine{LimitUse: 0.2}
+	}
+	require.Empty(t, c.poll(10*gatherDelayMin))
+	require.Contains(t, c.state, "a limit on connections")
 }
 
 func TestALoadAroundTheThresholdMovesNoLeader(t *testing.T) {

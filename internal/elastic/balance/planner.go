@@ -87,10 +87,15 @@ func (p *Planner) Decide(view *load.Cluster) Decision {
 	} else if p.paused++; p.paused <= pauseMax {
 		return Decision{State: "paused: " + obstacle}
 	}
+	wasGathered := p.gatherer.gathered
 	gathering, decided := p.gatherer.decide(view, brokers)
 	if decided {
 		p.streaks = nil // so that spreading begins as soon as after a change of brokers
 		return gathering
+	}
+	if wasGathered { // the gatherer has waited already, and the home may be holding clients back
+		p.noteMembers(brokers)
+		p.delay = 1
 	}
 	decision := p.decideAmong(view, brokers)
 	if gathering.State != "" {

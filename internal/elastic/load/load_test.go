@@ -83,8 +83,8 @@ func TestReportEncoding(t *testing.T) {
 	report.OnDemand = true
 	encoded = append(encoded, 1)
 	require.Equal(t, encoded, report.Encode())
-	report.Machine = MachineCounters{1, 2, 3, 4}
-	encoded = append(encoded, 1, 2, 3, 4)
+	report.Machine = MachineCounters{1, 2, 3, 4, 5}
+	encoded = append(encoded, 1, 2, 3, 4, 5)
 	require.Equal(t, encoded, report.Encode())
 	decoded, err = DecodeReport(append(encoded, 10))
 	require.NoError(t, err)

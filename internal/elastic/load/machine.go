@@ -11,17 +11,21 @@ type MachineCounters struct {
 	Cores   uint64 // that the process may use; 0 if it cannot measure CPUTime
 	// Memory is the bytes of state that clients have created, and MemoryLimit is the most that the broker admits.
 	Memory, MemoryLimit uint64
+	// LimitUse is the largest share in use of any other limit that holds for each broker, in thousandths.
+	LimitUse uint64
 }
 
 // fields lists the counters in the order of their encoding.
 func (m *MachineCounters) fields() []*uint64 {
-	return []*uint64{&m.CPUTime, &m.Cores, &m.Memory, &m.MemoryLimit}
+	return []*uint64{&m.CPUTime, &m.Cores, &m.Memory, &m.MemoryLimit, &m.LimitUse}
 }
 
 // Machine is the load that MachineCounters show.
 type Machine struct {
 	BusyCores, Cores    float64 // BusyCores is smoothed like the rates of partitions
+	RecentCores         float64 // BusyCores over the last poll interval
 	Memory, MemoryLimit float64
+	LimitUse            float64 // 1 is all of a limit
 }
 
 // machineSample turns the counters of one broker epoch into a Machine.
@@ -35,6 +39,7 @@ func (t *tracker) sampleMachine(r *polled) machineSample {
 	now := r.Machine
 	s := machineSample{cpuTime: now.CPUTime, load: Machine{
 		Cores: float64(now.Cores), Memory: float64(now.Memory), MemoryLimit: float64(now.MemoryLimit),
+		LimitUse: float64(now.LimitUse) / 1000,
 	}}
 	before, found := t.brokers[r.broker]
 	if !found || before.epoch != r.Epoch || r.At <= before.at || now.CPUTime < before.machine.cpuTime {
@@ -43,6 +48,7 @@ func (t *tracker) sampleMachine(r *polled) machineSample {
 	recent := time.Duration(now.CPUTime-before.machine.cpuTime).Seconds() / r.At.Sub(before.at).Seconds()
 	busy := before.machine.load.BusyCores
 	s.samples = min(before.machine.samples+1, smoothing)
+	s.load.RecentCores = recent
 	s.load.BusyCores = busy + (recent-busy)/float64(s.samples)
 	return s
 }

@@ -21,6 +21,8 @@ const (
 	ThrottleMax = 10 * time.Minute
 	// LimitsValid is how long the result of Ledger.Limits may be used. Buckets are kept for longer than that.
 	LimitsValid = time.Second
+	// useIntervalMin keeps Ledger.Use from taking a single request for a high rate.
+	useIntervalMin = time.Second
 	// bucketsMax bounds the time that a sweep takes.
 	bucketsMax = 100_000
 	// bucketBytes is the memory of a bucket with its entries in the ledger.
@@ -31,6 +33,7 @@ const (
 type Bucket struct {
 	key    bucketKey
 	paidAt atomic.Int64 // the host.Time at which the rate has covered all usage so far
+	spent  atomic.Int64 // the time.Duration in which the rate covers the usage since Ledger.Use last measured it
 	seen   host.Time    // when Limits last returned it
 	// outer is the bucket of the clients' tenant, if both have a quota. Usage counts for both, and the stricter decides.
 	outer atomic.Pointer[Bucket]
@@ -62,6 +65,7 @@ func (b *Bucket) Charge(now host.Time, units float64) host.Time {
 
 func (b *Bucket) charge(now host.Time, units float64) host.Time {
 	cost := time.Duration(min(units/b.key.rate*float64(time.Second), float64(Burst+ThrottleMax)))
+	b.spent.Add(int64(cost))
 	for {
 		old := b.paidAt.Load()
 		next := min(max(host.Time(old), now.Add(-b.key.burst())).Add(cost), now.Add(ThrottleMax))
@@ -100,6 +104,9 @@ type Ledger struct {
 	buckets map[bucketKey]*Bucket
 	list    []*Bucket // the same, in a fixed order
 	swept   host.Time
+
+	use      float64 // see Use
+	measured host.Time
 }
 
 // Limits returns the buckets that apply to a client. While the ledger is full, new clients with equal quotas share one
@@ -140,6 +147,24 @@ func (l *Ledger) bucket(now host.Time, key bucketKey) *Bucket {
 	}
 	b.seen = now
 	return b
+}
+
+// Use returns the largest share that clients have used of a quota since the previous call. It is at least 1 while any
+// of them is throttled, although those send nothing meanwhile.
+func (l *Ledger) Use(now host.Time) float64 {
+	elapsed := now.Sub(l.measured)
+	if elapsed < useIntervalMin {
+		return l.use
+	}
+	l.measured = now
+	l.use = 0
+	for _, b := range l.list {
+		l.use = max(l.use, float64(b.spent.Swap(0))/float64(elapsed))
+		if host.Time(b.paidAt.Load()) > now {
+			l.use = max(l.use, 1)
+		}
+	}
+	return l.use
 }
 
 // sweep drops the buckets that are unused and have refilled, because a new bucket would behave the same.
