@@ -212,10 +212,12 @@ func (a *readAhead) expand(t *track, manifest Location, n int) {
 func (a *readAhead) pushHop(t *track, loc Location) {
 	object := a.objects[loc.Key]
 	if object == nil {
-		object = &upcomingObject{}
+		object = &upcomingObject{lowest: t.id, highest: t.id}
 		a.objects[loc.Key] = object
 	}
 	object.hops++
+	object.lowest = min(object.lowest, t.id)
+	object.highest = max(object.highest, t.id)
 	// The track counts as behind for this object if it has other objects to read first, and only once for each object.
 	behind := len(t.hops) > 0 && !slices.ContainsFunc(t.hops, func(h hop) bool { return h.object == object })
 	if behind {
@@ -320,6 +322,7 @@ func (a *readAhead) load(t *track, getBytes int64) bool {
 		a.stop(t)
 		return true
 	}
+	index = h.object.wanted(index)
 	run := index[a.runStart(index, h.object, own[0]):]
 	batch := blockBatch{o: a.cache, loc: h.Location, priority: rangeget.Prefetch}
 	defer batch.flush()

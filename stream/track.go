@@ -1,6 +1,10 @@
 package stream
 
-import "github.com/weirmq/weir/host"
+import (
+	"sort"
+
+	"github.com/weirmq/weir/host"
+)
 
 // track is a Reader's position in one stream, and what the Reader has prepared ahead of that position. Three offsets
 // divide the stream:
@@ -59,6 +63,16 @@ type upcomingObject struct {
 	hops   int          // the hops that refer to it
 	behind int          // tracks that have other objects to read first
 	index  *cachedIndex // nil until requested
+
+	lowest, highest ID // of the streams that have had a hop to it
+}
+
+// wanted returns the part of the object's index in which a track can have blocks. Without that cut, a reader of one of
+// many small topics would walk over the blocks of all the others.
+func (o *upcomingObject) wanted(index []block) []block {
+	first := sort.Search(len(index), func(i int) bool { return index[i].stream >= o.lowest })
+	end := sort.Search(len(index), func(i int) bool { return index[i].stream > o.highest })
+	return index[first:end]
 }
 
 // body returns the piece's entries; none while they load or if that failed.
