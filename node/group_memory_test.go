@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/node"
 )
 
@@ -33,12 +34,14 @@ func TestGroupsStayWithinTheirShareOfMemory(t *testing.T) {
 			return resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[partitions-1].ErrorCode
 		})
 	}
+	require.False(t, r.node.Health().Has(health.CoordinatorMemoryFull))
 	groups := 0
 	for ; commit(groups) == 0; groups++ {
 		require.Less(t, groups, 96, "each group takes 1 MB of heap")
 	}
 	require.Greater(t, groups, 72)
 	require.EqualValues(t, codeStateFull, commit(groups))
+	require.True(t, r.node.Health().Has(health.CoordinatorMemoryFull))
 
 	require.NoError(t, r.stop())
 	memory /= 2 // the stored state is over three times its share from here on

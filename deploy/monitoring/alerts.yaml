@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no room for a client's new producers"
           runbook: weir cluster status names the client. Have it reuse producers and transactional ids, raise --memory, or let them expire sooner.
+      - alert: WeirCoordinatorMemoryFull
+        expr: weir_health_problem{cause="coordinator_memory_full"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for new groups, transactional ids or sessions"
+          runbook: Raise --memory, or delete unused groups. The node's log says what holds the memory.
       - alert: WeirQueueStalled
         expr: weir_health_problem{cause="queue_stalled"} == 1
         for: 5m

@@ -48,6 +48,12 @@ func (m *Memory) Used() (n int64) {
 // Limit returns the bytes that all coordinators may hold now.
 func (m *Memory) Limit() int64 { return m.share.Limit() }
 
+// Full reports whether the room for newcomers is used up, except for a remainder that a large one may not fit into.
+func (m *Memory) Full() bool {
+	limit := m.share.Limit()
+	return limit-limit/8-m.Used() < limit/64
+}
+
 // WarnFull logs that something was refused, and what holds the memory.
 func (m *Memory) WarnFull(log *slog.Logger, refused string) {
 	log.Warn("coordinator memory is full: raise --memory, delete unused groups, or reuse transactional ids",

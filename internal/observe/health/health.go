@@ -30,7 +30,8 @@ const (
 	SettingsDiffer    Cause = "settings_differ"
 	QueueStalled      Cause = "queue_stalled"
 
-	ZoneRoutingDegraded Cause = "zone_routing_degraded"
+	CoordinatorMemoryFull Cause = "coordinator_memory_full"
+	ZoneRoutingDegraded   Cause = "zone_routing_degraded"
 	// Unreachable is reported about a node, never by it.
 	Unreachable Cause = "unreachable"
 )
@@ -42,7 +43,7 @@ var Causes = []Cause{
 	WALFull, WALStalled, OfflinePartitions, DNSFailing,
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing, StoreCannotFence,
 	ZonalStoreFailing, ZonalStoreRefused, ZonalStoreMissing,
-	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded, ProducersRefused,
+	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded, ProducersRefused, CoordinatorMemoryFull,
 	Isolated, LinkFailed, PeerUnreachable, TaskFailing,
 }
 
@@ -76,6 +77,8 @@ type Facts struct {
 	WALStore               WALStoreFacts
 	ZonalStores            []Problem
 	FencingFault           string // why a store cannot fence, and the remedy
+
+	CoordinatorsFull bool // their memory has no room for new groups, transactional IDs or sessions
 
 	StuckTransactions int
 	StuckExample      string // what one of them waits for
@@ -175,6 +178,8 @@ func Evaluate(f Facts) Report {
 	outage(f.WALFull, WALFull, "the WAL is full; producers are blocked until uploads free space")
 	outage(f.StuckTransactions > 0, StuckTransactions, stuckMessage(f))
 	outage(f.ProducerRefusal != "", ProducersRefused, f.ProducerRefusal)
+	outage(f.CoordinatorsFull, CoordinatorMemoryFull, "the memory for groups, offsets, transactional IDs and sessions "+
+		"is full, so new ones are refused; raise --memory, or delete unused groups")
 	outage(walStalled, WALStalled, "a WAL write is not completing; producers are blocked")
 	if r.OfflinePartitions = f.OfflinePartitions; failing {
 		r.OfflinePartitions += f.OpeningPartitions // their state is in the store
