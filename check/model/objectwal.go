@@ -34,6 +34,7 @@ const (
 	walStep
 	walDie
 	walRecover
+	walOvertake
 )
 
 // What a key holds: the bytes of the first attempt, those of a retry that grew, or the end of the log.
@@ -83,11 +84,12 @@ func objectwal() *Model[walState] {
 		About: "One writer with three sequences, two of them in flight, and each put up to twice under way: any " +
 			"attempt lands as late as it likes and its answer may be lost. The writer acks, commits and deletes; it is " +
 			"fenced at any time and goes on till it sees a tombstone. Two recoverers in turn walk the keys; the first " +
-			"may die with its tombstone still under way. Left out: a clean shutdown, which is a walk of the writer's " +
+			"may die with its tombstone still under way, and each may send one ahead of its walk. " +
+			"Left out: a clean shutdown, which is a walk of the writer's " +
 			"own; a store that breaks its word.",
 		Rules: walRules(),
 		Acts: []string{"put", "retry", "land", "ack", "commit", "delete", "fence", "begin walk", "walk", "die",
-			"commit recovered"},
+			"commit recovered", "overtake"},
 		Next:   walNext,
 		Broken: walBroken,
 		Say:    walSay,
@@ -264,6 +266,7 @@ func walRecoverer(s walState, off Rules, emit func(Step, walState)) {
 	case walkOn:
 		if s.fenced {
 			walWalks(s, off, emit)
+			walOvertakes(s, emit)
 		}
 	case walkDone:
 		for i := s.committed; i < s.at; i++ {
@@ -282,6 +285,17 @@ func walRecoverer(s walState, off Rules, emit func(Step, walState)) {
 		if s.walk == walkOn && s.fenced && s.at < walSequences {
 			to.keys[s.at].tomb = true
 			emit(Step{Act: walDie, A: 1, B: s.at}, to)
+		}
+	}
+}
+
+// walOvertakes sends a tombstone to a key that the walk has not reached.
+func walOvertakes(s walState, emit func(Step, walState)) {
+	for i := s.at + 1; i < walSequences; i++ {
+		if !s.keys[i].tomb && s.keys[i].stored == keyAbsent {
+			to := s
+			to.keys[i].tomb = true
+			emit(Step{Act: walOvertake, A: i}, to)
 		}
 	}
 }
@@ -353,7 +367,7 @@ func walSay(step Step) string {
 		return "the writer hears nothing and puts " + key + " again" + pick(step.B, "", ", with more records in it")
 	case walLand:
 		if step.C == 7 {
-			return "the dead recoverer's tombstone arrives at " + key
+			return "a recoverer's tombstone arrives at " + key
 		}
 		return "a put of " + key + pick(step.B, "", "", " with more records") + pick(step.C,
 			" is refused, and the answer is lost", " lands, and the answer is lost",
@@ -374,6 +388,8 @@ func walSay(step Step) string {
 	case walStep:
 		return "the recoverer " + pick(step.B, "reads "+key, "puts its tombstone at "+key+": the log ends there",
 			"finds a tombstone at "+key+": the log ends there")
+	case walOvertake:
+		return "the recoverer sends a tombstone ahead of its walk, to " + key
 	case walDie:
 		return "the recoverer dies" + pick(step.A, "", fmt.Sprintf(", its tombstone for sequence %d under way", step.B))
 	default:

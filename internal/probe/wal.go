@@ -68,6 +68,7 @@ var (
 // Points of package objectwal.
 var (
 	ObjectWALPastListing = define("objectwal.scan finds objects that the listing lacks")
+	ObjectWALOvertaken   = define("objectwal.tombstone put ahead of a live writer")
 	ObjectWALScanWaits   = define("objectwal.scan waits for memory to read ahead")
 	ObjectWALReadAhead   = define("objectwal.object is loaded ahead of its upload")
 	ObjectWALCacheFull   = define("objectwal.backlog exceeds the cache")

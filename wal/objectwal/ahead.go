@@ -43,6 +43,7 @@ type prefetcher struct {
 	memoryMax int64
 	queue     []*prefetch // of the sequences that end before next
 	next      uint64
+	missed    bool // the last read found nothing, past the listing
 }
 
 // newPrefetcher lists the objects from a sequence on, and takes its memory from the log's cache until close.
@@ -102,6 +103,9 @@ func (p *prefetcher) take(sc *host.Scope, at uint64) (*fetched, error) {
 		return nil, nil
 	}
 	p.next = max(p.next, at)
+	if p.missed {
+		p.repeatMisses()
+	}
 	p.fill(at)
 	if len(p.queue) == 0 {
 		return nil, nil
@@ -110,6 +114,7 @@ func (p *prefetcher) take(sc *host.Scope, at uint64) (*fetched, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.missed = f == nil && at >= p.listedEnd
 	p.release(p.queue[0])
 	p.queue[0] = nil // the queue's array must not keep the object alive
 	p.queue = p.queue[1:]
@@ -131,12 +136,33 @@ func (p *prefetcher) fill(at uint64) {
 			probe.Hit(probe.ObjectWALScanWaits)
 			return
 		}
-		read.result.Init(p.c.h)
 		p.queue = append(p.queue, read)
-		p.tasks.Go("objectwal.ahead", func(sc *host.Scope) error {
-			read.result.Complete(p.fetch(sc, sequence, size, read), nil)
-			return nil
-		})
+		p.start(read, sequence, size)
+	}
+}
+
+func (p *prefetcher) start(read *prefetch, sequence uint64, size int64) {
+	read.result.Init(p.c.h)
+	p.tasks.Go("objectwal.ahead", func(sc *host.Scope) error {
+		read.result.Complete(p.fetch(sc, sequence, size, read), nil)
+		return nil
+	})
+}
+
+// repeatMisses starts the reads that found nothing again. The walk has passed a key that such a read missed, so they ran
+// ahead of a live writer, and the walk would otherwise have to read each of their objects by itself.
+func (p *prefetcher) repeatMisses() {
+	first := p.next - uint64(len(p.queue))
+	for i, read := range p.queue {
+		if !read.result.Done() {
+			continue
+		}
+		f, _ := read.result.Wait(nil, 0) // it is there, and a read has no error
+		if f == nil {
+			p.release(read)
+			p.queue[i] = &prefetch{}
+			p.start(p.queue[i], first+uint64(i), 0)
+		}
 	}
 }
 

@@ -101,6 +101,8 @@ type walk struct {
 	chain bool   // last counts
 	known bool   // last is of this log at all: its epoch and generation are the writer's
 	buf   []byte // of the object
+
+	overtaking bool // see overtakeWriter
 }
 
 // run walks to the end: the first key behind all that is known to have been acknowledged that is not there or has a
@@ -130,6 +132,7 @@ func (w *walk) run(sc *host.Scope) error {
 			}
 		default:
 			err = w.take(sc, *h)
+			w.overtakeWriter(evidence)
 		}
 		if err != nil {
 			return err
@@ -199,17 +202,17 @@ func (w *walk) look(sc *host.Scope) (h *header, why, err error) {
 
 // bury puts a tombstone at w.at, and stays: the key is taken now, and by whom, the next look will tell.
 func (w *walk) bury(sc *host.Scope) error {
-	err := w.put(sc, Key(w.log, w.at), w.tombstone(), func() error { return nil })
+	err := w.put(sc, Key(w.log, w.at), w.tombstone(w.at), func() error { return nil })
 	if err == objectstore.ErrExists {
 		return nil
 	}
 	return err
 }
 
-// tombstone returns the recoverer's tombstone for w.at.
-func (w *walk) tombstone() []byte {
+// tombstone returns the recoverer's tombstone for a sequence that is not before w.at.
+func (w *walk) tombstone(sequence uint64) []byte {
 	var b [headerSize]byte
-	h := header{wal: w.log, sequence: w.at, epoch: w.want.BrokerEpoch, generation: w.want.Generation,
+	h := header{wal: w.log, sequence: sequence, epoch: w.want.BrokerEpoch, generation: w.want.Generation,
 		broker: w.want.Broker, durable: w.at, flags: flagTombstone, length: headerSize, place: headerSize}
 	h.encode(b[:])
 	return b[:]

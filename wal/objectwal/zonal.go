@@ -148,7 +148,7 @@ func (w *walk) mayBeZonal() bool { return w.zonal != nil && w.zonal.absent != w.
 // resolve asks the zonal stores about the key at w.at, and stays there: only the next read of the bucket counts.
 func (w *walk) resolve(sc *host.Scope) error {
 	acknowledged := Position(w.at) < w.want.Durable
-	absent, err := w.zonal.recovery.Resolve(sc, w.at, w.tombstone(), acknowledged)
+	absent, err := w.zonal.recovery.Resolve(sc, w.at, w.tombstone(w.at), acknowledged)
 	if absent {
 		w.zonal.absent = w.at + 1
 	}
