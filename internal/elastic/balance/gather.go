@@ -138,11 +138,12 @@ func (g *gatherer) heaviest(view *load.Cluster, home *load.Broker) measure {
 	measures := g.measures(view, home)
 	previous := g.previous
 	g.previous = slices.Clone(measures)
-	// Smoothing would hide a surge for eight polls. A single poll is too little, because producers send in bursts.
-	for i := range previous {
-		surge := (previous[i].recent + measures[i].recent) / 2
-		if surge > spreadFactor*measures[i].limit {
-			measures[i].amount = max(measures[i].amount, surge)
+	// Smoothing would hide a surge for eight polls. A single poll is too little, because producers send in bursts, so
+	// the one before it must not have been light.
+	for i, before := range previous {
+		m := &measures[i]
+		if before.recent > m.limit && m.recent > spreadFactor*m.limit {
+			m.amount = max(m.amount, m.recent)
 		}
 	}
 	return slices.MaxFunc(measures, func(a, b measure) int { return cmp.Compare(a.share(), b.share()) })

@@ -69,8 +69,8 @@ func TestASurgeSpreadsTheLeadersBeforeTheSmoothedRateShowsIt(t *testing.T) {
 		multiples []float64 // of the threshold, in each poll
 		spreads   bool      // at the last poll
 	}{
-		"a surge":               {[]float64{0.9, 1.6, 1.6}, true},
-		"a steep surge":         {[]float64{0.5, 4}, true},
+		"a surge":               {[]float64{0.5, 1.1, 1.6}, true},
+		"a steep surge":         {[]float64{0.5, 4, 4}, true},
 		"bursts of a low rate":  {[]float64{0, 2.7, 0, 0, 2.7, 0}, false},
 		"a rate near the limit": {[]float64{1.4, 1.4, 1.4}, false},
 	} {
