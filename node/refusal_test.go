@@ -95,7 +95,7 @@ func TestAFencedWriterKeepsItsWALStore(t *testing.T) {
 	cluster.boot(abandoner)
 	cluster.pass(2 * time.Second)
 	cluster.rejectUntilFenced(writer, controller)
-	cluster.until(time.Minute, "it starts or exits", func() bool { return abandoner.node != nil || abandoner.ended != nil })
+	cluster.until(time.Minute, "it is decided", func() bool { return abandoner.node != nil || abandoner.ended != nil })
 	require.ErrorContains(t, abandoner.ended, "is running and has its WAL there")
 }
 

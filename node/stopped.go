@@ -17,8 +17,8 @@ const (
 	returnLeases = 2
 )
 
-// awaitStop watches another broker through runs, and reports whether it has stopped. A fence does not show that, so runs
-// must be false for returnLeases in a row. Time without a quorum does not count.
+// awaitStop watches another broker through runs, and reports whether it has stopped. A fence does not show that, so
+// runs must be false for returnLeases in a row. Time without a quorum does not count.
 func (n *Node) awaitStop(sc *host.Scope, v bucket.View, runs func(*metadata.State) bool) (bool, error) {
 	leases := n.leases()
 	err := leases.Fill()

@@ -83,8 +83,8 @@ func (ws *walStores) verify(sc *host.Scope, n *Node, v bucket.View) error {
 	return ws.refuseWritten(sc, n, v)
 }
 
-// refuseWritten refuses to abandon a WAL store while another broker runs and has its WAL there. That broker may still be
-// able to recover the store's WALs, whose records this broker would declare lost.
+// refuseWritten refuses to abandon a WAL store while another broker runs and has its WAL there. That broker may still
+// be able to recover the store's WALs, whose records this broker would declare lost.
 func (ws *walStores) refuseWritten(sc *host.Scope, n *Node, v bucket.View) error {
 	if ws.Abandoned.IsZero() || ws.writersStopped {
 		return nil

@@ -149,8 +149,8 @@ func (p *prefetcher) start(read *prefetch, sequence uint64, size int64) {
 	})
 }
 
-// repeatMisses starts the reads that found nothing again. The walk has passed a key that such a read missed, so they ran
-// ahead of a live writer, and the walk would otherwise have to read each of their objects by itself.
+// repeatMisses starts the reads that found nothing again. The walk has passed a key that such a read missed, so they
+// ran ahead of a live writer, and the walk would otherwise have to read each of their objects by itself.
 func (p *prefetcher) repeatMisses() {
 	first := p.next - uint64(len(p.queue))
 	for i, read := range p.queue {
