@@ -58,6 +58,9 @@ type Config struct {
 	Gossip func(all bool) (addr string, seen []api.Sighting)
 	// Ping reports whether a node's process responds on another path than its cluster port before sc ends. It may be nil.
 	Ping func(sc *host.Scope, node int32) bool
+	// HastyFences presumes a node dead at its second refusal, without other evidence. The simulator sets it, because the
+	// evidence only avoids needless failovers: no guarantee may rest on it, or on the time that it takes.
+	HastyFences bool
 	// Home names the broker that should lead so many new partitions in a term, or returns false to have them spread. It
 	// must not block. nil = they are always spread.
 	Home func(term uint64, partitions int) (broker int32, gathered bool)

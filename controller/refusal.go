@@ -80,6 +80,7 @@ func (w *portWatch) probe(sc *host.Scope, node int32) {
 	patience := w.patience(sc, node)
 	// After the patience, the dials must outlast an election, the other brokers' heartbeats and a read lease.
 	outlast := electionTicks*c.cfg.Tick + 2*c.cfg.Lease.ReadLease()
+	hasty := c.cfg.HastyFences
 	var firstRefusal host.Time
 	for began := c.h.Now(); c.h.Now() < began.Add(patience()+outlast); {
 		addr, epoch := c.watchedPort(node)
@@ -94,8 +95,8 @@ func (w *portWatch) probe(sc *host.Scope, node int32) {
 		case !refused:
 		case firstRefusal == 0:
 			firstRefusal = c.h.Now()
-		case c.h.Now().Sub(firstRefusal) >= patience():
-			c.queue.TryPush(event{dead: &deadNode{node, epoch, othersHeard}})
+		case hasty || c.h.Now().Sub(firstRefusal) >= patience():
+			c.queue.TryPush(event{dead: &deadNode{node, epoch, hasty || othersHeard}})
 		}
 		if c.h.Sleep(sc, c.cfg.Tick/4) != nil {
 			return
@@ -107,9 +108,7 @@ func (w *portWatch) probe(sc *host.Scope, node int32) {
 func (w *portWatch) patience(sc *host.Scope, node int32) func() time.Duration {
 	c := w.c
 	var ticks atomic.Int64
-	if !host.Buggify(c.h, "controller.probe.hasty") { // no guarantee may rest on the wait
-		ticks.Store(silentRefusalTicks)
-	}
+	ticks.Store(silentRefusalTicks)
 	if c.cfg.Ping != nil {
 		c.h.Go(sc, "controller.ping", func(sc *host.Scope) {
 			if c.cfg.Ping(sc, node) {

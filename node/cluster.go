@@ -127,7 +127,8 @@ func (n *Node) openMember(sc *host.Scope) error {
 		Volume: volumeMeta, Cluster: n.cluster, LogBytes: n.cfg.MetaBytes, SlabBytes: min(n.cfg.SlabBytes, 1<<20),
 		Pool: n.pool, Addr: n.cfg.clusterAddr(), Node: n.id(), Lease: n.leases(), Tick: n.cfg.Tick,
 		Gossip: n.seen, Ping: n.ping, MaxLevel: n.cfg.maxLevel(), Observer: n.cfg.RaftObserver, Home: n.balancer.Home,
-		Dead: func(err error) { n.fail(fmt.Errorf("this node's controller failed: %w", err)) },
+		HastyFences: n.cfg.HastyFences,
+		Dead:        func(err error) { n.fail(fmt.Errorf("this node's controller failed: %w", err)) },
 	}
 	if !n.founds {
 		cfg.Join = n.seeds

@@ -102,6 +102,8 @@ type Config struct {
 
 	// RaftObserver lets a checker watch the controller of a cluster node; nil = none.
 	RaftObserver controller.Observer
+	// HastyFences is controller.Config.HastyFences.
+	HastyFences bool
 
 	// ClusterListen is the address of the node's rpc server: it is one of a cluster. "" = one process by itself, and
 	// nothing of what follows counts.

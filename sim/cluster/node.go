@@ -305,6 +305,7 @@ func (n *node) config(h host.Host) real.Config {
 	cfg.ObjectWAL, cfg.WALLinger = n.ObjectWAL, s.WALLinger()
 	cfg.SettingValues = s.SettingValues()
 	cfg.ClusterListen, cfg.Lease, cfg.Rack, cfg.Roles = n.address(), c.Lease, n.Rack, n.roles()
+	cfg.HastyFences = c.HastyFences
 	cfg.Tick, cfg.MaxLevel, cfg.RaftObserver = c.Tick, n.maxLevel(), promiseObserver{n}
 	if n.r.cloud != nil {
 		cfg.Volumes = n.r.cloud.On(h)

@@ -24,16 +24,18 @@ func drawRefusals(rng *rand.Rand, c *workload.ClusterSettings) {
 	if rng.IntN(2) == 0 {
 		return
 	}
+	c.HastyFences = rng.IntN(3) > 0
 	for _, at := range steadily(rng, coreRefusalGap) {
-		// A controller leader is back from a short cut before the others have replaced it.
-		length := workload.Between(rng, coreLease/4, 2*coreLease)
-		if rng.IntN(3) == 0 {
-			length = workload.Between(rng, coreLease/30, coreLease/6)
-		}
-		c.Strikes = append(c.Strikes, workload.Strike{
+		strike := workload.Strike{
 			At: at - coreRefusalGap + coreEventGap*3/4, Kind: workload.StrikeRefuse, Partition: rng.Int32N(corePartitions),
-			Grace: length, After: rng.IntN(4) == 0,
-		})
+			Grace: workload.Between(rng, coreLease/4, 2*coreLease), After: rng.IntN(4) == 0,
+		}
+		// The first node is a controller, and often the only one. It must not blame the brokers for its own cut.
+		if !c.HastyFences && rng.IntN(2) == 0 {
+			strike.Nodes = []string{c.Nodes[0].Name}
+			strike.Grace = workload.Between(rng, coreLease/30, coreLease/2)
+		}
+		c.Strikes = append(c.Strikes, strike)
 	}
 }
 
@@ -44,8 +46,13 @@ func (r *run) refuse(s *workload.Strike, n *node) {
 		outbound = 0
 	}
 	for _, other := range r.nodes {
-		if other != n {
-			n.m.RefuseDials(other.Name, s.Grace)
+		if other == n {
+			continue
+		}
+		n.m.RefuseDials(other.Name, s.Grace)
+		if r.set.Cluster.HastyFences { // a hasty leader cannot tell whose firewall refuses, so both sides have one
+			other.m.RefuseDials(n.Name, outbound)
+		} else {
 			n.m.RejectOwnDials(other.m, outbound)
 		}
 	}

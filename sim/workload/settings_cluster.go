@@ -45,6 +45,8 @@ type ClusterSettings struct {
 	Firewall bool `json:"firewall,omitempty"`
 	// StoreCut replaces those cuts, unless Firewall does: one broker outside the core loses the store and nothing else.
 	StoreCut bool `json:"store_cut,omitempty"`
+	// HastyFences is node.Config.HastyFences.
+	HastyFences bool `json:"hasty_fences,omitempty"`
 	// DrainDelay is node.Config.DrainDelay.
 	DrainDelay time.Duration `json:"drain_delay_ns,omitempty"`
 }
