@@ -184,7 +184,7 @@ func (c *Controller) mayFenceEarly(e lease.Epoch) bool {
 // noteFence passes a command that was applied on to the leases, if it is a fence.
 func (c *Controller) noteFence(cmd *metadatapb.Command) {
 	fence := cmd.GetFence()
-	if fence != nil && c.grants != nil {
+	if fence != nil && c.grants != nil && !host.Buggify(c.h, "controller.fence.unpaused") {
 		age := c.h.Wall().Sub(time.UnixMilli(cmd.GetWallMs()))
 		c.grants.FenceApplied(fence.GetBroker(), age, c.h.Now())
 	}

@@ -18,8 +18,7 @@ const (
 	refusalLeases = 3
 )
 
-// drawRefusals makes live brokers look dead in half of the runs. The first refusal comes before any kill, because the
-// controller leader does not fence a broker early that was fenced before.
+// drawRefusals makes live brokers look dead in half of the runs.
 func drawRefusals(rng *rand.Rand, c *workload.ClusterSettings) {
 	if rng.IntN(2) == 0 {
 		return

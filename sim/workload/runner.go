@@ -74,6 +74,8 @@ func NewRunner(c *Crowd, t Topology, o Options, replay bool, cfg sim.Config) (*R
 		cfg.OnLog = c.judgeLog
 		// Otherwise a broker that a storm has killed eight times is kept out for longer than the calm period.
 		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "controller.hold.briefly")
+		// Otherwise no broker can be fenced early once the first kills have had each of them fenced.
+		cfg.AlwaysBuggify = append(cfg.AlwaysBuggify, "controller.fence.unpaused")
 	}
 	cfg.ShortTimers = s.ShortTimers
 	cfg.OnTimer = func(name string) { c.exercised.Add(workTimer+name, 1) }
