@@ -20,25 +20,35 @@ const (
 	// pastGapReadBytes takes in a thousand empty batches, so that a run of them needs few reads.
 	pastGapReadBytes = 64 << 10
 	// compactionJobTime is for how long a job starts on further partitions. A job cleans several partitions into shared
-	// objects and commits them together, so the finished ones wait meanwhile.
+	// objects and commits them together, so the finished ones wait meanwhile. It is also a large partition's turn.
 	compactionJobTime = 5 * time.Second
 	// compactionJobPartitions is how many partitions a job plans at most. They are read together.
 	compactionJobPartitions = 500
 )
 
-// errCompactionStale ends a cleaning whose partition has moved, was trimmed or has new settings.
-var errCompactionStale = errors.New("the partition has changed since its compaction was planned")
+var (
+	// errCompactionStale ends a cleaning whose partition has moved or was trimmed.
+	errCompactionStale = errors.New("the partition has changed since its compaction was planned")
+	// errCompactionOverruled ends a cleaning that would remove what the partition's new settings keep.
+	errCompactionOverruled = errors.New("new settings keep records that the compaction was about to remove")
+	// errCompactionOvertaken is the outcome of a step that can be repeated.
+	errCompactionOvertaken = errors.New("the settings changed while the controllers received a step of the compaction")
+)
 
-// compactionTask compacts the partitions that this broker serves, one at a time.
+// compactionTask compacts the partitions that this broker serves.
 //
 // It is the task "broker.compaction", and runs beside appends and moves without locking them out. Instead, each commit
-// names the leader epoch, the settings and the previous compaction that it was planned with, and metadata ignores it if
-// any of them has changed. So a delayed compaction cannot remove records that the current settings keep (rule 52).
+// names the leader epoch, the previous compaction and the settings that allow it, and metadata ignores it if any of
+// them has changed. So a delayed compaction cannot remove records that the current settings keep (rule 52).
 type compactionTask struct {
 	ps    *Partitions
 	every time.Duration
 	salt  [16]byte
 	pacer *merge.Pacer
+
+	due     []dueCleaning   // by stream; see compaction_turns.go
+	next    stream.ID       // the first stream from this one on has the next turn
+	running []*partCleaning // these have further steps, and keep their key maps until then
 
 	extents []metadata.Extent // reused for every partition
 }
@@ -55,7 +65,7 @@ func (t *Topic) compacted() bool { return t.config.Compact && !t.Coordinator && 
 func (t *compactionTask) run(sc *host.Scope) error {
 	ps, warned := t.ps, false
 	t.pacer = ps.storage.NewCompactionPacer()
-	for ps.h.Sleep(sc, t.every) == nil && !ps.sup.Draining() {
+	for t.awaitPass(sc) == nil && !ps.sup.Draining() {
 		var level metadata.Level
 		if ps.meta.Read(func(s *metadata.State) { level = s.Level() }); level < metadata.LevelElastic {
 			if !warned {
@@ -69,18 +79,18 @@ func (t *compactionTask) run(sc *host.Scope) error {
 			warned = false
 			ps.wakeAll() // the agenda was dropped
 		}
-		parts := t.candidates(sc, ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()))
-		for _, p := range parts {
-			p.wakeTask(compactionAgenda) // the next pass looks at the outcome
-		}
-		if len(parts) == 0 {
-			t.pacer.Idle()
-		}
-		for len(parts) > 0 && sc.Err() == nil {
-			parts = t.runJob(sc, parts)
-		}
+		t.findDue(sc)
+		t.takeTurns(sc)
 	}
 	return nil
+}
+
+// awaitPass sleeps, unless the last pass has left work.
+func (t *compactionTask) awaitPass(sc *host.Scope) error {
+	if len(t.due) > 0 {
+		return sc.Err()
+	}
+	return t.ps.h.Sleep(sc, t.every)
 }
 
 // view returns a cleaning (one compaction of a partition) that has its spans but no plan yet, and the partition's
@@ -90,6 +100,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	config, lastStable, ok := p.compactionSettings()
 	v := &compaction.View{Settings: config.Compaction, AheadMaxMs: config.AheadMaxMs(), Now: p.ps.h.Wall().UnixMilli()}
 	if !ok {
+		p.reportCompaction(nil)
 		return nil, nil
 	}
 	if p.tracker().Waiting(v.Now) {
@@ -115,18 +126,19 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 		p.wakeTask(compactionAgenda)
 	}
 	if len(spans) == 0 {
+		p.reportCompaction(nil)
 		return nil, nil
 	}
 	v.Limit = spans[len(spans)-1].End
 	return &partCleaning{
 		p: p, plan: compaction.Plan{Spans: spans}, bytes: v.Bytes(), inSteps: level >= metadata.LevelBoundedWork,
-		configVersion: config.version, settingsVersion: config.cluster.Version, version: v.Version,
+		version: v.Version, held: metadata.HeldFrom(config.imported, p.Index),
 	}, v
 }
 
 // candidates returns the partitions whose cleaning may be due. It first reads, all together, the timestamps that their
 // trackers lack.
-func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found []*Partition) {
+func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found []dueCleaning) {
 	type undated struct {
 		p    *Partition
 		view *compaction.View
@@ -140,13 +152,14 @@ func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found [
 		}
 		if !p.tracker().NeedsTimestamp(v) {
 			if _, due := p.tracker().Plan(v); due {
-				found = append(found, p)
+				found = append(found, dueCleaning{p, c.bytes})
 			} else {
+				p.reportCompaction(nil)
 				p.deferTask(compactionAgenda, p.tracker().NextCheck(v))
 			}
 			continue
 		}
-		found = append(found, p)
+		found = append(found, dueCleaning{p, c.bytes})
 		from := firstStored(c.plan.Spans, v.FirstDirty())
 		if read, err := t.ps.storage.Engine.ReadAtHand(p.ID, from, v.Limit, 1, false); err == nil {
 			p.dateFirstDirty(sc, v, read)
@@ -235,14 +248,22 @@ func (p *Partition) syncCompacted() (c metadata.Compaction) {
 	return c
 }
 
-// compactionFailed makes the partition back off, and reports an error that is not part of normal operation.
+// compactionFailed ends a cleaning. Health learns of every cause, because a partition whose cleanings always start over
+// grows like one whose cleanings fail. The log and the counter get only those that are not part of normal operation.
 func (p *Partition) compactionFailed(sc *host.Scope, err error) {
-	p.tracker().Failed(p.ps.h.Wall().UnixMilli())
-	if sc.Err() != nil || errors.Is(err, errCompactionStale) || errors.Is(err, stream.ErrGone) ||
-		errors.Is(err, stream.ErrOutOfRange) {
+	// A backoff would outlast the settings that were in the way.
+	settings := errors.Is(err, errCompactionOverruled) || errors.Is(err, errCompactionOvertaken)
+	if !settings {
+		p.tracker().Failed(p.ps.h.Wall().UnixMilli())
+	}
+	if sc.Err() != nil {
 		return
 	}
 	p.reportCompaction(err)
+	if settings || errors.Is(err, errCompactionStale) || errors.Is(err, stream.ErrGone) ||
+		errors.Is(err, stream.ErrOutOfRange) {
+		return
+	}
 	p.ps.counters.CompactionErrors.Add(1)
 	p.ps.h.Log().Warn("log compaction failed; retrying", "topic", p.name, "partition", p.Index, "error", err)
 }
@@ -255,7 +276,12 @@ func (p *Partition) tracker() *compaction.Tracker {
 	return p.cleaning
 }
 
+// reportCompaction tells health of a setback, or with nil that the partition has made progress or has no work.
 func (p *Partition) reportCompaction(err error) {
+	if err == nil && !p.compactionSetBack {
+		return
+	}
+	p.compactionSetBack = err != nil
 	name := fmt.Sprintf("%s-%d", p.name, p.Index)
 	failing.Compaction.For(name).Every(compaction.RetryMax).Report(p.ps.h.Log(), err)
 }

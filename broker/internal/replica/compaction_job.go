@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
@@ -19,81 +20,113 @@ import (
 // This file carries out the cleanings that compaction.go has planned. A job is one commit. It holds the whole cleanings
 // of small partitions, and at most one step of a large one.
 
-// runJob compacts the leading partitions that are due into shared objects, and returns those that it has not reached.
-func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) []*Partition {
-	if t.pacer.MustWait() && t.pacer.AwaitDeletion(sc) != nil {
-		return nil
-	}
+// runJob compacts the leading partitions that are due into shared objects, and returns how many partitions have had
+// their turn: at least one. A cleaning that has further steps joins t.running.
+func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) (reached int) {
+	mapBytes, mayKeepMap := t.mapRoom()
 	var planned, done []*partCleaning
 	var ranges []stream.ScanRange
-	for ; len(parts) > 0 && len(planned) < compactionJobPartitions; parts = parts[1:] {
-		if c := t.plan(parts[0]); c != nil {
+	for ; reached < len(parts) && len(planned) < compactionJobPartitions; reached++ {
+		if c := t.plan(parts[reached]); c != nil && (mayKeepMap || c.bytes <= uint64(t.pacer.StepBytes())) {
 			planned = append(planned, c)
 			ranges = append(ranges, c.scanRange())
 		}
 	}
 	// The scanner is younger than every plan, so it holds no records that an earlier compaction has replaced.
 	scanner := t.ps.storage.Engine.NewScanner(ranges)
-	defer scanner.Close()
 	job, until := t.ps.storage.NewCompaction(), t.ps.h.Now().Add(compactionJobTime)
-	cleaner := &compaction.Cleaner{MapBytes: t.ps.storage.KeyMapBytes(), Salt: t.salt}
-	var large *partCleaning // has further steps, and keeps its key map until then
-	for large == nil && len(planned) > 0 && !job.Full(t.pacer.StepBytes()) && t.ps.h.Now() < until {
+	cleaner := &compaction.Cleaner{MapBytes: mapBytes, Salt: t.salt}
+	var large *partCleaning // has further steps
+	var largeErr error
+	for full := false; large == nil && len(planned) > 0 && !full; {
 		c := planned[0]
 		planned = planned[1:]
 		c.sc = sc
 		c.scanner = scanner
-		if err := c.begin(cleaner); err != nil {
-			c.p.compactionFailed(sc, err)
-			continue
+		err := c.begin(cleaner)
+		if err == nil {
+			err = c.addStep(job, t.pacer)
 		}
-		switch err := c.addStep(job, t.pacer); {
-		case c.inSteps && errors.Is(err, host.ErrNoSpace), err == nil && !c.step.Last:
-			large = c
+		switch {
+		case c.cleaning != nil && c.inSteps && errors.Is(err, host.ErrNoSpace), err == nil && !c.step.Last:
+			large, largeErr = c, err
 		case err != nil:
 			c.p.compactionFailed(sc, err)
 		default:
-			c.cleaning = nil // the next partition needs the memory of the key map
+			c.cleaning.DropKeys() // the next partition needs their memory
 			done = append(done, c)
 		}
+		full = job.Full(t.pacer.StepBytes()) || t.ps.h.Now() >= until
 	}
-	err := job.Commit(sc)
+	steps := done
+	if large != nil {
+		steps = append(slices.Clip(done), large)
+	}
+	err := commitSteps(sc, job, steps)
 	for _, c := range done {
 		if err := c.finishStep(err, t.pacer); err != nil {
 			c.p.compactionFailed(sc, err)
 		}
 	}
-	if large != nil {
-		t.runSteps(sc, large, large.finishStep(err, t.pacer))
-	} else if errors.Is(err, host.ErrNoSpace) {
-		t.pacer.Refused(sc) // the partitions try again after their backoff
+	if large != nil && t.goesOn(sc, large, large.finishStep(cmp.Or(largeErr, err), t.pacer)) {
+		t.closeScanners(nil)
+		t.running = append(t.running, large)
+	} else {
+		scanner.Close()
 	}
-	var left []*Partition
-	for _, c := range planned {
-		left = append(left, c.p)
+	if large == nil && errors.Is(err, host.ErrNoSpace) {
+		t.pacer.Refused() // the partitions try again after their backoff
 	}
-	return append(left, parts...)
+	if len(planned) > 0 {
+		return slices.Index(parts, planned[0].p)
+	}
+	return reached
 }
 
-// runSteps takes a cleaning to its end, with one job for each step. err is the outcome of its first step.
-func (t *compactionTask) runSteps(sc *host.Scope, c *partCleaning, err error) {
-	for err != nil || !c.step.Last {
+// runSteps gives a running cleaning its turn, with one job for each step.
+func (t *compactionTask) runSteps(sc *host.Scope, c *partCleaning) {
+	for until := t.ps.h.Now().Add(compactionJobTime); ; {
 		probe.Hit(probe.CompactionContinued)
-		if err != nil || t.pacer.MustWait() {
-			c.scanner.Close() // consumers can use its part of the block cache during the wait
-		}
-		// A step that found no room has proposed nothing, so it can be repeated. After other errors it may yet be applied.
-		if err != nil && (!errors.Is(err, host.ErrNoSpace) || !t.pacer.Refused(sc)) {
-			c.p.compactionFailed(sc, err)
-			return
-		}
-		if t.pacer.MustWait() && t.pacer.AwaitDeletion(sc) != nil {
-			return
-		}
 		job := t.ps.storage.NewCompaction()
-		err = c.addStep(job, t.pacer)
-		err = c.finishStep(cmp.Or(err, job.Commit(sc)), t.pacer)
+		err := c.addStep(job, t.pacer)
+		err = c.finishStep(cmp.Or(err, commitSteps(sc, job, []*partCleaning{c})), t.pacer)
+		if !t.goesOn(sc, c, err) {
+			c.scanner.Close()
+			t.running = slices.DeleteFunc(t.running, func(other *partCleaning) bool { return other == c })
+			return
+		}
+		if err != nil || t.pacer.Waiting() || t.ps.h.Now() >= until {
+			return
+		}
 	}
+}
+
+// goesOn reports whether a cleaning has another step after one that has ended with err.
+func (t *compactionTask) goesOn(sc *host.Scope, c *partCleaning, err error) bool {
+	switch {
+	case err == nil:
+		return !c.step.Last
+	case errors.Is(err, errCompactionOvertaken):
+		c.p.reportCompaction(err)
+		c.resting = true
+		return true
+	// A step that found no room has proposed nothing, so it can be repeated. After other errors it may yet be applied.
+	case errors.Is(err, host.ErrNoSpace) && t.pacer.Refused():
+		c.p.reportCompaction(err)
+		return true
+	}
+	c.p.compactionFailed(sc, err)
+	return false
+}
+
+// commitSteps commits a job with the steps of some cleanings, which are in the order of their streams.
+func commitSteps(sc *host.Scope, job *merge.Compaction, cleanings []*partCleaning) error {
+	return job.Commit(sc, func(e *metadatapb.CompactedStream) bool {
+		for cleanings[0].entry != e {
+			cleanings = cleanings[1:]
+		}
+		return cleanings[0].confirm()
+	})
 }
 
 // partCleaning is one cleaning of a partition. It implements compaction.Log.
@@ -103,8 +136,11 @@ type partCleaning struct {
 	bytes   uint64 // of the partition
 	inSteps bool   // false below feature level 9, where one command replaces a prefix of the partition
 
-	// Metadata applies a step only while these are current. version counts the steps of the partition.
-	configVersion, settingsVersion, version uint64
+	version uint64 // counts the steps of the partition; metadata applies a step only while it is current
+	held    int64  // the offset from which an import held the records when it was planned (rule 115)
+	// resting says that it sits out the rest of this pass. Each step that metadata ignores leaves dead objects, which the
+	// pacer does not count.
+	resting bool
 
 	sc       *host.Scope
 	scanner  *stream.Scanner
@@ -116,6 +152,7 @@ type partCleaning struct {
 	step   compaction.Step
 	entry  *metadatapb.CompactedStream
 	output metadata.Span // the range that Keep adds to
+	denial error         // why confirm has kept it from being proposed
 }
 
 // scanRange returns the offsets that the cleaning may read.
@@ -137,6 +174,7 @@ func (c *partCleaning) addStep(job *merge.Compaction, pacer *merge.Pacer) (err e
 	c.job = job
 	c.entry = nil
 	c.output = metadata.Span{}
+	c.denial = nil
 	var bounds compaction.Bounds
 	if c.inSteps {
 		job.SpareUploads()
@@ -157,10 +195,10 @@ func (c *partCleaning) addStep(job *merge.Compaction, pacer *merge.Pacer) (err e
 	return nil
 }
 
-// commandEntry describes the latest step to the controllers, except for its runs.
+// commandEntry describes the latest step to the controllers, except for its runs and its settings.
 func (c *partCleaning) commandEntry(pacer *merge.Pacer) *metadatapb.CompactedStream {
 	e := &metadatapb.CompactedStream{
-		Stream: uint64(c.p.ID), LeaderEpoch: c.p.Epoch, ConfigVersion: c.configVersion, SettingsVersion: c.settingsVersion,
+		Stream: uint64(c.p.ID), LeaderEpoch: c.p.Epoch,
 		Version: c.version, Cleaned: c.step.Cleaned, NewTombstones: c.step.NewTombstones,
 	}
 	if c.step.Last { // an earlier step may not have reached all expired tombstones, and would drop their mark
@@ -182,6 +220,47 @@ func (c *partCleaning) commandEntry(pacer *merge.Pacer) *metadatapb.CompactedStr
 		}
 	}
 	return e
+}
+
+// allowingSettings returns the partition's current settings, unless they keep a record that the cleaning may remove.
+func (c *partCleaning) allowingSettings() (topicConfig, error) {
+	config, _, ok := c.p.compactionSettings()
+	if !ok {
+		return config, errCompactionStale
+	}
+	holdsMore := metadata.HeldFrom(config.imported, c.p.Index) < min(c.held, c.scanRange().To)
+	if holdsMore || c.cleaning != nil && !c.cleaning.AllowedBy(config.Compaction, c.p.ps.h.Wall().UnixMilli()) {
+		return config, errCompactionOverruled
+	}
+	return config, nil
+}
+
+// confirm reports whether the current settings allow the latest step, and names them in its entry. It runs just before
+// the proposal, because metadata ignores the step after any further change of them.
+func (c *partCleaning) confirm() bool {
+	config, err := c.allowingSettings()
+	c.denial = err
+	if err != nil {
+		return false
+	}
+	c.entry.ConfigVersion = config.version
+	c.entry.SettingsVersion = config.cluster.Version
+	return true
+}
+
+// whyIgnored explains why metadata has not applied the latest step, although its job has succeeded.
+func (c *partCleaning) whyIgnored() error {
+	err := errCompactionStale
+	if c.denial != nil || c.entry == nil {
+		return cmp.Or(c.denial, err)
+	}
+	c.p.ps.meta.Read(func(s *metadata.State) {
+		topic, found := s.Topic(c.p.topic)
+		if found && topic.ConfigVersion != c.entry.ConfigVersion || s.SettingsVersion() != c.entry.SettingsVersion {
+			err = errCompactionOvertaken
+		}
+	})
+	return err
 }
 
 // countFirstReference tells the controllers what a trim has left of the partition's first reference, which the step may
@@ -212,8 +291,8 @@ func (c *partCleaning) replacedBytes() (bytes uint64) {
 func (c *partCleaning) finishStep(err error, pacer *merge.Pacer) error {
 	// An unchanged version means that metadata has not applied this step. If the step has failed before its proposal, a
 	// change comes from the late commit of an earlier cleaning.
-	if c.p.syncCompacted().Version == c.version || c.entry == nil {
-		return cmp.Or(err, errCompactionStale)
+	if c.p.syncCompacted().Version == c.version || c.entry == nil || c.denial != nil {
+		return cmp.Or(err, c.whyIgnored())
 	}
 	if !c.step.Last && !c.applied() {
 		return errCompactionStale
@@ -262,8 +341,9 @@ func (c *partCleaning) Scan(from, to int64, visit func(compaction.Entry) error) 
 		}
 	}
 	for from < to {
-		if config, _, ok := c.p.compactionSettings(); !ok || config.version != c.configVersion {
-			return errCompactionStale
+		_, err := c.allowingSettings()
+		if err != nil {
+			return err
 		}
 		if err := c.aborts.cover(c.sc, c.p, max(from, c.plan.Cleaned), limit); err != nil {
 			return err

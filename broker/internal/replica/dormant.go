@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/replica/retention"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/metadata"
@@ -144,7 +145,7 @@ func (r *retentionTask) visitDormant(t *Topic, p *Partition, now int64) {
 	limits := t.retentionLimits(r.settings)
 	due := p.maintenanceDue(t, limits)
 	// Only an open partition can tell the age of records that a clock has stamped while it was ahead.
-	if due != never && due-limits.ms-now-futureWakesMs > limits.aheadMaxMs {
+	if due != never && due-limits.Ms-now-futureWakesMs > limits.AheadMaxMs {
 		due = 0
 	}
 	switch {
@@ -159,7 +160,7 @@ func (r *retentionTask) visitDormant(t *Topic, p *Partition, now int64) {
 
 // maintenanceDue returns the Unix milliseconds at which a dormant partition has to wake, or never. It is 0 whenever
 // metadata cannot tell.
-func (p *Partition) maintenanceDue(t *Topic, limits retentionLimits) int64 {
+func (p *Partition) maintenanceDue(t *Topic, limits retention.Limits) int64 {
 	if !t.mayBeDormant() {
 		return 0
 	}
@@ -175,12 +176,12 @@ func (p *Partition) maintenanceDue(t *Topic, limits retentionLimits) int64 {
 	switch {
 	case t.compacted() && (compacted.Cleaned < p.Start || len(compacted.Marks) > 0):
 		return 0
-	case limits.bytes >= 0 && (!stored.Measured || stored.Bytes > limits.bytes):
+	case limits.Bytes >= 0 && (!stored.Measured || stored.Bytes > limits.Bytes):
 		return 0
-	case limits.ms < 0 || stored.Oldest >= never-limits.ms:
+	case limits.Ms < 0 || stored.Oldest >= never-limits.Ms:
 		return never
 	case stored.Oldest <= 0:
 		return 0
 	}
-	return stored.Oldest + limits.ms
+	return stored.Oldest + limits.Ms
 }

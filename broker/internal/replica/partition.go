@@ -29,11 +29,12 @@ import (
 // WAL's lock, then mu. Nothing that blocks is called under mu.
 type Partition struct {
 	*Replica
-	ps             *Partitions
-	agendas        [agendaCount]agendaEntry
-	retention      *partRetention      // used by the retention task only; nil until it has records to expire
-	cleaning       *compaction.Tracker // used by the compaction task only, through tracker
-	checkpointWait checkpointWait      // used by the retention task only
+	ps                *Partitions
+	agendas           [agendaCount]agendaEntry
+	retention         *partRetention      // used by the retention task only; nil until it has records to expire
+	cleaning          *compaction.Tracker // used by the compaction task only, through tracker
+	compactionSetBack bool                // used by the compaction task only; see reportCompaction
+	checkpointWait    checkpointWait      // used by the retention task only
 
 	startsWithoutGap atomic.Bool // spares fetches the metadata; see endOfLeadingGap
 

@@ -25,29 +25,27 @@ const (
 	futureWarningMs = 3_600_000
 )
 
-// retentionLimits are a topic's retention.ms and retention.bytes, with the cluster's defaults. Negative is unlimited.
-type retentionLimits struct {
-	ms, bytes     int64
-	configVersion uint64
-	fromArrival   bool  // brokers stamp the records
-	aheadMaxMs    int64 // see topicconfig.Config.AheadMaxMs
-}
-
-func (t *Topic) retentionLimits(settings *clustersettings.Effective) retentionLimits {
+// retentionLimits returns a topic's limits, with the cluster's defaults.
+func (t *Topic) retentionLimits(settings *clustersettings.Effective) retention.Limits {
 	c := t.config.Config
 	if t.config.cluster != settings { // the trim names the version of settings, so it must use their defaults
 		c = topicconfig.Resolve(t.Configs, topicconfig.ServerDefaults(settings))
 	}
-	return retentionLimits{c.RetentionMs, c.RetentionBytes, t.config.version, c.LogAppendTime, c.AheadMaxMs()}
+	return retention.Limits{
+		Ms: c.RetentionMs, Bytes: c.RetentionBytes, FromArrival: c.LogAppendTime, AheadMaxMs: c.AheadMaxMs(),
+	}
 }
 
 // partRetention is the retention task's state for one partition.
 type partRetention struct {
 	tracker *retention.Tracker
-	limits  retentionLimits
-	view    retention.View // as of the current pass
-	held    int64          // the offset that no trim of this pass may exceed (rule 115)
-	warned  bool           // about a future timestamp
+	warned  bool // about a future timestamp
+
+	// These are as of the current pass.
+	limits        retention.Limits
+	configVersion uint64 // of the topic settings that limits come from
+	view          retention.View
+	held          int64 // the offset that no trim may exceed (rule 115)
 }
 
 // retentionTask is the task "broker.retention". It enforces retention.ms and retention.bytes on the record partitions
@@ -65,6 +63,7 @@ type retentionTask struct {
 	settings   *clustersettings.Effective // of the current pass
 	enforcing  bool                       // the feature level allows trims
 	compacting bool                       // the compaction task has been started
+	trims      trimWatch
 }
 
 func (r *retentionTask) run(sc *host.Scope) error {
@@ -118,6 +117,7 @@ func (r *retentionTask) pass(sc *host.Scope) {
 		failure = cmp.Or(failure, err)
 	}
 	failing.Retention.UntilSuccess().Report(r.ps.h.Log(), failure)
+	r.trims.endPass(r.ps.h.Log())
 	r.log.flush()
 }
 
@@ -158,7 +158,7 @@ func (r *retentionTask) visit(p *Partition, now int64) bool {
 	if t.compacted() {
 		r.prepareCompaction(p)
 	}
-	return r.enforcing && p.retentionDue(t.retentionLimits(r.settings))
+	return r.enforcing && p.retentionDue(t.retentionLimits(r.settings), t.config.version)
 }
 
 func (r *retentionTask) prepareCompaction(p *Partition) {
@@ -174,7 +174,7 @@ func (r *retentionTask) prepareCompaction(p *Partition) {
 
 // retentionDue reports whether p needs a scan or a trim. If so, the next pass looks at the outcome. Otherwise p waits
 // until its oldest records expire.
-func (p *Partition) retentionDue(limits retentionLimits) bool {
+func (p *Partition) retentionDue(limits retention.Limits, configVersion uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil || p.leaving {
@@ -185,21 +185,23 @@ func (p *Partition) retentionDue(limits retentionLimits) bool {
 	view := retention.View{
 		Start: p.log.LogStart(), End: p.log.HighWatermark(), Appended: p.appended,
 		Now: now.Wall, Elapsed: now.Elapsed, Steady: p.ps.clock.steady(),
-		FromArrival: limits.fromArrival, AheadMaxMs: limits.aheadMaxMs,
 		Stable: p.log.LastStable(), Transactional: p.marked != 0, Marked: p.marked.Sub(0).Milliseconds(),
 	}
 	held := metadata.HeldFrom(p.config.imported, p.Index) // setConfig wakes the task when that moves
-	if view.Start >= min(view.End, held) || limits.ms < 0 && limits.bytes < 0 {
+	if view.Start >= min(view.End, held) || limits.Ms < 0 && limits.Bytes < 0 {
 		p.retention = nil
 		agenda.deferLocked(p, never)
 		return false
 	}
-	if p.retention == nil || p.retention.limits != limits {
-		p.retention = &partRetention{tracker: retention.NewTracker(limits.ms, limits.bytes), limits: limits}
+	if p.retention == nil {
+		p.retention = &partRetention{tracker: retention.NewTracker(limits)}
 	}
+	p.retention.limits = limits
+	p.retention.configVersion = configVersion
 	p.retention.view = view
 	p.retention.held = held
 	tracker := p.retention.tracker
+	tracker.SetLimits(limits, view.Start)
 	if tracker.Advance(view) || tracker.Target() > view.Start {
 		agenda.wake(p)
 		return true
@@ -242,7 +244,7 @@ func (r *retentionTask) trim(sc *host.Scope, parts []*Partition, settingsVersion
 		state := p.retention
 		if target := min(state.tracker.Target(), state.held); target > state.view.Start {
 			trims = append(trims, trim{
-				part: p, offset: target, configVersion: state.limits.configVersion,
+				part: p, offset: target, configVersion: state.configVersion,
 				firstTimestamp: state.tracker.TimestampAt(target),
 			})
 		}
@@ -258,7 +260,11 @@ func (r *retentionTask) trim(sc *host.Scope, parts []*Partition, settingsVersion
 	needsUpload, err := r.ps.trimmer.apply(sc, trims, settingsVersion)
 	for _, x := range trims {
 		state := x.part.retention
-		r.log.add(x.part.name, state.limits, min(x.offset, x.part.logStartOffset())-state.view.Start)
+		deleted := min(x.offset, x.part.logStartOffset()) - state.view.Start
+		r.log.add(x.part.name, state.limits, deleted)
+		if deleted <= 0 {
+			r.trims.noteStalled(x.part, state.view.Start)
+		}
 	}
 	if needsUpload {
 		r.ps.trimmer.requestUpload()

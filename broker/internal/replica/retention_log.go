@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/internal/replica/retention"
 	"github.com/weirmq/weir/host"
 )
 
@@ -19,14 +20,14 @@ type expiryLog struct {
 }
 
 type expiry struct {
-	limits  retentionLimits
+	limits  retention.Limits
 	records int64 // not logged yet
 	logAt   host.Time
 }
 
 func newExpiryLog(h host.Host) *expiryLog { return &expiryLog{h, map[string]*expiry{}} }
 
-func (l *expiryLog) add(topic string, limits retentionLimits, records int64) {
+func (l *expiryLog) add(topic string, limits retention.Limits, records int64) {
 	if records <= 0 {
 		return
 	}
@@ -58,7 +59,7 @@ func (l *expiryLog) flush() {
 func (l *expiryLog) write(topic string, e *expiry) {
 	if e.records > 0 {
 		l.h.Log().Info("retention deleted records", "topic", topic, "records", e.records,
-			"retention_ms", e.limits.ms, "retention_bytes", e.limits.bytes)
+			"retention_ms", e.limits.Ms, "retention_bytes", e.limits.Bytes)
 	}
 	e.records, e.logAt = 0, l.h.Now().Add(expiryLogEvery)
 }

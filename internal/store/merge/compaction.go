@@ -119,10 +119,13 @@ func (c *Compaction) flush(sc *host.Scope) {
 }
 
 // Commit stores the last object and proposes the ended streams. Metadata skips those that are out of date.
-func (c *Compaction) Commit(sc *host.Scope) error {
+//
+// In between it calls confirm, which may still change the streams' entries, and leaves out those that confirm refuses.
+func (c *Compaction) Commit(sc *host.Scope, confirm func(*metadatapb.CompactedStream) bool) error {
 	if len(c.cmd.Streams) > 0 {
 		c.flush(sc)
 	}
+	c.cmd.Streams = slices.DeleteFunc(c.cmd.Streams, func(e *metadatapb.CompactedStream) bool { return !confirm(e) })
 	if c.err != nil || len(c.cmd.Streams) == 0 {
 		c.discard(sc)
 		return c.err

@@ -1,6 +1,7 @@
 package merge
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -76,9 +77,7 @@ func (m *Merger) repeat(sc *host.Scope, step func(*host.Scope) error, timed func
 		var index uint64
 		m.broker.Meta.Read(func(s *metadata.State) { index, _ = s.Index() })
 		err := step(sc)
-		if !errors.Is(err, errStale) {
-			task.Report(h.Log(), err)
-		}
+		task.Report(h.Log(), err) // errStale too: jobs that always start over merge nothing
 		if err == nil && !timed() {
 			_, _ = m.broker.Meta.Wait(sc, index, 0) // it fails only when the broker is stopping
 		}
@@ -120,17 +119,21 @@ func (m *Merger) round(sc *host.Scope) error {
 	m.surveyor.update(m.broker.Meta, c, m.cfg.SmallRunBytes)
 	m.retryCorrupt()
 	var failure error
+	var stale, merged bool
 	for _, p := range m.policy.plans(m.broker.Host.Now(), c.roots, m.surveyor.usages, c.streams) {
 		err := m.classify(m.execute(sc, p), p.inputs)
 		if errors.Is(err, errStale) {
+			stale = true
 			continue
 		}
+		merged = merged || err == nil
 		if m.policy.adjustBudget(err == nil); err != nil {
 			failure = err
 		}
 	}
-	if err := m.measure(sc, c.roots); failure == nil {
-		return err
+	failure = cmp.Or(failure, m.measure(sc, c.roots))
+	if failure == nil && stale && !merged {
+		return errStale
 	}
 	return failure
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -44,6 +45,9 @@ type Plan struct {
 	TombstoneHorizon int64
 	// PlannedMs is the time of the plan, in Unix milliseconds.
 	PlannedMs int64
+
+	settings  topicconfig.Compaction // that it was planned with
+	horizonMs int64                  // when delete.retention.ms began for the youngest tombstone below TombstoneHorizon
 }
 
 // Cleaner compacts partitions, one at a time.
@@ -67,6 +71,7 @@ type Cleaning struct {
 	keys    *keyMap
 	mapped  int64 // the keys of the offsets [plan.Cleaned, mapped) are in the map
 	end     int64 // of the last batch that was mapped
+	newest  int64 // the largest timestamp of the batches that were mapped
 	mapFull bool
 
 	committed, proposed progress
@@ -99,6 +104,22 @@ func (c *Cleaner) Begin(log Log, p Plan) (*Cleaning, error) {
 	return r, nil
 }
 
+// AllowedBy reports whether other settings than those of the plan let the cleaning remove the same records, at a time in
+// Unix milliseconds. Only these two settings protect records. The others decide when a cleaning starts.
+func (r *Cleaning) AllowedBy(s topicconfig.Compaction, now int64) bool {
+	p := &r.plan
+	oldEnough := s.MinLagMs <= p.settings.MinLagMs || r.mapped == p.Cleaned || r.newest <= now-s.MinLagMs
+	expired := s.DeleteRetentionMs <= p.settings.DeleteRetentionMs || p.TombstoneHorizon == 0 ||
+		now-p.horizonMs >= s.DeleteRetentionMs
+	return oldEnough && expired
+}
+
+// Memory returns the size of the key map.
+func (r *Cleaning) Memory() int64 { return int64(len(r.keys.slots)*slotBytes + len(r.keys.superseded)) }
+
+// DropKeys frees the key map after the last step, which then cannot be repeated.
+func (r *Cleaning) DropKeys() { r.keys = &keyMap{} }
+
 // open prepares the filter for e, and reports whether its records may supersede others and be removed.
 // Widening this test needs a reset of Plan.Cleaned: batches that it rejected earlier can hold superseded values.
 func (r *Cleaning) open(e Entry) bool {
@@ -124,6 +145,7 @@ func (r *Cleaning) mapEntry(e Entry, from int64) error {
 	if e.MaxTimestamp > r.plan.NewestTimestamp && e.End > r.plan.Waited {
 		return errStop
 	}
+	r.newest = max(r.newest, e.MaxTimestamp)
 	if !e.Aborted && r.open(e) && !batch.Batch(e.Data).Control() {
 		for rec := range r.filter.Records {
 			if rec.Offset < from || rec.Key == nil {

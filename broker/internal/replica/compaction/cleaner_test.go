@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/metadata"
 )
 
@@ -309,5 +310,27 @@ func BenchmarkClean(b *testing.B) {
 		require.NoError(b, err)
 		require.False(b, r.MapFull)
 		require.EqualValues(b, keys, log.kept)
+	}
+}
+
+func TestOnlySettingsThatKeepMoreRecordsEndACleaning(t *testing.T) {
+	const now, recordAge, tombstoneAge = 1_000_000, 5000, 9000
+	planned := topicconfig.Compaction{MinLagMs: 1000, DeleteRetentionMs: 2000}
+	cleaning := Cleaning{
+		plan:   Plan{settings: planned, Cleaned: 10, TombstoneHorizon: 5, horizonMs: now - tombstoneAge},
+		mapped: 20, newest: now - recordAge,
+	}
+	for name, c := range map[string]struct {
+		settings topicconfig.Compaction
+		allowed  bool
+	}{
+		"the same":                       {planned, true},
+		"other reasons to start":         {topicconfig.Compaction{MinDirtyRatio: 1, MaxLagMs: 7, SegmentMs: 1e9}, true},
+		"a lag that the records have":    {topicconfig.Compaction{MinLagMs: recordAge}, true},
+		"a longer lag":                   {topicconfig.Compaction{MinLagMs: recordAge + 1}, false},
+		"a time that the tombstones had": {topicconfig.Compaction{DeleteRetentionMs: tombstoneAge}, true},
+		"a longer time for tombstones":   {topicconfig.Compaction{DeleteRetentionMs: tombstoneAge + 1}, false},
+	} {
+		require.Equal(t, c.allowed, cleaning.AllowedBy(c.settings, now), name)
 	}
 }

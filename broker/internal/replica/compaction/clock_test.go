@@ -23,8 +23,12 @@ func TestTombstonesDoNotWaitForAClockThatWasAhead(t *testing.T) {
 	}
 	require.EqualValues(t, epoch+retention, tracker.NextCheck(viewAt(0)))
 	marks = append(marks, metadata.TombstoneMark{End: 9, WallMs: epoch + ahead}) // a mark is no older than those before
-	require.Zero(t, viewAt(retention-1000).tombstoneHorizon())
-	require.EqualValues(t, 5, viewAt(retention).tombstoneHorizon())
-	require.EqualValues(t, 9, viewAt(2*retention-1000).tombstoneHorizon())
+	horizonAt := func(elapsed int64) int64 {
+		horizon, _ := viewAt(elapsed).tombstoneHorizon()
+		return horizon
+	}
+	require.Zero(t, horizonAt(retention-1000))
+	require.EqualValues(t, 5, horizonAt(retention))
+	require.EqualValues(t, 9, horizonAt(2*retention-1000))
 	require.EqualValues(t, epoch+ahead, marks[0].WallMs, "the metadata is unchanged")
 }

@@ -52,15 +52,17 @@ func (v *View) dirty() (bytes uint64, newest int64) {
 	return bytes - min(bytes, v.CleanBytes), newest
 }
 
-// tombstoneHorizon returns the offset below which tombstones have outlived delete.retention.ms, or 0 if none have.
-func (v *View) tombstoneHorizon() (horizon int64) {
+// tombstoneHorizon returns the offset below which tombstones have outlived delete.retention.ms, or 0 if none have,
+// and when that time began for the last of them.
+func (v *View) tombstoneHorizon() (horizon, sinceMs int64) {
 	for _, m := range v.Marks {
 		if v.Now-m.WallMs < v.Settings.DeleteRetentionMs {
 			break
 		}
 		horizon = m.End
+		sinceMs = max(sinceMs, m.WallMs)
 	}
-	return horizon
+	return horizon, sinceMs
 }
 
 const (
@@ -127,8 +129,9 @@ func (t *Tracker) SetTimestamp(v *View, timestamp int64) {
 func (t *Tracker) Plan(v *View) (p Plan, due bool) {
 	p = Plan{
 		Cleaned: v.Cleaned, CleanBytes: v.CleanBytes, NewestTimestamp: v.newestCleanable(), Waited: v.waited,
-		TombstoneHorizon: v.tombstoneHorizon(), PlannedMs: v.Now,
+		PlannedMs: v.Now, settings: v.Settings,
 	}
+	p.TombstoneHorizon, p.horizonMs = v.tombstoneHorizon()
 	if v.FirstDirty() < v.Limit && (t.timestamp <= p.NewestTimestamp || v.FirstDirty() < v.waited) {
 		if p.MapUntil = min(t.unfinished, v.Limit); t.dirtyEnough(v) {
 			p.MapUntil = v.Limit

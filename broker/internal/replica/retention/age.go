@@ -48,7 +48,10 @@ func (s schedule) pop(target, cutoff int64) (schedule, int64) {
 // ageLimit enforces retention.ms: the log expires up to its first batch with a timestamp within the limit. Batches
 // without timestamps expire with the next batch that has one, or else by the time at which a scan reached them.
 type ageLimit struct {
-	ms        int64
+	ms          int64
+	fromArrival bool  // see Limits
+	aheadMaxMs  int64 // see Limits
+
 	target    int64    // every record below has expired
 	scanned   int64    // every batch below has expired or has no timestamp
 	upcoming  schedule // when the offsets from scanned on will expire
@@ -56,6 +59,34 @@ type ageLimit struct {
 	// When the offsets were first seen, by View.Elapsed; see countsFromArrival. They expire by that at the latest, even if
 	// a clock that was ahead has stamped them.
 	arrivals schedule
+	arrived  int64 // the end of the last step that arrivals has had
+}
+
+func (a *ageLimit) setLimits(l Limits, start int64) {
+	// A timestamp in the future that the new settings allow keeps its record, however long ago that has arrived.
+	if !l.FromArrival && (a.fromArrival || l.AheadMaxMs > a.aheadMaxMs) && a.arrived > start {
+		if a.target > start { // its steps may lie beyond such a record
+			a.unstamped = nil
+		}
+		a.arrivals = nil
+		a.arrived = 0
+		a.rescan()
+	}
+	if l.Ms > a.ms || l.Ms < 0 {
+		a.rescan()
+	} else if l.Ms < a.ms {
+		a.upcoming = nil // its steps have the slack of the old limit
+	}
+	a.ms = l.Ms
+	a.fromArrival = l.FromArrival
+	a.aheadMaxMs = l.AheadMaxMs
+}
+
+// rescan forgets which records have expired, but not since when they have waited.
+func (a *ageLimit) rescan() {
+	a.target = 0
+	a.scanned = 0
+	a.upcoming = nil
 }
 
 // slack is how long an expired record may wait for the rest of its extent.
@@ -73,6 +104,7 @@ func (a *ageLimit) advance(v View) bool {
 	a.unstamped, a.target = a.unstamped.pop(a.target, v.Elapsed-a.ms)
 	if n := len(a.arrivals); a.countsFromArrival(v) && (n == 0 || a.arrivals[n-1].end < v.End) {
 		a.arrivals = a.arrivals.add(v.End, v.Elapsed, a.ms/maxSteps)
+		a.arrived = v.End
 	}
 	a.arrivals, a.target = a.arrivals.pop(a.target, v.Elapsed-a.ms)
 	a.upcoming, a.target = a.upcoming.pop(a.target, v.Now-a.ms) // after those, to drop what they have passed
@@ -86,7 +118,7 @@ func (a *ageLimit) advance(v View) bool {
 // refuse now. Otherwise a timestamp in the future is the producer's choice, and keeps its record as in Kafka.
 func (a *ageLimit) countsFromArrival(v View) bool {
 	n := len(a.upcoming)
-	return v.FromArrival || n > 0 && a.upcoming[n-1].timestamp-v.Now-stamp.SkewMs > v.AheadMaxMs
+	return a.fromArrival || n > 0 && a.upcoming[n-1].timestamp-v.Now-stamp.SkewMs > a.aheadMaxMs
 }
 
 func (a *ageLimit) scan(sc *host.Scope, log Log, v View) error {

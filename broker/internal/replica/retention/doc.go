@@ -19,17 +19,18 @@
 //
 // Idempotent producers keep their sequence numbers even if all their records are deleted.
 //
-// Once a request that raises a limit has succeeded, nothing more is deleted under the old limit.
+// Once a request that raises a limit has succeeded, nothing more is deleted under the old limit. Every other
+// wait goes on across a change of settings.
 //
 // A batch without a timestamp expires with the partition's timestamped batches in the same object, or with a later
-// one. Otherwise its age counts from when retention first reaches it; a restart, move or settings change restarts
+// one. Otherwise its age counts from when retention first reaches it; a restart or a move restarts
 // that count. With LogAppendTime every batch expires by that count at the latest, so that a broker's clock that was
 // ahead does not keep it for longer. The same holds with CreateTime while the log has a timestamp that is further ahead
 // than message.timestamp.after.max.ms allows.
 //
 // A check decides from the timestamps and sizes in metadata. It reads a manifest, an object index or a block only
 // where a limit falls inside it, and remembers the next 64 expiry times of each partition. The first check after a
-// restart, move or settings change may read one index and one block for each partition that is not dormant. One
+// restart, a move or a change of a limit may read one index and one block for each partition that is not dormant. One
 // metadata command trims up to 2,000 partitions.
 //
 // docs/reference/limits.md lists how late a deletion can be.

@@ -17,6 +17,8 @@ type sizeLimit struct {
 	checkAt int64 // the next scan is due when View.Appended exceeds this
 }
 
+func newSizeLimit(bytes int64) sizeLimit { return sizeLimit{bytes: bytes, checkAt: -1} }
+
 // slack is the excess that justifies neither a store request nor another scan.
 func (s *sizeLimit) slack() int64 { return min(s.bytes/16, maxSizeSlack) }
 

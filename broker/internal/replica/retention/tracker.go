@@ -23,18 +23,21 @@ type View struct {
 	Elapsed    int64 // see stamp.Now
 	Steady     int64 // milliseconds on the owner's monotonic clock
 
-	// FromArrival says that the timestamps are those of brokers, so a record's age is the time since it arrived.
-	FromArrival bool
-	// AheadMaxMs is how far ahead of the clock a timestamp may be. One beyond that counts from its arrival too.
-	AheadMaxMs int64
-
 	Stable        int64 // last stable offset
 	Transactional bool  // the partition has had a transaction marker
 	Marked        int64 // Steady when the latest one became durable, or when the partition opened
 }
 
-// Tracker works out how far retention may trim one partition. Its limits are fixed: when the topic's settings change,
-// the caller makes a new Tracker. Target only rises, and every record below it is outside the limits.
+// Limits are the settings that decide what retention deletes.
+type Limits struct {
+	Ms, Bytes int64 // retention.ms and retention.bytes; negative is unlimited
+	// FromArrival says that the timestamps are those of brokers, so a record's age is the time since it arrived.
+	FromArrival bool
+	// AheadMaxMs is how far ahead of the clock a timestamp may be. One beyond that counts from its arrival too.
+	AheadMaxMs int64
+}
+
+// Tracker works out how far retention may trim one partition. Every record below Target is outside the current limits.
 //
 // The work is split so that most checks cost no I/O. The broker's retention task calls Advance under the partition's
 // lock, and has Scan read the log, without that lock, only for the partitions that are due. A Tracker has no lock of
@@ -45,21 +48,38 @@ type Tracker struct {
 	hold transactionHold
 }
 
-// NewTracker returns a tracker for retention.ms and retention.bytes. A negative limit is unlimited.
-func NewTracker(ms, bytes int64) *Tracker {
-	return &Tracker{age: ageLimit{ms: ms}, size: sizeLimit{bytes: bytes, checkAt: -1}, hold: newTransactionHold(ms)}
+// NewTracker returns a tracker that knows nothing of its partition yet.
+func NewTracker(l Limits) *Tracker {
+	t := &Tracker{size: newSizeLimit(l.Bytes)}
+	t.age.setLimits(l, 0)
+	return t
 }
 
-// Target is the offset below which every record is outside the limits. It never falls.
+// SetLimits replaces the limits; Advance must follow. The Tracker forgets only the conclusions that the new limits do
+// not support. It keeps how long records have waited, or frequent changes would keep them forever.
+// start is the log start offset.
+func (t *Tracker) SetLimits(l Limits, start int64) {
+	t.age.setLimits(l, start)
+	if l.Bytes == t.size.bytes {
+		return
+	}
+	if t.size.target > start && (l.Bytes > t.size.bytes || l.Bytes < 0) { // the scan by age has skipped what may stay now
+		t.age.unstamped = nil
+		t.age.rescan()
+	}
+	t.size = newSizeLimit(l.Bytes)
+}
+
+// Target is the offset below which every record is outside the limits. Only SetLimits can lower it.
 func (t *Tracker) Target() int64 { return max(min(t.age.target, t.hold.released), t.size.target) }
 
 // AwaitsReaders reports whether expired records are kept for the consumers of a transaction that has ended. A later
 // Advance then raises the target although nothing is appended.
-func (t *Tracker) AwaitsReaders() bool { return t.age.target > t.Target() && len(t.hold.waiting) > 0 }
+func (t *Tracker) AwaitsReaders() bool { return t.age.target > t.Target() && t.hold.holds() }
 
 // Advance raises the target from memory alone, and reports whether Scan could raise it further.
 func (t *Tracker) Advance(v View) (scan bool) {
-	t.hold.advance(v)
+	t.hold.advance(v, t.age.ms)
 	return t.age.advance(v) || t.size.due(v)
 }
 

@@ -99,7 +99,7 @@ func TestRetentionIsNeverEarlyAndAtMostTheSlackLate(t *testing.T) {
 		draw := func(name string, least, most int64) int64 { return rapid.Int64Range(least, most).Draw(t, name) }
 		ms := rapid.SampledFrom([]int64{-1, 0, 50, 1000}).Draw(t, "ms")
 		bytes := rapid.SampledFrom([]int64{-1, 0, 300, 4000, math.MaxInt64 / 2}).Draw(t, "bytes")
-		tr := NewTracker(ms, bytes)
+		tr := NewTracker(Limits{Ms: ms, Bytes: bytes})
 		l := &treeLog{fanout: 3, run: 6, view: View{Now: 1e6}}
 		var due []View // where the log has to start, and by when
 		for range 40 {
@@ -153,7 +153,7 @@ func TestSteadyRetentionRarelyReadsTheStore(t *testing.T) {
 		"size, one object per upload": {-1, 10_000, 2, 0},
 		"age, merged":                 {hour, -1, 2000, 12},
 	} {
-		tr, l := NewTracker(c.ms, c.bytes), &treeLog{root: c.root, fanout: c.root, run: c.root}
+		tr, l := NewTracker(Limits{Ms: c.ms, Bytes: c.bytes}), &treeLog{root: c.root, fanout: c.root, run: c.root}
 		for l.view.Now = hour; l.view.Now < 7*hour; l.view.Now += 5000 {
 			l.append(l.view.Now, 100)
 			require.NoError(t, l.pass(tr))
@@ -174,7 +174,7 @@ func TestMissingAndFutureTimestamps(t *testing.T) {
 		"after an expired batch":  {[]int64{5, -1, -1, -1}, 1, 4},
 		"future":                  {[]int64{5, -1, math.MaxInt64, 5}, 1, 2},
 	} {
-		tr, l := NewTracker(limit, -1), &treeLog{root: 4, fanout: 2, run: 1}
+		tr, l := NewTracker(Limits{Ms: limit, Bytes: -1}), &treeLog{root: 4, fanout: 2, run: 1}
 		for _, ts := range c.timestamps {
 			l.append(ts, 1)
 		}
@@ -188,7 +188,8 @@ func TestMissingAndFutureTimestamps(t *testing.T) {
 
 func TestAgeTrailsAFlowOfTransactionsByTheReadTime(t *testing.T) {
 	const week, check, checksToRead = 7 * 24 * 3_600_000, 5000, 13
-	tr, l := NewTracker(week, -1), &treeLog{root: 4, fanout: 2, run: 2, view: View{Now: 5 * week, Transactional: true}}
+	tr := NewTracker(Limits{Ms: week, Bytes: -1})
+	l := &treeLog{root: 4, fanout: 2, run: 2, view: View{Now: 5 * week, Transactional: true}}
 	for n := range int64(100) {
 		l.view.Steady += check
 		l.append(1, 1)
@@ -206,11 +207,79 @@ func TestAgeTrailsAFlowOfTransactionsByTheReadTime(t *testing.T) {
 }
 
 func TestSizePassesAnOpenTransaction(t *testing.T) {
-	tr, l := NewTracker(1000, 100), &treeLog{root: 4, fanout: 2, run: 2, view: View{Now: 1e6}}
+	tr, l := NewTracker(Limits{Ms: 1000, Bytes: 100}), &treeLog{root: 4, fanout: 2, run: 2, view: View{Now: 1e6}}
 	for range 4 {
 		l.append(1, 100)
 	}
 	l.view.Stable = 0
 	require.NoError(t, l.pass(tr))
 	require.EqualValues(t, 3*batchRecords, l.view.Start)
+}
+
+func TestATrackerObeysEachChangeOfItsLimitsAtOnce(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		draw := func(name string, least, most int64) int64 { return rapid.Int64Range(least, most).Draw(t, name) }
+		tr := NewTracker(Limits{})
+		l := &treeLog{root: 8, fanout: 3, run: 6, view: View{Now: 1e6}}
+		for range 40 {
+			limits := Limits{
+				Ms:         rapid.SampledFrom([]int64{-1, 0, 50, 1000}).Draw(t, "ms"),
+				Bytes:      rapid.SampledFrom([]int64{-1, 0, 300, 4000}).Draw(t, "bytes"),
+				AheadMaxMs: draw("ahead", 1500, 1501),
+			}
+			tr.SetLimits(limits, l.view.Start)
+			l.view.Now += draw("pause", 0, 300)
+			for range draw("batches", 0, 12) {
+				l.append(l.view.Now+draw("skew", -1500, 1500), draw("size", 1, 200))
+			}
+			before := l.view.Start
+			require.NoError(t, l.pass(tr))
+			require.LessOrEqual(t, l.view.Start, l.exact(before, limits.Ms, limits.Bytes))
+			if draw("trim lost", 0, 1) == 1 {
+				l.view.Start = before
+			}
+		}
+	})
+}
+
+func TestWaitsGoOnAcrossChangesOfTheLimits(t *testing.T) {
+	const limit, check, start = 20_000, 5000, 1_000_000
+	changes := map[string]func(n int64) Limits{
+		"the same values": func(int64) Limits { return Limits{Ms: limit, Bytes: -1} },
+		"retention.ms":    func(n int64) Limits { return Limits{Ms: limit + n%2, Bytes: -1} },
+		"retention.bytes": func(n int64) Limits { return Limits{Ms: limit, Bytes: 1e9 + n} },
+		"timestamp bound": func(n int64) Limits { return Limits{Ms: limit, Bytes: -1, AheadMaxMs: n} },
+	}
+	waits := map[string]struct {
+		timestamp     int64
+		transactional bool
+	}{"for readers": {1, true}, "without timestamps": {-1, false}}
+	for change, limitsAt := range changes {
+		for name, wait := range waits {
+			tr := NewTracker(limitsAt(0))
+			l := &treeLog{root: 1, fanout: 2, run: 1, view: View{Now: start, Transactional: wait.transactional}}
+			for n := range int64(20) {
+				l.view.Now += check
+				l.view.Steady += check
+				l.view.Marked = l.view.Steady
+				l.append(wait.timestamp, 1)
+				tr.SetLimits(limitsAt(n), l.view.Start)
+				require.NoError(t, l.pass(tr))
+				require.Equal(t, max(n-limit/check, 0)*batchRecords, l.view.Start, "%s, %s, check %d", change, name, n)
+			}
+		}
+	}
+}
+
+func TestRaisingTheAgeLimitProlongsTheReadTime(t *testing.T) {
+	tr := NewTracker(Limits{Ms: 10_000, Bytes: -1})
+	l := &treeLog{root: 1, fanout: 2, run: 1, view: View{Now: 1e6, Steady: 15_000, Transactional: true}}
+	l.append(1, 1)
+	require.NoError(t, l.pass(tr))
+	require.EqualValues(t, batchRecords, tr.Target())
+	l.view.Start = 0 // metadata has ignored the trim
+	tr.SetLimits(Limits{Ms: 30_000, Bytes: -1}, 0)
+	require.NoError(t, l.pass(tr))
+	require.Zero(t, tr.Target())
+	require.True(t, tr.AwaitsReaders())
 }
