@@ -54,6 +54,51 @@ func TestTheExtraSpaceOfACompactionDoesNotGrowWithThePartition(t *testing.T) {
 	}
 }
 
+func TestACompactionGoesOnAcrossChangesOfSettings(t *testing.T) {
+	written := func(change func(n int) []string) int64 {
+		r := newTableRig(t, 1, 1, false, steppedMerge)
+		r.fillKeys(100, 1)
+		r.fillKeys(100, 5)
+		r.compactEagerly()
+		for n := 0; r.compactions() == 0; n++ {
+			require.Less(t, n, 1000, "the compaction does not end")
+			if change != nil {
+				r.configure(change(n)...)
+			}
+			r.pass(time.Second)
+		}
+		r.requireCompacted()
+		return r.list[0].node.Broker().Counters().CompactedBytes.Load()
+	}
+	undisturbed := written(nil)
+	for name, change := range map[string]func(int) []string{
+		"the same value":     func(int) []string { return []string{"segment.ms", "100"} },
+		"an unrelated value": func(n int) []string { return []string{"max.message.bytes", fmt.Sprint(100_000 + n)} },
+		"a lag that is over": func(n int) []string { return []string{"min.compaction.lag.ms", fmt.Sprint(n)} },
+	} {
+		require.Equal(t, undisturbed, written(change), name)
+	}
+}
+
+func TestOtherPartitionsDoNotWaitForALargeCompaction(t *testing.T) {
+	for name, keys := range map[string]int{"a small one": 1, "one of several steps": 30} {
+		r := newTableRig(t, 1, 1, false, steppedMerge)
+		r.fillKeys(600, 1)
+		r.fillKeys(600, 5)
+		r.compactEagerly()
+		counters := r.list[0].node.Broker().Counters()
+		r.until(time.Minute, "the large compaction begins", func() bool { return counters.CompactedBytes.Load() > 0 })
+		for n := range 2 * keys {
+			r.append(1, batch.None, tableRecord{key: fmt.Sprint(n % keys), value: strings.Repeat("v", 400)})
+		}
+		r.until(time.Hour, "a compaction ends", func() bool { return r.compactions() > 0 })
+		require.Len(t, r.read(1), keys, name)
+		require.Greater(t, len(r.read(0)), 650, "%s: the large one is far from its end", name)
+		r.until(time.Hour, "the large compaction ends", func() bool { return r.compactions() > 1 })
+		r.requireCompacted()
+	}
+}
+
 func TestACompactionFreesItsShareOfObjectsThatHoldOtherPartitions(t *testing.T) {
 	r := newTableRig(t, 1, 1, false, steppedMerge)
 	keys := testtier.Pick(400, 1200)

@@ -13,6 +13,8 @@ const (
 	RetentionNeverDue        ID = "retention-never-due"
 	RetentionTearsTxn        ID = "retention-tears-txn"
 	TrimUnderOldLimit        ID = "trim-under-old-limit"
+	RetentionStartsOver      ID = "retention-starts-over"
+	CompactionStartsOver     ID = "compaction-starts-over"
 	MergeTrimsLive           ID = "merge-trims-live"
 )
 
@@ -30,6 +32,8 @@ func compaction() []Bug {
 		{RetentionNeverDue, retention, "progress", "retention.bytes is never checked"},
 		{RetentionTearsTxn, retention, "rule 36", "retention.ms deletes a transaction before consumers can read it"},
 		{TrimUnderOldLimit, "metadata", "rule 36", "a trim that was decided under replaced limits is applied"},
+		{RetentionStartsOver, retention, "progress", "a new limit makes retention forget how long records have waited"},
+		{CompactionStartsOver, cleaner, "progress", "any new setting of compaction ends the cleaning in progress"},
 		{MergeTrimsLive, "internal/store/merge", "rule 43", "a merge drops the batch at the log start offset"},
 	}
 }

@@ -225,6 +225,7 @@ type aimer struct {
 	pending []Aim // none unless the clients are at work
 	counts  Windows
 	hits    []AimHit
+	slowed  map[window.ID]time.Duration // every task that enters one of these takes that long there
 }
 
 // enter is sim.Config.OnWindow.
@@ -236,7 +237,7 @@ func (a *aimer) enter(m *sim.Machine, name string) (stall time.Duration) {
 	})
 	if due < 0 || a.c.isCalm() {
 		a.counts[name] = counts
-		return 0
+		return a.slowed[window.ID(name)]
 	}
 	aim := a.pending[due]
 	aim.For = min(aim.For, sim.StormLeft(a.c.w))

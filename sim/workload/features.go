@@ -64,6 +64,7 @@ func init() {
 		greedFeature(),
 		repeatedCommitsFeature(),
 		importFeature(),
+		changingSettingsFeature(),
 	}
 }
 

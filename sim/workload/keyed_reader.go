@@ -92,7 +92,7 @@ func (k *keyedRun) settle() error {
 	for partition, attempt := int32(0), 0; partition < keyedPartitions; attempt++ {
 		var left string
 		err := k.c.eventually("read "+keyedTopic, func(a *actor, sc *host.Scope) error {
-			// A request to turn compaction off can still be on its way. Each change discards the pass in progress.
+			// A request to turn compaction off can still be on its way.
 			if k.toggled && attempt%30 == 0 && !k.setCompaction(a, sc, true) {
 				return errors.New("cleanup.policy was not altered")
 			}
