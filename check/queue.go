@@ -241,6 +241,9 @@ func (m *queueMessage) checkDeadLetters(l *queueLease, dead []*queueLease, v *Ve
 		if a.Delete && a.Outcome == OK && a.Return+m.h.slack(l.Call, a.Return) < l.heldUntil(a.Return) {
 			m.report(v, QueueReturned, "it was deleted at %d within its lease, and became a dead letter", a.Return)
 		}
+		if !a.Delete && a.Outcome == OK && l.Return < dead[0].Return && dead[0].Return < a.Call {
+			m.report(v, QueueReceipt, "its lease was changed at %d, after it had become a dead letter", a.Call)
+		}
 	}
 }
 

@@ -41,6 +41,8 @@ func coveredDelivery() []Guarded {
 	return []Guarded{
 		{Bug{HoldsAcksNotRepeated, inQueue, "rule 91", "a report leaves out the acknowledgements that are not stored"},
 			"broker/internal/messaging/queueing", "TestHoldsAndAcknowledgementsOutliveTheirLeader"},
+		{Bug{QueueMoveForgotten, inQueue, "rule 79", "a new leader accepts the receipts of a message whose move had begun"},
+			"broker/internal/messaging/queueing", "TestANewLeaderRefusesTheReceiptOfAMessageWhoseMoveHadBegun"},
 		{Bug{ForwardFirstOvertaken, inForward, "rule 70", "a producer's second batch may overtake its first"},
 			"broker", "TestAProducersFirstBatchIsNotOvertaken"},
 	}

@@ -5,6 +5,7 @@ const (
 	MQTTShedNotWoken      ID = "mqtt-shed-not-woken"
 	MQTTWillOvertaken     ID = "mqtt-will-overtaken"
 	GroupStaysAssigning   ID = "group-stays-assigning"
+	QueueMoveForgotten    ID = "queue-move-forgotten"
 	QueueLeaseRevived     ID = "queue-lease-revived"
 	SQSAttemptChecksLast  ID = "sqs-attempt-checks-last"
 	QueueWaiterNotWoken   ID = "queue-waiter-not-woken"

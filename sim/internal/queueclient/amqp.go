@@ -210,7 +210,7 @@ func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list 
 		c.history.Deliveries = append(c.history.Deliveries, check.QueueDelivery{Queue: queue, Value: v,
 			Count: int(received), Lease: int64(amqpLease), Request: c.requests, Call: call, Return: received})
 		// A dead letter may be stored twice, and each copy has a first delivery.
-		earlier := c.previous(d)
+		earlier := c.previous(d, c.history.Deliveries[d].Queue)
 		storedOnce := queue != AMQPDead
 		if !m.Redelivered && storedOnce && earlier >= 0 && c.history.Deliveries[earlier].Return < call {
 			c.w.Fail("%s delivered %s from %s again, without the flag redelivered", c.addr, v, queue)

@@ -28,8 +28,11 @@ func (c *Client) Receive() {
 	}
 	var done []int
 	for _, d := range deliveries {
-		if earlier := c.previous(d); earlier >= 0 && c.oneIn(3) {
+		if earlier := c.previous(d, q.Name); earlier >= 0 && c.oneIn(3) {
 			c.hide(q, earlier, pick(c.Rand, 0, 0, 1))
+		}
+		if last := c.previous(d, Retried); q.Name == Dead && last >= 0 { // a worker that still holds the dead letter
+			c.hide(c.queueOf(last), last, 1)
 		}
 		switch n := c.Rand.IntN(20); {
 		case n < 2 || q.Name == Retried && n < 10:
@@ -82,11 +85,11 @@ func (c *Client) Misuse() {
 
 func (r *Run) queueOf(delivery int) *queue { return r.queue(r.history.Deliveries[delivery].Queue) }
 
-// previous returns the last delivery of a message before one, or -1.
-func (r *Run) previous(delivery int) int {
+// previous returns the last delivery of a message from a queue before a given delivery, or -1.
+func (r *Run) previous(delivery int, queue string) int {
 	d := &r.history.Deliveries[delivery]
 	for i, earlier := range slices.Backward(r.history.Deliveries[:delivery]) {
-		if earlier.Value == d.Value && earlier.Queue == d.Queue {
+		if earlier.Value == d.Value && earlier.Queue == queue {
 			return i
 		}
 	}

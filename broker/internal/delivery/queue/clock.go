@@ -24,7 +24,7 @@ func (d *Dispatcher) FollowClock(stepMs, now int64) {
 
 func (l Lease) afterStep(stepMs, now int64) Lease {
 	if l.First > now {
-		l.First = max(l.First+stepMs, 1)
+		l.First = max(l.First+stepMs, uncopiedFirst+1)
 	}
 	switch {
 	case l.Until <= parkedUntil:

@@ -35,6 +35,8 @@ func (d *Dispatcher) decide(s *Scan, e Entry, r Record, now int64) {
 	case s.Mode == Tidy:
 		s.wakeBy(r.Expires)
 		s.inOrder = false
+	case e.First == movedFirst && s.KeepsRejected() && s.MaxCount != Rejected: // the limit was raised too late for it
+		d.move(s, Move{e.Start, Exhausted}, r)
 	default:
 		d.offer(s, e, r, now)
 	}
@@ -72,7 +74,32 @@ func (d *Dispatcher) move(s *Scan, m Move, r Record) {
 	d.moving[m.Offset] = r
 	d.movingBytes += moveBytes + r.Size
 	d.extend(m.Offset + 1)
+	d.markMoved(m.Offset)
 	s.Moves = append(s.Moves, m)
+}
+
+// markMoved marks a record that has receipts before an attempt to move it.
+func (d *Dispatcher) markMoved(offset int64) {
+	lease := d.leases.get(offset)
+	if lease.Count > 0 && !lease.mayBeCopied() {
+		d.uncopied.add(one(offset))
+		d.mark(offset, movedFirst)
+	}
+}
+
+// NoteNoCopy records that the current attempt to move a record has certainly stored no copy. Call it before Moved.
+func (d *Dispatcher) NoteNoCopy(offset int64) {
+	if d.uncopied.has(offset) && d.leases.get(offset).First == movedFirst {
+		d.mark(offset, uncopiedFirst)
+	}
+}
+
+// mark changes only Lease.First. The index does not depend on that, so the record keeps its place there.
+func (d *Dispatcher) mark(offset, first int64) {
+	change := Entry{one(offset), d.leases.get(offset)}
+	change.First = first
+	d.Apply(change)
+	d.changes = appendChange(d.changes, change)
 }
 
 // delay hides a record until it is due, or moves it to the delay topic if the ledger has too many entries.
@@ -105,7 +132,7 @@ func (d *Dispatcher) offer(s *Scan, e Entry, r Record, now int64) {
 	}
 	switch s.Mode {
 	case Take:
-		if e.Count == 0 || e.First == 0 {
+		if e.Count == 0 || e.First <= uncopiedFirst {
 			e.First = now / firstStepMs * firstStepMs
 		}
 		e.Count = min(e.Count, Rejected-2) + 1 // the count never reaches Rejected

@@ -72,12 +72,12 @@ type Dispatcher struct {
 	summaryChanged bool             // since the last TakeChanges
 	moving         map[int64]Record // by offset; a crash forgets them, and the moves begin again
 	movingBytes    int
+	uncopied       offsetSet // the moving records that no earlier attempt has copied
 	moveFailures   moveFailures
-	retrying       offsetSet // delivered records whose move has failed; their Lease.Until is the time of the retry
-	indexed        int64     // with Policy.FIFO, the keys of the records below it are known
-	takes          int64     // scans so far with the mode Take
-	arrived        int64     // the end of the log at the latest Reserve
-	reservedUntil  int64     // when the reservations beyond the holders' room end; 0 if there are none
+	indexed        int64 // with Policy.FIFO, the keys of the records below it are known
+	takes          int64 // scans so far with the mode Take
+	arrived        int64 // the end of the log at the latest Reserve
+	reservedUntil  int64 // when the reservations beyond the holders' room end; 0 if there are none
 	admissions     admissions
 	measure        measure // of the latest Scan
 }
@@ -109,21 +109,16 @@ func (d *Dispatcher) Unstored() int { return len(d.changes) }
 // Moving returns how many moves have yet to be reported to Moved.
 func (d *Dispatcher) Moving() int { return len(d.moving) }
 
-// Retrying returns how many delivered records are unfinished after a failed move. The Ledger does not store which.
-func (d *Dispatcher) Retrying() int64 { return d.retrying.size }
-
-// mayBeCopied reports whether a delivered record is parked, or its move has begun. A failed move may still have stored
-// a copy, so the record's last lease must stay over. Otherwise a consumer could finish a dead letter within a lease.
-func (d *Dispatcher) mayBeCopied(offset int64) bool {
+// IsMoving reports whether the move of a record has yet to be reported to Moved.
+func (d *Dispatcher) IsMoving(offset int64) bool {
 	_, moving := d.moving[offset]
-	return moving || d.retrying.has(offset) || d.parked.all.has(offset)
+	return moving
 }
 
 // Memory estimates the bytes of heap, with the records that are moving.
 func (d *Dispatcher) Memory() int {
 	const changeBytes = 48
-	moves := d.movingBytes + d.retrying.memory()
-	return d.Ledger.Memory() + d.memory() + 2*d.Holds.all.memory() + cap(d.changes)*changeBytes + moves
+	return d.Ledger.Memory() + d.memory() + 2*d.Holds.all.memory() + cap(d.changes)*changeBytes + d.movingBytes
 }
 
 // Count classifies the unfinished records below Next, as of the latest Scan. It leaves out the dead letters that have
@@ -157,9 +152,6 @@ func (d *Dispatcher) overwrite(change Entry) {
 	d.extend(change.Start)
 	for old := range d.leases.within(change.Range) {
 		d.remove(Entry{old.Range, old.value}, change.Lease)
-		if old.value.Count != change.Count {
-			d.retrying.remove(old.Range)
-		}
 	}
 	d.withdraw(change.Range)
 	d.backlog.leaving.remove(change.Range)
@@ -241,13 +233,16 @@ func (d *Dispatcher) Reset(offset int64) {
 
 // Accept acknowledges a record, which finishes it. count is the delivery count in the consumer's receipt, and may be
 // that of an earlier delivery. Unless rules.StrictReceipts is set, Accept succeeds even after the lease has ended,
-// because the consumer has still done the work. Accepting a finished record succeeds without effect.
+// because the consumer has still done the work, but not if a dead letter may have been stored. Accepting a
+// finished record succeeds without effect.
 func (d *Dispatcher) Accept(offset int64, count int32, rules Rules, now int64) error {
 	lease, open := d.lease(offset)
 	switch {
 	case offset < 0 || count < 1 || open && lease.Count < count:
 		return ErrReceipt
-	case open && rules.StrictReceipts && (lease.Count > count || lease.Until <= now || d.mayBeCopied(offset)):
+	case open && lease.mayBeCopied():
+		return ErrNotInFlight
+	case open && rules.StrictReceipts && (lease.Count > count || lease.Until <= now || lease.isDead()):
 		return ErrNotInFlight
 	case open:
 		d.Removed.Accepted += d.finish(one(offset))
@@ -273,10 +268,9 @@ func (d *Dispatcher) Hide(offset int64, count int32, ms int64, rules Rules, now 
 		return ErrNotInFlight
 	case d.Holds.all.has(offset):
 		return ErrNotInFlight
-	case d.parked.all.has(offset): // a release would erase the mark, and the list of the targets that have a copy
+	case lease.isDead():
 		return ErrNotInFlight
-	// A lease cannot be extended once a move has begun or, without LateExtensions, once the lease has ended.
-	case ms > 0 && (d.mayBeCopied(offset) || lease.Until <= now && !rules.LateExtensions):
+	case ms > 0 && lease.Until <= now && !rules.LateExtensions:
 		return ErrNotInFlight
 	}
 	lease.Until = deadline(now, ms)
@@ -308,7 +302,7 @@ func (d *Dispatcher) reject(offset int64, keep bool) {
 // Return undoes a delivery whose receipt has reached no consumer, so that it does not count. It does nothing if the
 // record has been delivered again since, or has begun to move.
 func (d *Dispatcher) Return(offset int64, count int32) {
-	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count && !d.mayBeCopied(offset) {
+	if lease, open := d.lease(offset); open && count > 0 && lease.Count == count && !lease.isDead() {
 		lease.Count, lease.Until = count-1, 0
 		d.set(Entry{one(offset), lease})
 	}
@@ -366,6 +360,7 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 	}
 	d.movingBytes -= moveBytes + r.Size
 	delete(d.moving, offset)
+	d.uncopied.remove(one(offset))
 	switch lease, open := d.lease(offset); {
 	case !open:
 	case lease.Until == parkedUntil && durable:
@@ -380,9 +375,6 @@ func (d *Dispatcher) Moved(offset int64, durable bool, now int64) {
 	default:
 		lease.Until = deadline(now, d.moveFailures.add(offset, now))
 		d.set(Entry{one(offset), lease})
-		if lease.Count > 0 {
-			d.retrying.add(one(offset))
-		}
 	}
 }
 

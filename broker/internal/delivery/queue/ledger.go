@@ -9,9 +9,24 @@ const Purged = -2
 type Lease struct {
 	Count int32  // deliveries so far, without one that is held now; in a change it may be Done or Purged
 	Until int64  // when it is visible again; 0 if it has no lease or delay (see also parkedUntil)
-	First int64  // when it was first delivered
+	First int64  // when it was first delivered (see also movedFirst)
 	Key   uint64 // with Policy.FIFO, so that a load need not read the record; see keyOf
 }
+
+// These values of Lease.First mark a delivered record whose move has begun. Older leaders read them as a time before
+// the record was sent, so they need no feature level.
+const (
+	movedFirst    = 1 // the write that precedes each attempt stores it
+	uncopiedFirst = 2 // every attempt so far has certainly stored no copy
+)
+
+// isDead reports whether a record is parked, or was delivered and has begun to move. Its last lease must stay over, or
+// a consumer could finish a dead letter within a lease.
+func (l Lease) isDead() bool { return l.mayBeCopied() || l.First == uncopiedFirst }
+
+// mayBeCopied reports whether a dead record may have a copy, which a move that has failed or has lost its leader can
+// leave. A consumer that accepted it would finish a message that is also a dead letter (rule 79).
+func (l Lease) mayBeCopied() bool { return l.First == movedFirst || l.Until == parkedUntil }
 
 // Entry is a range of records with the same state, or the change that gives them that state.
 type Entry struct {

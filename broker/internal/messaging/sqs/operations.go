@@ -297,10 +297,19 @@ func (k *call) settle(queue string, list []settlement) error {
 			list[i].err, outcomes = outcomes[0], outcomes[1:]
 		}
 		if list[i].hide == nil && errors.Is(list[i].err, bus.ErrNotInFlight) {
-			list[i].err = codeNotInFlight.errorf("the receipt handle has expired")
+			list[i].err = refusedDeletion(k.consumed(&q).Rules)
 		}
 	}
 	return nil
+}
+
+// refusedDeletion explains why the leader has not deleted a message. Where a receipt never expires, the message's move
+// to a dead-letter queue was interrupted, and the deletion will succeed without effect once that has ended.
+func refusedDeletion(rules bus.Rules) error {
+	if rules.StrictReceipts {
+		return codeNotInFlight.errorf("the receipt handle has expired")
+	}
+	return codeUnavailable.errorf("the message is on its way to the dead-letter queue, and can no longer be deleted")
 }
 
 func (k *call) settleOne(queue string, s settlement) error {

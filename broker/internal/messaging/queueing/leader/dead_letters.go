@@ -106,7 +106,10 @@ func (pq *partitionQueue) moveToGroupTopic(sc *host.Scope, m move) {
 		m.to = forward.Partition{Topic: t.ID, Index: forward.PartitionOf(m.copy.Key, len(t.Partitions))}
 		m.groupTopic = ""
 		pq.beginMove(m, nil)
-	} else if pq.endMove(m.offset, false) && !pq.cluster.Supervisor.Draining() {
+		return
+	}
+	pq.do(func() { pq.state.NoteNoCopy(m.offset) })
+	if pq.endMove(m.offset, false) && !pq.cluster.Supervisor.Draining() {
 		pq.cluster.Host.Log().Warn(
 			"failed to create a dead-letter topic; its messages stay with their group, and are tried again",
 			"topic", m.groupTopic, "error", err)

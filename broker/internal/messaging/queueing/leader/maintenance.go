@@ -200,8 +200,6 @@ func (pq *partitionQueue) review(logStart int64, trims bool) (r review) {
 		pq.state != nil && pq.state.Listed() > rereadMax
 	// Only memory says which targets have their copy of a parked dead letter, so unloading would cause duplicates.
 	busy = busy || pq.state != nil && pq.state.Parked() > 0
-	// Only memory says that a failed move may have stored a copy, so a late receipt could lease a dead letter again.
-	busy = busy || pq.state != nil && pq.state.Retrying() > 0
 	// Only memory says since when the messages have waited that a clock has stamped while it was ahead.
 	busy = busy || pq.state != nil && pq.state.Floor() < pq.clock.future.End()
 	if idle && r.trimTo == 0 && !busy && pq.state != nil && pq.state.Moving() == 0 {

@@ -164,6 +164,9 @@ func (pq *partitionQueue) beginMove(m move, synced error) {
 		if err != nil && m.home && target != nil {
 			pq.cluster.NoteStall(target.Name, "cannot take its delayed messages: "+err.Error())
 		}
+		if err != nil && m.route == nil && !errors.Is(err, replica.ErrUnknownOutcome) {
+			pq.do(func() { pq.state.NoteNoCopy(m.offset) })
+		}
 		if pq.endMove(m.offset, err == nil) && !pq.cluster.Supervisor.Draining() {
 			pq.cluster.Host.Log().Warn("failed to move a dead or delayed message; it stays in its queue, and is tried again",
 				"topic_id", pq.partition.TopicID(), "offset", m.offset, "to_topic_id", m.to.Topic, "error", err)

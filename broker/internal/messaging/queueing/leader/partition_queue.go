@@ -251,6 +251,7 @@ func (pq *partitionQueue) apply(sc *host.Scope, change func(d *queue.Dispatcher,
 func (pq *partitionQueue) settle(sc *host.Scope, p *policy, acks []queuedef.Ack) ([]queuerpc.Verdict, error) {
 	verdicts := make([]queuerpc.Verdict, len(acks))
 	hidden := false // some acknowledgement is not an acceptance
+	pq.awaitMovesOf(sc, acks)
 	err := pq.modify(sc, func(d *queue.Dispatcher, now int64) {
 		for i, a := range acks {
 			var err error
@@ -315,6 +316,20 @@ func (pq *partitionQueue) awaitMoves(sc *host.Scope, until host.Time) (waited bo
 		waited = true
 	}
 	return waited
+}
+
+// awaitMovesOf waits briefly for the moves of the messages that acks accept. Once a move has ended, an acceptance
+// succeeds without effect, as clients expect of a late one, whereas during the move it is refused.
+func (pq *partitionQueue) awaitMovesOf(sc *host.Scope, acks []queuedef.Ack) {
+	pq.mu.Lock()
+	defer pq.mu.Unlock()
+	moving := func(a queuedef.Ack) bool { return a.Accept && pq.state.IsMoving(a.Offset) }
+	until := pq.cluster.Now().Add(queuerpc.SearchTimeout)
+	for pq.err == nil && pq.state != nil && slices.ContainsFunc(acks, moving) {
+		if pq.changed.Wait(sc, until) != nil {
+			return
+		}
+	}
 }
 
 func (pq *partitionQueue) noteStall(why string) {
