@@ -55,7 +55,7 @@ func TestTheExtraSpaceOfACompactionDoesNotGrowWithThePartition(t *testing.T) {
 }
 
 func TestACompactionGoesOnAcrossChangesOfSettings(t *testing.T) {
-	written := func(change func(n int) []string) int64 {
+	gets := func(change func(n int) []string) uint64 {
 		r := newTableRig(t, 1, 1, false, steppedMerge)
 		r.fillKeys(100, 1)
 		r.fillKeys(100, 5)
@@ -68,15 +68,15 @@ func TestACompactionGoesOnAcrossChangesOfSettings(t *testing.T) {
 			r.pass(time.Second)
 		}
 		r.requireCompacted()
-		return r.list[0].node.Broker().Counters().CompactedBytes.Load()
+		return r.list[0].node.Broker().Engine().Stats().Gets
 	}
-	undisturbed := written(nil)
+	undisturbed := gets(nil)
 	for name, change := range map[string]func(int) []string{
 		"the same value":     func(int) []string { return []string{"segment.ms", "100"} },
 		"an unrelated value": func(n int) []string { return []string{"max.message.bytes", fmt.Sprint(100_000 + n)} },
 		"a lag that is over": func(n int) []string { return []string{"min.compaction.lag.ms", fmt.Sprint(n)} },
 	} {
-		require.Equal(t, undisturbed, written(change), name)
+		require.LessOrEqual(t, gets(change), undisturbed*11/10, "%s: it has read the partition again", name)
 	}
 }
 

@@ -23,7 +23,29 @@ type KeyedRecord struct {
 	Offset, Timestamp int64
 	Key               []byte
 	NullValue         bool
+
+	headers []byte // encoded, with their number; nil without any
 }
+
+// FirstHeader returns the record's first header, or nil and nil.
+func (r KeyedRecord) FirstHeader() (key, value []byte) {
+	c := cursor{p: r.headers}
+	if c.varint() == 0 {
+		return nil, nil
+	}
+	key = c.nullable()
+	return key, c.nullable()
+}
+
+// Fate is what Filter.Rewrite does with a record.
+type Fate uint8
+
+// The fates.
+const (
+	Drop      Fate = iota
+	Keep           // with the same bytes
+	DropValue      // it becomes a tombstone, with its key, timestamp and headers
+)
 
 // NewFilter returns a filter that rejects batches which decompress to more than limit bytes.
 func NewFilter(limit int) *Filter { return &Filter{un: unpacker{limit: limit}} }
@@ -63,6 +85,9 @@ func (f *Filter) next(c *cursor) (rec KeyedRecord, body cursor) {
 	rec.Offset = f.batch.BaseOffset() + body.varint()
 	rec.Key = body.nullable()
 	rec.NullValue = body.nullable() == nil
+	if len(body.p) > 1 { // more than a count of 0
+		rec.headers = body.p
+	}
 	return rec, body
 }
 
@@ -87,20 +112,56 @@ func (f *Filter) Records(yield func(KeyedRecord) bool) {
 // otherwise a copy that is valid until the next call. The copy has the same offsets, codec and producer fields, and its
 // records the same bytes. If no record is left it is an uncompressed header without timestamps.
 func (f *Filter) Retain(keep func(KeyedRecord) bool) (Batch, error) {
-	count, newest := int32(0), int64(noTimestamp)
+	return f.Rewrite(func(rec KeyedRecord) Fate {
+		if keep(rec) {
+			return Keep
+		}
+		return Drop
+	})
+}
+
+// Rewrite is Retain for records that may also lose only their values.
+func (f *Filter) Rewrite(fateOf func(KeyedRecord) Fate) (Batch, error) {
+	count, newest, changed := int32(0), int64(noTimestamp), false
 	f.kept = f.kept[:0]
 	for c := (cursor{p: f.records}); len(c.p) > 0; {
 		before := c.p
-		if rec, _ := f.next(&c); keep(rec) {
-			f.kept = append(f.kept, before[:len(before)-len(c.p)]...)
-			count, newest = count+1, max(newest, rec.Timestamp)
+		rec, _ := f.next(&c)
+		encoded, fate := before[:len(before)-len(c.p)], fateOf(rec)
+		changed = changed || fate != Keep
+		switch fate {
+		case Drop:
+			continue
+		case Keep:
+			f.kept = append(f.kept, encoded...)
+		case DropValue:
+			f.kept = appendWithoutValue(f.kept, encoded)
 		}
+		count++
+		newest = max(newest, rec.Timestamp)
 	}
-	if count == f.batch.Count() {
+	if !changed {
 		return f.batch, nil
 	}
 	f.out = append(f.out[:0], f.batch[:HeaderSize]...)
 	return f.packKept(count, newest)
+}
+
+// appendWithoutValue appends a valid record with a null value in place of its own.
+func appendWithoutValue(dst, record []byte) []byte {
+	c := cursor{p: record}
+	c.varint() // length
+	head := c.p
+	c.byte()     // attributes
+	c.varint()   // timestamp delta
+	c.varint()   // offset delta
+	c.nullable() // key
+	head = head[:len(head)-len(c.p)]
+	c.nullable()
+	const nullBytes = 1
+	dst = binary.AppendVarint(dst, int64(len(head)+nullBytes+len(c.p)))
+	dst = binary.AppendVarint(append(dst, head...), -1)
+	return append(dst, c.p...)
 }
 
 // packKept completes the header in f.out with the count records in f.kept, whose largest timestamp is newest.

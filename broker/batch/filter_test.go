@@ -2,6 +2,7 @@ package batch_test
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -42,7 +43,9 @@ func TestRetainKeepsOffsetsAndProducerFields(t *testing.T) {
 			require.Equal(t, in.Attributes(), out.Attributes())
 			require.Equal(t, want.Timestamp, out.MaxTimestamp())
 			require.NoError(t, f.Open(out))
-			require.Equal(t, []batch.KeyedRecord{want}, slices.Collect(f.Records))
+			got := slices.Collect(f.Records)
+			require.Len(t, got, 1)
+			require.EqualExportedValues(t, want, got[0])
 
 			empty, err := f.Retain(func(batch.KeyedRecord) bool { return false })
 			require.NoError(t, err)
@@ -51,6 +54,41 @@ func TestRetainKeepsOffsetsAndProducerFields(t *testing.T) {
 			require.Equal(t, batch.None, empty.Codec())
 			require.Equal(t, empty.ComputeCRC(), empty.CRC())
 		}
+	}
+}
+
+func TestARecordThatLosesItsValueKeepsTheRest(t *testing.T) {
+	headers := []batch.Header{{Key: "h", Value: []byte("x")}}
+	for codec := batch.None; codec <= batch.Zstd; codec++ {
+		build := func(value []byte) batch.Batch {
+			b, err := batch.Build(batch.Options{Codec: codec, ProducerID: -1},
+				batch.Record{Timestamp: 30, Key: []byte("a"), Value: []byte("1")},
+				batch.Record{Timestamp: 10, Key: []byte("b"), Value: value, Headers: headers})
+			require.NoError(t, err)
+			return b
+		}
+		f := batch.NewFilter(1 << 20)
+		require.NoError(t, f.Open(build(nil)))
+		var want []string
+		for r := range f.Records {
+			want = append(want, fmt.Sprint(r))
+		}
+
+		require.NoError(t, f.Open(build(make([]byte, 1000))))
+		out, err := f.Rewrite(func(r batch.KeyedRecord) batch.Fate {
+			if key, value := r.FirstHeader(); string(key) == "h" && string(value) == "x" {
+				return batch.DropValue
+			}
+			return batch.Keep
+		})
+		require.NoError(t, err)
+		require.Equal(t, out.ComputeCRC(), out.CRC())
+		require.NoError(t, f.Open(bytes.Clone(out)))
+		var got []string
+		for r := range f.Records {
+			got = append(got, fmt.Sprint(r))
+		}
+		require.Equal(t, want, got)
 	}
 }
 

@@ -15,6 +15,8 @@ const (
 	TrimUnderOldLimit        ID = "trim-under-old-limit"
 	RetentionStartsOver      ID = "retention-starts-over"
 	CompactionStartsOver     ID = "compaction-starts-over"
+	LifetimeIgnored          ID = "lifetime-ignored"
+	LifetimeCutShort         ID = "lifetime-cut-short"
 	MergeTrimsLive           ID = "merge-trims-live"
 )
 
@@ -34,6 +36,8 @@ func compaction() []Bug {
 		{TrimUnderOldLimit, "metadata", "rule 36", "a trim that was decided under replaced limits is applied"},
 		{RetentionStartsOver, retention, "progress", "a new limit makes retention forget how long records have waited"},
 		{CompactionStartsOver, cleaner, "progress", "any new setting of compaction ends the cleaning in progress"},
+		{LifetimeCutShort, cleaner, "rule 53", "a retained message that has not expired loses its payload"},
+		{LifetimeIgnored, cleaner, "progress", "an expired retained message starts no compaction"},
 		{MergeTrimsLive, "internal/store/merge", "rule 43", "a merge drops the batch at the log start offset"},
 	}
 }

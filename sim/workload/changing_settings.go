@@ -146,20 +146,10 @@ func (r *reconcilerRun) prepare(a *actor, sc *host.Scope) error {
 	if !created {
 		return errors.New("the topics were not created")
 	}
+	record := batch.Record{Timestamp: -1, Key: []byte("key"), Value: []byte("value")}
 	for _, topic := range []string{agingTopic, supersededTopic} {
-		records := make([]batch.Record, 2)
-		for i := range records {
-			records[i] = batch.Record{Timestamp: -1, Key: []byte("key"), Value: []byte("value")}
-		}
-		data, err := batch.Build(batch.Plain(), records...)
-		if err != nil {
-			return err
-		}
-		x := a.call(sc, &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 2000, Topics: []kmsg.ProduceRequestTopic{{
-			Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: data}},
-		}}}, 1)
-		if x.code != 0 {
-			return fmt.Errorf("produce to %s: error code %d", topic, x.code)
+		if a.produceUnlisted(sc, topic, record, record) < 0 {
+			return fmt.Errorf("%s took no records", topic)
 		}
 	}
 	return nil

@@ -68,6 +68,15 @@ func (a *actor) produceOnce(sc *host.Scope, p check.Partition, values []check.Va
 	return a.sendBatch(sc, &kmsg.ProduceRequest{Version: 9}, p, values, data)
 }
 
+// produceUnlisted is produceOnce for records without values, to partition 0 of a topic that only its feature judges.
+func (a *actor) produceUnlisted(sc *host.Scope, topic string, records ...batch.Record) int64 {
+	data, err := batch.Build(batch.Plain(), records...)
+	if err != nil {
+		a.c.w.Fail(fmt.Errorf("build a batch: %w", err))
+	}
+	return a.sendBatch(sc, &kmsg.ProduceRequest{Version: 9}, check.Partition{Topic: topic}, nil, data)
+}
+
 // sendBatch is produceOnce for a batch that is built. req has a version, and may have a transactional id.
 func (a *actor) sendBatch(
 	sc *host.Scope, req *kmsg.ProduceRequest, p check.Partition, values []check.Value, data []byte,

@@ -65,6 +65,7 @@ func init() {
 		repeatedCommitsFeature(),
 		importFeature(),
 		changingSettingsFeature(),
+		retainedExpiryFeature(),
 	}
 }
 

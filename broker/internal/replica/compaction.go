@@ -107,6 +107,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 		p.wakeTask(compactionAgenda)
 		return nil, nil
 	}
+	v.Lifetime = p.ps.topics.lifetimeOf(p.name)
 	id := uint64(p.ID)
 	var spans []metadata.Span
 	var level metadata.Level
@@ -114,8 +115,8 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 		level = s.Level()
 		v.Compaction, v.Limit = s.Compaction(id), min(s.CompactionLimit(id), lastStable)
 		v.Limit = min(v.Limit, s.UnheldEnd(id))
-		// There is work if some records are not compacted yet, or if all are and tombstones are waiting to expire.
-		if v.Cleaned < v.Limit || v.Cleaned == v.Limit && len(v.Marks) > 0 {
+		// There is work if some records are not compacted yet, or if all are and tombstones or records may expire.
+		if v.Cleaned < v.Limit || v.Cleaned == v.Limit && (len(v.Marks) > 0 || v.Lifetime != nil) {
 			t.extents, v.LogStart = s.AppendExtents(t.extents[:0], id)
 			v.Extents, spans = t.extents, s.Spans(id, v.Limit)
 		}
@@ -149,6 +150,14 @@ func (t *compactionTask) candidates(sc *host.Scope, parts []*Partition) (found [
 		c, v := t.view(p)
 		if c == nil {
 			continue
+		}
+		if p.tracker().NeedsSurvey(v) {
+			err := t.survey(sc, c, v)
+			if err != nil {
+				p.compactionFailed(sc, err)
+				p.wakeTask(compactionAgenda)
+				continue
+			}
 		}
 		if !p.tracker().NeedsTimestamp(v) {
 			if _, due := p.tracker().Plan(v); due {

@@ -53,7 +53,9 @@ func (mgr *Manager) staysDormant(t *Topic, seen *seenPartition, c *change) bool 
 }
 
 // mayBeDormant excludes the topics whose leaders have work that no request starts, such as expiring messages.
-func (t *Topic) mayBeDormant() bool { return !t.Internal && t.config.Queue == nil && !t.Importing() }
+func (t *Topic) mayBeDormant() bool {
+	return !t.Internal && t.config.Queue == nil && !t.Importing() && !t.expiring
+}
 
 // makeDormant must be called before p is published.
 func (p *Partition) makeDormant() {

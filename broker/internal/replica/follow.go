@@ -178,7 +178,7 @@ func holeText(st metadata.Stream) string {
 // buildTopic adds the broker's copy of a topic to c, keeping the replicas it serves already.
 func (mgr *Manager) buildTopic(seen *seenTopic, c *change) {
 	t := &Topic{
-		Name: seen.Name, ID: seen.ID, Deleting: seen.Deleting,
+		Name: seen.Name, ID: seen.ID, Deleting: seen.Deleting, expiring: mgr.topics.lifetimeOf(seen.Name) != nil,
 		Internal: IsInternal(seen.Name, seen.ID), Coordinator: mgr.kindOf(seen.Name, seen.ID) != mgr.records,
 		Partitions: make([]Assignment, len(seen.parts)), requested: seen.Replicas,
 	}

@@ -21,6 +21,7 @@ type Topic struct {
 	Internal    bool // only brokers write it
 	Coordinator bool // it is Internal and holds the log of a state machine: its Kind is not Partitions
 	Deleting    bool
+	expiring    bool              // its records have lifetimes; see Topics.SetLifetime
 	config      *topicConfig      // never written
 	Configs     []metadata.Config // as given by the creator
 	Partitions  []Assignment

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/weirmq/weir/broker/internal/replica/compaction"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
@@ -32,8 +33,9 @@ type Topics struct {
 	racks     atomic.Pointer[[]string] // see Racks
 	opening   atomic.Int64             // published replicas whose opening is under way
 	activity  activity
-	reserved  []InternalTopic // constant once the broker starts
-	overlays  QueueOverlays   // likewise; may be nil
+	reserved  []InternalTopic                // constant once the broker starts
+	lifetimes map[string]compaction.Lifetime // likewise
+	overlays  QueueOverlays                  // likewise; may be nil
 
 	mu       host.Mutex // guards the fields below
 	index    topicIndex

@@ -188,6 +188,9 @@ func (s *sender) loadRepeats(from place, got forward.Fetched, tree *mqttproto.Tr
 			break
 		}
 		m := messageAt(got.Records, place{f.Partition, f.Offset})
+		if m != nil && s.c.hub.retained.emptied(m) {
+			m = nil
+		}
 		var matches []*subscription
 		if m != nil {
 			matches = tree.AppendMatches(nil, m.Topic)

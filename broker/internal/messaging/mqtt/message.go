@@ -3,6 +3,7 @@ package mqtt
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/batch"
@@ -171,7 +172,22 @@ func (m *message) remaining(now int64) uint32 {
 // expired reports whether the message has expired at a time in milliseconds. An interval of 0 counts as one second, so
 // that connected subscribers get the message.
 func (m *message) expired(now int64) bool {
-	return m.Expires && now-m.timestamp >= 1000*int64(max(m.Expiry, 1))
+	return m.Expires && now-m.timestamp >= m.lifetimeMs()
+}
+
+func (m *message) lifetimeMs() int64 { return 1000 * int64(max(m.Expiry, 1)) }
+
+// retainedLifetime tells compaction when a record of RetainedTopic expires: when every subscriber takes it for expired.
+func retainedLifetime(r batch.KeyedRecord) int64 {
+	key, value := r.FirstHeader()
+	if string(key) != propertiesHeader || len(value) == 0 || value[0]&flagExpires == 0 {
+		return 0
+	}
+	var m message
+	if !m.parseProperties(value) || r.Timestamp > math.MaxInt64-m.lifetimeMs() {
+		return 0
+	}
+	return max(r.Timestamp+m.lifetimeMs(), 1)
 }
 
 // deliveryMemory counts the messages that wait for subscribers: each once, and messageBytes for each subscriber.

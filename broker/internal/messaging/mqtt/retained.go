@@ -316,6 +316,17 @@ func (r *retainedStore) latestLocked(topic string) (retainedEntry, bool) {
 	return r.deleted.byTopic.Get(retainedEntry{topic: topic})
 }
 
+// emptied reports whether a message that was read from a log is a retained one whose payload compaction has removed. By
+// this broker's clock it may not have expired yet, and a subscriber would take it for a deletion.
+func (r *retainedStore) emptied(m *message) bool {
+	if m.partition != mqttsession.RetainedPartition || !m.Expires || len(m.Payload) > 0 {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.deleted.byOffset.Has(retainedEntry{offset: m.offset})
+}
+
 // body returns the cached message at an offset, or nil if it has to be read from the log.
 func (r *retainedStore) body(offset int64) *message {
 	r.mu.Lock()

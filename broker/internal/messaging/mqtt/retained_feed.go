@@ -212,7 +212,7 @@ func (b *bodyReader) readLast(sc *host.Scope) (messages []*message, _ error) {
 				return nil, err
 			}
 		}
-		if m := messageAt(got.Records, place{mqttsession.RetainedPartition, offset}); m != nil {
+		if m := messageAt(got.Records, place{mqttsession.RetainedPartition, offset}); m != nil && !store.emptied(m) {
 			store.keep(m)
 			messages = append(messages, m)
 			room -= m.size

@@ -110,6 +110,7 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 	s.backlog.Init(s.h, backlogReadsMax)
 	s.logs.init(s)
 	s.owner.init(s)
+	deps.Topics.SetLifetime(RetainedTopic, retainedLifetime)
 	s.router = routing.New(routing.Deps{
 		Supervisor: deps.Gateway.Supervisor, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
 		Partitions: deps.Partitions, Forwarder: deps.Forwarder, Memory: s.deliveries.share,

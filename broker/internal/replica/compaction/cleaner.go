@@ -46,6 +46,8 @@ type Plan struct {
 	// PlannedMs is the time of the plan, in Unix milliseconds.
 	PlannedMs int64
 
+	lifetime  Lifetime               // of the records; nil in most topics
+	expiring  bool                   // records have expired by PlannedMs
 	settings  topicconfig.Compaction // that it was planned with
 	horizonMs int64                  // when delete.retention.ms began for the youngest tombstone below TombstoneHorizon
 }
@@ -96,7 +98,7 @@ func (c *Cleaner) Begin(log Log, p Plan) (*Cleaning, error) {
 	if err := r.mapKeys(); err != nil && !errors.Is(err, errStop) {
 		return nil, err
 	}
-	if r.mapped == p.Cleaned && p.TombstoneHorizon == 0 {
+	if r.mapped == p.Cleaned && p.TombstoneHorizon == 0 && !p.expiring {
 		return nil, nil
 	}
 	// The last record may be the last of the log, which Kafka's active segment protects. It expires once another follows.
@@ -104,8 +106,8 @@ func (c *Cleaner) Begin(log Log, p Plan) (*Cleaning, error) {
 	return r, nil
 }
 
-// AllowedBy reports whether other settings than those of the plan let the cleaning remove the same records, at a time in
-// Unix milliseconds. Only these two settings protect records. The others decide when a cleaning starts.
+// AllowedBy reports whether other settings than those of the plan let the cleaning remove the same records, at a time
+// in Unix milliseconds. Only these two settings protect records. The others decide when a cleaning starts.
 func (r *Cleaning) AllowedBy(s topicconfig.Compaction, now int64) bool {
 	p := &r.plan
 	oldEnough := s.MinLagMs <= p.settings.MinLagMs || r.mapped == p.Cleaned || r.newest <= now-s.MinLagMs
@@ -122,10 +124,12 @@ func (r *Cleaning) DropKeys() { r.keys = &keyMap{} }
 
 // open prepares the filter for e, and reports whether its records may supersede others and be removed.
 // Widening this test needs a reset of Plan.Cleaned: batches that it rejected earlier can hold superseded values.
-func (r *Cleaning) open(e Entry) bool {
+func (r *Cleaning) open(e Entry) bool { return openEntry(r.filter, e) }
+
+func openEntry(filter *batch.Filter, e Entry) bool {
 	b, err := batch.Parse(e.Data)
 	return err == nil && len(b) == len(e.Data) && b.BaseOffset() == e.Base && b.NextOffset() == e.End &&
-		b.ComputeCRC() == b.CRC() && r.filter.Open(b) == nil
+		b.ComputeCRC() == b.CRC() && filter.Open(b) == nil
 }
 
 func (r *Cleaning) mapKeys() error {

@@ -16,16 +16,15 @@
 // # Cost
 //
 // Small partitions share output objects. One metadata command switches to the result of a step (rule 52), and merging
-// frees the space of the old records. merge.Pacer sizes the steps, and says when to wait for that space. The
-// partitions that are due take turns of 5 s, so several cleanings can be in progress, and small partitions go on during
-// a wait.
+// frees the space of the old records. merge.Pacer sizes the steps, and says when to wait for that space. The partitions
+// that are due take turns of 5 s, so several cleanings can be in progress, and small partitions go on during a wait.
 //
 // The leader reads 16 objects at a time, and neighboring partitions in an object share a GET, so 23 small partitions
 // in 25 objects take about 50 GETs. What it has read ahead takes a quarter of the block cache, at most 64 MiB.
 //
-// The key map takes 24 bytes per slot and up to 1/16 of --memory, at most 128 MiB, which holds five million keys.
-// More dirty keys take several cleanings. Beside a map of that size, further cleanings get an eighth of it each, and
-// the maps together stay within about one and a quarter. Keys are compared by a salted 128-bit hash.
+// The key map takes 24 bytes per slot and up to 1/16 of --memory, at most 128 MiB, which holds five million keys. More
+// dirty keys take several cleanings. Beside a map of that size, further cleanings get an eighth of it each, and the
+// maps together stay within about one and a quarter. Keys are compared by a salted 128-bit hash.
 //
 // A cleaning goes on across a change of settings, unless the new ones keep a record that it would remove.
 //
@@ -40,13 +39,19 @@
 // The last record of a partition stays, even if it is a tombstone or a marker. Its delete.retention.ms starts once a
 // later record is compacted.
 //
+// # Records with a lifetime
+//
+// A retained MQTT message says when it expires. The leader reads the lifetimes of new records at most every 30 s, and
+// starts a cleaning when the first has ended, whatever the dirty ratio. That turns the expired records into tombstones.
+// Such a cleaning follows the last one after at least 30 s, and after a second for each MiB of the partition.
+//
 // # Invariants
 //
 // A record is removed only if it is below the log start offset, its transaction was aborted, a later committed record
-// has its key, or it is an expired tombstone with no older value left. A transaction marker is removed only after its
-// records, and never if it carries a page of the abort index. The last record of a cleaning never expires. Batches
-// that cannot be decoded stay as they are and supersede nothing. Every replaced range ends with a batch, even an
-// empty one, which fetches hide.
+// has its key, or it is an expired tombstone with no older value left. A record whose lifetime has ended counts as a
+// tombstone. A transaction marker is removed only after its records, and never if it carries a page of the abort index.
+// The last record of a cleaning never expires. Batches that cannot be decoded stay as they are and supersede nothing.
+// Every replaced range ends with a batch, even an empty one, which fetches hide.
 //
 // # Concurrency
 //

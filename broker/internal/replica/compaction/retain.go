@@ -11,6 +11,7 @@ func (w *rewrite) judge(e Entry) (kept Entry, changed bool, err error) {
 		w.horizon = 0 // nothing later may expire: this batch may hold an older value, or need its marker
 		return e, false, nil
 	}
+	w.valueDropped = false
 	b, err := w.retain(e)
 	if err != nil {
 		return Entry{}, false, err
@@ -18,7 +19,7 @@ func (w *rewrite) judge(e Entry) (kept Entry, changed bool, err error) {
 	kept = e
 	kept.Data = b
 	kept.MaxTimestamp = b.MaxTimestamp()
-	return kept, b.Count() != batch.Batch(e.Data).Count(), nil
+	return kept, w.valueDropped || b.Count() != batch.Batch(e.Data).Count(), nil
 }
 
 // retain returns what stays of the open batch.
@@ -28,8 +29,11 @@ func (w *rewrite) retain(e Entry) (batch.Batch, error) {
 		keep := b.Count() > 0 && w.keepsMarker(b)
 		return w.filter.Retain(func(batch.KeyedRecord) bool { return keep })
 	}
-	kept, err := w.filter.Retain(func(rec batch.KeyedRecord) bool {
-		return !e.Aborted && rec.Offset >= w.span.Start && w.keeps(rec)
+	kept, err := w.filter.Rewrite(func(rec batch.KeyedRecord) batch.Fate {
+		if e.Aborted || rec.Offset < w.span.Start || !w.keeps(rec) {
+			return batch.Drop
+		}
+		return w.fateByLifetime(rec)
 	})
 	if err == nil && b.Transactional() && b.Count() > 0 {
 		w.unmarked[b.ProducerID()] = w.unmarked[b.ProducerID()] || kept.Count() > 0
@@ -61,6 +65,21 @@ func (w *rewrite) keeps(rec batch.KeyedRecord) bool {
 		return false
 	}
 	return !rec.NullValue || w.keepsUntilExpiry(rec.Offset)
+}
+
+// fateByLifetime turns a record that has expired into a tombstone. To drop it would leave a reader that has seen only
+// an older value of its key with that value for good.
+func (w *rewrite) fateByLifetime(rec batch.KeyedRecord) batch.Fate {
+	expiresAt := w.plan.lifetime.expiresAt(rec)
+	if expiresAt == 0 || expiresAt > w.plan.PlannedMs {
+		return batch.Keep
+	}
+	if !w.keepsUntilExpiry(rec.Offset) { // the older values have been gone for delete.retention.ms
+		return batch.Drop
+	}
+	w.newTombstones = w.newTombstones || rec.Offset < w.mapped-1
+	w.valueDropped = true
+	return batch.DropValue
 }
 
 // keepsUntilExpiry reports whether the tombstone or marker at an offset stays. Its delete.retention.ms starts with the

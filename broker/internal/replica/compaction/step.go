@@ -75,6 +75,8 @@ type rewrite struct {
 	// judgedBelow is the end of the batches that lose nothing, but are read a second time because a later batch of their
 	// segment does. Judging them again would find a transaction's marker without its records.
 	judgedBelow int64
+	// valueDropped says that a record of the batch that was judged last has become a tombstone.
+	valueDropped bool
 
 	ranges  []Range
 	growing bool  // the last of ranges can still grow

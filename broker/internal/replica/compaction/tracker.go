@@ -19,6 +19,7 @@ type View struct {
 	Now      int64             // Unix milliseconds
 	// AheadMaxMs is how far ahead of the clock a timestamp may be.
 	AheadMaxMs int64
+	Lifetime   Lifetime // nil unless records expire by themselves
 
 	waited int64 // the records below it have waited for min.compaction.lag.ms, whatever their timestamps say
 }
@@ -100,6 +101,8 @@ type Tracker struct {
 	retryAt    int64 // the end of the backoff after a failure, in Unix milliseconds
 	retryMs    int64 // the length of that backoff
 
+	survey survey
+
 	marksSeen map[metadata.TombstoneMark]stamp.Seen // see CorrectStamps
 	future    stamp.Prefix                          // see correctLag
 	waitedAt  int64                                 // when the records of future will have waited, or 0
@@ -129,16 +132,18 @@ func (t *Tracker) SetTimestamp(v *View, timestamp int64) {
 func (t *Tracker) Plan(v *View) (p Plan, due bool) {
 	p = Plan{
 		Cleaned: v.Cleaned, CleanBytes: v.CleanBytes, NewestTimestamp: v.newestCleanable(), Waited: v.waited,
-		PlannedMs: v.Now, settings: v.Settings,
+		PlannedMs: v.Now, settings: v.Settings, lifetime: v.Lifetime,
 	}
 	p.TombstoneHorizon, p.horizonMs = v.tombstoneHorizon()
+	expired := t.expiryDueAt(v) <= v.Now
+	p.expiring = expired && v.Cleaned > v.LogStart
 	if v.FirstDirty() < v.Limit && (t.timestamp <= p.NewestTimestamp || v.FirstDirty() < v.waited) {
-		if p.MapUntil = min(t.unfinished, v.Limit); t.dirtyEnough(v) {
+		if p.MapUntil = min(t.unfinished, v.Limit); expired || t.dirtyEnough(v) {
 			p.MapUntil = v.Limit
 		}
 	}
-	// A cleaning is due if it has new records to map, or expired tombstones that are still in the log.
-	return p, p.MapUntil > v.FirstDirty() || p.TombstoneHorizon > v.LogStart && v.LogStart < v.Limit
+	// A cleaning is due if it has new records to map, or expired records or tombstones that are still in the log.
+	return p, p.MapUntil > v.FirstDirty() || p.expiring || p.TombstoneHorizon > v.LogStart && v.LogStart < v.Limit
 }
 
 // dirtyEnough reports whether the uncompacted records justify a cleaning: the oldest has passed max.compaction.lag.ms,
@@ -185,6 +190,10 @@ func (t *Tracker) NextCheck(v *View) int64 {
 	for _, m := range v.Marks {
 		consider(m.WallMs, s.DeleteRetentionMs)
 	}
+	consider(t.expiryDueAt(v), 0)
+	if v.Lifetime != nil && t.survey.end < v.Limit {
+		consider(t.survey.madeAt, expiryPauseMs)
+	}
 	if v.FirstDirty() >= v.Limit {
 		return next
 	}
@@ -216,6 +225,9 @@ func (t *Tracker) Committed(p Plan, step Step) {
 	}
 	if step.Last {
 		t.plannedAt = p.PlannedMs
+	}
+	if step.Last && t.survey.first != 0 && t.survey.first <= p.PlannedMs { // another record is the first to expire now
+		t.survey = survey{}
 	}
 }
 
