@@ -76,14 +76,14 @@ func TestEverySeedIsAnotherRun(t *testing.T) {
 // before it.
 func TestARunStopsAtAnEventWithItsWorldDumped(t *testing.T) {
 	var at sim.Event
-	whole := workload.Run(workload.Options{Seed: 3, Duration: time.Second, OnEvent: func(e sim.Event) {
+	whole := workload.Run(workload.Options{Seed: 1, Duration: time.Second, OnEvent: func(e sim.Event) {
 		if e.N <= 3000 {
 			at = e
 		}
 	}})
 	var dump strings.Builder
 	var last sim.Event
-	o := workload.Options{Seed: 3, Duration: time.Second, StopAt: 3000, Dump: &dump}
+	o := workload.Options{Seed: 1, Duration: time.Second, StopAt: 3000, Dump: &dump}
 	o.OnEvent = func(e sim.Event) {
 		if e.N <= 3000 {
 			last = e
