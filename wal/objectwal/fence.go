@@ -21,6 +21,9 @@ type ReadConfig struct {
 	Heads   int           // as wal.Config.Heads
 	Keep    int64         // as Config.Keep; the scan reads ahead within it, or within 64 MiB if it is 0
 	Ahead   int           // how many objects are read at the same time [64]
+	// AwaitListing makes the scan wait for the listing of the keys past a gap, however slow that is. A caller needs it if
+	// it does not know the trim, because only a listing shows that the log goes on past a long run of deleted keys.
+	AwaitListing bool
 
 	ReadMemory *atomic.Int64 // as Config.ReadMemory
 }
@@ -65,6 +68,7 @@ func Fence(sc *host.Scope, h host.Host, cfg ReadConfig, want Expect) (*Log, *wal
 	}
 	w := &walk{client: l.hedgedClient(), l: l, heads: cfg.Heads, want: want, at: sequenceOf(want.Trim)}
 	w.reads = &l.reads
+	w.awaitListing = cfg.AwaitListing
 	w.rec.Start = Position(w.at)
 	l.trim, l.durable = w.at, w.at
 	if err := w.beginZonal(sc, cfg); err != nil {
@@ -102,7 +106,8 @@ type walk struct {
 	known bool   // last is of this log at all: its epoch and generation are the writer's
 	buf   []byte // of the object
 
-	overtaking bool // see overtakeWriter
+	awaitListing bool // see ReadConfig
+	overtaking   bool // see overtakeWriter
 }
 
 // run walks to the end: the first key behind all that is known to have been acknowledged that is not there or has a
@@ -146,9 +151,16 @@ func (w *walk) run(sc *host.Scope) error {
 func (w *walk) shown(sc *host.Scope) (uint64, error) {
 	brief, cancel := w.listingScope(sc)
 	defer cancel()
+	if w.awaitListing {
+		brief = sc
+	}
 	page, err := w.list(brief, w.at+1, shownPage)
 	for t := (tries{}); err != nil; {
-		if w.again(brief, &t, err) != nil {
+		final := w.again(brief, &t, err)
+		if final != nil && w.awaitListing {
+			return 0, fmt.Errorf("scan past the end: %w", final)
+		}
+		if final != nil {
 			return w.shownByNextKeys(sc)
 		}
 		page, err = w.list(brief, w.at+1, shownPage)

@@ -29,9 +29,10 @@ func (w *walk) overtakeWriter(evidence uint64) {
 	for distance := uint64(overtakeMin); distance <= overtakeMax; distance *= 2 {
 		tombstones = append(tombstones, w.tombstone(from+distance))
 	}
+	own := w.l.hedgedClient() // only one task may put with a client
 	w.ahead.tasks.Go("objectwal.overtake", func(sc *host.Scope) error {
 		for i, tombstone := range tombstones {
-			err := w.put(sc, Key(w.log, from+overtakeMin<<i), tombstone, func() error { return nil })
+			err := own.put(sc, Key(own.log, from+overtakeMin<<i), tombstone, func() error { return nil })
 			if err == nil {
 				probe.Hit(probe.ObjectWALOvertaken)
 			}

@@ -159,7 +159,7 @@ func (r *run) readWALs(sc *host.Scope, keys map[metadata.UUID][]uint64) error {
 		if len(keys[w.ID]) > 0 {
 			start = max(start, objectwal.Position(keys[w.ID][0]))
 		}
-		cfg := objectwal.ReadConfig{Store: store, Heads: headBytes, Keep: walCacheBytes}
+		cfg := objectwal.ReadConfig{Store: store, Heads: headBytes, Keep: walCacheBytes, AwaitListing: true}
 		log, rec, err := objectwal.Fence(sc, r.Host, cfg, objectwal.Expect{
 			WAL: wal.UUID(w.ID), Trim: start, Broker: w.Broker, BrokerEpoch: r.found.Epoch, Generation: w.Generation + 1,
 			Zonal: &zonal.List{Stores: r.zonal[w.ID], Abandon: r.abandonsZonal(w.ID)},
