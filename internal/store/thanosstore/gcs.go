@@ -136,7 +136,7 @@ func (b gcsBucket) response(err error) response {
 // isPolicyRefusal reports whether status 412 comes from an organization policy, and not from the request's condition.
 // Some of those refusals have the condition's reason too, but all name their constraint.
 func isPolicyRefusal(e *googleapi.Error) bool {
-	otherReason := func(item googleapi.ErrorItem) bool { return item.Reason != "conditionNotMet" }
+	isPolicy := func(item googleapi.ErrorItem) bool { return item.Reason == "orgPolicyConstraintFailed" }
 	return e.Code == http.StatusPreconditionFailed &&
-		(slices.ContainsFunc(e.Errors, otherReason) || strings.Contains(e.Message, "constraints/"))
+		(slices.ContainsFunc(e.Errors, isPolicy) || strings.Contains(e.Message, "constraints/"))
 }

@@ -18,6 +18,7 @@ func TestAGCSPolicyIsNotTakenForAnExistingObject(t *testing.T) {
 		want            error
 	}{
 		{"conditionNotMet", "The condition does not hold.", objectstore.ErrExists},
+		{"Precondition Failed", "An emulator words it so.", objectstore.ErrExists},
 		{"orgPolicyConstraintFailed", "A policy forbids that.", objectstore.ErrDenied},
 		{"conditionNotMet", "The request violates constraints/gcp.restrictNonCmekServices.", objectstore.ErrDenied},
 	} {
