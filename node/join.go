@@ -336,12 +336,12 @@ func (n *Node) refuseDouble(sc *host.Scope, client *remote.Client) error {
 	})
 	twin := runsElsewhere(sc, n, client)
 	// A broker that is only fenced may still run, unless this node has taken over its address.
-	mayRun := other.Live || !other.Deregistered && !released && other.Address != "" && other.Address != n.cfg.clusterAddr()
-	if !known || !mayRun || other.Disk == n.identity.Disk && !twin {
+	mayReturn := !other.Deregistered && !released && other.Address != "" && other.Address != n.cfg.clusterAddr()
+	if !known || !other.Live && !mayReturn || other.Disk == n.identity.Disk && !twin {
 		return nil
 	}
 	n.h.Log().Warn("waiting for a broker with the same node id to stop", "broker", other.ID, "address", other.Address)
-	stopped, err := n.awaitStop(sc, clientView(client), func(s *metadata.State) bool {
+	stopped, err := n.awaitStop(sc, clientView(client), mayReturn, func(s *metadata.State) bool {
 		other, _ = s.Broker(n.id())
 		return other.Live
 	})

@@ -18,8 +18,10 @@ const (
 )
 
 // awaitStop watches another broker through runs, and reports whether it has stopped. A fence does not show that, so
-// runs must be false for returnLeases in a row. Time without a quorum does not count.
-func (n *Node) awaitStop(sc *host.Scope, v bucket.View, runs func(*metadata.State) bool) (bool, error) {
+// runs must be false for returnLeases in a row if the broker mayReturn. Time without a quorum does not count.
+func (n *Node) awaitStop(
+	sc *host.Scope, v bucket.View, mayReturn bool, runs func(*metadata.State) bool,
+) (bool, error) {
 	leases := n.leases()
 	err := leases.Fill()
 	if err != nil {
@@ -38,7 +40,7 @@ func (n *Node) awaitStop(sc *host.Scope, v bucket.View, runs func(*metadata.Stat
 			return false, nil
 		case running:
 			away = 0
-		case away >= returnLeases*leases.Length:
+		case !mayReturn || away >= returnLeases*leases.Length:
 			return true, nil
 		default:
 			away += leases.Every

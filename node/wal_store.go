@@ -91,7 +91,7 @@ func (ws *walStores) refuseWritten(sc *host.Scope, n *Node, v bucket.View) error
 	}
 	n.h.Log().Warn("waiting for the leases of any brokers that write to the abandoned WAL store to expire")
 	var open metadata.WAL
-	stopped, err := n.awaitStop(sc, v, func(s *metadata.State) (found bool) {
+	stopped, err := n.awaitStop(sc, v, true, func(s *metadata.State) (found bool) {
 		open, found = openWALIn(s, ws.Abandoned, n.id())
 		return found
 	})
