@@ -27,7 +27,12 @@ func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) (reached int
 	var planned, done []*partCleaning
 	var ranges []stream.ScanRange
 	for ; reached < len(parts) && len(planned) < compactionJobPartitions; reached++ {
-		if c := t.plan(parts[reached]); c != nil && (mayKeepMap || c.bytes <= uint64(t.pacer.StepBytes())) {
+		c := t.plan(parts[reached])
+		switch {
+		case c == nil:
+		case !mayKeepMap && c.bytes > uint64(t.pacer.StepBytes()):
+			c.p.reportCompaction(errNoMapRoom)
+		default:
 			planned = append(planned, c)
 			ranges = append(ranges, c.scanRange())
 		}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/weirmq/weir/host"
@@ -10,8 +11,12 @@ import (
 // This file shares the compaction task among the partitions that are due. They take turns in the order of their
 // streams. The task sleeps only when the pacer lets none of them write.
 
-// spareMapShare is the part of the memory for key maps that a cleaning gets when running ones have taken the rest.
-const spareMapShare = 8
+// Running cleanings may take all the memory for key maps. Each further one then gets half of what is left of a spare
+// part, as long as that is at least the least part.
+const spareMapShare, leastMapShare = 4, 256
+
+// errNoMapRoom lets health report a large partition that has work but cannot begin.
+var errNoMapRoom = errors.New("the compactions of other partitions hold the memory for key maps; raise --memory")
 
 // dueCleaning is a partition that waits for its turn.
 type dueCleaning struct {
@@ -128,5 +133,9 @@ func (t *compactionTask) mapRoom() (bytes int64, mayKeep bool) {
 	for _, c := range t.running {
 		free -= c.cleaning.Memory()
 	}
-	return max(free, total/spareMapShare), free >= 0 || len(t.running) == 0
+	bytes = max(free, (free+total/spareMapShare)/2)
+	if bytes < total/leastMapShare { // a partition that takes one step keeps no map
+		return total / spareMapShare / 2, false
+	}
+	return bytes, true
 }

@@ -18,13 +18,15 @@
 // Small partitions share output objects. One metadata command switches to the result of a step (rule 52), and merging
 // frees the space of the old records. merge.Pacer sizes the steps, and says when to wait for that space. The partitions
 // that are due take turns of 5 s, so several cleanings can be in progress, and small partitions go on during a wait.
+// A turn ends only between steps, so it includes all the reading that fills the key map or one step.
 //
 // The leader reads 16 objects at a time, and neighboring partitions in an object share a GET, so 23 small partitions
 // in 25 objects take about 50 GETs. What it has read ahead takes a quarter of the block cache, at most 64 MiB.
 //
 // The key map takes 24 bytes per slot and up to 1/16 of --memory, at most 128 MiB, which holds five million keys. More
-// dirty keys take several cleanings. Beside a map of that size, further cleanings get an eighth of it each, and the
-// maps together stay within about one and a quarter. Keys are compared by a salted 128-bit hash.
+// dirty keys take several cleanings. Beside a map of that size, further cleanings get an eighth, a sixteenth and so
+// on, and the maps together stay within about one and a quarter.
+// Keys are compared by a salted 128-bit hash.
 //
 // A cleaning goes on across a change of settings, unless the new ones keep a record that it would remove.
 //
