@@ -12,6 +12,7 @@ import (
 	"github.com/weirmq/weir/controller/remote"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/store/bucket"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
@@ -341,7 +342,8 @@ func (n *Node) refuseDouble(sc *host.Scope, client *remote.Client) error {
 		return nil
 	}
 	n.h.Log().Warn("waiting for a broker with the same node id to stop", "broker", other.ID, "address", other.Address)
-	stopped, err := n.awaitStop(sc, clientView(client), mayReturn, func(s *metadata.State) bool {
+	view := bucket.View{Read: client.Read, Sync: func(sc *host.Scope) error { return n.follow(sc, client) }}
+	stopped, err := n.awaitStop(sc, view, mayReturn, func(s *metadata.State) bool {
 		other, _ = s.Broker(n.id())
 		return other.Live
 	})
