@@ -54,6 +54,9 @@ var ErrRefused = errors.New("broker: the controller rejected the request")
 // ErrStreamDeleted is the ErrRefused of a command whose topic was deleted before it was applied.
 var ErrStreamDeleted = fmt.Errorf("%w", ErrRefused)
 
+// ErrNoHole is the ErrRefused of a command about lost offsets that the range no longer has.
+var ErrNoHole = fmt.Errorf("%w", ErrRefused)
+
 // RefusedError says what was refused and why.
 func RefusedError(doing string, res *metadatapb.Result) error {
 	probe.Hit(probe.BrokerCommandRefused)
@@ -64,6 +67,8 @@ func RefusedError(doing string, res *metadatapb.Result) error {
 		kind = stream.ErrFenced
 	case metadatapb.Refusal_REFUSAL_STREAM_DELETED:
 		kind = ErrStreamDeleted
+	case metadatapb.Refusal_REFUSAL_NO_HOLE:
+		kind = ErrNoHole
 	}
 	return fmt.Errorf("%s: %w: %s (%s)", doing, kind, res.GetDetail(), res.GetRefusal())
 }

@@ -223,6 +223,11 @@ func (c *catalog) MarkHole(sc *host.Scope, hole stream.HoleError) error {
 		From: hole.From, To: hole.To, Why: hole.Why,
 	}
 	_, err := c.propose(sc, "record lost offsets", metadata.NewCommand(cmd))
+	// An operator may have accepted the loss since the scan, which closes the range. Repeating the command would then keep
+	// the WAL from ever being released.
+	if errors.Is(err, session.ErrNoHole) {
+		return nil
+	}
 	return unlessDeleted(err)
 }
 
