@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/elastic/load"
 	"github.com/weirmq/weir/internal/elastic/machine"
 )
@@ -17,6 +19,8 @@ const (
 	gatherPartitions   = machine.GatherPartitions
 	// spreadFactor is the multiple of any limit above which the leaders are spread again.
 	spreadFactor = 1.5
+	// surgePollMin is the shortest poll whose own rates count. In a shorter one, a single commit looks like a surge.
+	surgePollMin = 2 * time.Second
 )
 
 // The polls in a row for which the load must be light. The wait doubles each time that the leaders are spread, and is
@@ -37,7 +41,8 @@ type gatherer struct {
 	polls    int   // in a row with a light load, or since the leaders were gathered
 	delay    int   // the polls that gathering waits for
 
-	previous []measure // of the last poll; nil if that was not seen
+	previous   []measure // of the last poll; nil if that was not seen
+	previousAt host.Time
 }
 
 // measure is an amount that the home would have to bear, and the limit below which it is light.
@@ -137,7 +142,10 @@ func chooseHome(partitions []load.Partition, brokers []*load.Broker) *load.Broke
 func (g *gatherer) heaviest(view *load.Cluster, home *load.Broker) measure {
 	measures := g.measures(view, home)
 	previous := g.previous
-	g.previous = slices.Clone(measures)
+	if view.At.Sub(g.previousAt) < surgePollMin {
+		previous = nil
+	}
+	g.previous, g.previousAt = slices.Clone(measures), view.At
 	// Smoothing would hide a surge for eight polls. A single poll is too little, because producers send in bursts, so
 	// the one before it must not have been light.
 	for i, before := range previous {

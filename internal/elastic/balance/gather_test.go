@@ -76,6 +76,7 @@ func TestASurgeSpreadsTheLeadersBeforeTheSmoothedRateShowsIt(t *testing.T) {
 	} {
 		c := newGatheredCluster(t)
 		for i, multiple := range test.multiples {
+			c.At = c.At.Add(load.DefaultInterval)
 			c.Partitions[0].Recent.In = multiple * threshold
 			moves := c.poll(1)
 			require.Equal(t, test.spreads && i == len(test.multiples)-1, len(moves) > 0, "%s, poll %d", name, i)
