@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/fsck"
@@ -276,7 +278,7 @@ func (r *run) known() []check.Log {
 func (a *actor) readLeft(sc *host.Scope, p int32) (check.Log, error) {
 	log := check.Log{Partition: check.Partition{Topic: topicName, Index: p}}
 	for at := int64(0); ; {
-		r, err := a.sendFetch(sc, topicName, p, at, readBackBytes, 100)
+		r, err := a.fetchInTurn(sc, p, at, readBackBytes)
 		if err != nil {
 			return log, err
 		}
@@ -364,11 +366,7 @@ func (a *actor) behind(sc *host.Scope, p int32, at int64) (next, end int64, err 
 		starts = starts[:len(starts)/2]
 	}
 	for _, from := range starts {
-		r, err := a.sendFetch(sc, topicName, p, from, 1, 100)
-		// Without a leader the client asks the nodes in turn, so a lost node would end every search of several probes.
-		for retries := len(a.c.lead); err != nil && retries > 0; retries-- {
-			r, err = a.sendFetch(sc, topicName, p, from, 1, 100)
-		}
+		r, err := a.fetchInTurn(sc, p, from, 1)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -380,6 +378,16 @@ func (a *actor) behind(sc *host.Scope, p int32, at int64) (next, end int64, err 
 		}
 	}
 	return end, end, nil
+}
+
+// fetchInTurn repeats a fetch once for each node. Without a leader the client asks the nodes in turn, so a read of
+// several fetches would otherwise never reach its end.
+func (a *actor) fetchInTurn(sc *host.Scope, p int32, at int64, bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
+	r, err := a.sendFetch(sc, topicName, p, at, bytes, 100)
+	for retries := len(a.c.lead); retries > 0 && (err != nil || a.passes(r.ErrorCode)); retries-- {
+		r, err = a.sendFetch(sc, topicName, p, at, bytes, 100)
+	}
+	return r, err
 }
 
 // probesMax is how many offsets behind damage are tried.

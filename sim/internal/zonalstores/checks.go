@@ -1,6 +1,7 @@
 package zonalstores
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -103,7 +104,10 @@ func (z *Stores) Stored(key string, bytes []byte) (durable bool) {
 			return true
 		}
 	case s == nil:
-		z.noteEnd(id, sequence)
+		// A tombstone ahead of a live writer does not claim that all before it is durable, and is no end (rule 20).
+		if binary.LittleEndian.Uint64(bytes[knownDurableOffset:]) == sequence {
+			z.noteEnd(id, sequence)
+		}
 	default:
 		if len(w.votes) == 0 {
 			z.Work.Add(WorkRecoveries, 1)
@@ -112,6 +116,9 @@ func (z *Stores) Stored(key string, bytes []byte) (durable bool) {
 	}
 	return s == nil
 }
+
+// knownDurableOffset is where the header of a WAL object has its field KD (docs/format/objectwal.md).
+const knownDurableOffset = 56
 
 // noteEnd requires that all recoveries of a WAL agree on its end (rule 108). A tombstone below the first one proves
 // nothing: a recoverer that was paused may find objects gone that have been trimmed since.
