@@ -1,6 +1,7 @@
 package zonalstores
 
 import (
+	"encoding/binary"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -43,7 +44,9 @@ func TestTheChecksJudgeWhatIsStored(t *testing.T) {
 			var durable, wrongEnd bool
 			z.Checks.WrongEnd = func(error) { wrongEnd = true }
 			for _, p := range c.puts {
-				durable = z.Stored(p.store+objectwal.Key(wal.UUID{1}, p.sequence), make([]byte, p.size))
+				content := make([]byte, p.size)
+				binary.LittleEndian.PutUint64(content[knownDurableOffset:], p.sequence)
+				durable = z.Stored(p.store+objectwal.Key(wal.UUID{1}, p.sequence), content)
 			}
 			require.Equal(t, c.durable, durable)
 			require.Equal(t, c.wrongEnd, wrongEnd)
