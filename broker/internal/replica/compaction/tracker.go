@@ -138,7 +138,8 @@ func (t *Tracker) Plan(v *View) (p Plan, due bool) {
 	expired := t.expiryDueAt(v) <= v.Now
 	p.expiring = expired && v.Cleaned > v.LogStart
 	if v.FirstDirty() < v.Limit && (t.timestamp <= p.NewestTimestamp || v.FirstDirty() < v.waited) {
-		if p.MapUntil = min(t.unfinished, v.Limit); expired || t.dirtyEnough(v) {
+		p.MapUntil = min(t.unfinished, v.Limit)
+		if expired || t.dirtyEnough(v) {
 			p.MapUntil = v.Limit
 		}
 	}
