@@ -30,6 +30,24 @@ func TestOnlyTheGrowthOfTheReadAheadIsPaced(t *testing.T) {
 	assert.LessOrEqual(t, int64(stats.Gets)<<30/a.bytes, int64(300), "GETs per GiB")
 }
 
+// The consumer reads 500 small streams, one after the other.
+func TestAReaderForgetsTheStreamsThatItHasFinished(t *testing.T) {
+	const streams = 500
+	a := newArchive(1, streams, each(100))
+	a.run(t, Config{}, 1, func(sc *host.Scope, e *Engine, _ int) error {
+		c := a.consumer(sc, e, 1, 1)
+		for id := ID(1); id <= streams; id++ {
+			c.ids = []ID{id}
+			err := c.catchUp(sc)
+			if err != nil {
+				return err
+			}
+			assert.LessOrEqual(t, len(c.reader.order), 2, "tracks after stream %d", id)
+		}
+		return nil
+	})
+}
+
 // The simulator overwrites a buffer at its last release.
 func TestAResponseOutlivesTheEvictionOfItsBlocks(t *testing.T) {
 	a := newArchive(2, 1, each(8<<20))

@@ -244,7 +244,9 @@ func (r *Reader) expire(closing bool) {
 	// for the stream for a long time; left means that it keeps asking for other streams only.
 	r.order = slices.DeleteFunc(r.order, func(t *track) bool {
 		away := now.Sub(t.seen) > readerIdle
-		left := closing || r.seen.Sub(t.seen) > trackIdle
+		// Each step visits every track. If finished tracks stayed for trackIdle, a client that reads one small topic
+		// after another would pay for thousands of them in each request.
+		left := closing || r.seen.Sub(t.seen) > trackIdle || t.finished() && t.round+1 < r.round
 		if away || left || overShare || r.direct.unclaimed(t, now) {
 			r.expired = r.expired || t.ready() && now.Sub(r.seen) >= directHold
 			r.reset(t)

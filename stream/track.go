@@ -124,6 +124,11 @@ func (t *track) busy() bool {
 	return index != nil && !index.Done()
 }
 
+// finished reports whether the consumer has read all that the objects hold of the stream, and waits for no more.
+func (t *track) finished() bool {
+	return t.atEnd && len(t.hops) == 0 && !t.busy() && t.waitingSince == 0
+}
+
 // fill adds the loaded entries from c.pos on and returns the size of the pieces that they lie in.
 func (t *track) fill(c *cursor) (held int64) {
 	for i := range t.pieces {
