@@ -95,6 +95,7 @@ func (w *portWatch) probe(sc *host.Scope, node int32) {
 		case !refused:
 		case firstRefusal == 0:
 			firstRefusal = c.h.Now()
+			c.requestHeartbeats(sc, node)
 		case hasty || c.h.Now().Sub(firstRefusal) >= patience():
 			c.queue.TryPush(event{dead: &deadNode{node, epoch, hasty || othersHeard}})
 		}
@@ -135,6 +136,24 @@ func (c *Controller) watchedPort(node int32) (addr string, epoch int64) {
 		return b.Address, epoch
 	}
 	return "", 0
+}
+
+// requestHeartbeats has a leader ask every live broker except one for a heartbeat. An early fence waits for those, and
+// an idle broker's next one can be half a second away. A request that fails only costs that time.
+func (c *Controller) requestHeartbeats(sc *host.Scope, except int32) {
+	leads, _ := c.Leads()
+	if !leads {
+		return
+	}
+	var brokers []metadata.Broker
+	c.Read(func(s *metadata.State) { brokers = s.Brokers() })
+	for _, b := range brokers {
+		if b.Live && b.ID != except {
+			c.h.Go(sc, "controller.request-heartbeat", func(sc *host.Scope) {
+				_, _ = c.cfg.Pool.Call(sc, b.Address, api.RequestHeartbeat, nil, c.cfg.Lease.Every)
+			})
+		}
+	}
 }
 
 // hasHeardOthers reports whether this member has granted, to every live broker except one, a heartbeat that arrived

@@ -154,6 +154,7 @@ func (n *Node) openClient(sc *host.Scope) (*remote.Client, error) {
 func (n clusterMode) admit(sc *host.Scope) error {
 	n.epochs.register(n.server)
 	n.inbound.register(n.Node)
+	n.client.Register(n.server)
 	if err := n.serve(sc); err != nil {
 		return err
 	}

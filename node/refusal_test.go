@@ -61,6 +61,27 @@ func TestALeaderThatIsCutOffFencesNobody(t *testing.T) {
 	}
 }
 
+// The other brokers are idle, so their heartbeats are half a second apart. The cuts fall into each part of that time.
+func TestAnEarlyFenceDoesNotWaitForTheNextHeartbeats(t *testing.T) {
+	for phase := time.Duration(0); phase < 500*time.Millisecond; phase += 100 * time.Millisecond {
+		cluster := newCrowd(t, 1, 3)
+		for _, member := range cluster.list {
+			member.cfg.ObjectWAL = true
+			member.cfg.Tick = 100 * time.Millisecond
+			member.cfg.Lease = 3 * time.Second
+		}
+		cluster.form()
+		cluster.pass(5*time.Second + phase)
+		leader, rejected := cluster.list[0], cluster.list[2]
+		epoch, _ := rejected.node.Lease()
+		cluster.reject(rejected, 2*time.Second)
+		cluster.until(250*time.Millisecond, "the broker is fenced", func() (fenced bool) {
+			leader.node.Controller().Read(func(s *metadata.State) { fenced = s.Fenced(rejected.id, epoch) })
+			return fenced
+		})
+	}
+}
+
 func TestAFencedBrokerKeepsItsID(t *testing.T) {
 	cluster := startWithControllers(t, stores{data: "data"}, 1)
 	cluster.pass(5 * time.Second)

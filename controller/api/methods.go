@@ -20,6 +20,9 @@ const (
 	Suspect   rpc.Method = 11 // SuspectRequest; nothing
 	Upgrade   rpc.Method = 12 // UpgradeRequest; nothing
 
+	// RequestHeartbeat asks a broker to send its next heartbeat now. The request and the response are empty.
+	RequestHeartbeat rpc.Method = 17
+
 	Append   = rpc.BulkMethod | 1  // one-way: a Raft message that is large
 	Follow   = rpc.BulkMethod | 4  // FollowRequest; FollowAnswer
 	Snapshot = rpc.BulkMethod | 10 // a Raft message with a snapshot; nothing

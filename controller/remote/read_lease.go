@@ -1,9 +1,12 @@
 package remote
 
 import (
+	"slices"
 	"time"
 
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/rpc"
 )
 
 // AwaitReadLease reports whether no other broker can have taken over this one's partitions by the moment at, when the
@@ -36,6 +39,24 @@ func (s *Session) want(at host.Time, age time.Duration) bool {
 	s.wanted = true
 	s.moved.Broadcast()
 	return true
+}
+
+// Register lets the controller leader ask the client's sessions for a heartbeat ahead of time.
+func (c *Client) Register(server *rpc.Server) {
+	server.Handle(rpc.Endpoint{Method: api.RequestHeartbeat, Name: "remote.heartbeat", Handler: c.serveHeartbeatRequest})
+}
+
+func (c *Client) serveHeartbeatRequest(*host.Scope, *rpc.Peer, []byte) ([]byte, error) {
+	c.mu.Lock()
+	sessions := slices.Clone(c.sessions)
+	c.mu.Unlock()
+	for _, s := range sessions {
+		s.mu.Lock()
+		s.wanted = true
+		s.moved.Broadcast()
+		s.mu.Unlock()
+	}
+	return nil, nil
 }
 
 // unwant follows each attempt to send a heartbeat.
