@@ -57,7 +57,7 @@ func (c *wire) deleteBulk(names []string) {
 	assert.Empty(c.t, ask[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 9}).Topics)
 }
 
-func (c *wire) administerBulk(configs bool) {
+func (c *wire) administerBulk() {
 	names := bulkNames("t")
 	c.createBulk(names)
 	grow := &kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 60_000}
@@ -72,11 +72,9 @@ func (c *wire) administerBulk(configs bool) {
 	askBulk(c, grow, func(r *kmsg.CreatePartitionsResponse) []int16 {
 		return codesOf(r.Topics, func(t kmsg.CreatePartitionsResponseTopic) int16 { return t.ErrorCode })
 	})
-	if configs {
-		askBulk(c, alter, func(r *kmsg.IncrementalAlterConfigsResponse) []int16 {
-			return codesOf(r.Resources, func(t kmsg.IncrementalAlterConfigsResponseResource) int16 { return t.ErrorCode })
-		})
-	}
+	askBulk(c, alter, func(r *kmsg.IncrementalAlterConfigsResponse) []int16 {
+		return codesOf(r.Resources, func(t kmsg.IncrementalAlterConfigsResponseResource) int16 { return t.ErrorCode })
+	})
 	c.deleteBulk(names)
 	askBulk(c, metadataOf(9, true, names...), func(r *kmsg.MetadataResponse) []int16 {
 		return codesOf(r.Topics, func(t kmsg.MetadataResponseTopic) int16 { return t.ErrorCode })
@@ -85,10 +83,10 @@ func (c *wire) administerBulk(configs bool) {
 }
 
 func TestTheItemsOfARequestShareTheirCommits(t *testing.T) {
-	t.Run("standalone", func(t *testing.T) { newWorld(t).do(func(c *wire) { c.administerBulk(true) }) })
-	t.Run("cluster at the first feature level", func(t *testing.T) {
+	t.Run("standalone", func(t *testing.T) { newWorld(t).do(func(c *wire) { c.administerBulk() }) })
+	t.Run("cluster", func(t *testing.T) {
 		r := newCluster(t, 3)
-		r.do(r.broker(2), func(c *wire) { c.administerBulk(false) })
+		r.do(r.broker(2), func(c *wire) { c.administerBulk() })
 		for _, m := range r.members {
 			require.NoError(t, m.ended, "broker %d keeps its lease", m.id)
 		}

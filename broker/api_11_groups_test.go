@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -274,38 +273,6 @@ func TestACommitOfAPartitionThatIsNotThereIsRefused(t *testing.T) {
 				c.expect(got == want, "v%d: a commit of partition %d: code %d, want %d", version, partition, got, want)
 			}
 		}
-	})
-}
-
-// TestACoordinatorBeginsAgainHoweverMuchWasCommitted: below level 5 its state must fit a WAL entry, short here.
-func TestACoordinatorBeginsAgainHoweverMuchWasCommitted(t *testing.T) {
-	const partitions, refused = 100, 28 // INVALID_COMMIT_OFFSET_SIZE
-	w := newWorldAt(t, sim.Config{Seed: 1}, metadata.LevelElastic)
-	kept := 0
-	w.do(func(c *wire) {
-		c.topic(wireTopic, partitions)
-		c.coordinated(4, "team")
-		for n := range int32(partitions) {
-			req := commitOf(8, "team", "", -1, 5, strings.Repeat("x", 4096))
-			req.Topics[0].Partitions[0].Partition = n
-			got := c.committed(req)
-			c.expect(got == 0 || got == refused, "partition %d: code %d", n, got)
-			if got == 0 {
-				kept++
-			}
-		}
-		c.expect(kept > partitions/4 && kept < partitions/2, "%d are kept", kept)
-	})
-	w.kill()
-	w.do(func(c *wire) {
-		c.coordinated(4, "team")
-		c.expect(c.committed(commitOf(8, "team", "", -1, 6, strings.Repeat("y", 4096))) == 0, "the group goes on")
-		offset, _, code := c.offsetOf(7, "team", [16]byte{})
-		c.expect(offset == 6 && code == 0, "and has its offsets: %d, code %d", offset, code)
-		del := kmsg.NewPtrDeleteGroupsRequest()
-		del.Groups = []string{"team"}
-		c.expect(ask[*kmsg.DeleteGroupsResponse](c, del).Groups[0].ErrorCode == 0, "it can be deleted")
-		c.expect(c.committed(commitOf(8, "team", "", -1, 7, strings.Repeat("z", 4096))) == 0, "which makes room")
 	})
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -33,13 +32,12 @@ const (
 
 // world is a node, and a machine for its clients.
 type world struct {
-	maxLevel metadata.Level // 0: the newest
-	t        *testing.T
-	w        *sim.World
-	m        *sim.Machine
-	clients  *sim.Machine
-	node     *node.Node
-	ended    error // why the node ended by itself, or did not start
+	t       *testing.T
+	w       *sim.World
+	m       *sim.Machine
+	clients *sim.Machine
+	node    *node.Node
+	ended   error // why the node ended by itself, or did not start
 
 	bandwidth int64 // of the next boot; 0 = unlimited
 	memory    int64 // of the next boot; 0 = 8 MiB
@@ -53,13 +51,11 @@ func newWorldUnder(t *testing.T, plan fault.Plan) *world {
 	return newWorldOf(t, sim.Config{Seed: 1, Plan: plan})
 }
 
-func newWorldOf(t *testing.T, cfg sim.Config) *world { return newWorldAt(t, cfg, 0) }
-
-func newWorldAt(t *testing.T, cfg sim.Config, maxLevel metadata.Level) *world {
+func newWorldOf(t *testing.T, cfg sim.Config) *world {
 	t.Helper()
 	w := sim.New(cfg)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients"), maxLevel: maxLevel}
+	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) }) // until the world ends
 	r.boot()
 	return r
@@ -74,7 +70,6 @@ func (r *world) boot() {
 		cfg := node.Default(cmp.Or(r.memory, 8<<20))
 		cfg.Listen, cfg.Store, cfg.Bandwidth = wireAddr, r.w.Store(h), r.bandwidth
 		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
-		cfg.MaxLevel = r.maxLevel
 		n, err := node.Start(sc, h, cfg)
 		if err == nil {
 			r.node = n

@@ -116,9 +116,6 @@ type Config struct {
 	// PartitionMemory is the memory of its partitions up to which the broker opens dormant ones in the background;
 	// 0 = unlimited.
 	PartitionMemory int64
-	// Admitted, unless nil, is called once during the start of a standalone broker, when neither its listeners nor its
-	// WALs can refuse the start any more, and before any partition opens. An error fails the start.
-	Admitted func(*host.Scope) error
 }
 
 // GroupTimeouts are the time limits of consumer groups. A zero field means Kafka's default.
@@ -181,7 +178,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 		Bandwidth: cfg.Bandwidth, QuarantineEvery: cfg.Collect.Every, SweepEvery: cfg.Collect.Sweep,
 		Processors: cfg.Processors, ScrubRate: cfg.ScrubRate, WALStores: cfg.WALStores, StoreOutage: cfg.StoreOutage,
 		ScrubPeriod: cfg.ScrubPeriod,
-		WALBudget:   b.walBudget, Reconciler: b.reconciler, LocalWAL: cfg.LocalWAL, Admitted: cfg.Admitted,
+		WALBudget:   b.walBudget, Reconciler: b.reconciler, LocalWAL: cfg.LocalWAL,
 		WALFullSize: cfg.WALFullSize,
 	}, store, &b.counters)
 	topics := replica.NewTopics(h, b.member, b.storage.Handovers, cfg.settings(), &b.counters)

@@ -7,14 +7,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func (c *wire) setDefault(name, value string) {
@@ -59,15 +56,7 @@ func TestAnHourLongTransactionCommitsOnceTheLimitIsRaised(t *testing.T) {
 }
 
 func TestTopicDefaultsReachOpenPartitionsOnOtherBrokers(t *testing.T) {
-	r := upgradedCluster(t, 2)
-	r.do(r.owner(), func(c *wire) {
-		got := c.altered(testrig.AlterOfBrokers(testrig.Setting("message.max.bytes", "70")))
-		assert.EqualValues(t, 35, got.ErrorCode)
-		assert.Contains(t, *got.ErrorMessage, "weir cluster upgrade")
-	})
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelRecovery)
-	}))
+	r := clusterWithTopic(t, 2)
 	r.do(r.owner(), func(c *wire) {
 		admin, now := c.to(r.other(r.owner())), c.h.Wall().UnixMilli()
 		o := batch.Plain()
@@ -164,9 +153,6 @@ func TestARefusedOrValidatedBrokerAlterChangesNothing(t *testing.T) {
 
 func TestBrokerSettingsNeedAlterConfigsOnTheCluster(t *testing.T) {
 	r := aclCluster(t, broker.Authorization{Enabled: true, SuperUsers: "User:ANONYMOUS"})
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelRecovery)
-	}))
 	r.do(r.broker(1), func(c *wire) {
 		c.allow("bob DESCRIBE_CONFIGS CLUSTER kafka-cluster", "ann ALTER_CONFIGS CLUSTER kafka-cluster")
 		assert.EqualValues(t, 31,

@@ -17,10 +17,10 @@ import (
 )
 
 // reserveWireTopic makes wireTopic the name of an internal topic of records on broker 1.
-func reserveWireTopic(r *cluster, level metadata.Level) {
+func reserveWireTopic(r *cluster) {
 	topics, _, _ := r.broker(1).b.Parts()
 	topics.Reserve(replica.InternalTopic{
-		Name: wireTopic, Partitions: 2, Level: level, Feature: "an order",
+		Name: wireTopic, Partitions: 2,
 		Configs: []metadata.Config{{Key: "retention.ms", Value: "-1"}},
 	})
 }
@@ -71,7 +71,7 @@ func appendAndTrim(r *cluster) error {
 func TestOnlyBrokersChangeAnInternalTopicOfRecords(t *testing.T) {
 	const invalidTopic, invalidRequest = 17, 42
 	r := aclCluster(t, testrig.Enforcing)
-	reserveWireTopic(r, metadata.LevelTransactions)
+	reserveWireTopic(r)
 	r.do(r.broker(1), func(c *wire) { // a super user
 		assert.Equal(t, []int{invalidRequest}, testrig.ErrorCodesOf(ask[kmsg.Response](c, createWireTopic())))
 		assert.Equal(t, []int{invalidTopic}, testrig.ErrorCodesOf(ask[kmsg.Response](c, metadataOf(12, true, wireTopic))))
@@ -115,7 +115,7 @@ func assignedToPattern(c *wire, group string) (ids [][16]byte) {
 func TestReadingAnInternalTopicOfRecordsNeedsClusterAction(t *testing.T) {
 	const topicAuthorizationFailed = 29
 	r := aclCluster(t, testrig.Enforcing)
-	reserveWireTopic(r, metadata.LevelTransactions)
+	reserveWireTopic(r)
 	require.NoError(t, ensureWireTopic(r))
 	require.NoError(t, appendAndTrim(r))
 	r.do(r.broker(1), func(c *wire) {
@@ -137,7 +137,7 @@ func TestAnOrdinaryTopicKeepsANameThatIsReservedLater(t *testing.T) {
 	const topicExists = 36
 	r := aclCluster(t, testrig.Enforcing)
 	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
-	reserveWireTopic(r, metadata.LevelTransactions)
+	reserveWireTopic(r)
 	err := ensureWireTopic(r)
 	require.ErrorIs(t, err, admin.ErrUnusable)
 	require.ErrorContains(t, err, "copy its records elsewhere")
@@ -152,20 +152,9 @@ func TestAnOrdinaryTopicKeepsANameThatIsReservedLater(t *testing.T) {
 	require.NoError(t, ensureWireTopic(r))
 }
 
-func TestAnInternalTopicWaitsForItsFeatureLevel(t *testing.T) {
-	r := aclCluster(t, testrig.Enforcing)
-	reserveWireTopic(r, metadata.LevelRecovery)
-	err := ensureWireTopic(r)
-	require.ErrorIs(t, err, admin.ErrUnusable)
-	require.ErrorContains(t, err, "an order needs feature level 6")
-}
-
 // A front end that calls admin directly gets the rules that Kafka's clients get.
 func TestAdminAppliesItsRulesWithoutAFrontEnd(t *testing.T) {
 	r := aclCluster(t, testrig.Enforcing)
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelRecovery)
-	}))
 	r.do(r.broker(1), func(c *wire) { c.setDefault("num.partitions", "3") })
 	_, _, admins := r.broker(1).b.Parts()
 	require.NoError(t, r.w.Do(r.broker(1).m, func(_ host.Host, sc *host.Scope) error {

@@ -126,7 +126,7 @@ func (c consoleCall) exchange(sc *host.Scope) *console.Result {
 	return &console.Result{Frame: frame}
 }
 
-// queues differs from manage.ListQueues in that it sorts by any column, and needs no feature level 7.
+// queues differs from manage.ListQueues in that it sorts by any column.
 func (c consoleCall) queues(sc *host.Scope, client *access.Client) *console.Result {
 	rows, err := c.b.manager.Queues(sc, client)
 	if err != nil {

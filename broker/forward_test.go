@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // forwarding is a cluster of three with one partition, and a broker that does not lead it.
@@ -26,9 +25,6 @@ type forwarding struct {
 func newForwarding(t *testing.T, seed uint64, settings ...string) *forwarding {
 	t.Helper()
 	f := &forwarding{cluster: newClusterUnder(t, 3, seed, nil)}
-	require.NoError(t, f.w.Do(f.control, func(_ host.Host, sc *host.Scope) error {
-		return f.up.Upgrade(sc, metadata.LevelNewest)
-	}))
 	f.do(f.broker(1), func(c *wire) { f.to.Topic = c.topic(wireTopic, 1, settings...) })
 	f.leads(f.owner(), 0)
 	f.via = f.other(f.other(f.owner()))

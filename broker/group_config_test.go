@@ -4,12 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestConcurrentChangesOfGroupSettingsAreAllKept(t *testing.T) {
@@ -18,13 +15,7 @@ func TestConcurrentChangesOfGroupSettingsAreAllKept(t *testing.T) {
 		testrig.Setting("share.auto.offset.reset", "earliest"), testrig.Setting("share.delivery.count.limit", "3"),
 		testrig.Setting("consumer.session.timeout.ms", "9000"),
 	}
-	r := upgradedCluster(t, 3)
-	r.do(r.broker(1), func(c *wire) {
-		assert.EqualValues(t, 35, c.altered(testrig.AlterOfGroup(group, want...)).ErrorCode)
-	})
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelTransactions)
-	}))
+	r := clusterWithTopic(t, 3)
 	r.do(r.broker(1), func(c *wire) {
 		var conns []*wire
 		for i, change := range want {

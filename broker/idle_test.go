@@ -7,12 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/controller/remote"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -84,7 +81,7 @@ func TestAPartitionIsIdleAgainAfterAFailedTrim(t *testing.T) {
 		"and its settings outdated": {remote.ErrUnknown, true, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := upgradedCluster(t, 1)
+			r := clusterWithTopic(t, 1)
 			m := r.owner()
 			var lost *metadatapb.TrimStreams
 			m.onPropose = func(cmd *metadatapb.Command) error {
@@ -114,34 +111,4 @@ func TestAPartitionIsIdleAgainAfterAFailedTrim(t *testing.T) {
 			assert.EqualValues(t, tc.logStart, r.partition(wireTopic, 0).LogStart, "a late copy changes nothing")
 		})
 	}
-}
-
-func TestCompactionKeepsNoPartitionUntilTheFeatureLevelAllowsIt(t *testing.T) {
-	visitsAfterDeleting := func(partitions int32) uint64 {
-		r := upgradedCluster(t, 1)
-		r.drive()
-		m := r.owner()
-		var before uint64
-		r.do(m, func(c *wire) {
-			c.topic("deleted", partitions, "cleanup.policy", "compact")
-			c.setConfig("cleanup.policy", "compact")
-			c.setConfig("max.compaction.lag.ms", "1000")
-			assert.Zero(t, c.produceStamped(1)+c.produceStamped(2)+c.produceStamped(3))
-			c.idle(3 * retentionPass)
-			deleted := ask[*kmsg.DeleteTopicsResponse](c,
-				&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"deleted"}, TimeoutMillis: 10_000})
-			assert.Zero(t, deleted.Topics[0].ErrorCode)
-			c.idle(retentionPass)
-			before = m.b.PartitionVisits()
-			c.idle(time.Minute)
-			assert.Equal(t, before, m.b.PartitionVisits(), "an idle partition waits without visits")
-		})
-		require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-			return r.up.Upgrade(sc, metadata.LevelElastic)
-		}))
-		r.do(m, func(c *wire) { c.idle(time.Minute) })
-		assert.Positive(t, m.b.Counters().Compactions.Load())
-		return m.b.PartitionVisits() - before
-	}
-	assert.Equal(t, visitsAfterDeleting(1), visitsAfterDeleting(20))
 }

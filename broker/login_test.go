@@ -13,13 +13,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -266,13 +264,6 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 	)
 	r := saslCluster(t, 2)
 	r.do(r.broker(1), func(c *wire) {
-		req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []upsertion{scramUpsertion(c, "alice", "pw")}}
-		assert.Contains(t, *ask[*kmsg.AlterUserSCRAMCredentialsResponse](c, req).Results[0].ErrorMessage, "feature level 5")
-	})
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelTransactions)
-	}))
-	r.do(r.broker(1), func(c *wire) {
 		alter := func(ups []upsertion, deletions ...deletion) map[string]int16 {
 			codes := map[string]int16{}
 			req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: ups, Deletions: deletions}
@@ -324,9 +315,6 @@ func TestAlterAndDescribeScramCredentials(t *testing.T) {
 
 func TestAReplacedBootstrapPasswordStaysInvalid(t *testing.T) {
 	r := saslCluster(t, 1)
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelTransactions)
-	}))
 	r.do(r.broker(1), func(c *wire) {
 		var set, remove kmsg.AlterUserSCRAMCredentialsRequest
 		set.Upsertions = append(set.Upsertions, scramUpsertion(c, "admin", "replacement"))

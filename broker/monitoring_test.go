@@ -6,15 +6,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func (c *wire) offsetsTopicAt(timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
@@ -176,18 +173,6 @@ func TestAStandaloneServerReportsTheReplicationFactor(t *testing.T) {
 
 func TestReplicasAreReportedReassignedAndReplaced(t *testing.T) {
 	r := newCluster(t, 4)
-	upgrade := func(level metadata.Level) {
-		require.NoError(t, r.w.Do(r.control, func(h host.Host, sc *host.Scope) error {
-			_ = h.Sleep(sc, time.Second) // every broker has sent a heartbeat
-			return r.up.Upgrade(sc, level)
-		}))
-	}
-	upgrade(metadata.LevelTransactions)
-	r.do(r.broker(1), func(c *wire) {
-		assert.EqualValues(t, 3, c.replicated("old", 4), "the level stores no factor")
-		c.healthyReplicas("old", 3, 3)
-	})
-	upgrade(metadata.LevelRecovery)
 	r.do(r.broker(1), func(c *wire) {
 		c.must(c.h.Sleep(c.sc, time.Second))
 		assert.EqualValues(t, 2, c.replicated(wireTopic, 2))

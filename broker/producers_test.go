@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )
@@ -70,20 +69,18 @@ func (c *wire) requireRetry(id, offset int64) {
 
 func TestARetryIsRecognizedBehindThousandsOfProducers(t *testing.T) {
 	const others = partition.MaxProducers + 200
-	for _, level := range []metadata.Level{metadata.LevelTransactions, metadata.LevelRecovery} {
-		r := newWorldAt(t, sim.Config{Seed: 1}, level)
-		r.do(func(c *wire) {
-			c.topic(wireTopic, 1)
-			c.passingProducers(0, 1+others)
-			c.trickle(2)
-			c.requireRetry(0, 0)
-		})
-		r.kill()
-		r.do(func(c *wire) {
-			c.requireRetry(0, 0)
-			c.requireRetry(others, others)
-		})
-	}
+	r := newWorld(t)
+	r.do(func(c *wire) {
+		c.topic(wireTopic, 1)
+		c.passingProducers(0, 1+others)
+		c.trickle(2)
+		c.requireRetry(0, 0)
+	})
+	r.kill()
+	r.do(func(c *wire) {
+		c.requireRetry(0, 0)
+		c.requireRetry(others, others)
+	})
 }
 
 // sparseWorld has 2,000 producers in a checkpoint, and producer 5000 at offset 2000 in an upload without one.
@@ -162,10 +159,6 @@ func expiringCluster(t *testing.T, memory int64) *cluster {
 		r.begin(m)
 		r.serves(m)
 	}
-	require.NoError(t, r.w.Do(r.control, func(h host.Host, sc *host.Scope) error {
-		_ = h.Sleep(sc, time.Second) // every broker has sent a heartbeat
-		return r.up.Upgrade(sc, metadata.LevelRecovery)
-	}))
 	r.do(r.broker(1), func(c *wire) {
 		c.idle(time.Second)
 		c.topic(wireTopic, 1)

@@ -12,8 +12,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/sim"
 )
 
 // The rig's connections have the client id "t". A quotaBatch takes one second of quotaRate.
@@ -250,8 +248,5 @@ func TestQuotasThatAreNotEnforcedAreRefused(t *testing.T) {
 			Entity: []kmsg.DescribeClientQuotasResponseEntryEntity{{Type: "client-id", Name: new("t")}},
 			Values: []kmsg.DescribeClientQuotasResponseEntryValue{{Key: "producer_byte_rate", Value: 5}},
 		}}, ask[*kmsg.DescribeClientQuotasResponse](c, all).Entries)
-	})
-	newWorldAt(t, sim.Config{Seed: 1}, metadata.LevelTransactions-1).do(func(c *wire) {
-		assert.EqualValues(t, 35, c.alterQuota(rigClient, rate).ErrorCode)
 	})
 }

@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
@@ -171,18 +169,6 @@ func TestProduceChecksTheTransactionWithItsCoordinator(t *testing.T) {
 	})
 }
 
-func TestTransactionalWritesNeedTheFeatureLevel(t *testing.T) {
-	r := upgradedCluster(t, 1)
-	r.do(r.owner(), func(c *wire) {
-		w := txnWriter{"w", batch.Options{Transactional: true}}
-		got := c.produced(w.request(12, "x"))
-		if assert.EqualValues(t, 53, got.ErrorCode) {
-			assert.Contains(t, *got.ErrorMessage, "feature level 5")
-		}
-		assert.Equal(t, []int{35, 0}, []int{w.writeMarker(c, 0, false), c.offsetAt(-1)})
-	})
-}
-
 func TestAnOperatorFindsAndAbortsAnOpenTransaction(t *testing.T) {
 	r, w := newWorld(t), &txnWriter{}
 	r.do(func(c *wire) {
@@ -210,9 +196,6 @@ func TestAnOperatorFindsAndAbortsAnOpenTransaction(t *testing.T) {
 
 func TestALostAbortMarkerNeverExposesItsRecords(t *testing.T) {
 	r, w := newCluster(t, 1), &txnWriter{}
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelTransactions)
-	}))
 	dead := r.broker(1)
 	r.do(dead, func(c *wire) {
 		c.topic(wireTopic, 1)

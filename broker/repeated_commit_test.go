@@ -6,17 +6,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
 // newCommittingCluster has one broker on the object WAL. commit returns the error code for the offset 42 of a group.
-func newCommittingCluster(t *testing.T, level metadata.Level) (r *cluster, commit func(c *wire, group string) int16) {
+func newCommittingCluster(t *testing.T) (r *cluster, commit func(c *wire, group string) int16) {
 	r = newCluster(t, 0)
 	m := r.add()
 	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
@@ -26,7 +24,6 @@ func newCommittingCluster(t *testing.T, level metadata.Level) (r *cluster, commi
 	}
 	r.begin(m)
 	r.serves(m)
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error { return r.up.Upgrade(sc, level) }))
 	var topic [16]byte
 	r.do(m, func(c *wire) { topic = c.topic(wireTopic, 1) })
 	r.coordinator("g")
@@ -38,31 +35,29 @@ func newCommittingCluster(t *testing.T, level metadata.Level) (r *cluster, commi
 }
 
 func TestIdleGroupsMakeNoStoreRequest(t *testing.T) {
-	for level, free := range map[metadata.Level]bool{metadata.LevelSafeguards: true, metadata.LevelDelivery: false} {
-		r, commit := newCommittingCluster(t, level)
-		r.do(r.broker(1), func(c *wire) {
-			repeatFor := func(d time.Duration) {
-				for end := c.h.Now().Add(d); c.h.Now() < end; c.idle(5 * time.Second) {
-					for i := range 25 {
-						group := fmt.Sprint("g", i)
-						assert.Zero(t, commit(c, group))
-						offset, _, _ := c.offsetOf(7, group, [16]byte{})
-						assert.EqualValues(t, 42, offset)
-					}
+	r, commit := newCommittingCluster(t)
+	r.do(r.broker(1), func(c *wire) {
+		repeatFor := func(d time.Duration) {
+			for end := c.h.Now().Add(d); c.h.Now() < end; c.idle(5 * time.Second) {
+				for i := range 25 {
+					group := fmt.Sprint("g", i)
+					assert.Zero(t, commit(c, group))
+					offset, _, _ := c.offsetOf(7, group, [16]byte{})
+					assert.EqualValues(t, 42, offset)
 				}
 			}
-			repeatFor(time.Second)
-			c.idle(time.Minute) // for the upload of the first commits, and the deletion of their WAL objects
-			before := r.w.StoreCounts()
-			repeatFor(15 * time.Second)
-			after := r.w.StoreCounts()
-			assert.Equal(t, free, before == after, "at level %d: %+v, then %+v", level, before, after)
-		})
-	}
+		}
+		repeatFor(time.Second)
+		c.idle(time.Minute) // for the upload of the first commits, and the deletion of their WAL objects
+		before := r.w.StoreCounts()
+		repeatFor(15 * time.Second)
+		after := r.w.StoreCounts()
+		assert.Equal(t, before, after)
+	})
 }
 
 func TestPipelinedRepeatsShareTheirOwnershipCheck(t *testing.T) {
-	r, commit := newCommittingCluster(t, metadata.LevelSafeguards)
+	r, commit := newCommittingCluster(t)
 	m, checks := r.broker(1), 0
 	r.do(m, func(c *wire) {
 		assert.Zero(t, commit(c, "g"))
@@ -81,7 +76,7 @@ func TestPipelinedRepeatsShareTheirOwnershipCheck(t *testing.T) {
 }
 
 func TestACoordinatorThatMayBeReplacedAcceptsNoRepeatedCommit(t *testing.T) {
-	r, commit := newCommittingCluster(t, metadata.LevelSafeguards)
+	r, commit := newCommittingCluster(t)
 	m := r.broker(1)
 	r.do(m, func(c *wire) {
 		assert.Zero(t, commit(c, "g"))

@@ -57,18 +57,11 @@ func (c *wire) produceStamped(timestamps ...int64) int {
 	return int(c.produced(produceOf(b)).ErrorCode)
 }
 
-func upgradedCluster(t *testing.T, brokers int) *cluster {
+func clusterWithTopic(t *testing.T, brokers int) *cluster {
 	r := newCluster(t, brokers)
-	r.raiseFeatureLevel()
 	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 1) })
 	r.leads(r.owner(), 0)
 	return r
-}
-
-func (r *cluster) raiseFeatureLevel() {
-	require.NoError(r.t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelStorage)
-	}))
 }
 
 func TestDeleteRecordsErrors(t *testing.T) {
@@ -112,7 +105,7 @@ func TestALogMayStartInsideABatch(t *testing.T) {
 }
 
 func TestProducerStateSurvivesATrimOfTheWholeWAL(t *testing.T) {
-	r := upgradedCluster(t, 3)
+	r := clusterWithTopic(t, 3)
 	r.drive()
 	send := func(c *wire, sequence int32) kmsg.ProduceResponseTopicPartition {
 		o := batch.Plain()
@@ -244,7 +237,7 @@ func TestRetentionGoesOnWhileNewSettingsWaitForWALSpace(t *testing.T) {
 	})
 }
 
-func TestRetentionWaitsForTheFeatureLevel(t *testing.T) {
+func TestTheServersDefaultRetentionAppliesUntilATopicOverridesIt(t *testing.T) {
 	r := newCluster(t, 0)
 	m := r.add()
 	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
@@ -256,19 +249,6 @@ func TestRetentionWaitsForTheFeatureLevel(t *testing.T) {
 	r.do(m, func(c *wire) {
 		c.topic(wireTopic, 1, "cleanup.policy", "delete")
 		c.values("written in 1970")
-		created := ask[*kmsg.CreateTopicsResponse](c, &kmsg.CreateTopicsRequest{Version: 7,
-			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1,
-				Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: kmsg.StringPtr("1")}}}},
-		}).Topics[0]
-		assert.Contains(t, *created.ErrorMessage, "weir cluster upgrade")
-		assert.Contains(t, *c.altered(testrig.AlterOf(testrig.Setting("retention.ms", "1"))).ErrorMessage,
-			"weir cluster upgrade")
-		assert.Equal(t, [2]int64{35, -1}, c.deleteTo(wireTopic, 1))
-		c.idle(retentionPass)
-		assert.Zero(t, c.offsetAt(-2))
-	})
-	r.raiseFeatureLevel()
-	r.do(m, func(c *wire) {
 		c.idle(retentionPass)
 		assert.Equal(t, 1, c.offsetAt(-2), "the server's default expires a record that was only in the WAL")
 		c.setConfig("retention.ms", "-1")
@@ -290,7 +270,6 @@ func TestRetentionDescendsThroughManifests(t *testing.T) {
 	}
 	r.begin(m)
 	r.serves(m)
-	r.raiseFeatureLevel()
 	r.do(m, func(c *wire) {
 		c.topic(wireTopic, 1)
 		now := c.h.Wall().UnixMilli()

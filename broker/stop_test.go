@@ -40,7 +40,7 @@ func TestAStopEndsAlthoughACommitWaitsForTheLog(t *testing.T) {
 }
 
 func TestAStopWithoutControllersEndsAlthoughACommitWaitsForTheLease(t *testing.T) {
-	r := upgradedCluster(t, 1)
+	r := clusterWithTopic(t, 1)
 	m := r.owner()
 	r.do(m, func(c *wire) { c.values("acknowledged") })
 	r.control.KillWith(sim.LoseUnsynced)

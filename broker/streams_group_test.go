@@ -4,12 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func streamsJoin(group string, changelog kmsg.TopicInfo) *kmsg.StreamsGroupHeartbeatRequest {
@@ -26,9 +23,6 @@ func streamsJoin(group string, changelog kmsg.TopicInfo) *kmsg.StreamsGroupHeart
 
 func TestInternalTopicsAreCreatedWithTheMembersPermissions(t *testing.T) {
 	r := aclCluster(t, testrig.Enforcing)
-	require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, metadata.LevelRecovery)
-	}))
 	r.do(r.broker(1), func(admin *wire) {
 		admin.topic("in", 3)
 		admin.startGroupCoordinator()

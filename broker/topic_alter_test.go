@@ -79,7 +79,7 @@ func TestARefusedOrValidatedAlterChangesNothing(t *testing.T) {
 
 func TestConcurrentAltersLoseNoChange(t *testing.T) {
 	const key, clients = "leader.replication.throttled.replicas", 9
-	r := upgradedCluster(t, 3)
+	r := clusterWithTopic(t, 3)
 	r.do(r.broker(1), func(c *wire) {
 		var conns []*wire
 		for i := range clients {
@@ -103,7 +103,7 @@ func TestConcurrentAltersLoseNoChange(t *testing.T) {
 }
 
 func TestAlteredSettingsReachOpenPartitionsOnOtherBrokers(t *testing.T) {
-	r := upgradedCluster(t, 2)
+	r := clusterWithTopic(t, 2)
 	r.do(r.owner(), func(c *wire) {
 		admin, now := c.to(r.other(r.owner())), c.h.Wall().UnixMilli()
 		o := batch.Plain()

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -95,21 +94,13 @@ func (s *txnSession) start(c *wire) *txnSession {
 	return s
 }
 
-// txnCluster is a cluster at the transaction feature level, with one partition of wireTopic for each broker.
+// txnCluster is a cluster with one partition of wireTopic for each broker.
 type txnCluster struct{ *cluster }
 
 func newTxnCluster(t *testing.T, seed uint64) txnCluster {
 	r := txnCluster{newClusterUnder(t, 3, seed, nil)}
-	r.upgrade()
 	r.do(r.broker(1), func(c *wire) { c.topic(wireTopic, 3) })
 	return r
-}
-
-func (r txnCluster) upgrade() {
-	require.NoError(r.t, r.w.Do(r.control, func(h host.Host, sc *host.Scope) error {
-		_ = h.Sleep(sc, time.Second) // every broker has sent a heartbeat
-		return r.up.Upgrade(sc, metadata.LevelTransactions)
-	}))
 }
 
 // coordinatorOf waits until the session's coordinator serves it in one of the states, or in any if none is given.

@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 func TestCoordinatorErrorCodesFollowTheRequestVersion(t *testing.T) {
@@ -141,12 +142,12 @@ func TestAnOrdinaryTopicKeepsTheNameOfTheTransactionLog(t *testing.T) {
 	write := produceOf(nil)
 	write.Topics[0].Topic = transactionLog
 	write.Topics[0].Partitions[0].Records = batchOf(batch.Plain(), "v")
+	// Before transactions, a client could create the topic, and its id then had no mark of an internal one.
+	id := metadata.UUID{1}
+	r.propose(r.broker(1), &metadatapb.CreateTopic{Name: transactionLog, Id: id[:], Nonce: id[:], Owners: []int32{1}})
 	r.do(r.broker(1), func(c *wire) {
-		refused(c, "weir cluster upgrade")
-		c.topic(transactionLog, 1)
 		pollUntil(c, "the record is appended", func() bool { return c.produced(write).ErrorCode == 0 })
 	})
-	r.upgrade()
 	r.kill(r.broker(1))
 	r.revive(r.broker(1))
 	r.do(r.broker(1), func(c *wire) {

@@ -39,7 +39,6 @@ func TestAClientThatFillsTheCoordinatorsWithIDsLocksOutNoOtherAndHealthNamesIt(t
 	}
 	r.begin(m)
 	r.serves(m)
-	txnCluster{r}.upgrade()
 	r.do(m, func(c *wire) {
 		c.topic(wireTopic, 1)
 		c.newTxnWriter("first")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
@@ -34,9 +33,6 @@ func TestTransactionsEndAfterAnAcceptedLoss(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			r, w := newCluster(t, 1), &txnWriter{}
-			require.NoError(t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-				return r.up.Upgrade(sc, metadata.LevelTransactions)
-			}))
 			dead := r.broker(1)
 			r.do(dead, func(c *wire) {
 				c.topic(wireTopic, 1)

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -20,9 +19,9 @@ const (
 )
 
 // newLightCluster is a zonedCluster that has too little traffic for relay objects.
-func newLightCluster(t *testing.T, level metadata.Level, inZoneB int) zonedCluster {
+func newLightCluster(t *testing.T, inZoneB int) zonedCluster {
 	r := zonedCluster{cluster: newCluster(t, 0), minRate: lightMinRate}
-	r.form(level, inZoneB)
+	r.form(inZoneB)
 	return r
 }
 
@@ -36,25 +35,23 @@ func (r zonedCluster) leaderAddressFor(software string) (address string) {
 
 func TestClientsThatTakeHintsBypassAZonesOnlyBrokerUnderLightLoad(t *testing.T) {
 	for name, test := range map[string]struct {
-		level    metadata.Level
 		inZoneB  int
 		software string
 		direct   bool
 	}{
-		"librdkafka":      {metadata.LevelBoundedWork, 1, librdkafkaSoftware, true},
-		"franz-go":        {metadata.LevelBoundedWork, 1, franzSoftware, true},
-		"Java":            {metadata.LevelBoundedWork, 1, javaSoftware, false},
-		"another library": {metadata.LevelBoundedWork, 1, "sarama", false},
-		"two brokers":     {metadata.LevelBoundedWork, 2, librdkafkaSoftware, false},
-		"level 8":         {metadata.LevelSafeguards, 1, librdkafkaSoftware, false},
+		"librdkafka":      {1, librdkafkaSoftware, true},
+		"franz-go":        {1, franzSoftware, true},
+		"Java":            {1, javaSoftware, false},
+		"another library": {1, "sarama", false},
+		"two brokers":     {2, librdkafkaSoftware, false},
 	} {
-		r := newLightCluster(t, test.level, test.inZoneB)
+		r := newLightCluster(t, test.inZoneB)
 		assert.Equal(t, test.direct, r.leaderAddressFor(test.software) == directAddress, name)
 	}
 }
 
 func TestAClientThatBypassesItsEntryFollowsTheLoad(t *testing.T) {
-	r := newLightCluster(t, metadata.LevelBoundedWork, 1)
+	r := newLightCluster(t, 1)
 	r.pass(11 * time.Minute) // an old route alone makes the broker close no connection
 	large := strings.Repeat("v", 20*lightMinRate)
 	r.at(directAddress, func(c *wire) {
@@ -118,7 +115,7 @@ func TestABrokerClosesNoDirectConnectionThatWouldOnlyComeBack(t *testing.T) {
 		"an unnamed client without a load": {lightMinRate, -1},
 	} {
 		r := zonedCluster{cluster: newCluster(t, 0), minRate: test.minRate}
-		r.form(metadata.LevelBoundedWork, 1)
+		r.form(1)
 		r.at(directAddress, func(c *wire) {
 			for range 3 {
 				produce := produceOf(batchOf(batch.Options{}, "value"))

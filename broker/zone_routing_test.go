@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/zone"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -30,15 +29,12 @@ type zonedCluster struct {
 
 func newZonedCluster(t *testing.T, inZoneB int) zonedCluster {
 	r := zonedCluster{cluster: newCluster(t, 0)}
-	r.form(metadata.LevelDelivery, inZoneB)
+	r.form(inZoneB)
 	return r
 }
 
-func (r zonedCluster) form(level metadata.Level, inZoneB int) {
+func (r zonedCluster) form(inZoneB int) {
 	first := r.join("a")
-	require.NoError(r.t, r.w.Do(r.control, func(_ host.Host, sc *host.Scope) error {
-		return r.up.Upgrade(sc, level)
-	}))
 	r.do(first, func(c *wire) { c.topic(wireTopic, 1) })
 	for range inZoneB {
 		r.join("b")

@@ -66,6 +66,8 @@ type Config struct {
 	Home func(term uint64, partitions int) (broker int32, gathered bool)
 	// MaxLevel is the highest feature level that this member reports as supported; 0 = metadata.LevelNewest.
 	MaxLevel metadata.Level
+	// StoreVerified, unless nil, reports whether the node has verified the object store. Upgrade waits for that.
+	StoreVerified func() bool
 	// Dead is called once, by the raft task, when the controller dies of anything but Close. It must not
 	// block. nil = nothing is called.
 	Dead func(error)

@@ -210,10 +210,9 @@ func (c *Controller) noteFence(cmd *metadatapb.Command) {
 }
 
 // fencedByStore reports whether all WALs of an epoch are object WALs without zonal stores. A zonal store can lose a
-// tombstone (rule 109), and a volume is back sooner with its restarted broker than on another machine. Below the level,
-// a broker may be of a release that has no read lease.
+// tombstone (rule 109), and a volume is back sooner with its restarted broker than on another machine.
 func fencedByStore(s *metadata.State, e lease.Epoch) bool {
 	held := s.HeldBy(e.Broker, e.Epoch)
 	needsLease := func(w metadata.WAL) bool { return !w.OfObjects() || len(s.ZonalList(w.ID).Stores) > 0 }
-	return s.Level() >= metadata.LevelBoundedWork && len(held) > 0 && !slices.ContainsFunc(held, needsLease)
+	return len(held) > 0 && !slices.ContainsFunc(held, needsLease)
 }

@@ -32,7 +32,6 @@ func (c *Controller) Register(s *rpc.Server) {
 		}
 		s.Handle(e)
 	}
-	handle(api.Snapshot, "take-snapshot", c.serveSnapshot, rpc.Endpoint{RequestMax: rpc.Bulk.PayloadMax()})
 	handle(api.SnapshotChunk, "snapshot-chunk", c.serveSnapshotChunk, rpc.Endpoint{RequestMax: 2 * partBytes})
 	handle(api.Upgrade, "upgrade", c.serveUpgrade, rpc.Endpoint{})
 	handle(api.Propose, "propose", c.servePropose, rpc.Endpoint{
@@ -60,6 +59,8 @@ func (c *Controller) refusal(err error) error {
 		return api.NotLeader(c.hint())
 	case errors.Is(err, ErrTooLarge):
 		code = api.CodeTooLarge
+	case errors.Is(err, ErrLevelPending):
+		code = api.CodeNotYet
 	case errors.Is(err, ErrMembership), errors.Is(err, api.ErrMalformed), errors.Is(err, metadata.ErrCorrupt),
 		errors.Is(err, metadata.ErrNewer), errors.Is(err, ErrLevel):
 		code = api.CodeInvalid

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -11,7 +10,6 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/longtimer"
-	"github.com/weirmq/weir/rpc"
 )
 
 // sendSnapshot delivers a Raft message that carries a snapshot, one chunk at a time. A member that predates chunked
@@ -30,14 +28,6 @@ func (p *peers) sendSnapshot(sc *host.Scope, addr string, m *raftpb.Message) err
 	for at := 0; at < len(message) && err == nil; at += size {
 		q.Offset, q.Data = uint64(at), message[at:min(at+size, len(message))]
 		_, err = cfg.Pool.Call(sc, addr, api.SnapshotChunk, q.Encode(), longtimer.SnapshotTransfer.Start(p.c.h, snapshotWait))
-	}
-	var status *rpc.Status
-	if !errors.As(err, &status) || status.Code != rpc.CodeNoMethod {
-		return err
-	}
-	if _, err = cfg.Pool.Call(sc, addr, api.Snapshot, message, snapshotWait); errors.Is(err, rpc.ErrTooLarge) {
-		p.c.h.Log().Error("snapshot is too large for this controller's version; upgrade it",
-			"address", addr, "bytes", len(message))
 	}
 	return err
 }

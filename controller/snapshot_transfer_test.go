@@ -14,38 +14,31 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-func TestSnapshotReachesCurrentAndReleasedMembers(t *testing.T) {
-	for method, size := range map[rpc.Method]int{
-		api.SnapshotChunk: rpc.Bulk.PayloadMax() + 1,
-		api.Snapshot:      3 * partBytes, // a released member serves only this method
-	} {
-		w := sim.New(sim.Config{Seed: 1})
-		require.NoError(t, w.Do(w.Machine("c0"), func(h host.Host, sc *host.Scope) error {
-			self := rpc.Identity{Cluster: rpc.Cluster{7}}
-			var receiver snapshotReceiver
-			var got []byte
-			server := rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: ":7"})
-			server.Handle(rpc.Endpoint{Method: method, Name: "snapshot", RequestMax: 4 * partBytes,
-				Handler: func(_ *host.Scope, _ *rpc.Peer, req []byte) ([]byte, error) {
-					if got = req; method == api.Snapshot {
-						return nil, nil
-					}
-					q, err := api.DecodeSnapshotChunk(req)
-					if err == nil {
-						got, err = receiver.add(q)
-					}
-					return nil, err
-				}})
-			require.NoError(t, server.Start(sc))
-			pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
-			sender := &peers{c: &Controller{h: h, cfg: Config{Pool: pool}}}
-			m := &raftpb.Message{Snapshot: &raftpb.Snapshot{Data: bytes.Repeat([]byte("abc"), size/3+1)}}
-			require.NoError(t, sender.sendSnapshot(sc, "c0:7", m))
-			require.True(t, bytes.HasSuffix(got, m.Snapshot.Data))
-			return pool.Close(sc)
-		}))
-		require.NoError(t, w.Close())
-	}
+func TestASnapshotAboveTheLargestMessageReachesItsMember(t *testing.T) {
+	size := rpc.Bulk.PayloadMax() + 1
+	w := sim.New(sim.Config{Seed: 1})
+	require.NoError(t, w.Do(w.Machine("c0"), func(h host.Host, sc *host.Scope) error {
+		self := rpc.Identity{Cluster: rpc.Cluster{7}}
+		var receiver snapshotReceiver
+		var got []byte
+		server := rpc.NewServer(h, rpc.ServerConfig{Identity: self, Listen: ":7"})
+		server.Handle(rpc.Endpoint{Method: api.SnapshotChunk, Name: "snapshot", RequestMax: 4 * partBytes,
+			Handler: func(_ *host.Scope, _ *rpc.Peer, req []byte) ([]byte, error) {
+				q, err := api.DecodeSnapshotChunk(req)
+				if err == nil {
+					got, err = receiver.add(q)
+				}
+				return nil, err
+			}})
+		require.NoError(t, server.Start(sc))
+		pool := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: self})
+		sender := &peers{c: &Controller{h: h, cfg: Config{Pool: pool}}}
+		m := &raftpb.Message{Snapshot: &raftpb.Snapshot{Data: bytes.Repeat([]byte("abc"), size/3+1)}}
+		require.NoError(t, sender.sendSnapshot(sc, "c0:7", m))
+		require.True(t, bytes.HasSuffix(got, m.Snapshot.Data))
+		return pool.Close(sc)
+	}))
+	require.NoError(t, w.Close())
 }
 
 func TestSnapshotReceiverRefusesBrokenTransfers(t *testing.T) {

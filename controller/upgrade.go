@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
@@ -23,8 +22,11 @@ import (
 // ErrLevel is returned when a node does not support a feature level, or cannot confirm that it does. Nothing changed.
 var ErrLevel = errors.New("controller: not every node confirms the feature level")
 
+// ErrLevelPending is an ErrLevel whose cause passes by itself, such as the lease of a crashed broker.
+var ErrLevelPending = fmt.Errorf("%w yet", ErrLevel)
+
 // errRosterChanged means that a node joined, left or restarted while the leader checked the nodes' levels.
-var errRosterChanged = fmt.Errorf("%w: a node is joining, leaving or restarting", ErrLevel)
+var errRosterChanged = fmt.Errorf("%w: a node is joining, leaving or restarting", ErrLevelPending)
 
 // levelWait is how long the leader waits for a controller to report its level.
 const levelWait = 2 * time.Second
@@ -59,12 +61,20 @@ func (c *Controller) Upgrade(sc *host.Scope, level metadata.Level) error {
 		return ErrNotLeader
 	case c.level() >= level:
 		return nil
+	// The first release wrote no marker. Above its level, a store without one would be refused as another cluster's.
+	case c.cfg.StoreVerified != nil && !c.cfg.StoreVerified():
+		return fmt.Errorf("%w: controller %d has not verified the object store", ErrLevelPending, c.cfg.Node)
 	}
 	checked := &roster{level: level, members: c.Members(), brokers: c.epochs()}
-	if faults := append(c.controllersBelow(sc, checked), c.brokersBelow(checked)...); len(faults) > 0 {
+	// This comes first, or a broker whose first heartbeat arrives between the two checks would pass both.
+	silent := c.silentBrokers(checked)
+	faults := append(c.controllersBelow(sc, checked), c.brokersBelow(checked)...)
+	if len(faults) > 0 {
 		return fmt.Errorf("%w: %s", ErrLevel, strings.Join(faults, "; "))
 	}
-	window.Enter(c.h, window.UpgradeChecked)
+	if len(silent) > 0 {
+		return fmt.Errorf("%w: %s", ErrLevelPending, strings.Join(silent, "; "))
+	}
 	cmd := metadata.NewCommand(&metadatapb.RaiseLevel{Level: uint32(level)})
 	cmd.WallMs = c.h.Wall().UnixMilli()
 	p := c.newProposal(metadata.EncodeCommand(cmd), term)
@@ -111,19 +121,28 @@ func (c *Controller) maxLevelOf(sc *host.Scope, m api.Member) (metadata.Level, e
 	return reportedLevel(status.MaxLevel), err
 }
 
-// brokersBelow describes each live broker whose heartbeats do not confirm the level. A fenced broker needs no check:
-// it must read the log before it can register again.
+// brokersBelow describes each live broker whose heartbeats report a lower level. A fenced broker needs no check: it
+// must read the log before it can register again.
 func (c *Controller) brokersBelow(r *roster) (faults []string) {
+	for _, b := range r.brokers {
+		last, _ := c.signOf(b.Broker)
+		level := reportedLevel(last.beat.MaxLevel)
+		if last.beat.Epoch == b.Epoch && level < r.level {
+			faults = append(faults, fmt.Sprintf("broker %d supports only level %d", b.Broker, level))
+		}
+	}
+	return faults
+}
+
+// silentBrokers describes each live broker that has not told this leader its level. It soon does, or is fenced.
+func (c *Controller) silentBrokers(r *roster) (faults []string) {
 	if c.cfg.Pool == nil {
 		return nil // the only broker is in this process
 	}
 	for _, b := range r.brokers {
 		last, _ := c.signOf(b.Broker)
-		switch level := reportedLevel(last.beat.MaxLevel); {
-		case last.beat.Epoch != b.Epoch:
+		if last.beat.Epoch != b.Epoch {
 			faults = append(faults, fmt.Sprintf("broker %d has not sent a heartbeat yet", b.Broker))
-		case level < r.level:
-			faults = append(faults, fmt.Sprintf("broker %d supports only level %d", b.Broker, level))
 		}
 	}
 	return faults

@@ -74,6 +74,36 @@ func TestNoOlderNodeSlipsInBeforeTheLevelIsRaised(t *testing.T) {
 	require.Len(t, beatJoin, 2)
 }
 
+func TestAnUpgradeNeedsEveryControllerAndAVerifiedStore(t *testing.T) {
+	x := newWorld(1, sim.Faults{}, 3)
+	verified, held := false, true
+	x.configure = func(n *worldNode, cfg *controller.Config) {
+		cfg.StoreVerified = func() bool { return verified }
+		if held && n == x.nodes[2] {
+			cfg.MaxLevel = metadata.LevelNewest - 1
+		}
+	}
+	x.settled(t)
+	upgrade := func() error {
+		leader := x.leader()
+		return x.w.Do(x.w.Machine(leader.name), func(_ host.Host, sc *host.Scope) error {
+			return leader.up.Upgrade(sc, metadata.LevelNewest)
+		})
+	}
+	require.ErrorIs(t, upgrade(), controller.ErrLevelPending)
+	verified = true
+	require.ErrorContains(t, upgrade(), "supports only level")
+
+	last := x.nodes[2]
+	x.w.Machine(last.name).Kill()
+	require.ErrorContains(t, upgrade(), "is unreachable")
+	held = false
+	x.boot(last)
+	x.settled(t)
+	require.NoError(t, upgrade())
+	require.NoError(t, x.w.Close())
+}
+
 func TestRaiseLevelCannotBeProposedRemotely(t *testing.T) {
 	raise := api.ProposeRequest{Command: metadata.EncodeCommand(metadata.NewCommand(
 		&metadatapb.RaiseLevel{Level: uint32(metadata.LevelStorage)}))}

@@ -24,6 +24,8 @@ var leases = lease.Config{Length: 1500 * time.Millisecond}
 
 // world is controllers c0, c1, … and clients k0, k1, … on simulated machines.
 type world struct {
+	configure func(*worldNode, *controller.Config) // nil leaves the settings alone
+
 	w      *sim.World
 	rng    *rand.Rand
 	nodes  []*worldNode
@@ -97,6 +99,9 @@ func (x *world) live(h host.Host, sc *host.Scope, n *worldNode) error {
 	cfg.Cluster, cfg.Pool, cfg.Node, cfg.Addr = worldCluster, pool, self.Node, n.name+":7"
 	cfg.Lease, cfg.Tick = leases, 50*time.Millisecond
 	cfg.Ping = func(sc *host.Scope, node int32) bool { return x.ping != nil && x.ping(sc, node) }
+	if x.configure != nil {
+		x.configure(n, &cfg)
+	}
 	if n != x.nodes[0] {
 		cfg.Join = x.names[:1]
 	}

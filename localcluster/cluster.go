@@ -108,6 +108,9 @@ func (c *Cluster) StartAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ReadyMax)
 	defer cancel()
 	isNew := !slices.ContainsFunc(c.nodes, hasRun)
+	if !isNew {
+		go c.upgradeIfNeeded(ctx)
+	}
 	var wait sync.WaitGroup
 	errs := make([]error, len(c.nodes))
 	for i, n := range c.nodes {

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -182,6 +183,12 @@ var probeClient = &http.Client{Transport: &http.Transport{
 func readyz(ctx context.Context, n *Node) bool { return probe(ctx, n, "/readyz") }
 
 func probe(ctx context.Context, n *Node, route string) bool {
+	ok, _ := get(ctx, n, route)
+	return ok
+}
+
+// get reports whether a node responds to a route with status 200, and returns the body.
+func get(ctx context.Context, n *Node, route string) (ok bool, body string) {
 	scheme := "http://"
 	if n.https {
 		scheme = "https://"
@@ -190,14 +197,15 @@ func probe(ctx context.Context, n *Node, route string) bool {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+n.HTTP+route, nil)
 	if err != nil {
-		return false
+		return false, ""
 	}
 	resp, err := probeClient.Do(req)
 	if err != nil {
-		return false
+		return false, ""
 	}
-	_ = resp.Body.Close() // its status is all that is wanted
-	return resp.StatusCode == http.StatusOK
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	text, _ := io.ReadAll(resp.Body)         // a part will do
+	return resp.StatusCode == http.StatusOK, string(text)
 }
 
 // signal sends a signal to a living process and notes what it is for.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weirmq/weir/internal/elastic/balance"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -138,20 +137,15 @@ func TestOperatorsPlacementSurvivesTheBalancerAndARestart(t *testing.T) {
 	c.until(time.Minute, "pinned partitions return", func() bool { return slices.Equal(want, c.leaders()[:4]) })
 }
 
-func TestBalancerIsOffWhenDisabledOrBelowItsLevel(t *testing.T) {
-	for state, configure := range map[string]func(*node.Config){
-		"--balance=false":      func(cfg *node.Config) { cfg.Balance.Disabled = true },
-		"weir cluster upgrade": func(cfg *node.Config) { cfg.MaxLevel = metadata.LevelStorage },
-	} {
-		c := newCrowd(t, 4, 3)
-		for _, p := range c.list {
-			configure(&p.cfg)
-		}
-		c.form()
-		c.fill(6)
-		c.restart(c.list[2])
-		c.pass(time.Minute)
-		require.NotContains(t, c.leaders(), int32(3))
-		require.Contains(t, c.explain().State, state)
+func TestBalancerIsOffWhenDisabled(t *testing.T) {
+	c := newCrowd(t, 4, 3)
+	for _, p := range c.list {
+		p.cfg.Balance.Disabled = true
 	}
+	c.form()
+	c.fill(6)
+	c.restart(c.list[2])
+	c.pass(time.Minute)
+	require.NotContains(t, c.leaders(), int32(3))
+	require.Contains(t, c.explain().State, "--balance=false")
 }

@@ -7,16 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/wal"
 )
 
 const budgetSetting = "weir.wal.budget"
 
-func budgetCrowd(t *testing.T, level metadata.Level) *crowd {
+func budgetCrowd(t *testing.T) *crowd {
 	c := newCrowd(t, 1, 3)
 	for _, p := range c.list {
-		p.cfg.MaxLevel = level
 		p.cfg.ObjectWAL = true
 		p.cfg.WALLinger = 100 * time.Millisecond
 		p.cfg.WALCommit = wal.CommitPolicy{Adaptive: true}
@@ -26,7 +24,7 @@ func budgetCrowd(t *testing.T, level metadata.Level) *crowd {
 }
 
 func TestAnOperatorChangesTheBudgetWithoutARestart(t *testing.T) {
-	c := budgetCrowd(t, metadata.LevelNewest)
+	c := budgetCrowd(t)
 	for _, step := range []struct {
 		value string
 		want  float64
@@ -42,13 +40,6 @@ func TestAnOperatorChangesTheBudgetWithoutARestart(t *testing.T) {
 			require.InDelta(t, step.want, stats.Budget, 1e-6, "%s on node %d", step.value, p.id)
 		}
 	}
-}
-
-func TestTheBudgetIsNotAlteredWhileOlderBrokersWouldIgnoreIt(t *testing.T) {
-	c := budgetCrowd(t, metadata.LevelDelivery)
-	err := c.client(c.list[0], func(k *client) error { return k.setDefault(budgetSetting, "25") })
-	require.ErrorIs(t, err, kerr.UnsupportedVersion)
-	c.requireSetting(budgetSetting, "auto")
 }
 
 func TestAStandaloneServerOnAVolumeRefusesABudget(t *testing.T) {

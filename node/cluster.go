@@ -127,8 +127,8 @@ func (n *Node) openMember(sc *host.Scope) error {
 		Volume: volumeMeta, Cluster: n.cluster, LogBytes: n.cfg.MetaBytes, SlabBytes: min(n.cfg.SlabBytes, 1<<20),
 		Pool: n.pool, Addr: n.cfg.clusterAddr(), Node: n.id(), Lease: n.leases(), Tick: n.cfg.Tick,
 		Gossip: n.seen, Ping: n.ping, MaxLevel: n.cfg.maxLevel(), Observer: n.cfg.RaftObserver, Home: n.balancer.Home,
-		HastyFences: n.cfg.HastyFences,
-		Dead:        func(err error) { n.fail(fmt.Errorf("this node's controller failed: %w", err)) },
+		HastyFences: n.cfg.HastyFences, StoreVerified: n.guard.verified.Load,
+		Dead: func(err error) { n.fail(fmt.Errorf("this node's controller failed: %w", err)) },
 	}
 	if !n.founds {
 		cfg.Join = n.seeds
@@ -170,6 +170,9 @@ func (n clusterMode) admit(sc *host.Scope) error {
 	if err := n.guard.verify(sc, clientView(n.client)); err != nil {
 		return err
 	}
+	if err := n.awaitUpgrade(sc, n.client); err != nil {
+		return err
+	}
 	if err := refuseStoredUsers(n.Node); err != nil {
 		return err
 	}
@@ -181,6 +184,9 @@ func (n clusterMode) admit(sc *host.Scope) error {
 	n.startJobs(needsStore)
 	return n.refuseDouble(sc, n.client)
 }
+
+// commit does nothing, because in a cluster the operator raises the level.
+func (clusterMode) commit(*host.Scope) error { return nil }
 
 func (n clusterMode) ready(sc *host.Scope) error {
 	if n.Broker() == nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/internal/testtier"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 // steppedMerge has steps of 8 KiB, and a wait for deletions after 32 KiB.
@@ -207,14 +206,4 @@ func TestStepsBesideMergesTrimsAndCrashesKeepTheLatestValues(t *testing.T) {
 		r.restoreFromBucket()
 		r.requireCompacted()
 	}
-}
-
-func TestCompactionReplacesAPrefixBelowFeatureLevel9(t *testing.T) {
-	r := newTableRig(t, 1, 1, false, steppedMerge, func(c *node.Config) { c.MaxLevel = metadata.LevelSafeguards })
-	r.compactEagerly()
-	r.fillKeys(30, 1)
-	r.fillKeys(30, 7)
-	r.pass(time.Minute)
-	r.requireCompacted()
-	r.requireConsistent()
 }

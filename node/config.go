@@ -33,12 +33,12 @@ type Config struct {
 	// Store is where objects go; nil means the embedded file store on the volume "store".
 	Store      objectstore.Store
 	StoreLabel string // what messages call the embedded store
-	// WALStore is a separate store for object WALs; nil means Store. It needs metadata.LevelRecovery. PreviousWALStore is
-	// the one that the cluster is leaving, and AbandonWALStore the id of one that is lost; see ErrWrongWALStore.
+	// WALStore is a separate store for object WALs; nil means Store. PreviousWALStore is the one that the cluster is
+	// leaving, and AbandonWALStore the id of one that is lost; see ErrWrongWALStore.
 	WALStore, PreviousWALStore objectstore.Store
 	AbandonWALStore            metadata.UUID
 	// Zonal, unless nil, returns the single-zone stores that object WALs use in front of their store. The node calls it
-	// every few seconds and follows a change while it runs, so it must not block. Stores need metadata.LevelSafeguards.
+	// every few seconds and follows a change while it runs, so it must not block.
 	Zonal func() ZonalConfig
 	// AbandonZonalStores lets Restore give up the records that were only in zonal stores which it cannot read.
 	AbandonZonalStores bool

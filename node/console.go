@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"slices"
 	"time"
 
@@ -56,7 +55,7 @@ func (n *Node) consoleReport() *console.Report {
 func (n *Node) ConsoleSample() *console.Sample {
 	s := &console.Sample{
 		Cluster: n.ClusterID(), Node: n.ID(), Standalone: n.Standalone(), At: n.h.Now(), Wall: n.h.Wall(),
-		Reports: []*console.Report{n.consoleReport()}, Failures: map[string]string{},
+		Reports: []*console.Report{n.consoleReport()},
 	}
 	n.Metadata().Read(func(state *metadata.State) { s.Catalog = console.ReadCatalog(state) })
 	if !s.Standalone {
@@ -88,12 +87,8 @@ func (n *Node) pollConsolePeers(s *console.Sample) {
 		return nil // a peer that was not asked in time has no report either
 	})
 	for i, r := range reports {
-		var status *rpc.Status
-		switch {
-		case errs[i] == nil && r != nil:
+		if errs[i] == nil && r != nil {
 			s.Reports = append(s.Reports, r)
-		case errors.As(errs[i], &status) && status.Code == rpc.CodeNoMethod:
-			s.Failures[addrs[i]] = "its release does not report to the console"
 		}
 	}
 	// A seed address, such as a --join entry, may lead to a node that has also responded at its own address.

@@ -106,11 +106,7 @@ func (r ConsoleRelay) callBroker(sc *host.Scope, b metadata.Broker, call *consol
 	if err == nil {
 		err = result.Decode(body)
 	}
-	var status *rpc.Status
 	switch {
-	case errors.As(err, &status) && status.Code == rpc.CodeNoMethod:
-		return console.Failed(console.FailedUnserved,
-			"broker %d runs a release that cannot serve the console's users; upgrade it", b.ID)
 	case errors.Is(err, rpc.ErrUnreachable):
 		return console.Failed(console.FailedUnserved, "broker %d is unreachable; try again", b.ID)
 	case err != nil: // err is not passed on, because it names addresses that the user need not know

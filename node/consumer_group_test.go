@@ -5,22 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 func joinRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 	return &kmsg.ConsumerGroupHeartbeatRequest{
 		Group: "g", SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
-}
-
-func TestConsumerGroupsNeedFeatureLevel4(t *testing.T) {
-	r := groupRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelStorage })
-	resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](r, joinRequest())
-	require.EqualValues(t, 35, resp.ErrorCode)
-	require.Contains(t, *resp.ErrorMessage, "weir cluster upgrade")
 }
 
 func TestInvalidConsumerHeartbeats(t *testing.T) {

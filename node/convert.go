@@ -92,6 +92,9 @@ func (c converter) admit(sc *host.Scope) error {
 	return tryPeerAddresses(c.h, &c.cfg)
 }
 
+// commit stores no settings, because the cluster decides those.
+func (c converter) commit(sc *host.Scope) error { return c.upgrade(sc) }
+
 // ready uploads the backlog before the broker is stopped, because the upload may take longer than a stop allows. Unlike
 // standaloneMode.ready, it starts no leader jobs.
 func (c converter) ready(sc *host.Scope) error {

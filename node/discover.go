@@ -162,11 +162,6 @@ func (s *search) query(sc *host.Scope, addr string) (next []string, err error) {
 
 func (s *search) queryBroker(sc *host.Scope, addr string) ([]string, error) {
 	p, err := s.pool.Call(sc, addr, api.Controllers, nil, askWait)
-	var rejected *rpc.Status
-	if errors.As(err, &rejected) && (rejected.Code == rpc.CodeNoMethod || rejected.Code == rpc.CodeStrangers) {
-		return nil, errors.New("this broker runs an older release that cannot name the controllers; " +
-			"add a controller's cluster address to --join")
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -79,9 +79,8 @@ func (staleJournal) Error() string {
 
 // openJournal takes over the bucket's journal, creating it if need be, and starts the controller on it.
 func (n disklessMode) openJournal(sc *host.Scope) error {
-	if !n.cfg.ObjectWAL || n.cfg.ClusterListen != "" || n.cfg.maxLevel() < metadata.LevelRecovery {
-		return fmt.Errorf("%w needs a standalone server with --wal object and feature level %d",
-			ErrDiskless, metadata.LevelRecovery)
+	if !n.cfg.ObjectWAL || n.cfg.ClusterListen != "" {
+		return fmt.Errorf("%w needs a standalone server with --wal object", ErrDiskless)
 	}
 	if err := n.openStore(sc); err != nil {
 		return err

@@ -89,6 +89,9 @@ func (e *brokerEpochs) start(sc *host.Scope, n *Node, cluster broker.Cluster) er
 	if err == nil {
 		err = n.wals.mark(sc, n)
 	}
+	if err == nil {
+		err = n.mode.commit(sc)
+	}
 	if err != nil {
 		run.Discard() // it may listen already
 		return err
@@ -252,8 +255,7 @@ func (e *brokerEpochs) confirmFenced(sc *host.Scope, run *brokerRun, cause error
 			return s.RegisteredBy(n.id(), nonce)
 		})
 	})
-	// Below feature level 8, a registration that timed out may be applied after a later one, or after the broker was
-	// forgotten. It then begins an epoch that no process runs, and that the next registration ends.
+	// A later epoch of this process's own is one that no process runs, and that the next registration ends.
 	isSuperseded := self.Epoch > run.Epoch()
 	switch {
 	case isSuperseded && !isOwnRegistration:
@@ -316,12 +318,7 @@ func (e *brokerEpochs) renewID(sc *host.Scope) error {
 	if n.controller != nil || n.nonce != n.identity.Disk || n.id() < metadata.FirstAssignedNodeID {
 		return nil
 	}
-	request := &metadatapb.AssignNodeId{Nonce: n.nonce[:], Instance: n.cfg.Instance}
-	n.client.Read(func(s *metadata.State) {
-		if s.Level() >= metadata.LevelRecovery {
-			request.Previous = n.id()
-		}
-	})
+	request := &metadatapb.AssignNodeId{Nonce: n.nonce[:], Instance: n.cfg.Instance, Previous: n.id()}
 	result, err := n.proposeWithRetry(sc, n.client, request)
 	if err == nil && result.GetNodeId().GetId() != n.id() {
 		return fmt.Errorf("%w: its node id %d was released", ErrRetired, n.id())

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -41,20 +40,18 @@ func (r *rig) committedOffset(group string) (offset int64) {
 	return offset
 }
 
-func TestCommitRetentionIsHonouredFromFeatureLevel4(t *testing.T) {
-	for level, want := range map[metadata.Level]int64{metadata.LevelStorage: -1, metadata.LevelElastic: 7} {
-		r := groupRig(t, func(c *node.Config) { c.MaxLevel, c.Groups.OffsetRetention = level, 5*time.Second })
-		long := commitRequest("long", "t", 7)
-		long.Version, long.RetentionTimeMillis = 3, time.Hour.Milliseconds()
-		for _, req := range []kmsg.Request{long, commitRequest("plain", "t", 7)} {
-			require.Zero(t, roundTrip[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode)
-		}
-		require.NoError(t, r.stop())
-		require.NoError(t, r.boot())
-		require.NoError(t, r.w.RunUntil(r.w.Now().Add(20*time.Second)))
-		require.Equal(t, want, r.committedOffset("long"))
-		require.EqualValues(t, -1, r.committedOffset("plain"))
+func TestCommitRetentionIsHonoured(t *testing.T) {
+	r := groupRig(t, func(c *node.Config) { c.Groups.OffsetRetention = 5 * time.Second })
+	long := commitRequest("long", "t", 7)
+	long.Version, long.RetentionTimeMillis = 3, time.Hour.Milliseconds()
+	for _, req := range []kmsg.Request{long, commitRequest("plain", "t", 7)} {
+		require.Zero(t, roundTrip[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode)
 	}
+	require.NoError(t, r.stop())
+	require.NoError(t, r.boot())
+	require.NoError(t, r.w.RunUntil(r.w.Now().Add(20*time.Second)))
+	require.EqualValues(t, 7, r.committedOffset("long"))
+	require.EqualValues(t, -1, r.committedOffset("plain"))
 }
 
 func TestOffsetDelete(t *testing.T) {

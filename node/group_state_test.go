@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 const flockGroup = "flock"
@@ -178,15 +177,6 @@ func txnOffsetCommit(version int16, topic string, offset int64) *kmsg.TxnOffsetC
 			Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}},
 		}},
 	}
-}
-
-func TestShareGroupsAndTransactionalOffsetsNeedFeatureLevel5(t *testing.T) {
-	r := groupRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelElastic })
-	joined := roundTrip[*kmsg.ShareGroupHeartbeatResponse](r, shareJoin("a"))
-	require.EqualValues(t, 35, joined.ErrorCode)
-	require.Contains(t, *joined.ErrorMessage, "weir cluster upgrade")
-	committed := roundTrip[*kmsg.TxnOffsetCommitResponse](r, txnOffsetCommit(4, "t", 1))
-	require.EqualValues(t, 35, committed.Topics[0].Partitions[0].ErrorCode)
 }
 
 func TestAPatternMatchesInternalTopics(t *testing.T) {

@@ -49,6 +49,7 @@ func (n *Node) Health() health.Report {
 		status := n.controller.Status()
 		f.NoLeader, f.Voter, f.Forming = status.Leader.Member == 0, status.Self.Voter, !n.guard.verified.Load()
 	}
+	f.LevelLow = n.cfg.Waits.Upgrade()
 	f.Links = n.routes.facts(n)
 	f.Unreachable = n.inbound.suspected.Load() || n.inbound.unreachable.Load()
 	f.FailingTasks = failing.Of(n.h.Log()).Failing()

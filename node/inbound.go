@@ -92,14 +92,8 @@ func (w *inboundWatch) requestDialBack(sc *host.Scope, witnesses []custody.Broke
 		_, errs[i] = n.pool.Call(sc, witnesses[i].Address, methodDialBack, []byte(n.cfg.clusterAddr()), 2*dialBackWait)
 		return nil
 	})
-	status, refused := errors.AsType[*rpc.Status](errors.Join(errs...))
-	switch {
-	case err != nil:
-		return custody.No
-	case slices.Contains(errs, nil):
+	if err == nil && slices.Contains(errs, nil) {
 		return custody.Yes
-	case refused && status.Code == rpc.CodeNoMethod:
-		return custody.TooOld
 	}
 	return custody.No
 }

@@ -85,9 +85,8 @@ func TestLargeBatchesAreRestoredFromAnObjectWAL(t *testing.T) {
 
 func TestARefusedLargeBatchNamesTheSettingToRaise(t *testing.T) {
 	for want, change := range map[string]func(*node.Config){
-		"feature level to 5": func(c *node.Config) { c.MaxLevel = metadata.LevelElastic },
-		"--wal-size":         func(c *node.Config) { c.WALCapacity = 1 << 20 },
-		"--memory":           func(c *node.Config) { c.Memory = 2 << 20 },
+		"--wal-size": func(c *node.Config) { c.WALCapacity = 1 << 20 },
+		"--memory":   func(c *node.Config) { c.Memory = 2 << 20 },
 	} {
 		r := newRig(t, sim.Config{Seed: 1})
 		r.change = change

@@ -36,13 +36,17 @@ var leaderJobs = []struct {
 	{"node.backup", needsStore, (*Node).runBackups},
 }
 
-// startJobs starts the leader jobs whose prerequisite has just been met.
+// startJobs starts the leader jobs whose prerequisite has just been met. They wait for the lowest feature level that
+// this version runs at.
 func (n *Node) startJobs(met prerequisite) {
 	for _, job := range leaderJobs {
 		if job.needs != met || n.controller == nil {
 			continue
 		}
 		n.h.Go(n.guard.tasks, job.name, func(sc *host.Scope) {
+			if awaitLevel(sc, n.controller) != nil {
+				return
+			}
 			if err := job.run(n, sc); errors.Is(err, ErrStaleData) {
 				n.guard.revoke(sc, err)
 			}

@@ -239,9 +239,8 @@ func TestACheckpointMayBePutBackAtAnyTimeDuringAStart(t *testing.T) {
 	}
 }
 
-func TestAConsumerFindsALossWithoutTheScrubAndBelowLevel6(t *testing.T) {
+func TestAConsumerFindsALossWithoutTheScrub(t *testing.T) {
 	r := newRig(t, sim.Config{Seed: 1})
-	r.change = func(c *node.Config) { c.MaxLevel = metadata.LevelTransactions }
 	require.NoError(t, r.boot())
 	r.client(func(c *client) error { return c.createTopic(testTopic, 1) })
 	pass := func(d time.Duration) { require.NoError(t, r.w.RunUntil(r.w.Now().Add(d))) }
@@ -256,9 +255,9 @@ func TestAConsumerFindsALossWithoutTheScrubAndBelowLevel6(t *testing.T) {
 	r.client(func(c *client) error { _, _, _ = c.fetch(0, 0); return nil })
 	require.True(t, r.node.Health().Has(health.ReadsStalled))
 	pass(20 * time.Second)
-	require.True(t, r.node.Health().Has(health.UnrecordedLoss))
+	require.True(t, r.node.Health().Has(health.DataLoss))
 	putBack()
-	pass(5 * time.Second)
+	pass(20 * time.Second)
 	require.Empty(t, r.node.Health().Problems)
 }
 

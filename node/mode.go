@@ -14,6 +14,8 @@ type mode interface {
 	open(sc *host.Scope) (broker.Cluster, error)
 	// admit returns once the broker, which is constructed but not started, may register. Only brokers call it.
 	admit(sc *host.Scope) error
+	// commit makes the changes that a refused start must not leave behind. It follows the last check before a broker starts.
+	commit(sc *host.Scope) error
 	// ready runs once the broker, if any, serves.
 	ready(sc *host.Scope) error
 	// awaitFailure implements Node.Failed.
@@ -65,13 +67,26 @@ func (n standaloneMode) admit(*host.Scope) error {
 	return n.epochs.latest.Load().Listen() // before any WAL store gets a marker
 }
 
-// commitStart makes the changes that a refused start must not leave behind. It is the broker's Config.Admitted.
-func (n standaloneMode) commitStart(sc *host.Scope) error {
-	if err := n.raiseLevel(sc); err != nil {
+func (n standaloneMode) commit(sc *host.Scope) error {
+	err := n.upgrade(sc)
+	if err != nil {
 		return err
 	}
-	runningFile{n.Node}.create(n.controller) // the old level may not have allowed it
 	return n.settings.StoreStandalone(sc, n.controller, n.identity.Node)
+}
+
+// upgrade raises the feature level before the broker starts, so that the broker recovers old WALs at the new level.
+func (n standaloneMode) upgrade(sc *host.Scope) error {
+	level, _ := levelOf(n.controller)
+	if level == n.cfg.maxLevel() {
+		return nil
+	}
+	// Without this check, a start with a missing volume would bar the way back to the older release.
+	err := refuseUnusableWAL(sc, n.Node)
+	if err != nil {
+		return err
+	}
+	return n.raiseLevel(sc)
 }
 
 func (n standaloneMode) ready(*host.Scope) error {

@@ -41,21 +41,18 @@ func (c *crowd) wipeFounder() (cluster metadata.UUID) {
 
 func TestWipedFounderJoinsItsOldCluster(t *testing.T) {
 	for name, tc := range map[string]struct {
-		level          metadata.Level
 		roles          rpc.Roles
 		noJoin, moving bool
 	}{
-		"same command line":      {},
-		"older feature level":    {level: metadata.LevelBase},
-		"controller only":        {roles: rpc.RoleController},
-		"no --join":              {noJoin: true},
-		"older level, no --join": {level: metadata.LevelBase, noJoin: true},
-		"another address":        {moving: true},
+		"same command line": {},
+		"controller only":   {roles: rpc.RoleController},
+		"no --join":         {noJoin: true},
+		"another address":   {moving: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCrowd(t, 1, 3)
 			first := c.list[0]
-			first.cfg.MaxLevel, first.cfg.Roles = tc.level, tc.roles
+			first.cfg.Roles = tc.roles
 			if tc.noJoin {
 				first.cfg.Join = nil
 			}

@@ -166,8 +166,6 @@ func (n *Node) newBroker(run *brokerRun, bound []string, cluster broker.Cluster)
 		cfg.Volumes = n.cfg.Volumes
 		cfg.StoreOutage = n.outages.Outage
 		cfg.LocalWAL = n.cfg.LocalWAL
-	} else if _, converts := n.mode.(converter); !converts { // a conversion can fail until finishConversion
-		cfg.Admitted = standaloneMode{n}.commitStart
 	}
 	run.Broker = broker.New(h, cfg, n.Metadata(), run.store)
 	return nil

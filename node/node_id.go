@@ -13,13 +13,9 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-var (
-	// ErrNoAssignment is returned when a node needs an assigned id and the cluster's feature level is too low for that.
-	ErrNoAssignment = errors.New("node: this cluster cannot assign node ids; pass --node-id, or run weir cluster upgrade")
-	// ErrInstanceController is returned when Config.Instance is set on a node with the controller role.
-	ErrInstanceController = errors.New(
-		"node: a fleet instance cannot be a controller, because the autoscaler may remove it; use --roles broker")
-)
+// ErrInstanceController is returned when Config.Instance is set on a node with the controller role.
+var ErrInstanceController = errors.New(
+	"node: a fleet instance cannot be a controller, because the autoscaler may remove it; use --roles broker")
 
 // assignmentFile holds the nonce of the node's AssignNodeId command, in the disk field of an identity. It is durable
 // before the first request, so a node that crashes and asks again gets the same id.
@@ -38,7 +34,7 @@ func (n *Node) chooseID(sc *host.Scope) error {
 		Pool: pool, Addresses: n.seeds, Cluster: n.cluster, Lease: n.leases(),
 	})
 	if err == nil {
-		err = errors.Join(n.chooseIDWith(sc, pool, client), client.Close())
+		err = errors.Join(n.chooseIDWith(sc, client), client.Close())
 	}
 	return errors.Join(err, pool.Close(sc))
 }
@@ -72,34 +68,24 @@ func (n *Node) needsID(sc *host.Scope) (bool, error) {
 }
 
 // chooseIDWith settles the node's id, using client to reach the controllers. A new node that may use the default id,
-// Config.NodeID, keeps it in three cases: the cluster cannot assign ids and no live node has that id; the node replaces
-// the controller that had the id at the same address; or the id was never used and the node received the first
-// assignment. Otherwise the node adopts the id that the cluster assigns.
-func (n *Node) chooseIDWith(sc *host.Scope, pool *rpc.Pool, client *remote.Client) error {
+// Config.NodeID, keeps it in two cases: the node replaces the controller that had the id at the same address, or the
+// id was never used and the node received the first assignment. Otherwise the node adopts the id that the cluster
+// assigns.
+func (n *Node) chooseIDWith(sc *host.Scope, client *remote.Client) error {
 	if err := n.follow(sc, client); err != nil {
 		return err
 	}
-	level, err := checkLevel(client, n.cfg.maxLevel())
+	_, err := checkLevel(client, n.cfg.maxLevel())
 	if err != nil {
 		return err
 	}
 	if err := n.guard.verify(sc, clientView(client)); err != nil { // a misconfigured node must not use up an id
 		return err
 	}
-	hasDefault := !n.known && !n.cfg.requiresAssignment()
-	if level < metadata.LevelElastic {
-		tooLow := fmt.Errorf("%w (feature level %d, but %d is required)", ErrNoAssignment, level, metadata.LevelElastic)
-		if !hasDefault {
-			return tooLow
-		}
-		if err = n.refuseTaken(sc, pool, n.joined); err == nil && n.has(rpc.RoleBroker) {
-			err = n.refuseDouble(sc, client)
-		}
-		if errors.Is(err, ErrNodeTaken) {
-			return fmt.Errorf("%w; %w", err, tooLow)
-		}
+	if err := n.awaitUpgrade(sc, client); err != nil {
 		return err
 	}
+	hasDefault := !n.known && !n.cfg.requiresAssignment()
 	unused := false
 	if hasDefault {
 		used, replaces := n.defaultIDState(client)
@@ -144,11 +130,9 @@ func (n *Node) requestID(sc *host.Scope, client *remote.Client) (int32, error) {
 		}
 	}
 	request := &metadatapb.AssignNodeId{Nonce: n.nonce[:], Instance: n.cfg.Instance}
-	client.Read(func(s *metadata.State) {
-		if n.known && s.Level() >= metadata.LevelRecovery {
-			request.Previous = n.identity.Node
-		}
-	})
+	if n.known {
+		request.Previous = n.identity.Node
+	}
 	for {
 		result, err := n.proposeWithRetry(sc, client, request)
 		id := result.GetNodeId().GetId()

@@ -212,22 +212,6 @@ func TestInstanceNeedsAnAssignedID(t *testing.T) {
 	require.ErrorContains(t, c.refusal(p), "remove --instance-id")
 }
 
-func TestAssignmentBelowTheFeatureLevel(t *testing.T) {
-	c := newCrowd(t, 1, 1)
-	c.list[0].cfg.NodeID, c.list[0].cfg.MaxLevel = 7, metadata.LevelElastic-1
-	c.form()
-	require.Equal(t, []int32{1}, c.start(c.newBroker("b1", "n1:7")))
-
-	p := c.newBroker("b2", "n1:7")
-	err := c.refusal(p)
-	require.ErrorIs(t, err, node.ErrNodeTaken)
-	require.ErrorIs(t, err, node.ErrNoAssignment)
-	p.cfg.AssignNodeID = true
-	require.ErrorIs(t, c.refusal(p), node.ErrNoAssignment)
-	p.cfg.AssignNodeID, p.cfg.NodeIDIsDefault, p.cfg.NodeID = false, false, 2
-	require.Equal(t, []int32{2}, c.start(p), "the refusals stored no identity")
-}
-
 func TestFleetInstanceCannotBeAController(t *testing.T) {
 	c := newCrowd(t, 1, 1)
 	c.list[0].cfg.Instance = "i-1"

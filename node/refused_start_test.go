@@ -15,9 +15,6 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-// asOlderRelease refuses data whose feature level was raised.
-func asOlderRelease(c *node.Config) { c.MaxLevel = metadata.LevelTransactions }
-
 func withTakenPort(c *node.Config) {
 	c.Listeners.More = []broker.Listener{{Name: "second", Listen: c.Listen}}
 }
@@ -40,10 +37,10 @@ func TestARefusedStartLeavesTheDataToTheOlderRelease(t *testing.T) {
 	} {
 		for _, isDiskless := range []bool{false, true} {
 			t.Run(fmt.Sprint(mistake.name, ", diskless ", isDiskless), func(t *testing.T) {
-				r := startWithStores(t, plain, asOlderRelease)
+				r := startWithStores(t, plain)
 				var cluster metadata.UUID
 				r.node.Metadata().Read(func(s *metadata.State) { cluster, _ = s.Cluster() })
-				r.m.Kill()
+				lowerLevel(t, r.w, r.m)
 				r.w.PutObject("a/wal-stores/"+cluster.String()+"/marker", []byte("corrupt"))
 				before := keysUnder(r.w, "data/")
 
@@ -52,10 +49,10 @@ func TestARefusedStartLeavesTheDataToTheOlderRelease(t *testing.T) {
 					mistake.make(r, c)
 				})
 				require.ErrorContains(t, r.boot(), mistake.says)
-				r.m.Kill()
+				requireOldLevel(t, r.w, r.m)
 				require.Equal(t, before, keysUnder(r.w, "data/"))
 
-				r.useStores(plain, asOlderRelease)
+				r.useStores(plain)
 				require.NoError(t, r.boot())
 				require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
 			})
@@ -79,17 +76,17 @@ func TestAStartWithoutItsWALVolumeLeavesTheDataToTheOlderRelease(t *testing.T) {
 	for name, kind := range kinds {
 		for fault, inject := range faults {
 			t.Run(name+", "+fault, func(t *testing.T) {
-				r := startWithStores(t, plain, asOlderRelease, withVolumeWAL)
-				r.m.Kill()
+				r := startWithStores(t, plain, withVolumeWAL)
+				lowerLevel(t, r.w, r.m)
 				whole := r.m.Volume("wal").Clone("whole")
 				inject(r)
 				r.useStores(plain, kind)
 				require.ErrorContains(t, r.boot(), "--abandon-wal")
-				r.m.Kill()
+				requireOldLevel(t, r.w, r.m)
 
 				r.m.Detach("wal")
 				r.m.Attach("wal", whole)
-				r.useStores(plain, asOlderRelease, withVolumeWAL)
+				r.useStores(plain, withVolumeWAL)
 				require.NoError(t, r.boot())
 				require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
 			})
@@ -98,8 +95,8 @@ func TestAStartWithoutItsWALVolumeLeavesTheDataToTheOlderRelease(t *testing.T) {
 }
 
 func TestOneStartUpgradesAServerAndGivesItNewStores(t *testing.T) {
-	r := startWithStores(t, stores{data: "data"}, asOlderRelease)
-	r.m.Kill()
+	r := startWithStores(t, stores{data: "data"})
+	lowerLevel(t, r.w, r.m)
 	r.useStores(separate, func(c *node.Config) { c.Zonal = newZonalStores(r.w, "z1", "z2").source(r.m) })
 	require.NoError(t, r.boot())
 	r.elapse(3 * time.Second)
@@ -121,14 +118,15 @@ func TestARefusedConversionLeavesTheDataToTheOlderRelease(t *testing.T) {
 				g.first.cfg.ObjectWAL = objectWAL
 				upgraded := g.first.cfg
 				mistake(&upgraded)
-				asOlderRelease(&g.first.cfg)
 				original := g.first.cfg
 				require.NoError(t, g.startStandalone())
 				require.NoError(t, c.client(g.first, produceAcked))
 				c.kill(g.first)
+				lowerLevel(t, c.w, g.first.m)
 
 				g.first.cfg = upgraded
 				require.ErrorContains(t, g.start(g.first), "listen for")
+				requireOldLevel(t, c.w, g.first.m)
 
 				g.first.cfg = original
 				require.NoError(t, g.startStandalone())
@@ -138,13 +136,10 @@ func TestARefusedConversionLeavesTheDataToTheOlderRelease(t *testing.T) {
 	}
 }
 
-// corruptOlderRelease returns a stopped server whose volume WAL has a corrupt record.
-func corruptOlderRelease(t *testing.T, seed uint64) *rig {
+// corruptServer returns a stopped server whose volume WAL has a corrupt record.
+func corruptServer(t *testing.T, seed uint64) *rig {
 	r := newRig(t, sim.Config{Seed: seed})
-	r.change = func(c *node.Config) {
-		asOlderRelease(c)
-		c.UploadAge = time.Hour
-	}
+	r.change = func(c *node.Config) { c.UploadAge = time.Hour }
 	require.NoError(t, r.boot())
 	r.client(twoPartitions)
 	r.m.KillWith(sim.KeepUnsynced)
@@ -152,36 +147,21 @@ func corruptOlderRelease(t *testing.T, seed uint64) *rig {
 	return r
 }
 
-func TestAConversionThatFindsCorruptionLeavesTheDataToTheOlderRelease(t *testing.T) {
-	r := corruptOlderRelease(t, 1)
-	r.change = func(c *node.Config) { c.ClusterListen = "weir:7" }
-	require.ErrorContains(t, r.boot(), "topic orders partition 0 is offline")
-	r.m.Kill()
-	r.change = asOlderRelease
-	require.NoError(t, r.boot())
-}
-
 // A corrupt volume WAL is kept beside the object WAL that replaces it. The seeds vary the order of their recoveries.
 func TestAStartThatLacksOneOfTwoWALsLeavesTheDataToTheOlderRelease(t *testing.T) {
 	withObjectWAL := func(c *node.Config) { c.ObjectWAL = true }
-	olderWithObjectWAL := func(c *node.Config) {
-		asOlderRelease(c)
-		withObjectWAL(c)
-	}
 	for seed := range uint64(6) {
-		r := corruptOlderRelease(t, seed)
-		r.change = olderWithObjectWAL
+		r := corruptServer(t, seed)
+		r.change = withObjectWAL
 		require.NoError(t, r.boot())
-		r.m.Kill()
+		lowerLevel(t, r.w, r.m)
 		whole := r.m.Volume("wal").Clone("whole")
 		r.m.Wipe("wal")
-		r.change = withObjectWAL
 		require.ErrorContains(t, r.boot(), "--abandon-wal")
-		r.m.Kill()
+		requireOldLevel(t, r.w, r.m)
 
 		r.m.Detach("wal")
 		r.m.Attach("wal", whole)
-		r.change = olderWithObjectWAL
 		require.NoError(t, r.boot())
 	}
 }

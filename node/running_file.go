@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // ErrCopiedData is returned for a copy of the data directory of a node that had not stopped. Nothing was written.
@@ -92,12 +91,10 @@ func (f runningFile) refuseCopy(*host.Scope) error {
 		"with --adopt-copy. If the original ran on and is lost, keep this copy, %s", ErrCopiedData, ifLost)
 }
 
-// create writes the file unless it is already correct. It does nothing on a volume without creation times, with the
-// embedded store, or below metadata.LevelRecovery.
-func (f runningFile) create(meta metadata.Service) {
-	var level metadata.Level
-	meta.Read(func(s *metadata.State) { level = s.Level() })
-	if _, ok := f.n.node.(host.BirthTimes); !ok || f.n.cfg.Store == nil || level < metadata.LevelRecovery {
+// create writes the file unless it is already correct. It does nothing on a volume without creation times, or with the
+// embedded store.
+func (f runningFile) create() {
+	if _, ok := f.n.node.(host.BirthTimes); !ok || f.n.cfg.Store == nil {
 		return
 	}
 	if found, want, ok := f.read(); ok && found == want {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"encoding/json"
-	"errors"
 	"time"
 
 	"github.com/weirmq/weir/controller"
@@ -35,16 +34,10 @@ func (p settingsPeers) register() {
 	})
 }
 
-// Ask returns the flags of the node at address. It returns nil, nil for an older release that cannot report them.
-func (p settingsPeers) Ask(sc *host.Scope, address string) (flags clustersettings.Flags, err error) {
-	response, err := p.n.pool.Call(sc, address, api.Flags, nil, settingsCall)
-	if status, ok := errors.AsType[*rpc.Status](err); ok && status.Code == rpc.CodeNoMethod {
-		return nil, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(response, &flags)
-	}
-	return flags, err
+// Probe returns nil if the node at address responds.
+func (p settingsPeers) Probe(sc *host.Scope, address string) error {
+	_, err := p.n.pool.Call(sc, address, api.Flags, nil, settingsCall)
+	return err
 }
 
 // Read reads the controller's own state if this node is the leader, because the leader's decisions must not rest on a

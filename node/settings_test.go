@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/observe/health"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
@@ -60,10 +59,10 @@ func (c *crowd) restartWithRetention(age time.Duration, peers ...*peer) {
 }
 
 // settingsCrowd forms a cluster of controller-only nodes and then brokers, with a record in each partition.
-func settingsCrowd(t *testing.T, level metadata.Level, controllers, brokers int) *crowd {
+func settingsCrowd(t *testing.T, controllers, brokers int) *crowd {
 	c := newCrowd(t, 1, controllers+brokers)
 	for i, p := range c.list {
-		p.cfg.MaxLevel, p.cfg.Roles, p.cfg.Join = level, rpc.RoleBroker, p.cfg.Join[:controllers]
+		p.cfg.Roles, p.cfg.Join = rpc.RoleBroker, p.cfg.Join[:controllers]
 		if i < controllers {
 			p.cfg.Roles = rpc.RoleController
 		}
@@ -94,35 +93,31 @@ func (c *crowd) expired() (records int) {
 }
 
 func TestOneBrokersRetentionFlagDeletesNothing(t *testing.T) {
-	for _, level := range []metadata.Level{metadata.LevelTransactions, metadata.LevelRecovery} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			c := settingsCrowd(t, level, 1, 3)
-			stray, others := c.list[1], c.list[2:]
-			c.restartWithRetention(time.Second, stray)
-			c.requireSetting("log.retention.ms", "-1")
-			require.True(t, stray.node.Health().Has(health.SettingsDiffer))
-			require.False(t, stray.node.Health().Outage())
-			require.False(t, others[0].node.Health().Has(health.SettingsDiffer))
+	c := settingsCrowd(t, 1, 3)
+	stray, others := c.list[1], c.list[2:]
+	c.restartWithRetention(time.Second, stray)
+	c.requireSetting("log.retention.ms", "-1")
+	require.True(t, stray.node.Health().Has(health.SettingsDiffer))
+	require.False(t, stray.node.Health().Outage())
+	require.False(t, others[0].node.Health().Has(health.SettingsDiffer))
 
-			c.stop(others...)
-			c.restartWithRetention(time.Second, stray) // it now leads every partition, and has heard from nobody
-			c.pass(2 * time.Minute)
-			c.requireSetting("log.retention.ms", "-1")
-			require.Zero(t, c.expired())
+	c.stop(others...)
+	c.restartWithRetention(time.Second, stray) // it now leads every partition, and has heard from nobody
+	c.pass(2 * time.Minute)
+	c.requireSetting("log.retention.ms", "-1")
+	require.Zero(t, c.expired())
 
-			c.restartWithRetention(time.Second, others...)
-			c.requireSetting("log.retention.ms", "1000")
-			c.until(time.Minute, "the records expire", func() bool { return c.expired() == settingsPartitions })
-			require.False(t, stray.node.Health().Has(health.SettingsDiffer))
+	c.restartWithRetention(time.Second, others...)
+	c.requireSetting("log.retention.ms", "1000")
+	c.until(time.Minute, "the records expire", func() bool { return c.expired() == settingsPartitions })
+	require.False(t, stray.node.Health().Has(health.SettingsDiffer))
 
-			c.restartWithRetention(0, c.list[1:]...)
-			c.requireSetting("log.retention.ms", "-1")
-		})
-	}
+	c.restartWithRetention(0, c.list[1:]...)
+	c.requireSetting("log.retention.ms", "-1")
 }
 
 func TestARollingRestartOverrulesDeadNodes(t *testing.T) {
-	c := settingsCrowd(t, 0, 3, 2)
+	c := settingsCrowd(t, 3, 2)
 	c.restartWithRetention(time.Hour, c.list...)
 	c.requireSetting("log.retention.ms", "3600000")
 	c.kill(c.list[2])
@@ -145,21 +140,6 @@ func TestTheFirstBrokersFlagsDoNotBindTheOthers(t *testing.T) {
 	c.restartWithRetention(0, c.list[1:]...)
 	c.requireSetting("log.retention.ms", "-1")
 	c.requireSetting("num.partitions", "1")
-}
-
-func TestAnUpgradeAdoptsTheLimitThatDeletesLeast(t *testing.T) {
-	c := settingsCrowd(t, metadata.LevelTransactions, 1, 3)
-	for i, p := range c.list {
-		p.cfg.MaxLevel = 0
-		c.restartWithRetention([]time.Duration{0, time.Hour, 2 * time.Hour, time.Hour}[i], p)
-	}
-	c.requireSetting("log.retention.ms", "7200000")
-	leader := c.list[0]
-	require.NoError(t, c.w.Do(leader.m, func(_ host.Host, sc *host.Scope) error {
-		return leader.node.Controller().Upgrade(sc, metadata.LevelRecovery)
-	}))
-	c.requireSetting("log.retention.ms", "7200000")
-	leader.node.Metadata().Read(func(s *metadata.State) { require.NotZero(t, s.SettingsVersion()) })
 }
 
 func TestStandaloneSettingsFollowFlagsAndSurviveARestore(t *testing.T) {
@@ -214,7 +194,7 @@ func (c *client) setDefault(name, value string) error {
 }
 
 func TestADynamicDefaultBeatsTheFlagsUntilItIsDeleted(t *testing.T) {
-	c := settingsCrowd(t, 0, 1, 2)
+	c := settingsCrowd(t, 1, 2)
 	set := func(value string) {
 		require.NoError(t, c.client(c.list[1], func(k *client) error { return k.setDefault("log.retention.ms", value) }))
 	}

@@ -15,8 +15,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 func maxRecords(n int32, mode int8) func(*kmsg.ShareFetchRequest) {
@@ -430,16 +428,6 @@ func TestShareSessionsAreBoundedAndExpire(t *testing.T) {
 	require.Zero(t, code("0"), "a member may replace its own session")
 	r.pass(6 * time.Minute)
 	require.Zero(t, code("one more"))
-}
-
-func TestShareDeliveryNeedsFeatureLevel5(t *testing.T) {
-	r := groupRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelElastic })
-	id := kmsg.StringPtr("x")
-	fetched := roundTrip[*kmsg.ShareFetchResponse](r, &kmsg.ShareFetchRequest{Version: 2, GroupID: id, MemberID: id})
-	require.EqualValues(t, 35, fetched.ErrorCode)
-	require.Contains(t, *fetched.ErrorMessage, "weir cluster upgrade")
-	altered := roundTrip[*kmsg.AlterShareGroupOffsetsResponse](r, &kmsg.AlterShareGroupOffsetsRequest{GroupID: "x"})
-	require.EqualValues(t, 35, altered.ErrorCode)
 }
 
 func TestALateLoadOfShareStateEndsNoLock(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -24,10 +23,7 @@ func TestOnlyAServerWithAnObjectWALStartsOnAStoreThatCannotFence(t *testing.T) {
 	for _, c := range []struct{ objectWAL, crashes bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			r := newRig(t, slowBucket())
-			original := func(cfg *node.Config) {
-				cfg.ObjectWAL = c.objectWAL
-				cfg.MaxLevel = metadata.LevelDelivery // so that it could not start again after an upgrade
-			}
+			original := func(cfg *node.Config) { cfg.ObjectWAL = c.objectWAL }
 			r.change = original
 			require.NoError(t, r.boot())
 			r.client(func(c *client) error { return c.createTopic(testTopic, 1) })
@@ -38,10 +34,11 @@ func TestOnlyAServerWithAnObjectWALStartsOnAStoreThatCannotFence(t *testing.T) {
 				require.NoError(t, r.stop())
 			}
 
+			lowerLevel(t, r.w, r.m)
 			r.change = withUnsafeObjectWAL
 			if !c.objectWAL {
 				require.ErrorContains(t, r.boot(), fencingFault)
-				r.m.KillWith(sim.KeepUnsynced)
+				requireOldLevel(t, r.w, r.m)
 				r.change = original
 			}
 			require.NoError(t, r.boot())
@@ -84,15 +81,16 @@ func TestAConversionToAnUnsafeObjectWALLeavesTheServerAtItsFeatureLevel(t *testi
 	g.first.cfg.Form = false
 	upgraded := g.first.cfg
 	withUnsafeObjectWAL(&upgraded)
-	g.first.cfg.MaxLevel = metadata.LevelDelivery
 	original := g.first.cfg
 	require.NoError(t, g.startStandalone())
 	require.NoError(t, c.client(g.first, produceAcked))
 	c.kill(g.first)
+	lowerLevel(t, c.w, g.first.m)
 
 	g.first.cfg = upgraded
 	require.ErrorContains(t, g.start(g.first), fencingFault)
 	c.kill(g.first)
+	requireOldLevel(t, c.w, g.first.m)
 
 	g.first.cfg = original
 	require.NoError(t, g.startStandalone())
@@ -107,17 +105,18 @@ func TestAConversionThatLeavesTheWALStoreForAnUnsafeOneKeepsTheFeatureLevel(t *t
 	g.first.cfg.ObjectWAL = true
 	upgraded := g.first.cfg
 	withUnsafeObjectWAL(&upgraded)
-	g.first.cfg.MaxLevel = metadata.LevelDelivery
 	original := g.first.cfg
 	g.first.stores = separate
 	require.NoError(t, g.startStandalone())
 	require.NoError(t, c.client(g.first, produceAcked))
 	c.kill(g.first)
+	lowerLevel(t, c.w, g.first.m)
 
 	g.first.cfg = upgraded
 	g.first.stores = stores{data: "data", previous: "a"}
 	require.ErrorContains(t, g.start(g.first), fencingFault)
 	c.kill(g.first)
+	requireOldLevel(t, c.w, g.first.m)
 
 	g.first.cfg = original
 	g.first.stores = separate

@@ -197,9 +197,13 @@ func (g *storeGuard) verifyInBackground(sc *host.Scope) {
 	var done host.Future[struct{}]
 	done.Init(n.h)
 	n.h.Go(g.tasks, "node.verify", func(sc *host.Scope) {
-		if err := g.verifyRemotely(sc); err == nil {
-			runningFile{n}.create(n.controller)
+		err := g.verifyRemotely(sc)
+		if err == nil {
 			n.startJobs(needsStore)
+			err = n.awaitUpgradeAsController(sc)
+		}
+		if err == nil {
+			runningFile{n}.create()
 		} else if sc.Err() == nil {
 			n.fail(err)
 		}
@@ -215,7 +219,7 @@ func (g *storeGuard) claimEpoch(sc *host.Scope) error {
 	if err := g.retry(sc, func() error { return g.guard.ClaimEpochs(sc, v) }); err != nil {
 		return g.explainStale(sc, v, err)
 	}
-	runningFile{g.n}.create(g.n.Metadata())
+	runningFile{g.n}.create()
 	return nil
 }
 

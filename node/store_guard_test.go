@@ -19,14 +19,12 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-// forEachStorageMode runs test on a started server with testTopic, for both WAL kinds and both feature levels.
+// forEachStorageMode runs test on a started server with testTopic, for both WAL kinds.
 func forEachStorageMode(t *testing.T, test func(*testing.T, *rig)) {
-	for _, level := range []metadata.Level{metadata.LevelBase, metadata.LevelStorage} {
-		for _, objectWAL := range []bool{false, true} {
-			t.Run(fmt.Sprintf("level %d object WAL %v", level, objectWAL), func(t *testing.T) {
-				test(t, startWithTopic(t, func(c *node.Config) { c.MaxLevel, c.ObjectWAL = level, objectWAL }))
-			})
-		}
+	for _, objectWAL := range []bool{false, true} {
+		t.Run(fmt.Sprintf("object WAL %v", objectWAL), func(t *testing.T) {
+			test(t, startWithTopic(t, func(c *node.Config) { c.ObjectWAL = objectWAL }))
+		})
 	}
 }
 
@@ -221,19 +219,16 @@ func TestCloneOfAnIdleServerStopsTheOriginal(t *testing.T) {
 
 func TestEveryRoleRefusesTheWrongBucket(t *testing.T) {
 	for _, roles := range []rpc.Roles{rpc.RoleBroker, rpc.RoleController, node.Both} {
-		for _, level := range []metadata.Level{metadata.LevelBase, metadata.LevelStorage} {
-			c := newCrowd(t, 1, 2)
-			c.list[0].cfg.MaxLevel = level
-			c.form()
-			joiner := &rig{t: t, w: c.w, m: c.w.Machine("n3"), change: func(cfg *node.Config) {
-				store, err := objectstore.WithPrefix(cfg.Store, "other")
-				require.NoError(t, err)
-				*cfg = c.peer("n3", 3).cfg
-				cfg.Store, cfg.Roles, cfg.Join = store, roles, c.list[0].cfg.Join
-			}}
-			require.ErrorIs(t, joiner.boot(), node.ErrWrongStore, "roles %v at level %d", roles, level)
-			require.NotContains(t, strings.Join(c.w.Objects(), " "), "other/")
-		}
+		c := newCrowd(t, 1, 2)
+		c.form()
+		joiner := &rig{t: t, w: c.w, m: c.w.Machine("n3"), change: func(cfg *node.Config) {
+			store, err := objectstore.WithPrefix(cfg.Store, "other")
+			require.NoError(t, err)
+			*cfg = c.peer("n3", 3).cfg
+			cfg.Store, cfg.Roles, cfg.Join = store, roles, c.list[0].cfg.Join
+		}}
+		require.ErrorIs(t, joiner.boot(), node.ErrWrongStore, "roles %v", roles)
+		require.NotContains(t, strings.Join(c.w.Objects(), " "), "other/")
 	}
 }
 

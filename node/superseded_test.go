@@ -25,8 +25,8 @@ func (r *rig) copyFiles(name string) *rig {
 }
 
 // startIdle returns a server that has acknowledged offset 0, and uploads only when it stops.
-func startIdle(t *testing.T, level metadata.Level, objectWAL bool) *rig {
-	r := startWithTopic(t, func(c *node.Config) { c.MaxLevel, c.ObjectWAL, c.UploadAge = level, objectWAL, time.Hour })
+func startIdle(t *testing.T, objectWAL bool) *rig {
+	r := startWithTopic(t, func(c *node.Config) { c.ObjectWAL, c.UploadAge = objectWAL, time.Hour })
 	r.appendValues("a")
 	r.elapse(time.Minute)
 	return r
@@ -36,7 +36,7 @@ func TestCopyOfARunningServerIsRefused(t *testing.T) {
 	for _, objectWAL := range []bool{false, true} {
 		for _, original := range []string{"killed", "stopped", "running", "killed in an outage"} {
 			t.Run(fmt.Sprintf("%s, object WAL %v", original, objectWAL), func(t *testing.T) {
-				r := startIdle(t, 0, objectWAL)
+				r := startIdle(t, objectWAL)
 				clone := r.copyFiles("clone")
 				if original == "killed in an outage" && !objectWAL {
 					r.w.SetFaults(sim.Faults{StoreError: sim.Always})
@@ -71,7 +71,7 @@ func TestCopiesThatMayStart(t *testing.T) {
 		"with a copy of the bucket": func(c *node.Config) { c.Store = renamedStore{c.Store} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := startIdle(t, 0, false)
+			r := startIdle(t, false)
 			if change == nil {
 				require.NoError(t, r.stop())
 			}
@@ -90,21 +90,19 @@ func TestCopiesThatMayStart(t *testing.T) {
 }
 
 func TestSnapshotOfAnIdleServerIsStaleBeforeTheNextUpload(t *testing.T) {
-	for _, level := range []metadata.Level{metadata.LevelBase, metadata.LevelNewest} {
-		r := startIdle(t, level, false)
-		snapshot := r.copyData("snapshot", dataVolumes...)
-		r.appendValues("b")
-		r.elapse(200 * time.Millisecond)
-		r.m.Kill()
-		snapshot.requireRefused(node.ErrStaleData, 2)
-		require.NoError(t, r.boot())
-		require.EqualValues(t, 2, r.appendValues("c"))
-	}
+	r := startIdle(t, false)
+	snapshot := r.copyData("snapshot", dataVolumes...)
+	r.appendValues("b")
+	r.elapse(200 * time.Millisecond)
+	r.m.Kill()
+	snapshot.requireRefused(node.ErrStaleData, 2)
+	require.NoError(t, r.boot())
+	require.EqualValues(t, 2, r.appendValues("c"))
 }
 
 func TestSupersededServerListsItsPendingOffsets(t *testing.T) {
 	for _, running := range []bool{false, true} {
-		r := startIdle(t, 0, false)
+		r := startIdle(t, false)
 		snapshot := r.copyData("snapshot", dataVolumes...)
 		bucket := bucketContent(r.w)
 		r.appendValues("b", "c")
@@ -125,7 +123,7 @@ func TestSupersededServerListsItsPendingOffsets(t *testing.T) {
 }
 
 func TestRestoreRefusesARunningCluster(t *testing.T) {
-	r := startIdle(t, 0, false)
+	r := startIdle(t, false)
 	fresh := r.copyData("fresh")
 	fresh.change = func(c *node.Config) { c.RefuseRunning = true }
 	_, err := fresh.restore(metadata.UUID{})
@@ -140,7 +138,7 @@ func TestRestoreRefusesARunningCluster(t *testing.T) {
 
 // To a restore, a crashed server looks like one that runs and cannot answer.
 func TestRestoreRefusesAClusterThatIsNotKnownToHaveStopped(t *testing.T) {
-	r := startIdle(t, 0, false)
+	r := startIdle(t, false)
 	fresh := r.copyData("fresh")
 	fresh.change = func(c *node.Config) {
 		c.RefuseRunning = true
@@ -161,7 +159,7 @@ func TestRestoreRefusesAClusterThatIsNotKnownToHaveStopped(t *testing.T) {
 }
 
 func TestAdoptingAStoreWithoutAnyCommittedObjectNeedsItsOwnFlag(t *testing.T) {
-	r := startIdle(t, 0, false)
+	r := startIdle(t, false)
 	require.NoError(t, r.stop())
 	replaceBucket(r.w, nil)
 	r.change = func(c *node.Config) { c.AdoptStore = true }
@@ -173,7 +171,7 @@ func TestAdoptingAStoreWithoutAnyCommittedObjectNeedsItsOwnFlag(t *testing.T) {
 
 func TestIntactWALIsNotAbandoned(t *testing.T) {
 	for _, objectWAL := range []bool{false, true} {
-		r := startIdle(t, 0, objectWAL)
+		r := startIdle(t, objectWAL)
 		id := metadata.UUID(r.node.Broker().Log().Identity().WAL)
 		r.m.Kill()
 		require.ErrorIs(t, r.w.Do(r.m, func(h host.Host, sc *host.Scope) error {

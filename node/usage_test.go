@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
@@ -27,17 +26,15 @@ func topicBytes(inv cost.Inventory, name string) float64 {
 func TestInventoryFollowsTheBucket(t *testing.T) {
 	for name, c := range map[string]struct {
 		merge     broker.Merge
-		level     metadata.Level
 		manifests bool
 	}{
-		"uploads":         {},
-		"manifests":       {merge: broker.Merge{FanIn: 2, SmallRunBytes: 1}, manifests: true},
-		"feature level 2": {level: metadata.LevelBase},
+		"uploads":   {},
+		"manifests": {merge: broker.Merge{FanIn: 2, SmallRunBytes: 1}, manifests: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &mergeRig{rig: newRig(t, sim.Config{Seed: 1})}
 			r.change = func(cfg *node.Config) {
-				cfg.Merge, cfg.MaxLevel = c.merge, c.level
+				cfg.Merge = c.merge
 				cfg.WALCapacity, cfg.UploadBytes, cfg.ObjectBytes = 32<<20, 8<<20, 8<<20
 			}
 			require.NoError(t, r.boot())
@@ -52,11 +49,6 @@ func TestInventoryFollowsTheBucket(t *testing.T) {
 			inv := r.node.Inventory()
 			require.InEpsilon(t, r.stored("k")+r.stored("#"), inv.StoredBytes, 0.02)
 			require.EqualValues(t, 32<<20, inv.WALBytes)
-			if c.level == metadata.LevelBase {
-				require.Equal(t, inv.StoredBytes, inv.UnmeasuredBytes)
-				require.InEpsilon(t, 600_000, topicBytes(inv, testTopic), 0.02, "half of the records")
-				return
-			}
 			require.Zero(t, inv.UnmeasuredBytes)
 			require.InEpsilon(t, 900_000, topicBytes(inv, testTopic), 0.02)
 			require.InEpsilon(t, 300_000, topicBytes(inv, doomedTopic), 0.02)

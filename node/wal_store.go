@@ -121,14 +121,10 @@ func openWALIn(s *metadata.State, store metadata.UUID, self int32) (metadata.WAL
 
 // mark writes a marker with a random id to each WAL store that has none. It runs before the broker registers.
 func (ws *walStores) mark(sc *host.Scope, n *Node) error {
-	level := n.cfg.maxLevel() // a node without peers raises the level to this, unless a store is refused
-	if n.client != nil {
-		n.client.Read(func(s *metadata.State) { level = s.Level() })
-	}
-	if err := n.guard.retry(sc, func() error { return ws.Mark(sc, level) }); err != nil {
+	if err := n.guard.retry(sc, func() error { return ws.Mark(sc) }); err != nil {
 		return err
 	}
-	return ws.checkZonal(sc, n, level)
+	return ws.checkZonal(sc, n)
 }
 
 // addFacts records in f the WAL store that has been failing for longest, and whether the node lacks the WAL store that

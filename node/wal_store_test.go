@@ -200,19 +200,6 @@ func TestALostWALMarkerIsAdoptedOnlyInItsOwnStore(t *testing.T) {
 	require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
 }
 
-func TestAWALStoreNeedsTheFeatureLevel(t *testing.T) {
-	held := func(c *node.Config) { c.MaxLevel = metadata.LevelTransactions }
-	r := startWithStores(t, stores{data: "data"}, held)
-	r.m.Kill()
-	r.useStores(separate, held)
-	require.ErrorContains(t, r.boot(), "needs feature level 6")
-	require.Empty(t, keysUnder(r.w, "a/"))
-	r.m.Kill()
-	r.useStores(separate)
-	require.NoError(t, r.boot())
-	require.Equal(t, []string{"a", "b"}, r.valuesFrom(0))
-}
-
 func TestRestoreWithAndWithoutTheWALStore(t *testing.T) {
 	for _, c := range []struct {
 		name           string

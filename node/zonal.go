@@ -41,12 +41,9 @@ func (ws *walStores) openZonal(n *Node) (err error) {
 
 // checkZonal marks the zonal stores before the broker first registers, and refuses a wrong configuration. Once the
 // node serves, a wrong configuration is only reported: the bucket stands in, and an exit would help nobody.
-func (ws *walStores) checkZonal(sc *host.Scope, n *Node, level metadata.Level) error {
+func (ws *walStores) checkZonal(sc *host.Scope, n *Node) error {
 	if len(ws.Zonal.Current()) == 0 || n.serves.Load() {
 		return nil
-	}
-	if level < metadata.LevelSafeguards {
-		return fmt.Errorf("%w: %s", ErrZonalStores, zonalNeedsLevel(level))
 	}
 	ws.Zonal.AllowMarking()
 	if err := ws.Zonal.Check(sc); err != nil {
@@ -57,24 +54,14 @@ func (ws *walStores) checkZonal(sc *host.Scope, n *Node, level metadata.Level) e
 	return ws.Zonal.CheckSites(listed)
 }
 
-func zonalNeedsLevel(level metadata.Level) string {
-	return fmt.Sprintf("--zonal-stores needs feature level %d, but the cluster is at level %d. Start every node without "+
-		"stores and without --max-feature-level, run weir cluster upgrade, and then add them",
-		metadata.LevelSafeguards, level)
-}
-
 // watchZonal starts the task that follows the configuration and the health of the zonal stores.
 func (n *Node) watchZonal() {
 	stores := n.wals.Zonal
 	if stores == nil {
 		return
 	}
-	allowMarking := func() {
-		var level metadata.Level
-		n.Metadata().Read(func(s *metadata.State) { level = s.Level() })
-		if n.has(rpc.RoleBroker) && level >= metadata.LevelSafeguards {
-			stores.AllowMarking()
-		}
+	if n.has(rpc.RoleBroker) {
+		stores.AllowMarking()
 	}
 	leads := func() bool {
 		if n.controller == nil {
@@ -83,24 +70,16 @@ func (n *Node) watchZonal() {
 		leads, _ := n.controller.Leads()
 		return leads
 	}
-	n.h.Go(n.guard.tasks, "node.zonal", func(sc *host.Scope) { stores.Watch(sc, allowMarking, leads) })
+	n.h.Go(n.guard.tasks, "node.zonal", func(sc *host.Scope) { stores.Watch(sc, leads) })
 }
 
 // zonalProblems returns what health says about the zonal stores.
 func (n *Node) zonalProblems() []health.Problem {
 	var listed []metadata.ZonalStore
-	var level metadata.Level
-	n.Metadata().Read(func(s *metadata.State) {
-		level = s.Level()
-		if n.has(rpc.RoleBroker) {
-			listed = bucket.ListedStores(s)
-		}
-	})
-	problems := n.wals.Zonal.Problems(listed)
-	if len(n.wals.Zonal.Current()) > 0 && level < metadata.LevelSafeguards {
-		problems = append(problems, health.Problem{Cause: health.ZonalStoreRefused, Message: zonalNeedsLevel(level)})
+	if n.has(rpc.RoleBroker) {
+		n.Metadata().Read(func(s *metadata.State) { listed = bucket.ListedStores(s) })
 	}
-	return problems
+	return n.wals.Zonal.Problems(listed)
 }
 
 // ZonalStoreTotals is the calls to one zonal store, by operation.

@@ -213,12 +213,6 @@ func TestAWrongEditKeepsTheZonalStoresInUse(t *testing.T) {
 	require.Equal(t, zonesXYZ, listedZones(r.node))
 }
 
-func TestZonalStoresNeedTheFeatureLevel(t *testing.T) {
-	r := newZonalRig(t, zonesXY, func(c *node.Config) { c.MaxLevel = metadata.LevelDelivery })
-	require.ErrorContains(t, r.boot(), "needs feature level 8")
-	require.Empty(t, keysUnder(r.w, "x/"))
-}
-
 func TestLargeObjectsGoToTheBucketAndZonalOnesAreDeleted(t *testing.T) {
 	r := startZonal(t, zonesXYZ, func(c *node.Config) {
 		listed := c.Zonal

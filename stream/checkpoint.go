@@ -26,8 +26,7 @@ func (e *Engine) takesCheckpoint(pt *part) bool {
 		return !e.deferCheckpoint(pt)
 	}
 	size := int64(shared.Size())
-	if size <= smallStateBytes || len(pt.entries) == 0 || r.renew || e.cfg.SparseCheckpoints == nil ||
-		!e.cfg.SparseCheckpoints(r.st.id) {
+	if size <= smallStateBytes || len(pt.entries) == 0 || r.renew || !e.cfg.SparseCheckpoints {
 		return true
 	}
 	r.deferred++

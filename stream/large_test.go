@@ -38,7 +38,7 @@ func largeRig(t failer, seed uint64, padding int) *rig {
 	r.slab, r.slabs, r.wcfg.Capacity, r.wcfg.Heads, r.padding = largeSlab, 5, 256<<10, 8, padding
 	r.cfg.UploadBytes, r.cfg.ObjectBytes = 64<<10, 128<<10
 	r.cfg.AdmitSplit = func(int) error { return nil }
-	r.cfg.SparseCheckpoints = func(stream.ID) bool { return true }
+	r.cfg.SparseCheckpoints = true
 	r.cfg.NewShadow = func(id stream.ID, epoch stream.Epoch, at int64, state []byte) (stream.Shadow, error) {
 		s, err := newShadow(id, epoch, at, state)
 		return paddedShadow{s, padding}, err
@@ -111,7 +111,7 @@ func TestLargeEntriesAndStatesSurviveStoreFaults(t *testing.T) {
 			r.m.CrashAt(0, sim.AfterEffect, sim.Seeded)
 			r.m.Kill()
 		}
-		r.wrap, r.tasks, r.cfg.SparseCheckpoints = nil, nil, nil // the aftermath trims past checkpoints
+		r.wrap, r.tasks, r.cfg.SparseCheckpoints = nil, nil, false // the aftermath trims past checkpoints
 		require.NoError(t, r.aftermath(), "seed %d", seed)
 	}
 }

@@ -214,9 +214,9 @@ type Config struct {
 	// lost. It blocks, until the scope ends or for as long as the owner finds right. The entries follow each other, and
 	// the first holds the offset asked for. nil: there is no other log.
 	Owed func(sc *host.Scope, q OwedRead) ([]OwedEntry, error)
-	// SparseCheckpoints reports whether commits of a stream with a large state may go without a checkpoint. Its owner
-	// must not trim past the newest one. It must not block. nil: never.
-	SparseCheckpoints func(id ID) bool
+	// SparseCheckpoints lets commits of a stream with a large state go without a checkpoint. Its owner must not trim
+	// past the newest one.
+	SparseCheckpoints bool
 	// AdmitSplit returns nil if a SplitDraft of size bytes may take several log entries, or else the error for Append.
 	// It must refuse more than a quarter of the log, and must not block. nil: none may.
 	AdmitSplit func(size int) error

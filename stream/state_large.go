@@ -61,8 +61,7 @@ const deferredMax = 32
 // the state, or after deferredMax uploads.
 func (e *Engine) deferCheckpoint(pt *part) bool {
 	r := pt.r
-	if r.stateBytes <= int64(e.cfg.BlockBytes) || len(pt.entries) == 0 || e.cfg.SparseCheckpoints == nil ||
-		!e.cfg.SparseCheckpoints(r.st.id) {
+	if r.stateBytes <= int64(e.cfg.BlockBytes) || len(pt.entries) == 0 || !e.cfg.SparseCheckpoints {
 		return false
 	}
 	for i := range pt.entries {

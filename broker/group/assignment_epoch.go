@@ -10,10 +10,6 @@ import (
 // A partition's assignment epoch is the member epoch from which its owner has had it without a break (KIP-1251). A
 // commit may name any epoch from that one on. Otherwise every change of the group would fail the commits in flight.
 
-// AllowAssignmentEpochs lets assignment epochs be stored, which needs feature level 6. Until then the next coordinator
-// uses a member's epoch as the assignment epoch of all its partitions.
-func (c *Coordinator) AllowAssignmentEpochs() { c.storesEpochs = true }
-
 // assignmentEpoch returns the assignment epoch of a partition that m is assigned or is revoking.
 func (m *memberState) assignmentEpoch(p assignor.Partition) (epoch int32, owned bool) {
 	i, owned := slices.BinarySearchFunc(m.assigned, p, assignor.Compare)

@@ -21,19 +21,9 @@ func (r consumerRig) commits(member string, epoch int32, partitions ...int32) Ki
 }
 
 func TestACommitMayNameAnyEpochSinceItsPartitionsWereAssigned(t *testing.T) {
-	for name, tc := range map[string]struct {
-		stored, failover bool
-		kept             Kind
-	}{
-		"same coordinator":       {kept: OK},
-		"failover":               {stored: true, failover: true, kept: OK},
-		"failover below level 6": {failover: true, kept: StaleEpoch},
-	} {
+	for name, failover := range map[string]bool{"same coordinator": false, "failover": true} {
 		t.Run(name, func(t *testing.T) {
 			r := newConsumerRig(t)
-			if tc.stored {
-				r.c.AllowAssignmentEpochs()
-			}
 			r.expect(joining("a", ""), 1, ofT(0, 1))
 			r.expect(joining("b", ""), 2, ofT())
 			r.expect(beating("a", 1, nil), 1, ofT(0))
@@ -41,16 +31,16 @@ func TestACommitMayNameAnyEpochSinceItsPartitionsWereAssigned(t *testing.T) {
 			require.Equal(t, StaleEpoch, r.commits("a", 1, 1), "it has released the partition")
 			r.expect(beating("b", LeaveEpoch, nil), LeaveEpoch, nil)
 			r.expect(beating("a", 2, nil), 3, ofT(0, 1))
-			if tc.failover {
+			if failover {
 				r.reload()
 			}
-			require.Equal(t, tc.kept, r.commits("a", 1, 0))
+			require.Equal(t, OK, r.commits("a", 1, 0))
 			require.Equal(t, StaleEpoch, r.commits("a", 2, 0, 1), "it got one of them back in epoch 3")
 			require.Equal(t, StaleEpoch, r.commits("a", 4, 0))
 			require.Equal(t, StaleEpoch, r.commits("a", -1, 0))
 			require.Equal(t, OK, r.commits("a", 3, 0, 1))
 			require.Equal(t, StaleEpoch, r.c.ValidateFetch("g", "a", 2), "a fetch needs the newest epoch, as in Kafka")
-			require.Equal(t, tc.stored, r.c.Store().Snapshot()[4] == storeVersion)
+			require.EqualValues(t, storeVersion, r.c.Store().Snapshot()[4])
 		})
 	}
 }

@@ -20,7 +20,7 @@ type Change struct {
 }
 
 // Observe has Apply call fn for each change, in order. fn also gets each repeated commit, which has a later commit time
-// than the stored one (see [Coordinator.AllowRepeats]). fn must not change the store.
+// than the stored one (see [RepeatResult]). fn must not change the store.
 func (s *Store) Observe(fn func(Change)) { s.observer = fn }
 
 func (s *Store) notify(c Change) {

@@ -255,9 +255,6 @@ func (cg *consumerGroup) flush() bool {
 	u := &consumerUpdate{share: cg.share, since: g.now.Wall, epoch: cg.epoch, removed: cg.removed}
 	for _, m := range cg.updated {
 		u.members = append(u.members, m.memberState)
-		if !g.coord.storesEpochs {
-			u.members[len(u.members)-1].acquired = nil
-		}
 	}
 	g.persist(encodeConsumers(g.id, u), max(0, cg.growth), func() {
 		if cg.latest == pending {

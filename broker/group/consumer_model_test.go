@@ -74,7 +74,6 @@ func (w *groupModel) restart() {
 	w.pending, w.timers = nil, nil
 	w.c, out = NewCoordinator(w.now, w.cfg, store, nil)
 	w.c.SetCatalog(w.catalog)
-	w.c.AllowLeaderless()
 	w.carryOut(out)
 }
 

@@ -23,10 +23,7 @@ type Coordinator struct {
 	racks   assignor.Racks
 	markers []pendingMarker // oldest first
 
-	leaderless      bool  // see AllowLeaderless
 	firstGeneration int32 // see SkipGenerations
-	storesEpochs    bool  // see AllowAssignmentEpochs
-	skipsRepeats    bool  // see AllowRepeats
 	began           host.Time
 	beganWall       int64 // Unix milliseconds
 	clock           stamp.Clock

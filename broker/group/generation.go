@@ -1,12 +1,8 @@
 package group
 
 // A generation is stored before any JoinGroup response announces it, so that no later coordinator reuses its number or
-// returns to an earlier one.
-
-// AllowLeaderless lets a new generation be stored with its members and no leader, from which the next coordinator
-// resumes the rebalance. Releases before feature level 4 would load such a record as a stable group. Until this is
-// called a new generation is stored without members, who then join the next coordinator as new members.
-func (c *Coordinator) AllowLeaderless() { c.leaderless = true }
+// returns to an earlier one. It is stored with its members and no leader, from which the next coordinator resumes the
+// rebalance.
 
 // SkipGenerations makes every new generation and group epoch at least first. It is for a coordinator that has lost
 // records, and so does not know all the numbers that it has used.
@@ -31,13 +27,10 @@ func storeGeneration(g *machine) bool {
 			next.Members[i].Assignment = nil // its subscription says what it still owns
 		}
 	}
-	record, k := []byte(nil), NotAvailable
-	if g.coord.leaderless {
-		record, k = g.record(next)
-	}
-	// Store the generation without its members if the feature level demands that. Do so too if the full record was refused
-	// and the previous record had no members either (g.peopled is false), because then no member owns a partition.
-	if !g.coord.leaderless || k != OK && !g.peopled {
+	record, k := g.record(next)
+	// Store the generation without its members if the full record was refused and the previous record had no members
+	// either (g.peopled is false), because then no member owns a partition.
+	if k != OK && !g.peopled {
 		next.Protocol, next.Members = "", nil
 		record, k = g.record(next)
 	}

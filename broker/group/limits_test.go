@@ -14,7 +14,6 @@ func newAsker(t *testing.T, change func(*Config)) *asker {
 	cfg.InitialDelay = 0
 	change(&cfg)
 	a.c, _ = NewCoordinator(a.now, cfg, NewStore(), nil)
-	a.c.AllowLeaderless()
 	return a
 }
 

@@ -305,9 +305,6 @@ func (w *world) restart(t *rapid.T) {
 	w.stale(store)
 	var es []Effect
 	w.c, es = NewCoordinator(w.now, w.cfg, store, nil)
-	if rapid.Bool().Draw(t, "leaderless") {
-		w.c.AllowLeaderless()
-	}
 	w.effects(t, es, Description{})
 }
 

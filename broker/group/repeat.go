@@ -25,10 +25,6 @@ const retentionJitter = time.Second
 // coordinator still owns its partition, so the caller must confirm that before it reports success (rule 28).
 type RepeatResult struct{ CommitResult }
 
-// AllowRepeats lets the coordinator answer repeated commits with a [RepeatResult]. Call it only if no coordinator
-// below feature level 8 can take over, because that would expire the offsets by their stored commit time.
-func (c *Coordinator) AllowRepeats() { c.skipsRepeats = true }
-
 // RepeatedAt returns o as it would be after the same commit at the time wall, in Unix milliseconds. The commit time and
 // any expiry time move forward by the same amount.
 func (o *Offset) RepeatedAt(wall int64) Offset {
@@ -101,9 +97,6 @@ func (f *commitsInFlight) remove(record uint64, offsets []Offset) {
 
 // trackCommit keeps the offsets of the newest record in g.commits until it is durable.
 func (g *machine) trackCommit(offsets []Offset) {
-	if !g.coord.skipsRepeats {
-		return
-	}
 	record := g.pending[len(g.pending)-1].id
 	g.commits.add(record, offsets)
 	forget := func() { g.commits.remove(record, offsets) }
@@ -114,7 +107,7 @@ func (g *machine) trackCommit(offsets []Offset) {
 // it has taken the commit. If not, the caller must store it.
 func (g *machine) commitRepeated(token Token, kinds []Kind, offsets []Offset) bool {
 	// Any other record in flight may delete offsets or add them to a transaction. The commit then follows it in the log.
-	if !g.coord.skipsRepeats || len(g.pending) > g.commits.records {
+	if len(g.pending) > g.commits.records {
 		return false
 	}
 	store, at := g.room.store, g.now.Wall

@@ -45,7 +45,6 @@ func TestOnlyACommitThatChangesNothingIsNotWritten(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newCrowd(t, 1<<20)
-			w.c.AllowRepeats()
 			for _, ev := range append([]Event{five}, tc.durable...) {
 				w.step("g", ev)
 				w.durable(len(w.log))
@@ -77,7 +76,6 @@ func TestOnlyACommitThatChangesNothingIsNotWritten(t *testing.T) {
 
 func TestARepeatedCommitIsFenced(t *testing.T) {
 	a := activeGroup(t, "consumer", subscribing("t"))
-	a.c.AllowRepeats()
 	commit := func(member string, generation int32) Result {
 		a.step("g", Commit{MemberID: member, Generation: generation, Offsets: offsetsAt(0, 0)})
 		return a.answer
@@ -90,7 +88,6 @@ func TestARepeatedCommitIsFenced(t *testing.T) {
 
 func TestARepeatThatWaitsFailsWithItsOriginal(t *testing.T) {
 	w := newCrowd(t, 1<<20)
-	w.c.AllowRepeats()
 	w.step("g", simpleCommit(5))
 	w.step("g", simpleCommit(5))
 	refusal := Reply{0, CommitResult{[]Kind{NotCoordinator}}}
@@ -100,7 +97,6 @@ func TestARepeatThatWaitsFailsWithItsOriginal(t *testing.T) {
 func TestARepeatedOffsetOutlivesItsCoordinator(t *testing.T) {
 	a := &asker{t: t, now: Now{1, 1}}
 	a.begin(NewStore())
-	a.c.AllowRepeats()
 	a.step("g", simpleCommit(5))
 	a.now.Wall += (30 * time.Minute).Milliseconds()
 	a.step("g", simpleCommit(5))
@@ -132,7 +128,6 @@ func TestARepeatedOffsetExpiresOnTime(t *testing.T) {
 				require.Equal(t, store.Snapshot(), a.c.Store().Snapshot())
 			}
 			a.c, _ = NewCoordinator(a.now, cfg, store, nil)
-			a.c.AllowRepeats()
 			latest = min(earliest+repeatPeriod.Milliseconds(), a.now.Wall+retention.Milliseconds())
 		}
 		restart(t)
@@ -164,7 +159,6 @@ func TestARepeatedOffsetExpiresOnTime(t *testing.T) {
 func TestAnIdleGroupWritesOnceAnHourAndShowsEveryCommit(t *testing.T) {
 	a := &asker{t: t, now: Now{1, 1}}
 	a.begin(NewStore())
-	a.c.AllowRepeats()
 	var shown int64
 	a.c.Store().Observe(func(c Change) { shown = c.Offset.Committed })
 	for ; a.now.Wall < (3 * time.Hour).Milliseconds(); a.now.Wall += 5000 {

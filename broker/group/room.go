@@ -2,7 +2,7 @@ package group
 
 import "encoding/binary"
 
-// A coordinator begins with the state of all its groups, which below feature level 5 must fit one entry of the log.
+// A coordinator begins with the state of all its groups, which must fit in a checkpoint.
 // What would make the state too large is therefore refused before it is asked for.
 // What replaces something that took as much is not, nor are deletions: consumers go on, and there is a way out.
 

@@ -263,7 +263,6 @@ func TestAMemberNamesABoundedNumberOfProtocols(t *testing.T) {
 
 func TestAGenerationWithoutRoomIsNotAnnounced(t *testing.T) {
 	w := newCrowd(t, 4000)
-	w.c.AllowLeaderless()
 	require.Equal(t, OK, w.joins("g", heavy("a", 2000)))
 	w.step("g", heavy("b", 2500))
 	again := heavy("", 2000)

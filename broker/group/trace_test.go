@@ -26,7 +26,6 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files instead of com
 //	commit [m= gen=] t/0=5 …               fetch t/0 …      delete     describe     list
 //	durable                                 the oldest record in flight is durable
 //	slow                                    the record of a new generation also waits for "durable"
-//	leaderless                              Coordinator.AllowLeaderless
 //	wait 5s                                 time passes; timers fire as they come due
 //	restart                                 the coordinator stops; another loads the durable records
 //
@@ -158,8 +157,6 @@ func (tr *tracer) command(words []string) {
 		tr.step(p.Group, Persisted{p.ID})
 	case "slow":
 		tr.slow = true
-	case "leaderless":
-		tr.c.AllowLeaderless()
 	case "wait":
 		tr.wait(words[1])
 	case "restart":

@@ -51,8 +51,6 @@ type Expiry struct {
 	Now Clock
 	// IdleSince is the latest stamp that expires. Both clocks must agree.
 	IdleSince Clock
-	// Compatible keeps the state in the formats of feature level 5, by leaving MaxProducers.
-	Compatible bool
 }
 
 // Expire drops idle producers, except those with an open transaction or with batches that the Shadow has not seen. It
@@ -68,20 +66,18 @@ func (l *Log) Expire(e Expiry) (dropped int, earliest int64) {
 		}
 		idle := stamped <= e.IdleSince.Wall && p.seen <= e.IdleSince.Steady
 		needed := p.txnFirst != noOffset || t.shadow != nil && p.last >= t.shadow.end
-		if !idle || needed || e.Compatible && t.count() <= MaxProducers {
+		if !idle || needed {
 			earliest = min(earliest, stamped)
 			continue
 		}
 		probe.Hit(probe.PartitionForgotten)
 		t.remove(p)
 		t.forgotten = max(t.forgotten, p.last)
-		if !e.Compatible {
-			t.expired.add(p)
-		}
+		t.expired.add(p)
 		dropped++
 	}
 	t.packed.shrink()
-	if mayHaveEvicted && dropped > 0 && !e.Compatible { // below level 6, only the size of the table showed that
+	if mayHaveEvicted && dropped > 0 { // below level 6, only the size of the table showed that
 		t.expired.markedID = math.MaxInt64
 	}
 	return dropped, earliest

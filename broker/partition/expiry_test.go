@@ -72,13 +72,11 @@ func TestAShadowWithoutALeaderIsReset(t *testing.T) {
 	require.Equal(t, start, s.Snapshot())
 }
 
-func TestCompatibleExpiryLeavesAFullTableInTheOldFormat(t *testing.T) {
+func TestAFullTableOfAnOlderReleaseMayHaveLostProducersWithMarkers(t *testing.T) {
 	l := empty(t)
 	for id := range int64(MaxProducers + 10) {
 		appendTo(t, l, from(t, id, 0, 0, 1, 0))
 	}
-	dropped, _ := l.Expire(Expiry{IdleSince: everyone.IdleSince, Compatible: true})
-	require.Equal(t, 10, dropped)
 	require.Equal(t, byte(stateVersion), l.State().Snapshot()[4])
 	l.Expire(everyone)
 	require.Zero(t, l.State().ProducerMemory())

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// MaxProducers is how many producers a partition remembers in releases without feature level 6. Those take a smaller
-	// table for one that has forgotten nothing, so below that level expiry leaves this many.
+	// MaxProducers is how many producers a partition remembers in releases without feature level 6. A table of
+	// that size may therefore have lost producers without a record of it.
 	MaxProducers = 4096
 	// window is how many batches of a producer are remembered: clients keep at most five in flight.
 	window = 5

@@ -24,11 +24,13 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/controller"
+	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore/filestore"
+	"github.com/weirmq/weir/rpc"
 )
 
 // testdata/COMMIT has eight Kafka fixtures for each release. All hold records, group offsets and producer state. From
@@ -259,6 +261,9 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 		require.NoError(t, err)
 		wg.Go(func() { nodes[i], errs[i] = node.Start(h.Root(), aliasedHost{h, &actual, o.shift}, cfg) })
 	}
+	if f.nodes > 1 && f.level < metadata.LevelMinimum {
+		f.raiseLevel(t, aliasedHost{fixtureHost(t, dir, ""), &actual, 0}, strings.Fields(string(recorded)))
+	}
 	wg.Wait()
 	require.NoError(t, errors.Join(errs...))
 	for _, n := range nodes {
@@ -274,6 +279,29 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 		require.NoError(t, errors.Join(errs...))
 	}
 	return o
+}
+
+// raiseLevel does what weir cluster upgrade does. The brokers wait for it, so they recover the old WALs at the new level.
+func (f fixture) raiseLevel(t *testing.T, h host.Host, addresses []string) {
+	sc := fixtureHost(t, t.TempDir(), "").Root()
+	strangers := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Node: -1}})
+	var status api.StatusAnswer
+	require.Eventually(t, func() bool {
+		response, err := strangers.Call(sc, addresses[0], api.Status, nil, time.Second)
+		if err == nil {
+			status, err = api.DecodeStatus(response)
+		}
+		return err == nil && metadata.Level(status.Level) == f.level
+	}, upgradeTimeout, 10*time.Millisecond)
+	operator := rpc.NewPool(sc, h, rpc.PoolConfig{Identity: rpc.Identity{Cluster: status.Cluster, Node: -1}})
+	request := api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}.Encode()
+	require.Eventually(t, func() bool {
+		return slices.ContainsFunc(addresses, func(address string) bool {
+			_, err := operator.Call(sc, address, api.Upgrade, request, time.Minute)
+			return err == nil
+		})
+	}, upgradeTimeout, 20*time.Millisecond)
+	require.NoError(t, errors.Join(strangers.Close(sc), operator.Close(sc)))
 }
 
 func (o openFixture) client(t *testing.T, seed *node.Node) eventsClient {
@@ -436,14 +464,6 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			}
 			if f.hasZonalStores() {
 				f.requireZonalStores(t, nodes[0])
-			}
-			if f.nodes > 1 {
-				requireLevel(t, nodes[0], f.level)
-				sc, next := fixtureHost(t, dir, "").Root(), 0
-				require.Eventually(t, func() bool {
-					next++
-					return nodes[next%f.nodes].Controller().Upgrade(sc, metadata.LevelNewest) == nil
-				}, upgradeTimeout, 10*time.Millisecond)
 			}
 			requireLevel(t, nodes[0], metadata.LevelNewest)
 			require.NoError(t, c.produce(fixtureRecords, fixtureRecords+5))

@@ -184,71 +184,77 @@ func (c eventsClient) load() (finish func()) {
 	}
 }
 
-func TestUpgradeFromTheRelease(t *testing.T) {
-	current := buildCurrent(t)
-	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) { r.upgradeTo(t, current) })
-	}
-}
+// These tests run the binaries of three releases. The fixtures have the data of all.
 
-func (r release) upgradeTo(t *testing.T, current string) {
-	released := goBuild(t, r.source(t), "./cmd/weir")
+func TestUpgradeFromTheLastRelease(t *testing.T) {
+	current := buildCurrent(t)
+	released := goBuild(t, releases[len(releases)-1].source(t), "./cmd/weir")
 	for _, wal := range []string{walOnVolume, walOfObjects} {
 		settings := map[string]string{"wal": wal, "upload-age": "200ms"}
-		t.Run("cluster-"+wal, func(t *testing.T) { r.rollCluster(deploy(t, released, 3, settings), released, current) })
-		t.Run("standalone-"+wal, func(t *testing.T) { r.rollServer(deploy(t, released, 1, settings), released, current) })
-	}
-	if r.level == metadata.LevelBase { // later levels merge objects, so uploads do not fill their metadata
-		t.Run("full-metadata", func(t *testing.T) {
-			recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "memory": "1GiB"}), current)
-		})
+		t.Run("cluster-"+wal, func(t *testing.T) { rollBackAndForth(deploy(t, released, 3, settings), released, current) })
+		t.Run("standalone-"+wal, func(t *testing.T) { rollBackAndForth(deploy(t, released, 1, settings), released, current) })
 	}
 }
 
-func (r release) rollCluster(d *deployment, released, current string) {
+func rollBackAndForth(d *deployment, released, current string) {
 	c := d.client()
 	finish := c.load()
-	raises := r.level < metadata.LevelNewest
-	if raises {
-		for _, n := range d.Nodes() { // the message lists them in the order in which they joined
-			d.requireOutput("upgrade", fmt.Sprintf("controller %d supports only level %d", n.ID, r.level))
-		}
-	}
 	d.roll(current)
 	c.commit("group", 1)
-	d.requireOutput("status", fmt.Sprintf("feature level %d", r.level))
-	require.NoError(d.t, d.restart(3, released))
-	if raises {
-		d.requireOutput("upgrade", fmt.Sprintf("controller 3 supports only level %d", r.level))
-	}
-	d.roll(released)
-	c.requireCommitted("group", 1)
-	d.roll(current)
-	if raises {
-		d.requireOutput("upgrade", fmt.Sprintf("raised the feature level from %d to %d", r.level, metadata.LevelNewest))
-		require.ErrorContains(d.t, d.restart(3, released), "newer")
-		require.NoError(d.t, d.restart(3, current))
-	}
-	d.requireOutput("upgrade", fmt.Sprintf("already at feature level %d", metadata.LevelNewest))
-	finish()
-	c.requireCommitted("group", 1)
-	d.down()
-	requireCleanFsck(d.t, d.dir, 3)
-}
-
-func (r release) rollServer(d *deployment, released, current string) {
-	finish := d.client().load()
-	d.roll(current, "--max-feature-level", fmt.Sprintf("%d", r.level))
 	require.NoError(d.t, d.Kill(1))
 	d.roll(released)
+	c.requireCommitted("group", 1)
 	d.roll(current)
-	if r.level < metadata.LevelNewest {
-		require.ErrorContains(d.t, d.restart(1, released), "newer")
-		d.roll(current)
-	}
 	finish()
+	c.requireCommitted("group", 1)
 	d.down()
-	requireCleanFsck(d.t, d.dir, 1)
+	requireCleanFsck(d.t, d.dir, len(d.Nodes()))
+}
+
+// An operator who has not read the manual begins to roll a cluster of level 8.
+func TestANodeThatIsRolledIntoAnOldClusterWaitsAndCanGoBack(t *testing.T) {
+	current := buildCurrent(t)
+	released := goBuild(t, release{commit: "77278726"}.source(t), "./cmd/weir")
+	d := deploy(t, released, 3, map[string]string{"wal": walOfObjects})
+	finish := d.client().load()
+	require.NoError(t, d.Stop(t.Context(), 3))
+	d.install(current)
+	require.NoError(t, d.Launch(3))
+	d.requireOutput("status", "weir cluster upgrade")
+	d.requireOutput("upgrade", "supports only level 8")
+	require.NoError(t, d.Kill(3))
+	require.NoError(t, d.restart(3, released))
+	finish()
+}
+
+func TestUpgradeFromTheFirstRelease(t *testing.T) {
+	current := buildCurrent(t)
+	released := goBuild(t, releases[0].source(t), "./cmd/weir")
+	// That release wrote no marker, so nothing in this cluster's store shows that it is the right one.
+	t.Run("never-uploaded", func(t *testing.T) {
+		d := deploy(t, released, 3, map[string]string{"wal": walOnVolume, "upload-age": "1h"})
+		c := d.client()
+		c.createTopic(fixtureTopic, fixturePartitions)
+		require.NoError(t, c.produce(0, 10))
+		d.crashAndUpgrade(current)
+		c.requireRecords(10)
+	})
+	t.Run("full-metadata", func(t *testing.T) { // later levels merge objects, so uploads do not fill their metadata
+		recoverFull(deploy(t, released, 3, map[string]string{"upload-age": "10ms", "memory": "1GiB"}), current)
+	})
+}
+
+// crashAndUpgrade kills all nodes of a cluster of the first release, starts them on binary, and raises the level.
+func (d *deployment) crashAndUpgrade(binary string) {
+	for _, n := range d.Nodes() {
+		require.NoError(d.t, d.Kill(n.ID))
+	}
+	d.install(binary)
+	for _, n := range d.Nodes() {
+		require.NoError(d.t, d.Launch(n.ID))
+	}
+	d.requireOutput("status", "weir cluster upgrade")
+	d.requireOutput("upgrade", fmt.Sprintf("raised the feature level from 2 to %d", metadata.LevelNewest))
 }
 
 // recoverFull fills the metadata and then the WALs of a released cluster, and upgrades it.
@@ -284,16 +290,7 @@ func recoverFull(d *deployment, current string) {
 		}
 	}
 	d.t.Logf("full after %d rounds", rounds)
-	d.install(current)
-	for _, n := range d.Nodes() {
-		require.NoError(d.t, d.Kill(n.ID)) // it cannot drain
-		require.NoError(d.t, d.Launch(n.ID))
-		require.Eventually(d.t, func() bool { // a broker whose WAL is full may not become ready
-			view, err := admin.LookAtCluster(cli.AdminTarget{Addr: n.Cluster})
-			return err == nil && view.Leader >= 0
-		}, time.Minute, 200*time.Millisecond)
-	}
-	d.requireOutput("upgrade", fmt.Sprintf("raised the feature level from 2 to %d", metadata.LevelNewest))
+	d.crashAndUpgrade(current)
 	require.NoError(d.t, <-acked)
 	for range 3*fixtureRingBytes/(partitions*large) + 1 { // more than the WALs hold, so uploads must have resumed
 		require.NoError(d.t, round(large))

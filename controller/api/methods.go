@@ -23,9 +23,8 @@ const (
 	// RequestHeartbeat asks a broker to send its next heartbeat now. The request and the response are empty.
 	RequestHeartbeat rpc.Method = 17
 
-	Append   = rpc.BulkMethod | 1  // one-way: a Raft message that is large
-	Follow   = rpc.BulkMethod | 4  // FollowRequest; FollowAnswer
-	Snapshot = rpc.BulkMethod | 10 // a Raft message with a snapshot; nothing
+	Append = rpc.BulkMethod | 1 // one-way: a Raft message that is large
+	Follow = rpc.BulkMethod | 4 // FollowRequest; FollowAnswer
 
 	SnapshotChunk = rpc.BulkMethod | 13 // SnapshotChunkRequest; nothing
 
@@ -42,6 +41,7 @@ const (
 	CodeTooLarge                         // not carried out: one log record cannot hold the command
 	CodeGone                             // not carried out: this member is dead or about to leave
 	CodeInvalid                          // not carried out: the request makes no sense
+	CodeNotYet                           // not carried out: the same request may soon succeed
 )
 
 // Hint tells who leads, as far as a member that does not knows it.
@@ -77,7 +77,7 @@ func Definite(err error) bool {
 		return false
 	}
 	switch s.Code {
-	case CodeNotLeader, CodeTooLarge, CodeGone, CodeInvalid:
+	case CodeNotLeader, CodeTooLarge, CodeGone, CodeInvalid, CodeNotYet:
 		return true
 	}
 	return s.NeverRan()

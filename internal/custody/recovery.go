@@ -35,7 +35,7 @@ type Progress struct {
 	Closed bool
 	// Owes says that the WAL has pending uploads. It matters only if Closed is true and nothing is waiting.
 	Owes bool
-	// Stall is for how long the recoverer says that it has got nowhere. An older release never says so.
+	// Stall is for how long the recoverer says that it has got nowhere.
 	Stall time.Duration
 }
 

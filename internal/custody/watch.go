@@ -48,8 +48,6 @@ type Limits struct {
 
 	test  Test
 	least Reach // of a successor
-	// trustsOlder counts a witness that is too old for the test as a yes, because it can take over all the same.
-	trustsOlder bool
 	// polls asks all successors in turn instead of staying with one, so that a single broker that cannot dial out does
 	// not make this one look unreachable. A witness that does not respond then proves nothing.
 	polls bool
@@ -60,11 +58,11 @@ var limits = [...]Limits{
 	// With its lease, it would still be given new partitions, and the moves of its old ones would never end.
 	VolumeStalled: {
 		AskAfter: 5 * time.Second, ConfirmFor: 2500 * time.Millisecond, Tolerate: 10 * time.Second,
-		test: TestWAL, least: Never, trustsOlder: true,
+		test: TestWAL, least: Never,
 	},
 	PutStalled: {
 		AskAfter: 30 * time.Second, ConfirmFor: 15 * time.Second, Tolerate: time.Minute,
-		test: TestWALStore, least: Presumed, trustsOlder: true,
+		test: TestWALStore, least: Presumed,
 	},
 	StoreLost: {
 		AskAfter: 30 * time.Second, ConfirmFor: 15 * time.Second, Tolerate: time.Minute,
@@ -91,8 +89,6 @@ const (
 	No Answer = iota
 	// Yes says that a witness passed the test.
 	Yes
-	// TooOld says that the witness runs a release without the test.
-	TooOld
 )
 
 // Question asks all of Witnesses at once to perform Test.
@@ -172,14 +168,12 @@ func (w *Watch) Hear(now host.Time, answer Answer, length time.Duration) {
 	switch {
 	case !w.Due(length):
 		w.reset()
-	case answer == Yes, answer == TooOld && l.trustsOlder:
+	case answer == Yes:
 		w.Since = cmp.Or(w.Since, now)
 		w.Silence = 0
 	case !l.polls:
 		w.reset()
 		w.Turn++
-	case answer == TooOld: // such a successor could never show that the broker is reachable
-		w.reset()
 	default:
 		w.Silence++
 		if w.Silence >= successors {

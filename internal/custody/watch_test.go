@@ -48,7 +48,7 @@ func TestWhoIsAskedAndWhatItTests(t *testing.T) {
 }
 
 func TestVerdicts(t *testing.T) {
-	// Each letter is one question, and they are 5 s apart. An answer is yes, no, too old, or "-" if the trouble ends
+	// Each letter is one question, and they are 5 s apart. An answer is yes, no, or "-" if the trouble ends
 	// meanwhile. A witness is a broker, or "*" for both. A verdict is keep, warn or give way.
 	for name, c := range map[string]struct {
 		trouble                      custody.Trouble
@@ -58,14 +58,11 @@ func TestVerdicts(t *testing.T) {
 		"one witness confirms":              {custody.StoreLost, true, "yyyy", "2222", "kwwg"},
 		"a no starts again with another":    {custody.StoreLost, true, "yyynyyyy", "22223333", "kwwkkwwg"},
 		"a no withdraws the verdict":        {custody.VolumeStalled, true, "yyn", "222", "kgk"},
-		"an older release can take over":    {custody.VolumeStalled, true, "oo", "22", "kg"},
-		"but cannot vouch for the store":    {custody.StoreLost, true, "oooo", "2323", "kkkk"},
 		"dial-backs take turns":             {custody.Unreachable, true, "yyy", "323", "kwg"},
 		"one silent witness proves nothing": {custody.Unreachable, true, "yny", "32*", "kwg"},
 		"all silent start again":            {custody.Unreachable, true, "ynny", "32**", "kwkk"},
 		"silence does not readmit":          {custody.Unreachable, false, "yyynnn", "323232", "kwgggg"},
 		"a call readmits":                   {custody.Unreachable, true, "yyy-", "3232", "kwgk"},
-		"an older release cannot dial back": {custody.Unreachable, true, "yyoy", "3232", "kwkk"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := custody.Watch{Trouble: c.trouble}
@@ -81,7 +78,7 @@ func TestVerdicts(t *testing.T) {
 				if letter == '-' {
 					length = 0
 				}
-				answer := map[rune]custody.Answer{'y': custody.Yes, '-': custody.Yes, 'o': custody.TooOld}[letter]
+				answer := map[rune]custody.Answer{'y': custody.Yes, '-': custody.Yes}[letter]
 				w.Hear(host.Time(i+1)*host.Time(5*time.Second), answer, length)
 				verdicts = append(verdicts, "kwg"[w.Verdict])
 			}

@@ -27,7 +27,15 @@ func autoscaler() []Bug {
 		{CoordinatorsNotGathered, "internal/elastic/balance", "scaling.md", "gathering leaves the coordinators behind"},
 		{LeadersStayGathered, "internal/elastic/balance", "scaling.md", "a busy cluster keeps its leaders on one broker"},
 		{LeadersFlap, "internal/elastic/balance", "scaling.md", "leaders are spread as soon as the threshold is passed"},
-		{UpgradeUnconfirmed, "controller", "upgrades.md", "the feature level is raised above what a node supports"},
-		{UpgradeSkipsAbsent, "controller", "upgrades.md", "an unreachable controller does not block an upgrade"},
+	}
+}
+
+func coveredUpgrades() []Guarded {
+	const test = "TestAnUpgradeNeedsEveryControllerAndAVerifiedStore"
+	return []Guarded{
+		{Bug{UpgradeUnconfirmed, "controller", "rule 46", "the feature level is raised above what a node supports"},
+			"controller", test},
+		{Bug{UpgradeSkipsAbsent, "controller", "rule 46", "an unreachable controller does not block an upgrade"},
+			"controller", test},
 	}
 }

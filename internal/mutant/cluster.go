@@ -11,7 +11,7 @@ var inCluster = []ID{
 	OpensOnTheAnswer, ForcedSeal, RemovedUnreleased, NoticeIgnored,
 	TerminatesUndrained, NodeIDKept, SpotBrokerAlone, VolumeAloneInZone,
 	CoordinatorsNotGathered, LeadersStayGathered, LeadersFlap,
-	UpgradeUnconfirmed, UpgradeSkipsAbsent, DecisionForgotten,
+	DecisionForgotten,
 	RestoreHidesPartial, RestoreLeavesOffsetsOpen,
 	LostLeaseExits, SharedStallFenced, LowestFlagWins, SettingsAreFinal,
 	HeartbeatsStop, IsolatedKeepsClients, LinkNotRelayed, LapseDisconnects, DeadBrokerUnreachable,

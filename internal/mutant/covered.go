@@ -44,6 +44,7 @@ func Covered() []Guarded {
 	list = append(list, coveredQueues()...)
 	list = append(list, coveredAMQP()...)
 	list = append(list, coveredDelivery()...)
+	list = append(list, coveredUpgrades()...)
 	list = append(list, coveredOutages()...)
 	list = append(list, coveredQueueGroups()...)
 	list = append(list, coveredMetering()...)

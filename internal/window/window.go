@@ -78,7 +78,6 @@ const (
 	RecoveryUploaded ID = "recovery.uploaded" // the records are in objects; the WAL is not released
 	RecoveryReleased ID = "recovery.released" // it is released; its volume is not deleted
 
-	UpgradeChecked ID = "upgrade.checked" // every node confirmed the feature level; it is not proposed
 	ScaleConfirmed ID = "scale.confirmed" // the autoscaler checked an action against metadata; it has not acted
 )
 

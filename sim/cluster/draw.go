@@ -32,7 +32,6 @@ func Draw(seed uint64) workload.Settings {
 	drawZoneStrike(workload.Stream(seed, "zone strike", 0), &s)
 	drawFeatures(seed, &s)
 	s.DrawLosses(seed)
-	drawUpgrade(workload.Stream(seed, "upgrade", 0), &s)
 	drawWipedFounder(workload.Stream(seed, "wiped founder", 0), &s)
 	drawElastic(workload.Stream(seed, "elastic", 0), &s)
 	drawOnlyBrokerLoss(workload.Stream(seed, "only broker", 0), &s)

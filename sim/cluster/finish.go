@@ -156,7 +156,6 @@ func (r *run) left() (list []string) {
 		list = append(append(append(list, unsettled(s)...), r.volumesLeft(s)...), r.astray(s)...)
 		list = append(list, r.elasticLeft(s)...)
 		list = append(list, r.unforgotten(s)...)
-		list = append(list, r.upgradeLeft(s)...)
 	})
 	if _, missing := best.Orphans(r.keys()); len(missing) > 0 {
 		list = append(list, fmt.Sprintf("%d objects are missing: %v", len(missing), missing))

@@ -114,7 +114,7 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	if r.w.Now().Sub(r.movedAt) < quietPolls*b.Interval {
 		list = append(list, "partitions keep moving")
 	}
-	if r.fleet == nil || s.Level() < metadata.LevelElastic { // no instance can be given an id
+	if r.fleet == nil {
 		return list
 	}
 	list = append(list, r.strayCoordinators(s)...)
@@ -123,7 +123,7 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	if len(r.set.Cluster.Fleet.Zones) > 0 {
 		floor, short := zoneFloors(r)
 		want, kept, list = max(want, floor), false, slices.Concat(list, short)
-		if !r.gathers(s) {
+		if !r.gathers() {
 			list = append(list, unevenTopics(s)...)
 		}
 	}

@@ -19,7 +19,7 @@ func drawForgetting(rng *rand.Rand, c *workload.ClusterSettings) {
 
 // unforgotten names the brokers without a controller that are gone and that the metadata still lists.
 func (r *run) unforgotten(s *metadata.State) (list []string) {
-	if r.set.Cluster.ForgetAfter == 0 || s.Level() < metadata.LevelRecovery {
+	if r.set.Cluster.ForgetAfter == 0 {
 		return nil
 	}
 	for _, b := range s.Brokers() {

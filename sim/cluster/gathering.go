@@ -113,10 +113,9 @@ func unpinnedLeaders(s *metadata.State, topic string) (leaders []int32) {
 func (n *node) mayBeHome() bool { return n.isFixedBroker() && !n.Spot && !n.gone }
 
 // gathers reports whether the idle cluster must have its leaders on one broker.
-func (r *run) gathers(s *metadata.State) bool {
+func (r *run) gathers() bool {
 	b := r.set.Cluster.Balance
-	return b != nil && b.GatherBelow > 0 && s.Level() >= metadata.LevelElastic &&
-		slices.ContainsFunc(r.nodes, (*node).mayBeHome)
+	return b != nil && b.GatherBelow > 0 && slices.ContainsFunc(r.nodes, (*node).mayBeHome)
 }
 
 func (r *run) isGathered(s *metadata.State) bool {
@@ -129,7 +128,7 @@ func (r *run) isGathered(s *metadata.State) bool {
 func (r *run) checkGathering() error {
 	b := r.set.Cluster.Balance
 	var applies bool
-	r.newest(func(s *metadata.State) { applies = r.gathers(s) && len(s.Seats()) > 1 })
+	r.newest(func(s *metadata.State) { applies = r.gathers() && len(s.Seats()) > 1 })
 	if !applies {
 		return nil
 	}

@@ -170,16 +170,9 @@ func (p *lastingPhase) raiseFirewalls() {
 
 // connect starts the applications on brokers inside and outside the core, and waits until each has been served.
 func (p *lastingPhase) connect() error {
-	r, protocols := p.r, resident.Protocols
-	var level metadata.Level
-	r.newest(func(s *metadata.State) {
-		level = s.Level()
-	})
-	if level < metadata.LevelRecovery {
-		protocols = []resident.Protocol{resident.Kafka, resident.Offsets}
-	}
+	r := p.r
 	err := p.start(func(h host.Host, sc *host.Scope) {
-		for _, protocol := range protocols {
+		for _, protocol := range resident.Protocols {
 			for i := range appsPerProtocol {
 				producerAt := p.beside(p.brokerFor(i, cut.sender))
 				consumerAt := p.beside(pick(p.rng, p.brokers...))
@@ -188,7 +181,7 @@ func (p *lastingPhase) connect() error {
 			}
 		}
 	})
-	if err != nil || level < metadata.LevelDelivery { // which routing needs
+	if err != nil {
 		return err
 	}
 	return r.routing.awaitLocal()

@@ -63,23 +63,6 @@ func (r *run) goOnExpelling(id uint64) {
 	r.w.After(expelAgain, func() { r.goOnExpelling(id) })
 }
 
-// removeReplaced removes the members whose nodes have new disks, as an operator does when they block an upgrade. One
-// that was still joining when it lost its disks was not listed then.
-func removeReplaced(r *run, members []api.Member) {
-	for _, m := range members {
-		replaced := slices.ContainsFunc(r.nodes, func(n *node) bool {
-			if n.ID != m.Node || !n.Controller || n.up == nil {
-				return false
-			}
-			current := n.up.Controller().Status().Self.ID
-			return current != 0 && current != m.ID
-		})
-		if replaced && !slices.Contains(r.outgoing, m.ID) {
-			r.expel(m.ID)
-		}
-	}
-}
-
 // drawBlanks draws a machine that dies and comes back with its name and without its own disks, as another one does that
 // a fleet puts in its place. WALs lie on volumes that outlive machines. The controllers have to go on without it.
 func drawBlanks(rng *rand.Rand, s *workload.Settings) {
@@ -112,11 +95,10 @@ func drawWipedFounder(rng *rand.Rand, s *workload.Settings) {
 	})
 }
 
-// remembersFounder reports whether a listing of the bucket shows the founder's address from its first start on. Below
-// feature level 6 only snapshots have it, and a stale listing may omit a young cluster.
+// remembersFounder reports whether a listing of the bucket shows the founder's address from its first start on. A stale
+// listing may omit a young cluster.
 func remembersFounder(s *workload.Settings) bool {
-	stale := slices.ContainsFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.StaleList })
-	return s.Cluster.UpgradeAt == 0 && !stale
+	return !slices.ContainsFunc(s.Rates, func(f workload.FaultRate) bool { return f.Kind == fault.StaleList })
 }
 
 // wipeAgain is how long the wipe of a founder is postponed at a time.

@@ -37,7 +37,6 @@ type node struct {
 	up       *real.Node // of the running incarnation, once it serves
 	stopping *real.Node // the last one that was told to stop
 	bootedAt host.Time
-	held     bool  // this incarnation cannot go above the feature level at which the cluster began
 	drained  bool  // an operator asked to drain this incarnation
 	epoch    int64 // of this incarnation's broker, when it was last seen
 	leased   bool  // that broker held its lease then
@@ -86,7 +85,7 @@ func (n *node) boot() {
 	}
 	n.ended, n.drained, n.epoch, n.leased = false, false, 0, false
 	workload.NoteBoot(n.r.crowd, n.m)
-	n.bootedAt, n.held = n.r.w.Now(), n.startsHeld()
+	n.bootedAt = n.r.w.Now()
 	if n.r.set.Tiny {
 		n.r.crowd.Count(fault.TinySettings)
 	}
@@ -104,9 +103,6 @@ func (n *node) boot() {
 			n.r.crowd.Fail("online:NodeEnded", "%s exited without a fault that explains it: %w", n.Name, err)
 			return
 		}
-		if errors.Is(err, real.ErrNoAssignment) && n.r.upgradeBlocked() {
-			n.planned, n.back = true, 0 // every later start would fail likewise
-		}
 		n.say(err)
 		n.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
 	})
@@ -120,18 +116,14 @@ func (n *node) say(err error) {
 var errStoreRefused = errors.New("the store failed its test")
 
 // mayEnd reports whether an exit has a cause. The node's disk failed; a fault made its store fail the test of a start;
-// it needs a feature level that the cluster lacks; it was drained and then fenced; or it has new disks, and the
-// previous holder of its id is not fenced yet. An outage or a lost lease is none.
+// it was drained and then fenced; or it has new disks, and the previous holder of its id is not fenced yet. An
+// outage or a lost lease is none.
 func (n *node) mayEnd(err error) bool {
 	switch {
 	case n.diskFailed():
 		return true
 	case errors.Is(err, errStoreRefused):
 		return n.r.faultLog.Has(faultlog.Store|faultlog.StoreLie, n.Name, n.bootedAt)
-	case errors.Is(err, real.ErrNoAssignment):
-		return !n.r.upgradedBefore(n.bootedAt)
-	case errors.Is(err, real.ErrLevelRaised):
-		return n.held
 	case errors.Is(err, real.ErrRetired):
 		return n.drained || n.instance != nil // the autoscaler drains its own instances
 	}
@@ -306,7 +298,7 @@ func (n *node) config(h host.Host) real.Config {
 	cfg.SettingValues = s.SettingValues()
 	cfg.ClusterListen, cfg.Lease, cfg.Rack, cfg.Roles = n.address(), c.Lease, n.Rack, n.roles()
 	cfg.HastyFences = c.HastyFences
-	cfg.Tick, cfg.MaxLevel, cfg.RaftObserver = c.Tick, n.maxLevel(), promiseObserver{n}
+	cfg.Tick, cfg.RaftObserver = c.Tick, promiseObserver{n}
 	if n.r.cloud != nil {
 		cfg.Volumes = n.r.cloud.On(h)
 	}

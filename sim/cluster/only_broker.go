@@ -60,7 +60,7 @@ func (n *node) countIfOnlyBroker() {
 		return
 	}
 	neighbour := func(x *node) bool { return x != n && x.Broker && x.Rack == n.Rack && !x.gone }
-	if n.sufficesAlone() && r.upgradedBefore(r.w.Now()) && !slices.ContainsFunc(r.nodes, neighbour) {
+	if n.sufficesAlone() && !slices.ContainsFunc(r.nodes, neighbour) {
 		r.work.Add(workload.WorkOnlyBrokersLost, 1)
 	}
 }

@@ -65,5 +65,5 @@ func (n *node) mayBeFencedEarly(s *metadata.State) bool {
 		recovering := w.State == metadatapb.WalState_WAL_STATE_RECOVERING
 		return w.Broker == n.ID && recovering && len(s.ZonalList(w.ID).Stores) > 0
 	}
-	return n.ObjectWAL && refused && s.Level() >= metadata.LevelBoundedWork && !slices.ContainsFunc(s.WALs(), isZonal)
+	return n.ObjectWAL && refused && !slices.ContainsFunc(s.WALs(), isZonal)
 }

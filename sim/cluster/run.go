@@ -28,18 +28,17 @@ type run struct {
 	gathering gathering
 	routing   *routing // nil without zone routing
 
-	faults   fault.Plan
-	strikes  []workload.Struck // that were carried out
-	mistakes workload.Mistakes
-	holders  holders
-	promises *promises
-	ledger   *workload.Ledger
-	restarts int
-	crashes  []string // the places and moments of kills at calls
-	counts   workload.ClusterCounts
-	ends     []string
-	calm     bool // everything that goes wrong has ended
-	upgrade
+	faults    fault.Plan
+	strikes   []workload.Struck // that were carried out
+	mistakes  workload.Mistakes
+	holders   holders
+	promises  *promises
+	ledger    *workload.Ledger
+	restarts  int
+	crashes   []string // the places and moments of kills at calls
+	counts    workload.ClusterCounts
+	ends      []string
+	calm      bool     // everything that goes wrong has ended
 	rolling   bool     // nodes that start from now on get the rolled --retention
 	closing   bool     // the world ends
 	rests     bool     // every node has stopped in order
@@ -103,7 +102,6 @@ func (r *run) whole() *workload.Result {
 	res := r.runner.Run()
 	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.ends
 	r.countElastic()
-	r.countUpgrades(res)
 	res.Work.Add(resident.WorkServed, r.residents)
 	res.Work.Merge(r.work)
 	r.counts.Takeovers = r.holders.takes
@@ -140,7 +138,6 @@ func (r *run) Schedule() {
 			r.w.After(host.Time(n.Late), n.boot)
 		}
 	}
-	r.planUpgrade()
 	r.planRetentionRoll()
 	r.planStrikes()
 	r.planAudits()

@@ -84,7 +84,7 @@ func (r *run) settingsLeft() (list []string) {
 	r.newest(func(s *metadata.State) {
 		want := metadata.Config{Key: "retention", Value: strconv.FormatInt(rolledRetention.Milliseconds(), 10)}
 		stored := s.Entities().Get(metadatapb.EntityKind_ENTITY_KIND_CLUSTER, metadata.ClusterSettings)
-		if s.Level() >= metadata.LevelRecovery && !slices.Contains(stored, want) {
+		if !slices.Contains(stored, want) {
 			list = append(list, "the metadata lacks the --retention of every broker")
 		}
 	})

@@ -30,7 +30,6 @@ func (s *Summary) addCluster(c *workload.ClusterCounts) {
 	sum.Joined += c.Joined
 	sum.Removed += c.Removed
 	sum.Blank += c.Blank
-	sum.Upgrades += c.Upgrades
 	sum.Stolen += c.Stolen
 	sum.Notices += c.Notices
 	sum.Left += c.Left
@@ -108,9 +107,9 @@ func writeCluster(b *strings.Builder, c *workload.ClusterCounts) {
 	fmt.Fprintf(b, "cluster: %d moves, %d WALs taken over, %d pauses within a commit, %d of them with a frozen clock, "+
 		"%d network partitions, %d nodes joined, %d controllers removed, %d nodes with new disks, %d volumes detached from "+
 		"running machines, %d notices, %d drained in time, %d drains, %d nodes permanently lost, %d frozen, %d stopped "+
-		"by fencing, %d WALs corrupted beyond the fault model, %d upgrades\n",
+		"by fencing, %d WALs corrupted beyond the fault model\n",
 		c.Moves, c.Takeovers, c.Zombies, c.Still, c.Splits, c.Joined, c.Removed, c.Blank, c.Stolen, c.Notices,
-		c.Left, c.Drains, c.Gone, c.Frozen, c.Fenced, c.Spoilt, c.Upgrades)
+		c.Left, c.Drains, c.Gone, c.Frozen, c.Fenced, c.Spoilt)
 	if c.Elastic != (workload.ElasticCounts{}) {
 		fmt.Fprintf(b, "elastic: %s\n", c.Elastic)
 	}

@@ -18,9 +18,6 @@ func (s *Summary) featureWork() (list []happening) {
 	if s.Done() < manySeeds {
 		return list
 	}
-	if s.Cluster != nil {
-		list = append(list, happening{workload.WorkFleetUpgrades, s.Work[workload.WorkFleetUpgrades]})
-	}
 	for _, name := range s.windowNames() {
 		list = append(list, happening{"faults in the window " + name, s.Windows[name].TotalHits()})
 	}

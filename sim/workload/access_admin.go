@@ -9,7 +9,6 @@ import (
 )
 
 const (
-	codeLevelTooLow            = 35 // UNSUPPORTED_VERSION
 	codeInvalidEntry           = 42 // INVALID_REQUEST
 	codeNoSuchCredential       = 91
 	codeUnacceptableCredential = 93
@@ -188,9 +187,6 @@ func (k *accessClient) change(c *brokerConn, a alteration) func() bool {
 			part.Visit, part.Acked = visit, codes[i] == 0
 			stored = stored && part.Acked
 			allowed := []int16{codeTimedOut, codeNoSuchCredential, check.ClusterDenied}
-			if k.c.mayLackFeatureLevel() {
-				allowed = append(allowed, codeLevelTooLow)
-			}
 			if slices.ContainsFunc(part.Writes, k.deletesBootstrapCredential) { // it may be the last one
 				allowed = append(allowed, codeUnacceptableCredential)
 			}

@@ -34,9 +34,6 @@ func (k *accessClient) closeAll(from int) {
 // broker has every earlier change.
 func (r *accessRun) settle() error {
 	r.history.FaultyClocks = r.faultyClocks()
-	if !r.ready && r.c.mayLackFeatureLevel() {
-		return nil
-	}
 	if err := r.eventually("end a throttle by changing its quota", (*accessClient).liftThrottle); err != nil {
 		return err
 	}

@@ -120,8 +120,6 @@ func windowGroups() []windowGroup {
 		{windows: []window.ID{window.MergePlanned, window.MergeStored, window.GarbageChosen, window.GarbageDeleted,
 			window.SnapshotStored, window.ProducerIDsGranted, window.TopicEmptied}, reachable: always, aims: 3},
 		{windows: []window.ID{window.MoveSealed}, aims: 1, onlyCluster: true, reachable: always},
-		{windows: []window.ID{window.UpgradeChecked}, aims: 1, onlyCluster: true,
-			reachable: func(s *Settings) bool { return s.Cluster.UpgradeAt > 0 }},
 		{windows: []window.ID{window.ScaleConfirmed}, aims: 2, onlyCluster: true,
 			reachable: func(s *Settings) bool { return s.Cluster.Fleet != nil }},
 		{windows: []window.ID{window.QueueDecided, window.QueueMoveDue},
@@ -183,8 +181,8 @@ func (s *Settings) DrawAims(rng *rand.Rand) {
 func (s *Settings) drawAim(rng *rand.Rand, windows []window.ID) Aim {
 	aim := Aim{Window: string(pick(rng, windows...)), At: time.Duration(rng.Int64N(int64(s.Duration) * 3 / 4)),
 		Fault: pick(rng, AimCrash, AimCrash, AimStall, AimStall, AimPause, AimStoreOutage)}
-	if aim.Window == string(window.UpgradeChecked) || aim.Window == string(window.ProducerIDsGranted) {
-		aim.At = 0 // they are entered once, or once in each process
+	if aim.Window == string(window.ProducerIDsGranted) {
+		aim.At = 0 // it is entered once in each process
 	}
 	if aim.Window == string(window.GroupRevoking) {
 		aim.Fault = AimCrash // no task of the broker is inside it

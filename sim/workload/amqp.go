@@ -133,14 +133,11 @@ func (r *amqpRun) client(a *actor, sc *host.Scope, rng *rand.Rand) *queueclient.
 
 func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 	k := r.client(a, sc, op.choices())
-	if (op.Kind == OpAMQPKeep || op.Kind == OpAMQPBurst) && a.c.mayLackFeatureLevel() {
-		return // leases promise less than holds
-	}
 	switch op.Kind {
 	case OpAMQPPublish:
 		k.Publish()
 		k.Rand = stream(op.Pick, "amqp-unconfirmed", a.id)
-		if k.Rand.IntN(3) == 0 && !a.c.mayLackFeatureLevel() {
+		if k.Rand.IntN(3) == 0 {
 			k.PublishUnconfirmed()
 		}
 	case OpAMQPConsume, OpAMQPVisit:
@@ -155,12 +152,9 @@ func (r *amqpRun) do(a *actor, sc *host.Scope, op *Op) {
 	}
 }
 
-// eventually repeats a step of a patient client until it succeeds, unless the cluster may lack the feature level.
+// eventually repeats a step of a patient client until it succeeds.
 func (r *amqpRun) eventually(what string, step func(*queueclient.AMQPClient) error) error {
 	c := r.world.c
-	if !r.world.served {
-		return nil
-	}
 	return c.eventually(what, func(a *actor, sc *host.Scope) error {
 		k := r.client(a, sc, stream(c.plan.Seed, what, int32(a.seq)))
 		defer k.Close()
@@ -171,14 +165,11 @@ func (r *amqpRun) eventually(what string, step func(*queueclient.AMQPClient) err
 // settle leaves the connections of the other clients to their heartbeats.
 func (r *amqpRun) settle() error {
 	c := r.world.c
-	r.world.served = r.world.served || !c.mayLackFeatureLevel()
 	if err := r.eventually("drain the AMQP queues", (*queueclient.AMQPClient).Drain); err != nil {
 		return err
 	}
-	if !c.mayLackFeatureLevel() {
-		if err := r.eventually("share a burst among idle workers", (*queueclient.AMQPClient).ShareBurst); err != nil {
-			return err
-		}
+	if err := r.eventually("share a burst among idle workers", (*queueclient.AMQPClient).ShareBurst); err != nil {
+		return err
 	}
 	if err := r.eventually("serve a light user beside a greedy one", (*queueclient.AMQPClient).Crowd); err != nil {
 		return err
@@ -202,7 +193,7 @@ func requireNoExclusiveQueue(a *actor, sc *host.Scope) error {
 
 func (r *amqpRun) readBack() error {
 	err := r.eventually("look into the AMQP queues", (*queueclient.AMQPClient).ReadBack)
-	if err != nil || r.world.c.mayLackFeatureLevel() {
+	if err != nil {
 		return err
 	}
 	return r.eventually("hold AMQP messages", func(k *queueclient.AMQPClient) error {

@@ -118,8 +118,6 @@ func (r *defaultsRun) alter(a *actor, sc *host.Scope, steps int, validateOnly bo
 		code = resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
 	}
 	switch {
-	case code == codeUnsupportedVersion && r.c.mayLackFeatureLevel():
-		return nil // refused, so the default is as before
 	case code != 0 && code != codeTimedOut:
 		r.c.fail(oracleAnswer, "setting %s for all brokers: unexpected error code %d", alteredDefault, code)
 	case validateOnly, errors.Is(err, errNotSent):

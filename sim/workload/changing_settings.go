@@ -103,9 +103,6 @@ func (r *reconcilerRun) changeAll(a *actor, sc *host.Scope) error {
 }
 
 func (r *reconcilerRun) settle() error {
-	if r.c.mayLackFeatureLevel() {
-		return nil
-	}
 	r.c.aimer.slowed = map[window.ID]time.Duration{window.CompactionPlanned: cleaningStall}
 	defer func() { r.c.aimer.slowed = nil }()
 	err := r.c.eventually("give retention and compaction work", r.prepare)

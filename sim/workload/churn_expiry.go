@@ -60,7 +60,7 @@ func (r *churnRun) mustRemember(p *idleProducer) bool {
 // awaitExpiry requires the producer that has been idle longest to expire, and a recent one of its partition to stay.
 func (r *churnRun) awaitExpiry() error {
 	idle := slices.DeleteFunc(slices.Clone(r.idle), func(p *idleProducer) bool { return p.busy })
-	if r.c.settings.Node.ProducerExpiration == 0 || len(idle) == 0 || r.c.mayLackFeatureLevel() {
+	if r.c.settings.Node.ProducerExpiration == 0 || len(idle) == 0 {
 		return nil
 	}
 	oldest := slices.MinFunc(idle, func(a, b *idleProducer) int { return cmp.Compare(a.wrote, b.wrote) }).recent[0]

@@ -154,7 +154,7 @@ func (g *consumerGroupRun) prepare(a *actor, sc *host.Scope) bool {
 	}
 	if !g.ready && g.configure(a, sc) && !g.ready {
 		g.ready = true
-		*g.history = &check.AssignmentHistory{AssignmentEpochs: g.app != nil || !g.c.mayLackFeatureLevel()}
+		*g.history = &check.AssignmentHistory{AssignmentEpochs: true}
 	}
 	return g.ready
 }
@@ -236,9 +236,6 @@ func (g *consumerGroupRun) topicName(id [16]byte) string {
 
 // settle keeps the members as they are, those that never release a partition too, and waits for the group to converge.
 func (g *consumerGroupRun) settle() error {
-	if !g.ready && g.c.mayLackFeatureLevel() {
-		return nil
-	}
 	err := g.c.eventually("create the group's topics and partitions", func(a *actor, sc *host.Scope) error {
 		if !g.prepare(a, sc) || !g.topics[0].finish(a, sc) || !g.topics[1].finish(a, sc) {
 			return errors.New("a request failed")
@@ -248,9 +245,7 @@ func (g *consumerGroupRun) settle() error {
 	if err != nil {
 		return err
 	}
-	if g.app == nil || !g.c.mayLackFeatureLevel() { // a streams group needs a higher level than its settings do
-		err = g.c.w.Do(g.c.w.Machine(adminMachine), g.converge)
-	}
+	err = g.c.w.Do(g.c.w.Machine(adminMachine), g.converge)
 	(*g.history).Drift = min(g.c.brokerClockError(0).Drift, sim.MaxDrift)
 	return err
 }

@@ -295,9 +295,6 @@ func askCoordinator[R kmsg.Response](
 	call.Call, call.Return, call.Code = a.now(), check.NoReturn, codeNoResponse
 	routed := &routedRequest{Request: req, destination: destination{group: g.id}}
 	allowed := []int16{codeRebalancing, codeMemberIDRequired, codeStaleMemberEpoch, codeUnknownTopicID}
-	if g.app != nil && call.Request == check.MemberJoin && a.c.mayLackFeatureLevel() {
-		allowed = append(allowed, codeUnsupportedVersion)
-	}
 	resp, err := a.wire.do(sc, routed)
 	if err == nil {
 		call.Return = a.now()

@@ -48,7 +48,6 @@ type Crowd struct {
 	backupDue    func()               // takes a backup that waits for pending offsets
 	skew         *skewWatch           // nil unless a backup waits for a partly uploaded transaction
 	killedAt     host.Time            // when a standalone server last died
-	upgraded     bool                 // the feature level was raised under load
 	progressed   bool                 // every partition has taken a record since the faults ended
 	featureOps   int                  // of ops
 	features     []activeFeature

@@ -196,7 +196,7 @@ func (d *diskless) runUntil(deadline host.Time, done func() bool) error {
 
 // proposeNothing commits a command that has no effect.
 func proposeNothing(sc *host.Scope, n *node.Node) error {
-	_, err := n.Metadata().Propose(sc, metadata.NewCommand(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelRecovery)}))
+	_, err := n.Metadata().Propose(sc, metadata.NewCommand(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelMinimum)}))
 	return err
 }
 

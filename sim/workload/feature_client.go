@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // destination is the leader of a partition, the coordinator of a group or, if it is zero, any broker.
@@ -33,15 +32,6 @@ func callAt[R kmsg.Response](
 	resp, _ := x.resp.(R)
 	return resp, x
 }
-
-// mayLackFeatureLevel reports whether a broker may refuse a feature because the cluster is not upgraded yet. An upgrade
-// under load is that excuse until every partition has made progress after the faults.
-func (c *Crowd) mayLackFeatureLevel() bool {
-	return c.settings.Cluster != nil && c.settings.Cluster.UpgradeAt > 0 && (!c.upgraded || !c.progressed)
-}
-
-// Upgraded tells the clients, before the faults end, that the cluster has the newest feature level.
-func (c *Crowd) Upgraded() { c.upgraded = true }
 
 // ensureTopic tries once to create a topic, and reports whether it exists.
 func (a *actor) ensureTopic(
@@ -96,11 +86,4 @@ func (a *actor) sendBatch(
 	a.c.answerer = a.wire.line.broker()
 	a.c.acked(&check.Op{Partition: p, Offset: offset, Values: values})
 	return offset
-}
-
-// servesOnlyKafka reports whether the feature level is certainly too low for the other protocols.
-func servesOnlyKafka(c *Crowd) bool {
-	cluster := c.settings.Cluster
-	return cluster != nil && cluster.UpgradeFrom < uint32(metadata.LevelRecovery) &&
-		c.w.Now() < c.began.Add(cluster.UpgradeAt)
 }

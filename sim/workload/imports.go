@@ -151,9 +151,6 @@ func (r *importRun) do(a *actor, sc *host.Scope, op *Op) {
 
 // settle requires that the copy continues, that the topics can be promoted at its ends, and that they then take writes.
 func (r *importRun) settle() error {
-	if r.c.mayLackFeatureLevel() && r.created == 0 {
-		return nil
-	}
 	if err := r.c.eventually("create the imported topics", r.create); err != nil {
 		return err
 	}

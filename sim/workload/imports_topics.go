@@ -45,9 +45,8 @@ func sendImportRequest(a *actor, sc *host.Scope, req importwire.Request) ([]impo
 	}
 	topics, err := importwire.ResultOf(resp.(*kmsg.DescribeClusterResponse))
 	if refusal, ok := errors.AsType[*manage.Error](err); ok {
-		early := refusal.Code == manage.NeedsUpgrade && a.c.mayLackFeatureLevel()
 		raced := refusal.Code == importwire.Conflict && req.Op != importwire.Create
-		if refusal.Code != manage.Unavailable && !early && !raced {
+		if refusal.Code != manage.Unavailable && !raced {
 			a.c.fail(oracleImport, "%s: %s: %w", req.Op, refusal.Code, err)
 		}
 		if refusal.Code == manage.Unavailable && a.wire.guide != nil {

@@ -157,9 +157,6 @@ func (r *interopRun) eventually(what string, step func(interop.Finisher) error) 
 }
 
 func (r *interopRun) settle() error {
-	if !r.run.Ready() && r.c.mayLackFeatureLevel() {
-		return nil
-	}
 	if err := r.eventually("finish the changes to the shared topic", interop.Finisher.Heal); err != nil {
 		return err
 	}

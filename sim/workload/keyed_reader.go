@@ -104,7 +104,7 @@ func (k *keyedRun) settle() error {
 		switch {
 		case err != nil:
 			return err
-		case left == "" || k.c.mayLackFeatureLevel():
+		case left == "":
 			partition++
 			continue
 		case k.c.w.Now() > deadline:

@@ -123,10 +123,8 @@ func (r *Runner) loseObjects() error {
 	if err := d.round(false); err != nil {
 		return err
 	}
-	if d.canRecord() {
-		if err := d.round(true); err != nil {
-			return err
-		}
+	if err := d.round(true); err != nil {
+		return err
 	}
 	return r.topology.AwaitQuiescence()
 }
@@ -196,11 +194,6 @@ func (d *lossDrill) survey() (batches []storedBatch, report *fsck.Report) {
 
 func (d *lossDrill) metadata(read func(*metadata.State)) { d.t.Running()[0].Node.Metadata().Read(read) }
 
-func (d *lossDrill) canRecord() (can bool) {
-	d.metadata(func(s *metadata.State) { can = s.Level() >= metadata.LevelRecovery })
-	return can
-}
-
 func (d *lossDrill) round(accept bool) error {
 	before, report := d.survey()
 	d.ends, d.touched = map[check.Partition]int64{}, map[check.Partition]bool{}
@@ -216,13 +209,13 @@ func (d *lossDrill) round(accept bool) error {
 	d.c.extent.objects = slices.Sorted(maps.Keys(d.originals))
 	d.excuse(before, after)
 	d.c.lostIndexes = partitionsIn(report)
-	canRecord, nodes := d.canRecord(), len(d.t.Running())
+	nodes := len(d.t.Running())
 	if d.rng.IntN(4) > 0 {
 		if err := d.crash(); err != nil {
 			return err
 		}
 	}
-	if err := d.awaitReport(report, nodes, canRecord); err != nil {
+	if err := d.awaitReport(report, nodes); err != nil {
 		return err
 	}
 	if accept {

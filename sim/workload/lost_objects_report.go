@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 // namedIn returns the objects that fsck finds missing or corrupt.
@@ -34,18 +33,13 @@ func partitionsIn(report *fsck.Report) (list []check.Partition) {
 }
 
 // awaitReport waits, with no consumer at work, until each object is reported or no longer needed.
-func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int, canRecord bool) error {
+func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int) error {
 	keys, within := namedIn(damaged), lossSettle+2*scrubRead*host.Time(damaged.Counts.Objects)
 	return d.await(oracleHiddenLoss, within, func(polls int) error {
 		if len(d.t.Running()) < nodes {
 			return errors.New("a node does not start while objects are lost")
 		}
 		lost := recordedLosses(d.t)
-		for _, n := range d.t.Running() {
-			if b := n.Node.Broker(); b != nil && !canRecord {
-				lost = append(lost, node.Operator{Meta: n.Node.Metadata()}.Describe(b.UnrecordedLosses())...)
-			}
-		}
 		for _, x := range lost {
 			keys = slices.DeleteFunc(keys, func(key string) bool { return key == x.Key })
 			d.touched[check.Partition{Topic: x.Topic, Index: x.Partition}] = true
@@ -53,7 +47,7 @@ func (d *lossDrill) awaitReport(damaged *fsck.Report, nodes int, canRecord bool)
 		if len(keys) > 0 && polls%20 == 0 { // a new checkpoint may have replaced all that one held
 			needed := append(namedIn(d.t.Look(fsck.Options{Quick: true})), d.corrupted)
 			keys = slices.DeleteFunc(keys, func(key string) bool {
-				return !slices.Contains(needed, key) || !canRecord && d.foundObsolete(key)
+				return !slices.Contains(needed, key)
 			})
 		}
 		if len(keys) > 0 {
@@ -75,34 +69,10 @@ func (d *lossDrill) acceptUncovered() error {
 	if !slices.ContainsFunc(namedIn(report), isDamaged) {
 		return nil
 	}
-	if err := d.awaitReport(report, len(d.t.Running()), true); err != nil {
+	if err := d.awaitReport(report, len(d.t.Running())); err != nil {
 		return err
 	}
 	return d.awaitHealth(true)
-}
-
-// foundObsolete reports whether a broker has found the loss of an object that holds only replaced checkpoints. That is
-// no outage, but metadata that cannot record losses keeps the references, so fsck still names the object.
-func (d *lossDrill) foundObsolete(key string) (obsolete bool) {
-	var found []metadata.Loss
-	for _, n := range d.t.Running() {
-		if b := n.Node.Broker(); b != nil {
-			found = append(found, b.UnrecordedLosses()...)
-		}
-	}
-	d.metadata(func(s *metadata.State) {
-		cluster, _ := s.Cluster()
-		i := slices.IndexFunc(found, func(l metadata.Loss) bool { return l.Object.Key(cluster) == key })
-		if i < 0 {
-			return
-		}
-		extents := s.ExtentsIn(found[i].Object) // not the broker's list, which may omit some
-		obsolete = len(extents) > 0 && !slices.ContainsFunc(extents, func(x metadata.Extent) bool {
-			st, _ := s.Stream(x.Stream)
-			return !isReplacedCheckpoint(x, st.Ranges)
-		})
-	})
-	return obsolete
 }
 
 // isReplacedCheckpoint reports whether x is a checkpoint, and its stream is uploaded up to a later range that has one.

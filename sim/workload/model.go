@@ -257,9 +257,6 @@ func modelTask(a *actor, sc *host.Scope, rng *rand.Rand) modelclient.Task {
 }
 
 func (r *modelRun) do(a *actor, sc *host.Scope, op *Op) {
-	if r.c.mayLackFeatureLevel() {
-		return
-	}
 	t, client := modelTask(a, sc, op.choices()), r.c.settings.client(a.id)
 	if r.programs[a.id] == nil {
 		target, space := r.target(client)
@@ -302,7 +299,7 @@ func (r *modelRun) settle() error {
 	}
 	// An autoscaler goes on ending brokers after the faults, so its world has no exact results.
 	hasFleet := r.c.settings.Cluster != nil && r.c.settings.Cluster.Fleet != nil
-	if r.c.mayLackFeatureLevel() || hasFleet {
+	if hasFleet {
 		return nil
 	}
 	for _, client := range clients {

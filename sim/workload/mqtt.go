@@ -44,9 +44,6 @@ const (
 	OpMQTTConsume   OpKind = "mqtt-consume"
 )
 
-// WorkMQTTTooEarly counts the connections that were refused because the cluster had not been upgraded.
-const WorkMQTTTooEarly = "MQTT connections refused before an upgrade"
-
 const (
 	mqttTopic     = "mqtt"
 	mqttPort      = "1883"
@@ -140,17 +137,15 @@ func guardMQTT(k *accessClient, stores func(alteration) bool) bool {
 		return true
 	}
 	topics := check.ACL{
-		Resource: check.OnTopic, Pattern: check.PatternPrefixed, Name: "mqtt:", Principal: "User:" + auditorUser,
+		Resource: check.OnTopic, Pattern: check.PatternLiteral, Name: "mqtt:#", Principal: "User:" + auditorUser,
 		Host: "*", Operation: check.MayRead, Permission: check.Allow,
 	}
 	sessions, denied := topics, topics
 	sessions.Resource = check.OnGroup
-	denied.Name, denied.Permission = "mqtt:"+deniedPath, check.Deny
-	if cluster := k.c.settings.Cluster; cluster == nil || cluster.UpgradeFrom == 0 {
-		topics.Pattern, topics.Name = check.PatternLiteral, "mqtt:#"
-		sessions.Pattern, sessions.Name = check.PatternLiteral, "mqtt:%c"
-		denied.Name += "+/"
-	}
+	sessions.Name = "mqtt:%c"
+	denied.Pattern = check.PatternPrefixed
+	denied.Name = "mqtt:" + deniedPath + "+/"
+	denied.Permission = check.Deny
 	stored := stores(k.createACLs([]check.ACL{topics, sessions, denied}))
 	k.acls = nil // the ACLs that the other clients choose from when they delete some
 	return stored
@@ -179,7 +174,7 @@ func newMQTTRun(c *Crowd) featureRun {
 	rng := stream(clients[0].Pick, "mqtt", 0)
 	r.partitions = pick[int32](rng, 0, 0, 2, 3)
 	r.shares = rng.IntN(2) == 0
-	if rng.IntN(3) == 0 && c.settings.Cluster == nil { // in clusters, upgrades cover that
+	if rng.IntN(3) == 0 {
 		r.configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "mqtt.partition.by", Value: new("topic")}}
 	}
 	for _, client := range clients {

@@ -119,14 +119,7 @@ func (k *mqttClient) connect() bool {
 		will.Delay = pick[uint32](k.rng, 0, 0, 1, longWillDelay)
 	}
 	clean := k.restless && d.Version == mqttconn.V5 && k.oneIn(5)
-	refusals := d.Refusals
 	connected := d.Connect(k.a.h, k.sc, k.anyBroker(k.rng)+":"+port, clean, will)
-	if cluster := k.c.settings.Cluster; servesOnlyKafka(k.c) {
-		k.c.exercised.Add(WorkMQTTTooEarly, d.Refusals-refusals)
-		if connected {
-			k.c.fail(oracleAnswer, "MQTT client %s was accepted at feature level %d", d.ID, cluster.UpgradeFrom)
-		}
-	}
 	if connected && will != nil && k.oneIn(2) { // a birth message, which replaces the last will as the device's status
 		d.Publish(mqttMessage(k.a, will.Topic, 1, 0))
 	}

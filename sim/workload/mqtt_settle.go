@@ -121,12 +121,6 @@ func (k *mqttConsumer) follow(a *actor, sc *host.Scope) error {
 	})
 }
 
-// unavailable reports whether the cluster may never have had the feature level of MQTT.
-func (r *mqttRun) unavailable() bool {
-	accepted := func(c check.MQTTConnection) bool { return c.Return != 0 }
-	return r.c.mayLackFeatureLevel() && !slices.ContainsFunc(r.history.Connections, accepted)
-}
-
 // eventually is Crowd.eventually for a client that knows the live brokers.
 func (r *mqttRun) eventually(what string, attempt func(*actor, *host.Scope, *rand.Rand) error) error {
 	rng := stream(r.c.plan.Seed, "mqtt check", int32(len(r.history.Connections)))
@@ -159,7 +153,7 @@ func (r *mqttRun) settle() error {
 			k.device.Drop()
 		}
 		return nil
-	}); err != nil || r.unavailable() {
+	}); err != nil {
 		return err
 	}
 	for _, d := range r.persistent() {
@@ -339,9 +333,6 @@ func (r *mqttRun) brokerLives(machine string) []int64 {
 
 // readBack resumes every session, has a new client fetch the retained messages, and reads the whole log.
 func (r *mqttRun) readBack() error {
-	if r.unavailable() {
-		return nil
-	}
 	if err := r.eventually("drain the MQTT sessions", r.drain); err != nil {
 		return err
 	}

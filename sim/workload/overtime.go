@@ -56,7 +56,7 @@ func repeated[T any](list []T, round time.Duration, postpone func(*T, time.Durat
 	return all
 }
 
-// workOvertime runs until the clients have done most of their work, and an upgrade is complete.
+// workOvertime runs until the clients have done most of their work.
 func workOvertime(c *Crowd) error {
 	s := c.settings
 	if s.Overtime == 0 {
@@ -64,8 +64,7 @@ func workOvertime(c *Crowd) error {
 	}
 	for until := c.began.Add(s.Duration + s.Overtime); c.w.Now() < until && !c.damaged; {
 		done, least := operationsOf(c)
-		upgrading := s.Cluster != nil && s.Cluster.UpgradeAt > 0 && !c.upgraded
-		if !Working(c) || done >= least*overtimePercent/100 && !upgrading {
+		if !Working(c) || done >= least*overtimePercent/100 {
 			break
 		}
 		if err := c.w.RunUntil(c.w.Now().Add(100 * time.Millisecond)); err != nil {

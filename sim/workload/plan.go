@@ -1,7 +1,9 @@
 package workload
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/weirmq/weir/fault"
@@ -110,6 +112,10 @@ func ParsePlan(p []byte) (Plan, error) {
 	}
 	if plan.Format != planFormat {
 		return Plan{}, fmt.Errorf("read a plan: its format is %d, this build supports %d", plan.Format, planFormat)
+	}
+	if bytes.Contains(p, []byte(`"upgrade_at_ns"`)) {
+		return Plan{}, errors.New("read a plan: it starts its cluster at an old feature level, which this version " +
+			"cannot run; remove upgrade_at_ns, upgrade_from and held, or replay it with the version that saved it")
 	}
 	if err := plan.validate(); err != nil {
 		return Plan{}, fmt.Errorf("read a plan: %w", err)

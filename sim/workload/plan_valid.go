@@ -38,8 +38,8 @@ func (s *Settings) validate() error {
 		return errors.New("cluster: at least one node must be a broker")
 	case n.FileStore && (s.Cluster != nil || s.Beyond != nil || len(s.Ring) > 0 || s.Mistakes != MistakeSettings{}):
 		return errors.New("node: file_store cannot be combined with cluster, beyond, ring or mistakes")
-	case s.Zonal.Stores > 0 && !s.hasNewestObjectWAL():
-		return errors.New("zonal: stores need an object WAL, and cannot be combined with an upgrade")
+	case s.Zonal.Stores > 0 && !s.hasObjectWAL():
+		return errors.New("zonal: stores need an object WAL")
 	}
 	for i, c := range s.Clients {
 		if slices.ContainsFunc(s.Clients[:i], func(other Client) bool { return other.ID == c.ID }) {

@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"bytes"
 	"errors"
 	"math/rand/v2"
 	"strconv"
@@ -28,7 +27,6 @@ import (
 //   - A confirmed message stays stored until it is deleted or expires, and then never returns.
 //   - Leases do not overlap, FIFO keys keep their order, and nothing arrives early.
 //   - Only a client's retry or an interrupted move makes a duplicate.
-//   - In a run with an upgrade, requests are refused until the upgrade.
 //   - After the faults, the queues drain, and a delay and a lease end in an idle queue. Leases, blocked FIFO groups and
 //     a waiting message survive a kill and a restore.
 //
@@ -66,9 +64,8 @@ const (
 
 // The names in Result.Work of what the queue workload sees beside its checker.
 const (
-	WorkQueueLevelRefusals = "queue requests refused before the upgrade"
-	WorkQueueSpilled       = "queue messages found in the delay topic"
-	WorkQueueRestored      = "restored queue messages verified"
+	WorkQueueSpilled  = "queue messages found in the delay topic"
+	WorkQueueRestored = "restored queue messages verified"
 )
 
 const (
@@ -188,7 +185,6 @@ type queueRun struct {
 	queues   *queueclient.Run
 	clients  map[int32]*queueclient.Client
 	hasPlain bool // the Kafka topic exists
-	served   bool // a broker has served a request, so the cluster has the feature level
 	spilled  map[check.Value]bool
 }
 
@@ -247,7 +243,6 @@ func (r *queueRun) do(a *actor, sc *host.Scope, op *Op) {
 	}
 	k.Rand = stream(op.Pick, "move tasks and transactions", 0)
 	switch {
-	case r.c.mayLackFeatureLevel():
 	case op.Kind == opQueueRedrive:
 		queueclient.Mover{Client: k}.StartMoveTask()
 	case op.Kind == OpGroupSend && k.Rand.IntN(3) == 0:
@@ -308,9 +303,6 @@ func (r *queueRun) eventually(what string, step func(*queueclient.Client) error)
 }
 
 func (r *queueRun) settle() error {
-	if !r.served && r.c.mayLackFeatureLevel() {
-		return nil
-	}
 	if at := host.Time(r.queues.ExpiryAt()); at > r.c.w.Now() {
 		if err := r.c.w.RunUntil(at); err != nil {
 			return err
@@ -353,9 +345,6 @@ func (r *queueRun) settleMoveTasks() error {
 }
 
 func (r *queueRun) readBack() error {
-	if !r.served {
-		return nil
-	}
 	return r.eventually("look into the queues", (*queueclient.Client).ReadBack)
 }
 
@@ -392,22 +381,7 @@ func (r *queueRun) FansOut(v check.Value, queues int) (confirmed func()) {
 	}
 }
 
-// Responded requires refusals for as long as the founder of a cluster runs an older release.
-func (r *queueRun) Responded(status int, body []byte) {
-	ok := status < 300
-	r.served = r.served || ok
-	switch {
-	case !servesOnlyKafka(r.c):
-	case ok:
-		r.c.fail("online:Upgrade", "a queue request was served below the feature level that queues need")
-	case bytes.Contains(body, []byte("weir cluster upgrade")):
-		r.Count(WorkQueueLevelRefusals)
-	}
-}
-
 func (r *queueRun) Faults() *faultlog.Log { return r.c.faultLog }
-
-func (r *queueRun) MayLackFeatureLevel() bool { return r.c.mayLackFeatureLevel() }
 
 func (r *queueRun) Count(work string) { r.c.exercised.Add(work, 1) }
 

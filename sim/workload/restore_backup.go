@@ -207,7 +207,7 @@ func (b *backup) hasWholeWALs(snapshot *metadata.State) bool {
 	keys := slices.Sorted(maps.Keys(b.zonal.AsOneBucket(b.objects)))
 	cluster, _ := snapshot.Cluster()
 	nextClaim := fmt.Sprintf("clusters/%s/epochs/%016x", cluster, snapshot.Progress().Epoch+1)
-	whole := !b.damaged && snapshot.Level() > metadata.LevelBase && !slices.ContainsFunc(keys, func(key string) bool {
+	whole := !b.damaged && !slices.ContainsFunc(keys, func(key string) bool {
 		return path.Dir(key) == path.Dir(nextClaim) && key >= nextClaim
 	})
 	for _, id := range snapshot.Objects() {

@@ -119,7 +119,7 @@ func (r *retainerRun) settle() error {
 			return r.c.lostOffsets(check.Partition{Topic: retainedLog}, k.offset)
 		})
 	}
-	if len(r.judged) == 0 || r.c.mayLackFeatureLevel() {
+	if len(r.judged) == 0 {
 		return nil
 	}
 	deadline := r.c.w.Now() + compactionTakes

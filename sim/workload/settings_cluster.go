@@ -16,11 +16,6 @@ type ClusterSettings struct {
 	Hints   bool          `json:"hints,omitempty"` // clients go where an answer says that the leader is
 	Strikes []Strike      `json:"strikes,omitempty"`
 	Frozen  []Frozen      `json:"frozen,omitempty"`
-	// UpgradeAt, unless 0, starts the cluster at a lower feature level, which an operator keeps trying to raise. The
-	// founder and the nodes in Held support no higher one until they start after UpgradeAt.
-	UpgradeAt   time.Duration `json:"upgrade_at_ns,omitempty"`
-	UpgradeFrom uint32        `json:"upgrade_from,omitempty"` // 0: the base level
-	Held        []string      `json:"held,omitempty"`
 	// Cloud is how a provider behaves that gives each volume to one machine at a time; nil: every machine reaches all.
 	Cloud *sim.CloudConfig `json:"cloud,omitempty"`
 	// Zones binds each of the cloud's volumes to the rack of the node that created it.
@@ -83,7 +78,6 @@ type ClusterCounts struct {
 	Removed   int `json:"removed"`   // controllers that an operator took out of the quorum
 	Blank     int `json:"blank"`     // nodes that came back without their disks
 	Stolen    int `json:"stolen"`    // volumes that a cloud took from a machine that ran
-	Upgrades  int `json:"upgrades"`  // feature levels raised under load
 	Notices   int `json:"notices"`
 	Left      int `json:"left"`   // brokers that got a notice, and left no WAL to recover
 	Drains    int `json:"drains"` // that an operator asked for

@@ -109,21 +109,15 @@ func (m *shareConsumer) sendHeartbeat(sc *host.Scope, epoch int32) (*kmsg.ShareG
 	}
 	code := func(resp *kmsg.ShareGroupHeartbeatResponse) int16 { return resp.ErrorCode }
 	resp, x := callAt(m.a, sc, destination{group: m.group.id}, req, code, 1)
-	if m.lacksLevel(x.code) || !m.a.succeeded(x, codeUnknownMember, codeShareFencedMember, codeShareNoGroup) {
+	if !m.a.succeeded(x, codeUnknownMember, codeShareFencedMember, codeShareNoGroup) {
 		return nil, x
 	}
 	return resp, x
 }
 
-// lacksLevel reports whether an error code may come from a broker that has not yet seen the upgrade.
-func (r *shareRun) lacksLevel(code int16) bool {
-	return code == codeShareUnsupported && r.c.mayLackFeatureLevel()
-}
-
 // heartbeat joins again after any failure, because a lost response may have had an assignment.
 func (m *shareConsumer) heartbeat(sc *host.Scope) {
 	m.noteJoining()
-	required := !m.c.mayLackFeatureLevel()
 	resp, x := m.sendHeartbeat(sc, m.epoch)
 	if m.client.Role == RoleShareOperator && !m.mayLeave && (x.code == codeUnknownMember || x.code == codeShareNoGroup) {
 		m.c.fail(oracleAnswer, "share group %s lost a member before its session timeout: error code %d", m.group.id, x.code)
@@ -132,7 +126,7 @@ func (m *shareConsumer) heartbeat(sc *host.Scope) {
 		m.epoch = 0
 		return
 	}
-	if required && m.epoch == 0 {
+	if m.epoch == 0 {
 		m.noteJoined()
 	}
 	m.epoch, m.beatAt = resp.MemberEpoch, m.c.w.Now().Add(shareHeartbeatInterval)
@@ -153,14 +147,10 @@ func (m *shareConsumer) heartbeat(sc *host.Scope) {
 	}
 }
 
-// noteJoining records when the group first tried to subscribe. Below feature level 6 that also fixes where it starts
-// in the last partition.
+// noteJoining records when the group first tried to subscribe.
 func (m *shareConsumer) noteJoining() {
 	g := m.record()
 	g.Joining = cmp.Or(g.Joining, m.a.now())
-	if m.c.mayLackFeatureLevel() {
-		g.Began = cmp.Or(g.Began, g.Joining)
-	}
 }
 
 // noteJoined records the group's first successful subscription.

@@ -27,7 +27,7 @@ func (r *shareRun) readOffsets(a *actor, sc *host.Scope, g *shareGroup, all bool
 	}
 	code := func(resp *kmsg.DescribeShareGroupOffsetsResponse) int16 { return resp.Groups[0].ErrorCode }
 	resp, x := callAt(a, sc, destination{group: g.id}, req, code, 0)
-	if r.lacksLevel(x.code) || !a.succeeded(x) {
+	if !a.succeeded(x) {
 		return nil, false
 	}
 	for _, t := range resp.Groups[0].Topics {

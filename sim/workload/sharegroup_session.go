@@ -113,7 +113,7 @@ func (s *shareSession) send(sc *host.Scope, req *shareRequest) bool {
 	if req.wrongEpoch {
 		want = codeShareSessionEpoch
 	}
-	if resp.ErrorCode != want && !s.lacksLevel(resp.ErrorCode) {
+	if resp.ErrorCode != want {
 		s.c.fail(oracleAnswer, "share session epoch %d of %s got error code %d, expected %d", s.epoch, s.member,
 			resp.ErrorCode, want)
 	}

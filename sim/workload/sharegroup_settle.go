@@ -16,9 +16,6 @@ import (
 // settle has one member of each group accept what is left. Abandoned records come back when their locks expire or,
 // if the locks are long, because their holders disconnect.
 func (r *shareRun) settle() error {
-	if !r.ready && r.c.mayLackFeatureLevel() {
-		return nil
-	}
 	r.limitLocks()
 	if err := r.c.w.Do(r.c.w.Machine(coreClients), func(host.Host, *host.Scope) error {
 		for _, m := range r.consumers {

@@ -129,9 +129,6 @@ func (a *actor) alterTopic(
 	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil
 }
 
-// errNoRetention is the refusal of a cluster whose feature level has not been raised yet.
-var errNoRetention = errors.New("the feature level has no retention")
-
 // setRetention sets both limits of the judged topic.
 func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
 	policy := a.c.trims.allowRetention(ms, bytes)
@@ -147,9 +144,6 @@ func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
 		if a.c.metadata != nil && !a.c.ending(a.wire.line.broker()) { // else no running node need have the change yet
 			a.c.metadata(a.c.trims.closeReplaced)
 		}
-	case code == codeUnsupportedVersion && a.c.mayLackFeatureLevel():
-		policy.until = 0
-		return errNoRetention
 	case code == codeTimedOut:
 		policy.abandoned = a.c.w.Now()
 		return fmt.Errorf("set the retention: code %d", code)
@@ -159,17 +153,9 @@ func (a *actor) setRetention(sc *host.Scope, ms, bytes int64) error {
 	return err
 }
 
-// requireRetention sets limits once the faults have ended, and reports whether the cluster supports them.
-func (c *Crowd) requireRetention(ms, bytes int64) (supported bool, err error) {
-	err = c.eventually("set the retention", func(a *actor, sc *host.Scope) error {
-		err := a.setRetention(sc, ms, bytes)
-		supported = !errors.Is(err, errNoRetention)
-		if !supported {
-			return nil
-		}
-		return err
-	})
-	return supported, err
+// requireRetention sets limits once the faults have ended.
+func (c *Crowd) requireRetention(ms, bytes int64) error {
+	return c.eventually("set the retention", func(a *actor, sc *host.Scope) error { return a.setRetention(sc, ms, bytes) })
 }
 
 // resetPosition moves a reader whose fetch was out of range to the log start offset, which must be above it.
@@ -193,7 +179,7 @@ func (c *Crowd) stopTrimming() error {
 	if c.trims == nil {
 		return nil
 	}
-	if _, err := c.requireRetention(-1, -1); err != nil {
+	if err := c.requireRetention(-1, -1); err != nil {
 		return err
 	}
 	if c.trims.mayChangeLater() {
@@ -201,8 +187,7 @@ func (c *Crowd) stopTrimming() error {
 			return err
 		}
 	}
-	_, err := c.requireRetention(-1, -1)
-	return err
+	return c.requireRetention(-1, -1)
 }
 
 // expireRecords requires that retention deletes what is outside a limit: in half of the runs every record by its age,
@@ -215,7 +200,7 @@ func (c *Crowd) expireRecords() error {
 	if c.plan.Seed%2 == 0 {
 		ms, bytes = 100, -1
 	}
-	if supported, err := c.requireRetention(ms, bytes); err != nil || !supported {
+	if err := c.requireRetention(ms, bytes); err != nil {
 		return err
 	}
 	for p := range c.partitions() {
@@ -239,6 +224,5 @@ func (c *Crowd) expireRecords() error {
 			return err
 		}
 	}
-	_, err := c.requireRetention(-1, -1)
-	return err
+	return c.requireRetention(-1, -1)
 }

@@ -74,7 +74,7 @@ func (t *transactor) initSession(sc *host.Scope, s *producerSession) bool {
 		*s = noSession
 		return t.initSession(sc, s)
 	}
-	if x.code != 0 && t.c.mayLackTransactions() || !t.succeeded(x, fatalCodes...) {
+	if !t.succeeded(x, fatalCodes...) {
 		return false
 	}
 	r := x.resp.(*kmsg.InitProducerIDResponse)

@@ -11,14 +11,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// mayLackTransactions reports whether the cluster may still be below the feature level of transactions.
-func (c *Crowd) mayLackTransactions() bool {
-	h := c.history.Transactions
-	return c.mayLackFeatureLevel() && (h == nil || len(h.Txns) == 0)
-}
-
-// createTxnTopics reports whether the transactional topics exist. Producers create them on the way, because a
-// cluster accepts the compacted one only after its upgrade.
+// createTxnTopics reports whether the transactional topics exist. Producers create them on the way.
 func (a *actor) createTxnTopics(sc *host.Scope) bool {
 	exists := func(name string, configs ...kmsg.CreateTopicsRequestTopicConfig) bool {
 		code, err := a.create(sc, name, txnTopicPartitions, configs...)
@@ -49,7 +42,7 @@ func (c *Crowd) commitTransactions() error {
 	}
 	for _, client := range c.settings.Clients {
 		transacts := client.Role == RoleTransactor || client.Role == RoleTransformer
-		if !transacts || c.mayLackTransactions() {
+		if !transacts {
 			continue
 		}
 		client.TxnTimeout = patientTimeout.Sub(0)

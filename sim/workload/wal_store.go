@@ -46,7 +46,7 @@ type WALStoreSettings struct {
 // DrawWALStore gives most runs with an object WAL a separate store for it, and moves the WAL in a third of those.
 func (s *Settings) DrawWALStore(seed uint64) {
 	rng := stream(seed, "wal store", 0)
-	if !s.hasNewestObjectWAL() || rng.IntN(3) == 0 {
+	if !s.hasObjectWAL() || rng.IntN(3) == 0 {
 		return
 	}
 	w := WALStoreSettings{To: WALStoreA}
@@ -63,10 +63,10 @@ func (s *Settings) DrawWALStore(seed uint64) {
 	s.Node.WALStore = w
 }
 
-// hasNewestObjectWAL reports whether some node has an object WAL, and the run is always at the newest feature level.
-func (s *Settings) hasNewestObjectWAL() bool {
+// hasObjectWAL reports whether some node has an object WAL.
+func (s *Settings) hasObjectWAL() bool {
 	if c := s.Cluster; c != nil {
-		return c.UpgradeAt == 0 && slices.ContainsFunc(c.Nodes, func(n ClusterNode) bool { return n.ObjectWAL })
+		return slices.ContainsFunc(c.Nodes, func(n ClusterNode) bool { return n.ObjectWAL })
 	}
 	return s.Node.ObjectWAL
 }

@@ -14,8 +14,6 @@ const (
 	WorkDeleteRecords = "DeleteRecords requests"
 	WorkMerged        = "merges of objects"
 	WorkManifests     = "manifests built"
-	WorkUpgrades      = "feature levels raised under load"
-	WorkFleetUpgrades = "feature levels raised beside the autoscaler"
 	workSlabsBorrowed = "loans of WAL buffers to client state"
 	workSlabsRepaid   = "repayments of WAL buffers by client state"
 )
@@ -27,7 +25,7 @@ func RequiredWork(cluster bool) []string {
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
 		WorkSeparateWALs, workSlabsBorrowed, workSlabsRepaid, workUnacknowledged, workLossyRestores}
 	if cluster {
-		names = append(names, WorkUpgrades, resident.WorkServed, WorkGathered, WorkSpread, WorkGatheringChecks)
+		names = append(names, resident.WorkServed, WorkGathered, WorkSpread, WorkGatheringChecks)
 		names = append(names, zoneWork()...)
 	} else {
 		// Few cluster seeds reset a share group; the node's tests of a reset's fencing run on clusters.

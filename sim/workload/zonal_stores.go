@@ -14,7 +14,7 @@ import (
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 )
 
-// Half of the seeds with an object WAL and no upgrade have two or three zonal stores, from sim/internal/zonalstores.
+// Half of the seeds with an object WAL have two or three zonal stores, from sim/internal/zonalstores.
 // Their requests meet the faults of the bucket too, and in a third of these runs its outages. Half of the runs have so
 // small a size limit that objects alternate between the zonal stores and the bucket. Only the store of one zone, the
 // victim, ever loses a copy, which keeps a run within the guarantee.
@@ -63,7 +63,7 @@ const (
 // DrawZonalStores gives half of the runs with an object WAL zonal stores. It follows the draws of damage and strikes.
 func (s *Settings) DrawZonalStores(seed uint64) {
 	rng := stream(seed, "zonal stores", 0)
-	if !s.hasNewestObjectWAL() || rng.IntN(2) == 0 {
+	if !s.hasObjectWAL() || rng.IntN(2) == 0 {
 		return
 	}
 	s.Zonal = zonalstores.Draw(rng, s.Duration)

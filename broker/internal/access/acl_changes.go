@@ -2,13 +2,11 @@ package access
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
@@ -42,25 +40,14 @@ func (a *ACLs) BeginChange(sc *host.Scope, by *Client, elements int) (*ACLChange
 	case stale:
 		return nil, replica.Explain(replica.ErrTimeout, "the controllers did not respond; nothing was changed")
 	}
-	if err := a.deps.requireLevel("storing ACLs"); err != nil {
-		return nil, err
-	}
 	return &ACLChange{Stored: stored, acls: a, by: by}, nil
-}
-
-// requireLevel refuses to store users, ACLs and quotas before every node can read them.
-func (d *Deps) requireLevel(feature string) error {
-	if d.Member.HasLevel(metadata.LevelTransactions) {
-		return nil
-	}
-	return replica.Explain(ErrFeatureLevel, session.NeedsLevel(feature, metadata.LevelTransactions))
 }
 
 // needsConfirmation reports whether b grants more now than when its MQTT wildcards and variables were plain text. If an
 // earlier release stored such an ACL, they take effect only after an operator creates it again.
 func needsConfirmation(b acl.Binding) bool { return b.Permission == acl.Allow && b.IsTemplate() }
 
-// storedForm returns the settings of a new ACL's entity at the newest feature level (docs/format/acls.md).
+// storedForm returns the settings of a new ACL's entity (docs/format/acls.md).
 func storedForm(b acl.Binding) []metadata.Config {
 	switch {
 	case needsConfirmation(b):
@@ -80,20 +67,14 @@ func (a *ACLs) formToStore(b acl.Binding) (form []metadata.Config) {
 	if b.MayPrefixStoredName() {
 		a.deps.Member.Meta.Read(func(s *metadata.State) { form = s.Entities().Get(aclKind, b.Encode()) })
 	}
-	switch {
-	case len(form) > 0:
+	if len(form) > 0 {
 		return form
-	case b.DependsOnTypedNames() && !a.deps.Member.HasLevel(metadata.LevelSafeguards):
-		return formOfVersion("1")
 	}
 	return storedForm(b)
 }
 
-// Validate explains why an ACL cannot be created now.
+// Validate explains why an ACL cannot be created.
 func (a *ACLs) Validate(b acl.Binding) error {
-	if needsConfirmation(b) && !a.deps.Member.HasLevel(metadata.LevelDelivery) {
-		return errors.New(session.NeedsLevel("allowing an MQTT wildcard or variable", metadata.LevelDelivery))
-	}
 	return cmp.Or(b.Validate(), b.ValidateWildcards())
 }
 

@@ -10,7 +10,6 @@ import (
 var (
 	ErrDenied       = errors.New("access denied")
 	ErrACLsDisabled = errors.New("ACLs are not enforced")
-	ErrFeatureLevel = errors.New("the cluster's feature level is too low")
 	ErrTenantLimit  = errors.New("the tenant has reached a limit")
 
 	ErrCredential          = errors.New("unacceptable credential")

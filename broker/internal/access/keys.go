@@ -13,7 +13,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
@@ -84,9 +83,6 @@ func (k *Keys) secret(id, user string) string {
 
 // Add adds the creation of an access key to c. The key is valid once Users.Alter has stored c.
 func (k *Keys) Add(c *UserChange) (id, secret string) {
-	if !k.deps.Member.HasLevel(metadata.LevelRecovery) {
-		c.Reject(replica.Explain(ErrFeatureLevel, session.NeedsLevel("creating an access key", metadata.LevelRecovery)))
-	}
 	if !k.Enabled() {
 		c.Reject(replica.Explain(ErrCredential,
 			"this broker cannot derive access keys; start every broker with the same --access-key-file"))

@@ -92,9 +92,6 @@ type QuotaChange struct {
 
 // Alter stores changes in one command, and logs them. It does not authorize the client.
 func (q *Quotas) Alter(sc *host.Scope, by *Client, changes []QuotaChange) error {
-	if err := q.deps.requireLevel("storing client quotas"); err != nil {
-		return err
-	}
 	settings := make([][]metadata.Config, len(changes))
 	err := q.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) (list []*metadatapb.Entity, _ error) {
 		for i, c := range changes {

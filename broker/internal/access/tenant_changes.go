@@ -8,7 +8,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/metadata"
@@ -31,9 +30,6 @@ func invalidChange(format string, args ...any) error {
 // Alter stores a change, and then removes what a deleted tenant has left. The caller has authorized the client and
 // caught up with the controllers.
 func (ts *Tenants) Alter(sc *host.Scope, by *Client, c *tenant.Change, validateOnly bool) error {
-	if !ts.deps.Member.HasLevel(metadata.LevelRecovery) {
-		return replica.Explain(ErrFeatureLevel, session.NeedsLevel("a tenant", metadata.LevelRecovery))
-	}
 	if err := cmp.Or(ts.checkUsers(by, c), ts.checkAction(c)); err != nil {
 		return err
 	}

@@ -144,21 +144,18 @@ func (c *UserChange) applyTo(stored []metadata.Config) []metadata.Config {
 // Alter stores the changes that have no error in one command, and sets the outcome of each. Open connections keep
 // their sessions unless their user is deleted. It does not authorize the client.
 func (u *Users) Alter(sc *host.Scope, by *Client, changes []*UserChange) {
-	err := u.deps.requireLevel("storing SCRAM credentials")
-	if err == nil {
-		err = u.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) (list []*metadatapb.Entity, _ error) {
-			for _, c := range changes {
-				next := c.applyTo(table.Get(sasl.UserKind, c.Name))
-				if len(next) == 0 && c.Name == u.cfg.SASL.BootstrapUser {
-					c.Reject(errBootstrapUser)
-				}
-				if c.Err == nil {
-					list = append(list, metadata.NewEntity(sasl.UserKind, c.Name, next))
-				}
+	err := u.deps.Admin.AlterEntities(sc, func(table *metadata.Entities) (list []*metadatapb.Entity, _ error) {
+		for _, c := range changes {
+			next := c.applyTo(table.Get(sasl.UserKind, c.Name))
+			if len(next) == 0 && c.Name == u.cfg.SASL.BootstrapUser {
+				c.Reject(errBootstrapUser)
 			}
-			return list, nil
-		})
-	}
+			if c.Err == nil {
+				list = append(list, metadata.NewEntity(sasl.UserKind, c.Name, next))
+			}
+		}
+		return list, nil
+	})
 	for _, c := range changes {
 		c.Reject(err)
 		by.LogChange(Change{"AlterUser", c.Name, c.describe()}, c.Err)

@@ -23,7 +23,6 @@ var (
 	ErrReassigning      = errors.New("a reassignment is in progress")
 	ErrNotReassigning   = errors.New("no reassignment is in progress")
 	ErrInvalid          = errors.New("invalid request")
-	ErrLevel            = errors.New("the cluster's feature level is too low")
 	ErrDeletionDisabled = errors.New("topic deletion is disabled")
 )
 

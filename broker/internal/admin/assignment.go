@@ -73,7 +73,7 @@ func (a *Admin) owners(n int32, as Assignment) (owners []int32, place bool, err 
 // pinAssigned pins the partitions from first on to the leaders that a client chose for them, so that the balancer does
 // not move them.
 func (a *Admin) pinAssigned(sc *host.Scope, topic string, first int32, leaders []int32) error {
-	if !a.canPin() {
+	if !a.member.Failover() {
 		return nil
 	}
 	partitions := map[int32][]int32{}

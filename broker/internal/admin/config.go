@@ -7,7 +7,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/window"
@@ -56,9 +55,6 @@ type ConfigChange struct {
 func (a *Admin) AlterConfig(sc *host.Scope, c ConfigChange, validateOnly bool) error {
 	if err := CheckTopicName(c.Topic); err != nil {
 		return replica.Explain(ErrTopicName, err.Error())
-	}
-	if !a.member.HasStorageLevel() {
-		return replica.Explain(ErrLevel, session.NeedsUpgrade("altering topic settings"))
 	}
 	for {
 		t, next, err := c.prepare(a)
@@ -134,7 +130,7 @@ func (c ConfigChange) prepare(a *Admin) (t metadata.Topic, next topicconfig.Over
 	case replica.IsInternal(t.Name, t.ID) && set && policy != internalPolicy:
 		err = replica.Explain(ErrConfig, "the cleanup.policy of "+t.Name+" is always "+internalPolicy)
 	default:
-		err = a.checkMQTTPlacement(t.Name, next)
+		err = checkMQTTPlacement(t.Name, next)
 	}
 	return t, a.settingsToStore(t.Name, t.ID, next), err
 }
@@ -144,9 +140,9 @@ func isMQTTTopic(name string) bool { return strings.HasSuffix("."+name, ".mqtt")
 
 // withMQTTPlacement makes a new topic of MQTT messages keep each publisher in order. That is not the setting's default,
 // because the Kafka consumers of an older topic may rely on the order of each key.
-func (a *Admin) withMQTTPlacement(name string, settings topicconfig.Overrides) topicconfig.Overrides {
+func withMQTTPlacement(name string, settings topicconfig.Overrides) topicconfig.Overrides {
 	_, set := settings.Get(topicconfig.MQTTPartitionBy)
-	if set || tenant.Of(name).Strip(name) != "mqtt" || !a.member.HasLevel(metadata.LevelDelivery) {
+	if set || tenant.Of(name).Strip(name) != "mqtt" {
 		return settings
 	}
 	settings = append(settings, metadata.Config{Key: topicconfig.MQTTPartitionBy, Value: topicconfig.ByPublisher})
@@ -154,13 +150,10 @@ func (a *Admin) withMQTTPlacement(name string, settings topicconfig.Overrides) t
 	return settings
 }
 
-func (a *Admin) checkMQTTPlacement(name string, settings topicconfig.Overrides) error {
-	switch _, set := settings.Get(topicconfig.MQTTPartitionBy); {
-	case !set:
-	case !isMQTTTopic(name):
+func checkMQTTPlacement(name string, settings topicconfig.Overrides) error {
+	_, set := settings.Get(topicconfig.MQTTPartitionBy)
+	if set && !isMQTTTopic(name) {
 		return replica.Explain(ErrConfig, topicconfig.MQTTPartitionBy+" applies only to the topic mqtt")
-	case !a.member.HasLevel(metadata.LevelDelivery):
-		return replica.Explain(ErrConfig, session.NeedsLevel(topicconfig.MQTTPartitionBy, metadata.LevelDelivery))
 	}
 	return nil
 }

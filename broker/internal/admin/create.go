@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/probe"
@@ -97,12 +96,7 @@ func (a *Admin) CheckTopic(sc *host.Scope, want *TopicSpec) error {
 	if _, _, err := a.owners(want.Partitions, want.Assignment); err != nil {
 		return err
 	}
-	if name, gated := topicconfig.Overrides(want.Configs).NeedsUpgrade(); gated && !a.member.HasStorageLevel() {
-		if a.topics.CatchUp(sc) != nil || !a.member.HasStorageLevel() {
-			return replica.Explain(ErrConfig, session.NeedsUpgrade("this value of "+name))
-		}
-	}
-	if err := a.checkMQTTPlacement(want.Name, want.Configs); err != nil {
+	if err := checkMQTTPlacement(want.Name, want.Configs); err != nil {
 		return err
 	}
 	return a.checkTenant(sc, want)
@@ -166,13 +160,11 @@ func (a *Admin) CreateTopic(sc *host.Scope, want *TopicSpec) (*replica.Topic, er
 		return nil, replica.Explain(replica.ErrTimeout, "the request timed out; nothing was created")
 	}
 	name := want.Name
-	id, err := a.newTopicID(sc, name)
-	if err != nil {
-		return nil, err
-	}
+	id := a.newTopicID(name)
+	var err error
 	cmd := &metadatapb.CreateTopic{Name: name, Id: id, Nonce: a.member.NewID(), Imported: want.Import}
 	cmd.Replicas = a.requestedReplicas(want.factor(a.topics.Settings()), 0, want.Assignment)
-	settings := a.withMQTTPlacement(name, slices.Concat(want.Configs, want.Queue))
+	settings := withMQTTPlacement(name, slices.Concat(want.Configs, want.Queue))
 	for _, s := range a.settingsToStore(name, metadata.UUID(id), settings) {
 		cmd.Configs = append(cmd.Configs, &metadatapb.Config{Key: s.Key, Value: s.Value})
 	}
@@ -294,9 +286,6 @@ func (a *Admin) autoCreate(sc *host.Scope, name string, create CreateFunc) (*rep
 	}
 	partitions := int32(DefaultPartitions)
 	if spec, reserved := a.topics.Reserved(name); reserved && spec.Kind != nil {
-		if !a.member.HasLevel(spec.Level) {
-			return nil, replica.ErrUnknownPartition // an ordinary topic would block the feature after the upgrade
-		}
 		partitions = spec.Partitions
 	}
 	t, err := create(sc, &TopicSpec{Name: name, Partitions: partitions})

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/metadata"
@@ -73,9 +72,6 @@ func (a *Admin) DeleteRecords(sc *host.Scope, deletions []RecordDeletion, openBy
 	var refused error
 	if a.CatchUp(sc) != nil {
 		refused = replica.ErrTimeout
-	} else if !a.member.HasStorageLevel() {
-		refused = replica.Explain(ErrLevel, session.NeedsUpgrade("DeleteRecords"))
-		a.h.Log().Warn(refused.Error()) // Kafka's response has no field for a message
 	}
 	for _, want := range deletions { // dormant partitions open together
 		if t := a.topics.Live(want.Topic); t != nil && refused == nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/window"
@@ -63,10 +62,6 @@ func (a *Admin) AlterGroupConfig(sc *host.Scope, c GroupConfigChange, validateOn
 	if err := CheckGroupID(c.Group); err != nil {
 		return err
 	}
-	if !a.member.HasLevel(metadata.LevelTransactions) {
-		return replica.Explain(ErrLevel, fmt.Sprintf("group settings need feature level %d; "+
-			"upgrade every node, then run weir cluster upgrade", metadata.LevelTransactions))
-	}
 	server := groupconfig.ServerDefaults(a.topics.Settings())
 	var next topicconfig.Overrides
 	return a.AlterEntities(sc, func(table *metadata.Entities) (_ []*metadatapb.Entity, err error) {
@@ -103,17 +98,7 @@ func (c BrokerConfigChange) sets(name string) bool {
 
 // AlterBrokerConfig applies changes to the cluster's dynamic settings. As in Kafka, an invalid setting is ErrInvalid.
 func (a *Admin) AlterBrokerConfig(sc *host.Scope, c BrokerConfigChange, validateOnly bool) error {
-	if !a.member.HasLevel(metadata.LevelRecovery) {
-		if c.OnlyDeletes() {
-			return nil
-		}
-		return replica.Explain(ErrLevel, fmt.Sprintf("broker settings need feature level %d; upgrade every node and run "+
-			"weir cluster upgrade, or restart the brokers with the setting's flag", metadata.LevelRecovery))
-	}
 	budget := clustersettings.Table[clustersettings.WALBudget].Name
-	if c.sets(budget) && !a.member.HasLevel(metadata.LevelSafeguards) { // an older broker would ignore it
-		return replica.Explain(ErrLevel, session.NeedsLevel(budget, metadata.LevelSafeguards))
-	}
 	if c.sets(budget) && !a.member.MayHaveObjectWALs() {
 		return replica.Explain(ErrInvalid, budget+" applies only to the object WAL, and this server has a volume WAL; "+
 			"restart it with --wal object first")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
@@ -13,26 +12,14 @@ import (
 // ErrUnusable means that an internal topic cannot be created until an operator acts. Its message says how.
 var ErrUnusable = errors.New("the internal topic cannot be created")
 
-// reserves reports whether a topic created under that name is internal.
-func (a *Admin) reserves(sc *host.Scope, name string) (bool, error) {
-	spec, known := a.topics.Reserved(name)
-	if !known || a.member.HasLevel(spec.Level) {
-		return known, nil
-	}
-	if a.topics.CatchUp(sc) != nil {
-		return false, replica.Explain(replica.ErrTimeout, "the controllers did not respond; nothing was created")
-	}
-	return a.member.HasLevel(spec.Level), nil
-}
-
 // newTopicID returns the id for a topic, which records whether it is internal.
-func (a *Admin) newTopicID(sc *host.Scope, name string) ([]byte, error) {
+func (a *Admin) newTopicID(name string) []byte {
 	id := a.member.NewID()
-	reserved, err := a.reserves(sc, name)
+	_, reserved := a.topics.Reserved(name)
 	if reserved && name != replica.OffsetsTopic {
 		replica.MarkInternal(id)
 	}
-	return id, err
+	return id
 }
 
 // isBrokerOnly reports whether a topic is a replica.Topic.BrokerOnly one.
@@ -41,7 +28,7 @@ func (a *Admin) isBrokerOnly(name string, id metadata.UUID) bool {
 	return replica.IsInternal(name, id) && spec.Kind == nil
 }
 
-// checkNotReserved refuses a name that would take the place of an internal topic of records, at any feature level.
+// checkNotReserved refuses a name that would take the place of an internal topic of records.
 func (a *Admin) checkNotReserved(name string) error {
 	if spec, known := a.topics.Reserved(NameKey(name)); known && spec.Kind == nil {
 		return replica.Explain(ErrReservedName, "the name "+spec.Name+" is reserved for an internal topic")
@@ -55,11 +42,6 @@ func (a *Admin) EnsureInternalTopic(sc *host.Scope, name string) error {
 		return nil
 	}
 	spec, _ := a.topics.Reserved(name)
-	if reserved, err := a.reserves(sc, name); err != nil {
-		return err
-	} else if !reserved {
-		return replica.Explain(ErrUnusable, session.NeedsLevel(spec.Feature, spec.Level))
-	}
 	if a.isOfDeletedTenant(name) {
 		return replica.Explain(ErrUnusable, "tenant "+spec.Tenant.Name()+" was deleted")
 	}

@@ -12,15 +12,10 @@ import (
 // automaticMoveWait bounds how long a reassignment waits for a move that no operator asked for.
 const automaticMoveWait = 2 * time.Second
 
-// canPin reports whether the cluster records pins. A standalone server has no balancer to protect a placement from.
-func (a *Admin) canPin() (ok bool) {
-	a.meta.Read(func(s *metadata.State) { ok = s.Level() >= metadata.LevelElastic })
-	return ok && a.member.Failover()
-}
-
-// pin keeps the balancer from moving a partition off the broker that it is on, or is moving to.
+// pin keeps the balancer from moving a partition off the broker that it is on, or is moving to. A standalone server has
+// no balancer.
 func (a *Admin) pin(sc *host.Scope, topic string, partition, broker int32) error {
-	if !a.canPin() {
+	if !a.member.Failover() {
 		return nil
 	}
 	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(&metadatapb.SetPins{
@@ -44,7 +39,7 @@ func (a *Admin) awaitAutomaticMove(sc *host.Scope, move metadata.Move) bool {
 			now, moving := s.Move(move.Stream)
 			pin, pinned := s.Pin(move.Stream)
 			ended = !moving || now.Begun != move.Begun
-			automatic = s.Level() >= metadata.LevelElastic && (!pinned || pin != move.To)
+			automatic = !pinned || pin != move.To
 		})
 		if ended || !automatic {
 			return ended

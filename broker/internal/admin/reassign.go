@@ -49,7 +49,7 @@ func (a *Admin) Reassign(sc *host.Scope, topic string, partition int32, replicas
 			return a.pin(sc, topic, partition, replicas[0])
 		}
 		cmd := &metadatapb.BeginMove{Stream: v.Stream, LeaderEpoch: v.LeaderEpoch, To: &replicas[0]}
-		if a.canPin() {
+		if a.member.Failover() {
 			cmd.Origin = metadatapb.MoveOrigin_MOVE_ORIGIN_OPERATOR
 		}
 		var err error

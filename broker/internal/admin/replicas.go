@@ -9,12 +9,9 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// storesReplicas reports whether the feature level lets metadata keep replication factors and replica lists.
-func (a *Admin) storesReplicas() bool { return a.member.HasLevel(metadata.LevelRecovery) }
-
 // requestedReplicas returns what to store of a factor, and of the assignment of the partitions from first on.
 func (a *Admin) requestedReplicas(factor, first int32, as Assignment) *metadatapb.Replicas {
-	if factor <= 0 && as == nil || !a.storesReplicas() {
+	if factor <= 0 && as == nil {
 		return nil
 	}
 	r := &metadatapb.Replicas{Factor: max(factor, 0)}
@@ -36,9 +33,9 @@ func (want *TopicSpec) factor(cluster *clustersettings.Effective) int32 {
 // ReplicationFactor returns the factor that Metadata will report for a new topic, under the cluster's defaults.
 func (a *Admin) ReplicationFactor(want *TopicSpec, cluster *clustersettings.Effective) int {
 	switch {
-	case want.Assignment != nil && a.storesReplicas():
+	case want.Assignment != nil:
 		return len(want.Assignment[0])
-	case want.factor(cluster) > 0 && a.storesReplicas():
+	case want.factor(cluster) > 0:
 		return int(want.factor(cluster))
 	}
 	config := topicconfig.Resolve(want.Configs, topicconfig.ServerDefaults(cluster))
@@ -67,7 +64,7 @@ func (l *ReplicaLists) Add(topic metadata.UUID, partition int32, brokers []int32
 
 // SetReplicas stores the lists in one command, and waits until requests see them.
 func (a *Admin) SetReplicas(sc *host.Scope, l *ReplicaLists) error {
-	if len(l.byTopic) == 0 || !a.storesReplicas() {
+	if len(l.byTopic) == 0 {
 		return nil
 	}
 	res, err := a.member.ProposeBulk(sc, metadata.NewCommand(&l.command))

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // loadMemory is how long an owner remembers a load at least. A request is in flight for far less.
@@ -58,21 +57,13 @@ func (p *statePartition) forgetOldLoads() {
 	_ = p.Do(func() { p.loads.rotate(p.s.h.Now()) }) // a partition that has closed is freed whole
 }
 
-// nextLoadAttempt returns the number that a load carries as its sequence, or 0 while an owner may not expect one.
-func (s *Service) nextLoadAttempt() uint64 {
-	if !s.Member.HasLevel(metadata.LevelSafeguards) {
-		return 0
-	}
-	return s.loadAttempts.Add(1)
-}
-
 func (c *Command) loads(e *Entry) bool { return c.Kind == KindUpdate && e.StateEpoch == 0 }
 
 // numberLoads gives the loads of a command new attempt numbers. Call it before each attempt to send the command.
 func (s *Service) numberLoads(c *Command) {
 	for i := range c.Entries {
 		if e := &c.Entries[i]; c.loads(e) {
-			e.Sequence = s.nextLoadAttempt()
+			e.Sequence = s.loadAttempts.Add(1)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/metadata"
 )
 
 // reorderWait is how long the owner keeps a write that has overtaken the one before.
@@ -21,9 +20,8 @@ var errOvertaken = errors.New("the queue's previous write has not arrived")
 // Load. It lasts until the next Load, by this leader or a later one, and its writes then fail with ErrQueueFenced. So a
 // successful write also proves that no other leader has loaded the queue and begun to lease its messages (rule 77).
 //
-// One task at a time calls Prepare, which numbers the writes. From feature level 7 on, the functions that it returns
-// may run concurrently, so that each waits for only one WAL write. The state's owner appends them in the order of their
-// numbers (see awaitTurn).
+// One task at a time calls Prepare, which numbers the writes. The functions that it returns may run concurrently, so
+// that each waits for only one WAL write. The state's owner appends them in the order of their numbers (see awaitTurn).
 type QueueWriter struct {
 	q       *Queues
 	room    int          // how many changes fit one command
@@ -33,7 +31,7 @@ type QueueWriter struct {
 }
 
 // Load returns the durable state of a partition that this broker leads. No earlier QueueWriter can change it any more.
-// It registers holders in the same write; those need feature level 7.
+// It registers holders in the same write.
 func (q *Queues) Load(
 	sc *host.Scope, g QueueGroup, p *replica.Partition, holders ...queue.Holder,
 ) (*QueueWriter, queue.Ledger, error) {
@@ -42,7 +40,7 @@ func (q *Queues) Load(
 		extended: len(holders) > 0, summary: &queue.Summary{Holders: holders},
 	}
 	r, err := q.sendEncoded(sc, callsite.QueueStateLoad, g, func() []byte {
-		c.sequence = q.s.nextLoadAttempt()
+		c.sequence = q.s.loadAttempts.Add(1)
 		return c.encode()
 	})
 	if err != nil {
@@ -50,7 +48,7 @@ func (q *Queues) Load(
 	}
 	w := &QueueWriter{
 		q: q, room: max(1, (int(q.s.CommandRoom())-len(g.Name))/queueEntryBytesMax),
-		command: queueCommand{kind: kindQueueWrite, group: g, partition: p.Index, stateEpoch: r.stateEpoch},
+		command: queueCommand{kind: kindQueueWrite, group: g, partition: p.Index, stateEpoch: r.stateEpoch, extended: true},
 	}
 	w.crowded.Store(r.crowded)
 	return w, r.ledger, nil
@@ -63,14 +61,14 @@ func (w *QueueWriter) StateEpoch() uint64 { return w.command.stateEpoch }
 func (w *QueueWriter) Crowded() bool { return w.crowded.Load() }
 
 // Prepare numbers a write, and returns the function that makes it durable, after all that were prepared before. One
-// task prepares at a time. Below feature level 7 one write may be in flight, and keys and the summary are not stored.
+// task prepares at a time.
 //
 // A write without changes still proves that w is the latest writer. After an error any prefix of the changes may be
-// stored, and w must not be used again. written becomes Ledger.Written, from feature level 9.
+// stored, and w must not be used again. written becomes Ledger.Written.
 func (w *QueueWriter) Prepare(changes []queue.Entry, summary *queue.Summary, written int64) func(*host.Scope) error {
 	var commands []queueCommand
 	// Each command has the time. If only the last had it, a later leader could set the deadlines of a prefix back twice.
-	w.command.written = w.q.storable(written)
+	w.command.written = max(0, written)
 	for len(changes) > 0 || len(commands) == 0 {
 		n := min(len(changes), w.room)
 		w.command.sequence++
@@ -83,7 +81,6 @@ func (w *QueueWriter) Prepare(changes []queue.Entry, summary *queue.Summary, wri
 	w.latest = stored
 	return func(sc *host.Scope) error {
 		for _, c := range commands {
-			c.extended = w.q.s.Member.HasLevel(metadata.LevelDelivery)
 			r, err := w.q.sendEncoded(sc, callsite.QueueStateWrite, c.group, func() []byte {
 				c.pipelined = previous != nil && !previous.Load()
 				return c.encode()

@@ -13,8 +13,8 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/stream"
 )
 
 // Errors of Queues, besides admin.ErrUnusable, and coordinator.ErrNotAvailable, after which a command may have run.
@@ -32,8 +32,8 @@ const queueCallsMax = 2048
 // declared queue with records is loaded in every epoch.
 const QueueEpochsMax = 16
 
-// Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It needs feature level 6,
-// and may be called on any broker.
+// Queues stores the delivery state of queue groups, beside that of Kafka's share groups. It may be called on any
+// broker.
 type Queues struct {
 	s        *Service
 	calls    host.Semaphore
@@ -52,25 +52,16 @@ func (q *Queues) Congested() bool { return q.sending.Load() >= queueCallsMax/2 }
 func (q *Queues) HasState(sc *host.Scope) (bool, error) { return q.s.HasState(sc) }
 
 // CreateGroup makes a named group whose partitions begin at starts, unless it exists. Later partitions begin at 0. The
-// group is deleted once keep has passed for every call; 0 is never. A label, which is for listings, needs feature level
-// 8.
+// group is deleted once keep has passed for every call; 0 is never. The label is for listings.
 func (q *Queues) CreateGroup(sc *host.Scope, g QueueGroup, label string, starts []int64, keep time.Duration) error {
 	c := &queueCommand{kind: kindQueueCreate, group: g, label: label, starts: starts, expires: neverExpires}
 	if keep > 0 {
 		now := q.s.h.Wall().UnixMilli()
 		c.expires = now + keep.Milliseconds()
-		c.written = q.storable(now)
+		c.written = max(0, now)
 	}
 	_, err := q.send(sc, callsite.QueueStateCreate, c)
 	return err
-}
-
-// storable returns a time for queueCommand.written, or 0 if the feature level is too low to store it.
-func (q *Queues) storable(written int64) int64 {
-	if !q.s.Member.HasLevel(metadata.LevelBoundedWork) {
-		return 0
-	}
-	return max(0, written)
 }
 
 // DeleteGroup drops a named group, if it exists.
@@ -173,7 +164,7 @@ func (s *Service) serveQueueState(sc *host.Scope, _ *rpc.Peer, request []byte) (
 // submitQueue logs the record of c, and returns its result once it is durable. While memory is short, it refuses new
 // groups and partitions; the leaders of the others then lease fewer records, and can still finish theirs.
 func (p *statePartition) submitQueue(sc *host.Scope, c *queueCommand, record []byte) (out queueResult, _ error) {
-	limit := p.s.Storage.MaxState() / 2
+	limit := stream.MaxState / 2
 	attempt := c.takeLoadAttempt()
 	if attempt.number != 0 {
 		record = c.encode()

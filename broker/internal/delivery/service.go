@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -36,10 +35,6 @@ type Deps struct {
 type ShareGroups interface {
 	// Exists reports whether the group exists at its coordinator.
 	Exists(sc *host.Scope, group string) (bool, error)
-	// StartsAllAtEarliest reports whether the group starts every partition at its earliest offset, without a boundary.
-	StartsAllAtEarliest(group string) bool
-	// LastPartitionStart returns where the group starts in the topic's last partition, or nil if that is unknown.
-	LastPartitionStart(sc *host.Scope, group string, t *replica.Topic, load Entry) *Entry
 }
 
 // Service owns the partitions of StateTopic that this broker leads, and sends commands to the owners of all.
@@ -73,9 +68,6 @@ const (
 	// CallTimeout bounds one call to another broker, and StateTimeout how long a client's request waits for the state.
 	CallTimeout  = 5 * time.Second
 	StateTimeout = 15 * time.Second
-	// OfferTimeout is how long a share group's heartbeat waits for its subscription to be stored below feature level 6.
-	// After a failure, the group's first fetch stores it instead.
-	OfferTimeout = time.Second
 )
 
 // New reserves StateTopic. Call SetShareGroups before the broker starts.
@@ -85,7 +77,7 @@ func New(deps Deps) *Service {
 		Name: StateTopic, Member: s.Member, Storage: s.Storage, Topics: s.Topics,
 	}
 	s.Topics.Reserve(replica.InternalTopic{
-		Name: StateTopic, Partitions: 8, Level: metadata.LevelTransactions, Feature: "a share group", Kind: stateKind{s},
+		Name: StateTopic, Partitions: 8, Kind: stateKind{s},
 	})
 	s.state = rpc.Endpoint{
 		Method: methodState, Name: "broker.share.command", Handler: s.serveState, RequestMax: requestBytesMax,

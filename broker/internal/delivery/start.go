@@ -12,9 +12,7 @@ import (
 // As in Kafka, share.auto.offset.reset applies to the partitions that a topic has when a group subscribes to it, and
 // those that are added later start at offset 0 (rule 66). Leaders load share-partitions one by one, so the owner of the
 // state marks the boundary: before a topic's first subscription, load or reset it stores an entry for the last
-// partition. Any partition above the highest one with state was therefore added later.
-//
-// From feature level 6 on that entry has no start offset yet. Below it, the partition's leader is asked for one.
+// partition, without a start offset yet. Any partition above the highest one with state was therefore added later.
 
 // subscribe executes a request of share.Service.Subscribe, whose entries name only topics.
 func (p *statePartition) subscribe(sc *host.Scope, c *Command) ([]Result, error) {
@@ -38,17 +36,8 @@ func (p *statePartition) subscribe(sc *host.Scope, c *Command) ([]Result, error)
 	if err := p.s.Topics.CatchUp(sc); err != nil {
 		return nil, err
 	}
-	if p.s.Member.HasLevel(metadata.LevelRecovery) {
-		_, err := p.markLastPartitions(sc, c.Group, unknown)
-		return results, err
-	}
-	until := p.s.h.Now().Add(OfferTimeout)
-	for _, e := range unknown {
-		if _, err := p.start(sc, until, c.Group, Entry{Key: Key{Topic: e.Topic, Partition: -1}}); err != nil {
-			return nil, err
-		}
-	}
-	return results, nil
+	_, err := p.markLastPartitions(sc, c.Group, unknown)
+	return results, err
 }
 
 // markLastPartitions logs a KindSubscribe with the last partition of each of the topics that still exists. It reports
@@ -100,7 +89,7 @@ func (p *statePartition) startAndSubmit(sc *host.Scope, c *Command) ([]Result, e
 	}); err != nil {
 		return nil, err
 	}
-	if len(unknown) == 0 || p.s.shareGroups.StartsAllAtEarliest(c.Group) {
+	if len(unknown) == 0 {
 		return p.submit(sc, c)
 	}
 	slices.SortFunc(unknown, func(a, b Entry) int { return b.compare(a.Key) })
@@ -108,14 +97,13 @@ func (p *statePartition) startAndSubmit(sc *host.Scope, c *Command) ([]Result, e
 	if err := p.s.Topics.CatchUp(sc); err != nil {
 		return nil, err
 	}
-	// All topics share half of the caller's timeout, so that unreachable leaders cannot fail the writes in c.
-	until := p.s.h.Now().Add(CallTimeout / 2)
 	refused := map[Key]Verdict{}
 	outcome := Applied
 	for i, e := range unknown {
 		if i == 0 || e.Topic != unknown[i-1].Topic {
 			var err error
-			if outcome, err = p.start(sc, until, c.Group, e); err != nil {
+			outcome, err = p.start(sc, c.Group, e)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -149,25 +137,16 @@ func submitExcept(
 
 // start makes sure that a group has state for the partition of load, or for a higher one. If the group has no state in
 // the topic, start first stores the boundary. Partitions above the boundary then get state that starts at offset 0.
-// until bounds the call to another leader, which is needed below feature level 6.
-func (p *statePartition) start(sc *host.Scope, until host.Time, group string, load Entry) (Verdict, error) {
-	// Read the topic before the state, so that it has no partition that was added after the first state was stored.
-	topic := p.s.Topics.ByID(load.Topic)
+func (p *statePartition) start(sc *host.Scope, group string, load Entry) (Verdict, error) {
 	highest, err := p.highestPartition(group, load.Topic)
 	if err != nil {
 		return Fenced, err
 	}
-	var last *Entry
-	switch {
-	case highest >= 0:
-	case p.s.Member.HasLevel(metadata.LevelRecovery):
-		if fits, err := p.markLastPartitions(sc, group, []Entry{load}); !fits || err != nil {
+	if highest < 0 {
+		fits, err := p.markLastPartitions(sc, group, []Entry{load})
+		if !fits || err != nil {
 			return Full, err
 		}
-	default:
-		lookup, cancel := sc.Child(until)
-		last = p.s.shareGroups.LastPartitionStart(lookup, group, topic, load)
-		cancel()
 	}
 	// One task at a time stores start offsets, because a second load of a partition would fence the leader that made the
 	// first.
@@ -175,13 +154,11 @@ func (p *statePartition) start(sc *host.Scope, until host.Time, group string, lo
 		return Fenced, err
 	}
 	defer p.starting.Release(1)
-	if highest, err = p.highestPartition(group, load.Topic); err != nil || highest < 0 && last == nil {
+	highest, err = p.highestPartition(group, load.Topic)
+	if err != nil || highest < 0 {
 		return Fenced, err // the leader tries again
 	}
 	var entries []Entry
-	if highest < 0 {
-		entries, highest = append(entries, *last), last.Partition
-	}
 	for n := highest + 1; n <= load.Partition; n++ {
 		entries = append(entries, StartingAt(Key{Topic: load.Topic, Partition: n}, 0))
 	}

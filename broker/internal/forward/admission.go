@@ -6,7 +6,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/transfer"
-	"github.com/weirmq/weir/metadata"
 )
 
 // Admission bounds the memory of records that are read for clients: a reader reserves memory (a transfer.Hold) before
@@ -100,10 +99,7 @@ func (r *Reader) ReadAdmitted(
 		if a.Hold.Bytes() > 0 {
 			wait = min(wait, heldWaitMax)
 		}
-		request := readRequest{from: from, offset: offset, maxBytes: maxBytes, wait: wait}
-		if f.deps.Member.HasLevel(metadata.LevelSafeguards) {
-			request.room = max(room, f.freeBytes())
-		}
+		request := readRequest{from: from, offset: offset, maxBytes: maxBytes, wait: wait, room: max(room, f.freeBytes())}
 		got, withheld, err := r.readWithin(sc, request)
 		if err != nil {
 			return got, err

@@ -26,7 +26,7 @@ const (
 	methodRead            = rpc.BulkMethod | 97
 	methodOffsets         = rpc.BulkMethod | 98
 	methodAcceptedAppend  = rpc.BulkMethod | 99
-	methodFollowingAppend = rpc.BulkMethod | 103 // from feature level 7
+	methodFollowingAppend = rpc.BulkMethod | 103
 
 	// Timeout is how long an operation is retried. It outlasts a failover, and is far below the ten minutes for which a
 	// partition remembers a producer (rule 64).
@@ -102,15 +102,6 @@ func (f *Forwarder) Register(server *rpc.Server) {
 	for _, e := range []*Endpoint{f.appends, f.acceptedAppends, f.followingAppends, f.reads, f.offsets} {
 		e.Register(server)
 	}
-}
-
-// CheckLevel returns an error for the client unless all brokers serve forwarded requests. Front ends refuse their
-// clients until then.
-func (f *Forwarder) CheckLevel(feature string) error {
-	if f.deps.Member.HasLevel(metadata.LevelRecovery) {
-		return nil
-	}
-	return replica.Explain(ErrUnavailable, session.NeedsLevel(feature, metadata.LevelRecovery))
 }
 
 // Handler serves one attempt of a Request.

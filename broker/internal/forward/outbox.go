@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -82,7 +81,7 @@ func (o *outbox) run(sc *host.Scope) {
 		if t := deps.Topics.ByID(o.to.Topic); t != nil {
 			maxBytes = min(maxBytes, t.Config().MaxBatchBytes)
 		}
-		if len(o.flights) > 0 && o.narrowed == 0 && deps.Member.HasLevel(metadata.LevelDelivery) {
+		if len(o.flights) > 0 && o.narrowed == 0 {
 			depth = flightsMax
 		}
 		switch o.await(depth) {

@@ -38,7 +38,7 @@ type groupPart struct {
 	freeForNew, freeForGrowth int // what the latest step passed to Coordinator.LimitMemory
 }
 
-// stateMax bounds one partition's state from feature level 5 on. Every checkpoint holds all of it.
+// stateMax bounds one partition's state. Every checkpoint holds all of it.
 const stateMax = 128 << 20
 
 // fullAgain is the time between two warnings that a coordinator's state is full.
@@ -71,6 +71,7 @@ func (g *groupPart) Serve() {
 	g.Begin(func() {
 		g.tenure = Tenure{Since: gs.h.Now()}
 		g.coord, g.effects = group.NewCoordinator(gs.now(), config, store, g.effects[:0])
+		g.coord.RaiseMaxState(stateMax)
 		g.coord.SkipGenerations(first)
 		if hasLoss {
 			g.coord.DoubtStaticMembers()
@@ -111,10 +112,6 @@ func (gs *Groups) groupConfig() group.Config {
 	return c
 }
 
-// maxState returns the size limit of a partition's state, which rises with the feature level. It reads the metadata, so
-// a partition's mutex must not be held.
-func (gs *Groups) maxState() int { return min(gs.storage.MaxState(), stateMax) }
-
 // ask delivers an event to a group and waits for the reply. If another broker may have taken over, it returns
 // ErrNotCoordinator instead of a possibly stale result such as an unknown member, which applications would see as a
 // failed commit.
@@ -132,21 +129,9 @@ func (g *groupPart) submit(id string, ev func(group.Token) group.Event) submissi
 	if fault.Effect == callsite.Refused || fault.Effect == callsite.RequestLost {
 		return submission{fault: fault}
 	}
-	maxState, elastic, timeouts := g.gs.maxState(), g.gs.member.HasLevel(metadata.LevelElastic), g.gs.timeouts()
-	storeEpochs := g.gs.member.HasLevel(metadata.LevelRecovery)
-	skipRepeats := g.gs.member.HasLevel(metadata.LevelSafeguards)
+	timeouts := g.gs.timeouts()
 	g.gs.member.Meta.Read(g.gs.racks.follow)
 	reply := g.Submit(func(token uint64) {
-		if elastic {
-			g.coord.AllowLeaderless()
-		}
-		if storeEpochs {
-			g.coord.AllowAssignmentEpochs()
-		}
-		if skipRepeats {
-			g.coord.AllowRepeats()
-		}
-		g.coord.RaiseMaxState(maxState)
 		g.coord.SetTimeouts(timeouts)
 		g.useCurrentTopics()
 		g.step(id, ev(group.Token(token)))

@@ -48,7 +48,7 @@ func NewGroups(
 	gs.catalogMu.Init(gs.h)
 	gs.catalog = group.NewCatalog(nil, nil)
 	topics.Reserve(replica.InternalTopic{
-		Name: replica.OffsetsTopic, Partitions: offsetsPartitions, Feature: "a consumer group", Kind: gs,
+		Name: replica.OffsetsTopic, Partitions: offsetsPartitions, Kind: gs,
 	})
 	return gs
 }

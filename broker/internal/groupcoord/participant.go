@@ -6,20 +6,13 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 var _ replica.Participant = (*groupPart)(nil)
 
 // WriteMarker implements replica.Participant.
 func (g *groupPart) WriteMarker(_ *host.Scope, _ host.Time, m partition.Marker, done func(error)) {
-	if !g.gs.member.HasLevel(metadata.LevelTransactions) {
-		done(coordinator.ErrNotAvailable)
-		return
-	}
-	maxState := g.gs.maxState()
 	err := g.Do(func() {
-		g.coord.RaiseMaxState(maxState)
 		token := g.Expect(func(r group.Result, err error) {
 			if err == nil {
 				err = markerError(r.(group.EndTxnResult).Kind)

@@ -3,7 +3,6 @@ package groupcoord
 import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // DescribeShare is Describe for share groups.
@@ -25,12 +24,8 @@ func (gs *Groups) CheckShareGroup(id string) (group.Kind, error) {
 	return group.OK, nil
 }
 
-// CreateShareGroup is CheckShareGroup, but first creates an empty share group, durably, if the id is unused. It returns
-// group.UnsupportedVersion below metadata.LevelTransactions.
+// CreateShareGroup is CheckShareGroup, but first creates an empty share group, durably, if the id is unused.
 func (gs *Groups) CreateShareGroup(sc *host.Scope, id string) (group.Kind, error) {
-	if !gs.member.HasLevel(metadata.LevelTransactions) {
-		return group.UnsupportedVersion, nil
-	}
 	r, err := Ask[group.CreateShareResult](sc, gs, id,
 		func(t group.Token) group.Event { return group.CreateShare{Token: t} })
 	return r.Kind, err

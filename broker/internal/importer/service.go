@@ -85,9 +85,6 @@ func (s *Service) serve(sc *host.Scope, client *access.Client, request []byte) (
 	if s.topics.CatchUp(sc) != nil {
 		return nil, errors.New("the controllers did not respond; try again")
 	}
-	if !s.member.HasLevel(metadata.LevelSafeguards) {
-		return nil, manage.Errorf(manage.NeedsUpgrade, "%s", session.NeedsLevel("weir import", metadata.LevelSafeguards))
-	}
 	c := &call{r, s, client}
 	if err := c.admit(); err != nil {
 		return nil, err

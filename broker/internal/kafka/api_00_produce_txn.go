@@ -9,11 +9,9 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -51,7 +49,7 @@ func (p *produceCall) enroll(
 	if len(list) == 0 {
 		return
 	}
-	if code, text := s.checkEnrollments(sc, list); code != codeNone {
+	if code, text := checkEnrollments(list); code != codeNone {
 		for _, it := range items {
 			it.prepared = false
 			it.settleWith(code, text)
@@ -72,13 +70,7 @@ func (p *produceCall) enroll(
 	}
 }
 
-func (s *Server) checkEnrollments(sc *host.Scope, list []replica.Enrollment) (Code, string) {
-	if !s.Member.HasLevel(metadata.LevelTransactions) && s.Topics.CatchUp(sc) != nil { // it may just have been raised
-		return codeRetryProduce, "waiting for the controllers to confirm the feature level"
-	}
-	if !s.Member.HasLevel(metadata.LevelTransactions) {
-		return codeTransactionalIDAuthFailed, session.NeedsLevel("a transactional producer", metadata.LevelTransactions)
-	}
+func checkEnrollments(list []replica.Enrollment) (Code, string) {
 	for _, e := range list {
 		if e.ProducerID != list[0].ProducerID || e.ProducerEpoch != list[0].ProducerEpoch {
 			return codeInvalidProducerIDMapping, "the request has transactional batches of more than one producer"

@@ -17,7 +17,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // OffsetCommit (key 8), v2–10.
@@ -28,8 +27,7 @@ import (
 // topic does not have gets the same error. In a cluster a request that names topics (below v10) waits until the broker
 // knows which topic has the name now.
 //
-// Version notes: v2–4 retention time (ignored below feature level 4, which cannot store it); v6 leader epoch; v7 static
-// members; v9 member epochs (KIP-848); v10 topic ids.
+// Version notes: v2–4 retention time; v6 leader epoch; v7 static members; v9 member epochs (KIP-848); v10 topic ids.
 func handleOffsetCommit(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
@@ -153,9 +151,9 @@ func (s *Server) resolveOffsets(sc *host.Scope, c *call, req *kmsg.OffsetCommitR
 }
 
 // offsetExpiry returns group.Offset.Expires for the offsets of a request, in Unix milliseconds. It is 0 if the request
-// has no retention time of its own, or the feature level cannot store one.
+// has no retention time of its own.
 func (s *Server) offsetExpiry(req *kmsg.OffsetCommitRequest) int64 {
-	if req.Version > 4 || req.RetentionTimeMillis == -1 || !s.Member.HasLevel(metadata.LevelElastic) {
+	if req.Version > 4 || req.RetentionTimeMillis == -1 {
 		return 0
 	}
 	now := s.h.Wall().UnixMilli()

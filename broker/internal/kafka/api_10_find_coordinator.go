@@ -30,9 +30,9 @@ var shareKeyPattern = regexp.MustCompile(`^.*\S.*:[\w-]{22}:-?\d{1,10}$`)
 // FindCoordinator (key 10), v0–6.
 //
 // Behavior: a key's coordinator leads the key's partition of an internal topic, which the first request creates. A
-// coordinator that is not live for the moment is COORDINATOR_NOT_AVAILABLE. If the feature level is too low for the
-// topic, or an ordinary topic has its name, the code is CLUSTER_AUTHORIZATION_FAILED: both librdkafka and the Java
-// client treat that as fatal and show its message. Unknown key types and malformed share keys are INVALID_REQUEST.
+// coordinator that is not live for the moment is COORDINATOR_NOT_AVAILABLE. If an ordinary topic has the internal
+// topic's name, the code is CLUSTER_AUTHORIZATION_FAILED: both librdkafka and the Java client treat that as fatal and
+// show its message. Unknown key types and malformed share keys are INVALID_REQUEST.
 //
 // Version notes: v1 key type; v4 many keys at once (KIP-699); v6 share keys.
 func handleFindCoordinator(s *Server, sc *host.Scope, c *call) (reply, error) {

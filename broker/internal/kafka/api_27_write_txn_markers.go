@@ -8,10 +8,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // markersTimeout bounds a WriteTxnMarkers request, which has no timeout of its own.
@@ -25,10 +23,6 @@ const markersTimeout = 20 * time.Second
 func handleWriteTxnMarkers(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.WriteTxnMarkersRequest)
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	supported := s.Member.HasLevel(metadata.LevelTransactions)
-	if !supported {
-		s.h.Log().Warn(session.NeedsLevel("WriteTxnMarkers", metadata.LevelTransactions)) // the response has no message
-	}
 	for _, rm := range req.Markers {
 		for _, rt := range rm.Topics {
 			s.wake(rt.Topic, rt.Partitions)
@@ -44,9 +38,7 @@ func handleWriteTxnMarkers(s *Server, sc *host.Scope, c *call) (reply, error) {
 			topic := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: rt.Topic}
 			for _, n := range rt.Partitions {
 				code := codeInvalidRequest
-				if !supported {
-					code = codeUnsupportedVersion
-				} else if !rm.Committed && m.ProducerID >= 0 && m.ProducerEpoch >= 0 {
+				if !rm.Committed && m.ProducerID >= 0 && m.ProducerEpoch >= 0 {
 					err := s.abortTransaction(sc, c.received, partitionRef{rt.Topic, n}, m)
 					detail := fmt.Sprintf("partition %d, producer %d, epoch %d", n, m.ProducerID, m.ProducerEpoch)
 					c.identity.LogChange(access.Change{Action: "AbortTransaction", Name: rt.Topic, Detail: detail}, err)

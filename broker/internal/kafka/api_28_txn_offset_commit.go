@@ -9,7 +9,6 @@ import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // offsetsEnrollTimeout bounds the wait for the transaction coordinator, like Kafka's offsets.commit.timeout.ms.
@@ -19,7 +18,7 @@ const offsetsEnrollTimeout = 5 * time.Second
 //
 // Behavior: like OffsetCommit, but the offsets are pending until the transaction's marker arrives. The transaction
 // coordinator first confirms that the group's partition of the offsets topic belongs to the producer's open
-// transaction. Below feature level 5 it is UNSUPPORTED_VERSION.
+// transaction.
 //
 // Version notes: v2 leader epoch; v3 member fencing (KIP-447); v4 TRANSACTION_ABORTABLE; v5 adds the partition to the
 // transaction (KIP-890); v6 topic ids, GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
@@ -76,9 +75,6 @@ func (s *Server) commitTxnOffsets(
 	if req.Group == "" {
 		return nil, codeInvalidGroupID
 	}
-	if code := s.requireTransactionLevel(sc); code != codeNone {
-		return nil, code
-	}
 	guard, err := s.Groups.GuardTxn(req.Group)
 	if err != nil {
 		return nil, codeOf(err)
@@ -120,16 +116,4 @@ func txnCommitCode(code Code, version int16) Code {
 		return codeCoordinatorNotAvailable
 	}
 	return code
-}
-
-// requireTransactionLevel returns UNSUPPORTED_VERSION only if current metadata shows a feature level below 5.
-func (s *Server) requireTransactionLevel(sc *host.Scope) Code {
-	switch {
-	case s.Member.HasLevel(metadata.LevelTransactions):
-	case s.Topics.CatchUp(sc) != nil:
-		return codeCoordinatorLoadInProgress
-	case !s.Member.HasLevel(metadata.LevelTransactions):
-		return codeUnsupportedVersion
-	}
-	return codeNone
 }

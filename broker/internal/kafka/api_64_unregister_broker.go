@@ -24,11 +24,7 @@ func handleUnregisterBroker(s *Server, sc *host.Scope, c *call) (reply, error) {
 	stale := s.Topics.CatchUp(sc) != nil
 	var b metadata.Broker
 	var known bool
-	var level metadata.Level
-	s.Member.Meta.Read(func(state *metadata.State) {
-		b, known = state.Broker(req.BrokerID)
-		level = state.Level()
-	})
+	s.Member.Meta.Read(func(state *metadata.State) { b, known = state.Broker(req.BrokerID) })
 	code, text := codeInvalidRequest, ""
 	switch {
 	case stale:
@@ -37,8 +33,6 @@ func handleUnregisterBroker(s *Server, sc *host.Scope, c *call) (reply, error) {
 		code, text = codeBrokerIDNotRegistered, fmt.Sprintf("broker %d is not registered", req.BrokerID)
 	case b.Live:
 		text = fmt.Sprintf("broker %d is live; to remove it from a cluster, stop it with SIGTERM", b.ID)
-	case level < metadata.LevelRecovery:
-		text = fmt.Sprintf("unregistering a broker needs feature level %d; run weir cluster upgrade", metadata.LevelRecovery)
 	default:
 		result, err := s.Member.Meta.Propose(sc, metadata.NewCommand(&metadatapb.ForgetBroker{Broker: b.ID, Epoch: b.Epoch}))
 		text = result.GetDetail()

@@ -11,13 +11,12 @@ import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // ConsumerGroupHeartbeat (key 68), v0–1.
 //
 // Behavior: joins, leaves and reconciles a member of a consumer group (KIP-848); see broker/group. The response waits
-// until what it says is durable. Below feature level 4 it is UNSUPPORTED_VERSION.
+// until what it says is durable.
 //
 // Version notes: v1 regular expressions, and the client generates its member id (KIP-1082).
 func handleConsumerGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -30,14 +29,9 @@ func handleConsumerGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, er
 	if problem := checkConsumerHeartbeat(req); problem != "" {
 		return refuse(codeInvalidRequest, problem)
 	}
-	if req.MemberEpoch == group.JoinEpoch { // only a join can create a consumer group
-		if s.Topics.CatchUp(sc) != nil {
-			return refuse(codeCoordinatorLoadInProgress, "")
-		}
-		if !s.Member.HasLevel(metadata.LevelElastic) {
-			return refuse(codeUnsupportedVersion,
-				"group.protocol=consumer needs feature level 4; upgrade every node, then run weir cluster upgrade")
-		}
+	// A join must see the topics and the group settings that its client has just made.
+	if req.MemberEpoch == group.JoinEpoch && s.Topics.CatchUp(sc) != nil {
+		return refuse(codeCoordinatorLoadInProgress, "")
 	}
 	ev := s.consumerHeartbeatEvent(c, req)
 	r, err := groupcoord.Ask[group.ConsumerHeartbeatResult](sc, s.Groups, req.Group,

@@ -9,14 +9,12 @@ import (
 	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // ShareGroupHeartbeat (key 76), v1.
 //
 // Behavior: joins, leaves and assigns partitions to a member of a share group (KIP-932); see broker/group. The response
-// waits until what it says is durable, and so is the partition count of each new topic (rule 66). Below feature
-// level 5 it is UNSUPPORTED_VERSION.
+// waits until what it says is durable, and so is the partition count of each new topic (rule 66).
 func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ShareGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
@@ -27,14 +25,9 @@ func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error
 	if problem := checkShareHeartbeat(req); problem != "" {
 		return refuse(codeInvalidRequest, problem)
 	}
-	if req.MemberEpoch == group.JoinEpoch { // only a join can create a share group
-		if s.Topics.CatchUp(sc) != nil {
-			return refuse(codeCoordinatorLoadInProgress, "")
-		}
-		if !s.Member.HasLevel(metadata.LevelTransactions) {
-			return refuse(codeUnsupportedVersion,
-				"share groups need feature level 5; upgrade every node, then run weir cluster upgrade")
-		}
+	// A join must see the topics and the group settings that its client has just made.
+	if req.MemberEpoch == group.JoinEpoch && s.Topics.CatchUp(sc) != nil {
+		return refuse(codeCoordinatorLoadInProgress, "")
 	}
 	ev := group.ShareHeartbeat{
 		MemberID: req.MemberID, Epoch: req.MemberEpoch, Topics: req.SubscribedTopicNames,

@@ -13,10 +13,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/streamsgroup"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // Kafka's defaults for the settings that clients need in order to report on warm-up tasks. weir assigns no such tasks,
@@ -33,7 +31,7 @@ const internalTopicsWait = 2 * time.Second
 //
 // Behavior: joins, leaves and reconciles a member of a streams group (KIP-1071); see package streamsgroup. The response
 // waits until what it says is durable. A join needs Describe on every topic of its topology. Missing internal topics
-// are created if the sender may create them all. Below feature level 6 a join is UNSUPPORTED_VERSION.
+// are created if the sender may create them all.
 //
 // Version notes: v1 MISSING_CLIENT_TAGS. No topology description is ever asked for (KIP-1331).
 func handleStreamsGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
@@ -115,15 +113,12 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	return ""
 }
 
-// admitStreamsJoin checks the feature level and the topology, which it adds to h.
+// admitStreamsJoin checks the topology, which it adds to h.
 func admitStreamsJoin(
 	sc *host.Scope, sender permissions, wire *kmsg.StreamsGroupHeartbeatRequestTopology, h *streamsgroup.Heartbeat,
 ) (Code, string) {
 	if sender.s.Topics.CatchUp(sc) != nil { // so that a source topic that was just created is not reported missing
 		return codeCoordinatorLoadInProgress, ""
-	}
-	if !sender.s.Member.HasLevel(metadata.LevelRecovery) {
-		return codeUnsupportedVersion, session.NeedsLevel("group.protocol=streams", metadata.LevelRecovery)
 	}
 	var err error
 	if h.Topology, err = streamsgroup.NewTopology(wire.Epoch, convertAll(wire.Subtopologies, subtopologyOf)); err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/share"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/transfer"
-	"github.com/weirmq/weir/metadata"
 )
 
 type (
@@ -70,9 +69,6 @@ type shareGatherer struct {
 
 // gather drops offsets for which there is no room, waits for memory, and asks again.
 func (g *shareGatherer) gather(sc *host.Scope, group string) shareOffsets {
-	if !g.s.Member.HasLevel(metadata.LevelTransactions) {
-		return shareOffsets{err: errShareLevel}
-	}
 	offsets, err := g.s.Shares.Offsets(sc, group, g.withLag)
 	wanted := g.bytes + heapBytes(reflect.ValueOf(offsets))
 	if wanted > unchargedMax && !g.hold.TryResize(wanted) {

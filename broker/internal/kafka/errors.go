@@ -66,7 +66,6 @@ var errorCodes = []struct {
 
 	{access.ErrTenantLimit, codePolicyViolation},
 	{access.ErrACLsDisabled, codeSecurityDisabled},
-	{access.ErrFeatureLevel, codeUnsupportedVersion},
 	{access.ErrCredential, codeUnacceptableCredential},
 	{access.ErrDuplicateCredential, codeDuplicateResource},
 	{access.ErrNoCredential, codeResourceNotFound},
@@ -77,7 +76,6 @@ var errorCodes = []struct {
 	{admin.ErrReservedName, codeInvalidRequest},
 	{admin.ErrPartitions, codeInvalidPartitions},
 	{admin.ErrInvalid, codeInvalidRequest},
-	{admin.ErrLevel, codeUnsupportedVersion},
 	{admin.ErrDeletionDisabled, codeTopicDeletionDisabled},
 	{admin.ErrAssignment, codeInvalidReplicaAssignment},
 	{admin.ErrConfig, codeInvalidConfig},

@@ -20,34 +20,28 @@ const (
 	keyStreamsGroupHeartbeat  = 88
 )
 
-// kafkaFeatures are Kafka's features. Each is supported if the API with its key is served. It is finalized at max once
-// the cluster's feature level has reached from, and is 0 before.
+// kafkaFeatures are Kafka's features. Each is supported, and finalized at max, if the API with its key is served.
 var kafkaFeatures = []struct {
 	name string
 	max  int16
 	key  int16
-	from metadata.Level
 }{
-	{"group.version", 1, keyConsumerGroupHeartbeat, metadata.LevelElastic},
-	{"share.version", 1, keyShareFetch, metadata.LevelTransactions},
-	{"streams.version", 1, keyStreamsGroupHeartbeat, metadata.LevelRecovery},
-	{"transaction.version", 2, keyEndTxn, metadata.LevelTransactions},
+	{"group.version", 1, keyConsumerGroupHeartbeat},
+	{"share.version", 1, keyShareFetch},
+	{"streams.version", 1, keyStreamsGroupHeartbeat},
+	{"transaction.version", 2, keyEndTxn},
 }
 
-// features returns the supported features and the cluster's feature level, which decides their finalized levels.
+// features returns the supported features and the cluster's feature level.
 func features(s *Server) (list []feature, level metadata.Level) {
 	s.Member.Meta.Read(func(state *metadata.State) { level = state.Level() })
 	for _, k := range kafkaFeatures {
-		if s.apiFor(k.key) == nil {
-			continue
+		if s.apiFor(k.key) != nil {
+			list = append(list, feature{name: k.name, max: k.max, level: k.max})
 		}
-		f := feature{name: k.name, max: k.max}
-		if level >= k.from {
-			f.level = k.max
-		}
-		list = append(list, f)
 	}
-	return append(list, feature{levelFeature, int16(metadata.LevelBase), int16(metadata.LevelNewest), int16(level)}), level
+	own := feature{levelFeature, int16(metadata.LevelMinimum), int16(metadata.LevelNewest), int16(level)}
+	return append(list, own), level
 }
 
 func addFeatures(s *Server, resp *kmsg.ApiVersionsResponse) {

@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
-	"github.com/weirmq/weir/metadata"
 )
 
 // Error codes that only the share APIs return.
@@ -32,10 +31,7 @@ const (
 	shareMemberIDMax = 255
 )
 
-var (
-	errShareRequest = errors.New("invalid request")
-	errShareLevel   = errors.New(session.NeedsLevel("a share group", metadata.LevelTransactions))
-)
+var errShareRequest = errors.New("invalid request")
 
 // shareErrorCodes is searched before errorCodes. The texts of its errors are meant for clients.
 var shareErrorCodes = []struct {
@@ -43,7 +39,6 @@ var shareErrorCodes = []struct {
 	code Code
 }{
 	{errShareRequest, codeInvalidRequest},
-	{errShareLevel, codeUnsupportedVersion},
 	{admin.ErrUnusable, codePolicyViolation},
 	{queue.ErrOrder, codeInvalidRequest},
 	{queue.ErrNotHeld, codeInvalidRecordState},
@@ -76,8 +71,6 @@ func invalidShareRequest(format string, args ...any) error {
 // shareSession checks the names of a request and finds its session.
 func (s *Server) shareSession(c *call, group, member *string, req share.SessionRequest) (*share.Session, error) {
 	switch {
-	case !s.Member.HasLevel(metadata.LevelTransactions):
-		return nil, errShareLevel
 	case group == nil || *group == "" || len(*group) > shareGroupIDMax:
 		return nil, invalidShareRequest("the group id must have 1 to %d bytes", shareGroupIDMax)
 	case member == nil || *member == "" || len(*member) > shareMemberIDMax:

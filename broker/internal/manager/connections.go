@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 var protocols = []string{"kafka", "mqtt", "amqp", "amqp-management", "sqs", "mns", "rocketmq", "remoting"}
@@ -24,10 +23,6 @@ func (c *call) connections(sc *host.Scope) (none manage.Page[manage.Connection],
 	if c.Protocol != "" && !slices.Contains(protocols, strings.ToLower(c.Protocol)) {
 		return none, manage.Errorf(manage.Invalid,
 			"unknown protocol %.40q: expected one of %s", c.Protocol, strings.Join(protocols, ", "))
-	}
-	if c.HeldBack && !c.m.deps.Member.HasLevel(metadata.LevelSafeguards) { // an older broker would ignore the filter
-		return none, manage.Errorf(manage.NeedsUpgrade, "%s",
-			session.NeedsLevel("listing only held-back clients", metadata.LevelSafeguards))
 	}
 	pager := manage.NewPager[manage.Connection](&c.Request)
 	warnings := gather(sc, c, pager.Merge)

@@ -17,7 +17,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -86,8 +85,6 @@ func (m *Manager) Serve(sc *host.Scope, client *access.Client, request []byte) [
 	switch {
 	case err != nil:
 		return outcome(err)
-	case !m.deps.Member.HasLevel(metadata.LevelDelivery):
-		return outcome(manage.Errorf(manage.NeedsUpgrade, "%s", session.NeedsLevel("this request", metadata.LevelDelivery)))
 	case own != "" && r.Tenant != "" && r.Tenant != own:
 		return outcome(manage.Errorf(manage.Denied, "a user of tenant %s cannot name another tenant", own))
 	}

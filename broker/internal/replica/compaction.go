@@ -63,22 +63,9 @@ func newCompactionTask(ps *Partitions, every time.Duration) *compactionTask {
 func (t *Topic) compacted() bool { return t.config.Compact && !t.Coordinator && !t.Deleting }
 
 func (t *compactionTask) run(sc *host.Scope) error {
-	ps, warned := t.ps, false
+	ps := t.ps
 	t.pacer = ps.storage.NewCompactionPacer()
 	for t.awaitPass(sc) == nil && !ps.sup.Draining() {
-		var level metadata.Level
-		if ps.meta.Read(func(s *metadata.State) { level = s.Level() }); level < metadata.LevelElastic {
-			if !warned {
-				ps.h.Log().Warn("log compaction needs feature level 4; run weir cluster upgrade")
-			}
-			warned = true
-			ps.agendas[compactionAgenda].take(ps.h.Wall().UnixMilli()) // or the agenda would keep closed partitions
-			continue
-		}
-		if warned {
-			warned = false
-			ps.wakeAll() // the agenda was dropped
-		}
 		t.findDue(sc)
 		t.takeTurns(sc)
 	}
@@ -110,9 +97,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	v.Lifetime = p.ps.topics.lifetimeOf(p.name)
 	id := uint64(p.ID)
 	var spans []metadata.Span
-	var level metadata.Level
 	p.ps.meta.Read(func(s *metadata.State) {
-		level = s.Level()
 		v.Compaction, v.Limit = s.Compaction(id), min(s.CompactionLimit(id), lastStable)
 		v.Limit = min(v.Limit, s.UnheldEnd(id))
 		// There is work if some records are not compacted yet, or if all are and tombstones or records may expire.
@@ -132,7 +117,7 @@ func (t *compactionTask) view(p *Partition) (*partCleaning, *compaction.View) {
 	}
 	v.Limit = spans[len(spans)-1].End
 	return &partCleaning{
-		p: p, plan: compaction.Plan{Spans: spans}, bytes: v.Bytes(), inSteps: level >= metadata.LevelBoundedWork,
+		p: p, plan: compaction.Plan{Spans: spans}, bytes: v.Bytes(),
 		version: v.Version, held: metadata.HeldFrom(config.imported, p.Index),
 	}, v
 }

@@ -53,7 +53,7 @@ func (t *compactionTask) runJob(sc *host.Scope, parts []*Partition) (reached int
 			err = c.addStep(job, t.pacer)
 		}
 		switch {
-		case c.cleaning != nil && c.inSteps && errors.Is(err, host.ErrNoSpace), err == nil && !c.step.Last:
+		case c.cleaning != nil && errors.Is(err, host.ErrNoSpace), err == nil && !c.step.Last:
 			large, largeErr = c, err
 		case err != nil:
 			c.p.compactionFailed(sc, err)
@@ -136,10 +136,9 @@ func commitSteps(sc *host.Scope, job *merge.Compaction, cleanings []*partCleanin
 
 // partCleaning is one cleaning of a partition. It implements compaction.Log.
 type partCleaning struct {
-	p       *Partition
-	plan    compaction.Plan
-	bytes   uint64 // of the partition
-	inSteps bool   // false below feature level 9, where one command replaces a prefix of the partition
+	p     *Partition
+	plan  compaction.Plan
+	bytes uint64 // of the partition
 
 	version uint64 // counts the steps of the partition; metadata applies a step only while it is current
 	held    int64  // the offset from which an import held the records when it was planned (rule 115)
@@ -180,20 +179,16 @@ func (c *partCleaning) addStep(job *merge.Compaction, pacer *merge.Pacer) (err e
 	c.entry = nil
 	c.output = metadata.Span{}
 	c.denial = nil
-	var bounds compaction.Bounds
-	if c.inSteps {
-		job.SpareUploads()
-		bounds.OutputBytes = pacer.StepBytes() - job.Bytes()
-		bounds.SegmentBytes = pacer.SegmentBytes(c.bytes)
-	}
-	if c.step, err = c.cleaning.Step(bounds); err != nil {
+	job.SpareUploads()
+	c.step, err = c.cleaning.Step(compaction.Bounds{
+		OutputBytes:  pacer.StepBytes() - job.Bytes(),
+		SegmentBytes: pacer.SegmentBytes(c.bytes),
+	})
+	if err != nil {
 		return err
 	}
-	if !c.inSteps && len(c.step.Replaced) == 0 {
-		return errCompactionStale
-	}
 	c.entry = c.commandEntry(pacer)
-	if c.inSteps && len(c.step.Replaced) > 0 {
+	if len(c.step.Replaced) > 0 {
 		c.countFirstReference(c.entry.Step)
 	}
 	job.EndStream(c.entry)
@@ -208,10 +203,6 @@ func (c *partCleaning) commandEntry(pacer *merge.Pacer) *metadatapb.CompactedStr
 	}
 	if c.step.Last { // an earlier step may not have reached all expired tombstones, and would drop their mark
 		e.TombstoneHorizon = c.plan.TombstoneHorizon
-	}
-	if !c.inSteps {
-		e.ReadBytes = c.replacedBytes()
-		return e
 	}
 	e.Step = &metadatapb.CompactionStep{
 		CleanBytes: c.step.CleanBytes, ReclaimAtOnce: c.replacedBytes() >= uint64(pacer.StepBytes()/2),
@@ -385,13 +376,11 @@ func (c *partCleaning) Keep(span metadata.Span, e compaction.Entry) error {
 	if c.output.End == 0 || c.output.Start != span.Start {
 		// A range in the middle of a span must have the leader epoch of the records that it replaces. With that of the span,
 		// the partition's references would no longer be sorted by epoch.
-		if c.inSteps {
-			epoch, err := c.p.Stream.StoredEpoch(c.sc, span.Start)
-			if err != nil {
-				return err
-			}
-			span.LeaderEpoch = int32(epoch)
+		epoch, err := c.p.Stream.StoredEpoch(c.sc, span.Start)
+		if err != nil {
+			return err
 		}
+		span.LeaderEpoch = int32(epoch)
 		c.output = span
 	}
 	meta := stream.Meta{Base: e.Base, Count: uint32(e.End - e.Base), MaxTimestamp: e.MaxTimestamp}

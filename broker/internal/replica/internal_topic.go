@@ -17,9 +17,7 @@ const internalIDPrefix = "weir-int"
 // InternalTopic describes a topic that only brokers write. admin.Admin.EnsureInternalTopic creates it.
 type InternalTopic struct {
 	Name       string
-	Partitions int32          // fixed once the topic exists; a client that creates a coordinator's topic may choose
-	Level      metadata.Level // below it, the topic cannot be created
-	Feature    string         // completes "... needs feature level 6"
+	Partitions int32 // fixed once the topic exists; a client that creates a coordinator's topic may choose
 
 	// Kind is the coordinator whose log the topic holds. Without one it holds ordinary records: see Topic.BrokerOnly.
 	Kind Kind
@@ -27,7 +25,7 @@ type InternalTopic struct {
 	Configs []metadata.Config
 	Queue   []metadata.Config // see admin.TopicSpec
 
-	// PerTenant also reserves a topic for each tenant, from feature level 7 on. Its records count as the tenant's
+	// PerTenant also reserves a topic for each tenant. Its records count as the tenant's
 	// storage, and it is deleted with the tenant. It is outside the namespace, so the tenant's clients cannot name it.
 	PerTenant bool
 	Tenant    tenant.Namespace // set by Reserved for such a topic
@@ -47,7 +45,8 @@ func (ts *Topics) Reserved(name string) (InternalTopic, bool) {
 			continue
 		}
 		if owner, found := strings.CutPrefix(name[len(spec.Name):], tenantInfix); found {
-			spec.Name, spec.Level, spec.Tenant = name, metadata.LevelDelivery, tenant.NamespaceOf(owner)
+			spec.Name = name
+			spec.Tenant = tenant.NamespaceOf(owner)
 			return spec, true
 		}
 	}

@@ -125,7 +125,6 @@ func (p *Partition) Restore(snapshot []byte) ([]byte, error) {
 		}
 	}
 	state.Stamp(p.ps.producers.clock())
-	p.ps.producers.refreshLimits()
 	gapEnd := p.ps.topics.GapEnd(p.topic, p.Index)
 	p.mu.Lock()
 	defer p.mu.Unlock()

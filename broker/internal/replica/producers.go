@@ -4,14 +4,13 @@ import (
 	"container/heap"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/stream"
 )
 
 const (
@@ -21,9 +20,6 @@ const (
 	steadyIdleMax = 10 * time.Minute
 	// sweepsPerExpiration limits how often a partition's producers are searched for expired ones.
 	sweepsPerExpiration = 8
-	// compatibleAdmitted is how many producers a partition admits below feature level 6, whatever their memory. At those
-	// levels expiry never reduces a partition below MaxProducers, so newcomers need room above those.
-	compatibleAdmitted = 2 * partition.MaxProducers
 
 	// The approximate memory of a producer.
 	packedBytes, unpackedBytes = 40, 160
@@ -52,18 +48,9 @@ type producerKeeper struct {
 	memory  clientmem.Share
 	reserve ClientReserve
 
-	// Copies of what depends on the feature level, because an append cannot read the metadata.
-	compatible   atomic.Bool // see partition.Expiry
-	partitionMax atomic.Int64
-
 	mu      host.Mutex // guards the fields below
 	queue   sweepQueue
-	ordered expiryPolicy // that the queue was ordered under
-}
-
-type expiryPolicy struct {
-	expiration time.Duration
-	compatible bool
+	ordered time.Duration // the expiration that the queue was ordered under
 }
 
 // producerAccount is a partition's entry with the producerKeeper.
@@ -86,22 +73,20 @@ func (k *producerKeeper) clock() partition.Clock {
 	return partition.Clock{Wall: k.ps.h.Wall().UnixMilli(), Steady: k.ps.clock.elapsedAtMost()}
 }
 
-// refreshLimits reads the feature level, so no partition's mutex may be held.
-func (k *producerKeeper) refreshLimits() {
-	k.ps.meta.Read(func(s *metadata.State) { k.compatible.Store(s.Level() < metadata.LevelRecovery) })
+// partitionMax returns how many producers one partition may have.
+func (k *producerKeeper) partitionMax() int64 {
 	// The next leader decodes all of a partition's producers before it packs them, and must have the memory for that.
 	decodable := k.memory.Limit()/unpackedBytes + partitionFloor
-	k.partitionMax.Store(min(int64(partition.ProducersThatFit(k.ps.storage.MaxState())), decodable))
+	return min(int64(partition.ProducersThatFit(stream.MaxState)), decodable)
 }
 
 // admitLocked returns an ErrProducerLimit if a producer is new to p and there is no room for it. p.mu is held.
 func (k *producerKeeper) admitLocked(p *Partition, id int64, sender *Sender) error {
 	state := p.log.State()
 	count := int64(state.ProducerCount())
-	most := k.partitionMax.Load()
+	most := k.partitionMax()
 	switch {
 	case state.HasProducer(id):
-	case k.compatible.Load() && count < compatibleAdmitted:
 	case count >= most:
 		return errPartitionProducers
 	case count >= most-most/reservePart:
@@ -203,10 +188,8 @@ func (k *producerKeeper) enqueueLocked(p *Partition, after time.Duration) {
 
 // expire sweeps the partitions that are due.
 func (k *producerKeeper) expire(expiration time.Duration) {
-	k.refreshLimits()
-	policy := expiryPolicy{expiration, k.compatible.Load()}
-	for _, p := range k.due(policy) {
-		k.sweep(p, policy)
+	for _, p := range k.due(expiration) {
+		k.sweep(p, expiration)
 	}
 	k.reserve.Renew(expiration)
 	if k.isShort() {
@@ -214,39 +197,36 @@ func (k *producerKeeper) expire(expiration time.Duration) {
 	}
 }
 
-// due takes partitions out of the queue: all of them if the policy has changed.
-func (k *producerKeeper) due(policy expiryPolicy) (parts []*Partition) {
+// due takes partitions out of the queue: all of them if the expiration has changed.
+func (k *producerKeeper) due(expiration time.Duration) (parts []*Partition) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.ps.h.Now()
-	for len(k.queue) > 0 && (policy != k.ordered || k.queue[0].producers.sweepAt <= now) {
+	for len(k.queue) > 0 && (expiration != k.ordered || k.queue[0].producers.sweepAt <= now) {
 		parts = append(parts, heap.Pop(&k.queue).(*Partition))
 	}
-	k.ordered = policy
+	k.ordered = expiration
 	return parts
 }
 
-func (k *producerKeeper) sweep(p *Partition, policy expiryPolicy) {
+func (k *producerKeeper) sweep(p *Partition, expiration time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil {
 		return
 	}
-	reading, expiration := k.ps.clock.read(), policy.expiration
+	reading := k.ps.clock.read()
 	now := partition.Clock{Wall: reading.Wall, Steady: reading.Elapsed}
 	since := partition.Clock{
 		Wall: now.Wall - expiration.Milliseconds(), Steady: now.Steady - min(expiration, steadyIdleMax).Milliseconds(),
 	}
-	dropped, earliest := p.log.Expire(partition.Expiry{Now: now, IdleSince: since, Compatible: policy.compatible})
+	dropped, earliest := p.log.Expire(partition.Expiry{Now: now, IdleSince: since})
 	k.ps.counters.ProducersExpired.Add(int64(dropped))
 	k.chargeLocked(p)
 	count := p.log.State().ProducerCount()
 	if count == 0 {
 		p.producers.tracked = false
 		return
-	}
-	if policy.compatible && count < partition.MaxProducers { // none can expire until more have arrived
-		earliest = now.Wall
 	}
 	// Wait until the earliest producer expires, but no longer than one expiration: a producer that arrives next may expire
 	// before those with timestamps in the future.

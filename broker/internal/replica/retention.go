@@ -10,7 +10,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/replica/retention"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/observe/failing"
@@ -61,33 +60,27 @@ type retentionTask struct {
 	log   *expiryLog
 
 	settings   *clustersettings.Effective // of the current pass
-	enforcing  bool                       // the feature level allows trims
 	compacting bool                       // the compaction task has been started
 	trims      trimWatch
 }
 
 func (r *retentionTask) run(sc *host.Scope) error {
-	ps, warned := r.ps, false
+	ps := r.ps
 	for ps.h.Sleep(sc, r.every) == nil && !ps.sup.Draining() {
-		r.adopt(ps.topics.Settings(), ps.member.HasStorageLevel())
+		r.adopt(ps.topics.Settings())
 		ps.producers.expire(r.settings.Duration(clustersettings.ProducerIDExpiration))
 		r.pass(sc)
-		limit := min(r.settings.Values[clustersettings.Retention], r.settings.Values[clustersettings.RetentionBytes])
-		if !r.enforcing && limit != clustersettings.Unlimited && !warned {
-			warned = true
-			ps.h.Log().Warn(session.NeedsUpgrade("the default retention"))
-		}
 	}
 	return nil
 }
 
-// adopt wakes every partition when the cluster's settings or enforcing have changed. It does not wait for the follow
+// adopt wakes every partition when the cluster's settings have changed. It does not wait for the follow
 // task to pass new defaults on, because that task may be waiting for the very space that they would free.
-func (r *retentionTask) adopt(settings *clustersettings.Effective, enforcing bool) {
-	if settings == r.settings && enforcing == r.enforcing {
+func (r *retentionTask) adopt(settings *clustersettings.Effective) {
+	if settings == r.settings {
 		return
 	}
-	r.settings, r.enforcing = settings, enforcing
+	r.settings = settings
 	r.ps.wakeAll()
 }
 
@@ -158,11 +151,11 @@ func (r *retentionTask) visit(p *Partition, now int64) bool {
 	if t.compacted() {
 		r.prepareCompaction(p)
 	}
-	return r.enforcing && p.retentionDue(t.retentionLimits(r.settings), t.config.version)
+	return p.retentionDue(t.retentionLimits(r.settings), t.config.version)
 }
 
 func (r *retentionTask) prepareCompaction(p *Partition) {
-	if r.enforcing && p.checkpointForCompaction(r.every) {
+	if p.checkpointForCompaction(r.every) {
 		p.wakeTask(retentionAgenda)
 	}
 	p.wakeTask(compactionAgenda)

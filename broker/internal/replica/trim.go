@@ -26,11 +26,11 @@ type trim struct {
 }
 
 // entry returns the request to trim up to offset, which may be below x.offset.
-func (x trim) entry(offset int64, level metadata.Level) *metadatapb.TrimEntry {
+func (x trim) entry(offset int64) *metadatapb.TrimEntry {
 	e := &metadatapb.TrimEntry{
 		Stream: uint64(x.part.ID), LeaderEpoch: x.part.Epoch, Offset: offset, ConfigVersion: x.configVersion,
 	}
-	if offset == x.offset && level >= metadata.LevelSafeguards {
+	if offset == x.offset {
 		e.FirstTimestamp = x.firstTimestamp
 	}
 	return e
@@ -70,7 +70,7 @@ func (t *trimmer) apply(sc *host.Scope, trims []trim, settingsVersion uint64) (n
 					limited = append(limited, x)
 				}
 				if v, ok := s.PartitionOf(id); ok && v.Owned && v.LeaderEpoch == x.part.Epoch && offset > v.LogStart {
-					cmd.Entries = append(cmd.Entries, x.entry(offset, s.Level()))
+					cmd.Entries = append(cmd.Entries, x.entry(offset))
 				}
 			}
 		})

@@ -138,14 +138,10 @@ func (m *Member) register(sc *host.Scope) error {
 	return nil
 }
 
-// nextEpoch returns the lowest broker epoch that the local metadata has not issued, or 0 if the cluster's feature level
-// cannot say so. With it, the controllers refuse a registration that a later one has overtaken (rule 55).
+// nextEpoch returns the lowest broker epoch that the local metadata has not issued. With it, the controllers refuse a
+// registration that a later one has overtaken (rule 55).
 func (m *Member) nextEpoch() (epoch int64) {
-	m.Meta.Read(func(s *metadata.State) {
-		if s.Level() >= metadata.LevelSafeguards {
-			epoch = s.Progress().Epoch + 1
-		}
-	})
+	m.Meta.Read(func(s *metadata.State) { epoch = s.Progress().Epoch + 1 })
 	return epoch
 }
 
@@ -225,9 +221,3 @@ func (m *Member) NewID() []byte {
 	m.h.Secret(id)
 	return id
 }
-
-// HasStorageLevel reports whether the cluster's feature level is at least metadata.LevelStorage.
-func (m *Member) HasStorageLevel() bool { return m.HasLevel(metadata.LevelStorage) }
-
-// NeedsUpgrade is the message for a feature that the cluster's feature level does not allow yet.
-func NeedsUpgrade(feature string) string { return NeedsLevel(feature, metadata.LevelStorage) }

@@ -2,14 +2,10 @@ package share
 
 import (
 	groups "github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -40,8 +36,6 @@ func (s *Service) RequireEmptyGroup(sc *host.Scope, id string, create bool) erro
 		return groupcoord.RefusalError{Kind: groups.InvalidGroupID}
 	case s.Topics.CatchUp(sc) != nil:
 		return coordinator.ErrLoading
-	case !s.Member.HasLevel(metadata.LevelTransactions):
-		return replica.Explain(admin.ErrLevel, session.NeedsLevel("a share group", metadata.LevelTransactions))
 	case create:
 		return groupcoord.AsError(s.Groups.CreateShareGroup(sc, id))
 	}

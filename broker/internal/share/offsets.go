@@ -109,15 +109,11 @@ func (s *Service) findLags(sc *host.Scope, states []delivery.Result, offsets []O
 	}
 }
 
-// serveEnds responds with the high watermarks of partitions, each in the Floor of a result. If the query names a group,
-// it responds with the offsets at which that group would start instead.
+// serveEnds responds with the high watermarks of partitions, each in the Floor of a result.
 func (s *Service) serveEnds(sc *host.Scope, _ *rpc.Peer, request []byte) ([]byte, error) {
 	c, err := delivery.DecodeCommand(request)
 	if err != nil {
 		return nil, err
-	}
-	if c.Group != "" {
-		return s.serveInitialOffsets(sc, &c), nil
 	}
 	queries := make([]replica.OffsetQuery, len(c.Entries))
 	for i, e := range c.Entries {

@@ -36,11 +36,6 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	if err != nil {
 		return err
 	}
-	if own.cfg.ObjectWAL { // a separate WAL store may need the new feature level
-		if err := own.admit(sc); err != nil {
-			return err
-		}
-	}
 	if len(held) == 0 {
 		fresh, err := own.createWAL(sc)
 		if err != nil {
@@ -80,17 +75,6 @@ func (own *Storage) Open(sc *host.Scope, held []metadata.WAL, streams Streams) e
 	return nil
 }
 
-// admit tells the node, once, that no WAL can refuse this start any more. A standalone server raises its feature level
-// only then, so that the older release still opens the data after a refusal.
-func (own *Storage) admit(sc *host.Scope) error {
-	admitted := own.cfg.Admitted
-	if admitted == nil {
-		return nil
-	}
-	own.cfg.Admitted = nil
-	return admitted(sc)
-}
-
 // walFile returns the name of a WAL's ring (its circular file) on its volume.
 func walFile(id metadata.UUID) string { return "ring-" + id.String() }
 
@@ -120,7 +104,7 @@ func (own *Storage) createWAL(sc *host.Scope) (metadata.WAL, error) {
 	cmd := &metadatapb.CreateWal{Broker: own.member.NodeID, Epoch: own.member.Epoch, Wal: own.member.NewID()}
 	if own.cfg.ObjectWAL {
 		cmd.Kind, cmd.Capacity = metadatapb.WalKind_WAL_KIND_OBJECT, objectwal.Capacity
-		own.cfg.WALStores.Describe(cmd, own.level())
+		own.cfg.WALStores.Describe(cmd)
 	} else {
 		cmd.Volume, cmd.Capacity = own.member.NewID(), uint64(own.cfg.WALCapacity)
 	}
@@ -181,9 +165,6 @@ func (own *Storage) openRing(sc *host.Scope, vol host.Volume, w metadata.WAL) (*
 	})
 	if err != nil {
 		return nil, own.explainWAL(w, err)
-	}
-	if err := own.admit(sc); err != nil { // before the first hint, whose file may need the new feature level
-		return nil, err
 	}
 	_ = own.hints.Record(log.Durable()) // the first call only creates the file
 	own.setLog(ringLog{log})
@@ -259,7 +240,8 @@ func (own *Storage) streamConfig(w *heldWAL) stream.Config {
 	cfg.SlabPoolBytes = int64(own.cfg.Slabs.Slabs()) * int64(own.cfg.Slabs.SlabBytes())
 	cfg.LentSlabBytes = own.counters.ClientMemoryBorrowed.Load
 	cfg.NewShadow, cfg.Fatal = own.streams.NewShadow, own.sup.Fail
-	cfg.SparseCheckpoints, cfg.AdmitSplit = own.sparseCheckpoints, own.admitSplit
+	cfg.SparseCheckpoints = true
+	cfg.AdmitSplit = own.admitSplit
 	cfg.Uploaded = own.observer.uploaded
 	cfg.ConfirmStore = own.traffic.data // the limit on uploads bounds these reads too
 	own.deployment.readPeers(&cfg, w)

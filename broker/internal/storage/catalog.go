@@ -58,7 +58,7 @@ func (c *catalog) Lookup(id stream.ID, from int64) (stream.Location, error) {
 			loc.Gap, loc.Start, err = true, st.LogStart, nil
 			return
 		}
-		trimmed := from < st.LogStart && s.Level() >= metadata.LevelStorage
+		trimmed := from < st.LogStart
 		from = max(from, st.LogStart)
 		if cov, ok := s.Covering(uint64(id), from); ok {
 			loc = c.location(st.LogStart, cov)
@@ -154,20 +154,15 @@ func (c *catalog) Commit(sc *host.Scope, com stream.Commit) ([]stream.Verdict, e
 	return verdicts, nil
 }
 
-// commitEntryOf returns as much of e as the cluster's feature level allows.
 func commitEntryOf(s *metadata.State, e *stream.CommitEntry) *metadatapb.CommitEntry {
 	entry := &metadatapb.CommitEntry{
 		Stream: uint64(e.ID), LeaderEpoch: int32(e.Epoch), Start: e.Start, End: e.End,
-		MaxTimestamp: e.MaxTimestamp, Checkpoint: !e.NoCheckpoint,
+		MaxTimestamp: e.MaxTimestamp, Checkpoint: !e.NoCheckpoint, Stable: e.Stable,
+		Bytes: uint64(e.Bytes), CheckpointBytes: uint64(e.CheckpointBytes),
 	}
-	if s.Level() >= metadata.LevelStorage {
-		entry.Bytes, entry.CheckpointBytes = uint64(e.Bytes), uint64(e.CheckpointBytes)
-	}
-	if s.Level() >= metadata.LevelSafeguards {
-		entry.Stable = e.Stable
-		if st, _ := s.Outline(uint64(e.ID)); st.LogStart == e.Start {
-			entry.FirstTimestamp = e.FirstTimestamp
-		}
+	st, _ := s.Outline(uint64(e.ID))
+	if st.LogStart == e.Start {
+		entry.FirstTimestamp = e.FirstTimestamp
 	}
 	return entry
 }

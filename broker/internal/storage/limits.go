@@ -4,25 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 )
-
-// MaxState returns the size up to which a replica's state (a partition's or a coordinator's snapshot) may grow. It
-// rises with the feature level, and from LevelTransactions on does not depend on the WAL. It must not be called within
-// a metadata read.
-func (own *Storage) MaxState() int {
-	if own.level() < metadata.LevelTransactions {
-		return own.Log.MaxEntry()
-	}
-	return stream.MaxState
-}
-
-// sparseCheckpoints implements stream.Config.SparseCheckpoints.
-func (own *Storage) sparseCheckpoints(stream.ID) bool {
-	return own.level() >= metadata.LevelTransactions
-}
 
 // admitSplit implements stream.Config.AdmitSplit.
 func (own *Storage) admitSplit(size int) error {
@@ -33,8 +16,6 @@ func (own *Storage) admitSplit(size int) error {
 	)
 	need := (size + mib - 1) / mib
 	switch {
-	case own.level() < metadata.LevelTransactions:
-		return batchTooLarge(size, fmt.Sprintf("raise the cluster's feature level to %d", metadata.LevelTransactions))
 	case int64(size) > own.Log.Stats().Capacity/walShare:
 		return batchTooLarge(size, fmt.Sprintf("raise the broker's --wal-size to at least %d MiB", need*walShare))
 	case int64(size) > cmp.Or(own.cfg.Stream.BlockCacheBytes, int64(size)):
@@ -51,9 +32,4 @@ func (tooLargeError) Unwrap() error   { return wal.ErrTooLarge }
 
 func batchTooLarge(size int, remedy string) error {
 	return tooLargeError(fmt.Sprintf("the record batch has %d bytes; to store it, %s", size, remedy))
-}
-
-func (own *Storage) level() (level metadata.Level) {
-	own.meta.Read(func(s *metadata.State) { level = s.Level() })
-	return level
 }

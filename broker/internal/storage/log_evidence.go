@@ -40,7 +40,7 @@ const (
 // newHintWriter returns the writer of the hints for the WAL that this run writes.
 func (own *Storage) newHintWriter(vol host.Volume, name string) *walhint.Writer {
 	hint := walhint.Hint{WAL: own.WALID, Broker: own.member.NodeID, Epoch: own.member.Epoch, Generation: own.walGen}
-	return walhint.NewWriter(own.h, vol, name, hint, func() bool { return own.level() >= metadata.LevelRecovery })
+	return walhint.NewWriter(own.h, vol, name, hint)
 }
 
 // evidenceOf returns the position up to which w is known to be durable, and whether that covers every acknowledgement.

@@ -17,14 +17,12 @@ const sealBatch = 10_000
 // reopenRanges opens a range for every partition that a clean stop or a recovery has left without an owner.
 func (own *Storage) reopenRanges(sc *host.Scope) error {
 	opens := own.unownedRanges()
-	if own.level() >= metadata.LevelSafeguards {
-		for some := range slices.Chunk(opens, own.sup.AtMost(sealBatch, "broker.boot.reopen")) {
-			if _, err := own.member.Apply(sc, "reopen partitions", &metadatapb.AlterRanges{Opens: some}); err != nil {
-				return err
-			}
+	for some := range slices.Chunk(opens, own.sup.AtMost(sealBatch, "broker.boot.reopen")) {
+		if _, err := own.member.Apply(sc, "reopen partitions", &metadatapb.AlterRanges{Opens: some}); err != nil {
+			return err
 		}
-		opens = own.unownedRanges() // a command of its own tells why an entry was skipped
 	}
+	opens = own.unownedRanges() // a command of its own tells why an entry was skipped
 	return own.sup.Each(sc, len(opens), func(sc *host.Scope, i int) error {
 		_, err := own.member.Apply(sc, "reopen a partition", opens[i])
 		return err
@@ -51,14 +49,12 @@ func (own *Storage) sealAll(sc *host.Scope) error {
 	own.Engine.StopOpening()
 	ends := own.streams.DurableEnds()
 	seals := own.uploadedRanges(ends)
-	if own.level() >= metadata.LevelSafeguards {
-		for some := range slices.Chunk(seals, own.sup.AtMost(sealBatch, "broker.stop.seal")) {
-			if _, err := own.member.Apply(sc, "seal partitions", &metadatapb.AlterRanges{Seals: some}); err != nil {
-				return err
-			}
+	for some := range slices.Chunk(seals, own.sup.AtMost(sealBatch, "broker.stop.seal")) {
+		if _, err := own.member.Apply(sc, "seal partitions", &metadatapb.AlterRanges{Seals: some}); err != nil {
+			return err
 		}
-		seals = own.uploadedRanges(ends) // a command of its own tells why an entry was skipped
 	}
+	seals = own.uploadedRanges(ends) // a command of its own tells why an entry was skipped
 	return own.sup.Each(sc, len(seals), func(sc *host.Scope, i int) error {
 		res, err := own.member.ProposeWithRetry(sc, "seal a partition", seals[i])
 		if err != nil {

@@ -189,11 +189,10 @@ type recovery struct {
 	fence *wal.Fence
 	held  *heldWAL // nil until the scan is over
 
-	atStartup   bool  // a standalone broker is recovering its own WAL and does not serve yet
-	admitsStart bool  // every WAL that could refuse the start has been sealed once this one is
-	cacheBytes  int64 // the memory for the objects of an object WAL
-	progress    *progress
-	detach      *detachWatch // of the current attempt
+	atStartup  bool  // a standalone broker is recovering its own WAL and does not serve yet
+	cacheBytes int64 // the memory for the objects of an object WAL
+	progress   *progress
+	detach     *detachWatch // of the current attempt
 }
 
 func newRecovery(rc *recoverer, w metadata.WAL) *recovery {
@@ -287,11 +286,6 @@ func (r *recovery) attempt(sc *host.Scope) error {
 	window.Enter(r.rc.h, window.RecoveryBegun)
 	if err := r.seal(sc); err != nil {
 		return err
-	}
-	if r.admitsStart { // the uploads may need the metadata space that a new feature level frees
-		if err := r.rc.storage.admit(sc); err != nil {
-			return err
-		}
 	}
 	r.rc.sup.InjectDelay(sc, "broker.recover.before-upload")
 	window.Enter(r.rc.h, window.RecoverySealed)

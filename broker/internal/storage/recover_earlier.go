@@ -42,7 +42,7 @@ type retainedWAL struct {
 
 // recoverInTurn recovers each WAL as far as it can, one at a time.
 func (rc *recoverer) recoverInTurn(sc *host.Scope, wals []metadata.WAL) (retained []retainedWAL, err error) {
-	for i, w := range wals {
+	for _, w := range wals {
 		if !w.Held {
 			cmd := &metadatapb.AssignRecoverer{Wal: w.ID[:], Broker: rc.member.NodeID, Epoch: rc.member.Epoch}
 			if _, err := rc.member.Apply(sc, "acquire the previous run's WAL", cmd); err != nil {
@@ -50,8 +50,7 @@ func (rc *recoverer) recoverInTurn(sc *host.Scope, wals []metadata.WAL) (retaine
 			}
 			rc.meta.Read(func(s *metadata.State) { w, _ = s.WAL(w.ID) })
 		}
-		isLast := i == len(wals)-1
-		if err := rc.recoverAtStartup(sc, w, isLast); errors.Is(err, errWaits) || errors.Is(err, errKept) {
+		if err := rc.recoverAtStartup(sc, w); errors.Is(err, errWaits) || errors.Is(err, errKept) {
 			retained = append(retained, retainedWAL{id: w.ID, why: err})
 		} else if err != nil {
 			return nil, fmt.Errorf("recover the previous run's WAL: %w", rc.storage.explainWAL(w, err))
@@ -71,12 +70,10 @@ func (rc *recoverer) pendingUploads(wals []metadata.WAL) (ranges []metadata.Owed
 }
 
 // recoverAtStartup waits out an outage of the store, like every other step of a start (rule 54).
-func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL, isLast bool) error {
+func (rc *recoverer) recoverAtStartup(sc *host.Scope, w metadata.WAL) error {
 	for {
 		r := newRecovery(rc, w)
 		r.atStartup = true
-		// A later WAL may still refuse the start, and so may a new volume WAL, whose volume may lack room.
-		r.admitsStart = isLast && rc.cfg.ObjectWAL
 		err := r.attempt(sc)
 		if !errors.Is(err, objectstore.ErrGaveUp) || objectstore.Definite(err) {
 			return err

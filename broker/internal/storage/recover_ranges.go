@@ -15,14 +15,13 @@ type recoveredRanges struct {
 	open  []stream.Recovered // the other ranges that are open, with the ends at which to seal them
 
 	touched func(stream.ID) bool // whether the WAL may have entries of a stream
-	level   metadata.Level
 }
 
 // entryOf returns the request to seal an open range, without a next owner.
 func (r *recoveredRanges) entryOf(f stream.Recovered) *metadatapb.SealEntry {
 	return &metadatapb.SealEntry{
 		Stream: uint64(f.ID), LeaderEpoch: int32(f.Epoch), End: f.End,
-		Untouched: r.level >= metadata.LevelSafeguards && !r.touched(f.ID),
+		Untouched: !r.touched(f.ID),
 	}
 }
 
@@ -41,7 +40,7 @@ func (own *Storage) recoverRanges(w *heldWAL, rec *wal.Recovery) (recoveredRange
 	if err != nil {
 		return recoveredRanges{}, err
 	}
-	out := recoveredRanges{touched: touched, level: own.level()}
+	out := recoveredRanges{touched: touched}
 	for i, f := range found { // in the order of ranges
 		if f.Hole != nil {
 			out.holed = append(out.holed, f)

@@ -1,9 +1,7 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +27,7 @@ const (
 // The one-byte requests of peer.MethodCanCommit that make the other broker test a store. An empty one tests none.
 const (
 	testWALStore  = 1
-	testDataStore = 2 // the response repeats it, because an older release tests its WAL store instead
+	testDataStore = 2 // the response repeats it, which 0.7.0 requires
 )
 
 // stall is one way in which a broker can be stuck: its WAL does not finish a write, or the object store does not
@@ -136,15 +134,9 @@ func (w *stallWatch) canCommit(sc *host.Scope, address string, test custody.Test
 		request = []byte{testDataStore}
 	default:
 	}
-	response, err := w.own.member.Pool().Call(sc, address, peer.MethodCanCommit, request, canCommitWait)
-	status, refused := errors.AsType[*rpc.Status](err)
-	switch {
-	case refused && status.Code == rpc.CodeNoMethod:
-		return custody.TooOld
-	case err != nil:
+	_, err := w.own.member.Pool().Call(sc, address, peer.MethodCanCommit, request, canCommitWait)
+	if err != nil {
 		return custody.No
-	case test == custody.TestDataStore && !slices.Equal(response, []byte{testDataStore}):
-		return custody.TooOld
 	}
 	return custody.Yes
 }

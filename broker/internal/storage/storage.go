@@ -48,7 +48,6 @@ type Config struct {
 	ScrubPeriod time.Duration
 	StoreOutage func() time.Duration
 	LocalWAL    bool
-	Admitted    func(*host.Scope) error // see Storage.admit
 
 	QuarantineEvery time.Duration   // between checks for holes
 	SweepEvery      time.Duration   // between checks for volumes of released WALs

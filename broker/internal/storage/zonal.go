@@ -68,10 +68,7 @@ func (k *zonalKeeper) step(sc *host.Scope) time.Duration {
 	stores := own.cfg.WALStores.Zonal
 	var list metadata.ZonalList
 	own.meta.Read(func(s *metadata.State) { list = s.ZonalList(metadata.UUID(own.WALID)) })
-	var wanted []metadata.ZonalStore
-	if own.level() >= metadata.LevelSafeguards {
-		wanted = stores.Wanted()
-	}
+	wanted := stores.Wanted()
 	view := zonal.ListView{
 		Version: list.Version, Listed: idsOf(list.Stores), BackedUp: list.BackedUp, Wanted: idsOf(wanted),
 		Evacuated: k.writer.Evacuated(),

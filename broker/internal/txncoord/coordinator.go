@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/stream"
 )
@@ -53,7 +52,7 @@ func New(deps Deps) *Coordinator {
 		Name: txn.LogTopic, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
 	}
 	c.Topics.Reserve(replica.InternalTopic{
-		Name: txn.LogTopic, Partitions: 8, Level: metadata.LevelTransactions, Feature: "a transaction", Kind: c,
+		Name: txn.LogTopic, Partitions: 8, Kind: c,
 	})
 	c.orphans.c = c
 	c.producerIDs.Init(deps.Member)

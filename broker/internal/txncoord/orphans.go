@@ -2,7 +2,6 @@ package txncoord
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -138,9 +137,6 @@ func (o *orphanSweep) ask(sc *host.Scope, suspects []markerWrite) (fates []txn.F
 		}
 		until := c.h.Now().Add(markerCallMax)
 		response, err := c.Member.Call(sc, callsite.TxnOrphans, until, log.Partitions[n].Leader, o.endpoint(), request)
-		if status, ok := errors.AsType[*rpc.Status](err); ok && status.Code == rpc.CodeNoMethod {
-			return slices.Repeat([]txn.Fate{txn.Pending}, len(fates)), nil // an older release may have any of them
-		}
 		if err != nil || len(response) != len(fates) || slices.Max(response) > byte(txn.Committed) {
 			failure = cmp.Or(err, peer.ErrMalformed)
 			continue

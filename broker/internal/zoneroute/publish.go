@@ -31,7 +31,7 @@ func (r *Router) publish(sc *host.Scope) error {
 	for {
 		traffic.minRate = r.pace().MinRate
 		traffic.sample(r.h.Now(), r.Gateway.OtherZoneBytes)
-		light := traffic.isLight(r.h.Now()) && r.Member.HasLevel(metadata.LevelBoundedWork)
+		light := traffic.isLight(r.h.Now())
 		t := r.latest()
 		changes := r.offerChanges(t, light)
 		rebalance := r.h.Now() >= rebalanceAt
@@ -44,7 +44,7 @@ func (r *Router) publish(sc *host.Scope) error {
 		if rebalance {
 			rebalanceAt = r.h.Now().Add(rebalanceEvery)
 		}
-		if len(changes) > 0 && r.Member.HoldsLease() && r.Member.HasLevel(metadata.LevelDelivery) {
+		if len(changes) > 0 && r.Member.HoldsLease() {
 			r.propose(sc, &metadatapb.AlterEntities{Version: t.version, Entities: changes})
 		}
 		if r.h.Sleep(sc, publishEvery) != nil {

@@ -152,7 +152,7 @@ func (r *Router) follow(sc *host.Scope) error {
 				entries = r.updateEntries(sc, r.putInEffect(rest), entries)
 			}
 			next = change{t, r.dueAt(t)}
-			r.noteUnrouted(unroutedReason(t, known, r.Member.Epoch))
+			r.noteUnrouted(unroutedReason(t, r.Member.Epoch))
 		}
 		switch {
 		case next.table == nil:
@@ -205,11 +205,9 @@ func (r *Router) logChange(target tunnel.Broker, via *member) {
 
 // unroutedReason returns why the clients in the zone of the broker with this epoch have to reach some broker in another
 // zone directly, or "" if they do not.
-func unroutedReason(t *table, in tableInputs, epoch int64) string {
+func unroutedReason(t *table, epoch int64) string {
 	self := t.byEpoch[epoch]
 	switch {
-	case in.level < metadata.LevelDelivery:
-		return session.NeedsLevel("zone routing", metadata.LevelDelivery)
 	case self == nil || self.draining:
 		return ""
 	case t.absent != "":

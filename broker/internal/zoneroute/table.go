@@ -175,7 +175,6 @@ func (t *table) entryFor(target *member, zone string) (*member, route) {
 // tableInputs is what readTable depends on. Most metadata changes are commits of objects, which leave it alone.
 type tableInputs struct {
 	version uint64
-	level   metadata.Level
 	brokers []liveBroker
 }
 
@@ -185,7 +184,7 @@ type liveBroker struct {
 }
 
 func inputsOf(s *metadata.State) tableInputs {
-	in := tableInputs{version: s.Entities().Version(), level: s.Level()}
+	in := tableInputs{version: s.Entities().Version()}
 	for _, b := range s.Brokers() {
 		if b.Live {
 			in.brokers = append(in.brokers, liveBroker{b.Epoch, b.Draining, len(b.Endpoints) > 0})
@@ -195,5 +194,5 @@ func inputsOf(s *metadata.State) tableInputs {
 }
 
 func (in tableInputs) equal(other tableInputs) bool {
-	return in.version == other.version && in.level == other.level && slices.Equal(in.brokers, other.brokers)
+	return in.version == other.version && slices.Equal(in.brokers, other.brokers)
 }

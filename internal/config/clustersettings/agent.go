@@ -28,8 +28,8 @@ type Cluster interface {
 	// Controllers returns the controllers' cluster addresses by node id, and whether this node is their leader. The map is
 	// nil on a node without a controller.
 	Controllers() (addresses map[int32]string, leads bool)
-	// Ask returns the flags of the node at an address, or nil if its release does not publish them.
-	Ask(sc *host.Scope, address string) (Flags, error)
+	// Probe returns nil if the node at an address responds.
+	Probe(sc *host.Scope, address string) error
 }
 
 // Agent publishes one node's flags and reports where they differ from the cluster. On the controller leader it also
@@ -64,7 +64,7 @@ func NewAgent(h host.Host, local Local) *Agent {
 // View returns the view for the node's broker.
 func (a *Agent) View() *View { return &a.view }
 
-// Flags returns the node's flags, for Cluster.Ask on other nodes.
+// Flags returns the node's flags, with which it responds to a probe.
 func (a *Agent) Flags() Flags { return a.own }
 
 // Warning says where the node's flags differ from the cluster, or is "". It is safe for concurrent use.
@@ -88,7 +88,7 @@ func (a *Agent) StoreStandalone(sc *host.Scope, meta metadata.Service, node int3
 	var seen snapshot
 	meta.Read(seen.read)
 	next, _ := Decide(seen.state, []Node{{ID: node, Flags: a.own}})
-	if !seen.writable || next.Values == seen.state.Values && next.Restored == seen.state.Restored {
+	if next.Values == seen.state.Values && next.Restored == seen.state.Restored {
 		return nil
 	}
 	result, err := meta.Propose(sc, seen.alter(next.entities()...))
@@ -133,20 +133,20 @@ func (a *Agent) observe() snapshot {
 	return seen
 }
 
-// step publishes this node's flags if that is needed, asks other nodes for theirs and, on the leader, stores the
-// decision. Whatever fails is tried again by the next step.
+// step publishes this node's flags if that is needed, and, on the leader, probes controller-only nodes and stores
+// the decision. Whatever fails is tried again by the next step.
 func (a *Agent) step(sc *host.Scope) {
 	seen := a.observe()
 	sc, cancel := sc.Child(a.h.Now().Add(stepTimeout))
 	defer cancel()
-	if seen.writable && seen.unpublished {
+	if seen.unpublished {
 		_, err := a.roster.cluster.Propose(sc, seen.alter(metadata.NewEntity(kind, rowName(a.roster.self.ID), a.own)))
 		failing.Settings.Report(a.h.Log(), err)
 	}
-	if a.roster.ask(sc, seen) || seen.writable && seen.unpublished {
+	if a.roster.probe(sc, seen) || seen.unpublished {
 		seen = a.observe()
 	}
-	if seen.writable && seen.leads {
+	if seen.leads {
 		a.decide(sc, seen)
 	}
 }

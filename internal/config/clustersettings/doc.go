@@ -4,6 +4,5 @@
 //	flags --Agent--> a row per node --Decide, on the controller leader--> the cluster's values --View--> brokers
 //	AlterConfigs -------------------------------------------------------> the dynamic settings --^
 //
-// The table in table.go lists every setting. Decide is the whole policy and does no I/O. Below feature level 6 nothing
-// can be stored, so each broker asks the others for their flags and runs Decide by itself.
+// The table in table.go lists every setting. Decide is the whole policy and does no I/O.
 package clustersettings

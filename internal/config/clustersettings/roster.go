@@ -12,50 +12,40 @@ import (
 )
 
 // Each node publishes its flags as its row: an entity in the metadata, named after the node. The roster combines the
-// rows, the metadata's brokers and the controllers into the list of nodes that Decide counts. While the feature level
-// is too low to store rows, brokers ask each other for their flags instead.
+// rows, the metadata's brokers and the controllers into the list of nodes that Decide counts.
 
 const (
 	// probeEvery is how often the leader checks that a controller-only node with flags is running.
 	probeEvery = 5 * time.Second
-	askTasks   = 16
+	probeTasks = 16
 )
 
 // snapshot is the cluster at one index of the metadata.
 type snapshot struct {
-	state    State
-	dynamic  Dynamic
-	writable bool   // the feature level allows stored settings
-	version  uint64 // of the entity table
+	state   State
+	dynamic Dynamic
+	version uint64 // of the entity table
 
 	nodes       []Node
 	strangers   []int32 // have a row but are no longer members; the leader deletes their rows
 	unpublished bool    // this node is a member, and its row does not have its flags
 	leads       bool
-	questions   []question // for roster.ask
+	probes      []probe // for roster.probe
 }
 
-// question is a node to ask for its flags.
-type question struct {
+// probe is a controller-only node that is to show that it runs.
+type probe struct {
 	node    int32
-	epoch   int64 // 0 for a controller-only node
 	address string
 }
 
 func (v *snapshot) read(s *metadata.State) {
 	v.state, v.version = load(s.Entities()), s.Entities().Version()
 	v.dynamic = LoadDynamic(s.Entities())
-	v.writable = s.Level() >= metadata.LevelRecovery
 }
 
 func (v *snapshot) alter(entities ...*metadatapb.Entity) *metadatapb.Command {
 	return metadata.NewCommand(&metadatapb.AlterEntities{Version: v.version, Entities: entities})
-}
-
-// answer is a broker's reply to Cluster.Ask. Its flags cannot change within an epoch.
-type answer struct {
-	epoch int64
-	flags Flags
 }
 
 // roster tracks the cluster's nodes, their flags and how long they have been down.
@@ -66,15 +56,12 @@ type roster struct {
 	disk    metadata.UUID
 
 	downSince map[int32]host.Time
-	answers   map[int32]answer
 	probeAt   host.Time
 	silent    []int32 // brokers that were seen without a row
 }
 
 func newRoster(h host.Host, cluster Cluster, self Node, disk metadata.UUID) roster {
-	return roster{
-		h: h, cluster: cluster, self: self, disk: disk, downSince: map[int32]host.Time{}, answers: map[int32]answer{},
-	}
+	return roster{h: h, cluster: cluster, self: self, disk: disk, downSince: map[int32]host.Time{}}
 }
 
 // look returns the cluster as the current metadata shows it. It also updates the record of which nodes are down.
@@ -100,8 +87,7 @@ func (r *roster) look() (v snapshot) {
 	return v
 }
 
-// addBrokers adds the brokers that the metadata lists to v.nodes, except for those whose flags do not count. Where rows
-// cannot be stored, it also notes which brokers must be asked for their flags.
+// addBrokers adds the brokers that the metadata lists to v.nodes, except for those whose flags do not count.
 func (r *roster) addBrokers(v *snapshot, s *metadata.State) {
 	for _, b := range s.Brokers() {
 		n := Node{ID: b.ID, Flags: published(s, b.ID)}
@@ -123,20 +109,8 @@ func (r *roster) addBrokers(v *snapshot, s *metadata.State) {
 		}
 		r.setRunning(b.ID, b.Live)
 		n.Down = r.downFor(b.ID)
-		heard, answered := r.answers[b.ID]
-		if !v.writable && b.Live && heard.epoch != b.Epoch && !r.self.Flags.controllerOnly() {
-			v.questions = append(v.questions, question{b.ID, b.Epoch, b.Address})
-		}
-		switch {
-		case n.Flags != nil: // it has a row; the other cases are about brokers without one
-		case !b.Live && (forgotten || n.Retired || b.Address == ""):
+		if n.Flags == nil && !b.Live && (forgotten || n.Retired || b.Address == "") {
 			continue // a restore leaves its brokers without an address
-		case !v.writable && answered && heard.flags == nil:
-			continue // an older release, which applies its own flags
-		// Use the broker's answer, unless it is live and can write a row. It is then about to publish its flags, and may have
-		// restarted with others since it answered.
-		case !v.writable || !b.Live:
-			n.Flags = heard.flags
 		}
 		v.nodes = append(v.nodes, n)
 	}
@@ -163,7 +137,7 @@ func (r *roster) addRows(v *snapshot, s *metadata.State, controllers map[int32]s
 		if !v.leads {
 			r.setRunning(id, true) // only the leader probes
 		} else if len(flags) > 1 && r.h.Now() >= r.probeAt { // it has flags besides its role
-			v.questions = append(v.questions, question{node: id, address: address})
+			v.probes = append(v.probes, probe{node: id, address: address})
 		}
 		v.nodes = append(v.nodes, Node{ID: id, Flags: flags, Down: r.downFor(id)})
 	}
@@ -186,7 +160,6 @@ func (r *roster) addRemoved(v *snapshot, s *metadata.State, n Node) {
 	if n.Flags.text(keyForgotten) != "" {
 		v.strangers = append(v.strangers, n.ID)
 		delete(r.downSince, n.ID)
-		delete(r.answers, n.ID)
 		return
 	}
 	r.setRunning(n.ID, false)
@@ -215,25 +188,18 @@ func (r *roster) downFor(node int32) time.Duration {
 	return max(r.h.Now().Sub(since), 1)
 }
 
-// ask asks the nodes in v.questions for their flags, and reports whether there were any to ask. For a controller-only
-// node, the answer only shows that it runs.
-func (r *roster) ask(sc *host.Scope, v snapshot) bool {
-	if len(v.questions) == 0 {
+// probe notes which of the nodes in v.probes run, and reports whether there were any.
+func (r *roster) probe(sc *host.Scope, v snapshot) bool {
+	if len(v.probes) == 0 {
 		return false
 	}
-	answers := make([]*answer, len(v.questions))
-	_ = fanout.Each(sc, r.h, len(answers), askTasks, func(sc *host.Scope, i int) error { // unanswered ones stay nil
-		if flags, err := r.cluster.Ask(sc, v.questions[i].address); err == nil {
-			answers[i] = &answer{v.questions[i].epoch, flags}
-		}
+	running := make([]bool, len(v.probes))
+	_ = fanout.Each(sc, r.h, len(running), probeTasks, func(sc *host.Scope, i int) error { // no task fails
+		running[i] = r.cluster.Probe(sc, v.probes[i].address) == nil
 		return nil
 	})
-	for i, q := range v.questions {
-		if q.epoch == 0 {
-			r.setRunning(q.node, answers[i] != nil)
-		} else if answers[i] != nil {
-			r.answers[q.node] = *answers[i]
-		}
+	for i, p := range v.probes {
+		r.setRunning(p.node, running[i])
 	}
 	r.probeAt = r.h.Now().Add(probeEvery)
 	return true

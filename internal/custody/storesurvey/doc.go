@@ -5,8 +5,7 @@
 //
 // Invariants:
 //
-//  1. A broker counts as having the stores only if it has said so in its current epoch. Silence and older releases
-//     count as no.
+//  1. A broker counts as having the stores only if it has said so in its current epoch. Silence counts as no.
 //
 // Concurrency: a Survey belongs to one task. Handlers run concurrently.
 package storesurvey

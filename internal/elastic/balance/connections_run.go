@@ -25,7 +25,7 @@ func (b *Balancer) RunConnections(sc *host.Scope, leader Leader, source load.Sou
 		if planner == nil || term != plannerTerm {
 			planner, plannerTerm = newConnectionPlanner(b.target), term
 		}
-		if why := b.keepsConnections(leader); why != "" {
+		if why := b.keepsConnections(); why != "" {
 			b.setConnectionState(why)
 			continue
 		}
@@ -42,16 +42,12 @@ func (b *Balancer) RunConnections(sc *host.Scope, leader Leader, source load.Sou
 }
 
 // keepsConnections returns why no connection may be ended, or "".
-func (b *Balancer) keepsConnections(leader Leader) string {
-	var level metadata.Level
-	leader.Read(func(s *metadata.State) { level = s.Level() })
+func (b *Balancer) keepsConnections() string {
 	switch {
 	case b.cfg.Disabled:
 		return "not moved (--balance=false)"
 	case b.cfg.KeepConnections:
 		return "not moved (--balance-connections=false)"
-	case level < metadata.LevelDelivery:
-		return "not moved until the feature level is raised; run weir cluster upgrade"
 	}
 	return ""
 }

@@ -65,9 +65,6 @@ func (b *Balancer) Status(leader Leader, view *load.Cluster) Status {
 		Pins: []Pin{}, Moves: make([]MoveRecord, 0, len(moves)), Connections: b.connectionState(),
 	}
 	leader.Read(func(s *metadata.State) {
-		if s.Level() < metadata.LevelElastic {
-			status.State = "off until the feature level is raised; run weir cluster upgrade"
-		}
 		for _, stream := range metadata.PinnedStreams(s) {
 			p, _ := s.PartitionOf(stream)
 			broker, _ := s.Pin(stream)

@@ -183,9 +183,6 @@ func (m *Meter) addCounters(before, after *Reading, recent float64) {
 		}
 		t := transfer{float64(p.In), float64(p.Out)}
 		m.total, m.window = m.total.plus(t), m.window.plus(t.times(recent))
-		if after.Zones == nil {
-			m.byZone.addRecords(t)
-		}
 		if topic := m.streams[p.Stream]; topic != nil {
 			topic.addTraffic(t)
 		} else {

@@ -35,7 +35,7 @@ func (b *ZoneBytes) add(before, after zone.Clients, nodes int64) {
 // ZoneUsage is what a Meter saw of zones. Its counts are for the measured time, also after Measurement.PerHour.
 type ZoneUsage struct {
 	Bytes zone.Split[ZoneBytes] `json:"bytes"`
-	// UnknownBrokers have no rack or run an older release. Both counts are the highest of any sample.
+	// UnknownBrokers have no rack. Both counts are the highest of any sample.
 	UnknownBrokers     int   `json:"unknown_brokers"`
 	UnknownConnections int64 `json:"unknown_connections"`
 
@@ -60,13 +60,6 @@ func (u *ZoneUsage) Add(earlier, after *ZoneReading) {
 	u.Bytes.Other.add(before.Clients.Other, after.Clients.Other, after.Nodes.Other-before.Nodes.Other)
 	u.Bytes.Unknown.add(before.Clients.Unknown, after.Clients.Unknown, after.Nodes.Unknown-before.Nodes.Unknown)
 	u.relay = u.relay.Add(after.Relay.Add(before.Relay.Scale(-1)))
-}
-
-// addRecords counts record bytes as client traffic of unknown zones, for a node of an older release without zone
-// counters.
-func (u *ZoneUsage) addRecords(t transfer) {
-	u.Bytes.Unknown.FromClients += int64(t.in)
-	u.Bytes.Unknown.ToClients += int64(t.out)
 }
 
 func (u *ZoneUsage) countUnknown(nodes []NodeSample) {

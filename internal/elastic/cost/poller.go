@@ -111,14 +111,11 @@ func (p *Poller) readNode(sc *host.Scope, id int32, addrs []string) NodeSample {
 	sample := NodeSample{Node: id}
 	for _, addr := range addrs {
 		var reading Reading
-		var status *rpc.Status
 		body, err := p.pool.Call(sc, addr, ReadingMethod, nil, askTimeout)
 		if err == nil {
 			err = json.Unmarshal(body, &reading)
 		}
 		switch {
-		case errors.As(err, &status) && status.Code == rpc.CodeNoMethod:
-			sample.Problem = "its release has no meter; upgrade it"
 		case errors.Is(err, rpc.ErrUnreachable), errors.Is(err, rpc.ErrUnknown):
 			sample.Problem = "no response from " + addr
 		case err != nil:

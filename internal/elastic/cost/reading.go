@@ -23,10 +23,10 @@ type Reading struct {
 	// Zonal is the sum over the node's zonal stores; see CountWALStore. Requests must include its requests.
 	Zonal WALStoreUsage `json:"zonal_stores,omitzero"`
 
-	WAL *WALReading `json:"object_wal,omitempty"` // nil without an object WAL, and from older releases
+	WAL *WALReading `json:"object_wal,omitempty"` // nil without an object WAL
 
 	Listeners ListenerReading `json:"listeners,omitzero"`
-	Zones     *ZoneReading    `json:"zones,omitempty"` // nil from older releases
+	Zones     *ZoneReading    `json:"zones,omitempty"`
 }
 
 // ListenerReading is what a broker's listeners carry. Bytes count from the start of its epoch.

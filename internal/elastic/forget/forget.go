@@ -88,9 +88,7 @@ func (j *job) poll(sc *host.Scope) {
 	var brokers []epoch
 	var wals []metadata.UUID
 	j.leader.Read(func(s *metadata.State) {
-		if s.Level() >= metadata.LevelRecovery {
-			brokers, wals = j.dueBrokers(s, members), j.dueWALs(s)
-		}
+		brokers, wals = j.dueBrokers(s, members), j.dueWALs(s)
 	})
 	for _, e := range brokers {
 		if j.propose(sc, metadata.NewCommand(&metadatapb.ForgetBroker{Broker: e.broker, Epoch: e.epoch})) {

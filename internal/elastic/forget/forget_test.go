@@ -57,7 +57,7 @@ func TestWhatIsForgottenWhen(t *testing.T) {
 		l, store := &leader{t, metadata.NewState()}, w.Store(h)
 		cluster, other := metadata.UUID{1}, metadata.UUID{2}
 		l.apply(&metadatapb.InitCluster{ClusterId: cluster[:], Format: metadata.FormatVersion})
-		l.apply(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelTransactions)})
+		l.apply(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelNewest)})
 		l.apply(&metadatapb.AssignNodeId{Nonce: cluster[:]})
 		l.apply(&metadatapb.AssignNodeId{Nonce: other[:], Instance: "i-1"})
 		for n, id := range []int32{1, 2, 1000, 1001} {
@@ -75,8 +75,6 @@ func TestWhatIsForgottenWhen(t *testing.T) {
 			assert.Equal(t, want, ids)
 			assert.Len(t, l.state.WALs(), wals)
 		}
-		expect(time.Minute, 4, 1, 2, 1000, 1001)
-		l.apply(&metadatapb.RaiseLevel{Level: uint32(metadata.LevelRecovery)})
 		expect(12*time.Second, 4, 1, 2, 1001)
 		expect(time.Hour, 1, 1, 1001)
 		l.apply(&metadatapb.ReleaseNodeId{Id: 1001, Nonce: other[:]})

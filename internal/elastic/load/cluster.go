@@ -36,7 +36,7 @@ type Broker struct {
 	// ZonalShare is the part of its records that it is expected to write to those, which take two copies instead of one.
 	ZonalShare float64
 	// OnDemand says that its machine is not a spot instance. It is false until the broker has responded to one of this
-	// leader's polls, and for brokers of older releases.
+	// leader's polls.
 	OnDemand bool
 
 	// Reported says that the broker has responded to a recent poll. The fields below are zero otherwise.

@@ -57,7 +57,7 @@ func (m *Monitor) Run(sc *host.Scope, leader Leader, poll Poll, interval time.Du
 		leads, term := leader.Leads()
 		var brokers []metadata.Broker
 		leader.Read(func(s *metadata.State) {
-			if leads = leads && s.Level() >= metadata.LevelElastic; leads {
+			if leads {
 				brokers = s.Brokers()
 			}
 		})

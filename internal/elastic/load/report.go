@@ -25,12 +25,12 @@ type Report struct {
 	At         host.Time // on the broker's clock
 	Capacity   uint64
 	Stalled    bool
-	Backlogged bool // brokers of older releases never say so
+	Backlogged bool
 	Partitions []Counters
-	Clients    ClientCounters  // zero from brokers of older releases
-	ZonalBytes uint64          // of the WAL objects that it has written to zonal stores; 0 from older releases
-	OnDemand   bool            // its machine is not a spot instance; brokers of older releases never say so
-	Machine    MachineCounters // zero from brokers of older releases
+	Clients    ClientCounters
+	ZonalBytes uint64 // of the WAL objects that it has written to zonal stores
+	OnDemand   bool   // its machine is not a spot instance
+	Machine    MachineCounters
 }
 
 // ErrMalformed is returned for bytes that are not a report.

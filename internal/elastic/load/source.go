@@ -12,6 +12,6 @@ const DefaultInterval = 5 * time.Second
 // Source publishes the leader's view of the cluster.
 type Source interface {
 	// Next waits for a view that is newer than after, and returns it with the Raft term in which it was taken. Views are
-	// published only while this controller leads a cluster at metadata.LevelElastic. It fails only when sc ends.
+	// published only while this controller leads. It fails only when sc ends.
 	Next(sc *host.Scope, after host.Time) (view *Cluster, term uint64, err error)
 }

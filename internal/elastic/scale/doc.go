@@ -49,9 +49,8 @@
 //
 // A zone's minimum is two brokers. It is one if no WAL there is on a volume, and the zone has an on-demand broker that
 // will stay. That is one outside the fleet. In a zone that has neither a broker outside the fleet nor a spot pool, it
-// is enough that all instances are on demand. Brokers report whether they are, and one that runs an older release does
-// not count. While any zone's minimum is one, the cluster must also be able to carry the forecast without its largest
-// broker, at the full capacity of the others.
+// is enough that all instances are on demand. Brokers report whether they are. While any zone's minimum is one, the
+// cluster must also be able to carry the forecast without its largest broker, at the full capacity of the others.
 //
 // Spot fallback and the cooldown apply to each zone. A surplus broker stays while another zone waits for launches.
 //
@@ -81,7 +80,6 @@
 //
 //   - A single thread waits in send() and lets the client stamp each record.
 //   - The timestamps are over 15 minutes from the controller's clock.
-//   - The broker runs an older release.
 //
 // When all brokers are saturated and timestamps show nothing, demand is taken to be 1.5 times the estimate, and
 // measurements are ignored for half a lead time after new brokers join. That can take several rounds, and a long

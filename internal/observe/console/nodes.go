@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -44,7 +43,7 @@ func (b *builder) addNodes(controllers []api.Member) {
 			b.billed = append(b.billed, cost.NodeSample{Node: id, Reading: &r.Usage})
 			b.addZones(&row, &r.Usage)
 		case live || n.controller != nil:
-			why := cmp.Or(b.sample.Failures[n.address()], "no response")
+			why := "no response"
 			b.billed = append(b.billed, cost.NodeSample{Node: id, Problem: why})
 			down.add(id, false, why+"; load, offsets and groups from there are missing")
 		default:

@@ -50,7 +50,7 @@ type BrokerReport struct {
 	Connections int64            `json:"connections"`
 	BytesIn     int64            `json:"bytesIn"`
 	BytesOut    int64            `json:"bytesOut"`         // to the clients of all protocols
-	Egress      int64            `json:"egress,omitempty"` // bytes that count against Capacity; 0 from older releases
+	Egress      int64            `json:"egress,omitempty"` // bytes that count against Capacity
 	Pending     int64            `json:"pending"`          // bytes pending upload
 	WALUsed     float64          `json:"walUsed"`          // fraction of the capacity
 	Produce     Histogram        `json:"produce"`

@@ -20,8 +20,6 @@ type Sample struct {
 	Inventory  cost.Inventory
 	Catalog
 	Reports []*Report // one for each node that responded
-	// Failures says why there is no report from a cluster address.
-	Failures map[string]string
 }
 
 // Catalog is the part of a Sample that comes from the metadata.

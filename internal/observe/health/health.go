@@ -30,6 +30,7 @@ const (
 	SettingsDiffer    Cause = "settings_differ"
 	QueueStalled      Cause = "queue_stalled"
 
+	FeatureLevelLow       Cause = "feature_level_low"
 	CoordinatorMemoryFull Cause = "coordinator_memory_full"
 	ZoneRoutingDegraded   Cause = "zone_routing_degraded"
 	// Unreachable is reported about a node, never by it.
@@ -44,7 +45,7 @@ var Causes = []Cause{
 	WALStoreUnreachable, WALStoreDenied, WALStoreMissing, StoreCannotFence,
 	ZonalStoreFailing, ZonalStoreRefused, ZonalStoreMissing,
 	SettingsDiffer, StuckTransactions, QueueStalled, ZoneRoutingDegraded, ProducersRefused, CoordinatorMemoryFull,
-	Isolated, LinkFailed, PeerUnreachable, TaskFailing,
+	FeatureLevelLow, Isolated, LinkFailed, PeerUnreachable, TaskFailing,
 }
 
 // How long a condition must last to count as a problem.
@@ -61,6 +62,7 @@ type Facts struct {
 
 	NoLeader bool // the node's controller knows of no leader
 	Forming  bool // the node has not been part of a quorum since it started
+	LevelLow bool // the node waits for weir cluster upgrade
 	Voter    bool // the node's controller has a vote
 	NoLease  bool
 	Isolated bool // the broker has suspended its clients
@@ -191,7 +193,10 @@ func Evaluate(f Facts) Report {
 	r.addLosses(f)
 	r.addLinks(f)
 	r.addFailingTasks(f.FailingTasks)
-	r.Ready = r.Live && !f.Draining
+	if f.LevelLow {
+		r.Problems = append(r.Problems, upgradeNeeded)
+	}
+	r.Ready = r.Live && !f.Draining && !f.LevelLow
 	if f.Broker {
 		// The lease outlasts an election. An object WAL stalls with the store, which all brokers share.
 		r.Ready = r.Ready && !f.NoLease && (!walStalled || f.ObjectWAL)

@@ -47,7 +47,7 @@ func (r *Report) addLosses(f Facts) {
 	}
 	if f.UnrecordedLosses > 0 {
 		r.Problems = append(r.Problems, Problem{UnrecordedLoss, fmt.Sprintf("%d object(s) are missing or corrupt, and the "+
-			"log has their keys; recording that needs feature level 6 and the cluster's marker in the store",
+			"log has their keys; recording that needs space in the metadata and the cluster's marker in the store",
 			f.UnrecordedLosses), true})
 	}
 	if f.StalledReads > 0 {

@@ -6,7 +6,7 @@ import (
 )
 
 // Waits records what a node is waiting for while it starts or its broker registers again. A nil Waits records nothing.
-type Waits struct{ store, walStore, quorum atomic.Bool }
+type Waits struct{ store, walStore, quorum, upgrade atomic.Bool }
 
 // SetStore records whether the object store is unreachable.
 func (w *Waits) SetStore(unreachable bool) {
@@ -28,6 +28,20 @@ func (w *Waits) SetQuorum(unreachable bool) {
 		w.quorum.Store(unreachable)
 	}
 }
+
+// SetUpgrade records whether the cluster's feature level is too low for the node to run.
+func (w *Waits) SetUpgrade(needed bool) {
+	if w != nil {
+		w.upgrade.Store(needed)
+	}
+}
+
+// Upgrade returns what SetUpgrade has recorded.
+func (w *Waits) Upgrade() bool { return w != nil && w.upgrade.Load() }
+
+// upgradeNeeded is the problem of a node that runs only its controller.
+var upgradeNeeded = Problem{FeatureLevelLow, "the cluster's feature level is too low for this version, so its brokers " +
+	"wait; run `weir cluster upgrade` once every node has this version", true}
 
 // NotStarted returns the report of the function NotStarted, with a problem added for each thing that the node waits
 // for.
@@ -51,6 +65,9 @@ func (w *Waits) explain(r Report) Report {
 	}
 	if w.walStore.Load() && !r.Has(WALStoreUnreachable) {
 		r.Problems = append(r.Problems, Problem{WALStoreUnreachable, "waiting for the WAL store; see the log", true})
+	}
+	if w.upgrade.Load() && !r.Has(FeatureLevelLow) {
+		r.Problems = append(r.Problems, upgradeNeeded)
 	}
 	if w.quorum.Load() && !r.Has(NoQuorum) {
 		r.Problems = append(r.Problems, Problem{NoQuorum, "waiting for controller quorum", true})

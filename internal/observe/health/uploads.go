@@ -1,7 +1,6 @@
 package health
 
-// UploadsRequest is the request with which Method returns Uploads in place of a Report. A node of an earlier release
-// ignores it, and its Report reads as Uploads without a figure.
+// UploadsRequest is the request with which Method returns Uploads in place of a Report.
 const UploadsRequest = "uploads"
 
 // Uploads is what a node has yet to upload.

@@ -42,19 +42,16 @@ type Publisher struct {
 	Period     time.Duration // of the collector
 	Private    bool          // the store is inside the data directory, so a clone has its own
 
-	saved    SnapshotID // the last snapshot that this publisher stored
-	oldest   SnapshotID // the first that it has not deleted
-	savedAt  host.Time
-	size     int64     // its bytes
-	covered  uint64    // up to this log index, nothing but its RecordBackup has changed the metadata
-	altered  uint64    // the index of the last snapshot that the store has altered
-	failures int       // of snapshots, in a row
-	marker   []byte    // as last written, without the time
-	markerAt host.Time // each marker write adds a Period; writes pause while it is over markerBurst periods ahead
-	deferred bool      // an update of the marker waits for its MarkerPace
-	// legacy says that older releases can read the saved snapshot. Their restores wait for little more than takeoverCheck
-	// before they take a cluster for stopped.
-	legacy       bool
+	saved        SnapshotID // the last snapshot that this publisher stored
+	oldest       SnapshotID // the first that it has not deleted
+	savedAt      host.Time
+	size         int64     // its bytes
+	covered      uint64    // up to this log index, nothing but its RecordBackup has changed the metadata
+	altered      uint64    // the index of the last snapshot that the store has altered
+	failures     int       // of snapshots, in a row
+	marker       []byte    // as last written, without the time
+	markerAt     host.Time // each marker write adds a Period; writes pause while it is over markerBurst periods ahead
+	deferred     bool      // an update of the marker waits for its MarkerPace
 	checkedAt    host.Time // when it last looked for a takeover and a ping; 0 before the first time
 	checkedIndex uint64    // the log index at that time
 	scanAt       host.Time // when due may next scan for objects that await deletion
@@ -145,7 +142,7 @@ func (p *Publisher) nextCheck() host.Time {
 		return 0
 	}
 	idle := p.covered > 0 && p.index() == p.checkedIndex
-	if idle && !p.legacy {
+	if idle {
 		return p.checkedAt.Add(idleCheck)
 	}
 	return p.checkedAt.Add(takeoverCheck)
@@ -159,11 +156,11 @@ func (p *Publisher) index() (index uint64) {
 // timeout grows with each failure, so that a slow store is not mistaken for a full one for ever.
 func (p *Publisher) timeout() time.Duration { return putTimeout * time.Duration(1+min(p.failures, 3)) }
 
-// closeGate makes deletions wait for snapshots as soon as the feature level allows it. It records a snapshot at index
-// 1, which covers no deletion: metadata.State.Deletable holds nothing back only while the recorded index is 0.
+// closeGate makes deletions wait for snapshots. It records a snapshot at index 1, which covers no deletion:
+// metadata.State.Deletable holds nothing back only while the recorded index is 0.
 func (p *Publisher) closeGate(sc *host.Scope) error {
 	var open bool
-	p.View.Read(func(s *metadata.State) { open = s.Level() >= metadata.LevelStorage && s.Progress().Backup == 0 })
+	p.View.Read(func(s *metadata.State) { open = s.Progress().Backup == 0 })
 	if !open {
 		return nil
 	}
@@ -196,7 +193,7 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 	var s *metadata.State
 	p.View.Read(func(live *metadata.State) { s = live.Clone() })
 	id := snapshotID(s)
-	if id.Index <= p.altered && s.Level() >= metadata.LevelStorage {
+	if id.Index <= p.altered {
 		// The deletion of the altered snapshot could still land, so its key is not used again. This changes only the index.
 		_, err := p.record(sc, &metadatapb.RecordBackup{Index: s.Progress().Backup})
 		return err
@@ -212,7 +209,7 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 	// The store counts as full if it says so, or from the second failure in a row: a single one may be a short outage.
 	full := errors.Is(putErr, host.ErrNoSpace) || p.failures > 0
 	// A failure is recorded too if a full store holds back deletions, so that deleting expired data can make room.
-	if err == nil && s.Level() >= metadata.LevelStorage && (putErr == nil || full && holdsBackDeletions(s)) {
+	if err == nil && (putErr == nil || full && holdsBackDeletions(s)) {
 		window.Enter(p.Guard.Host, window.SnapshotStored)
 		recorded, err = p.record(sc, &metadatapb.RecordBackup{Index: id.Index, Failed: putErr != nil})
 	}
@@ -221,7 +218,6 @@ func (p *Publisher) snapshot(sc *host.Scope) error {
 		return err
 	}
 	p.saved, p.savedAt, p.size, p.covered, p.failures = id, p.Guard.Host.Now(), size, id.Index, 0
-	p.legacy = s.Level() < metadata.LevelBoundedWork
 	if recorded == id.Index+1 {
 		p.covered = recorded
 	}

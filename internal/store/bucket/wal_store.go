@@ -265,15 +265,10 @@ func markerOf(id metadata.UUID) objectstore.Body {
 
 // Mark gives each store an id, unless it has one. Call it after Verify. The id is random, so a store that is emptied
 // and marked again never passes for what it was.
-func (ws *WALStores) Mark(sc *host.Scope, level metadata.Level) error {
-	if ws.Own != nil && level < metadata.LevelRecovery {
-		return fmt.Errorf("%w: --wal-objstore-config needs feature level %d, but the cluster is at level %d. Start every "+
-			"node without it and without --max-feature-level, run weir cluster upgrade, and then add it",
-			ErrWrongWALStore, metadata.LevelRecovery, level)
-	}
+func (ws *WALStores) Mark(sc *host.Scope) error {
 	for _, w := range ws.All() {
 		w.marked = w.id()
-		if !w.marked.IsZero() || level < metadata.LevelRecovery {
+		if !w.marked.IsZero() {
 			continue
 		}
 		var id metadata.UUID
@@ -306,10 +301,7 @@ func (ws *WALStores) OwnID() metadata.UUID {
 
 // Describe fills in the store of a new object WAL, and the stores that this one may replace as the cluster's WAL store.
 // Call it after Mark.
-func (ws *WALStores) Describe(cmd *metadatapb.CreateWal, level metadata.Level) {
-	if level < metadata.LevelRecovery {
-		return
-	}
+func (ws *WALStores) Describe(cmd *metadatapb.CreateWal) {
 	if ws.Own != nil {
 		cmd.Store = metadata.WALStore{ID: ws.Own.marked, Name: nameOf(ws.Own)}.Message()
 	}

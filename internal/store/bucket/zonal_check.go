@@ -57,16 +57,14 @@ func (z *ZonalStores) readMarker(sc *host.Scope, store objectstore.Store) (zonal
 	return marker, err
 }
 
-// AllowMarking lets Check write a marker to a store that has none. A broker calls it once the cluster's feature level
-// allows zonal stores.
+// AllowMarking lets Check write a marker to a store that has none. Only brokers call it.
 func (z *ZonalStores) AllowMarking() { z.mayMark.Store(true) }
 
 // Watch runs until sc ends. It follows the configuration and checks the stores. While the node's controller leads, it
-// also answers the pings that Running leaves. before is called in each round, and leads may be nil.
-func (z *ZonalStores) Watch(sc *host.Scope, before func(), leads func() bool) {
+// also answers the pings that Running leaves. leads may be nil.
+func (z *ZonalStores) Watch(sc *host.Scope, leads func() bool) {
 	z.h.Go(sc, "node.zonal.writes", z.watchWrites)
 	for {
-		before()
 		_ = z.reload()  // Problems reports it
 		_ = z.Check(sc) // likewise
 		if leads != nil && leads() {

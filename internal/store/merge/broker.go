@@ -58,7 +58,7 @@ func (b *Broker) rank(s *metadata.State) (rank int, active bool) {
 			continue
 		}
 		if other.ID == b.ID {
-			return rank, other.Epoch == b.Epoch && s.Level() >= metadata.LevelStorage
+			return rank, other.Epoch == b.Epoch
 		}
 		rank++
 	}

@@ -10,7 +10,7 @@
 // store to return the cluster's marker afterwards (rule 59).
 //
 // Every broker checks its own suspects. One broker makes the passes and looks after the recorded losses. What metadata
-// cannot take, as below feature level 6, stays in the memory of the broker that found it.
+// has no room for stays in the memory of the broker that found it.
 //
 // # Background passes
 //

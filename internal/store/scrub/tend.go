@@ -181,17 +181,11 @@ func (s *Scrubber) bucket() bucket.Bucket {
 // record proposes the outcome of a check that began after log index checkedAfter. Before it reports a loss it reads the
 // cluster's marker: a store that lacks that too may be an unmounted directory or a wrong endpoint, and proves no loss.
 func (s *Scrubber) record(sc *host.Scope, l metadata.Loss, checkedAfter uint64) error {
-	var level metadata.Level
 	live := false
-	s.cfg.Meta.Read(func(state *metadata.State) {
-		level = state.Level()
-		_, live = state.Root(l.Root)
-	})
+	s.cfg.Meta.Read(func(state *metadata.State) { _, live = state.Root(l.Root) })
 	switch {
 	case !live:
 		return errStale
-	case level < metadata.LevelRecovery:
-		return errNoRoom
 	case len(l.Extents) > 0:
 		if _, err := s.bucket().Marker(sc); err != nil {
 			return fmt.Errorf("verify that %s is the cluster's store: %w", s.cfg.Store.Name(), err)

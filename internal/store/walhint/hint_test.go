@@ -51,14 +51,12 @@ func FuzzDecode(f *testing.F) {
 func TestAHintIsCompleteOnlyWhileItsKernelRuns(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		allowed  bool
 		fate     sim.Fate
 		durable  wal.Position
 		complete bool
 	}{
-		{"kill -9", true, sim.KeepUnsynced, 8192, true},
-		{"power loss", true, sim.LoseUnsynced, 4096, false},
-		{"below the feature level", false, sim.KeepUnsynced, 0, false},
+		{"kill -9", sim.KeepUnsynced, 8192, true},
+		{"power loss", sim.LoseUnsynced, 4096, false},
 	} {
 		w := sim.New(sim.Config{Seed: 1})
 		m := w.Machine("m")
@@ -72,7 +70,7 @@ func TestAHintIsCompleteOnlyWhileItsKernelRuns(t *testing.T) {
 			}))
 		}
 		onVolume(func(h host.Host, vol host.Volume) {
-			writer := NewWriter(h, vol, "hint", sample, func() bool { return c.allowed })
+			writer := NewWriter(h, vol, "hint", sample)
 			require.NoError(t, writer.Record(4096))
 			require.NoError(t, h.Sleep(nil, time.Minute))
 			require.NoError(t, writer.Record(8192))

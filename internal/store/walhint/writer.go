@@ -9,12 +9,8 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-const (
-	// levelPoll is how often a Writer asks whether the feature level allows its file by now.
-	levelPoll = time.Second
-	// retryDelay is how long a Writer does without its file after an error.
-	retryDelay = time.Minute
-)
+// retryDelay is how long a Writer does without its file after an error.
+const retryDelay = time.Minute
 
 // Writer keeps the hint file of one WAL up to date. The hint records how far the WAL is durable, so that a recovery can
 // tell a WAL that has lost its end from one that ends there (rule 56).
@@ -23,22 +19,20 @@ const (
 // file, because a hint that has fallen behind could pass for complete. It has no lock, and one task at a time may use
 // it.
 type Writer struct {
-	h       host.Host
-	vol     host.Volume
-	name    string
-	allowed func() bool
-	hint    Hint
-	buf     [size]byte
+	h    host.Host
+	vol  host.Volume
+	name string
+	hint Hint
+	buf  [size]byte
 
 	file     host.File // nil until it is created, and after an error
 	createAt host.Time
 }
 
-// NewWriter returns a writer whose hints are copies of hint with the position filled in. It writes nothing until
-// allowed returns true.
-func NewWriter(h host.Host, vol host.Volume, name string, hint Hint, allowed func() bool) *Writer {
+// NewWriter returns a writer whose hints are copies of hint with the position filled in.
+func NewWriter(h host.Host, vol host.Volume, name string, hint Hint) *Writer {
 	hint.Boot = host.BootOf(h.Disk())
-	return &Writer{h: h, vol: vol, name: name, allowed: allowed, hint: hint}
+	return &Writer{h: h, vol: vol, name: name, hint: hint}
 }
 
 // Record stores the position below which the WAL is durable. It returns an error only if an overwrite fails. If the
@@ -59,10 +53,6 @@ func (w *Writer) Record(durable wal.Position) error {
 
 func (w *Writer) tryCreate() {
 	if w.h.Now() < w.createAt {
-		return
-	}
-	w.createAt = w.h.Now().Add(levelPoll)
-	if !w.allowed() {
 		return
 	}
 	if err := w.create(); err != nil {

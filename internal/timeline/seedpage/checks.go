@@ -257,8 +257,6 @@ var meanings = map[string]meaning{
 		"A diskless server applied metadata that its journal does not have", "", []int{63}},
 	"online:FalseLoss": {
 		"A broker recorded an intact object as lost", "", []int{59}},
-	"online:Upgrade": {
-		"A feature was in use before every node supported it", "", []int{46}},
 	"online:Import": {
 		"An imported topic differs from its source", "", []int{113}},
 	"online:Interop": {

@@ -65,7 +65,7 @@ type puller struct{ *Client }
 
 // UseRemoting sends, consumes from one queue, or resets a group.
 func UseRemoting(c *Client) {
-	if !c.prepare() || c.w.MayLackFeatureLevel() {
+	if !c.prepare() {
 		return
 	}
 	c.as = c.session[0]
@@ -316,9 +316,6 @@ func (c puller) hasDeadLetters() bool {
 
 // DrainRemoting consumes until every message is handled or dead, and compares the members at two brokers.
 func (c Finisher) DrainRemoting() error {
-	if c.w.MayLackFeatureLevel() {
-		return nil
-	}
 	for quietSince := c.Host.Now(); len(c.pulls.owed()) > 0; {
 		owed := c.pulls.owed()
 		for queue := range pullQueues {

@@ -71,8 +71,6 @@ type Device struct {
 	Profile
 	// HoldsAcks delays the acknowledgements of deliveries. Those that a connection has not sent are lost with it.
 	HoldsAcks bool
-	// Refusals counts the connections that a broker refused as unavailable.
-	Refusals int
 	// OnMessage gets each message that reaches the application, which lasts until it returns. It may be nil.
 	OnMessage func(*Message)
 

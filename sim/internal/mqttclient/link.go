@@ -161,10 +161,7 @@ func (l *link) connected(p *mqttconn.Packet) {
 	case p.Code == 0:
 		l.accepted = true
 		d.resume(l, p.SessionPresent)
-	case p.Code == mqttconn.CodeUnavailable311 && d.Version == mqttconn.V311, p.Code == mqttconn.CodeUnavailable:
-		d.Refusals++
-		l.close()
-	default: // its user and its ACLs may not exist yet
+	default: // the broker may be unavailable, and its user and its ACLs may not exist yet
 		l.close()
 	}
 }

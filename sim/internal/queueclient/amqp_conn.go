@@ -63,7 +63,6 @@ func (c *AMQPClient) dial() bool {
 	}
 	c.open = c.shakeHands() && c.call(mode) != nil
 	if c.open {
-		c.w.Responded(200, nil)
 		c.Login.accepted(c.addr)
 	}
 	return c.open
@@ -126,8 +125,6 @@ func (c *AMQPClient) await(ids ...wire.MethodID) *amqpconn.Message {
 		case m.ID == wire.BasicDeliver:
 			c.inbox = append(c.inbox, *m)
 			continue
-		case m.ID == wire.ConnectionClose && m.Code == wire.NotAllowed: // the feature level is too low
-			c.w.Responded(503, []byte(m.Text))
 		case m.ID == wire.ConnectionClose && m.Code == wire.AccessRefused && c.Login.mayBeUnknownAt(c.addr):
 		case m.ID == wire.ConnectionClose && m.Code == wire.ResourceError: // a quota or a memory limit
 		case m.ID == wire.ChannelClose && ids[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion"):

@@ -116,7 +116,6 @@ func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait t
 		c.broker++
 		return nil, unknown
 	}
-	c.w.Responded(resp.Status, resp.Body)
 	switch {
 	case resp.Status < 300:
 		return resp.Body, succeeded

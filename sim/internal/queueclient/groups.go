@@ -99,7 +99,6 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	if code == pb.Code_MESSAGE_NOT_FOUND {
 		code = pb.Code_OK
 	}
-	c.w.Responded(int(code/100), response.Messages[0]) // the codes extend HTTP's
 	switch {
 	case code == pb.Code_OK:
 		return response.Messages, succeeded
@@ -169,7 +168,7 @@ func (c *Client) receiveInGroup(q *queue, limit int, push bool, wait int) (deliv
 		filter = pick(c.Rand, "a||b", "b || a", "a || b || unused")
 	}
 	expression := &pb.FilterExpression{Expression: filter}
-	if filter == "b || a" && !c.w.MayLackFeatureLevel() {
+	if filter == "b || a" {
 		expression = &pb.FilterExpression{Type: pb.FilterType_SQL, Expression: "TAGS = 'b' OR NOT (TAGS IN ('b', 'c'))"}
 	}
 	if push {

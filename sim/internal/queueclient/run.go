@@ -60,14 +60,10 @@ type World interface {
 	// FansOut is told of a message for several queues before it is sent, and returns what to call if it is confirmed.
 	FansOut(v check.Value, queues int) (confirmed func())
 	Count(work string)
-	// MayLackFeatureLevel reports whether the cluster may still follow the rules of an older release.
-	MayLackFeatureLevel() bool
 }
 
 // Judge is the oracles that see the responses.
 type Judge interface {
-	// Responded is told the HTTP status and the body of each response.
-	Responded(status int, body []byte)
 	// Faults returns what has happened to the brokers so far.
 	Faults() *faultlog.Log
 	// Fail ends the run because of a response that is wrong whatever the faults.

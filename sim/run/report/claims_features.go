@@ -89,14 +89,6 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, store},
 	mutants: []mutant.ID{mutant.ZonalOneCopy, mutant.ZonalRecoverySkipped},
 }, {
-	ID: "upgrade", Title: "Feature upgrades wait for every node", Checker: "Upgrade monitor",
-	Method: "Nodes restart in turn under load, also beside the autoscaler, while an operator keeps asking for the " +
-		"upgrade. It must be refused while an older node takes part, and succeed afterwards.",
-	Checkers: []string{"online:Upgrade"},
-	Unit:     "upgrades", checked: work(workload.WorkUpgrades), ofClusters: true,
-	faults:  []faultClass{crashes, network, pauses},
-	mutants: []mutant.ID{mutant.UpgradeUnconfirmed},
-}, {
 	ID: "assignments", Title: "KIP-848 partitions have one owner", Checker: "Assignment ledger",
 	Method: "No partition may be given to a member before its owner has released it. Epochs and assignments that a " +
 		"response has shown must survive crashes, and a stale member must not commit.",

@@ -24,8 +24,8 @@ var claimGroups = []claimGroup{
 	{"protocols", "Delivery over SQS, MQTT, AMQP and RocketMQ",
 		[]string{"queues", "mqtt", "amqp", "rocketmq", "remoting", "half-messages", "interop", "delivery"}},
 	{"access", "Access control, tenants and metering", []string{"access", "tenants", "tenant-protocols", "metering"}},
-	{"operations", "Scaling, upgrades, network cuts and zones",
-		[]string{"calm", "scale-in", "upgrade", "service", "zones", "locality", "zone-loss"}},
+	{"operations", "Scaling, network cuts and zones",
+		[]string{"calm", "scale-in", "service", "zones", "locality", "zone-loss"}},
 }
 
 // assessedGroup is a group with the evidence for its claims.

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// The keys of the settings that only RocketMQ's tools set and show. They need feature level 8.
+// The keys of the settings that only RocketMQ's tools set and show.
 const (
 	rocketPrefix    = "rocketmq."
 	rocketBroadcast = rocketPrefix + "broadcast.enable"

@@ -12,9 +12,6 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// batchBytesLimit is the largest batch that brokers at metadata.LevelBase accept.
-const batchBytesLimit = 15 << 20
-
 // Config holds the effective values of the settings that the broker acts on.
 type Config struct {
 	MaxBatchBytes   int

@@ -125,18 +125,3 @@ func (o Overrides) changedValue(s *Setting, c Change) (string, error) {
 	}
 	return canonical, nil
 }
-
-// NeedsUpgrade returns the name of an override that brokers at metadata.LevelBase do not support, if there is one.
-func (o Overrides) NeedsUpgrade() (name string, found bool) {
-	for _, c := range o {
-		switch {
-		case c.Key == timestampType:
-		case c.Key == CleanupPolicy && c.Value == "delete":
-		case c.Key == timestampAfter && c.Value == maxLong: // they ignore the key and have no bound
-		case c.Key == maxMessageBytes && o.number(maxMessageBytes) <= batchBytesLimit:
-		default:
-			return c.Key, true
-		}
-	}
-	return "", false
-}

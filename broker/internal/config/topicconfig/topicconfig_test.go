@@ -120,8 +120,4 @@ func TestTimestampsMayBeOneHourAheadByDefault(t *testing.T) {
 	unlimited := Overrides{{Key: timestampAfter, Value: maxLong}}
 	c = Resolve(unlimited, nil)
 	require.NoError(t, c.CheckRecord(&batch.Record{Timestamp: now * 1000}, 0, now))
-	_, gated := unlimited.NeedsUpgrade()
-	require.False(t, gated, "the bound can be lifted at every feature level")
-	_, gated = Overrides{{Key: timestampAfter, Value: "1"}}.NeedsUpgrade()
-	require.True(t, gated)
 }

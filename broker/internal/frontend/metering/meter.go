@@ -98,7 +98,7 @@ func New(deps Deps) *Meter {
 	m.mu.Init(m.h)
 	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 	deps.Topics.Reserve(replica.InternalTopic{
-		Name: usage.Topic, Partitions: usage.Partitions, Level: metadata.LevelRecovery, Feature: "metering",
+		Name: usage.Topic, Partitions: usage.Partitions,
 		Configs: []metadata.Config{ // no default of the cluster may refuse or delete usage
 			{Key: "cleanup.policy", Value: "compact,delete"},
 			{Key: "max.compaction.lag.ms", Value: ms(24 * time.Hour)},

@@ -247,7 +247,6 @@ func TestAReaderAtAnyPaceEndsWithTheLatestValues(t *testing.T) {
 func TestRepeatedCommitsKeepTheirTimesWhenCompacted(t *testing.T) {
 	store := group.NewStore()
 	c, _ := group.NewCoordinator(group.Now{}, group.DefaultConfig(), store, nil)
-	c.AllowRepeats()
 	l := New(store, Opening{}, Limits{})
 	store.Observe(func(change group.Change) { l.Apply(change, 0) })
 	commit := func(id string, wall int64) {

@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// The methods need feature level 7. Each may be repeated, and has an empty response.
+// Each method may be repeated, and has an empty response.
 const (
 	methodConnect            = rpc.BulkMethod | 124 // a connectRequest
 	methodDeliver            = rpc.BulkMethod | 125 // messages

@@ -30,7 +30,7 @@ type clusterProblem struct {
 	health.Problem
 }
 
-// nodeReport is a node's response to health.Method. It is zero for a node that was not asked or has no such method.
+// nodeReport is a node's response to health.Method. It is zero for a node that was not asked.
 type nodeReport struct {
 	health.Report
 	err error
@@ -64,9 +64,7 @@ func askHealth(sc *host.Scope, pool *rpc.Pool, addr string) (r nodeReport) {
 	if err == nil {
 		err = json.Unmarshal(response, &r.Report)
 	}
-	if status, ok := errors.AsType[*rpc.Status](err); !ok || status.Code != rpc.CodeNoMethod {
-		r.err = err
-	}
+	r.err = err
 	return r
 }
 
@@ -88,6 +86,14 @@ func diagnose(view *clusterView, reports []nodeReport) *clusterStatus {
 		}
 		add(nil, health.Problem{Cause: health.NoQuorum, Outage: true, Message: fmt.Sprintf(
 			"no controller leader; %d of %d voters respond, and a quorum is %d", responding, voters, voters/2+1)})
+	}
+	// Every node waits for the same command, and advice about a fenced broker would only mislead.
+	for _, r := range reports {
+		i := slices.IndexFunc(r.Problems, func(p health.Problem) bool { return p.Cause == health.FeatureLevelLow })
+		if i >= 0 && view.Leader >= 0 {
+			add(nil, r.Problems[i])
+			return s
+		}
 	}
 	offline := 0
 	var damage health.Damage

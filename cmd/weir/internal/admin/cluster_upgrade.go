@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,8 @@ func clusterUpgradeCommand() *cobra.Command {
 		Long: `Raise the cluster's feature level to the newest one that this binary supports.
 
 Every controller must be reachable, and every controller and live broker must support the level.
-Otherwise the command names the nodes that do not, and changes nothing.
+Otherwise the command names the nodes that do not, and changes nothing. It waits up to a minute
+for the leases of crashed brokers to end.
 
 This cannot be undone: older releases can no longer join the cluster or read its data.`,
 		Args: cobra.NoArgs,
@@ -28,8 +30,7 @@ This cannot be undone: older releases can no longer join the cluster or read its
 			var before uint32
 			err := withLeader(target, func(view *clusterView, call leaderCall) error {
 				before = view.Level
-				_, err := call(api.Upgrade, api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}.Encode())
-				return explainUpgrade(err, view)
+				return explainUpgrade(requestUpgrade(call))
 			})
 			if err != nil {
 				return fmt.Errorf("raise the feature level to %d: %w", metadata.LevelNewest, err)
@@ -46,8 +47,22 @@ This cannot be undone: older releases can no longer join the cluster or read its
 	return cmd
 }
 
+// upgradeWait is how long the command repeats a request that the leader cannot grant yet.
+const upgradeWait = time.Minute
+
+func requestUpgrade(call leaderCall) error {
+	request := api.UpgradeRequest{Level: uint32(metadata.LevelNewest)}.Encode()
+	for until := time.Now().Add(upgradeWait); ; time.Sleep(250 * time.Millisecond) {
+		_, err := call(api.Upgrade, request)
+		status, refused := errors.AsType[*rpc.Status](err)
+		if !refused || status.Code != api.CodeNotYet || time.Now().After(until) {
+			return err
+		}
+	}
+}
+
 // explainUpgrade turns the error of an Upgrade request into one that tells the operator what to do.
-func explainUpgrade(err error, view *clusterView) error {
+func explainUpgrade(err error) error {
 	const advice = "run this release on every node, without --max-feature-level, and retry"
 	var status *rpc.Status
 	refused := errors.As(err, &status)
@@ -56,14 +71,10 @@ func explainUpgrade(err error, view *clusterView) error {
 		return nil
 	case refused && status.Code == api.CodeInvalid:
 		return fmt.Errorf("%s; %s", strings.TrimPrefix(status.Text, "controller: "), advice)
+	case refused && status.Code == api.CodeNotYet:
+		return fmt.Errorf("%s; look in that node's log, and retry", strings.TrimPrefix(status.Text, "controller: "))
 	case refused && status.Code == rpc.CodeNoMethod: // the leader predates feature levels
-		var faults []string
-		for _, n := range view.Nodes {
-			if n.MaxLevel != nil && *n.MaxLevel < uint32(metadata.LevelNewest) {
-				faults = append(faults, fmt.Sprintf("controller %d supports only level %d", n.Node, *n.MaxLevel))
-			}
-		}
-		return errors.New(strings.Join(append(faults, advice), "; "))
+		return errors.New("the controller leader runs version 0.1.0; " + advice)
 	case api.Definite(err):
 		return fmt.Errorf("%w (%w)", errNoLeader, err)
 	}

@@ -42,7 +42,7 @@ func groupList(cmd *cobra.Command) func(context.Context, *kgo.Client) error {
 			return err
 		}
 		grpc, err := readPages[manage.ListedGroup](ctx, client, manage.Request{Op: manage.ListGroups})
-		// An older cluster refuses this, and its Kafka groups are still listed.
+		// Apache Kafka refuses this, and its groups are still listed.
 		refusal, isRefusal := errors.AsType[*manage.Error](err)
 		if err != nil && (!isRefusal || refusal.Code != manage.NeedsUpgrade) {
 			grpc.Warnings = append(grpc.Warnings, "RocketMQ's gRPC groups are not listed: "+cli.Printable(err.Error()))

@@ -102,9 +102,12 @@ func (c *clusterSettings) validate(s *serverConfig) error {
 	if c.NodeID < 0 || c.NodeID == math.MaxInt32 {
 		return fmt.Errorf("--node-id %d: must be between 0 and %d", c.NodeID, math.MaxInt32-1)
 	}
-	if level := metadata.Level(c.MaxLevel); level != 0 && (level < metadata.LevelBase || level > metadata.LevelNewest) {
-		return fmt.Errorf("--max-feature-level %d: use a level from %d to %d",
-			level, metadata.LevelBase, metadata.LevelNewest)
+	if c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelMinimum {
+		return fmt.Errorf("--max-feature-level %d: this version runs only at level %d or above; remove the setting, or "+
+			"stay on the previous version", c.MaxLevel, metadata.LevelMinimum)
+	}
+	if metadata.Level(c.MaxLevel) > metadata.LevelNewest {
+		return fmt.Errorf("--max-feature-level %d: the newest level is %d", c.MaxLevel, metadata.LevelNewest)
 	}
 	if c.ClusterListen == "" {
 		return c.alone(s.zonal.file != "")

@@ -46,9 +46,6 @@ func (s *walStoreSettings) validate(c *serverConfig) (err error) {
 	case s.file != "" && s.file == s.previous:
 		return fmt.Errorf("--%s and --%s are the same file or URL; give the old store as the second, or leave that out",
 			walStoreFlag, previousWALStoreFlag)
-	case s.file != "" && c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelRecovery:
-		return fmt.Errorf("--%s needs feature level %d; remove it or --max-feature-level",
-			walStoreFlag, metadata.LevelRecovery)
 	case s.abandon == "":
 		return nil
 	}

@@ -11,7 +11,7 @@ func TestWALStoreSettingsAreChecked(t *testing.T) {
 	const store = "--wal object --wal-objstore-config w.yaml "
 	for args, want := range map[string]string{
 		store + "--previous-wal-objstore-config w.yaml": "are the same file",
-		store + "--max-feature-level 5":                 "needs feature level 6",
+		store + "--max-feature-level 5":                 "runs only at level 9 or above",
 		store + "--abandon-wal-store yes":               "expected the ID",
 		"--wal-objstore-config w.yaml":                  "needs --wal object",
 		"--previous-wal-objstore-config w.yaml":         "",

@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/config/zonalfile"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
 )
@@ -41,14 +40,6 @@ func (s *zonalSettings) flags(f *pflag.FlagSet) {
 func (s *zonalSettings) restoreFlags(f *pflag.FlagSet) {
 	f.BoolVar(&s.abandon, abandonZonalFlag, false,
 		"restore although zonal stores are lost for good, giving up the records that were only there; only as a flag")
-}
-
-func (s *zonalSettings) validate(c *serverConfig) error {
-	if s.file != "" && c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelSafeguards {
-		return fmt.Errorf("--%s needs feature level %d; remove it or --max-feature-level", zonalFlag,
-			metadata.LevelSafeguards)
-	}
-	return nil
 }
 
 // refuseInheritedAbandon keeps a variable or a file that was meant for one restore from losing records in the next.

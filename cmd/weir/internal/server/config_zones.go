@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/elastic/cost"
 	"github.com/weirmq/weir/internal/zone"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )
 
@@ -67,9 +66,6 @@ func (z *zoneSettings) validate(c *serverConfig) error {
 		return fmt.Errorf("%s applies only in cluster mode; also set --cluster-listen and --rack", z.needsRack())
 	case !z.routing:
 		return nil
-	case c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelDelivery:
-		return fmt.Errorf("--zone-routing needs feature level %d; raise or remove --max-feature-level %d",
-			metadata.LevelDelivery, c.MaxLevel)
 	case z.interval < time.Millisecond || z.interval > zone.IntervalMax:
 		return fmt.Errorf("--zone-routing-interval %s: must be between 1ms and %s", z.interval, zone.IntervalMax)
 	case c.controllerOnly(): // it may share the brokers' file, and opens none of their listeners

@@ -72,7 +72,6 @@ func TestInvalidZoneFlags(t *testing.T) {
 		{clusterArgs + "--zone-routing-listener SSL", "--zone-routing-listener applies only with"},
 		{routingArgs + "--rack a,b", "without spaces, commas"},
 		{routingArgs + "--zone-subnets a=::/0 --zone-subnets b=::/0", "in both a and b"},
-		{routingArgs + "--max-feature-level 6", "needs feature level 7"},
 		{routingArgs + "--node-id 1000000000", "at most 999999999"},
 		{routingArgs + "--zone-routing-interval 0s", "between 1ms and 1s"},
 		{routingArgs + "--zone-routing-interval 2s", "between 1ms and 1s"},

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 )
 
@@ -43,8 +41,6 @@ func (s *disklessSettings) validate(c *serverConfig) error {
 	case c.ClusterListen != "":
 		return errors.New("--diskless is for a standalone server; in a cluster, brokers with --wal object need no " +
 			"durable disk, but controllers do")
-	case c.MaxLevel != 0 && metadata.Level(c.MaxLevel) < metadata.LevelRecovery:
-		return fmt.Errorf("--diskless needs feature level %d; remove --max-feature-level", metadata.LevelRecovery)
 	}
 	return nil
 }

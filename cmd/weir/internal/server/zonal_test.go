@@ -21,7 +21,6 @@ import (
 func TestZonalSettingsAreChecked(t *testing.T) {
 	const stores = "--zonal-stores z.yaml "
 	for args, want := range map[string]string{
-		stores + "--wal object --max-feature-level 7": "needs feature level 8",
 		stores:                  "needs --wal object",
 		stores + "--wal object": "",
 		stores + "--cluster-listen 127.0.0.1:1 --form --objstore-config s.yaml": "",

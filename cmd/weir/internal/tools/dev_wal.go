@@ -24,7 +24,7 @@ func chooseDevWAL(spec *localcluster.Spec, wal string) error {
 		spec.Set["wal"] = wal
 	}
 	_, ownStores := spec.Set["zonal-stores"]
-	if ownStores || spec.Set["max-feature-level"] != "" {
+	if ownStores {
 		return nil
 	}
 	// An existing cluster may be below the feature level of zonal stores, so it gets them only with --wal.

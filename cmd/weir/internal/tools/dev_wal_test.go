@@ -21,7 +21,6 @@ func TestADevClusterInZonesGetsZonalStoresForObjectWALs(t *testing.T) {
 		{zones: 3},
 		{zones: 1, wal: "object"},
 		{zones: 3, wal: "object", set: []string{"zonal-stores="}},
-		{zones: 3, wal: "object", set: []string{"max-feature-level=7"}},
 		{wal: "s3", refusal: "must be volume or object"},
 		{wal: "object", set: []string{"wal=volume"}, refusal: "remove one of the two"},
 	} {
