@@ -20,7 +20,7 @@ import (
 )
 
 // These tests play counterexamples of the models (check/model) against real brokers. The planted bugs that switch the
-// rules off are in docs/protocol.md.
+// rules off are in docs/internals/protocol.md.
 
 // gated is a store that holds up the puts of a WAL of objects from one sequence on.
 type gated struct {

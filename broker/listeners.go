@@ -44,5 +44,5 @@ const (
 )
 
 // AccessKeyTag is a tagged field of AlterUserScramCredentials and DescribeUserScramCredentials, with which a client
-// manages access keys; see docs/format/users.md.
+// manages access keys; see docs/internals/format/users.md.
 const AccessKeyTag = kafka.AccessKeyTag

@@ -11,7 +11,7 @@ import (
 )
 
 // A history file is JSON, one value a line: the header, then operations, logs and
-// the rest in any order. docs/format/history.md draws it.
+// the rest in any order. docs/internals/format/history.md draws it.
 const (
 	formatName    = "weir-history" // persisted; never change
 	formatVersion = 2              // persisted; raise it when an old reader would misjudge

@@ -8,7 +8,7 @@ import (
 
 // The files of a saved run, all in one directory.
 const (
-	HistoryFile = "history.jsonl" // docs/format/history.md
+	HistoryFile = "history.jsonl" // docs/internals/format/history.md
 	MetaFile    = "meta.json"     // Meta
 	VerdictFile = "verdict.json"  // Verdict, as it was when the run was saved
 )

@@ -60,5 +60,6 @@
 // snapshot. What a transport cannot send at once is dropped. "controller.encode" encodes a clone of the state, and
 // "controller.measure" wakes the raft task when the size should be measured again.
 //
-// docs/format/raftlog.md draws the records in the log, docs/format/controller.md what members say to each other.
+// docs/internals/format/raftlog.md draws the records in the log, docs/internals/format/controller.md what members say
+// to each other.
 package controller

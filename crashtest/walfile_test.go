@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This file reads docs/format/wal.md again, from the page and not from package wal.
+// This file reads docs/internals/format/wal.md again, from the page and not from package wal.
 
 const blockBytes = 4096
 

@@ -15,7 +15,7 @@ import (
 	"github.com/weirmq/weir/fault"
 )
 
-const drawing = "../docs/format/fault-plan.md"
+const drawing = "../docs/reference/fault-plan.md"
 
 // kindComments returns what kind.go says of each constant, in order.
 func kindComments(t *testing.T) []string {

@@ -38,7 +38,7 @@ type UnknownKindError struct {
 func (e *UnknownKindError) Error() string {
 	text := fmt.Sprintf("fault: unknown fault kind %.40q", e.ID)
 	if len(e.Near) == 0 {
-		return text + "; docs/format/fault-plan.md lists them"
+		return text + "; docs/reference/fault-plan.md lists them"
 	}
 	return text + "; did you mean " + strings.Join(e.Near, " or ") + "?"
 }

@@ -24,7 +24,7 @@ func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("fault: line %d, column %d: %s", e.Line, e.Column, e.Text)
 }
 
-// Parse reads a plan: one step a line, as docs/format/fault-plan.md draws it. Blank lines and lines that begin with
+// Parse reads a plan: one step a line, as docs/reference/fault-plan.md draws it. Blank lines and lines that begin with
 // '#' say nothing. An error is a *SyntaxError.
 func Parse(text string) (Plan, error) {
 	var p Plan

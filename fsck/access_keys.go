@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// accessKeyFormat matches the id and the value of an access key, as docs/format/users.md draws them.
+// accessKeyFormat matches the id and the value of an access key, as docs/internals/format/users.md draws them.
 var accessKeyFormat = regexp.MustCompile(`^WEIR[A-Z2-7]{20} [0-9]{1,18}$`)
 
 // checkAccessKeys reports the access keys that no broker can have stored.

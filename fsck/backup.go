@@ -15,7 +15,7 @@ import (
 
 const doBackup = "no record is affected; the server writes a new marker and snapshot when it starts"
 
-// backupPrefix returns the prefix of the cluster's keys that docs/format/bucket.md describes.
+// backupPrefix returns the prefix of the cluster's keys that docs/internals/format/bucket.md describes.
 func (c *checker) backupPrefix() string {
 	cluster, _ := c.clusterID()
 	return "clusters/" + cluster.String() + "/"

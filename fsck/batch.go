@@ -36,7 +36,7 @@ type batchInfo struct {
 
 func (b *batchInfo) end() int64 { return b.base + int64(b.count) }
 
-// imported reports whether weir import has copied b, or written it for a gap. See docs/format/import.md.
+// imported reports whether weir import has copied b, or written it for a gap. See docs/internals/format/import.md.
 func (b *batchInfo) imported() bool {
 	return b.producer == noProducer && b.sequence < -1 && !b.txn && !b.control
 }

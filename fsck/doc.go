@@ -1,6 +1,6 @@
 // Package fsck checks what weir has stored: the metadata log, the WAL volumes and the bucket, against each other and
-// each by itself. It reads with a reader of its own, written from docs/format and not from the code that writes, so
-// that a mistake in that code does not excuse itself here. It writes nothing, and repairs nothing.
+// each by itself. It reads with a reader of its own, written from docs/internals/format and not from the code that
+// writes, so that a mistake in that code does not excuse itself here. It writes nothing, and repairs nothing.
 //
 // It is not recovery: it decides nothing for the broker, and the broker does not ask it. It is not the judge of what
 // clients saw (package check), but it hands out every record batch it finds, so that the two can be compared.

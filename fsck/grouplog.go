@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// The group log, as docs/format/group-log.md draws it.
+// The group log, as docs/internals/format/group-log.md draws it.
 const (
 	groupTopic    = "__consumer_offsets"
 	groupMagic    = 'G'

@@ -9,7 +9,7 @@ import (
 )
 
 // A hint is a small file beside a WAL that records up to which position the WAL is durable. It lets a reader notice
-// that the end of the WAL is missing. docs/format/wal.md describes it.
+// that the end of the WAL is missing. docs/internals/format/wal.md describes it.
 const (
 	hintMagic      = "WEIRHINT"
 	hintSize       = 80

@@ -16,7 +16,7 @@ type identity struct {
 	disk, cluster metadata.UUID
 }
 
-// decodeIdentity reads the identity file, as docs/format/identity.md draws it.
+// decodeIdentity reads the identity file, as docs/internals/format/identity.md draws it.
 func decodeIdentity(b []byte) (identity, error) {
 	var id identity
 	lines := strings.SplitAfter(string(b), "\n")

@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// The layout of docs/format/journal.md.
+// The layout of docs/internals/format/journal.md.
 const (
 	journalPrefix  = "clusters/diskless/"
 	journalHeadKey = journalPrefix + "head"

@@ -17,7 +17,7 @@ type storedObject struct {
 	manifest bool
 }
 
-// manifestFile is a manifest, decoded by docs/format/manifest.md. A checkpoint is an extent of length zero.
+// manifestFile is a manifest, decoded by docs/internals/format/manifest.md. A checkpoint is an extent of length zero.
 type manifestFile struct {
 	id       metadata.ObjectID
 	children []storedObject

@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// Names of volumes and files; docs/format tells them.
+// Names of volumes and files; docs/internals/format tells them.
 const (
 	volumeMeta = "meta"
 	volumeNode = "node"

@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// The MQTT sessions, as docs/format/mqtt.md describes them.
+// The MQTT sessions, as docs/internals/format/mqtt.md describes them.
 const (
 	mqttTopic       = "__mqtt_sessions"
 	mqttMagic       = 'M'

@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// An object, as docs/format/object.md draws it.
+// An object, as docs/internals/format/object.md draws it.
 const (
 	objectMagic      = "weir.obj"
 	objectFooter     = 80
@@ -209,7 +209,7 @@ type quarantine struct {
 	crc          uint32
 }
 
-// parseQuarantine reads a quarantine object, as docs/format/quarantine.md draws it.
+// parseQuarantine reads a quarantine object, as docs/internals/format/quarantine.md draws it.
 func parseQuarantine(b []byte) (quarantine, error) {
 	var q quarantine
 	le := binary.LittleEndian

@@ -70,8 +70,8 @@ func (c *checker) outlived(id metadata.UUID, sequences []uint64) {
 // isTombstone goes by the size: nothing else of a WAL is so short.
 func (c *checker) isTombstone(key string) bool { return c.keys[key] == frameHeader }
 
-// objectWalk walks a WAL of objects from the trim in metadata to its end, by the table in docs/format/objectwal.md. A
-// sequence is durable if it was acknowledged.
+// objectWalk walks a WAL of objects from the trim in metadata to its end, by the table in
+// docs/internals/format/objectwal.md. A sequence is durable if it was acknowledged.
 type objectWalk struct {
 	c       *checker
 	m       *metadata.WAL

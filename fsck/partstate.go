@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// A partition's state, as docs/format/partition-state.md draws it.
+// A partition's state, as docs/internals/format/partition-state.md draws it.
 const (
 	stateMagic    = "wPST"
 	producersMax  = 4096

@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// This file checks the transactions in a partition's state against its log; see docs/format/partition-state.md. A
-// marker is the control batch that commits or aborts a transaction, and its ordinal numbers the transactions of one
-// producer. The abort index is a tree of the aborted transactions. The state holds the newest spans of each level, and
-// older ones move into the log as a page, which an abort marker carries.
+// This file checks the transactions in a partition's state against its log; see
+// docs/internals/format/partition-state.md. A marker is the control batch that commits or aborts a transaction, and its
+// ordinal numbers the transactions of one producer. The abort index is a tree of the aborted transactions. The state
+// holds the newest spans of each level, and older ones move into the log as a page, which an abort marker carries.
 //
 // A parameter named whole says that fsck has read the log from its beginning. Otherwise the state may rightly know of
 // transactions that fsck has not seen.

@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// checkQueues decodes the JSON of queues and subscriptions (docs/format/queues.md).
+// checkQueues decodes the JSON of queues and subscriptions (docs/internals/format/queues.md).
 func checkQueues(c *checker) {
 	report := func(where string, err error) {
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// A record of the metadata log, as docs/format/raftlog.md draws it.
+// A record of the metadata log, as docs/internals/format/raftlog.md draws it.
 const (
 	raftBatch   = 1
 	raftMember  = 2

@@ -14,7 +14,7 @@ import (
 )
 
 // RocketMQ's half messages (transactional messages that wait for their commit) and the offsets that clients of its
-// remoting protocol commit, as docs/format/rocketmq.md describes them.
+// remoting protocol commit, as docs/internals/format/rocketmq.md describes them.
 const (
 	halfTopic, halfHeader = "__half", "weir.half"
 

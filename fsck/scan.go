@@ -17,7 +17,7 @@ type damage struct {
 	end      bool    // nothing of the log lies behind it
 }
 
-// scan walks a ring from a trim to the end of the log, by the table in docs/format/wal.md.
+// scan walks a ring from a trim to the end of the log, by the table in docs/internals/format/wal.md.
 type scan struct {
 	ring     *ring
 	uuid     metadata.UUID

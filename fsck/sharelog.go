@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// The share group state, as docs/format/share-state.md describes it.
+// The share group state, as docs/internals/format/share-state.md describes it.
 const (
 	shareTopic = "__share_group_state"
 	shareMagic = 'S'

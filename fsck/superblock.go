@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// The file of a WAL, as docs/format/wal.md draws it.
+// The file of a WAL, as docs/internals/format/wal.md draws it.
 const (
 	blockSize      = 4096
 	frameMax       = 16 << 20

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// The entities of tenants as docs/format/tenants.md draws them, each as its name and its settings on lines.
+// The entities of tenants as docs/internals/format/tenants.md draws them, each as its name and its settings on lines.
 var (
 	tenantFormat = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}\n` +
 		`(((producer|consumer)_byte_rate|request_percentage|max_(partitions|groups|connections|storage_bytes))=[1-9]\d*\n)*` +

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// topologyFormats are the entities of docs/format/queues.md, each as its name and the keys of its settings.
+// topologyFormats are the entities of docs/internals/format/queues.md, each as its name and the keys of its settings.
 var topologyFormats = []struct {
 	kind   metadatapb.EntityKind
 	what   string

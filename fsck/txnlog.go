@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// The transaction log, as docs/format/transaction-log.md draws it.
+// The transaction log, as docs/internals/format/transaction-log.md draws it.
 const (
 	txnTopic          = "__transaction_state"
 	txnSnapshot       = "wTXS\x01"

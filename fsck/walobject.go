@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// An object of a WAL, as docs/format/objectwal.md draws it.
+// An object of a WAL, as docs/internals/format/objectwal.md draws it.
 const (
 	walObjects        = "wal/"
 	walObjectMagic    = "WEIROBJW"

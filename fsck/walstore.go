@@ -10,7 +10,7 @@ import (
 
 // loadWALStores lists the separate WAL stores. For a WAL that the metadata places in such a store, it forgets any keys
 // found in the data store, and uses those in the WAL store instead. The id in each store's marker
-// (docs/format/bucket.md) tells which store is which.
+// (docs/internals/format/bucket.md) tells which store is which.
 func (c *checker) loadWALStores() {
 	wals := c.state.WALs()
 	for _, w := range wals {

@@ -15,8 +15,8 @@ type zonalStore struct {
 	keys   map[metadata.UUID][]Object // by WAL
 }
 
-// zonalStores returns the given zonal stores by the id in their markers (docs/format/bucket.md). It reads them when a
-// WAL first needs them, so a store that no WAL needs may be down without a word in the report.
+// zonalStores returns the given zonal stores by the id in their markers (docs/internals/format/bucket.md). It reads
+// them when a WAL first needs them, so a store that no WAL needs may be down without a word in the report.
 func (c *checker) zonalStores() map[metadata.UUID]*zonalStore {
 	if c.zonal != nil {
 		return c.zonal

@@ -47,7 +47,7 @@ func newZonalRig(t *testing.T) *zonalRig {
 	return r
 }
 
-// mark writes a store's marker as docs/format/bucket.md describes it.
+// mark writes a store's marker as docs/internals/format/bucket.md describes it.
 func (r *zonalRig) mark(store int, id byte) {
 	cluster, _ := r.state.Cluster()
 	body := fmt.Appendf(nil, `{"id":"%s","zone":"z%d"}`, metadata.UUID(make16(id)), store)

@@ -7,7 +7,7 @@
 // to a ping makes a controller slower to presume a node dead. No lease, fence, ownership, placement or acknowledgement
 // may rest on it, and with gossip off everything else works as well.
 //
-// docs/format/gossip.md draws what a member reports.
+// docs/internals/format/gossip.md draws what a member reports.
 //
 // # States of a member, as one node sees it
 //

@@ -60,7 +60,7 @@ func TestTheLargestReportFits(t *testing.T) {
 	largest := largestReport()
 	require.NoError(t, largest.Validate())
 	p := largest.Append(nil)
-	require.Len(t, p, 468, "docs/format/gossip.md says so")
+	require.Len(t, p, 468, "docs/internals/format/gossip.md says so")
 	require.LessOrEqual(t, len(p), gossip.ReportMax)
 	got, err := gossip.DecodeReport(p)
 	require.NoError(t, err)

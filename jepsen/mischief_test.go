@@ -231,7 +231,7 @@ func (n *nemesis) cutStore() error {
 	})
 }
 
-// clockPlan sets a node's clocks wrong, over and over; docs/format/fault-plan.md.
+// clockPlan sets a node's clocks wrong, over and over; docs/reference/fault-plan.md.
 const clockPlan = `
 	1s  weir  C1.step    arg=3
 	2s  weir  C1.skew    for=2s  arg=5

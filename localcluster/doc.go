@@ -12,8 +12,8 @@
 //	        Control               dev.json and a socket, for the commands beside `weir dev up`
 //
 // A node is told addresses of proxies alone, as its own cluster address and as those to join. A proxy learns who
-// dialled from the hello that each connection begins with (docs/format/rpc.md), so what flows from node 1 to node 2
-// can be held back without holding back what flows from 2 to 1, on the connections that either has made. What is
+// dialled from the hello that each connection begins with (docs/internals/format/rpc.md), so what flows from node 1 to
+// node 2 can be held back without holding back what flows from 2 to 1, on the connections that either has made. What is
 // held back stays in the sender's and the proxy's buffers, as on a line that loses every packet: nothing is told to
 // either end. Gossip and fleet brokers have no proxies.
 //

@@ -189,7 +189,7 @@ func TestWhatNobodyListensForIsReset(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ECONNRESET)
 }
 
-// hello is a node's first words, as docs/format/rpc.md draws them.
+// hello is a node's first words, as docs/internals/format/rpc.md draws them.
 func hello(node int32) []byte {
 	p := make([]byte, helloSize)
 	copy(p, helloMagic)

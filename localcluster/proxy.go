@@ -237,7 +237,7 @@ func (q *pair) bring(to net.Conn, p []byte, l Link) bool {
 	return true
 }
 
-// The hello that each connection between nodes begins with: docs/format/rpc.md.
+// The hello that each connection between nodes begins with: docs/internals/format/rpc.md.
 const (
 	helloMagic   = "weir-rpc"
 	helloSize    = 48

@@ -29,7 +29,7 @@ var ErrNewerFormat = errors.New("node: the data has a newer format; use the weir
 // ErrDamagedIdentity is returned when the identity file cannot be believed. Nothing was touched.
 var ErrDamagedIdentity = errors.New("node: the identity file is corrupt; restore only that file from a backup")
 
-// Identity is who a node is for as long as its data exists. docs/format/identity.md draws the file.
+// Identity is who a node is for as long as its data exists. docs/internals/format/identity.md draws the file.
 type Identity struct {
 	Node    int32         // broker id
 	Disk    metadata.UUID // of this data directory

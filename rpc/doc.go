@@ -5,7 +5,7 @@
 // nothing across a restart, and it never sends anything twice. What a node says of itself in its hello is believed,
 // so it is no protection against anybody who reaches the port.
 //
-// docs/format/rpc.md draws hello and frame.
+// docs/internals/format/rpc.md draws hello and frame.
 //
 // # Outcomes of a call
 //

@@ -73,7 +73,7 @@ const (
 	kindEnd // one past the last
 )
 
-// header is what stands before a frame's payload. docs/format/rpc.md draws it.
+// header is what stands before a frame's payload. docs/internals/format/rpc.md draws it.
 type header struct {
 	sum    uint32 // CRC-32C of all that follows it
 	size   int    // bytes of the payload

@@ -61,7 +61,7 @@ const (
 	wrongCluster
 )
 
-// hello is the first thing each end of a connection sends. docs/format/rpc.md draws it.
+// hello is the first thing each end of a connection sends. docs/internals/format/rpc.md draws it.
 type hello struct {
 	low, high uint16 // versions
 	Identity

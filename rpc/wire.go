@@ -13,7 +13,7 @@ import (
 	"github.com/weirmq/weir/internal/probe"
 )
 
-// What a connection is given. docs/format/rpc.md tells those that the other end relies on.
+// What a connection is given. docs/internals/format/rpc.md tells those that the other end relies on.
 const (
 	helloWithin = 3 * time.Second  // from dial or accept until the peer's hello
 	pingEvery   = time.Second      // a dialler that heard nothing for so long asks

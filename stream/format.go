@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 )
 
-// Sizes and magics of the object format; docs/format/object.md draws them. All numbers are little-endian.
+// Sizes and magics of the object format; docs/internals/format/object.md draws them. All numbers are little-endian.
 const (
 	formatVersion = 1
 

@@ -5,7 +5,7 @@
 // It is not a stream: it knows stream ids and leader epochs only as what the table of a frame says, and
 // nothing of Kafka, objects or metadata. Who holds a WAL, and when it may be trimmed, others decide.
 //
-// docs/format/wal.md draws superblock, frame and fence word.
+// docs/internals/format/wal.md draws superblock, frame and fence word.
 //
 // # Life of a frame
 //

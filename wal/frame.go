@@ -16,7 +16,7 @@ const (
 	crcSize      = 4
 )
 
-// header is the first 128 bytes of a frame. docs/format/wal.md draws it.
+// header is the first 128 bytes of a frame. docs/internals/format/wal.md draws it.
 type header struct {
 	wal        UUID
 	epoch      int64    // broker epoch of the writer

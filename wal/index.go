@@ -8,7 +8,7 @@ import (
 // The index of a ring lies in a file of its own beside it. It repeats, for each stretch of the ring, what a recovery
 // needs to know of the frames that begin there: so it has not to read their bodies, and how long it takes hardly
 // depends on how much the log holds. It is written when all frames of a stretch are durable, and never synced: it
-// is right or it is not there, and where it is not the ring is read. docs/format/wal.md draws it.
+// is right or it is not there, and where it is not the ring is read. docs/internals/format/wal.md draws it.
 
 const (
 	indexMagic    = "WEIRINDX"

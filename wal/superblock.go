@@ -25,7 +25,7 @@ type mark struct {
 	epoch int64
 }
 
-// superblock is one slot's content. docs/format/wal.md draws it.
+// superblock is one slot's content. docs/internals/format/wal.md draws it.
 type superblock struct {
 	id         Identity
 	seq        uint64 // higher wins

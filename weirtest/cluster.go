@@ -31,7 +31,7 @@ type options struct {
 // share a dedicated controller that runs without faults, so any of them can take over from all the others.
 func WithBrokers(n int) Option { return func(o *options) { o.brokers = n } }
 
-// WithFaults injects a fault plan, in the format of docs/format/fault-plan.md:
+// WithFaults injects a fault plan, in the format of docs/reference/fault-plan.md:
 //
 //	0s  #3  store         O1.throttle
 //	1s      clients>weir  N2.partition  for=500ms

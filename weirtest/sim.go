@@ -109,7 +109,8 @@ func (s *Sim) Wait(d time.Duration) {
 	}
 }
 
-// Inject schedules a fault plan, in the format of docs/format/fault-plan.md, and returns at once. Times count from now:
+// Inject schedules a fault plan, in the format of docs/reference/fault-plan.md, and returns at once. Times count from
+// now:
 //
 //	0s      broker1>controller  N2.partition   for=10s
 //	1s  #3  broker2:cluster     D7.sync-error

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The layout is drawn in docs/format/group-log.md.
+// The layout is drawn in docs/internals/format/group-log.md.
 const (
 	recordMagic   = 'G'
 	recordVersion = 1

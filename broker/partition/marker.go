@@ -28,7 +28,7 @@ type Marker struct {
 // OperatorOrdinal is the Ordinal of an operator's abort.
 const OperatorOrdinal = -1
 
-// The layout of a marker is drawn in docs/format/partition-state.md.
+// The layout of a marker is drawn in docs/internals/format/partition-state.md.
 const (
 	controlAbort  = 0
 	controlCommit = 1

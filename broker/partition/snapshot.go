@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// The layout is drawn in docs/format/partition-state.md.
+// The layout is drawn in docs/internals/format/partition-state.md.
 const (
 	stateMagic         = "wPST"
 	stateVersion       = 1

@@ -18,5 +18,5 @@
 //
 // None inside. What is read from bytes shares nothing with them.
 //
-// docs/format/peer.md draws the messages.
+// docs/internals/format/peer.md draws the messages.
 package peer

@@ -15,7 +15,7 @@ const (
 	MethodReady    = rpc.BulkMethod | 67 // nothing; nothing: the broker takes partitions
 
 	// MethodCanCommit succeeds if the broker's WAL is not stalled and, unless the request is empty, it can write to the
-	// object store. docs/format/peer.md has the bytes.
+	// object store. docs/internals/format/peer.md has the bytes.
 	MethodCanCommit = rpc.BulkMethod | 71
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/weirmq/weir/check/model"
 )
 
-// TestEveryRuleIsInTheTable: docs/protocol.md says of each rule which planted bug switches it off.
+// TestEveryRuleIsInTheTable: docs/internals/protocol.md says of each rule which planted bug switches it off.
 func TestEveryRuleIsInTheTable(t *testing.T) {
-	text, err := os.ReadFile("../../docs/protocol.md")
+	text, err := os.ReadFile("../../docs/internals/protocol.md")
 	require.NoError(t, err)
 	for _, m := range model.All() {
 		for _, r := range m.Rules {

@@ -143,7 +143,7 @@ func TestClusterPageInChromium(t *testing.T) {
 func TestFailurePageInChromium(t *testing.T) {
 	tab := openPage(t, savePage(t, run.WithCanary(workload.Run), 1))
 	require.NotEmpty(t, tab.text("h1"))
-	require.Contains(t, tab.text("aside"), "docs/protocol.md")
+	require.Contains(t, tab.text("aside"), "docs/internals/protocol.md")
 	require.Equal(t, "weir sim run --seed 1", tab.text(".replay"))
 	require.True(t, evaluate[bool](tab, `document.querySelector('.journey circle') !== null`))
 	tab.requireBothSchemes("failure")

@@ -16,5 +16,5 @@
 //
 // None inside.
 //
-// docs/format/controller.md draws the messages.
+// docs/internals/format/controller.md draws the messages.
 package api

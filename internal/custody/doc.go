@@ -5,7 +5,7 @@
 // The package does no I/O, starts no task and reads no clock. Its inputs are a [View], which [ViewOf] builds from
 // metadata, and evidence that the caller has gathered. Its outputs are decisions that the caller carries out. None of
 // them can lose a record: metadata judges every assignment, and fencing still waits for the lease (rules 3, 5 and 7 of
-// docs/protocol.md). A wrong decision costs only availability.
+// docs/internals/protocol.md). A wrong decision costs only availability.
 //
 // # Two definitions
 //

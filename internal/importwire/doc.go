@@ -1,6 +1,6 @@
 // Package importwire defines the requests with which weir import copies topics and groups from Kafka at their offsets.
 // They extend Kafka's requests, so they share a connection's login, tenant and quotas. The package does no I/O. See
-// docs/format/import.md.
+// docs/internals/format/import.md.
 //
 // The copier keeps no state. It resumes from what these requests tell it:
 //

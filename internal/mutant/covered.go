@@ -11,7 +11,8 @@ type Guarded struct {
 
 // Covered returns planted bugs that are not hunted in drawn worlds, with the tests that find them. Some take away one
 // of two guards: while the other stands no client and no disk can tell, and a test looks at the order itself. The
-// others need a sequence that chance seldom brings: that of the model which shows the rule's use (docs/protocol.md).
+// others need a sequence that chance seldom brings: that of the model which shows the rule's use
+// (docs/internals/protocol.md).
 func Covered() []Guarded {
 	list := []Guarded{
 		{Bug{PutTimeoutIsFailure, "stream", "#12", "a timed-out put is treated as failed and its key is reused"},

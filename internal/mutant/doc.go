@@ -4,7 +4,7 @@
 //	if mutant.On(mutant.AckBeforeSync) { … the bug … }
 //
 // Command overlay applies all edits for `go build -overlay`. In such a build, the environment variable WEIR_MUTANT
-// names the one mutant that is enabled in the process. docs/simulation.md explains how to write an edit.
+// names the one mutant that is enabled in the process. docs/internals/simulation.md explains how to write an edit.
 //
 // A simulator that cannot find them proves nothing by finding nothing. `make mutants` runs each until an
 // oracle outside the mutated package finds it, and fails if one is not found.

@@ -1,6 +1,6 @@
 package mutant
 
-// The planted bugs that each take one rule of the protocol's models away; docs/protocol.md has them by rule.
+// The planted bugs that each take one rule of the protocol's models away; docs/internals/protocol.md has them by rule.
 const (
 	GrantWithoutRound      ID = "grant-without-round"
 	GrantAfterDecision     ID = "grant-after-decision"

@@ -52,12 +52,12 @@ func readSources(t *testing.T, suffixes ...string) map[string]string {
 
 func TestCitedRulesExist(t *testing.T) {
 	files := readSources(t, ".go", ".proto", ".md")
-	protocol := files["docs/protocol.md"]
+	protocol := files["docs/internals/protocol.md"]
 	bodies := ruleHeading.Split(protocol, -1)[1:]
 	defined := map[string]bool{}
 	for i, heading := range ruleHeading.FindAllStringSubmatch(protocol, -1) {
 		number := heading[1]
-		require.Equal(t, strconv.Itoa(i+1), number, "docs/protocol.md must number its rules consecutively")
+		require.Equal(t, strconv.Itoa(i+1), number, "docs/internals/protocol.md must number its rules consecutively")
 		body, _, _ := strings.Cut(bodies[i], "\n#")
 		require.Contains(t, body, "Prevents:", "rule %s must name the failure it prevents", number)
 		require.Regexp(t, testCitation, body, "rule %s must name a test", number)
@@ -69,7 +69,7 @@ func TestCitedRulesExist(t *testing.T) {
 			for _, number := range ruleNumber.FindAllString(citation, -1) {
 				seen++
 				if !defined[number] {
-					t.Errorf("%s cites rule %s, which is not in docs/protocol.md", name, number)
+					t.Errorf("%s cites rule %s, which is not in docs/internals/protocol.md", name, number)
 				}
 			}
 		}

@@ -73,7 +73,7 @@ var prohibitions = []prohibition{
 		to: packages("broker/...", "controller/...", "internal/fieldcodec", "internal/store/...", "stream/...",
 			"wal/..."),
 		transitive: true,
-		why:        "with a writer's decoder, fsck would share that writer's bugs; decode as docs/format describes",
+		why:        "with a writer's decoder, fsck would share that writer's bugs; decode as docs/internals/format describes",
 	},
 	{
 		from: packages("check/...", "internal/spec", "sim/internal/model"),

@@ -44,7 +44,7 @@ func TestParseChangeRefusesBadInput(t *testing.T) {
 	}
 }
 
-// The keys and values are those of docs/format/tenants.md.
+// The keys and values are those of docs/internals/format/tenants.md.
 func TestStoredSettings(t *testing.T) {
 	stored := []metadata.Config{
 		{Key: "state", Value: "active"}, {Key: "producer_byte_rate", Value: "1"}, {Key: "consumer_byte_rate", Value: "2"},

@@ -1,4 +1,5 @@
-// Package usage counts, stores and prices what tenants use. It does no I/O. docs/format/usage.md describes its records.
+// Package usage counts, stores and prices what tenants use. It does no I/O. docs/internals/format/usage.md describes
+// its records.
 //
 // Each broker epoch adds to a [Ledger], and appends the ledger's records to the compacted topic [Topic]. A [Tally] sums
 // the records of all brokers, and a [Tariff] prices the sums.

@@ -3,7 +3,7 @@
 // network file systems, whose link, lock and directory sync promise less, and not for file systems that
 // fold the case of names.
 //
-// docs/format/filestore.md draws the layout: objects/<key>, and tmp/<session>/ for what is being written.
+// docs/internals/format/filestore.md draws the layout: objects/<key>, and tmp/<session>/ for what is being written.
 //
 // # States
 //

@@ -10,7 +10,7 @@ import (
 	"github.com/weirmq/weir/sim"
 )
 
-// The fence word, docs/format/wal.md.
+// The fence word, docs/internals/format/wal.md.
 const (
 	fenceMagic      = "WEIRFENC"
 	fenceUUID       = 16

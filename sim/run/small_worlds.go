@@ -16,7 +16,7 @@ import (
 // oracleService is broken by any failure of a small world.
 const oracleService = "service"
 
-// SmallWorlds selects the worlds in which one event meets a short scenario; see docs/simulation.md.
+// SmallWorlds selects the worlds in which one event meets a short scenario; see docs/internals/simulation.md.
 type SmallWorlds struct {
 	// Name is the start of their names, such as "amqp/object/crash-leader", with * for any text in a part. "" is all.
 	Name string

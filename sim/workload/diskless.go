@@ -118,7 +118,7 @@ type rivalStore struct {
 	tookOver func()
 }
 
-const takeoverBytes = 40 // docs/format/journal.md
+const takeoverBytes = 40 // docs/internals/format/journal.md
 
 func (s *rivalStore) PutIfAbsent(sc *host.Scope, key string, body objectstore.Body) error {
 	if s.tookOver != nil && strings.Contains(key, "/records/") && body.Size() > takeoverBytes {

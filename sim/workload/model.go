@@ -34,9 +34,9 @@ import (
 // and not be early. An operation without a response may take effect at any later time, and makes only its own messages
 // uncertain. A duplicate or an absence needs such an unknown outcome, or a lost holder of that message:
 //
-//   - A dead letter or a delayed message may arrive twice only if its move was interrupted, as docs/simulation.md
-//     defines that, between its send and 15 s after its first delivery from that queue. There is no such limit while an
-//     at-least-once dead letter may wait for another queue that is full.
+//   - A dead letter or a delayed message may arrive twice only if its move was interrupted, as
+//     docs/internals/simulation.md defines that, between its send and 15 s after its first delivery from that queue.
+//     There is no such limit while an at-least-once dead letter may wait for another queue that is full.
 //   - A redriven message may arrive twice only if a redrive failed while the message was in its source, or an earlier
 //     one had no response.
 //   - An MQTT delivery may be repeated on a later connection in two cases. In the first, its connection ended without a

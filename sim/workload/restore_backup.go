@@ -23,7 +23,7 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// manifestMagic begins a manifest, docs/format/manifest.md.
+// manifestMagic begins a manifest, docs/internals/format/manifest.md.
 const manifestMagic = "weir.man"
 
 // backup is a copy of the bucket, with what clients had been told and had asked for when it was taken. A restore is
@@ -324,7 +324,7 @@ func (b *backup) acknowledgedWALs() map[check.Value]metadata.UUID {
 }
 
 func (c contents) markCommits(object []byte, topicID [16]byte, restorable bool) {
-	// In docs/format/group-log.md, a topic id is followed by the partition and the offset.
+	// In docs/internals/format/group-log.md, a topic id is followed by the partition and the offset.
 	for _, rest := range bytes.Split(object, topicID[:])[1:] {
 		if _, n := binary.Varint(rest); n > 0 {
 			offset, _ := binary.Varint(rest[n:])
@@ -333,7 +333,7 @@ func (c contents) markCommits(object []byte, topicID [16]byte, restorable bool) 
 	}
 }
 
-// isTombstone reads the flag of a WAL object, docs/format/objectwal.md.
+// isTombstone reads the flag of a WAL object, docs/internals/format/objectwal.md.
 func isTombstone(object []byte) bool {
 	const flagsAt = 12
 	return len(object) > flagsAt && object[flagsAt]&1 != 0

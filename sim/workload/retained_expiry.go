@@ -16,9 +16,9 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// In this workload, a Kafka client writes retained MQTT messages, as docs/format/mqtt.md describes them. Each key gets
-// one that expires after a second and one that lasts, in either order. After the faults, and without further writes,
-// exactly the keys whose second message lasts must have a value.
+// In this workload, a Kafka client writes retained MQTT messages, as docs/internals/format/mqtt.md describes them. Each
+// key gets one that expires after a second and one that lasts, in either order. After the faults, and without further
+// writes, exactly the keys whose second message lasts must have a value.
 
 // RoleRetainer writes retained messages with lifetimes.
 const RoleRetainer Role = "retainer"

@@ -37,7 +37,7 @@ const (
 	spoils
 )
 
-// The layout of a ring, docs/format/wal.md.
+// The layout of a ring, docs/internals/format/wal.md.
 const (
 	ringBlock   = 4096
 	ringMagic   = "WEIRWALS"

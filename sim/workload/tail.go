@@ -47,7 +47,7 @@ type ringPart struct {
 	bytes []byte
 }
 
-// More of the layout of a ring, docs/format/wal.md.
+// More of the layout of a ring, docs/internals/format/wal.md.
 const (
 	frameMagic    = "WEIRFRAM"
 	framePosition = 40 // offset of a frame's position in its header

@@ -19,7 +19,7 @@ import (
 // A tail loss kills the process just after an acknowledgement and removes the end of its WAL, from the newest
 // acknowledged batch on. Nothing in the WAL shows the loss, and recovery must report it all the same (rule 56).
 
-// The hint files, docs/format/wal.md.
+// The hint files, docs/internals/format/wal.md.
 const (
 	hintSuffix     = ".durable"
 	objectHintFile = "objectwal.durable"

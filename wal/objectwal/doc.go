@@ -5,8 +5,8 @@
 // metadata: who may recover a log, from which trim, and what metadata carries, its callers say. The store must have a
 // put-if-absent that is conditional; objectstore.Probe finds out.
 //
-// docs/format/objectwal.md draws the object. A log may keep its small objects in zonal stores in front of that store,
-// which is then called the bucket: see Config.Zonal.
+// docs/internals/format/objectwal.md draws the object. A log may keep its small objects in zonal stores in front of
+// that store, which is then called the bucket: see Config.Zonal.
 //
 // # Life of an object
 //

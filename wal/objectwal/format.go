@@ -34,7 +34,8 @@ const (
 // castagnoli is written by nobody.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// header is the first 128 bytes of an object; a tombstone has nothing else. docs/format/objectwal.md draws it.
+// header is the first 128 bytes of an object; a tombstone has nothing else. docs/internals/format/objectwal.md draws
+// it.
 type header struct {
 	wal        wal.UUID
 	sequence   uint64

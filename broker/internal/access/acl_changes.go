@@ -60,7 +60,7 @@ func (d *Deps) requireLevel(feature string) error {
 // earlier release stored such an ACL, they take effect only after an operator creates it again.
 func needsConfirmation(b acl.Binding) bool { return b.Permission == acl.Allow && b.IsTemplate() }
 
-// storedForm returns the settings of a new ACL's entity at the newest feature level (docs/format/acls.md).
+// storedForm returns the settings of a new ACL's entity at the newest feature level (docs/internals/format/acls.md).
 func storedForm(b acl.Binding) []metadata.Config {
 	switch {
 	case needsConfirmation(b):

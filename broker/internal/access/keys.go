@@ -18,7 +18,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// The format of access keys; see docs/format/users.md.
+// The format of access keys; see docs/internals/format/users.md.
 const (
 	keySetting     = "access-key:"
 	keyIDPrefix    = "WEIR"

@@ -13,9 +13,9 @@ import (
 	"github.com/weirmq/weir/internal/fieldcodec"
 )
 
-// Commands, results and snapshots are all encoded as frames (docs/format/share-state.md). A frame begins with frameHead
-// bytes: the magic byte, the version, the Kind, a zero, and the length of the body as a big-endian uint32. The body
-// follows, mostly as varints. The frame ends with the CRC-32C of all that, in frameTail bytes.
+// Commands, results and snapshots are all encoded as frames (docs/internals/format/share-state.md). A frame begins with
+// frameHead bytes: the magic byte, the version, the Kind, a zero, and the length of the body as a big-endian uint32.
+// The body follows, mostly as varints. The frame ends with the CRC-32C of all that, in frameTail bytes.
 
 // Key names a topic partition.
 type Key struct {

@@ -3,9 +3,9 @@
 //
 // All progress of a group is in one partition of StateTopic. The leader of that partition is called the owner of the
 // state. The partition's log holds commands, and its checkpoint is a snapshot of the resulting store
-// (docs/format/share-state.md). Every load and reset assigns a new state epoch, and a write must name the current one.
-// A load with an older leader epoch is refused. So once a new leader has read the progress, no earlier leader can
-// change it.
+// (docs/internals/format/share-state.md). Every load and reset assigns a new state epoch, and a write must name the
+// current one. A load with an older leader epoch is refused. So once a new leader has read the progress, no earlier
+// leader can change it.
 //
 // Share groups send a [Command], and answer the owner's questions through [ShareGroups]. [Queues] keeps a second table
 // in the same log, under the same fencing. Its groups have no members, settings or sessions, and its writes are

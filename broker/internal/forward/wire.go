@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// The messages are fixed big-endian fields, some followed by record batches (docs/format/peer.md).
+// The messages are fixed big-endian fields, some followed by record batches (docs/internals/format/peer.md).
 
 var errMalformed = errors.New("malformed forwarded message")
 

@@ -20,8 +20,8 @@ import (
 const offsetsPartitions = 8
 
 // Groups routes requests to the consumer groups that this broker coordinates. It is the replica.Kind of the offsets
-// topic, which holds the groups' records in an encoding of our own (docs/format/group-log.md). Clients cannot write it,
-// and read it in Kafka's encoding, from package offsetlog.
+// topic, which holds the groups' records in an encoding of our own (docs/internals/format/group-log.md). Clients cannot
+// write it, and read it in Kafka's encoding, from package offsetlog.
 type Groups struct {
 	h       host.Host
 	sup     *supervisor.Supervisor

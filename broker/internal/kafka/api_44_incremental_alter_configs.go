@@ -13,7 +13,7 @@ import (
 // cluster-wide broker defaults. An invalid topic or group setting is INVALID_CONFIG. An invalid broker setting, a
 // repeated resource or setting, a null value, an unknown operation and a change to a single broker or any other
 // resource are INVALID_REQUEST. validate_only changes nothing. weir tenant uses a resource type of its own
-// (docs/format/tenants.md).
+// (docs/internals/format/tenants.md).
 func handleIncrementalAlterConfigs(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.IncrementalAlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)

@@ -13,7 +13,7 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
-// The quarantine format; docs/format/quarantine.md draws it.
+// The quarantine format; docs/internals/format/quarantine.md draws it.
 const (
 	quarantineMagic     = "weir.qua"
 	quarantineOfRing    = 1 // versions

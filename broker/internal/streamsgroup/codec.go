@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/internal/fieldcodec"
 )
 
-// The layout is drawn in docs/format/group-log.md.
+// The layout is drawn in docs/internals/format/group-log.md.
 
 // varintMax bounds a length, a count or a 32-bit number. A 64-bit number counts as two.
 const varintMax = binary.MaxVarintLen32

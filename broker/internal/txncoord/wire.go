@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// The methods between brokers (docs/format/transaction-log.md).
+// The methods between brokers (docs/internals/format/transaction-log.md).
 const (
 	methodEnroll       rpc.Method = 72
 	methodWriteMarkers rpc.Method = 73

@@ -19,7 +19,7 @@ type Counters struct {
 	Stamps uint64
 }
 
-// Report is a broker's response to a poll. docs/format/rpc.md describes the encoding.
+// Report is a broker's response to a poll. docs/internals/format/rpc.md describes the encoding.
 type Report struct {
 	Epoch      int64     // of the broker
 	At         host.Time // on the broker's clock

@@ -4,7 +4,7 @@
 //
 //	go run ./internal/mutant/overlay bin/overlay
 //
-// docs/simulation.md describes the edit format. Concurrent runs need separate output directories.
+// docs/internals/simulation.md describes the edit format. Concurrent runs need separate output directories.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package bucket ties a cluster to its object store. It owns the keys under clusters/, which
-// docs/format/bucket.md describes: the cluster marker, epoch claims, metadata snapshots and stop records.
+// docs/internals/format/bucket.md describes: the cluster marker, epoch claims, metadata snapshots and stop records.
 //
 // A Guard decides at start whether a node may use the store. A Publisher keeps the marker and the snapshots current
 // while its controller leads. A Roster tells a node that lost its data which cluster it belonged to. WALStores

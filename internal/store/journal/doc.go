@@ -1,5 +1,5 @@
 // Package journal keeps the metadata of a diskless server in the object store, as snapshots and a sequence of records.
-// docs/format/journal.md describes the keys.
+// docs/internals/format/journal.md describes the keys.
 //
 // The controller passes each batch of entries to [Journal.Append] before it applies them, so the bucket has everything
 // that a client or the broker has seen. A server takes over with [Open], which writes an empty record at the next

@@ -12,9 +12,9 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// A stored manifest is a fixed prefix, a header and pages; docs/format/manifest.md has the layout. The header lists the
-// children and locates the pages. A page lists the extents (runs of offsets, and checkpoints) of consecutive streams
-// and has its own checksum, so a reader can fetch and verify one stream's page alone.
+// A stored manifest is a fixed prefix, a header and pages; docs/internals/format/manifest.md has the layout. The header
+// lists the children and locates the pages. A page lists the extents (runs of offsets, and checkpoints) of consecutive
+// streams and has its own checksum, so a reader can fetch and verify one stream's page alone.
 
 const (
 	magic      = "weir.man"

@@ -2,7 +2,7 @@
 // extents that each holds. A child is a data object or another manifest, so manifests form trees. Cluster metadata
 // records only the roots, which keeps its size logarithmic in the number of objects.
 //
-// docs/format/manifest.md describes the bytes. Package merge decides what to write.
+// docs/internals/format/manifest.md describes the bytes. Package merge decides what to write.
 //
 // # Invariants
 //

@@ -18,8 +18,8 @@
 // A manifest is an object that lists other objects, its children.
 //
 // A copy writes data objects of up to 32 MiB, sorted by partition. An index writes one manifest
-// (docs/format/manifest.md), which replaces its inputs in metadata. A prune releases dead children, and copies the
-// live part of mostly dead ones.
+// (docs/internals/format/manifest.md), which replaces its inputs in metadata. A prune releases dead children, and
+// copies the live part of mostly dead ones.
 //
 // Manifests can contain manifests, so metadata grows with the logarithm of the number of objects: at 10,000
 // partitions, ten times the history adds one tier. A cold read costs up to two extra GETs per manifest level, which

@@ -1,7 +1,7 @@
 // Package zonal puts fast single-zone object stores, such as S3 Express One Zone, in front of the bucket of an object
 // WAL. A WAL object is durable once it is in two of them, or in the bucket. A commit then takes one zonal PUT instead
-// of one PUT to the bucket, and still survives the loss of a zone. Rules 107 to 111 of docs/protocol.md are the
-// contract.
+// of one PUT to the bucket, and still survives the loss of a zone. Rules 107 to 111 of docs/internals/protocol.md are
+// the contract.
 //
 // # Only the bucket says where a WAL ends
 //

@@ -6,7 +6,7 @@ import "github.com/weirmq/weir/internal/spec"
 type meaning struct {
 	headline string       // for a reader who does not know the checker
 	promise  spec.Promise // that it breaks, if any
-	rules    []int        // of docs/protocol.md, which are there to prevent it
+	rules    []int        // of docs/internals/protocol.md, which are there to prevent it
 }
 
 // ScenarioOracle stands for the assertions of a scenario of weirtest.
@@ -358,7 +358,7 @@ var meanings = map[string]meaning{
 		"The simulation could not go on", "", nil},
 }
 
-// invariantRules has the rule of docs/protocol.md that a runtime assertion guards.
+// invariantRules has the rule of docs/internals/protocol.md that a runtime assertion guards.
 var invariantRules = map[string]int{
 	"AckedDurable":           6,
 	"AckOrder":               13,

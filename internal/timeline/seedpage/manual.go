@@ -12,9 +12,9 @@ var manualJSON []byte
 
 // passages are what a page can quote.
 type passages struct {
-	Faults     map[string]string    `json:"faults"`     // by code, from docs/format/fault-plan.md
+	Faults     map[string]string    `json:"faults"`     // by code, from docs/reference/fault-plan.md
 	Promises   map[string]string    `json:"promises"`   // by name, from docs/guarantees.md
-	Rules      map[int]protocolRule `json:"rules"`      // by number, from docs/protocol.md
+	Rules      map[int]protocolRule `json:"rules"`      // by number, from docs/internals/protocol.md
 	Invariants map[string]string    `json:"invariants"` // by name, from package invariant
 }
 

@@ -56,7 +56,7 @@ func pairs(pattern, text string) map[string]string {
 
 func currentPassages(t *testing.T) passages {
 	p := passages{
-		Faults:     pairs("(?m)^\\| `([A-Z]\\d+\\.[a-z-]+)` \\| ([^|]+)", readAll(t, "docs/format/fault-plan.md")),
+		Faults:     pairs("(?m)^\\| `([A-Z]\\d+\\.[a-z-]+)` \\| ([^|]+)", readAll(t, "docs/reference/fault-plan.md")),
 		Promises:   pairs(`(?m)^\| \[(\w+)\]\(\.\./internal/spec/[^|]+\| ([^|]+)`, readAll(t, "docs/guarantees.md")),
 		Invariants: pairs(`(?m)^\t// ([A-Z]\w+): (.*(?:\n\t//.*)*)`, readAll(t, "internal/invariant/*.go")),
 		Rules:      map[int]protocolRule{},
@@ -65,12 +65,12 @@ func currentPassages(t *testing.T) passages {
 	for _, m := range meanings {
 		numbers = append(numbers, m.rules...)
 	}
-	protocol := readAll(t, "docs/protocol.md")
+	protocol := readAll(t, "docs/internals/protocol.md")
 	for _, number := range numbers {
 		// A paragraph that ends with a colon is followed by its list.
 		pattern := fmt.Sprintf(`(?s)\*\*Rule %d\. (.*?)\*\*(.*?[^:])\n(?:\n|- Prevents)`, number)
 		match := regexp.MustCompile(pattern).FindStringSubmatch(protocol)
-		require.NotNil(t, match, "docs/protocol.md has no rule %d", number)
+		require.NotNil(t, match, "docs/internals/protocol.md has no rule %d", number)
 		p.Rules[number] = protocolRule{plain(match[1]), plain(match[2])}
 	}
 	return p

@@ -115,7 +115,7 @@ func interpret(oracle, message string) (headline string, rules []timeline.Rule) 
 	for _, number := range m.rules {
 		rule := manual().Rules[number]
 		rules = append(rules, timeline.Rule{
-			Name: fmt.Sprint("Rule ", number), Title: rule.Title, Text: rule.Text, Source: "docs/protocol.md",
+			Name: fmt.Sprint("Rule ", number), Title: rule.Title, Text: rule.Text, Source: "docs/internals/protocol.md",
 		})
 	}
 	return m.headline, rules

@@ -25,7 +25,7 @@ func TestEveryReachableWALGetsAHolderAndEveryRuleIsNeeded(t *testing.T) {
 }
 
 func TestEveryRuleIsInTheTable(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/protocol.md")
+	text, err := os.ReadFile("../../../docs/internals/protocol.md")
 	require.NoError(t, err)
 	for _, r := range rules {
 		row := "\n| custody | " + r.name + " | "

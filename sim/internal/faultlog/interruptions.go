@@ -14,13 +14,13 @@ import (
 // such a call is two seconds, in which several stalls may add up.
 const stallMin = 500 * time.Millisecond
 
-// From docs/format/share-state.md.
+// From docs/internals/format/share-state.md.
 const (
 	stateTopic      = "__share_group_state"
 	statePartitions = 8
 )
 
-// From docs/format/mqtt.md.
+// From docs/internals/format/mqtt.md.
 const (
 	sessionTopic      = "__mqtt_sessions"
 	sessionPartitions = 8
@@ -87,7 +87,8 @@ func (p *partition) isIn(topics []string) bool {
 	return slices.Contains(topics, p.topic) || strings.HasPrefix(name, "__") && slices.Contains(topics, name)
 }
 
-// statePartition returns where the progress of the topic's own consumers is stored, as docs/format/queues.md has it.
+// statePartition returns where the progress of the topic's own consumers is stored, as docs/internals/format/queues.md
+// has it.
 func (p *partition) statePartition() uint32 {
 	return checksum(p.topicID[:]) % statePartitions
 }

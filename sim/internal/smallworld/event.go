@@ -282,7 +282,7 @@ func (x *world) failStore(m *member, faults sim.Faults, lasts time.Duration) {
 
 // callEvents make one internal call fail, and then also tell its caller that it has no time to repeat the call.
 func callEvents() (list []event) {
-	const lastAttempt = 2 // see docs/format/fault-plan.md for the arguments of these steps
+	const lastAttempt = 2 // see docs/reference/fault-plan.md for the arguments of these steps
 	for _, kind := range []struct {
 		name string
 		step fault.Step

@@ -12,7 +12,7 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// tombstoneBytes is the size of a tombstone, and of no other WAL object (docs/format/objectwal.md).
+// tombstoneBytes is the size of a tombstone, and of no other WAL object (docs/internals/format/objectwal.md).
 const tombstoneBytes = 128
 
 // Checks say what the stores require of the nodes, and whom they tell if that is broken.
@@ -117,7 +117,7 @@ func (z *Stores) Stored(key string, bytes []byte) (durable bool) {
 	return s == nil
 }
 
-// knownDurableOffset is where the header of a WAL object has its field KD (docs/format/objectwal.md).
+// knownDurableOffset is where the header of a WAL object has its field KD (docs/internals/format/objectwal.md).
 const knownDurableOffset = 56
 
 // noteEnd requires that all recoveries of a WAL agree on its end (rule 108). A tombstone below the first one proves

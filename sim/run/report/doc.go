@@ -4,7 +4,7 @@
 // WriteMarkdown renders a shorter form of the same evidence.
 //
 // It runs nothing. Load reads the result files that package run names, and the limits from docs/guarantees.md and
-// docs/evidence/verification.md. claims.go says which results bear on which claim, assess.go counts them, and
+// docs/internals/verification.md. claims.go says which results bear on which claim, assess.go counts them, and
 // verdict.go decides. recorded.json holds the results of earlier runs.
 //
 // # Invariants

@@ -35,9 +35,9 @@ type Evidence struct {
 	FuzzBuild, BenchBuild *run.Build // what Fuzz and Bench ran on
 
 	Promised, NotPromised, Assumed string            // sections of docs/guarantees.md
-	Bugs                           string            // the known gaps of docs/evidence/verification.md
+	Bugs                           string            // the known gaps of docs/internals/verification.md
 	Uncovered                      string            // what it says that seeds do not cover
-	What                           map[string]string // what each fault does, by ID: docs/format/fault-plan.md
+	What                           map[string]string // what each fault does, by ID: docs/reference/fault-plan.md
 }
 
 // Fuzz is what came of one fuzz target.
@@ -88,13 +88,13 @@ func Load(dir, docs string) (*Evidence, error) {
 	if losses := section(guarantees, lossHeading); losses != "" {
 		e.NotPromised += "\n\n### " + lossHeading + "\n\n" + losses
 	}
-	verification, err := document(docs, filepath.Join("evidence", "verification.md"))
+	verification, err := document(docs, filepath.Join("internals", "verification.md"))
 	if err != nil {
 		return nil, err
 	}
 	e.Bugs = section(verification, "Known gaps")
 	e.Uncovered = section(verification, "What seeds do not cover")
-	faults, err := document(docs, filepath.Join("format", "fault-plan.md"))
+	faults, err := document(docs, filepath.Join("reference", "fault-plan.md"))
 	e.What = descriptions(faults)
 	return e, err
 }

@@ -26,7 +26,7 @@ const (
 	OAuthBearer Mechanism = "OAUTHBEARER"
 )
 
-// UserKind is the entity kind of users. A user has one setting per SCRAM mechanism; see docs/format/users.md.
+// UserKind is the entity kind of users. A user has one setting per SCRAM mechanism; see docs/internals/format/users.md.
 const UserKind = metadatapb.EntityKind_ENTITY_KIND_USER
 
 // Limits of a credential. Those of the iteration count are Kafka's.

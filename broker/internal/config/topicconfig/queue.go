@@ -11,7 +11,7 @@ import (
 )
 
 // A queue is defined by two settings of its topic, so that it appears and vanishes with it. Their values are JSON
-// (docs/format/queues.md). They are not in Settings, so Kafka's requests can neither see nor set them.
+// (docs/internals/format/queues.md). They are not in Settings, so Kafka's requests can neither see nor set them.
 const (
 	queuePrefix   = "queue."
 	queueSettings = queuePrefix + "settings"

@@ -18,7 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/group"
 )
 
-// fields encodes the body of a record, as docs/format/group-log.md lays it out.
+// fields encodes the body of a record, as docs/internals/format/group-log.md lays it out.
 type fields []byte
 
 func (f fields) count(n int) fields { return binary.AppendUvarint(f, uint64(n)) }

@@ -26,7 +26,8 @@ const (
 	peerRequestMax = 1 << 20
 )
 
-// peerRequest asks a broker about its own AMQP clients (docs/format/amqp-management.md). The caller has authorized it.
+// peerRequest asks a broker about its own AMQP clients (docs/internals/format/amqp-management.md). The caller has
+// authorized it.
 type peerRequest struct {
 	Subjects []subject    `json:"subjects,omitempty"`
 	Clients  *clientQuery `json:"clients,omitempty"`

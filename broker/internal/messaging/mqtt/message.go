@@ -12,7 +12,7 @@ import (
 )
 
 // propertiesHeader is the first header of a record that came from MQTT. The user properties follow it, so one of the
-// same name cannot pass for it. docs/format/mqtt.md describes its value.
+// same name cannot pass for it. docs/internals/format/mqtt.md describes its value.
 const propertiesHeader = "weir.mqtt"
 
 // The first byte of that value.

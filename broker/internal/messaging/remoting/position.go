@@ -9,7 +9,8 @@ import (
 )
 
 // A client names a message by 63 bits that the broker has given it. In RocketMQ they are an offset in the one log of
-// all topics, so a client need not say the topic. weir has two forms, which docs/format/rocketmq.md describes.
+// all topics, so a client need not say the topic. weir has two forms, which docs/internals/format/rocketmq.md
+// describes.
 
 // position names a record of a known topic or group.
 type position struct {

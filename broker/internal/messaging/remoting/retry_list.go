@@ -23,7 +23,7 @@ import (
 // writes again. So no broker drops an entry that it has not seen.
 //
 // The list has entries OFFSET/DELAY-LEVEL/MOST-RETRIES, separated by commas. It may end in the overflow entry OFFSET+,
-// which stands for all unlisted retries from that offset on. docs/format/rocketmq.md specifies the format.
+// which stands for all unlisted retries from that offset on. docs/internals/format/rocketmq.md specifies the format.
 
 const (
 	// listedMax is the most entries in a list, besides the overflow entry. It keeps the list within the default

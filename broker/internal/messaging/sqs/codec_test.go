@@ -91,7 +91,7 @@ func TestDecodersBoundTheirValues(t *testing.T) {
 	require.ErrorContains(t, err, "4096")
 }
 
-// The header is the example of docs/format/sqs-message.md.
+// The header is the example of docs/internals/format/sqs-message.md.
 func TestRecordFormat(t *testing.T) {
 	m := message{body: []byte("b"), group: "g", system: []attribute{{traceHeader, typeString, []byte("Root=1")}}}
 	m.attributes = []attribute{

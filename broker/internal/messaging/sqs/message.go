@@ -18,7 +18,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 )
 
-// The record format; see docs/format/sqs-message.md.
+// The record format; see docs/internals/format/sqs-message.md.
 const (
 	// extrasHeader holds, as a URL query, what a record has no other place for: the type of each attribute that is not a
 	// String, under the prefix extraType, and the system attributes, under extraSystem.

@@ -36,7 +36,7 @@
 //
 // Aborted records are removed and supersede nothing. A transaction's marker stays while the transaction has records,
 // and then expires like a tombstone. About one abort marker in 256 holds a page of the abort index
-// (docs/format/partition-state.md) and stays for good: 24 bytes for each aborted transaction.
+// (docs/internals/format/partition-state.md) and stays for good: 24 bytes for each aborted transaction.
 //
 // The last record of a partition stays, even if it is a tombstone or a marker. Its delete.retention.ms starts once a
 // later record is compacted.

@@ -1,5 +1,5 @@
 // Package txn is the state machine of the Kafka transaction coordinator (KIP-98, KIP-360, KIP-890), with its log
-// records and snapshot (docs/format/transaction-log.md). It does no I/O and is not safe for concurrent use.
+// records and snapshot (docs/internals/format/transaction-log.md). It does no I/O and is not safe for concurrent use.
 //
 //	Empty ─▶ Ongoing ─▶ PrepareCommit ─▶ CompleteCommit ─▶ Ongoing, Empty or Dead
 //	            └─────▶ PrepareAbort  ─▶ CompleteAbort  ─▶ likewise

@@ -2,7 +2,7 @@
 // records travel through relay objects in the store, and all others over rpc. It knows no client protocol.
 //
 // A Mux is one broker epoch's end of all its links. A Link joins an entry and a target for one route, and carries a
-// Stream for each client connection. docs/format/tunnel.md describes the messages.
+// Stream for each client connection. docs/internals/format/tunnel.md describes the messages.
 //
 // # Invariants
 //

@@ -48,7 +48,7 @@ func (c *serverConfig) readPlan() (fault.Plan, error) {
 	case err != nil:
 		return nil, fmt.Errorf("--fault-plan %s: %w", c.FaultPlan, err)
 	case len(plan) == 0:
-		return nil, fmt.Errorf("--fault-plan %s has no steps; see docs/format/fault-plan.md", c.FaultPlan)
+		return nil, fmt.Errorf("--fault-plan %s has no steps; see docs/reference/fault-plan.md", c.FaultPlan)
 	}
 	var unsuited *fault.UnsuitedError
 	if errors.As(fault.CheckReal(plan, machineName), &unsuited) {

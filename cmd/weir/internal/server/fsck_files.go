@@ -61,7 +61,7 @@ type sizedFile struct {
 // Size implements fsck.File.
 func (f *sizedFile) Size() int64 { return f.size }
 
-// dirBucket is a file store (docs/format/filestore.md), read without a session of its own: that would write.
+// dirBucket is a file store (docs/internals/format/filestore.md), read without a session of its own: that would write.
 type dirBucket struct{ root, prefix string }
 
 // List implements fsck.Bucket.

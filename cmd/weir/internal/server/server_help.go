@@ -54,7 +54,7 @@ defaults, limits, autoscaling, tracing and recovery.
 `
 	faultPlanNote = `
 For testing, --fault-plan FILE injects disk, clock, network and object store faults on the schedule in
-FILE (see docs/format/fault-plan.md). It requires --allow-faults.
+FILE (see docs/reference/fault-plan.md). It requires --allow-faults.
 `
 )
 

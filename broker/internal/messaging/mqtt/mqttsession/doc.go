@@ -1,5 +1,5 @@
 // Package mqttsession is the state machine of one partition of MQTT sessions, without I/O or clocks. Its log consists
-// of [Command]s, and a [Store] executes each once it is durable. docs/format/mqtt.md describes the encoding.
+// of [Command]s, and a [Store] executes each once it is durable. docs/internals/format/mqtt.md describes the encoding.
 //
 //	absent ──Connect──▶ held ──Disconnect──▶ offline ──Expire──▶ absent
 //	                     ▲ │ Update             │

@@ -16,7 +16,7 @@ const capacityMax = 1 << 26
 
 var errMalformed = errors.New("malformed request or response for MQTT messages")
 
-// request is a read, or with maxBytes 0 a query for the log's bounds (docs/format/peer.md).
+// request is a read, or with maxBytes 0 a query for the log's bounds (docs/internals/format/peer.md).
 type request struct {
 	from     forward.Partition
 	offset   int64

@@ -24,8 +24,8 @@ const (
 	namedSetting = "subscription"
 )
 
-// tableEntry is a binding that is stored as an entity of its own in the cluster's metadata (docs/format/queues.md). It
-// is immutable.
+// tableEntry is a binding that is stored as an entity of its own in the cluster's metadata
+// (docs/internals/format/queues.md). It is immutable.
 type tableEntry struct {
 	source, destination string // ids in hexadecimal
 	key                 string

@@ -37,7 +37,7 @@ type Binding struct {
 	Created, Modified int64             // Unix milliseconds; set by Bind
 }
 
-// An exchange is an entity with one setting, whose value is JSON (docs/format/queues.md).
+// An exchange is an entity with one setting, whose value is JSON (docs/internals/format/queues.md).
 const (
 	exchangeKind    = metadatapb.EntityKind_ENTITY_KIND_EXCHANGE
 	exchangeSetting = "exchange"

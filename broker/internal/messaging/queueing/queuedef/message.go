@@ -17,8 +17,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 )
 
-// The headers that brokers add to records (docs/format/queues.md). Their values are text, for the sake of Kafka's
-// consumers.
+// The headers that brokers add to records (docs/internals/format/queues.md). Their values are text, for the sake of
+// Kafka's consumers.
 const (
 	HeaderPrefix = "weir.queue."
 

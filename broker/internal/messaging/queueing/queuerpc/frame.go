@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-// opCode identifies an operation on the wire. The numbers are those of docs/format/queues.md.
+// opCode identifies an operation on the wire. The numbers are those of docs/internals/format/queues.md.
 type opCode uint8
 
 const (

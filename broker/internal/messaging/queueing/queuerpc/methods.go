@@ -6,7 +6,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-// The methods that brokers call at each other (docs/format/queues.md).
+// The methods that brokers call at each other (docs/internals/format/queues.md).
 const (
 	MethodOperate = rpc.BulkMethod | 101
 	// MethodAwait carries long polls. It is a method of its own, so that idle consumers cannot keep other calls waiting.

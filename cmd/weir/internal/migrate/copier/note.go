@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
 )
 
-// note is what the copier stores in importwire.Topic.Note. See docs/format/import-note.md.
+// note is what the copier stores in importwire.Topic.Note. See docs/internals/format/import-note.md.
 type note struct {
 	// TombstoneMillis is the delete.retention.ms that a compacted source had at Topic.CaughtUp. Raising the setting
 	// later does not save the tombstones that Kafka has already given a deadline.
