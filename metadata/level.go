@@ -21,11 +21,11 @@ const (
 	// LevelTransactions adds transactions, share groups, group settings, and batches and states above one WAL entry.
 	LevelTransactions Level = 5
 	// LevelRecovery adds cluster settings, records of missing objects, streams groups, queues, tenants, and the MQTT,
-	// AMQP, SQS and RocketMQ protocols. docs/reference/feature-levels.md has the full list.
+	// AMQP, SQS and RocketMQ protocols.
 	LevelRecovery Level = 6
 	// LevelDelivery adds messages that channels hold, pipelined writes of queues, and each queue service's own rules.
 	LevelDelivery Level = 7
-	// LevelSafeguards adds the formats that follow version 0.4.0. docs/reference/feature-levels.md lists them.
+	// LevelSafeguards adds the formats that follow version 0.4.0.
 	LevelSafeguards Level = 8
 	// LevelBoundedWork adds the formats that follow version 0.6.0, such as log compaction in steps.
 	LevelBoundedWork Level = 9
