@@ -47,7 +47,7 @@ func (a *ACLs) BeginChange(sc *host.Scope, by *Client, elements int) (*ACLChange
 // earlier release stored such an ACL, they take effect only after an operator creates it again.
 func needsConfirmation(b acl.Binding) bool { return b.Permission == acl.Allow && b.IsTemplate() }
 
-// storedForm returns the settings of a new ACL's entity (docs/format/acls.md).
+// storedForm returns the settings of a new ACL's entity (docs/internals/format/acls.md).
 func storedForm(b acl.Binding) []metadata.Config {
 	switch {
 	case needsConfirmation(b):
