@@ -20,7 +20,7 @@ func (c *Cluster) upgradeIfNeeded(ctx context.Context) {
 	for {
 		_, body := get(ctx, c.nodes[i], "/readyz")
 		if strings.Contains(body, string(health.FeatureLevelLow)) {
-			command := exec.CommandContext(ctx, c.spec.Binary, "cluster", "upgrade", "--cluster", c.nodes[i].Cluster)
+			command := exec.CommandContext(ctx, c.fleet.spec.Binary, "cluster", "upgrade", "--cluster", c.nodes[i].Cluster)
 			output, _ := command.CombinedOutput() // the output says how it ended
 			c.say("%s", strings.TrimSpace(string(output)))
 		}
