@@ -166,7 +166,7 @@ func New(h host.Host, cfg Config, meta metadata.Service, store objectstore.Store
 	b.counters.ProducerStateLimit.Store(cfg.ProducerMemory)
 	controllers := session.Standalone()
 	if cfg.Cluster != nil {
-		controllers = session.Clustered(h, sessionCluster{cfg.Cluster})
+		controllers = session.Clustered(h, cfg.Cluster)
 	}
 	b.member = session.New(b.sup, cfg.NodeID, session.Config{
 		Disk: cfg.Disk, Nonce: cfg.Nonce, Rack: cfg.Rack, Address: cfg.Address,

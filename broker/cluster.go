@@ -1,65 +1,21 @@
 package broker
 
-import (
-	"time"
+import "github.com/weirmq/weir/broker/internal/session"
 
-	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/rpc"
+// These types connect a broker to its cluster. Package session describes them.
+type (
+	// Cluster is what a broker is given that is one of several.
+	Cluster = session.Cluster
+	// Session is the lease of a broker epoch.
+	Session = session.Session
+	// ReadLeases is a Session that also has the read lease of rule 120.
+	ReadLeases = session.ReadLeases
+	// SessionHooks is what a session asks of the broker and tells it.
+	SessionHooks = session.SessionHooks
+	// Load is what a broker tells of itself with each heartbeat.
+	Load = session.Load
+	// Quorum is the state of the controllers' Raft group.
+	Quorum = session.Quorum
+	// QuorumMember is one controller.
+	QuorumMember = session.QuorumMember
 )
-
-// Cluster is what a broker is given that is one of several. Its methods may be called from any task.
-type Cluster interface {
-	// Sync returns an index that metadata.Service.Read is not older than from then on and that shows everything
-	// that was answered to anybody before the call. It blocks; errors are those of sc, or the end of the client.
-	Sync(sc *host.Scope) (uint64, error)
-	// StartSession begins to keep this broker's epoch alive. The epoch comes from a result of the service.
-	StartSession(sc *host.Scope, epoch int64, hooks SessionHooks) Session
-	// Pool calls other nodes, at the addresses that metadata has of them. It stays the caller's.
-	Pool() *rpc.Pool
-}
-
-// Session is the lease of a broker epoch (PROTOCOL rules 2, 6).
-type Session interface {
-	// Held reports whether the lease is held now. It never blocks and allocates nothing.
-	Held() bool
-	// WaitHeld waits until the lease is held. An error says that it never will be: the epoch was fenced, the
-	// session ended, or sc did.
-	WaitHeld(sc *host.Scope) error
-	// Stop ends the heartbeats; what lease there is runs out.
-	Stop()
-}
-
-// ReadLeases is a Session that also has the read lease of rule 120. A Session must have it if its controllers may fence
-// a broker whose port refuses connections, as those of package controller do.
-type ReadLeases interface {
-	// AwaitReadLease reports whether no other broker can have taken over by the moment at, when the wall clock showed
-	// wall. It may wait for the controllers until the time until.
-	AwaitReadLease(at host.Time, wall time.Time, until host.Time) bool
-}
-
-// SessionHooks is what a session asks of the broker and tells it. They must not block.
-type SessionHooks struct {
-	// Alive is asked before each heartbeat; false sends none, so that the lease runs out (rule 3).
-	Alive func() bool
-	// Load is asked for what a heartbeat tells.
-	Load func() Load
-	// Fenced is called once when the epoch is not live any more: the broker must end.
-	Fenced func()
-	// RecoveryStalls is asked for the recoveries that a heartbeat reports; it may be nil.
-	RecoveryStalls func() []api.RecoveryStall
-}
-
-// Load is what a broker tells of itself with each heartbeat.
-type Load session.Load
-
-// sessionCluster adapts a Cluster to package session, which cannot import these types.
-type sessionCluster struct{ Cluster }
-
-func (c sessionCluster) StartSession(sc *host.Scope, epoch int64, hooks session.SessionHooks) session.Session {
-	return c.Cluster.StartSession(sc, epoch, SessionHooks{
-		Alive: hooks.Alive, Fenced: hooks.Fenced, Load: func() Load { return Load(hooks.Load()) },
-		RecoveryStalls: hooks.RecoveryStalls,
-	})
-}

@@ -19,7 +19,7 @@ func (b *Broker) Advertised() string { return b.member.Advertised() }
 func (b *Broker) Epoch() int64 { return b.member.Epoch }
 
 // Counters returns the broker's numbers.
-func (b *Broker) Counters() *Counters { return (*Counters)(&b.counters) }
+func (b *Broker) Counters() *Counters { return &b.counters }
 
 // Engine returns the broker's streams, for their numbers.
 func (b *Broker) Engine() *stream.Engine { return b.storage.Engine }
@@ -28,15 +28,10 @@ func (b *Broker) Engine() *stream.Engine { return b.storage.Engine }
 func (b *Broker) ZonalStats() zonal.Stats { return b.storage.ZonalStats() }
 
 // Log returns the broker's WAL, for its numbers.
-func (b *Broker) Log() Log {
-	if b.storage.Log == nil {
-		return nil
-	}
-	return storageLog{b.storage.Log}
-}
+func (b *Broker) Log() Log { return b.storage.Log }
 
 // Recovery returns what the start found in the WAL.
-func (b *Broker) Recovery() Recovered { return Recovered(b.storage.Recovered) }
+func (b *Broker) Recovery() Recovered { return b.storage.Recovered }
 
 // DurableEnds returns, by stream, the offset after the last durable record of each partition that the broker has
 // open. After Stop it has acknowledged nothing beyond them.
@@ -66,7 +61,7 @@ func (b *Broker) Stalled() bool {
 }
 
 // AnswerMemory returns what answers to Fetch hold now.
-func (b *Broker) AnswerMemory() AnswerMemory { return AnswerMemory(b.server.AnswerMemory()) }
+func (b *Broker) AnswerMemory() AnswerMemory { return b.server.AnswerMemory() }
 
 // Bandwidth returns the node's bandwidth limiter.
 func (b *Broker) Bandwidth() *bandwidth.Limiter { return b.storage.Bandwidth() }

@@ -7,49 +7,23 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/store/merge"
-	"github.com/weirmq/weir/stream"
-	"github.com/weirmq/weir/wal"
 )
 
 // Recovered is what the start found in the WAL.
-type Recovered storage.Recovered
+type Recovered = storage.Recovered
 
 // Counters holds the values behind the broker's metrics.
-type Counters stats.Counters
+type Counters = stats.Counters
 
 // AnswerMemory is the memory that Fetch responses hold until their clients have read them.
-type AnswerMemory kafka.AnswerMemory
+type AnswerMemory = kafka.AnswerMemory
 
 // Code is an error code of the Kafka protocol.
-type Code int16
+type Code = kafka.Code
 
-// String gives the code's number; clients know the names.
-func (c Code) String() string { return kafka.Code(c).String() }
-
-// Log is the broker's WAL, on a volume or in the object store. Most of its methods are those of *wal.Log.
-type Log interface {
-	stream.Log
-	Identity() wal.Identity
-	MaxEntry() int
-	Err() error
-	SyncBegan() host.Time
-	Close(sc *host.Scope) error
-	// CheckFence checks whether another broker has taken the WAL over. If so, the log ends.
-	CheckFence(sc *host.Scope) error
-	// Raw returns the bytes of positions [from, to) without verifying them.
-	Raw(sc *host.Scope, from, to wal.Position) (rawBytes, error)
-}
-
-type rawBytes storage.RawBytes
-
-// storageLog adapts a storage.Log to Log.
-type storageLog struct{ storage.Log }
-
-func (l storageLog) Raw(sc *host.Scope, from, to wal.Position) (rawBytes, error) {
-	return l.Log.Raw(sc, from, to)
-}
+// Log is the broker's WAL, on a volume or in the object store.
+type Log = storage.Log
 
 var (
 	// ErrFenced is why a broker ends whose epoch is not live any more.

@@ -60,7 +60,7 @@ func (n *Node) machineCounters() load.MachineCounters {
 	return m
 }
 
-// measuredLeader is a controller that implements drive.RackLoads.
+// measuredLeader is a controller that implements drive.Leader.
 type measuredLeader struct {
 	*controller.Controller
 	monitor *load.Monitor

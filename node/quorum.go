@@ -5,9 +5,7 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-var _ broker.QuorumDescriber = (*member)(nil)
-
-// DescribeQuorum implements broker.QuorumDescriber.
+// DescribeQuorum implements broker.Cluster.
 func (m *member) DescribeQuorum(sc *host.Scope) (broker.Quorum, error) {
 	leader, err := m.client.LeaderStatus(sc)
 	if err != nil {

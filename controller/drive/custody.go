@@ -10,20 +10,6 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// Stalls may be implemented by Signs, so that a move's deadline does not run while its owner's WAL is stalled. Such a
-// broker gives up its lease by itself if others can commit (rule 54).
-type Stalls interface {
-	// WALStall returns how long the broker's WAL has worked on one write.
-	WALStall(broker int32, epoch int64) time.Duration
-}
-
-// RecoveryStalls may be implemented by Signs, so that a recoverer that is stuck is replaced long before
-// Config.RecoverDeadline.
-type RecoveryStalls interface {
-	// RecoveryStall returns for how long the broker has made no progress with one generation of a WAL.
-	RecoveryStall(broker int32, wal metadata.UUID, generation int64) time.Duration
-}
-
 // custodian connects a leadership's custody.Leader to metadata and the heartbeats. It gathers evidence and decides
 // nothing.
 type custodian struct {
@@ -77,9 +63,7 @@ func (p *planner) progress(view *custody.View) map[metadata.UUID]custody.Progres
 		}
 		assigned[w.ID] = first
 		progress := custody.Progress{Waiting: len(waiting)}
-		if stalls, ok := p.d.signs.(RecoveryStalls); ok {
-			progress.Stall = stalls.RecoveryStall(w.Holder.Broker, w.ID, w.Generation)
-		}
+		progress.Stall = p.d.signs.RecoveryStall(w.Holder.Broker, w.ID, w.Generation)
 		if view.Away(w) {
 			progress.Closed = len(waiting) < p.countExisting(first.streams)
 			progress.Owes = progress.Closed && len(waiting) == 0 && len(p.s.Owed(w.ID)) > 0
@@ -110,13 +94,9 @@ func (p *planner) countExisting(streams []uint64) (n int) {
 }
 
 func (p *planner) describeMoves(moves []metadata.Move) []custody.Move {
-	stalls, knowsStalls := p.d.signs.(Stalls)
 	list := make([]custody.Move, len(moves))
 	for i, m := range moves {
-		list[i] = custody.Move{Move: m, InStore: p.sealsInStore(m)}
-		if knowsStalls {
-			list[i].Stall = stalls.WALStall(m.From, m.FromEpoch)
-		}
+		list[i] = custody.Move{Move: m, InStore: p.sealsInStore(m), Stall: p.d.signs.WALStall(m.From, m.FromEpoch)}
 	}
 	return list
 }

@@ -21,6 +21,8 @@ type failer interface {
 
 // rig is metadata and its decider, with scripted brokers.
 type rig struct {
+	noSigns
+
 	t     failer
 	s     *metadata.State
 	d     *drive.Decider
@@ -36,6 +38,14 @@ type rig struct {
 func (r *rig) UploadStall(broker int32, _ int64) time.Duration { return r.waits[broker] }
 
 func (r *rig) Load(broker int32, _ int64) int64 { return r.loads[broker] }
+
+// noSigns are the signs of brokers that report no stall and no capacity.
+type noSigns struct{}
+
+func (noSigns) WALStall(int32, int64) time.Duration                     { return 0 }
+func (noSigns) RecoveryStall(int32, metadata.UUID, int64) time.Duration { return 0 }
+func (noSigns) Capacity(int32) float64                                  { return 0 }
+func (noSigns) RackLoad(string) float64                                 { return 0 }
 
 func newRig(t failer, cfg drive.Config) *rig {
 	r := &rig{t: t, s: metadata.NewState(), now: 1, waits: map[int32]time.Duration{}, loads: map[int32]int64{}}

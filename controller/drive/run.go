@@ -13,12 +13,22 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-// Signs are what the last heartbeats of broker epochs say; 0 if there were none.
+// Signs are what the last heartbeats and load reports of brokers say; 0 if there were none.
 type Signs interface {
 	// UploadStall is for how long there have been records to upload and none was.
 	UploadStall(broker int32, epoch int64) time.Duration
 	// Load is a measure of work, the same for all.
 	Load(broker int32, epoch int64) int64
+	// Capacity returns a broker's capacity in any unit, or 0 if it is unknown. Drains fill brokers in proportion to it.
+	Capacity(broker int32) float64
+	// RackLoad returns the load of a rack's brokers, including the draining ones, in the unit of Capacity.
+	RackLoad(rack string) float64
+	// WALStall returns how long the broker's WAL has worked on one write. A move's deadline does not run meanwhile,
+	// because such a broker gives up its lease by itself if others can commit (rule 54).
+	WALStall(broker int32, epoch int64) time.Duration
+	// RecoveryStall returns for how long the broker has made no progress with one generation of a WAL, so that a stuck
+	// recoverer is replaced long before Config.RecoverDeadline.
+	RecoveryStall(broker int32, wal metadata.UUID, generation int64) time.Duration
 }
 
 // Leader is the controller of this node. Its methods may be called from any task.

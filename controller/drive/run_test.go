@@ -17,6 +17,8 @@ import (
 
 // member is a controller by itself: what is proposed to it is applied a while later, if it still leads.
 type member struct {
+	noSigns
+
 	*rig
 	h        host.Host
 	mu       host.Mutex

@@ -122,11 +122,6 @@ func (l *Log) readBudget(now host.Time) {
 	l.pacer.setBudget(putsPerSecond, now)
 }
 
-// ExpectRound does nothing.
-//
-// Deprecated: It was a hint about when to spend the request budget, which the log no longer needs.
-func (l *Log) ExpectRound(end, until host.Time) {}
-
 // noteDelay marks the fill batch if the policy, and not the pipeline, makes it wait. Called with l.mu held.
 func (l *Log) noteDelay(now host.Time) {
 	b := l.fill

@@ -1,14 +1,12 @@
 package kafka
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/admin"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 )
 
@@ -39,9 +37,6 @@ func handleDescribeQuorum(s *Server, sc *host.Scope, c *call) (reply, error) {
 	q, err := s.Member.Quorum(sc)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = int16(codeRequestTimedOut), new("no controller quorum: "+err.Error())
-		if errors.Is(err, session.ErrNoQuorumStatus) {
-			resp.ErrorCode, resp.ErrorMessage = int16(codeUnsupportedVersion), new(err.Error())
-		}
 		return encode(c, resp), nil
 	}
 	p := kmsg.DescribeQuorumResponseTopicPartition{

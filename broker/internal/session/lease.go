@@ -83,7 +83,7 @@ func (m *Member) HoldsLease() bool {
 
 // AwaitReadLease is that method of broker.ReadLeases. A session without it has only the whole lease.
 func (m *Member) AwaitReadLease(at host.Time, wall time.Time, until host.Time) bool {
-	if s, has := m.lease.(readLeases); has {
+	if s, has := m.lease.(ReadLeases); has {
 		return s.AwaitReadLease(at, wall, until)
 	}
 	return m.lease.Held()

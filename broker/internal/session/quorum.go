@@ -1,29 +1,24 @@
 package session
 
 import (
-	"errors"
-
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
-// Quorum mirrors broker.Quorum, which documents it.
+// Quorum is the state of the controllers' Raft group.
 type Quorum struct {
-	Leader          int32
-	Term, Committed uint64
+	Leader          int32  // node id
+	Term, Committed uint64 // the leader's term and applied index
 	Members         []QuorumMember
 }
 
-// QuorumMember mirrors broker.QuorumMember, which documents it.
+// QuorumMember is one controller.
 type QuorumMember struct {
-	ID      int32
-	Address string
-	Voter   bool
-	Applied int64
+	ID      int32  // node id
+	Address string // host:port of its cluster listener
+	Voter   bool   // false for a learner
+	Applied int64  // its applied index, or -1 if it did not respond
 }
-
-// ErrNoQuorumStatus is returned by a Cluster that cannot describe its controllers.
-var ErrNoQuorumStatus = errors.New("this broker cannot describe the controller quorum")
 
 // Quorum describes the controllers. A standalone server is a quorum of one.
 func (m *Member) Quorum(sc *host.Scope) (Quorum, error) { return m.quorum(sc, m.Meta, m.NodeID) }
