@@ -16,7 +16,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // annReaches reports whether ann may use a queue, and requires the same answer for its topic, also over Kafka. names
@@ -58,7 +58,7 @@ func TestACLsFollowTypedNames(t *testing.T) {
 	long := strings.Repeat("x", 252)
 	dotted := queuedef.HostPrefix("eu.shop")
 	for _, names := range []tenant.Namespace{"", tenant.NamespaceOf("a")} {
-		g := testrig.NewACLCluster(t, metadata.LevelNewest)
+		g := testrig.NewACLCluster(t)
 		g.WithClients(func(s testrig.ACLClients) {
 			if names != "" {
 				s.ChangeTenant("a", tenant.Create, testrig.Setting(tenant.UserKeyPrefix+"ann", string(tenant.ACLAccess)))
@@ -98,7 +98,7 @@ func TestACLsFollowTypedNames(t *testing.T) {
 }
 
 func TestACLsFollowTheNamesOfRocketMQ(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.ReplaceRules("allow ann TOPIC billing%…", "allow ann GROUP billing%g")
 	g.WithClients(func(s testrig.ACLClients) {
 		ann := s.AnnOnRemoting()
@@ -112,13 +112,18 @@ func TestACLsFollowTheNamesOfRocketMQ(t *testing.T) {
 }
 
 func TestACLsOnStoredNamesOutlastAnUpgrade(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelSafeguards-1)
+	g := testrig.NewACLCluster(t)
 	rules := []string{"allow ann TOPIC celery-…", "deny ann TOPIC celery-admin-…"}
-	g.ReplaceRules(append(rules, "allow ann TOPIC a%b")...)
+	for _, name := range []string{ // those rules and "allow ann TOPIC a%b", as feature level 7 stored them
+		"\x02\x04\x00\acelery-\x00\bUser:ann\x00\x01*\x02\x03",
+		"\x02\x04\x00\rcelery-admin-\x00\bUser:ann\x00\x01*\x02\x02",
+		"\x02\x03\x00\x03a%b\x00\bUser:ann\x00\x01*\x02\x03",
+	} {
+		g.StoreEntity(metadatapb.EntityKind_ENTITY_KIND_ACL, name, "v", "1")
+	}
 	for _, queue := range []string{"celery@host", "celery@admin.pidbox", "a.b"} {
 		g.Declare(queue, nil)
 	}
-	testrig.QueuesAt(g.Cluster, metadata.LevelSafeguards)
 	g.WithClients(func(s testrig.ACLClients) { s.Rule(rules...) }) // as a deployment script does
 	assert.True(t, annReaches(g, "", "celery@host"))
 	assert.False(t, annReaches(g, "", "celery@admin.pidbox"))

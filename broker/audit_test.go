@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestChangesOfQueuesAreLoggedInEveryProtocol(t *testing.T) {
@@ -122,7 +121,7 @@ func TestAdoptingADeadLetterStrategyIsLogged(t *testing.T) {
 }
 
 func TestReconnectingADeadLetterQueueIsLogged(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	withDeadLetters := func(s *bus.Settings) { s.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1} }
 	g.Declare("dead", nil)
 	g.Declare(wireTopic, withDeadLetters)

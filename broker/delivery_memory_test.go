@@ -19,7 +19,6 @@ import (
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -111,7 +110,7 @@ func TestSharedSubscriptionsGetALargeMessageInTurn(t *testing.T) {
 
 func TestSlowConsumersGetLargeMessagesOfAnotherBrokerInTurn(t *testing.T) {
 	const count = 24
-	q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest, func(h host.Host, cfg *broker.Config) {
+	q := testrig.NewAMQPWithAPI(t, 2, func(h host.Host, cfg *broker.Config) {
 		slabs, err := wal.NewSlabPool(h, 16, 1<<20)
 		assert.NoError(t, err)
 		cfg.Slabs = slabs
@@ -145,29 +144,27 @@ func TestSlowConsumersGetLargeMessagesOfAnotherBrokerInTurn(t *testing.T) {
 func TestAWithheldMessageKeepsItsPlaceAndItsCount(t *testing.T) {
 	large := strings.Repeat("x", 100<<10)
 	bodies := []string{"a", large, large + large, "b", large, large}
-	for _, level := range []metadata.Level{metadata.LevelDelivery, metadata.LevelNewest} {
-		q := testrig.QueuesAt(testrig.NewCluster(t, 3), level)
-		q.Declare(wireTopic, nil)
-		send := func() {
-			for _, body := range bodies {
-				q.SendBodies(body)
-				q.Pass(100 * time.Millisecond)
-			}
+	q := testrig.NewQueueCluster(t, 3)
+	q.Declare(wireTopic, nil)
+	send := func() {
+		for _, body := range bodies {
+			q.SendBodies(body)
+			q.Pass(100 * time.Millisecond)
 		}
-		send()
-		got := q.Drain(0)
-		require.Equal(t, len(bodies), len(got))
-		for i, d := range got {
-			assert.True(t, string(d.Body) == bodies[i], i)
-		}
-		workers := []*testrig.Worker{q.Worker(q.Via, 10), q.Worker(q.Other(q.Via), 10)}
-		send()
-		for _, w := range workers {
-			assert.Equal(t, len(bodies)/2, len(w.Got), "the brokers take turns")
-			got = append(got, w.Got...)
-		}
-		for _, d := range got {
-			assert.EqualValues(t, 1, d.Count)
-		}
+	}
+	send()
+	got := q.Drain(0)
+	require.Equal(t, len(bodies), len(got))
+	for i, d := range got {
+		assert.True(t, string(d.Body) == bodies[i], i)
+	}
+	workers := []*testrig.Worker{q.Worker(q.Via, 10), q.Worker(q.Other(q.Via), 10)}
+	send()
+	for _, w := range workers {
+		assert.Equal(t, len(bodies)/2, len(w.Got), "the brokers take turns")
+		got = append(got, w.Got...)
+	}
+	for _, d := range got {
+		assert.EqualValues(t, 1, d.Count)
 	}
 }

@@ -20,15 +20,6 @@ import (
 	"github.com/weirmq/weir/metadata"
 )
 
-func TestAnImportNeedsFeatureLevel8(t *testing.T) {
-	q := testrig.QueuesAt(testrig.NewCluster(t, 1), metadata.LevelDelivery)
-	q.Do(q.Via, func(c *testrig.Client) {
-		_, code := c.Import(testrig.ImportOf(importwire.Create, importwire.Change{Starts: []int64{0}}))
-		assert.Equal(t, manage.NeedsUpgrade, code)
-		assert.EqualValues(t, importwire.CodeRefused, c.Produce(copyOf(c.CreateTopic(wireTopic, 1))).ErrorCode)
-	})
-}
-
 func TestAnImportingTopicRefusesEveryOtherWrite(t *testing.T) {
 	q := testrig.NewQueueCluster(t, 2)
 	q.Do(q.Via, func(c *testrig.Client) {
@@ -139,7 +130,7 @@ func TestThePhasesOfAnImport(t *testing.T) {
 
 func TestAThousandImportedPartitionsShareTheirWrites(t *testing.T) {
 	const partitions = 1000
-	r, _ := newCommittingCluster(t, metadata.LevelSafeguards)
+	r, _ := newCommittingCluster(t, metadata.LevelNewest)
 	r.do(r.broker(1), func(c *wire) {
 		topic := c.changeImport(importwire.Create, importwire.Change{Name: "wide", Starts: make([]int64, partitions)})
 		c.idle(5 * time.Second)
@@ -183,7 +174,7 @@ func TestCopiedOffsetsLeaveAGroupInUseAlone(t *testing.T) {
 
 func TestImportsAreAuthorizedAndLogged(t *testing.T) {
 	const topicAuthorizationFailed int16 = 29
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	var id [16]byte
 	g.WithClients(func(s testrig.ACLClients) {
 		id = wireOf(s.Client).beginImport(1)
@@ -214,7 +205,7 @@ func TestImportsAreAuthorizedAndLogged(t *testing.T) {
 
 func TestATenantImportsIntoItsOwnNamespace(t *testing.T) {
 	const notLeaderOrFollower = 6
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.WithClients(func(s testrig.ACLClients) {
 		foreign := wireOf(s.Client).beginImport(1)
 		s.ChangeTenant("a", tenant.Create,

@@ -42,24 +42,24 @@ func TestAnExclusiveQueueIsDeletedAfterAFailedAttemptAndOnlyOnceItsOwnerHasEnded
 	require.Zero(t, refusals)
 }
 
+// deleteAsTopic deletes the queue q through Kafka's API, which knows nothing of bindings.
+func deleteAsTopic(c *testrig.Client) {
+	testrig.Ask[*kmsg.DeleteTopicsResponse](c,
+		&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"q"}, TimeoutMillis: 9000})
+}
+
 func TestBindingsAndAutoDeleteExchangesEndWithTheirQueueHoweverThatEnds(t *testing.T) {
-	deleteAsTopic := func(c *testrig.Client) { // which knows nothing of bindings
-		testrig.Ask[*kmsg.DeleteTopicsResponse](c,
-			&kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"q"}, TimeoutMillis: 9000})
-	}
 	deleteAsQueue := func(c *testrig.Client) { c.AMQP().Call(amqpwire.Method{ID: amqpwire.QueueDelete, Queue: "q"}) }
 	for name, c := range map[string]struct {
-		level  metadata.Level
 		remove func(*testrig.Client)
 		fails  metadatapb.EntityKind // the first removals of such entities fail
 	}{
-		"as a Kafka topic":             {level: metadata.LevelDelivery, remove: deleteAsTopic},
-		"as a Kafka topic at level 6":  {level: metadata.LevelRecovery, remove: deleteAsTopic},
-		"the binding's removal fails":  {metadata.LevelDelivery, deleteAsQueue, metadatapb.EntityKind_ENTITY_KIND_BINDING},
-		"the exchange's removal fails": {metadata.LevelDelivery, deleteAsQueue, metadatapb.EntityKind_ENTITY_KIND_EXCHANGE},
+		"as a Kafka topic":             {remove: deleteAsTopic},
+		"the binding's removal fails":  {deleteAsQueue, metadatapb.EntityKind_ENTITY_KIND_BINDING},
+		"the exchange's removal fails": {deleteAsQueue, metadatapb.EntityKind_ENTITY_KIND_EXCHANGE},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q := newAMQPAt(t, c.level)
+			q := testrig.NewAMQP(t, 1)
 			q.Do(q.Via, func(w *testrig.Client) {
 				k := w.AMQP()
 				k.Call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "q"})
@@ -89,8 +89,14 @@ func TestBindingsAndAutoDeleteExchangesEndWithTheirQueueHoweverThatEnds(t *testi
 	}
 }
 
-func newAMQPAt(t *testing.T, level metadata.Level) *testrig.QueueCluster {
-	return testrig.QueuesAt(testrig.NewAMQPCluster(t, 1), level)
+func TestAutoDeleteExchangesOfLevel6EndWithTheTopicOfTheirQueue(t *testing.T) {
+	q := testrig.NewAMQP(t, 1)
+	q.StoreLevel6Bindings("q")
+	q.Pass(2 * time.Minute)
+	require.Len(t, entityNames(q, metadatapb.EntityKind_ENTITY_KIND_EXCHANGE), 3)
+	q.Do(q.Via, deleteAsTopic)
+	q.Pass(2 * time.Minute)
+	require.Equal(t, []string{"amq.topic"}, entityNames(q, metadatapb.EntityKind_ENTITY_KIND_EXCHANGE))
 }
 
 func entityNames(q *testrig.QueueCluster, kind metadatapb.EntityKind) (names []string) {

@@ -20,7 +20,6 @@ import (
 	"github.com/weirmq/weir/internal/harness/mqttconn"
 	"github.com/weirmq/weir/internal/observe/console"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 // revocations are the ways in which ann loses a right.
@@ -101,7 +100,7 @@ func TestARevocationTakesEffectWithinTwoSeconds(t *testing.T) {
 
 // newACLClusterWithTopic gives ann every right, and plays at the leader of wireTopic.
 func newACLClusterWithTopic(t *testing.T) *testrig.ACLCluster {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.WithClients(func(s testrig.ACLClients) {
 		s.Rule("allow ann TOPIC *", "allow ann GROUP *")
 		s.CreateTopic(wireTopic, 1)

@@ -89,7 +89,7 @@ func New(d Deps, cfg Config) *Service {
 		KeepAliveMax: cfg.Listeners.MQTTKeepAlive, Origins: cfg.Listeners.MQTTOrigins,
 	}, cfg.Listeners.MQTT)
 	s.amqp = amqp.NewServer(amqp.Deps{
-		Gateway: d.Gateway, Member: d.Member, Forwarder: d.Forwarder, Bus: s.Bus, ClientMemory: d.Memory,
+		Gateway: d.Gateway, Member: d.Member, Bus: s.Bus, ClientMemory: d.Memory,
 		Serving: d.Storage.CanServeReads, HasTopic: func(id [16]byte) bool { return d.Topics.ByID(id) != nil },
 		Health: d.Health,
 	}, cfg.Listeners)

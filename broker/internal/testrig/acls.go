@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )
@@ -28,7 +27,7 @@ type ACLCluster struct {
 	Changes []map[string]string // the attributes of each change in the log
 }
 
-func NewACLCluster(t *testing.T, level metadata.Level) *ACLCluster {
+func NewACLCluster(t *testing.T) *ACLCluster {
 	g := &ACLCluster{}
 	r := NewClusterWith(t, 0, Options{World: sim.Config{Hooks: sim.Hooks{OnLog: g.noteChange}}})
 	for range 2 {
@@ -41,7 +40,7 @@ func NewACLCluster(t *testing.T, level metadata.Level) *ACLCluster {
 		r.Start(m)
 		r.AwaitServing(m)
 	}
-	g.QueueCluster = QueuesAt(r, level)
+	g.QueueCluster = QueuesOn(r)
 	g.Do(g.Via, func(c *Client) { g.Key, _ = c.CreateKey("ann") })
 	return g
 }

@@ -9,13 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/harness/amqpconn"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -23,10 +20,8 @@ import (
 // Tables of arguments are given as the members of a JSON object.
 type AMQPClient struct{ *Client }
 
-func NewAMQP(t *testing.T, brokers int) *QueueCluster { return QueuesOn(NewAMQPCluster(t, brokers)) }
-
-func NewAMQPCluster(t *testing.T, brokers int) *Cluster {
-	return WithAMQPBrokers(NewCluster(t, 0), brokers)
+func NewAMQP(t *testing.T, brokers int) *QueueCluster {
+	return QueuesOn(WithAMQPBrokers(NewCluster(t, 0), brokers))
 }
 
 func WithAMQPBrokers(c *Cluster, brokers int) *Cluster {
@@ -103,8 +98,7 @@ func (c AMQPClient) Frame() amqpwire.Frame {
 }
 
 // NewAMQPWithAPI returns brokers that serve AMQP and the management API.
-func NewAMQPWithAPI(t *testing.T, brokers int, level metadata.Level,
-	shapes ...func(host.Host, *broker.Config)) *QueueCluster {
+func NewAMQPWithAPI(t *testing.T, brokers int, shapes ...func(host.Host, *broker.Config)) *QueueCluster {
 	c := NewCluster(t, 0)
 	for range brokers {
 		m := c.Add()
@@ -120,7 +114,7 @@ func NewAMQPWithAPI(t *testing.T, brokers int, level metadata.Level,
 		c.Start(m)
 		c.AwaitServing(m)
 	}
-	return QueuesAt(c, level)
+	return QueuesOn(c)
 }
 
 func (q *QueueCluster) WithAMQP(script func(AMQPClient)) {
@@ -243,16 +237,6 @@ const (
 	AtLeastOnce   = `,"x-dead-letter-strategy":"at-least-once"`
 	ParksForDLX   = ExpiresToDLX + RejectPublish + AtLeastOnce
 )
-
-// DeclareAsEarlierRelease stores what version 0.4.0 kept of ParksForDLX.
-func (q *QueueCluster) DeclareAsEarlierRelease(name string) {
-	q.Declare(name, func(s *bus.Settings) {
-		s.Attributes = map[string]string{queuedef.AMQPType: "quorum"}
-		s.TTL = 500 * time.Millisecond
-		s.DeadRoute = bus.DeadRoute{Enabled: true, Exchange: "dlx"}
-		s.Discipline.Overflow = queuedef.RejectPublish
-	})
-}
 
 func (c AMQPClient) AwaitConfirm(tag int) {
 	for c.Await(amqpwire.BasicAck).Tag < uint64(tag) {

@@ -30,7 +30,7 @@ const (
 // ClusterID is the id of every Cluster.
 var ClusterID = metadata.UUID{0xc1}
 
-// Cluster is a world with one controller and some brokers.
+// Cluster is a world with one controller and some brokers, at the newest feature level.
 type Cluster struct {
 	T          *testing.T
 	World      *sim.World
@@ -166,6 +166,10 @@ func (r *Cluster) runController(h host.Host, sc *host.Scope) error {
 		Node: self.Node, Addr: controlAddr, Lease: clusterLeases(), Tick: 50 * time.Millisecond,
 		Dead: func(err error) { dead.Complete(struct{}{}, err) },
 	})
+	if err != nil {
+		return err
+	}
+	err = c.Upgrade(sc, metadata.LevelNewest) // before any broker can connect
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weirmq/weir/broker"
@@ -18,12 +17,11 @@ import (
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
 	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
 // NewRocketMQCluster has two brokers. Clients that need no login are super users.
-func NewRocketMQCluster(t *testing.T, level metadata.Level) *Cluster {
+func NewRocketMQCluster(t *testing.T) *Cluster {
 	r := NewCluster(t, 0)
 	for range 2 {
 		m := r.Add()
@@ -43,9 +41,6 @@ func NewRocketMQCluster(t *testing.T, level metadata.Level) *Cluster {
 		r.Start(m)
 		r.AwaitServing(m)
 	}
-	require.NoError(t, r.World.Do(r.Control, func(_ host.Host, sc *host.Scope) error {
-		return r.Controller.Upgrade(sc, level)
-	}))
 	r.Do(r.Broker(1), func(c *Client) { c.Must(c.Host.Sleep(c.Scope, time.Second)) })
 	return r
 }

@@ -13,17 +13,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
 // NewHTTPCluster has a broker for each access key root. Clients that need no login are super users.
-func NewHTTPCluster(t *testing.T, level metadata.Level, roots ...string) *Cluster {
+func NewHTTPCluster(t *testing.T, roots ...string) *Cluster {
 	r := NewCluster(t, 0)
 	for _, root := range roots {
 		m := r.Add()
@@ -40,9 +38,6 @@ func NewHTTPCluster(t *testing.T, level metadata.Level, roots ...string) *Cluste
 		r.Start(m)
 		r.AwaitServing(m)
 	}
-	require.NoError(t, r.World.Do(r.Control, func(_ host.Host, sc *host.Scope) error {
-		return r.Controller.Upgrade(sc, level)
-	}))
 	r.Do(r.Broker(1), func(c *Client) { c.Must(c.Host.Sleep(c.Scope, 1e9)) })
 	return r
 }

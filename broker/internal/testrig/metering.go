@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )
@@ -148,7 +147,7 @@ func (r *MeteredCluster) RequireTraffic(name string, want usage.Counts) {
 // NewRocketMQTenants has the tenants "a" and "b", each with a user of its name. The first may have two partitions and
 // two groups.
 func NewRocketMQTenants(t *testing.T) *MeteredCluster {
-	r := &MeteredCluster{QueueCluster: QueuesOn(NewRocketMQCluster(t, metadata.LevelNewest)), Keys: map[string]AccessKey{}}
+	r := &MeteredCluster{QueueCluster: QueuesOn(NewRocketMQCluster(t)), Keys: map[string]AccessKey{}}
 	r.Do(r.Broker(1), func(c *Client) {
 		for _, name := range []string{"a", "b"} {
 			r.Keys[name], _ = c.CreateKey(name)

@@ -12,7 +12,6 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
 )
 
@@ -29,15 +28,10 @@ func NewQueueCluster(t *testing.T, brokers int) *QueueCluster {
 	return QueuesOn(NewCluster(t, brokers))
 }
 
-func QueuesOn(r *Cluster) *QueueCluster { return QueuesAt(r, metadata.LevelNewest) }
-
-func QueuesAt(r *Cluster, level metadata.Level) *QueueCluster {
+func QueuesOn(r *Cluster) *QueueCluster {
 	r.T.Helper()
 	q := &QueueCluster{Cluster: r, Queue: bus.Queue{Name: Topic}}
-	require.NoError(r.T, q.World.Do(q.Control, func(_ host.Host, sc *host.Scope) error {
-		return q.Controller.Upgrade(sc, level)
-	}))
-	q.Pass(100 * time.Millisecond)
+	q.Pass(100 * time.Millisecond) // until the brokers know each other
 	q.Via = q.Broker(1)
 	return q
 }

@@ -145,7 +145,7 @@ func (k *apiCall) follow(r apiRoute) (any, error) {
 	k.bus = k.s.deps.Bus.For(k.client)
 	k.hosts = bus.Hosts(k.bus)
 	k.client.ChargeRequest(0)
-	if err := cmp.Or(k.s.deps.Forwarder.CheckLevel("AMQP"), k.bus.Routes().Sync(k.sc)); err != nil {
+	if err := k.bus.Routes().Sync(k.sc); err != nil {
 		return nil, err
 	}
 	if name, named := k.path["vhost"]; named {

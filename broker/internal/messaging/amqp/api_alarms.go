@@ -40,12 +40,8 @@ func (s *Server) localAlarms() []brokerAlarms {
 }
 
 // clusterAlarms asks every live broker, because a publisher waits for the leader of its queue wherever it is connected.
-// Below the feature level at which brokers report to each other, it knows only this broker's.
 func (k *apiCall) clusterAlarms() ([]brokerAlarms, error) {
 	all := k.s.localAlarms()
-	if !k.s.peersReport() {
-		return all, nil
-	}
 	var mu host.Mutex
 	mu.Init(k.s.h)
 	err := k.eachBroker(func(sc *host.Scope, broker int32) error {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -36,7 +35,7 @@ func TestAlarmChecksFailWhileTheWALStalls(t *testing.T) {
 }
 
 func TestAlarmsOfAnotherBrokerFailOnlyTheClustersCheck(t *testing.T) {
-	q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 2)
 	q.Do(q.Via, func(c *testrig.Client) { c.CreateTopic(testrig.Topic, 1) })
 	leader := q.Owner()
 	q.Do(leader, func(c *testrig.Client) {

@@ -16,12 +16,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/metadata"
 )
 
 // onTwoBrokers runs a script with a connection to each broker of a cluster that has the queue q.
-func onTwoBrokers(t *testing.T, level metadata.Level, script func(here, there testrig.AMQPClient)) {
-	q := testrig.NewAMQPWithAPI(t, 2, level)
+func onTwoBrokers(t *testing.T, script func(here, there testrig.AMQPClient)) {
+	q := testrig.NewAMQPWithAPI(t, 2)
 	q.WithAMQP(func(k testrig.AMQPClient) {
 		k.Declare("q", "")
 		script(k, k.To(q.Other(q.Via)).AMQP())
@@ -60,7 +59,7 @@ func getting(count int, mode string) string {
 }
 
 func TestMessageRatesAreThoseOfTheWholeCluster(t *testing.T) {
-	onTwoBrokers(t, metadata.LevelNewest, func(here, there testrig.AMQPClient) {
+	onTwoBrokers(t, func(here, there testrig.AMQPClient) {
 		here.Declare("idle", "")
 		here.Fill("q", testrig.Numbered(10)...)
 		there.Fill("q", testrig.Numbered(20)...)
@@ -85,18 +84,9 @@ func TestMessageRatesAreThoseOfTheWholeCluster(t *testing.T) {
 	})
 }
 
-func TestRatesAndConnectionsNeedTheFeatureLevel(t *testing.T) {
-	onTwoBrokers(t, metadata.LevelDelivery, func(k, _ testrig.AMQPClient) {
-		k.API("POST", apiPublish, messageToQ, "200")
-		k.API("GET", "queues/%2F/q?columns=messages,message_stats", "", `200 {"messages":1}`)
-		k.API("GET", "overview", "", `200 .*"rates_mode":"none"`)
-		k.API("GET", "connections", "", "400 .*feature level 8")
-	})
-}
-
 func TestConnectionsAreListedAndClosedThroughAnyBroker(t *testing.T) {
 	const consumers = 500 // more than one page of a broker
-	onTwoBrokers(t, metadata.LevelNewest, func(here, there testrig.AMQPClient) {
+	onTwoBrokers(t, func(here, there testrig.AMQPClient) {
 		var tags []string
 		for i := range consumers {
 			tags = append(tags, fmt.Sprintf("%04d", i))
@@ -129,7 +119,7 @@ func TestEachAckModeOfAGet(t *testing.T) {
 		"ack_requeue_false":    {left: []string{"c"}},
 		"reject_requeue_false": {left: []string{"c"}, dead: []string{"a", "b"}},
 	} {
-		onTwoBrokers(t, metadata.LevelNewest, func(here, there testrig.AMQPClient) {
+		onTwoBrokers(t, func(here, there testrig.AMQPClient) {
 			here.Declare("jobs", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"q"`)
 			here.Fill("jobs", "a", "b", "c")
 			there.API("POST", "queues/%2F/jobs/get", getting(2, mode),
@@ -143,7 +133,7 @@ func TestEachAckModeOfAGet(t *testing.T) {
 func TestAGetThatTheBrokerInterruptsRemovesNothing(t *testing.T) {
 	const messages = 500
 	hasTakenSome := regexp.MustCompile(`"get_no_ack":[1-9]`)
-	q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 2)
 	q.WithAMQP(func(k testrig.AMQPClient) {
 		k.Declare(testrig.Topic, "")
 		k.Fill(testrig.Topic, testrig.Numbered(messages)...)
@@ -164,7 +154,7 @@ func TestAGetThatTheBrokerInterruptsRemovesNothing(t *testing.T) {
 }
 
 func TestBadPublishesAndGetsChangeNothing(t *testing.T) {
-	onTwoBrokers(t, metadata.LevelNewest, func(k, _ testrig.AMQPClient) {
+	onTwoBrokers(t, func(k, _ testrig.AMQPClient) {
 		k.Fill("q", "kept")
 		k.Declare("full", `"x-max-length":0,"x-overflow":"reject-publish"`)
 		for _, change := range []string{
@@ -184,7 +174,7 @@ func TestBadPublishesAndGetsChangeNothing(t *testing.T) {
 }
 
 func TestAdministrationNeedsRightsAndIsLogged(t *testing.T) {
-	testrig.NewACLCluster(t, metadata.LevelNewest).WithClients(func(s testrig.ACLClients) {
+	testrig.NewACLCluster(t).WithClients(func(s testrig.ACLClients) {
 		s.Rule("allow ann TOPIC q")
 		client := s.Elsewhere().AnnOnAMQP()
 		s.Cluster.Changes = nil

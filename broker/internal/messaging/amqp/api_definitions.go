@@ -120,10 +120,7 @@ func importDefinitions(k *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := newImportPlan(k, sections)
-	if err != nil {
-		return nil, err
-	}
+	p := newImportPlan(k, sections)
 	defer p.release()
 	if err := p.check(); err != nil {
 		return nil, err

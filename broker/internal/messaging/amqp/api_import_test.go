@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
@@ -21,7 +20,7 @@ func TestAPartialImportLeavesOutProblemsAndWhatDependsOnThem(t *testing.T) {
 		"bindings":[{"vhost":"v","source":"amq.topic","destination":"log","destination_type":"queue"},
 			{"vhost":"v","source":"amq.topic","destination":"amq.gen-a","destination_type":"queue"},
 			{"vhost":"v","source":"amq.topic","destination":"q","destination_type":"queue"}]`
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		k.API("POST", "definitions", export, `400 .*3 of the definitions.*\?partial=true`)
 		k.API("POST", "definitions?partial=true&skip=queues", export, "400")
 		k.API("GET", "vhosts/v", "", "404")
@@ -43,7 +42,7 @@ func annsPermission(vhost, pattern string) string {
 
 func TestImportedPermissionsGrantNoMore(t *testing.T) {
 	permissions := func(list ...string) string { return `"permissions":[` + strings.Join(list, ",") + "]" }
-	testrig.NewACLCluster(t, metadata.LevelNewest).WithClients(func(s testrig.ACLClients) {
+	testrig.NewACLCluster(t).WithClients(func(s testrig.ACLClients) {
 		s.Rule("allow ann CLUSTER kafka-cluster")
 		export := `"vhosts":[{"name":"eu.shop"},{"name":"some"},{"name":"keys"},{"name":"other"}],
 			"topic_permissions":[{"user":"ann","vhost":"keys","exchange":"amq.topic","write":"^a","read":".*"}],` +
@@ -75,7 +74,7 @@ func TestImportedPoliciesKeepTheirPrecedence(t *testing.T) {
 		{"name":"federate","pattern":"^q","priority":9,"definition":{"federation-upstream-set":"all"}},
 		{"name":"mirror","pattern":"^r","priority":0.0,"definition":{"ha-mode":"all","max-length":5}}],
 		"parameters":[{"component":"operator_policy","name":"cap","value":{"pattern":"^r","definition":{"max-length":2}}}]`
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		k.API("POST", "definitions/%2F?partial=true", export, `200 .*policies\[1].*policies\[0].*in place of.*ha-mode`)
 		k.API("POST", "definitions/%2F?partial=true", strings.Replace(export, "9", `"high"`, 1), "200 .*in place of")
 		k.API("POST", "definitions/%2F", `"policies":[{"name":"twice","pattern":"^q","definition":{"max-length":0}},
@@ -95,7 +94,7 @@ func operatorPolicy(pattern, definition string) string {
 }
 
 func TestOperatorPoliciesImportAsRabbitmqctlExportsThem(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		k.API("POST", "definitions", operatorPolicy("", `[["max-length",2],["overflow","reject-publish"]]`), "204")
 		for _, malformed := range []string{`[["max-length"]]`, `[["max-length",1,2]]`, `[[1,2]]`, `["max-length",1]`} {
 			k.API("POST", "definitions", operatorPolicy("", malformed), "400 .*must be a JSON object")
@@ -118,7 +117,7 @@ func TestAnImportedLimitDropsNothingThatAnotherImportedPolicySaves(t *testing.T)
 			policies = append(policies, fmt.Sprintf(`{"name":"worker%d",%s}`, i, policyOf("^other", toDeadQueue)))
 		}
 		export := `"policies":[` + strings.Join(policies, ",") + "]," + operatorPolicy("^work", c.operator)
-		q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+		q := testrig.NewAMQPWithAPI(t, 2)
 		q.Via.OnPropose = func(cmd *metadatapb.Command) error {
 			if cmd.GetAlterEntities() == nil {
 				return nil
@@ -139,7 +138,7 @@ func TestAnImportedLimitDropsNothingThatAnotherImportedPolicySaves(t *testing.T)
 
 func TestAnImportPointsOutPoliciesThatMayHaveNoEffect(t *testing.T) {
 	const strategy = toDeadQueue + `,"dead-letter-strategy":"at-least-once"`
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		for _, c := range []struct{ keys, want string }{
 			{strategy, "200 .*only in queues with"},
 			{strategy + `,"overflow":"reject-publish"`, "204"},
@@ -157,7 +156,7 @@ func TestPoliciesThatCannotTakeEffectTogetherAreRefusedBeforeAnyChange(t *testin
 		policies = append(policies, fmt.Sprintf(`{"name":"p%d",%s}`, i, policyOf("^q", keys)))
 	}
 	export := `"queues":[{"name":"q"}],"policies":[` + strings.Join(policies, ",") + "]"
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		k.API("POST", "definitions/%2F?partial=true", export, "400 .*several imports")
 		k.API("GET", "queues/%2F/q", "", "404")
 	})

@@ -14,13 +14,6 @@ func nodeName(broker int32) string { return fmt.Sprintf("weir@%d", broker) }
 
 func (s *Server) nodeName() string { return nodeName(s.deps.Member.NodeID) }
 
-func (s *Server) ratesMode() string {
-	if s.peersReport() {
-		return "basic"
-	}
-	return "none"
-}
-
 // unreportedNodeFigures describe the Erlang runtime of a RabbitMQ node. They show as 0, because rabbitmqadmin 2 refuses
 // a node without them.
 var unreportedNodeFigures = []string{
@@ -39,7 +32,7 @@ func (k *apiCall) nodeRows() (rows []object, _ error) {
 	}
 	for _, broker := range k.s.deps.Member.Brokers() {
 		row := object{
-			"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": k.s.ratesMode(),
+			"name": nodeName(broker.ID), "type": "disc", "running": true, "rates_mode": "basic",
 			"mem_alarm": raised[broker.ID].memory(), "disk_free_alarm": raised[broker.ID].disk(),
 			"being_drained": false, "enabled_plugins": []string{}, "os_pid": "0",
 		}
@@ -125,7 +118,7 @@ func getOverview(k *apiCall) (any, error) {
 	}
 	overview := object{
 		"product_name": "weir", "rabbitmq_version": rabbitVersion, "management_version": rabbitVersion,
-		"cluster_name": k.s.clusterName(), "node": k.s.nodeName(), "rates_mode": k.s.ratesMode(), "exchange_types": types,
+		"cluster_name": k.s.clusterName(), "node": k.s.nodeName(), "rates_mode": "basic", "exchange_types": types,
 		"queue_totals": messages, "object_totals": objects, "listeners": k.s.listenerRows(),
 	}
 	if k.wantsFromPeers(statsColumn) {

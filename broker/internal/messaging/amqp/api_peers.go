@@ -7,16 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
 const (
-	methodReport = rpc.BulkMethod | 117 // a peerRequest; a peerResponse. From feature level 8
+	methodReport = rpc.BulkMethod | 117 // a peerRequest; a peerResponse
 
 	// peerTimeout leaves time to respond without a silent broker before KEDA gives up, after 3 s.
 	peerTimeout = 2 * time.Second
@@ -77,9 +75,6 @@ func decodePeerRequest(body []byte) (request peerRequest, _ error) {
 	return request, nil
 }
 
-// peersReport reports whether all brokers serve methodReport.
-func (s *Server) peersReport() bool { return s.deps.Member.HasLevel(metadata.LevelSafeguards) }
-
 func (s *Server) ask(sc *host.Scope, broker int32, request peerRequest) (response peerResponse, _ error) {
 	body, _ := json.Marshal(request) // it has only strings and integers
 	body, err := s.deps.Member.Call(sc, callsite.ManageGather, s.h.Now().Add(peerTimeout), broker, s.peerEndpoint(), body)
@@ -92,9 +87,6 @@ func (s *Server) ask(sc *host.Scope, broker int32, request peerRequest) (respons
 // eachBroker calls visit for all live brokers, several at a time. A broker that does not respond is named in a Warning
 // header, and not asked again during the request. Failing instead would blind autoscalers whenever any broker dies.
 func (k *apiCall) eachBroker(visit func(sc *host.Scope, broker int32) error) error {
-	if !k.s.peersReport() {
-		return precondition("%s", session.NeedsLevel("this request", metadata.LevelSafeguards))
-	}
 	brokers := k.s.deps.Member.Brokers()
 	silent := make([]bool, len(brokers))
 	err := fanout.Each(k.sc, k.s.h, len(brokers), peersAtOnce, func(sc *host.Scope, i int) error {

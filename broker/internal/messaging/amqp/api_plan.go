@@ -51,16 +51,15 @@ type importPlan struct {
 	failure  error // an error that stops the import, as opposed to a problem with one definition
 }
 
-func newImportPlan(k *apiCall, sections map[string][]byte) (*importPlan, error) {
-	view, err := k.hosts.DryRun()
+func newImportPlan(k *apiCall, sections map[string][]byte) *importPlan {
 	p := &importPlan{
-		k: k, view: view, sections: sections, memory: k.s.deps.Gateway.Memory.For(k.client),
+		k: k, view: k.hosts.DryRun(), sections: sections, memory: k.s.deps.Gateway.Memory.For(k.client),
 		hosts: map[string]bus.VirtualHost{}, queues: map[string]bus.Info{}, exchanges: map[string]bus.Routing{},
 		skipped: strings.Split(k.query.Get("skip"), ","), partial: k.asks("partial"), leftOut: map[position]bool{},
 	}
 	p.access.plan = p
 	p.policies.plan = p
-	return p, err
+	return p
 }
 
 // section returns the text of a section, or nil if it is missing or skipped.

@@ -143,9 +143,7 @@ func (k *apiCall) addCounts(rows []object, queueIn func(row object) *hostedQueue
 			row["messages_dlx"] = stats.Delayed
 			row["messages"] = stats.Visible + stats.InFlight + stats.Delayed
 		}
-		if consumers != queuedef.UnknownConsumers {
-			row["consumers"] = int64(consumers)
-		}
+		row["consumers"] = int64(consumers)
 		if err := unlessNotFound(cmp.Or(statsErr, err)); err != nil {
 			return fmt.Errorf("count the queue %q: %w", q.Name, err)
 		}

@@ -91,7 +91,7 @@ func (m *messageStats) cell(path string) float64 {
 // wantsFromPeers reports whether the response needs a column for which all brokers must be asked.
 func (k *apiCall) wantsFromPeers(column string) bool {
 	needed := k.keepsColumn(column) || strings.HasPrefix(k.query.Get("sort"), column)
-	return needed && !k.asks("disable_stats") && k.s.peersReport()
+	return needed && !k.asks("disable_stats")
 }
 
 // readMeters returns the sum of all brokers' readings for each subject.

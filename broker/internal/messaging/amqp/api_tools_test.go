@@ -10,13 +10,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/metadata"
 )
 
 // KEDA sends this query with useRegex, and fails if the response has more than one page.
 func TestAnAutoscalerSelectsQueuesByPattern(t *testing.T) {
 	const query = "queues/%2F?page=1&use_regex=true&pagination=false&page_size=100&name="
-	onTwoBrokers(t, metadata.LevelNewest, func(here, there testrig.AMQPClient) {
+	onTwoBrokers(t, func(here, there testrig.AMQPClient) {
 		here.Declare("q_error", "")
 		there.Fill("q", testrig.Numbered(5)...)
 		here.Sleep(6 * time.Second)
@@ -35,7 +34,7 @@ func TestAnAutoscalerSelectsQueuesByPattern(t *testing.T) {
 // rabbitmqadmin 2 refuses a whole list if one of these fields is missing or null.
 func TestListsHaveTheFieldsThatRabbitmqadminRequires(t *testing.T) {
 	const declared = "name vhost type durable auto_delete arguments"
-	onTwoBrokers(t, metadata.LevelNewest, func(k, there testrig.AMQPClient) {
+	onTwoBrokers(t, func(k, there testrig.AMQPClient) {
 		there.Consume("q", "")
 		for path, fields := range map[string]string{
 			"queues":          declared + " exclusive",

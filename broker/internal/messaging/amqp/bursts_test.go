@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestABurstOfAMQPAcksSettlesOnlyWhatItNames(t *testing.T) {
@@ -24,7 +23,7 @@ func TestABurstOfAMQPAcksSettlesOnlyWhatItNames(t *testing.T) {
 		{"multiple", []amqpMethod{ack(2), {ID: amqpwire.BasicAck, Tag: 3, Multiple: true}}, []string{"4"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+			testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 				k.Declare("work", "")
 				k.Fill("work", "1", "2", "3", "4")
 				for range 4 {
@@ -43,7 +42,7 @@ func TestABurstOfAMQPAcksSettlesOnlyWhatItNames(t *testing.T) {
 }
 
 func TestAnUnfinishedAMQPMessageDelaysAFanOutOnlyBriefly(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		for i := range 3 {
 			k.Declare(fmt.Sprint("copies-", i), "")
 			k.Bind(fmt.Sprint("copies-", i), "amq.fanout", "")

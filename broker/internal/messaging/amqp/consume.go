@@ -23,9 +23,7 @@ const (
 	crowdedUnackedMax = 256
 	unackedBytes      = 56
 	// consumerBytes is the heap of a consumer besides its names, with its subscription and its registration.
-	// Below feature level 7 it also has a task, of leasingBytes.
 	consumerBytes = 1 << 10
-	leasingBytes  = 12 << 10
 	// memoryCheck is how often a consumer that waits for client memory looks again, because nothing tells it.
 	memoryCheck = time.Second
 	// refuseIfHeavy ends a connection whose channel has waited memoryPatience for memory, if the channel holds at least
@@ -85,10 +83,6 @@ func (ch *channel) consume(m *wire.Method) error {
 	timeout := m.Args.Get(timeoutArgument)
 	timeoutMs, _ := timeout.Int()
 	k.timeouts.consumer = time.Duration(timeoutMs) * time.Millisecond
-	var priorityErr error
-	if priority != 0 {
-		priorityErr = c.s.deps.Bus.RequireConsumerPriorities()
-	}
 	switch {
 	case timeout.Kind != 0 && !isTimeout(timeoutMs):
 		return precondition("invalid arg '%s': it must be a positive number of milliseconds", timeoutArgument)
@@ -96,8 +90,6 @@ func (ch *channel) consume(m *wire.Method) error {
 		return wire.Errorf(wire.NotAllowed, "attempt to reuse consumer tag '%s'", k.tag)
 	case !isNumber && m.Args.Get("x-priority").Kind != 0:
 		return precondition("invalid arg 'x-priority': it must be an integer")
-	case priorityErr != nil:
-		return precondition("%v", priorityErr)
 	case m.Args.Get("x-stream-offset").Kind != 0:
 		return precondition("stream offsets are not supported")
 	case m.Args.Get("x-stream-filter").Kind != 0 || m.Args.Get("x-stream-match-unfiltered").Kind != 0:
@@ -109,9 +101,6 @@ func (ch *channel) consume(m *wire.Method) error {
 	}
 	k.arguments = keepToShow(m.Args)
 	k.bytes = consumerBytes + len(k.tag) + 2*len(m.Queue) + len(k.arguments)
-	if !c.s.deps.Bus.HoldsMessages() {
-		k.bytes += leasingBytes
-	}
 	if err := c.reserve(k.bytes + queueBytes); err != nil {
 		return err
 	}

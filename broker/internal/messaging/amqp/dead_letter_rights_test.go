@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -21,7 +20,7 @@ const (
 func replacesKey(key string) string { return keepsKey + `,"x-dead-letter-routing-key":"` + key + `"` }
 
 func TestDeadLettersReachNoQueueThatTheirUserIsDenied(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.Declare(deniedQueue, nil)
 	g.ReplaceRules("allow ann TOPIC *", "deny ann TOPIC exchange:x", "deny ann TOPIC mqtt:a/#", "deny bob TOPIC b")
 	g.WithClients(func(s testrig.ACLClients) { s.AnnOnAMQP().Declare("stored", keepsKey) })
@@ -96,7 +95,7 @@ func TestADeadLetterWaitsWhileItsRouteIsDenied(t *testing.T) {
 		{"a user who cannot publish", byEarlierRelease, "deny bob TOPIC *", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g := testrig.NewACLCluster(t, metadata.LevelNewest)
+			g := testrig.NewACLCluster(t)
 			g.Declare(deniedQueue, nil)
 			g.ReplaceRules("allow ann TOPIC *")
 			c.declare(g)
@@ -144,7 +143,7 @@ func TestADeadLetterWaitsWhileTheAllowOfItsRouteIsGone(t *testing.T) {
 		"granted on the target":  {openRoute, []string{"allow ann TOPIC " + deniedQueue}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := testrig.NewACLCluster(t, metadata.LevelNewest)
+			g := testrig.NewACLCluster(t)
 			granted := append([]string{"allow ann TOPIC exchange:amq.default"}, own...)
 			g.ReplaceRules(granted...)
 			g.WithClients(func(s testrig.ACLClients) {
@@ -176,7 +175,7 @@ func TestADeadLetterWaitsWhileTheAllowOfItsRouteIsGone(t *testing.T) {
 }
 
 func TestAPublisherCannotAddressADeadLetterToAQueueThatItIsDenied(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.Declare("work", func(s *bus.Settings) { s.DeadRoute.Enabled = true })
 	g.ReplaceRules("allow ann TOPIC *", "deny ann TOPIC billing.…")
 	g.WithClients(func(s testrig.ACLClients) {
@@ -201,7 +200,7 @@ func TestADeadLetterFromAnotherQueueWaitsWhileAnyoneIsDenied(t *testing.T) {
 		{"a retry, which returns to its queue", deniedQueue, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g := testrig.NewACLCluster(t, metadata.LevelNewest)
+			g := testrig.NewACLCluster(t)
 			g.ReplaceRules("allow ann TOPIC *", "deny bob TOPIC billing.…")
 			g.WithClients(func(s testrig.ACLClients) {
 				k := s.AnnOnAMQP()

@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/wal"
 )
 
@@ -33,7 +32,7 @@ func parks(k testrig.AMQPClient, queue string, n int) {
 }
 
 func TestADeadLetterWithTwoRoutesToAQueueArrivesOnce(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		addTarget(k, "target", "")
 		k.Exchange("relay", "fanout", "")
 		k.Call(amqpMethod{ID: amqpwire.ExchangeBind, Exchange: "dlx", Destination: "relay"})
@@ -46,7 +45,7 @@ func TestADeadLetterWithTwoRoutesToAQueueArrivesOnce(t *testing.T) {
 }
 
 func TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce(t *testing.T) {
-	q := testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 1)
 	q.WithAMQP(func(k testrig.AMQPClient) {
 		k.Declare("overflow", "")
 		addTarget(k, "narrow", `"x-max-length":10,"x-overflow":"reject-publish-dlx",`+
@@ -70,7 +69,7 @@ func TestDeadLettersWaitForAFullTargetAndReachTheOthersOnce(t *testing.T) {
 
 func TestDeadLettersWaitForARouteOnAnyLeaderAndHoldNoConsumerUp(t *testing.T) {
 	const count = 1100 // more than are attempted at a time
-	q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 2)
 	q.WithAMQP(func(k testrig.AMQPClient) {
 		k.Declare(testrig.Topic, testrig.ParksForDLX)
 		k.Fill(testrig.Topic, testrig.Numbered(count)...)
@@ -90,7 +89,7 @@ func TestDeadLettersWaitForARouteOnAnyLeaderAndHoldNoConsumerUp(t *testing.T) {
 }
 
 func TestWaitingDeadLettersFillTheirQueueAndGoWithIt(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		for _, limit := range []string{`,"x-max-length":2`, `,"x-max-length-bytes":9`} {
 			k := k.Second()
 			addTarget(k, "source", testrig.ParksForDLX+limit) // a cycle is no route
@@ -106,7 +105,7 @@ func TestWaitingDeadLettersFillTheirQueueAndGoWithIt(t *testing.T) {
 }
 
 func TestDeadLettersStopWaitingForADeletedTarget(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		addTarget(k, "full", `"x-max-length":0`+testrig.RejectPublish)
 		addTarget(k, "wide", "")
 		k.Declare("source", testrig.ParksForDLX)
@@ -119,7 +118,7 @@ func TestDeadLettersStopWaitingForADeletedTarget(t *testing.T) {
 }
 
 func TestAPartlyCopiedDeadLetterWaitsWhileItsExchangeIsMissing(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		addTarget(k, "full", `"x-max-length":0`+testrig.RejectPublish)
 		addTarget(k, "audit", "")
 		k.Declare("source", testrig.ParksForDLX)
@@ -134,7 +133,7 @@ func TestAPartlyCopiedDeadLetterWaitsWhileItsExchangeIsMissing(t *testing.T) {
 }
 
 func TestTheDeadLetterStrategyHasPreconditions(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		for i, test := range []struct {
 			args string
 			kept int
@@ -159,9 +158,11 @@ func TestTheDeadLetterStrategyHasPreconditions(t *testing.T) {
 }
 
 func TestAQueueOfAnEarlierReleaseAdoptsTheStrategyWhenItIsDeclaredAgain(t *testing.T) {
-	for _, level := range []metadata.Level{metadata.LevelRecovery, metadata.LevelDelivery, metadata.LevelNewest} {
-		q := testrig.NewAMQPWithAPI(t, 1, level)
-		q.DeclareAsEarlierRelease("old")
+	for _, declare := range []func(*testrig.QueueCluster, string){
+		(*testrig.QueueCluster).DeclareAsLevel6, (*testrig.QueueCluster).DeclareAsEarlierRelease,
+	} {
+		q := testrig.NewAMQPWithAPI(t, 1)
+		declare(q, "old")
 		q.WithAMQP(func(k testrig.AMQPClient) {
 			k.Declare("old", testrig.ParksForDLX)
 			k.Declare("old", testrig.ExpiresToDLX) // as the earlier release allowed
@@ -175,7 +176,7 @@ func TestAQueueOfAnEarlierReleaseAdoptsTheStrategyWhenItIsDeclaredAgain(t *testi
 
 func TestALargeDeadLetterReachesAQueueThatSQSMade(t *testing.T) {
 	body := strings.Repeat("x", 3<<20+1)
-	q := testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest, func(h host.Host, cfg *broker.Config) {
+	q := testrig.NewAMQPWithAPI(t, 1, func(h host.Host, cfg *broker.Config) {
 		slabs, err := wal.NewSlabPool(h, 8, 4<<20)
 		assert.NoError(t, err)
 		cfg.Slabs = slabs

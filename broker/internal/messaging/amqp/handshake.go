@@ -175,9 +175,6 @@ func (c *conn) tune(m *wire.Method) error {
 }
 
 func (c *conn) open(m *wire.Method) error {
-	if err := c.s.deps.Forwarder.CheckLevel("AMQP"); err != nil {
-		return wire.Errorf(wire.NotAllowed, "%v", err)
-	}
 	if err := c.Admit(c.client); err != nil {
 		return wire.Errorf(wire.NotAllowed, "%v", err)
 	}

@@ -78,7 +78,6 @@ type unacked struct {
 	// The fields of its bus.Receipt, except the topic, which is in from.
 	offset           int64
 	partition, count int32
-	held             bool
 
 	postponed verdict // the verdict that waits for the transaction's commit
 	tick      uint32  // window.tick at the time of the delivery
@@ -128,8 +127,7 @@ func (w *window) skip() uint64 {
 // add keeps a delivery until it is settled, and returns its tag.
 func (w *window) add(from *source, r bus.Receipt) uint64 {
 	w.list = append(w.list, unacked{
-		tag: w.skip(), from: from, offset: r.Offset, partition: r.Partition, count: r.Count, held: r.Held,
-		tick: w.tick,
+		tag: w.skip(), from: from, offset: r.Offset, partition: r.Partition, count: r.Count, tick: w.tick,
 	})
 	w.count(from, 1)
 	return w.lastTag
@@ -190,7 +188,7 @@ func (w *window) remove(part []unacked, postponed verdict, settle func(bus.Queue
 	for i := range part {
 		if u := &part[i]; u.from != nil && u.postponed == postponed {
 			settle(u.from.queue, bus.Receipt{
-				Topic: u.from.queue.ID, Partition: u.partition, Offset: u.offset, Count: u.count, Held: u.held,
+				Topic: u.from.queue.ID, Partition: u.partition, Offset: u.offset, Count: u.count,
 			})
 			w.count(u.from, -1)
 			u.from = nil

@@ -27,7 +27,8 @@ const (
 
 	// ttlMax is RabbitMQ's limit for TTLs and x-expires, in milliseconds.
 	ttlMax = 10 * 365 * 24 * 60 * 60 * 1000
-	// zeroTTL stands for a TTL of 0 below feature level 7, where reaching a waiting consumer takes two writes.
+	// zeroTTL is stored for a TTL of 0, because a stored 0 means none. Immediate overrides it, except in a queue from
+	// below feature level 7.
 	zeroTTL = 500 * time.Millisecond
 )
 

@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/harness/amqpconn"
 	"github.com/weirmq/weir/internal/harness/optiontable"
-	"github.com/weirmq/weir/metadata"
 )
 
 // amqpOption is a row of the manual. Its check gets a new broker with the empty queue q.
@@ -18,7 +17,7 @@ type amqpOption = optiontable.Checked[testrig.AMQPClient]
 
 func TestAMQPOptionsAreTreatedAsTheManualSays(t *testing.T) {
 	withClient := func(t *testing.T, check func(testrig.AMQPClient)) {
-		testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+		testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 			k.Declare("q", "")
 			check(k)
 		})

@@ -15,7 +15,6 @@ import (
 	"github.com/weirmq/weir/internal/fanout"
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -151,7 +150,7 @@ var policyCases = []struct {
 func TestPoliciesApplyToAQueueWithMessages(t *testing.T) {
 	for _, c := range policyCases {
 		t.Run(c.name, func(t *testing.T) {
-			q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+			q := testrig.NewAMQPWithAPI(t, 2)
 			q.WithAMQP(func(k testrig.AMQPClient) {
 				k.Declare("dead", "")
 				k.Declare("work", c.arguments)
@@ -163,7 +162,7 @@ func TestPoliciesApplyToAQueueWithMessages(t *testing.T) {
 }
 
 func TestPoliciesStayInTheirProtocolAndTheirVirtualHost(t *testing.T) {
-	q := testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 1)
 	q.Declare("work-sqs", nil)
 	q.WithAMQP(func(k testrig.AMQPClient) {
 		k.API("PUT", "vhosts/shop", "", "201")
@@ -187,15 +186,8 @@ func TestPoliciesStayInTheirProtocolAndTheirVirtualHost(t *testing.T) {
 	assert.Len(t, q.ReceiveFrom(bus.Queue{Name: "work-sqs"}, 1, time.Minute, 0), 1)
 }
 
-func TestPoliciesNeedTheirFeatureLevel(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelDelivery).WithAMQP(func(k testrig.AMQPClient) {
-		k.API("PUT", policyPath, policyOf("", toDeadQueue), "400 .*feature level 8")
-		k.API("GET", "policies", "", `200 \[\]`)
-	})
-}
-
 func TestAPolicyChangeWaitsForALeaderThatHasMissedIt(t *testing.T) {
-	q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 2)
 	q.Declare(testrig.Topic, func(s *bus.Settings) { s.Attributes = map[string]string{queuedef.AMQPType: "classic"} })
 	leader := q.Owner().Machine.Name()
 	q.WithAMQP(func(k testrig.AMQPClient) {
@@ -214,7 +206,7 @@ func TestAPolicyChangeWaitsForALeaderThatHasMissedIt(t *testing.T) {
 }
 
 func TestAPolicyExpiresNoQueueWhoseConsumerAnEarlierLeaderKnew(t *testing.T) {
-	q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest)
+	q := testrig.NewAMQPWithAPI(t, 2)
 	q.Declare(testrig.Topic, func(s *bus.Settings) { s.Attributes = map[string]string{queuedef.AMQPType: "classic"} })
 	use := func(action queuedef.Action) error {
 		return q.Try(func(c bus.Client, sc *host.Scope) error {

@@ -10,7 +10,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func policySpec(t *testing.T, applyTo, pattern, keys string) policy.Spec {
@@ -25,7 +24,7 @@ func asAnn(g *testrig.ACLCluster, call func(bus.Client, *host.Scope)) {
 
 func TestAPolicyNeedsRightsOnAllThatItCanReach(t *testing.T) {
 	const limit = `"max-length":1`
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.ReplaceRules("allow ann TOPIC ann.…", "allow ann TOPIC one", "allow ann TOPIC exchange:ann.x…",
 		"deny ann TOPIC ann.secret", "allow ann TOPIC vhost-eu.shop--…")
 	for _, c := range []struct {
@@ -52,10 +51,9 @@ func TestAPolicyNeedsRightsOnAllThatItCanReach(t *testing.T) {
 		{"eu-shop", "queues", `.*`, limit, false, false},
 	} {
 		asAnn(g, func(client bus.Client, sc *host.Scope) {
-			hosts, err := bus.Hosts(client).DryRun()
-			assert.NoError(t, err)
+			hosts := bus.Hosts(client).DryRun()
 			policies := hosts.Enter(bus.VirtualHost{Name: c.vhost}).Policies()
-			_, err = policies.Put(sc, c.operator, "p", policySpec(t, c.applyTo, c.pattern, c.keys))
+			_, err := policies.Put(sc, c.operator, "p", policySpec(t, c.applyTo, c.pattern, c.keys))
 			if c.allowed {
 				assert.NoError(t, err, "%+v", c)
 			} else {
@@ -67,7 +65,7 @@ func TestAPolicyNeedsRightsOnAllThatItCanReach(t *testing.T) {
 }
 
 func TestAPolicyIsLoggedAndKeptFromUsersWithLessReach(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.ReplaceRules("allow ann TOPIC *")
 	asAnn(g, func(c bus.Client, sc *host.Scope) {
 		assert.NoError(t, testrig.ErrorOf(c.Policies().Put(sc, false, "p", policySpec(t, "all", "", toDeadQueue))))

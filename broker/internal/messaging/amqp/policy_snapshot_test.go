@@ -8,12 +8,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 func TestABrokerStoresPoliciesAfterItHasCaughtUpFromASnapshot(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.ReplaceRules("allow ann TOPIC ann.…")
 
 	// Refused commands change no entity, but the controller trims its log past what the broker has seen.

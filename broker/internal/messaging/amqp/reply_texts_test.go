@@ -9,11 +9,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	wire "github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/harness/amqpconn"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestRepliesHaveTheTextsThatLibrariesMatch(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		k.API("PUT", "vhosts/eu.shop", "", "201")
 		for _, vhost := range []string{"/", "eu.shop"} {
 			checkReplyTexts(t, " in vhost '"+vhost+"'", func() testrig.AMQPClient {
@@ -70,7 +69,7 @@ func checkReplyTexts(t *testing.T, in string, connect func() testrig.AMQPClient)
 }
 
 func TestADenialNamesRabbitMQsPermission(t *testing.T) {
-	testrig.NewACLCluster(t, metadata.LevelNewest).WithClients(func(s testrig.ACLClients) {
+	testrig.NewACLCluster(t).WithClients(func(s testrig.ACLClients) {
 		refused := func(request amqpMethod, want string) {
 			k := s.AnnOnAMQP()
 			k.Post(request)

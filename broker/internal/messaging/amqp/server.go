@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/session"
@@ -27,7 +26,6 @@ const (
 type Deps struct {
 	Gateway      *frontend.Gateway
 	Member       *session.Member
-	Forwarder    *forward.Forwarder
 	Bus          *bus.Bus
 	ClientMemory *clientmem.Pool
 	Serving      func() bool // the broker may serve reads

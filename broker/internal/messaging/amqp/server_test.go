@@ -20,7 +20,6 @@ import (
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/harness/amqpconn"
 	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
 )
 
 type amqpMethod = amqpwire.Method
@@ -167,7 +166,7 @@ func TestAnAMQPConnectionHasFewCopiesOnTheirWay(t *testing.T) {
 		{"a commit", amqpwire.TxSelect, amqpwire.TxCommit, slices.Repeat([]int{300 << 10}, 4), 2 * queueCount},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			q := testrig.NewAMQPWithAPI(t, 2, metadata.LevelNewest, func(_ host.Host, cfg *broker.Config) {
+			q := testrig.NewAMQPWithAPI(t, 2, func(_ host.Host, cfg *broker.Config) {
 				cfg.RequestMemory = 64 << 20
 			})
 			q.Declare(testrig.Topic, nil)
@@ -384,7 +383,7 @@ func TestANewLeaderKeepsOneOfTwoRivalConsumers(t *testing.T) {
 }
 
 func TestAMQPGrantsTheAccessRequestOfOlderClients(t *testing.T) {
-	testrig.NewAMQPWithAPI(t, 1, metadata.LevelNewest).WithAMQP(func(k testrig.AMQPClient) {
+	testrig.NewAMQPWithAPI(t, 1).WithAMQP(func(k testrig.AMQPClient) {
 		// These methods are from AMQP 0-8: Access.Request for the realm /data, and Access.RequestOk with ticket 1.
 		const accessRequest = "\x00\x1e\x00\x0a\x05/data\x1c"
 		const accessRequestOK = "\x00\x1e\x00\x0b\x00\x01"

@@ -14,7 +14,6 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
@@ -25,7 +24,8 @@ import (
 )
 
 func TestBindingsOfLevel6OutlastTheUpgradeAndNoneOutlastsItsQueue(t *testing.T) {
-	q := testrig.QueuesAt(testrig.NewCluster(t, 2), metadata.LevelRecovery)
+	q := testrig.NewQueueCluster(t, 2)
+	q.StoreLevel6Bindings(testrig.Topic)
 	q.User = "ann"
 	change := func(how func(bus.Routes, *host.Scope, bus.Edge) error, queue string, keys ...string) {
 		for _, key := range keys {
@@ -54,10 +54,7 @@ func TestBindingsOfLevel6OutlastTheUpgradeAndNoneOutlastsItsQueue(t *testing.T) 
 		}))
 		require.Len(t, names, entities)
 	}
-	q.Declare(testrig.Topic, nil)
-	change(bus.Routes.Bind, testrig.Topic, "old", "older")
 	expect(0, "old", "older")
-	testrig.QueuesAt(q.Cluster, metadata.LevelDelivery)
 	change(bus.Routes.Bind, testrig.Topic, "old", "new")
 	q.Via = q.Broker(2)
 	change(bus.Routes.Unbind, testrig.Topic, "older")
@@ -74,6 +71,19 @@ func TestBindingsOfLevel6OutlastTheUpgradeAndNoneOutlastsItsQueue(t *testing.T) 
 	expect(1, "older")
 	q.Remove(testrig.Topic)
 	expect(0)
+}
+
+func TestALinkOfLevel6RoutesUntilItIsUnbound(t *testing.T) {
+	q := testrig.NewAMQP(t, 1)
+	q.StoreLevel6Bindings("q")
+	q.WithAMQP(func(k testrig.AMQPClient) {
+		k.PublishBody("source", "k", "linked")
+		k.Flush()
+		k.Yields("q", "linked")
+		k.Post(amqpwire.Method{ID: amqpwire.ExchangeUnbind, Exchange: "source", Destination: "bound", Key: "k"})
+		k.Await(amqpwire.ExchangeUnbindOK)
+		k.Refuses(amqpwire.NotFound, amqpwire.Method{ID: amqpwire.ExchangeDeclare, Exchange: "source", Passive: true})
+	})
 }
 
 func TestANewTokenOfTheSameUserKeepsAnAMQPConnection(t *testing.T) {
@@ -216,15 +226,13 @@ func TestDelayedMessagesArriveInTheOrderInWhichTheyAreDue(t *testing.T) {
 }
 
 func TestAQueueOfLevel6GetsLargeBodiesAndNoDefaultTimeout(t *testing.T) {
-	q := testrig.QueuesAt(testrig.NewAMQPCluster(t, 1), metadata.LevelRecovery)
-	q.Do(q.Via, func(c *testrig.Client) { c.AMQP().Call(amqpwire.Method{ID: amqpwire.QueueDeclare, Queue: "old"}) })
+	q := testrig.NewAMQP(t, 1)
+	q.StoreLevel6Bindings("old")
 	routeLargest := func(c bus.Client, _ *host.Scope) error {
 		_, err := c.Routes().Route("", &bus.Message{Key: []byte("old"), Body: make([]byte, 16<<20)})
 		return err
 	}
 	q.User = "ann"
-	require.ErrorIs(t, q.Try(routeLargest), bus.ErrTooLarge)
-	testrig.QueuesAt(q.Cluster, metadata.LevelDelivery)
 	require.NoError(t, q.Try(routeLargest))
 	q.Do(q.Via, func(c *testrig.Client) {
 		hold := func(queue string) testrig.AMQPClient {
@@ -240,21 +248,6 @@ func TestAQueueOfLevel6GetsLargeBodiesAndNoDefaultTimeout(t *testing.T) {
 		assert.Equal(t, amqpwire.PreconditionFailed, timed.Await(amqpwire.ChannelClose).Code)
 		old.Call(amqpwire.Method{ID: amqpwire.BasicQos})
 	})
-}
-
-func TestMonitoringBelowLevel7LeavesAnExpiringQueueAlone(t *testing.T) {
-	q := testrig.QueuesAt(testrig.NewCluster(t, 1), metadata.LevelRecovery)
-	q.Declare("lasting", nil)
-	q.Declare("expiring", func(s *bus.Settings) { s.Lifetime.Expires = 60_000 })
-	observe := func(name string) int {
-		return testrig.Get(q, func(c bus.Client, sc *host.Scope) (int, error) {
-			return c.Use(sc, bus.Queue{Name: name}, bus.Use{Action: queuedef.Observe})
-		})
-	}
-	require.Zero(t, observe("lasting"))
-	require.Equal(t, queuedef.UnknownConsumers, observe("expiring"))
-	testrig.QueuesAt(q.Cluster, metadata.LevelDelivery)
-	require.Zero(t, observe("expiring"))
 }
 
 func TestLineBreaksAreStrippedFromNamesThatAreNotStored(t *testing.T) {

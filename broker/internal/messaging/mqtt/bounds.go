@@ -128,7 +128,7 @@ func (w *epochWatch) observe(partition int32, got *routing.Result) error {
 }
 
 // origin returns the latest leader epoch that was seen in each log, which a session stores with its offsets. It returns
-// nil below feature level 7, where responses have no epochs.
+// nil until it has seen one.
 func (w *epochWatch) origin() *mqttsession.Origin {
 	w.mu.Lock()
 	defer w.mu.Unlock()

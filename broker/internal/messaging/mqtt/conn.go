@@ -70,7 +70,7 @@ type conn struct {
 	hub               *hub
 	client            *access.Client
 	requests          *frontend.RequestMemory // of its tenant
-	user              clientmem.Owner         // nobody if anonymous, or below feature level 7
+	user              clientmem.Owner         // nobody if anonymous
 	clientID          string
 	sessionKey        string // see mqttsession.Key
 	holder            mqttsession.Holder

@@ -174,7 +174,7 @@ func (c *conn) negotiate(p *mqttproto.Connect) (mqttproto.Connack, error) {
 	tenant, user := clientmem.OwnerOf(c.client.Namespace), clientmem.OwnerOf(c.client.Principal)
 	c.state, c.delivering = c.s.state.For(tenant, user), c.s.deliveries.share.For(tenant, user)
 	c.requests = c.s.deps.Gateway.Memory.For(c.client)
-	if c.client.Principal != access.Anonymous && c.s.router.Enabled() {
+	if c.client.Principal != access.Anonymous {
 		c.user = user
 	}
 	// A session that nobody else can name and that ends with the connection needs no permission.
@@ -195,9 +195,6 @@ func (c *conn) revoke(_ *host.Scope, denial error) {
 // openSession takes the session from any other connection, and reports whether it existed.
 func (c *conn) openSession(sc *host.Scope, p *mqttproto.Connect) (present bool, err error) {
 	s := c.s
-	if err := s.deps.Forwarder.CheckLevel("MQTT"); err != nil {
-		return false, err
-	}
 	c.hub, err = s.openHub(sc, c.client.Namespace)
 	if errors.Is(err, replica.ErrPolicy) && c.client.Namespace != "" {
 		return false, &mqttproto.Error{Code: mqttproto.QuotaExceeded, Reason: err.Error()}
@@ -263,9 +260,7 @@ func (c *conn) connectCommand(sc *host.Scope, p *mqttproto.Connect) (*mqttsessio
 	c.holder.ID, c.holder.Epoch, c.holder.Conn = member.NodeID, member.Epoch, c.s.lastConn.Add(1)
 	command := &mqttsession.Command{
 		Kind: mqttsession.Connect, Client: c.sessionKey, Holder: c.holder, Clean: p.CleanStart, Expiry: c.expiry,
-	}
-	if c.s.router.Enabled() {
-		command.User = c.client.Principal
+		User: c.client.Principal,
 	}
 	if p.Will == nil {
 		return command, nil

@@ -3,7 +3,6 @@ package mqtt
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -194,22 +193,17 @@ func (h *hub) follow(sc *host.Scope, partition int32) {
 var errInterrupted = errors.New("the tail has new filters")
 
 func (h *hub) readTail(sc *host.Scope, reader *routing.Reader, q routing.Query) (routing.Result, error) {
-	t, selective := &h.tails[q.From.Index], h.s.router.Enabled()
+	t := &h.tails[q.From.Index]
 	sc, cancel := sc.Child(0)
 	defer cancel()
 	h.mu.Lock()
 	registration := h.interest.Registration()
 	t.version, t.interrupt = registration.Version, nil
-	if !selective {
-		t.version = math.MaxUint64
-	} else if q.Wait > 0 {
+	if q.Wait > 0 {
 		t.interrupt = cancel
 	}
 	h.registered.Broadcast()
 	h.mu.Unlock()
-	if !selective {
-		return reader.Read(sc, q, routing.Everything)
-	}
 	got, err := reader.Tail(sc, q, registration)
 	if err != nil && sc.Err() != nil {
 		err = errInterrupted

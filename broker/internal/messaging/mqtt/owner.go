@@ -60,9 +60,7 @@ func (o *owner) init(s *Server) {
 	}
 	o.endpoint = d.Forwarder.NewEndpoint(methodSession, "broker.mqtt.session", o.serve)
 	o.producerIDs.Init(d.Member)
-	d.Topics.Reserve(replica.InternalTopic{
-		Name: SessionTopic, Partitions: sessionPartitions, Level: metadata.LevelRecovery, Feature: "MQTT", Kind: o,
-	})
+	d.Topics.Reserve(replica.InternalTopic{Name: SessionTopic, Partitions: sessionPartitions, Kind: o})
 }
 
 // call has the owner of a session execute a command.
@@ -303,10 +301,9 @@ func (p *sessionPartition) DurableState() []byte { return p.store.Snapshot() }
 func (p *sessionPartition) prepare(c *mqttsession.Command) ([]byte, error) {
 	var result mqttsession.Result
 	alone := !p.s.deps.Member.Failover()
-	mayBeProvisional := c.Clean && p.s.deps.Member.HasLevel(metadata.LevelSafeguards)
 	// No write confirms a provisional verdict, so this broker must know that it still owns the partition. Without its
 	// lease, a successor may hold a persistent session or a will for this client by now.
-	if mayBeProvisional && !alone && !p.s.deps.Storage.CanServeReads() {
+	if c.Clean && !alone && !p.s.deps.Storage.CanServeReads() {
 		return nil, coordinator.ErrNotCoordinator
 	}
 	err := p.Do(func() {
@@ -319,7 +316,7 @@ func (p *sessionPartition) prepare(c *mqttsession.Command) ([]byte, error) {
 		if previous != c.Holder {
 			result.Previous = previous
 		}
-		provisional := mayBeProvisional && !p.hasLastingState(c.Client)
+		provisional := c.Clean && !p.hasLastingState(c.Client)
 		if provisional {
 			result.Verdict = mqttsession.Provisional
 		}

@@ -31,7 +31,7 @@ import (
 const (
 	methodSession = rpc.BulkMethod | 112 // takes a command and returns its result
 	methodEvict   = rpc.BulkMethod | 113 // takes an Evict command and returns nothing
-	methodMembers = rpc.BulkMethod | 115 // see serveMembers; from feature level 7
+	methodMembers = rpc.BulkMethod | 115 // see serveMembers
 	methodTicket  = rpc.BulkMethod | 116 // see serveTicket
 
 	// connBytes is the memory of an idle connection: the reader's stack and buffer, and the conn.
@@ -112,7 +112,7 @@ func NewServer(deps Deps, listeners []frontend.Listener) *Server {
 	s.owner.init(s)
 	deps.Topics.SetLifetime(RetainedTopic, retainedLifetime)
 	s.router = routing.New(routing.Deps{
-		Supervisor: deps.Gateway.Supervisor, Member: deps.Member, Storage: deps.Storage, Topics: deps.Topics,
+		Supervisor: deps.Gateway.Supervisor, Storage: deps.Storage, Topics: deps.Topics,
 		Partitions: deps.Partitions, Forwarder: deps.Forwarder, Memory: s.deliveries.share,
 	})
 	deps.Bus.RegisterFilter(filterKind, s.compileFilter)

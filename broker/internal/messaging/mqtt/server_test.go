@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
 	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
@@ -273,13 +272,6 @@ func TestBadInputEndsOnlyItsConnection(t *testing.T) {
 		u.dial(openAddr).expect("closed")
 		u.connect(hello{}).store(0, "a", "fine")
 		sub.expect("a=fine q0 #0")
-	})
-}
-
-func TestOlderFeatureLevelRefusesClients(t *testing.T) {
-	newRig(t, func(c *node.Config) { c.MaxLevel = metadata.LevelRecovery - 1 }).do(func(u *user) {
-		u.open(device).expect("CONNACK server unavailable", "closed")
-		assert.Empty(t, u.kafka(&kmsg.MetadataRequest{Version: 4}).(*kmsg.MetadataResponse).Topics)
 	})
 }
 

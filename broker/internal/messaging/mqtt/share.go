@@ -45,11 +45,7 @@ func (s *Server) compileFilter(filter string) (bus.Matcher, error) {
 	if !mqttproto.ValidFilter(filter) {
 		return nil, errors.New("not an MQTT topic filter")
 	}
-	f := &shareFilter{router: s.router, filter: filter, key: routing.KeyOf(filter)}
-	if !s.router.Enabled() {
-		return bus.MatchFunc(f.Matches), nil
-	}
-	return bus.Selector(f), nil
+	return bus.Selector(&shareFilter{router: s.router, filter: filter, key: routing.KeyOf(filter)}), nil
 }
 
 // shareFilter implements bus.Selector.

@@ -18,7 +18,7 @@ const membersTimeout = time.Second
 // the subscription ended when its last member left. The messages that its queue group has collected since are skipped
 // (rule 98).
 func (h *hub) skipUnclaimed(sc *host.Scope, filter string) error {
-	if h.hasMember(filter) || !h.s.router.Enabled() {
+	if h.hasMember(filter) {
 		return nil
 	}
 	ends, err := h.ends.get(sc) // first, so that a member who joins meanwhile loses nothing

@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/mqtt/mqttsession"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 // A will is authorized when it is set, and again when it is published. A connection that ends does that itself. The
@@ -18,11 +17,8 @@ func mayPublishWill(client *access.Client, topic string) bool {
 	return client.Recheck("MQTT will", access.WriteTopic(client.Namespace.Add(acl.MQTTPrefix+topic))) == nil
 }
 
-// willAuthor returns what the session's owner needs to authorize the will later, or nil below feature level 8.
+// willAuthor returns what the session's owner needs to authorize the will later.
 func (c *conn) willAuthor() *mqttsession.Author {
-	if !c.s.deps.Member.HasLevel(metadata.LevelSafeguards) {
-		return nil
-	}
 	return &mqttsession.Author{Holder: c.holder, Host: c.client.Host, StoredUser: c.client.HasStoredUser()}
 }
 

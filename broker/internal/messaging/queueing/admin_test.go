@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestQueuesMayDifferOnlyInDotsAndUnderscores(t *testing.T) {
@@ -91,7 +90,7 @@ func TestAConsumerGroupIsResetInBothDirections(t *testing.T) {
 }
 
 func TestTheTraceHeaderOfARequestReachesTheConsumer(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w := c.HTTP(testrig.SQSPort)
 		w.OK("CreateQueue", testrig.CreateJobs)

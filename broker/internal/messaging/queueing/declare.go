@@ -141,12 +141,9 @@ func topicSpecOf(sc *host.Scope, s *Service, name string, set queuedef.Settings)
 	if q.Temporary() && s.cluster.Admin.CheckDeletionEnabled() != nil {
 		return nil, replica.Explain(queuedef.ErrLimit, "a temporary queue needs the broker setting delete.topic.enable")
 	}
-	if err := s.cluster.Behavior().FitQueue(q); err != nil {
-		return nil, err
-	}
 	q.Grantor = s.cluster.GrantorToStore(q.DeadLetter, set.Grantor)
 	if q.DeadRoute.IsOpen() {
-		q.Grantor = s.cluster.Behavior().TargetGrantor(set.Grantor)
+		q.Grantor = set.Grantor
 	}
 	q.Created = max(1, s.cluster.Wall()) // 0 would mean a plain topic
 	q.Modified = q.Created
@@ -176,7 +173,7 @@ func (s *Service) create(sc *host.Scope, name string, set queuedef.Settings) (*r
 	t, err := s.cluster.Admin.CreateTopic(sc, spec)
 	// Kafka refuses a name that differs from another only in '.' and '_'. Queues may have such names, so the second
 	// attempt turns that check off.
-	if errors.Is(err, admin.ErrTopicName) && s.cluster.Behavior().AllowsSimilarNames() {
+	if errors.Is(err, admin.ErrTopicName) {
 		spec.Queue = append(spec.Queue, metadata.Config{Key: metadata.ExactNameConfig, Value: "true"})
 		return s.cluster.Admin.CreateTopic(sc, spec)
 	}

@@ -11,7 +11,7 @@
 //	leader    serves the partitions that this broker leads: leases, dead letters, half messages and redrives
 //	consumer  holds messages for connected clients: channels, subscriptions, feeds and renewed leases
 //	exchange  routes messages to queues: exchanges, bindings and virtual hosts
-//	cluster   looks up topics, calls leaders, and knows what each feature level allows
+//	cluster   looks up topics and calls leaders
 //	queuerpc  encodes the operations that a broker asks of a leader
 //	queuedef  defines the types, limits, errors, names and record headers that all of them share
 //
@@ -20,9 +20,8 @@
 // The front end parses the argument into queuedef.Settings. A value of its own is stored as a field of
 // topicconfig.Queue, which queuedef.ConfigOf and queuedef.InfoOf convert, queuedef.Settings.Check validates, and
 // sameSettings compares. An argument that is stored as an attribute is decoded in queuedef.PolicyOf instead. If it
-// changes deliveries, searchPolicyFor in package leader passes it to the queue.Dispatcher. If older brokers would not
-// understand it, it needs a cluster.Feature that refuses it below its level. If a policy can set it, package
-// policy needs its key.
+// changes deliveries, searchPolicyFor in package leader passes it to the queue.Dispatcher. If a policy can set it,
+// package policy needs its key. A new stored field also needs a new feature level, below which it is refused.
 //
 // # Concurrency
 //

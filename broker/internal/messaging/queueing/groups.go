@@ -54,7 +54,7 @@ func (g Groups) Create(sc *host.Scope, q queuedef.Queue, keep time.Duration) err
 	// The stored name has only the beginning of a long name. The label then keeps the whole name, for listings.
 	label := ""
 	if q.Consumer && group.Name[queuedef.GroupHashBytes:] != q.Group {
-		label = s.cluster.Behavior().GroupLabel(q.Group)
+		label = q.Group
 	}
 	return stateError(s.cluster.State.CreateGroup(sc, group, label, starts, keep))
 }
@@ -101,26 +101,22 @@ func (g Groups) find(sc *host.Scope, q queuedef.Queue) (*replica.Topic, delivery
 }
 
 // Reset moves a consumer group to an offset of a partition. With an offset below 0 it deletes the group's progress in
-// the whole topic. It does nothing if the topic has no such group. Below feature level 7, a move fails with
-// errors.ErrUnsupported.
+// the whole topic. It does nothing if the topic has no such group.
 func (g Groups) Reset(sc *host.Scope, group, topic string, partition int32, offset int64) error {
 	s := g.s
-	if stored, err := s.cluster.State.HasState(sc); err != nil || !stored || s.cluster.CheckLevel() != nil {
+	if stored, err := s.cluster.State.HasState(sc); err != nil || !stored {
 		return err
 	}
 	q := queuedef.Queue{Name: topic, Group: group, Consumer: true}
 	_, r, err := s.cluster.Address(sc, q)
-	switch refusal := s.cluster.Require(cluster.GroupReset); {
+	switch {
 	case errors.Is(err, queuedef.ErrInvalid): // this kind of topic cannot have groups
 		return nil
 	case err != nil:
 	case offset < 0:
 		err = g.Delete(sc, q)
-	case refusal == nil:
-		_, err = cluster.Call(sc, s.cluster, r, queuerpc.Reset{Offset: min(offset, queue.MaxOffset)}, partition)
 	default:
-		_, err = cluster.Call(sc, s.cluster, r, queuerpc.Settle{}, partition) // only finds out whether the group exists
-		err = cmp.Or(err, refusal)
+		_, err = cluster.Call(sc, s.cluster, r, queuerpc.Reset{Offset: min(offset, queue.MaxOffset)}, partition)
 	}
 	if errors.Is(err, queuedef.ErrNotFound) {
 		return nil

@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // acceptNext does not wait for the write.
@@ -111,19 +110,21 @@ func TestAWaitingConsumerGetsAMessageWithTheShortestTTL(t *testing.T) {
 	require.EqualValues(t, 1, q.Owner().Broker.Counters().Queues.Expired.Load())
 }
 
-func TestAChannelKeepsItsLeasesThroughTheUpgrade(t *testing.T) {
-	q := testrig.QueuesAt(testrig.NewCluster(t, 2), metadata.LevelRecovery)
+// At feature level 6 a channel took timed leases, which an upgrade finds in the stored state.
+func TestAChannelGetsLeasedMessagesOnceTheirLeasesEnd(t *testing.T) {
+	q := testrig.NewQueueCluster(t, 2)
 	q.Declare(testrig.Topic, nil)
 	q.SendBodies(testrig.Numbered(4)...)
-	w := q.Worker(q.Via, 2)
-	testrig.QueuesOn(q.Cluster)
+	q.Receive(2, time.Minute, "0", "1")
+	q.RestartAll()
+	w := q.Worker(q.Via, 4)
+	q.Pass(10 * time.Second)
+	require.Equal(t, []string{"2", "3"}, testrig.BodiesOf(w.Got))
 	q.Pass(time.Minute)
+	require.Equal(t, []string{"2", "3", "0", "1"}, testrig.BodiesOf(w.Got))
 	for range 4 {
 		acceptNext(w)
 	}
-	q.Pass(time.Minute)
-	require.Equal(t, testrig.Numbered(4), testrig.BodiesOf(w.Got))
-	require.Equal(t, []bool{false, true}, []bool{w.Got[1].Held, w.Got[2].Held})
 	require.Zero(t, q.Stats())
 }
 

@@ -25,13 +25,9 @@ func (l Lifetimes) NewSession() queuedef.Owner { return l.s.cluster.NewSession()
 // If the use ends the queue's Lifetime, as the last consumer of an auto-delete queue does by leaving, the queue is
 // deleted before Use returns.
 func (l Lifetimes) Use(sc *host.Scope, q queuedef.Queue, use queuedef.Use) (consumers int, _ error) {
-	t, r, err := l.s.cluster.Address(sc, q)
+	_, r, err := l.s.cluster.Address(sc, q)
 	if err != nil {
 		return 0, err
-	}
-	use, possible := l.s.cluster.Behavior().UseToSend(queuedef.QueueOf(t), use)
-	if !possible {
-		return queuedef.UnknownConsumers, nil
 	}
 	got, err := cluster.Call(sc, l.s.cluster, r, queuerpc.Use{Use: use}, 0)
 	if err != nil {

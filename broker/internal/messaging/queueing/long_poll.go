@@ -140,8 +140,7 @@ func (lp *longPolls) pollLeaders(sc *host.Scope, r queuerpc.Target, op queuerpc.
 	groups := lp.cluster.ByLeader(r.Topic)
 	polls := lp.polls.Add(int64(len(groups)))
 	defer lp.polls.Add(-int64(len(groups)))
-	callsBack := lp.cluster.Behavior().CallsBack()
-	if callsBack && (polls > pollsMax || host.Buggify(lp.cluster.Host, "broker.queue.callback")) {
+	if polls > pollsMax || host.Buggify(lp.cluster.Host, "broker.queue.callback") {
 		return lp.awaitCallBack(sc, r, op, groups)
 	}
 	return fanout.Each(sc, lp.cluster.Host, len(groups), len(groups), func(sc *host.Scope, i int) error {

@@ -56,9 +56,6 @@ func (ps Policies) MatchingQueues(p *policy.Policy) (names []string) {
 
 // Admit returns why the cluster cannot have a policy, and otherwise counts it in room.
 func (ps Policies) Admit(p *policy.Policy, room *policy.Room) error {
-	if err := ps.cluster.Require(cluster.Policies); err != nil {
-		return err
-	}
 	if p.Settings.Expires != nil && ps.cluster.Admin.CheckDeletionEnabled() != nil {
 		return queuedef.Invalid("the key expires needs the broker setting delete.topic.enable")
 	}
@@ -121,9 +118,6 @@ func (ps Policies) DeleteAll(sc *host.Scope, scope policy.Scope) error {
 // queue later learns of that after the policies, because both are in one log.
 func (ps Policies) AwaitLeaders(sc *host.Scope, scope policy.Scope) error {
 	c := ps.cluster
-	if c.Require(cluster.Policies) != nil {
-		return nil // there has never been a policy
-	}
 	sc, cancel := sc.Child(c.Now().Add(cluster.AdminTimeout))
 	defer cancel()
 	informed := map[int32]bool{c.Member.NodeID: true}

@@ -212,13 +212,6 @@ func (s *Service) sendDelayed(
 		if sent.Err != nil {
 			return nil
 		}
-		// Until the cluster has the feature, some brokers apply a lower size limit to the delay topic.
-		if queuedef.SizeOf(&r) > topicconfig.EarlyBatchMax {
-			sent.Err = s.cluster.Require(cluster.LargeDelayedMessages)
-		}
-		if sent.Err != nil {
-			return nil
-		}
 		to := forward.Partition{Topic: delays.ID, Index: queuedef.DelayLevel(delay)}
 		sent.Err = cluster.Translate(s.cluster.Forwarder.PublishAndWait(sc, callsite.AppendDelayed, to, r)[0].Err)
 		if sent.Err == nil {

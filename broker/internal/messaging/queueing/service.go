@@ -123,20 +123,6 @@ type RedriveFunc func(*host.Scope, *Service, queuedef.Grantor, leader.Redrive) (
 // channels have closed.
 func (s *Service) Stop(sc *host.Scope) { s.consumers.Stop(sc) }
 
-// CheckLevel fails until the cluster's feature level allows queues. No other call may be made before it succeeds.
-func (s *Service) CheckLevel() error { return s.cluster.CheckLevel() }
-
-// RequireSQLFilters fails until every broker can evaluate an SQL filter.
-func (s *Service) RequireSQLFilters() error { return s.cluster.Require(cluster.SQLFilters) }
-
-// RequireConsumerPriorities fails until every leader can rank consumers.
-func (s *Service) RequireConsumerPriorities() error {
-	return s.cluster.Require(cluster.ConsumerPriorities)
-}
-
-// HoldsMessages is cluster.Behavior.HoldsMessages.
-func (s *Service) HoldsMessages() bool { return s.cluster.Behavior().HoldsMessages() }
-
 // Namespace returns the tenant that a stored name belongs to, or "".
 func (s *Service) Namespace(stored string) tenant.Namespace { return s.cluster.Namespace(stored) }
 

@@ -150,17 +150,6 @@ func TestAnExchangeCopiesToItsQueuesThroughAnyBroker(t *testing.T) {
 	require.Len(t, left.Bindings, 2)
 }
 
-func TestQueuesNeedTheirFeatureLevel(t *testing.T) {
-	r := testrig.NewCluster(t, 1)
-	q := &testrig.QueueCluster{Cluster: r, Via: r.Broker(1)}
-	err := q.Try(func(c bus.Client, sc *host.Scope) error {
-		_, _, err := c.Declare(sc, testrig.Topic, bus.DefaultSettings())
-		return err
-	})
-	require.ErrorIs(t, err, bus.ErrUnavailable)
-	require.ErrorContains(t, err, "weir cluster upgrade")
-}
-
 func TestQueueCallsNeedTheirACLs(t *testing.T) {
 	q := newEnforcingCluster(t)
 	q.Declare("dead", nil)

@@ -16,13 +16,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
-	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -57,10 +55,6 @@ func adminOperation(serve func(*administration, *call) error, body bodyKind) ope
 		// A script's previous command may have gone to another broker.
 		if err := a.topics.CatchUp(k.sc); err != nil {
 			return err
-		}
-		if !a.member.HasLevel(metadata.LevelSafeguards) {
-			return refuse(wire.RequestCodeNotSupported, "%s",
-				session.NeedsLevel("RocketMQ's administration", metadata.LevelSafeguards))
 		}
 		return serve(a, k)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/metadata"
 )
 
 // responseText returns the body of the response to a request that must succeed.
@@ -35,7 +34,7 @@ func pullFrom(k *testrig.RemotingClient, offset int, want int16) string {
 
 // administer runs a script with clients of two brokers, and with three messages in the one queue of testrig.Topic.
 func administer(t *testing.T, script func(c *testrig.Client, admin, app *testrig.RemotingClient)) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		admin, app := c.Remoting(r.Broker(1), "admin"), c.Remoting(r.Broker(2), "app")
 		updateTopic(admin, remotingwire.Success, 1)
@@ -244,7 +243,7 @@ func TestRemotingAdministrationKeepsToTenantsAndACLs(t *testing.T) {
 }
 
 func TestRemotingAdministrationIsLogged(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.WithClients(func(s testrig.ACLClients) {
 		s.Rule("allow ann TOPIC orders", "allow ann GROUP g")
 		g.Changes = nil
@@ -260,14 +259,6 @@ func TestRemotingAdministrationIsLogged(t *testing.T) {
 		responseText(k, remotingwire.DeleteSubscriptionGroup, "groupName=g", "cleanOffset=true")
 		responseText(k, remotingwire.DeleteTopicInBroker)
 		s.AssertLogged("SIGNED", "DeleteGroup g", "AlterGroup g", "DeleteTopic .RETRY.g", "DeleteTopic orders")
-	})
-}
-
-func TestRemotingAdministrationWaitsForItsFeatureLevel(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelDelivery)
-	r.Do(r.Broker(1), func(c *testrig.Client) {
-		assert.Contains(t, updateTopic(c.Remoting(r.Broker(1), "a"), remotingwire.RequestCodeNotSupported, 1),
-			"weir cluster upgrade")
 	})
 }
 
@@ -298,7 +289,7 @@ func TestRemotingThrottlesByDelay(t *testing.T) {
 }
 
 func TestALateRemotingCommitLeavesANewerOneAlone(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		a, b := c.Remoting(r.Broker(1), "a"), c.Remoting(r.Broker(2), "b")
 		updateTopic(a, remotingwire.Success, 1)

@@ -10,7 +10,6 @@ import (
 	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/roster"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // listAttemptsMax bounds the attempts at a write that fails because another broker or connection has just changed the
@@ -191,12 +190,8 @@ func (c *conn) limitCommit(q queueName, p forward.Partition, pending *commits) i
 	return offset
 }
 
-// listChange is pendingRetries.listChange, but returns no change while the cluster's feature level is too low for lists
-// of failed retries.
+// listChange is pendingRetries.listChange for the partition p of the queue.
 func (c *conn) listChange(q queueName, p forward.Partition) (change roster.RetryChange, isStored bool) {
-	if !c.s.Member.HasLevel(metadata.LevelSafeguards) {
-		return change, true
-	}
 	change, isStored = c.s.retries.listChange(q, c.h.Now())
 	change.Queue = p
 	return change, isStored

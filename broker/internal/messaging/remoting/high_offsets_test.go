@@ -11,7 +11,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
@@ -28,7 +27,7 @@ func pullHigh(k *testrig.RemotingClient, topic string, want int) []pulledMessage
 }
 
 func TestRemotingRetriesAtHighOffsets(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		for _, name := range []string{testrig.Topic, ".RETRY.g"} {
 			c.ChangeImport(importwire.Create, importwire.Change{Name: name, Starts: []int64{highOffset}})
@@ -55,8 +54,7 @@ func TestRemotingRetriesAtHighOffsets(t *testing.T) {
 }
 
 func TestRemotingRetriesOnBothSidesOfAnAcceptedLoss(t *testing.T) {
-	// At this level, low offsets have the same form of position as high ones.
-	r := testrig.NewRocketMQCluster(t, metadata.LevelDelivery)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) { sendAndPull(c.Remoting(r.Broker(1), "a"), testrig.Topic, "before") })
 	dead := r.Broker(r.Partition(testrig.Topic, 0).Owner)
 	alive := r.Other(dead)
@@ -76,9 +74,10 @@ func TestRemotingRetriesOnBothSidesOfAnAcceptedLoss(t *testing.T) {
 	r.AwaitLeader(alive, 0)
 	r.Do(alive, func(c *testrig.Client) {
 		k := c.Remoting(alive, "a")
-		before := pullAll(k, testrig.Topic, "before")[0]
+		pullAll(k, testrig.Topic, "before")
 		k.Call(remotingwire.SendMessage, remotingwire.Success, "after")
-		for _, m := range []pulledMessage{before, pullHigh(k, testrig.Topic, 1)[0]} {
+		// Both positions lack a stream, so they have only the low bits of their offsets.
+		for _, m := range []pulledMessage{withoutStream, pullHigh(k, testrig.Topic, 1)[0]} {
 			sendBack(k, m, remotingwire.Success)
 			sendBack(c.Remoting(alive, "a"), m, remotingwire.Success, "originTopic="+testrig.Topic)
 		}

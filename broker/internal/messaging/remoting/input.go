@@ -14,11 +14,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	wire "github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/config/clustersettings"
 	"github.com/weirmq/weir/internal/transfer"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -159,8 +157,6 @@ func (k admission) admit(in *bufio.Reader, headerBytes int) error {
 	switch {
 	case err != nil:
 		return err
-	case !k.hasLevel():
-		return errors.New(session.NeedsLevel("the remoting protocol", metadata.LevelDelivery))
 	case k.op.run == nil || k.request.Flags&wire.IsResponse != 0:
 		return refuse(wire.RequestCodeNotSupported, "weir does not support request code %d", k.request.Code)
 	case k.unread > k.op.body.bytesMax:
@@ -183,18 +179,6 @@ func (k admission) admit(in *bufio.Reader, headerBytes int) error {
 		return err
 	}
 	return k.op.inOrder(k.call)
-}
-
-// hasLevel reports whether the cluster's feature level allows the remoting protocol. The level never falls, so a
-// connection that has been admitted need not look again.
-func (k admission) hasLevel() bool {
-	return k.c.nc.Client() != nil || k.s.Member.HasLevel(metadata.LevelDelivery) || k.reachesLevel()
-}
-
-// reachesLevel refreshes this broker's metadata, which may lag behind an upgrade, and reports whether the cluster's
-// feature level then allows the remoting protocol.
-func (k admission) reachesLevel() bool {
-	return k.s.Topics.CatchUp(k.sc) == nil && k.s.Member.HasLevel(metadata.LevelDelivery)
 }
 
 // claimedClient returns who the request says that it is from, and the secret with which it must be signed.

@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 // groupQueue is a queue that a consumer uses.
@@ -98,7 +97,7 @@ func (k *call) refuseMix() error {
 func (s *Server) RefuseGRPCGroup(sc *host.Scope, names tenant.Namespace, group, topic string) error {
 	t := s.Topics.Live(queuedef.TopicName(topic))
 	retries := queuedef.TopicName(names.Add(weirName(retryPrefix) + names.Strip(group)))
-	if t == nil || s.Topics.Live(retries) == nil || !s.Member.HasLevel(metadata.LevelDelivery) {
+	if t == nil || s.Topics.Live(retries) == nil {
 		return nil
 	}
 	mixed, err := s.Roster.Reads(sc, group, t)

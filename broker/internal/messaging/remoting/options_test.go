@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/harness/optiontable"
-	"github.com/weirmq/weir/metadata"
 )
 
 // remotingOptions has what RocketMQ 5.5.0 knows in the requests that weir serves, besides the names of topics, queues,
@@ -257,7 +256,7 @@ func (s *remotingScenario) run() {
 func TestOptionTableOfRemoting(t *testing.T) {
 	optiontable.AssertDocumented(t, "rocketmq-options.md", "remoting", remotingOptions)
 	for rows := range slices.Chunk(remotingOptions, 4) { // the topics of earlier runs slow a cluster down
-		r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+		r := testrig.NewRocketMQCluster(t)
 		plain := optiontable.Try(t, rows, func(name string, o optiontable.Given) *optiontable.Transcript {
 			s := &remotingScenario{name: name, option: o}
 			r.Do(r.Broker(1), func(c *testrig.Client) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/metadata"
 )
 
 // remotingRequest encodes a request with a JSON header. Its fields have the form name=value.
@@ -45,7 +44,7 @@ func TestPipelinedRemotingMessagesStayIntact(t *testing.T) {
 			"consumerGroup=g",
 			"sysFlag=4", "maxMsgNums=1", fmt.Sprint("queueOffset=", i)))
 	}
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		k.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "")
@@ -61,7 +60,7 @@ func TestPipelinedRemotingMessagesStayIntact(t *testing.T) {
 }
 
 func TestNoRemotingSendHoldsUpTheNextRequest(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		k.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "")

@@ -116,9 +116,6 @@ func (s *Server) numberingOf(topic string, p forward.Partition) numbering {
 		return n
 	}
 	s.Member.Meta.Read(func(state *metadata.State) {
-		if state.Level() < metadata.LevelSafeguards { // the client may return to an older broker
-			return
-		}
 		found, _ := state.Partition(p.Topic, p.Index) // a deleted topic has stream 0
 		n.stream = found.Stream
 	})

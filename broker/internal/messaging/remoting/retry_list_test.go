@@ -91,6 +91,19 @@ func TestAResetEndsTheListedRetriesOnly(t *testing.T) {
 	require.Nil(t, p.next(q))
 }
 
+func TestAFailedSendBackDoesNotMoveALaterOffsetBack(t *testing.T) {
+	q, memory := queueName{group: "g"}, clientmem.NewPool(1<<20).Share(clientmem.Subscriptions, 0)
+	p := emptyRetries()
+	r := &retry{queue: q, offset: 7, pulled: true, memory: memory}
+	p.begin(r, 0)
+	p.failed(r)
+	require.EqualValues(t, 7, p.limit(q, 9, 0))
+	// Another broker's commit has passed the failure before that was listed.
+	p.takeOver(q, roster.Progress{Position: roster.Position{Offset: 8}}, memory, 0)
+	require.EqualValues(t, 9, p.limit(q, 9, 0))
+	require.Same(t, r, p.next(q), "its copy is still due")
+}
+
 func FuzzListOfRetries(f *testing.F) {
 	f.Add("5/-1/0,12/3/16,9+")
 	f.Add("-1/0/0,+,1/2,x")

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/metadata"
 )
 
 const retryTopic, deadTopic = "%RETRY%g", "%DLQ%g"
@@ -72,7 +71,7 @@ func storedOffset(k *testrig.RemotingClient) string {
 }
 
 func TestASendBackNeedsOnlyItsPosition(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		first, second := sendAndPull(k, "a|b", "first"), sendAndPull(k, "shop%orders", "second")
@@ -94,12 +93,16 @@ func TestASendBackNeedsOnlyItsPosition(t *testing.T) {
 	})
 }
 
-func TestASendBackWithoutATopicBesideOlderBrokers(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelDelivery)
+// withoutStream is the first message of queue 0 in the form of position that names no topic. Brokers give that form to
+// high offsets, and gave it to all below feature level 8.
+var withoutStream = pulledMessage{position: 0}
+
+func TestASendBackWhosePositionNamesNoTopic(t *testing.T) {
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
-		m := sendAndPull(k, "a", "of a")
-		assert.Zero(t, m.position, "the form that version 0.4.0 reads")
+		sendAndPull(k, "a", "of a")
+		m := withoutStream
 		sendBack(k, m, remotingwire.Success)
 		sendAndPull(k, "b", "of b", "properties=UNIQ_KEY\x01B1")
 		sendBack(k, m, remotingwire.Success, "originMsgId=B1")
@@ -124,7 +127,7 @@ func TestNoCommitPassesAFailedSendBack(t *testing.T) {
 	for _, cause := range []struct{ setting, broken, repaired string }{
 		{"max.message.bytes", "1000", "100000"}, {"cleanup.policy", "compact", "delete"},
 	} {
-		r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+		r := testrig.NewRocketMQCluster(t)
 		r.Do(r.Broker(1), func(c *testrig.Client) {
 			k := c.Remoting(r.Broker(1), "a")
 			m := sendAndPull(k, testrig.Topic, body)
@@ -149,7 +152,7 @@ func TestNoCommitPassesAFailedSendBack(t *testing.T) {
 }
 
 func TestAFailedSendBackOutlastsItsBroker(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		m := sendAndPull(k, testrig.Topic, "job")
@@ -178,39 +181,20 @@ func TestAFailedSendBackOutlastsItsBroker(t *testing.T) {
 	})
 }
 
-func TestAFailedSendBackDoesNotMoveALaterOffsetBack(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelDelivery) // where another broker's commit can pass it
+func TestASendBackFindsItsTopicBesideAWaitingPull(t *testing.T) {
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
-		m := sendAndPull(k, testrig.Topic, "job")
-		k.Call(remotingwire.GetMaxOffset, remotingwire.Success, "", "topic="+retryTopic)
-		setRetryTopic(c, "cleanup.policy", "compact")
-		sendBack(k, m, testrig.NoResponse)
-		c.Remoting(r.Broker(2), "b").Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=1")
-		assert.Equal(t, "1", storedOffset(k))
-		k.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=1")
-
-		setRetryTopic(c, "cleanup.policy", "delete")
-		k.Call(remotingwire.UpdateConsumerOffset, remotingwire.Success, "", "commitOffset=1")
-		c.Idle(3 * time.Second)
-		pullAll(k, retryTopic, "job")
-	})
-}
-
-func TestASendBackFindsItsTopicBesideAWaitingPullAtLevel7(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelDelivery)
-	r.Do(r.Broker(1), func(c *testrig.Client) {
-		k := c.Remoting(r.Broker(1), "a")
-		m := sendAndPull(k, testrig.Topic, "job")
+		sendAndPull(k, testrig.Topic, "job")
 		k.Close()
 		k.Call(remotingwire.PullMessage, testrig.NoResponse, "", "queueOffset=1", "sysFlag=6", "suspendTimeoutMillis=20000")
-		sendBack(k, m, remotingwire.Success)
+		sendBack(k, withoutStream, remotingwire.Success)
 		pullAll(k, retryTopic, "job")
 	})
 }
 
 func TestAClientsOwnCopyEndsAFailedSendBack(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		sendBack(k, sendAndPull(k, testrig.Topic, "job"), remotingwire.InvalidParameter, "originMsgId=A1",

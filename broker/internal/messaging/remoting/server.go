@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	methodSearch = rpc.BulkMethod | 126 // takes a search and returns an offset; from feature level 7
+	methodSearch = rpc.BulkMethod | 126 // takes a search and returns an offset
 
 	// connBytes is the memory of a connection: its read buffer, and the stacks of two tasks.
 	connBytes = 32 << 10

@@ -14,13 +14,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/manage"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
 	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestRemotingPullsSayWhereToGoOn(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		assert.Contains(t, string(k.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "").Body),
@@ -53,7 +51,7 @@ func TestRemotingPullsSayWhereToGoOn(t *testing.T) {
 }
 
 func TestRemotingMembersAndLocksOutliveTheirCoordinator(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		a := c.Remoting(r.Broker(1), "a")
 		a.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "")
@@ -90,7 +88,7 @@ func TestRemotingMembersAndLocksOutliveTheirCoordinator(t *testing.T) {
 }
 
 func TestARocketMQGroupHasRemotingOrGRPCClients(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k, grpc := c.Remoting(r.Broker(1), "a"), c.GRPC(testrig.GRPCPort)
 		k.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "")
@@ -147,7 +145,7 @@ func TestRemotingKeepsToTenantsAndACLs(t *testing.T) {
 }
 
 func TestANewRemotingGroupStartsAnUntrimmedQueueAtZero(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.Remoting(r.Broker(1), "a")
 		k.Call(remotingwire.GetRouteInfoByTopic, remotingwire.Success, "")
@@ -162,17 +160,6 @@ func TestANewRemotingGroupStartsAnUntrimmedQueueAtZero(t *testing.T) {
 			},
 		})
 		c.Remoting(r.Broker(1), "a").Call(remotingwire.QueryConsumerOffset, remotingwire.QueryNotFound, "")
-	})
-}
-
-func TestAnSQLFilterWaitsUntilEveryBrokerKnowsIt(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelDelivery-1)
-	r.Do(r.Broker(1), func(c *testrig.Client) {
-		k := c.GRPC(testrig.GRPCPort)
-		k.Route()
-		request := k.ReceiveRequest(0)
-		request.FilterExpression = &pb.FilterExpression{Type: pb.FilterType_SQL, Expression: "a > 1"}
-		assert.Regexp(t, "SQL filter.*weir cluster upgrade", k.StatusIn(k.Call("ReceiveMessage", request)))
 	})
 }
 
@@ -253,7 +240,7 @@ func TestGRPCGroupsAreListedForThoseWhoMaySeeThem(t *testing.T) {
 }
 
 func TestASuspendedBrokerClosesItsRemotingPort(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	m := r.Broker(1)
 	r.Do(m, func(c *testrig.Client) {
 		m.On(0, func(*host.Scope) { m.Broker.SuspendClients("a test") })

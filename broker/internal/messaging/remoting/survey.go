@@ -22,7 +22,7 @@ import (
 // broker that asks applies the client's rights.
 
 const (
-	methodSurvey = rpc.BulkMethod | 119 // a question; findings. From feature level 8
+	methodSurvey = rpc.BulkMethod | 119 // a question; findings
 
 	// surveyTimeout leaves time to respond before mqadmin gives up, after 5 s.
 	surveyTimeout = 3 * time.Second

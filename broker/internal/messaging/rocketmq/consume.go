@@ -127,9 +127,6 @@ func (k *call) readPoll() (p *poll, err error) {
 		return nil, err
 	}
 	p.filter, err = filterOf(r.FilterExpression)
-	if p.filter.Kind == sqlFilter { // each partition's leader compiles it
-		err = k.bus.RequireSQLFilters()
-	}
 	if err != nil || !r.AutoRenew {
 		return p, err
 	}

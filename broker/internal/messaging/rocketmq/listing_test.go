@@ -9,11 +9,10 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestGRPCGroupsWithLongNamesAreListed(t *testing.T) {
-	r, stem := testrig.NewRocketMQCluster(t, metadata.LevelDelivery), strings.Repeat("g", 254)
+	r, stem := testrig.NewRocketMQCluster(t), strings.Repeat("g", 254)
 	joinAndList := func(groups ...string) (names []string) {
 		r.Do(r.Broker(1), func(c *testrig.Client) {
 			k := c.GRPC(testrig.GRPCPort)
@@ -33,7 +32,8 @@ func TestGRPCGroupsWithLongNamesAreListed(t *testing.T) {
 		})
 		return names
 	}
-	require.Regexp(t, `^g{100}#[0-9a-f]{8}$`, strings.Join(joinAndList(stem+"a"), " "))
-	testrig.QueuesAt(r, metadata.LevelSafeguards)
+	require.Empty(t, joinAndList()) // which creates the topic
+	testrig.QueuesOn(r).StoreLevel7Group(stem + "a")
+	require.Regexp(t, `^g{100}#[0-9a-f]{8}$`, strings.Join(joinAndList(), " "))
 	require.Equal(t, []string{stem + "a", stem + "b"}, joinAndList(stem+"a", stem+"b"))
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/harness/optiontable"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
-	"github.com/weirmq/weir/metadata"
 )
 
 // grpcOptions has the fields of RocketMQ's requests. The value #N is for field number N, which weir does not decode.
@@ -197,7 +196,7 @@ func (s *grpcScenario) run() {
 func TestOptionTableOfGRPC(t *testing.T) {
 	optiontable.AssertDocumented(t, "rocketmq-options.md", "grpc", grpcOptions)
 	for rows := range slices.Chunk(grpcOptions, 4) {
-		r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+		r := testrig.NewRocketMQCluster(t)
 		optiontable.Try(t, rows, func(name string, o optiontable.Given) *optiontable.Transcript {
 			s := &grpcScenario{name: name, option: o}
 			r.Do(r.Broker(1), func(c *testrig.Client) {

@@ -15,11 +15,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestAConsumerGroupKeepsItsProgressWhenItsFilterChanges(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		one, two := c.GRPC(testrig.GRPCPort), c.To(r.Broker(2)).GRPC(testrig.GRPCPort)
 		c.CreateTopic(testrig.Topic, 1)
@@ -67,7 +66,7 @@ func TestALongPollDropsNothingThatItsFilterRejects(t *testing.T) {
 }
 
 func TestAMessageGroupWaitsForItsRetriesAndDeadLetters(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		assert.Zero(t, c.Alter(testrig.AlterOfGroup("g", testrig.Setting("share.delivery.count.limit", "2"))).ErrorCode)
 		c.CreateTopic(testrig.Topic, 1)
@@ -95,7 +94,7 @@ func TestAMessageGroupWaitsForItsRetriesAndDeadLetters(t *testing.T) {
 }
 
 func TestAPushConsumersLeasesLastAsLongAsItsConnection(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		c.CreateTopic(testrig.Topic, 1)
 		k, other := c.GRPC(testrig.GRPCPort), c.To(r.Broker(2)).GRPC(testrig.GRPCPort)
@@ -115,7 +114,7 @@ func TestAPushConsumersLeasesLastAsLongAsItsConnection(t *testing.T) {
 }
 
 func TestMessagesThatNoClientGotAreNotHidden(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		c.CreateTopic(testrig.Topic, 1)
 		for _, m := range r.Nodes { // one of them forwards
@@ -142,7 +141,7 @@ func TestMessagesThatNoClientGotAreNotHidden(t *testing.T) {
 }
 
 func TestATopicGetsADelayedMessageWhenItIsDue(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		c.CreateTopic(testrig.Topic, 2, "max.message.bytes", "2000")
 		c.CreateTopic("table", 1, "cleanup.policy", "compact")
@@ -165,7 +164,7 @@ func TestATopicGetsADelayedMessageWhenItIsDue(t *testing.T) {
 }
 
 func TestRocketMQRefusals(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.GRPC(testrig.GRPCPort)
 		assert.Regexp(t, "^TOPIC_NOT_FOUND", k.Send("a"))
@@ -218,7 +217,7 @@ func TestRocketMQRefusals(t *testing.T) {
 }
 
 func TestRocketMQSignaturesAndACLs(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		key, _ := c.CreateKey("alice")
 		k := c.GRPC(testrig.SignedGRPCPort)
@@ -243,15 +242,5 @@ func TestRocketMQSignaturesAndACLs(t *testing.T) {
 		assert.Regexp(t, "^UNAUTHORIZED.*does not exist", k.Route())
 		k.Header = nil
 		assert.Regexp(t, "^UNAUTHORIZED.*weir user key create", k.Route(), "a login covers one call")
-	})
-}
-
-func TestRocketMQNeedsTheFeatureLevel(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelTransactions)
-	r.Do(r.Broker(1), func(c *testrig.Client) {
-		k := c.GRPC(testrig.GRPCPort)
-		assert.Contains(t, k.Route(), "weir cluster upgrade")
-		assert.Contains(t, k.Send("a"), "weir cluster upgrade")
-		assert.Contains(t, k.StatusIn(k.Call("ReceiveMessage", k.ReceiveRequest(0))), "weir cluster upgrade")
 	})
 }

@@ -9,11 +9,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
 	pb "github.com/weirmq/weir/internal/rocketmqpb"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestATransactionalMessageEndsOnce(t *testing.T) {
-	q := testrig.QueuesOn(testrig.NewRocketMQCluster(t, metadata.LevelNewest))
+	q := testrig.QueuesOn(testrig.NewRocketMQCluster(t))
 	var kept, dropped, open *pb.EndTransactionRequest
 	q.Do(q.Broker(1), func(c *testrig.Client) {
 		k := c.GRPC(testrig.GRPCPort)
@@ -49,7 +48,7 @@ func TestATransactionalMessageEndsOnce(t *testing.T) {
 }
 
 func TestAnOpenTransactionIsCheckedOnAnyBrokerAndThenKept(t *testing.T) {
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		k := c.GRPC(testrig.GRPCPort)
 		k.Route()

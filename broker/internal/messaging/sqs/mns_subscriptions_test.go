@@ -16,13 +16,13 @@ import (
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
-func TestSubscriptionsAreStoredSinglyFromLevel7(t *testing.T) {
+func TestSubscriptionsAreStoredSinglyBesideThoseOfLevel6(t *testing.T) {
 	const (
 		many     = bus.CopiesAtOnce + 50 // more than one entity has room for
 		path     = " /topics/news/subscriptions/"
 		endpoint = "<Subscription><Endpoint>acs:mns:r:0:queues/" + testrig.Topic + "</Endpoint></Subscription>"
 	)
-	q := testrig.QueuesAt(testrig.NewHTTPCluster(t, metadata.LevelRecovery, "root", "root"), metadata.LevelRecovery)
+	q := testrig.QueuesOn(testrig.NewHTTPCluster(t, "root", "root"))
 	mns := func(want, line, body string) {
 		q.Via = q.Other(q.Via)
 		q.Do(q.Via, func(c *testrig.Client) { assert.Regexp(t, "(?s)^"+want, c.HTTP(testrig.MNSPort).MNS(line, body), line) })
@@ -34,14 +34,8 @@ func TestSubscriptionsAreStoredSinglyFromLevel7(t *testing.T) {
 		}))
 		return n
 	}
-	q.Declare(testrig.Topic, nil)
 	mns("404.*TopicNotExist", "PUT"+path+"old", endpoint)
-	mns("201", "PUT /topics/news", "")
-	for _, name := range []string{"old", "old1", "old2"} {
-		mns("201", "PUT"+path+name, endpoint)
-	}
-	require.Zero(t, entities())
-	testrig.QueuesAt(q.Cluster, metadata.LevelDelivery)
+	q.StoreLevel6Subscriptions()
 	for i := range many {
 		mns("201", fmt.Sprint("PUT", path, "new", i), endpoint)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (
@@ -19,7 +18,7 @@ const (
 
 // deadLetters has the empty queues testrig.Topic and "other", and so many dead letters of the first in "dead".
 func deadLetters(t *testing.T, n int) (_ *testrig.QueueCluster, sqs func(action, body string) string) {
-	q := testrig.QueuesOn(testrig.NewHTTPCluster(t, metadata.LevelNewest, "root", "root"))
+	q := testrig.QueuesOn(testrig.NewHTTPCluster(t, "root", "root"))
 	q.Declare("dead", nil)
 	q.Declare("other", nil)
 	q.Declare(testrig.Topic, func(s *bus.Settings) { s.DeadLetter = bus.DeadLetter{Queue: "dead", MaxReceives: 1} })
@@ -71,13 +70,6 @@ func TestMoveTasksThatEndEarlyKeepTheRest(t *testing.T) {
 	} {
 		assert.Regexp(t, want, sqs("StartMessageMoveTask", body))
 	}
-}
-
-func TestAMoveTaskNeedsItsFeatureLevel(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelRecovery, "root")
-	r.Do(r.Broker(1), func(c *testrig.Client) {
-		assert.Contains(t, c.HTTP(testrig.SQSPort).SQS("StartMessageMoveTask", slowMove), "feature level 7")
-	})
 }
 
 func TestTheNextLeaderEndsACanceledMoveTask(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/harness/optiontable"
-	"github.com/weirmq/weir/metadata"
 )
 
 // sqsOptions has the optional parameters and the attributes in SQS's API model.
@@ -169,7 +168,7 @@ var (
 )
 
 func tryHTTPOptions(t *testing.T, port string, rows []optiontable.Row, steps []httpStep) (plain string) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	return optiontable.Try(t, rows, func(name string, o optiontable.Given) *optiontable.Transcript {
 		s := &optiontable.Transcript{Sent: o.Place == "Header" || slices.ContainsFunc(steps, func(step httpStep) bool {
 			return strings.Contains(step.request+step.body, "@"+o.Place+"@")

@@ -7,11 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestSQSRespondsAsAWSDoes(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w := c.HTTP(testrig.SQSPort)
 		w.OK("CreateQueue", testrig.CreateJobs)
@@ -39,7 +38,7 @@ func TestSQSRespondsAsAWSDoes(t *testing.T) {
 }
 
 func TestAFIFOGroupThatReturnsTakesTurnsWithTheOthers(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w := c.HTTP(testrig.SQSPort)
 		w.OK("CreateQueue", `{"QueueName":"q.fifo","Attributes":{"FifoQueue":"true","ContentBasedDeduplication":"true"}}`)

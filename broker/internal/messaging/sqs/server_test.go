@@ -13,11 +13,10 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestSQSThroughAnyBroker(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root", "root")
+	r := testrig.NewHTTPCluster(t, "root", "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		one, two := c.HTTP(testrig.SQSPort), c.To(r.Broker(2)).HTTP(testrig.SQSPort)
 		const url = "http://b1:9324/000000000000/jobs"
@@ -42,7 +41,7 @@ func TestSQSThroughAnyBroker(t *testing.T) {
 }
 
 func TestARepeatedReceiveAttemptGetsItsMessagesAgain(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w := c.HTTP(testrig.SQSPort)
 		w.OK("CreateQueue", `{"QueueName":"q.fifo","Attributes":{"FifoQueue":"true","ContentBasedDeduplication":"true"}}`)
@@ -63,7 +62,7 @@ func TestARepeatedReceiveAttemptGetsItsMessagesAgain(t *testing.T) {
 }
 
 func TestAKafkaTopicIsAQueueOnlyOnPurpose(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		c.CreateTopic(testrig.Topic, 2)
 		w := c.HTTP(testrig.SQSPort)
@@ -75,7 +74,7 @@ func TestAKafkaTopicIsAQueueOnlyOnPurpose(t *testing.T) {
 }
 
 func TestFailingRequestsCountTowardsTheRequestQuota(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		everyone := []testrig.QuotaEntity{{Type: "user"}}
 		assert.Zero(t, c.AlterQuota(everyone, testrig.QuotaOp{Key: "request_percentage", Value: 0.01}).ErrorCode)
@@ -89,7 +88,7 @@ func TestFailingRequestsCountTowardsTheRequestQuota(t *testing.T) {
 }
 
 func TestALongPollEndsWithItsClientOrTheBroker(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	var waiting *testrig.HTTPClient
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w, gone := c.HTTP(testrig.SQSPort), c.HTTP(testrig.SQSPort)
@@ -111,7 +110,7 @@ func TestALongPollEndsWithItsClientOrTheBroker(t *testing.T) {
 }
 
 func TestBadHTTPRequestsGetTheProtocolsError(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w := c.HTTP(testrig.SQSPort)
 		w.OK("CreateQueue", testrig.CreateJobs)
@@ -153,7 +152,7 @@ func TestBadHTTPRequestsGetTheProtocolsError(t *testing.T) {
 }
 
 func TestSlowRequestsDelayNoOrdinaryOne(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		w := c.HTTP(testrig.SQSPort)
 		w.OK("CreateQueue", testrig.CreateJobs)
@@ -180,7 +179,7 @@ func TestSlowRequestsDelayNoOrdinaryOne(t *testing.T) {
 }
 
 func TestAccessKeys(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root", "root", "another root")
+	r := testrig.NewHTTPCluster(t, "root", "root", "another root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		key, refusal := c.CreateKey("alice")
 		assert.Empty(t, refusal)
@@ -213,15 +212,5 @@ func TestAccessKeys(t *testing.T) {
 		assert.Contains(t, signed(1, key, "GET /queues"), "InvalidAccessKeyId", "the key ended with its user")
 		_, refusal = c.CreateKey("alice")
 		assert.Contains(t, refusal, "10 access keys")
-	})
-}
-
-func TestQueuesAndKeysNeedTheFeatureLevel(t *testing.T) {
-	r := testrig.NewHTTPCluster(t, metadata.LevelTransactions, "root")
-	r.Do(r.Broker(1), func(c *testrig.Client) {
-		_, refusal := c.CreateKey("alice")
-		assert.Contains(t, refusal, "feature level 6")
-		assert.Contains(t, c.HTTP(testrig.SQSPort).SQS("CreateQueue", testrig.CreateJobs), "feature level 6")
-		assert.Contains(t, c.HTTP(testrig.MNSPort).MNS("PUT /topics/t", ""), "feature level 6")
 	})
 }

@@ -26,8 +26,8 @@ var ErrCorrupt = errors.New("corrupt MQTT session data")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// extension points to the fields of a command or a session that need feature level 7 or 8. They are encoded after the
-// body, and only in frames of a later version.
+// extension points to the fields of a command or a session that came with feature level 7 or 8. They are encoded after
+// the body, and only in frames of a later version.
 type extension struct {
 	user     *string
 	progress *Progress // may be nil

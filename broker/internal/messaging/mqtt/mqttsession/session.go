@@ -32,7 +32,7 @@ type Message struct {
 type Will struct {
 	Message
 	Delay  uint32  // seconds
-	Author *Author // from feature level 8
+	Author *Author // nil in a will from below feature level 8
 }
 
 // Author is what the owner of a session needs besides Session.User to authorize a will when its connection is gone.
@@ -82,7 +82,7 @@ type Scan struct {
 }
 
 // OneTopic is a special value of Scan.Below: the scan then stands only for the current retained message of the topic
-// After. It needs feature level 7.
+// After.
 const OneTopic = math.MaxInt64
 
 // Progress is how far a session has got with its deliveries.
@@ -92,7 +92,7 @@ type Progress struct {
 	Next    []int64
 	Flights []Flight // in the order in which they were sent
 	Scans   []Scan
-	Origin  *Origin // from feature level 7
+	Origin  *Origin // may be nil, as in a session from below feature level 7
 }
 
 // Origin identifies the logs that a Progress was read from. A resumed session uses it to tell whether its offsets still
@@ -112,7 +112,7 @@ type Session struct {
 	// OfflineAt is when its connection ended, in Unix milliseconds; 0 while it has a holder.
 	OfflineAt int64
 	Will      *Will
-	User      string // the principal of its latest holder; from feature level 7
+	User      string // the principal of its latest holder; "" in a session from below feature level 7
 
 	Subscriptions []Subscription // sorted by filter
 	Received      []uint16       // ascending identifiers of QoS 2 messages that were published and not released
@@ -178,7 +178,7 @@ type Command struct {
 	Progress *Progress // nil = unchanged
 	Batch    *Batch
 	// Revoked, unless zero, names a connection whose will is discarded before the command runs. Naming the connection
-	// spares the will of a later one, whose Connect may be ahead in the log. It needs feature level 8.
+	// spares the will of a later one, whose Connect may be ahead in the log.
 	Revoked Holder
 }
 
@@ -193,7 +193,7 @@ const (
 	NoTicket         // the Connect has to be prepared again
 	Unlogged         // the connection needs no stored session
 	// Provisional responds to a Prepare whose Connect will neither store nor end anything that outlasts a connection.
-	// The client may be accepted before that Connect is durable. It needs feature level 8.
+	// The client may be accepted before that Connect is durable.
 	Provisional
 )
 

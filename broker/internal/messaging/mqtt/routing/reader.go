@@ -16,11 +16,9 @@ type Query struct {
 	Wait     time.Duration // for a record that is selected
 }
 
-// Reader asks the leaders of partitions for the records that may match some keys. It belongs to one task. Below feature
-// level 7 leaders cannot filter, so it reads every record.
+// Reader asks the leaders of partitions for the records that may match some keys. It belongs to one task.
 type Reader struct {
 	router *Router
-	plain  *forward.Reader
 
 	// interest is the Interest that the Reader tails, and known is how many of its keys the leader has, so that Tail
 	// sends only the rest.
@@ -49,24 +47,13 @@ func (r *Reader) Tail(sc *host.Scope, q Query, of Registration) (Result, error) 
 }
 
 func (r *Reader) read(sc *host.Scope, q Query, req *request) (Result, error) {
-	if r.router.Enabled() {
-		req.from, req.offset, req.maxBytes, req.wait = q.From, q.Offset, q.MaxBytes, q.Wait
-		return r.router.call(sc, req)
-	}
-	if r.plain == nil {
-		r.plain = r.router.deps.Forwarder.NewReader()
-	}
-	got, err := r.plain.Read(sc, q.From, q.Offset, q.MaxBytes, q.Wait)
-	return Result{Fetched: got}, err
+	req.from, req.offset, req.maxBytes, req.wait = q.From, q.Offset, q.MaxBytes, q.Wait
+	return r.router.call(sc, req)
 }
 
 // Bounds is forward.Forwarder.Offsets with the leader epochs.
-func (r *Router) Bounds(sc *host.Scope, of forward.Partition) (got Result, err error) {
-	if r.Enabled() {
-		return r.call(sc, &request{from: of})
-	}
-	got.Start, got.End, err = r.deps.Forwarder.Offsets(sc, of)
-	return got, err
+func (r *Router) Bounds(sc *host.Scope, of forward.Partition) (Result, error) {
+	return r.call(sc, &request{from: of})
 }
 
 func (r *Router) call(sc *host.Scope, req *request) (Result, error) {

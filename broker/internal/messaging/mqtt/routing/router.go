@@ -10,12 +10,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/longtimer"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/rpc"
 )
 
@@ -35,7 +33,6 @@ const (
 // Deps are the parts of the broker that a Router uses.
 type Deps struct {
 	Supervisor *supervisor.Supervisor
-	Member     *session.Member
 	Storage    *storage.Storage
 	Topics     *replica.Topics
 	Partitions *replica.Partitions
@@ -55,7 +52,6 @@ type Router struct {
 	deps     Deps
 	h        host.Host
 	endpoint *forward.Endpoint
-	enabled  atomic.Bool
 	count    atomic.Int64 // of logs
 
 	mu          host.Mutex // guards the fields below
@@ -77,14 +73,6 @@ func New(deps Deps) *Router {
 
 // Register makes a server respond to other brokers.
 func (r *Router) Register(server *rpc.Server) { r.endpoint.Register(server) }
-
-// Enabled reports whether the cluster has feature level 7.
-func (r *Router) Enabled() bool {
-	if !r.enabled.Load() && r.deps.Member.HasLevel(metadata.LevelDelivery) {
-		r.enabled.Store(true)
-	}
-	return r.enabled.Load()
-}
 
 func (r *Router) serveEncoded(sc *host.Scope, body []byte) ([]byte, error) {
 	var req request

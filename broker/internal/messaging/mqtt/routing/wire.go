@@ -33,7 +33,7 @@ type request struct {
 // Result is a part of a log. Its records are shared, and must not be changed.
 type Result struct {
 	forward.Fetched
-	// Epochs are the latest leader epochs, up to that of the leader that responded. There are none below feature level 7.
+	// Epochs are the latest leader epochs, up to that of the leader that responded.
 	Epochs []partition.EpochStart
 
 	known int // how many keys of the request's Interest the leader has

@@ -78,7 +78,7 @@ var (
 
 	ErrInternalExchange = exchange.ErrInternalExchange
 
-	// ErrUnavailable is worth a retry. It includes a feature level that is too low.
+	// ErrUnavailable is worth a retry.
 	ErrUnavailable    = forward.ErrUnavailable
 	ErrUnknownOutcome = replica.ErrUnknownOutcome
 )
@@ -94,16 +94,6 @@ type Bus struct{ service *queueing.Service }
 
 // New returns the Bus of a service.
 func New(service *queueing.Service) *Bus { return &Bus{service} }
-
-// RequireSQLFilters fails until the cluster's feature level allows SQL filters.
-func (b *Bus) RequireSQLFilters() error { return b.service.RequireSQLFilters() }
-
-// RequireConsumerPriorities fails until the cluster's feature level allows consumers with priorities.
-func (b *Bus) RequireConsumerPriorities() error { return b.service.RequireConsumerPriorities() }
-
-// HoldsMessages reports whether leaders hold the messages of consumers. If not, each consumer has a task that leases
-// them.
-func (b *Bus) HoldsMessages() bool { return b.service.HoldsMessages() }
 
 // RegisterFilter defines a Filter.Kind. Call it while the broker is constructed, and whether or not the front end is
 // enabled: filters run at the leaders of partitions.
@@ -138,11 +128,8 @@ func (c Client) begin(sc *host.Scope, call string, op acl.Operation, resource st
 	return c.authorize(call, op, resource)
 }
 
-// admit checks the feature level, waits for the client's request quota, and charges one request to it.
+// admit waits for the client's request quota, and charges one request to it.
 func (c Client) admit(sc *host.Scope) error {
-	if err := c.service.CheckLevel(); err != nil {
-		return err
-	}
 	if err := c.awaitQuota(sc, quota.Request); err != nil {
 		return err
 	}

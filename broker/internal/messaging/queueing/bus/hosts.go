@@ -56,9 +56,9 @@ func (h Hosts) Enter(v VirtualHost) Client {
 
 // DryRun returns a view for one task, in which Put, Client.Declare, Routes.Declare, Routes.Bind and Policies.Put only
 // return why they would fail. Every other call takes effect.
-func (h Hosts) DryRun() (_ Hosts, err error) {
-	h.dryRun, err = h.service.Routes().NewDryRun()
-	return h, err
+func (h Hosts) DryRun() Hosts {
+	h.dryRun = h.service.Routes().NewDryRun()
+	return h
 }
 
 // Put creates a virtual host, or replaces its settings. It needs Create.

@@ -83,9 +83,6 @@ func (c Client) Describe(sc *host.Scope, name string) (Info, error) {
 // charges no quota, and leaves out Tags.
 func (c Client) Cached(sc *host.Scope, name string) (Info, error) {
 	name = c.stored(name)
-	if err := c.service.CheckLevel(); err != nil {
-		return Info{}, err
-	}
 	if err := c.authorize("DescribeQueue", acl.Describe, queuedef.Resource(name)); err != nil {
 		return Info{}, err
 	}

@@ -37,7 +37,7 @@ func (c *Client) RecordOf(q *topicconfig.Queue, m *queuedef.Message) batch.Recor
 	if delay > 0 && !q.FIFO {
 		r.Headers = append(r.Headers, queuedef.NewNumberHeader(queuedef.HeaderDelay, delay))
 	}
-	if m.Immediate && c.Behavior().ExpiresAtOnce() {
+	if m.Immediate {
 		r.Headers = append(r.Headers, queuedef.NewNumberHeader(queuedef.HeaderTTL, 0))
 	} else if m.TTL > 0 {
 		ttl := min(m.TTL, queuedef.TTLMax)

@@ -86,7 +86,7 @@ var errSettledOrNotInFlight = replica.Explain(
 )
 
 func (c *Client) requestFor(to queuerpc.Target, op queuerpc.Operation, partitions []int32) forward.Request {
-	r := queuerpc.Request{Target: to, Partitions: partitions, Operation: op, Extended: c.Behavior().ExtendsCalls()}
+	r := queuerpc.Request{Target: to, Partitions: partitions, Operation: op}
 	call := forward.Request{
 		To: forward.Partition{Topic: to.Topic, Index: partitions[0]}, Endpoint: c.operate, Body: r.Encode(),
 		Site: op.Site(), Idempotent: r.Idempotent(),

@@ -40,9 +40,9 @@ type Deps struct {
 	TakesDeadLetters func(attributes map[string]string, source string) bool
 }
 
-// Client is how the queueing packages of one broker reach the cluster: its metadata, its feature level, and the leaders
-// of its partitions. It keeps no messages and no delivery state, so every broker can accept every request. Any task may
-// call it once Connect has returned.
+// Client is how the queueing packages of one broker reach the cluster: its metadata, and the leaders of its partitions.
+// It keeps no messages and no delivery state, so every broker can accept every request. Any task may call it once
+// Connect has returned.
 type Client struct {
 	Deps
 	Host    host.Host
@@ -52,8 +52,6 @@ type Client struct {
 	operate, poll *forward.Endpoint
 	stalls        stalls
 	policies      policyFollower
-	leveled       atomic.Bool  // the cluster's feature level allows queues
-	reached       atomic.Int64 // a feature level that the cluster has had
 	rotation      atomic.Uint64
 
 	// Each flag is set while a task does that work in the background, so that a burst of requests starts only one.

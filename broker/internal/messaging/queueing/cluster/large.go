@@ -17,7 +17,7 @@ func (c *Client) LimitSize(size *queuerpc.Size, topic metadata.UUID, partition i
 	member := c.Member
 	t := c.Topics.ByID(topic)
 	isRemote := member.Failover() && t != nil && t.Has(partition) && t.Partitions[partition].Leader != member.NodeID
-	if isRemote && c.Behavior().WithholdsLargeMessages() {
+	if isRemote {
 		size.MessageMax = queuedef.OrdinaryBytesMax
 	}
 }

@@ -25,9 +25,6 @@ func (c *Client) PrepareForPriorities(sc *host.Scope, t *replica.Topic, messages
 	case q.Prioritized:
 		return nil
 	}
-	if err := c.Require(Priorities); err != nil {
-		return err
-	}
 	return c.Rewrite(sc, t, enablePriorities)
 }
 
@@ -49,7 +46,7 @@ func (c *Client) AwaitPriorities(queues []*replica.Topic, headers []batch.Header
 	var waiting []*replica.Topic
 	for _, t := range queues {
 		p := queuedef.PolicyOf(queuedef.QueueOf(t))
-		if p.GainsPriorities && p.Rank(headers) != 0 && c.Behavior().GainsPriorities() {
+		if p.GainsPriorities && p.Rank(headers) != 0 {
 			waiting = append(waiting, t)
 		}
 	}

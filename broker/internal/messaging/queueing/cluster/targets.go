@@ -25,13 +25,12 @@ func (c *Client) FindDeadLetterID(sc *host.Scope, name string) ([]byte, error) {
 	return t.ID[:], nil
 }
 
-// GrantorToStore returns the user to record for a target queue. That is nobody below feature level 7, or without a
-// target.
+// GrantorToStore returns the user to record for a target queue. That is nobody without a target.
 func (c *Client) GrantorToStore(target string, by queuedef.Grantor) queuedef.Grantor {
 	if target == "" {
 		return queuedef.Grantor{}
 	}
-	return c.Behavior().TargetGrantor(by)
+	return by
 }
 
 // ResolveTarget returns the topic id of a dead-letter queue or of a binding's queue. That is storedID, unless the queue

@@ -165,13 +165,16 @@ func (c *Client) BodyLimit(t *replica.Topic) int {
 	if !q.Declared() {
 		return t.Config().MaxBatchBytes
 	}
-	return c.Behavior().BodyLimit(q)
+	// An AMQP queue from before feature level 7 has stored the smaller limit, which its client did not choose.
+	if queuedef.PolicyOf(q).LargeBodies && q.MaxBytes == queuedef.BodyMax {
+		return queuedef.AMQPBodyMax
+	}
+	return q.MaxBytes
 }
 
 func delayTopicSpec() replica.InternalTopic {
 	return replica.InternalTopic{
-		Name: queuedef.DelayTopic, Partitions: queuedef.DelayLevels, Level: metadata.LevelRecovery,
-		Feature: "a delayed message",
+		Name: queuedef.DelayTopic, Partitions: queuedef.DelayLevels,
 		Configs: topicconfig.QueueTopic(), PerTenant: true,
 		Queue: topicconfig.Overrides{}.WithQueue(topicconfig.DelayQueue(), nil),
 	}
@@ -182,7 +185,7 @@ func (c *Client) DelayTopicOf(names tenant.Namespace) string {
 	if names == "" {
 		return queuedef.DelayTopic
 	}
-	return c.Behavior().DelayTopicOf(names)
+	return replica.NameForTenant(queuedef.DelayTopic, names)
 }
 
 // CreateDelayTopic starts to create the delay topic of a namespace, unless a creation is under way. It does not wait.

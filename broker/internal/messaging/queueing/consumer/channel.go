@@ -38,7 +38,6 @@ type Channel struct {
 	manager *Manager
 	number  uint64
 	onLoss  func(error)
-	leases  *Leases
 
 	mu     host.Mutex // guards the fields below, and every round robin of the channel
 	links  map[feedKey]*link
@@ -55,9 +54,8 @@ type link struct {
 // NewChannel returns a Channel that holds no messages yet. If onLoss is called, the channel's messages may be delivered
 // again, and the caller must close its client's channel.
 func (m *Manager) NewChannel(onLoss func(error)) *Channel {
-	ch := &Channel{cluster: m.cluster, manager: m, number: m.numbers.Add(1), onLoss: onLoss, leases: m.NewLeases()}
+	ch := &Channel{cluster: m.cluster, manager: m, number: m.numbers.Add(1), onLoss: onLoss}
 	ch.mu.Init(m.cluster.Host)
-	ch.leases.OnFailure = func() { onLoss(ErrHoldsLost) }
 	return ch
 }
 
@@ -119,12 +117,11 @@ func (ch *Channel) Settle(q queuedef.Queue, acks ...queuedef.Ack) {
 	for len(acks) > 0 {
 		first := acks[0]
 		n := 1
-		for n < len(acks) && acks[n].Partition == first.Partition && acks[n].Held == first.Held {
+		for n < len(acks) && acks[n].Partition == first.Partition {
 			n++
 		}
-		if !first.Held {
-			ch.leases.Settle(q, acks[:n]...)
-		} else if l := ch.links[feedKey{first.Topic, first.Partition, group}]; l != nil { // or else the queue is gone
+		l := ch.links[feedKey{first.Topic, first.Partition, group}]
+		if l != nil { // or else the queue is gone
 			l.owed = l.feed.settle(acks[:n])
 		}
 		acks = acks[n:]
@@ -167,10 +164,9 @@ func (ch *Channel) await(sc *host.Scope, links []link, reached func(*queue.Holdi
 			return err
 		}
 	}
-	err := ch.leases.Flush(sc)
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	return cmp.Or(ch.lost, err)
+	return ch.lost
 }
 
 // Close detaches the channel from its feeds. Call it after the last settlement. Settlements that are not stored yet
@@ -221,13 +217,36 @@ func (cc *ClosedChannels) Flush(sc *host.Scope) error {
 // Get returns the next message, or none if the queue is empty. It skips a partition that is unavailable, and fails for
 // that reason only if all partitions are.
 func (ch *Channel) Get(sc *host.Scope, q queuedef.Queue) ([]queuedef.Delivery, error) {
-	if err := ch.leases.Flush(sc); err != nil {
+	t, r, err := ch.cluster.Address(sc, q)
+	if err != nil {
 		return nil, err
 	}
-	return ch.manager.mode().get(sc, ch, q)
+	partitions := slices.Concat(ch.cluster.ByLeader(r.Topic)...)
+	patience := forward.Timeout
+	if len(t.Partitions) > 1 {
+		patience = queuerpc.LeaderTimeout
+		for _, partition := range partitions { // so that they register in one write
+			_ = ch.join(r, partition, func(*feed) {}) // the next call repeats its error
+		}
+	}
+	responded := false
+	for _, partition := range partitions {
+		g := &pendingGet{}
+		if err := ch.join(r, partition, g.enter); err != nil {
+			return nil, err
+		}
+		if err = g.await(sc, ch.cluster.Now().Add(patience)); len(g.got) > 0 {
+			return g.got, nil
+		}
+		responded = responded || err == nil
+	}
+	if responded {
+		return nil, nil
+	}
+	return nil, err
 }
 
-// GetFrom is Get for one partition of a queue. It needs the feature Holds.
+// GetFrom is Get for one partition of a queue.
 func (ch *Channel) GetFrom(sc *host.Scope, p forward.Partition) ([]queuedef.Delivery, error) {
 	g := &pendingGet{}
 	if err := ch.join(queuerpc.Target{Topic: p.Topic}, p.Index, g.enter); err != nil {

@@ -6,8 +6,7 @@
 // to the partition's leader in one call, a sync, and assigns the messages of the reply to the consumers in turn. To the
 // leader the feed is a holder: its messages have no timer, and return to the queue only when it releases them or ends.
 //
-// Below feature level 7, leaders know no holders, so channels take timed leases that [Leases] renew. modes.go has both
-// ways of delivering behind one interface.
+// RocketMQ's push consumers receive with timed leases instead, which [Leases] renew.
 //
 // # Concurrency
 //

@@ -158,7 +158,6 @@ func (f *feed) endSync(
 	deliveries := got.Deliveries
 	for i := range deliveries {
 		deliveries[i].Topic = f.key.topic
-		deliveries[i].Held = true
 		f.holdings.Take(deliveries[i].Offset)
 	}
 	forConsumers := max(len(deliveries)-len(gets), 0)

@@ -15,17 +15,15 @@ import (
 	"github.com/weirmq/weir/internal/window"
 )
 
-// Leases keeps timed leases alive for a client that holds its messages for as long as it is connected. Front ends and
-// leaseMode give it deliveries and acknowledgements. It renews each lease well before that ends, so a slow consumer
-// keeps its message, and the messages of a dead broker return after RenewedLease. It has a task for each partition with
-// work, which sends acknowledgements in batches. It is safe for concurrent use.
+// Leases keeps timed leases alive for a client that holds its messages for as long as it is connected. A front end
+// gives it deliveries and acknowledgements. It renews each lease well before that ends, so a slow consumer keeps its
+// message, and the messages of a dead broker return after RenewedLease. It has a task for each partition with work,
+// which sends acknowledgements in batches. It is safe for concurrent use.
 type Leases struct {
 	// AgeMax, unless 0, is for how long a delivery is renewed. Set it before the first Hold.
-	AgeMax time.Duration
-	// OnFailure, unless nil, is called as soon as Flush would fail. Set it before the first Settle.
-	OnFailure func()
-	cluster   *cluster.Client
-	queues    Queues
+	AgeMax  time.Duration
+	cluster *cluster.Client
+	queues  Queues
 
 	mu         host.Mutex // guards the fields below, and those of every partitionLeases
 	settled    host.Cond
@@ -204,17 +202,7 @@ func (l *Leases) run(sc *host.Scope, p *partitionLeases) {
 		}
 		if len(acks) > 0 {
 			l.send(sc, p, acks, false)
-			l.reportFailure()
 		}
-	}
-}
-
-func (l *Leases) reportFailure() {
-	l.mu.Lock()
-	failed := l.failure != nil
-	l.mu.Unlock()
-	if failed && l.OnFailure != nil {
-		l.OnFailure()
 	}
 }
 

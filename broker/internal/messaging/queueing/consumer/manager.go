@@ -11,8 +11,6 @@ import (
 
 // Queues is what consumers need for timed leases. queueing.Service implements and documents it.
 type Queues interface {
-	Receive(sc *host.Scope, q queuedef.Queue, want queuedef.Receive) ([]queuedef.Delivery, error)
-	Await(sc *host.Scope, q queuedef.Queue, until host.Time) bool
 	Settle(sc *host.Scope, q queuedef.Queue, acks []queuedef.Ack) ([]error, error)
 }
 

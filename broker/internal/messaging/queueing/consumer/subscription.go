@@ -31,7 +31,6 @@ type Subscription struct {
 	changed host.Cond
 	members []*member  // by partition
 	own     roundRobin // of its members, which all draw on one consumer's credit
-	woken   bool       // Wake was called while it had no members; see pause
 	err     error
 	onFail  func(error) // set once Start has joined the feeds
 }
@@ -50,10 +49,6 @@ func (sub *Subscription) Wake() {
 	defer sub.ch.mu.Unlock()
 	for _, m := range sub.members {
 		m.wake()
-	}
-	if len(sub.members) == 0 {
-		sub.woken = true
-		sub.changed.Signal()
 	}
 }
 
@@ -76,22 +71,20 @@ func (sub *Subscription) Run(sc *host.Scope) error {
 		if joined, err := sub.Start(sc, nil); !joined {
 			return err
 		}
-		if err := sub.pause(sc, queuerpc.SyncEvery); err != nil && sc.Err() == nil {
+		if err := sub.pause(sc); err != nil && sc.Err() == nil {
 			return err
 		}
 	}
 }
 
-// Start is Run without Leave, but returns true as soon as the feeds deliver, which needs feature level 7. From then on
-// the subscription needs no task, and its errors go to onFail.
+// Start is Run without Leave, but returns true as soon as the feeds deliver. From then on the subscription needs no
+// task, and its errors go to onFail.
 func (sub *Subscription) Start(sc *host.Scope, onFail func(error)) (joined bool, _ error) {
 	for delays := retryDelays(); sc.Err() == nil && !sub.ch.cluster.Supervisor.Draining(); {
-		switch fed, err := sub.ch.manager.mode().deliver(sc, sub); {
-		case err == nil && fed:
+		switch err := sub.Refresh(sc); {
+		case err == nil:
 			err = sub.reportTo(onFail)
 			return err == nil, err
-		case err == nil:
-			delays.Reset()
 		case errors.Is(err, forward.ErrUnavailable), errors.Is(err, replica.ErrUnknownOutcome):
 			_ = delays.Wait(sc, sub.ch.cluster.Host) // the loop tests the scope
 		case sc.Err() == nil:
@@ -113,15 +106,13 @@ func retryDelays() backoff.Exponential {
 	return backoff.Exponential{Min: 10 * time.Millisecond, Max: time.Second}
 }
 
-// pause waits for d, and returns the subscription's error. It returns early after Fail and, below feature level 7,
-// after Wake.
-func (sub *Subscription) pause(sc *host.Scope, d time.Duration) error {
+// pause waits until the next Refresh is due, and returns the subscription's error. It returns early after Fail.
+func (sub *Subscription) pause(sc *host.Scope) error {
 	sub.ch.mu.Lock()
 	defer sub.ch.mu.Unlock()
-	if sub.err == nil && !sub.woken && d > 0 {
-		_ = sub.changed.Wait(sc, sub.ch.cluster.Now().Add(d)) // the caller looks again either way
+	if sub.err == nil {
+		_ = sub.changed.Wait(sc, sub.ch.cluster.Now().Add(queuerpc.SyncEvery)) // the caller looks again either way
 	}
-	sub.woken = false
 	return sub.err
 }
 
@@ -158,7 +149,19 @@ func (sub *Subscription) rankIn(t *replica.Topic) queue.Rank {
 // such as a length limit or a single active consumer, or the subscription has a priority, then the fate of the next
 // message depends on this consumer. Announce then also waits briefly until the leader knows the consumer's credit,
 // which may take a write.
-func (sub *Subscription) Announce(sc *host.Scope) { sub.ch.manager.mode().announce(sc, sub) }
+func (sub *Subscription) Announce(sc *host.Scope) {
+	if sub.Refresh(sc) != nil {
+		return
+	}
+	f := sub.members[0].feed
+	if t := sub.ch.cluster.Topics.ByID(f.key.topic); t == nil ||
+		queuedef.QueueOf(t).Discipline == (queuedef.Discipline{}) && sub.Priority == 0 {
+		return
+	}
+	// The wait is short and its error is ignored, so that a client can subscribe during an outage.
+	announced := func(*queue.Holdings) uint64 { return f.announced }
+	_ = f.await(sc, announced, f.memberChanges.Load(), sub.ch.cluster.Now().Add(queuerpc.CollectTimeout))
+}
 
 // Leave stops the deliveries. Call it once Start and every Refresh have returned. An Offer may still be under way,
 // which the channel's next Flush waits for.

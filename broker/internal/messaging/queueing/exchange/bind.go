@@ -100,12 +100,8 @@ func (r *Routes) Bind(sc *host.Scope, e Edge) (isNew bool, _ error) {
 		return false, errRoutedToFIFO
 	case b.isListed():
 		return false, nil
-	case r.cluster.Behavior().StoresBindingsAsEntities():
-		isNew, err = r.addToTable(sc, &b.tableEntry)
-	default:
-		isNew = true
-		err = r.addToList(sc, b)
 	}
+	isNew, err = r.addToTable(sc, &b.tableEntry)
 	if err != nil || !b.from.Routing.AutoDelete {
 		return isNew, err
 	}

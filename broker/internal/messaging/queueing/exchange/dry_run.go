@@ -27,15 +27,15 @@ type DryRun struct {
 	exchangeBytes int                        // of the new exchanges and the existing ones
 }
 
-// NewDryRun returns a DryRun without creations. It needs feature level 7, because bindings have other limits below it.
-func (r *Routes) NewDryRun() (*DryRun, error) {
+// NewDryRun returns a DryRun without creations.
+func (r *Routes) NewDryRun() *DryRun {
 	d := &DryRun{r: r, hosts: map[string]string{}, partitions: map[tenant.Namespace]int32{}}
 	d.PolicyRoom = r.cluster.PolicyTable().Room()
 	names, rows := r.exchanges.stored("")
 	for i, name := range names {
 		d.exchangeBytes += exchangeSize(name, len(rows[i][0].Value))
 	}
-	return d, r.cluster.Require(cluster.Imports)
+	return d
 }
 
 // exchangeSize is what an exchange counts towards metadata.MaxEntityKindBytes.
@@ -86,7 +86,7 @@ func (d *DryRun) DeclareExchange(name string, want Routing) error {
 	if d.exchangeBytes > metadata.MaxEntityKindBytes {
 		return replica.Explain(queuedef.ErrLimit, "the cluster's room for exchanges is full; delete unused ones")
 	}
-	return cmp.Or(queuedef.CheckName("exchange", name), d.r.checkRouting(want))
+	return cmp.Or(queuedef.CheckName("exchange", name), want.check())
 }
 
 // Bind returns why Routes.Bind would fail.

@@ -48,12 +48,11 @@ type storedExchange struct {
 	Modified   int64             `json:"modified"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Bindings   []storedBinding   `json:"bindings,omitempty"` // from below feature level 7, by name
-	// BindingsID is the source id of the named bindings that are entities of their own, as they are from feature level 7.
-	// The first such binding sets it.
+	// BindingsID is the source id of the named bindings that are entities of their own. The first one sets it.
 	BindingsID string `json:"bindingsId,omitempty"`
 
 	// Only an exchange of Routes has the next three fields. Links are its bindings to other exchanges that were made below
-	// feature level 7 (see listed_bindings.go).
+	// feature level 7 (see legacy.go).
 	ID      string                `json:"id,omitempty"`
 	Routing Routing               `json:"routing,omitzero"`
 	Links   []topicconfig.Binding `json:"links,omitempty"`

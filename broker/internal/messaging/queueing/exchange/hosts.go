@@ -114,7 +114,7 @@ func (h Hosts) Contents(sc *host.Scope, name string) (queues, exchanges []string
 
 // Put creates a virtual host, or replaces its settings.
 func (h Hosts) Put(sc *host.Scope, v VirtualHost) (created bool, _ error) {
-	if err := cmp.Or(v.Check(), h.r.Sync(sc), h.r.cluster.Require(cluster.VirtualHosts)); err != nil {
+	if err := cmp.Or(v.Check(), h.r.Sync(sc)); err != nil {
 		return false, err
 	}
 	_, missing := h.Get(v.Name)

@@ -19,7 +19,7 @@ import (
 )
 
 // The bindings of Exchanges are MNS's subscriptions. Each is an entity in the table of Routes, with its name as the
-// key. One that was made below feature level 7 stays in its exchange's list.
+// key. One that was made below feature level 7 stays in its exchange's list (legacy.go).
 
 // byName stands for the id of the destination, because these bindings outlive their queues.
 const byName = "-"
@@ -39,12 +39,6 @@ func (b *storedBinding) public() Binding {
 	return Binding{b.Name, b.Queue, b.Key, b.Attributes, b.Created, b.Modified}
 }
 
-func (x *storedExchange) findListed(binding string) (int, bool) {
-	return slices.BinarySearchFunc(x.Bindings, binding, func(b storedBinding, name string) int {
-		return strings.Compare(b.Name, name)
-	})
-}
-
 func (x *storedExchange) entityName(binding string) string {
 	return (&tableEntry{source: x.BindingsID, destination: byName, key: binding}).name()
 }
@@ -59,8 +53,7 @@ func (x *storedExchange) binding(table *metadata.Entities, name string) *storedB
 }
 
 // setBinding returns the entities that store b, or that remove the binding if b is nil. It may change x. newID becomes
-// the exchange's BindingsID if it has none. Below feature level 7 newID is empty, and b goes into the exchange's own
-// list.
+// the exchange's BindingsID if it has none.
 func (x *storedExchange) setBinding(exchange, name string, b *storedBinding, newID string) []*metadatapb.Entity {
 	var entities []*metadatapb.Entity
 	switch at, listed := x.findListed(name); {
@@ -70,8 +63,6 @@ func (x *storedExchange) setBinding(exchange, name string, b *storedBinding, new
 		x.Bindings[at] = *b
 	case x.BindingsID != "": // the exchange is not written, so that concurrent calls do not conflict
 		return append(entities, x.bindingEntity(exchange, name, b))
-	case newID == "":
-		x.Bindings = slices.Insert(x.Bindings, at, *b)
 	default:
 		x.BindingsID = newID
 		entities = append(entities, x.bindingEntity(exchange, name, b))
@@ -125,10 +116,7 @@ type bindingChange func(*storedBinding) (*storedBinding, error)
 
 // storeBinding changes a binding atomically. The caller has caught up with the controllers.
 func (e Exchanges) storeBinding(sc *host.Scope, exchange, name string, change bindingChange) error {
-	newID := ""
-	if e.cluster.Behavior().StoresBindingsAsEntities() {
-		newID = hex.EncodeToString(e.cluster.Member.NewID()[:8])
-	}
+	newID := hex.EncodeToString(e.cluster.Member.NewID()[:8])
 	return e.alter(sc, func(table *metadata.Entities) ([]*metadatapb.Entity, error) {
 		x := decodeExchange(table.Get(exchangeKind, exchange))
 		if !e.owns(x) {

@@ -33,7 +33,6 @@ type Routing struct {
 	Internal   bool   `json:"internal,omitempty"`   // it takes only dead letters
 	Transient  bool   `json:"transient,omitempty"`  // as declared; not interpreted
 
-	// From feature level 7.
 	Delayed   bool   `json:"delayed,omitempty"`   // the header x-delay postpones a message
 	Alternate string `json:"alternate,omitempty"` // the exchange for the messages that match no binding
 }
@@ -43,7 +42,7 @@ type Routing struct {
 //
 // It routes from caches of this broker's metadata, which may be behind. So a publisher calls Sync between receiving a
 // message and routing it, or the message could miss a binding that was confirmed on another broker. Each binding is an
-// entity (bind.go), unless it was made below feature level 7 (listed_bindings.go).
+// entity (bind.go), unless it was made below feature level 7 (legacy.go).
 type Routes struct {
 	cluster   *cluster.Client
 	queues    Queues
@@ -113,7 +112,7 @@ func (r *Routes) Sync(sc *host.Scope) error {
 // Declare creates an exchange, and reports whether it did. If it exists with another Routing, Declare returns that
 // Routing with ErrConflict.
 func (r *Routes) Declare(sc *host.Scope, name string, want Routing) (found Routing, created bool, _ error) {
-	if err := cmp.Or(queuedef.CheckName("exchange", name), r.checkRouting(want)); err != nil {
+	if err := cmp.Or(queuedef.CheckName("exchange", name), want.check()); err != nil {
 		return found, false, err
 	}
 	fresh := r.newExchange(want)
@@ -135,16 +134,11 @@ func (r *Routes) newExchange(routing Routing) *storedExchange {
 	return &storedExchange{Created: now, Modified: now, ID: id, Routing: routing}
 }
 
-func (r *Routes) checkRouting(want Routing) error {
-	switch {
-	case want.Alternate != "":
-		return cmp.Or(queuedef.CheckName("alternate exchange", want.Alternate), r.cluster.Require(cluster.AlternateExchanges))
-	case want.Delayed:
-		return r.cluster.Require(cluster.DelayedExchanges)
-	case want.Type == Headers:
-		return r.cluster.Require(cluster.HeadersExchanges)
+func (r Routing) check() error {
+	if r.Alternate == "" {
+		return nil
 	}
-	return nil
+	return queuedef.CheckName("alternate exchange", r.Alternate)
 }
 
 // Describe returns the Routing of an exchange.

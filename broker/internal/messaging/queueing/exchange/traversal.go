@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/internal/tenant"
@@ -42,11 +41,6 @@ func (r *Routes) Route(names tenant.Namespace, exchange string, m *queuedef.Mess
 		return Targets{}, err
 	}
 	w := traversal{r: r, m: queuedef.EnvelopeOf(m.Key, m.Headers), byClient: true}
-	if len(w.m.Keys) > 1 {
-		if err := r.cluster.Require(cluster.CopyKeys); err != nil {
-			return Targets{}, err
-		}
-	}
 	if err := w.run(names, exchange); err != nil {
 		return Targets{}, err
 	}

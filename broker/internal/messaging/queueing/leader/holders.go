@@ -8,7 +8,6 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/cluster"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuerpc"
 	"github.com/weirmq/weir/broker/internal/replica"
@@ -23,9 +22,6 @@ import (
 
 // sync applies a holder's settlements, notes its credit, and returns the messages that it may hold (rules 91 to 93).
 func (c *leaderCall) sync(sc *host.Scope, op queuerpc.Sync) (out queuerpc.SyncReply, _ error) {
-	if err := c.cluster.Require(cluster.Holds); err != nil {
-		return out, err
-	}
 	r := op.Hold
 	s := c.newSearch(queue.Hold, queuerpc.Receive{Size: op.Size})
 	// Only a live broker may register. So if a registered holder's broker is not live, it has ended, and is not merely too

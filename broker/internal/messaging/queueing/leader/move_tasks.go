@@ -68,7 +68,6 @@ func (m *MoveTasks) Start(sc *host.Scope, name string, task MoveTask, guard Redr
 	if err != nil {
 		return "", err
 	}
-	task.Grantor = m.cluster.Behavior().MoveGrantor(task.Grantor)
 	id := m.cluster.Member.NewID()
 	task.ID = fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 	task.Status = MoveRunning

@@ -69,7 +69,7 @@ func (l *Leader) searchPolicyFor(t *replica.Topic, group string) *policy {
 		p.DropExhausted = true
 	}
 	p.DropDead = q.Attributes[queuedef.AMQPType] != "" && !q.DeadRoute.Enabled && q.DeadLetter == ""
-	p.stampsCounts = q.DeadLetter != "" && l.cluster.Behavior().CountsReceives()
+	p.stampsCounts = q.DeadLetter != ""
 	if delays := l.cluster.Topics.Live(l.cluster.DelayTopicOf(p.names)); delays != nil && delays.Internal {
 		p.MoveDelayed = true
 		p.delays = delays.ID

@@ -118,9 +118,6 @@ func (l *Leader) Redrive(sc *host.Scope, want Redrive, guard RedriveGuard) (Redr
 }
 
 func (r *redrive) begin(sc *host.Scope) (err error) {
-	if err := r.cluster.Require(cluster.Redrives); err != nil {
-		return err
-	}
 	if r.from, err = r.cluster.Find(sc, r.want.Queue); err != nil {
 		return err
 	}

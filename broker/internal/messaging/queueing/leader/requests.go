@@ -38,7 +38,7 @@ func (l *Leader) Serve(sc *host.Scope, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.EncodeReply(reply), nil
+	return queuerpc.EncodeReply(reply), nil
 }
 
 // ServeSync implements cluster.LocalLeader.

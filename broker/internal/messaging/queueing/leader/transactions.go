@@ -74,7 +74,7 @@ func halfTopicSpec() replica.InternalTopic {
 	// Nothing expires there: the TTL only makes an append schedule a visit.
 	settings := &topicconfig.Queue{Created: 1, TTL: firstCheckMs}
 	return replica.InternalTopic{
-		Name: halfTopic, Partitions: halfPartitions, Level: metadata.LevelDelivery, Feature: cluster.HalfFeature,
+		Name: halfTopic, Partitions: halfPartitions,
 		Configs: configs, PerTenant: true, Queue: topicconfig.Overrides{}.WithQueue(settings, nil),
 	}
 }
@@ -126,9 +126,6 @@ func (x *Transactions) Register(server *rpc.Server) {
 
 // Prepare stores a half message for a client of a namespace, and returns its position once it is durable.
 func (x *Transactions) Prepare(sc *host.Scope, names tenant.Namespace, m *Half) (position int64, _ error) {
-	if err := x.cluster.Require(cluster.HalfMessages); err != nil {
-		return 0, err
-	}
 	record, err := x.recordOf(sc, m)
 	if err != nil {
 		return 0, err

@@ -96,9 +96,9 @@ func (pq *partitionQueue) awaitStored(sc *host.Scope, write uint64) error {
 
 // write is the task of one write.
 func (pq *partitionQueue) write(sc *host.Scope) {
-	depth := pq.cluster.Behavior().WritesInFlight(writesMax)
+	depth := writesMax
 	if pq.cluster.State.Congested() {
-		depth = min(depth, congestedWritesMax)
+		depth = congestedWritesMax
 	}
 	number, send := pq.beginWrite(sc, depth)
 	if send == nil {

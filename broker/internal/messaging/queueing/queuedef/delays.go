@@ -11,7 +11,8 @@ import (
 // whose records expire in order. A record enters the highest partition that fits its remaining delay, and then moves
 // down, or back to the end of its queue.
 
-// DelayTopic is the internal topic of delayed messages. From feature level 7 on, each tenant has its own.
+// DelayTopic is the internal topic of delayed messages. Each tenant has its own, but the messages that a tenant
+// delayed below feature level 7 are in the shared one.
 const DelayTopic = "__delay"
 
 // DelayLevels is the number of partitions of DelayTopic, which is enough for DelayMax.

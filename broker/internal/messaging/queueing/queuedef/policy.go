@@ -14,8 +14,7 @@ const AMQPType = topicconfig.AMQPType
 const AMQPTimed = "amqp.timed"
 
 // A queue with RabbitMQ's dead-letter strategy at-least-once parks each dead letter until at least one queue has it,
-// and every queue that it is routed to (rule 79). The strategy is kept in attributes, which brokers of every release
-// preserve, so applications can declare it during an upgrade.
+// and every queue that it is routed to (rule 79). The strategy is kept in attributes.
 const (
 	// AMQPStrategy is the attribute with x-dead-letter-strategy as it was declared. Version 0.4.0 did not store it.
 	AMQPStrategy = topicconfig.AMQPStrategy

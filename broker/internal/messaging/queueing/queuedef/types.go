@@ -25,7 +25,7 @@ const (
 	// what a protocol counts as part of the body. In a plain topic, max.message.bytes bounds the body instead.
 	BodyMax   = 1 << 20
 	ExtrasMax = 1<<20 + 64<<10
-	// AMQPBodyMax replaces BodyMax in AMQP's queues from feature level 7.
+	// AMQPBodyMax replaces BodyMax in AMQP's queues.
 	AMQPBodyMax = topicconfig.AMQPBodyMax
 	// BatchMax bounds the messages or acknowledgements of one call.
 	BatchMax = 1000
@@ -44,7 +44,7 @@ type Queue struct {
 	Filter Filter // part of a group's identity: the same Group with another Filter is another queue
 	// Consumer makes Group a consumer group (groups.go). Its Filter is no part of its identity.
 	Consumer bool
-	// Rules are those of the caller's service. They apply from feature level 7.
+	// Rules are those of the caller's service.
 	Rules Rules
 }
 
@@ -91,7 +91,7 @@ type Message struct {
 	DedupID string
 	// TTL, unless 0, shortens the queue's. A plain topic keeps the record regardless.
 	TTL time.Duration
-	// Immediate replaces TTL from feature level 7: the message reaches only a consumer that is waiting for it.
+	// Immediate replaces TTL: the message reaches only a consumer that is waiting for it.
 	Immediate bool
 }
 
@@ -121,7 +121,7 @@ type Receive struct {
 // makes a copy. Times are Unix milliseconds.
 type Delivery struct {
 	Receipt
-	ID           MessageID // may be zero if the message is Held
+	ID           MessageID // may be zero if a consumer.Channel holds the message
 	Key, Body    []byte
 	Headers      []batch.Header
 	DedupID      string
@@ -134,13 +134,13 @@ type Delivery struct {
 	LeasedUntil     int64 // at least the lease that was asked for, and at most 1% or a second more
 }
 
-// Receipt names one delivery. It is valid on every broker, and after moves and restarts.
+// Receipt names one delivery. That of a lease is valid on every broker, and after moves and restarts. A message that a
+// consumer.Channel holds has no lease, and only that Channel can settle it.
 type Receipt struct {
 	Topic     metadata.UUID
 	Partition int32
 	Offset    int64
 	Count     int32 // of deliveries from this queue, this one included
-	Held      bool  // a consumer.Channel holds it without a lease, and only that Channel can settle it
 }
 
 // Ack settles a delivery.
@@ -185,11 +185,8 @@ const (
 	Renew            // due every RenewEvery; a new leader takes it as a Subscribe
 	Unsubscribe
 	Observe // does not count as a use, so that monitoring keeps no queue from expiring
-	CatchUp // only makes the leader learn every confirmed change of the metadata; from feature level 8
+	CatchUp // only makes the leader learn every confirmed change of the metadata
 )
-
-// UnknownConsumers is what Observe finds in an expiring queue below feature level 7.
-const UnknownConsumers = -1
 
 // Use tells a queue's leader what a client does with the queue. The leader keeps that in memory only.
 type Use struct {

@@ -29,8 +29,6 @@ const (
 	opPurgeUnleased
 	opCountVisible
 	opMoveDeadLetters
-
-	// From feature level 7.
 	opSync
 	opCallBack
 	opReset
@@ -53,13 +51,10 @@ type requestFrame struct {
 	acks            []queuedef.Ack
 	records         []batch.Record
 	usage           queuedef.Use
-
-	extended bool // the frame has the fields below; from feature level 7
-	rules    queuedef.Rules
-	hold     *HoldRequest
-	weights  []int64
-
-	sizeMax int // Size.MessageMax; from feature level 8
+	rules           queuedef.Rules
+	hold            *HoldRequest
+	weights         []int64
+	sizeMax         int // Size.MessageMax
 }
 
 // responseFrame is the layout of every response, as requestFrame is that of every request.
@@ -70,13 +65,10 @@ type responseFrame struct {
 	stats      queuedef.Stats
 	sent       []queuedef.Sent
 	consumers  int
-
-	extended bool // the frame has the fields below, and Uncertain and EarlierCount of the deliveries
-	limit    queue.Limit
-	hold     *HoldResponse
-	admitted []bool
-
-	withheld int // ReceiveReply.Withheld; from feature level 8
+	limit      queue.Limit
+	hold       *HoldResponse
+	admitted   []bool
+	withheld   int // ReceiveReply.Withheld
 }
 
 // ErrMalformed means that a request or a response cannot be decoded, or does not fit its call.
@@ -108,7 +100,7 @@ func codeAck(c *fieldcodec.Coder, a *queuedef.Ack) {
 	c.Flag(&a.Return)
 }
 
-// CodeDelivery encodes or decodes a delivery, without the fields that only an extended response has.
+// CodeDelivery encodes or decodes a delivery, without Uncertain and EarlierCount, which follow later in a response.
 func CodeDelivery(c *fieldcodec.Coder, d *queuedef.Delivery) {
 	codeReceipt(c, &d.Receipt)
 	c.Fixed(d.ID[:])
@@ -147,17 +139,14 @@ func codeRequest(c *fieldcodec.Coder, r *requestFrame) {
 	fieldcodec.Number(c, &r.usage.Action)
 	fieldcodec.Number(c, &r.usage.Consumer)
 	c.Flag(&r.usage.Exclusive)
-	if c.Extension(&r.extended) {
-		codeRules(c, &r.rules)
-		fieldcodec.Optional(c, &r.hold, codeHoldRequest)
-		fieldcodec.List(c, &r.weights, fieldcodec.Number)
-		codeFinalSize(c, &r.sizeMax)
-	}
+	codeRules(c, &r.rules)
+	fieldcodec.Optional(c, &r.hold, codeHoldRequest)
+	fieldcodec.List(c, &r.weights, fieldcodec.Number)
+	codeFinalSize(c, &r.sizeMax)
 	c.Require(r.hold != nil || r.op != opSync && r.op != opCallBack)
 }
 
-// codeFinalSize encodes or decodes the last field of a frame. It leaves out a size of 0, so that brokers of feature
-// level 7 can decode the frame.
+// codeFinalSize encodes or decodes the last field of a frame. A size of 0 is left out.
 func codeFinalSize(c *fieldcodec.Coder, size *int) {
 	present := *size > 0
 	if c.Extension(&present) {
@@ -247,9 +236,6 @@ func codeResponse(c *fieldcodec.Coder, r *responseFrame) {
 	fieldcodec.Number(c, &r.stats.Delayed)
 	fieldcodec.List(c, &r.sent, codeSent)
 	fieldcodec.Number(c, &r.consumers)
-	if !c.Extension(&r.extended) {
-		return
-	}
 	fieldcodec.Number(c, &r.limit)
 	c.Require(r.limit <= queue.MemoryLimit)
 	fieldcodec.Optional(c, &r.hold, codeHoldResponse)

@@ -20,8 +20,8 @@ var (
 		acks: []queuedef.Ack{
 			{Receipt: queuedef.Receipt{Partition: 2, Offset: 8, Count: 9}, Accept: true, Hide: 10, Reject: true, Return: true},
 		},
-		records:  []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
-		extended: true, rules: queuedef.Rules{YieldAfter: 1, RetriesFirstEvery: 2, LeasesMax: 3, HeadFirst: true},
+		records: []batch.Record{{Value: []byte("v"), Headers: sampleHeaders}},
+		rules:   queuedef.Rules{YieldAfter: 1, RetriesFirstEvery: 2, LeasesMax: 3, HeadFirst: true},
 		hold: &HoldRequest{Holder: queue.Holder{Broker: 1, Epoch: 2, Session: -3}, Flush: true, Sync: queue.Sync{
 			Sequence: 5, Held: []queue.Range{{End: 6}}, Settlements: []queue.Settlement{{Range: queue.Range{End: 7}, Count: 8}},
 		}},
@@ -29,7 +29,7 @@ var (
 	sampleResponse = &responseFrame{
 		ready: true, verdicts: []Verdict{NotInFlight}, stats: queuedef.Stats{Visible: 1, InFlight: 2, Delayed: 3},
 		sent:      []queuedef.Sent{{Offset: 4, Duplicate: true}},
-		consumers: 8, extended: true, limit: queue.KeyLimit, hold: &HoldResponse{LeaderEpoch: 9, Searched: true},
+		consumers: 8, limit: queue.KeyLimit, hold: &HoldResponse{LeaderEpoch: 9, Searched: true},
 		deliveries: []queuedef.Delivery{{
 			Receipt: queuedef.Receipt{Partition: 1, Offset: 2, Count: 3},
 			ID:      queuedef.MessageID{4}, Key: []byte{}, Body: []byte("b"),

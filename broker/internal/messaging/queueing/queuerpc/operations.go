@@ -11,7 +11,7 @@ import (
 type Size struct {
 	MaxBytes int // the first message may exceed it
 	// MessageMax, unless 0, makes the leader withhold a larger message: it replies with only the size, and the caller asks
-	// again once it has reserved the memory. It needs feature level 8.
+	// again once it has reserved the memory.
 	MessageMax int
 }
 

@@ -14,16 +14,15 @@ import (
 
 // sampleCall is one operation with its reply.
 type sampleCall struct {
-	name     string
-	op       Operation
-	reply    Reply
-	decode   func(body []byte) (Reply, error)
-	extended bool // the operation exists only from feature level 7
+	name   string
+	op     Operation
+	reply  Reply
+	decode func(body []byte) (Reply, error)
 }
 
-func callOf[R Reply](name string, extended bool, op Returning[R], reply R) sampleCall {
+func callOf[R Reply](name string, op Returning[R], reply R) sampleCall {
 	decode := func(body []byte) (Reply, error) { return DecodeReply(op, body) }
-	return sampleCall{name: name, op: op, reply: reply, decode: decode, extended: extended}
+	return sampleCall{name: name, op: op, reply: reply, decode: decode}
 }
 
 func sampleCalls() []sampleCall {
@@ -43,44 +42,38 @@ func sampleCalls() []sampleCall {
 	poll := Await{For: Receive{Max: 4, Size: Size{MaxBytes: 5}, LeaseMs: 6}, WaitMs: 7}
 	stats := StatsReply{Stats: sampleResponse.stats}
 	return []sampleCall{
-		callOf("receive", false, Receive{Max: 4, Size: size, LeaseMs: 6}, received),
-		callOf("peek", false, Peek{Max: 4, MaxBytes: 5}, ReceiveReply{Deliveries: received.Deliveries}),
-		callOf("await", false, poll, AwaitReply{Ready: true}),
-		callOf("settle", false, Settle{Acks: sampleRequest.acks}, SettleReply{Verdicts: []Verdict{NotInFlight}}),
-		callOf("stats", false, Stats{}, stats),
-		callOf("purge", false, Purge{End: 8}, Done{}),
-		callOf("send-fifo", false, SendFIFO{Records: sampleRequest.records}, SendFIFOReply{Sent: sampleResponse.sent}),
-		callOf("use", false, Use{Use: sampleRequest.usage}, UseReply{Consumers: 8}),
-		callOf("purge-unleased", false, PurgeUnleased{End: 8}, Done{}),
-		callOf("count-visible", false, CountVisible{}, stats),
-		callOf("move-dead-letters", false, MoveDeadLetters{}, Done{}),
-		callOf("sync", true, Sync{Hold: hold, Size: size}, SyncReply{Received: received, Hold: result}),
-		callOf("call-back", true, CallBack{Await: poll, Holder: hold.Holder}, Done{}),
-		callOf("reset", true, Reset{Offset: 8}, Done{}),
-		callOf("admit", true, Admit{Weights: []int64{1, 2}}, AdmitReply{Admitted: []bool{true, false}}),
+		callOf("receive", Receive{Max: 4, Size: size, LeaseMs: 6}, received),
+		callOf("peek", Peek{Max: 4, MaxBytes: 5}, ReceiveReply{Deliveries: received.Deliveries}),
+		callOf("await", poll, AwaitReply{Ready: true}),
+		callOf("settle", Settle{Acks: sampleRequest.acks}, SettleReply{Verdicts: []Verdict{NotInFlight}}),
+		callOf("stats", Stats{}, stats),
+		callOf("purge", Purge{End: 8}, Done{}),
+		callOf("send-fifo", SendFIFO{Records: sampleRequest.records}, SendFIFOReply{Sent: sampleResponse.sent}),
+		callOf("use", Use{Use: sampleRequest.usage}, UseReply{Consumers: 8}),
+		callOf("purge-unleased", PurgeUnleased{End: 8}, Done{}),
+		callOf("count-visible", CountVisible{}, stats),
+		callOf("move-dead-letters", MoveDeadLetters{}, Done{}),
+		callOf("sync", Sync{Hold: hold, Size: size}, SyncReply{Received: received, Hold: result}),
+		callOf("call-back", CallBack{Await: poll, Holder: hold.Holder}, Done{}),
+		callOf("reset", Reset{Offset: 8}, Done{}),
+		callOf("admit", Admit{Weights: []int64{1, 2}}, AdmitReply{Admitted: []bool{true, false}}),
 	}
 }
 
-func (c sampleCall) request(extended bool) Request {
+func (c sampleCall) request() Request {
 	to := Target{
 		Topic: [16]byte{1}, Group: "g", Filter: sampleRequest.filter, Consumer: ConsumerRules{"dead", 17, true},
 		Rules: sampleRequest.rules,
 	}
-	return Request{Target: to, Partitions: []int32{2, 3}, Operation: c.op, Extended: extended}
+	return Request{Target: to, Partitions: []int32{2, 3}, Operation: c.op}
 }
 
 // Brokers of different releases call each other during an upgrade, so the golden file may only grow.
 func TestOperationsKeepTheirBytes(t *testing.T) {
 	var got strings.Builder
 	for _, c := range sampleCalls() {
-		for _, extended := range []bool{false, true} {
-			if c.extended && !extended {
-				continue
-			}
-			r := c.request(extended)
-			fmt.Fprintf(&got, "%s extended=%t %s\n  %x\n  %x\n", c.name, extended, c.op.Site(), r.Encode(),
-				r.EncodeReply(c.reply))
-		}
+		r := c.request()
+		fmt.Fprintf(&got, "%s %s\n  %x\n  %x\n", c.name, c.op.Site(), r.Encode(), EncodeReply(c.reply))
 	}
 	want, err := os.ReadFile("testdata/operations.txt")
 	require.NoError(t, err)
@@ -89,11 +82,11 @@ func TestOperationsKeepTheirBytes(t *testing.T) {
 
 func TestEveryOperationAndReplyDecodesToItself(t *testing.T) {
 	for _, c := range sampleCalls() {
-		sent := c.request(true)
+		sent := c.request()
 		got, err := DecodeRequest(sent.Encode())
 		require.NoError(t, err, c.name)
 		require.Equal(t, sent, got, c.name)
-		reply, err := c.decode(got.EncodeReply(c.reply))
+		reply, err := c.decode(EncodeReply(c.reply))
 		require.NoError(t, err, c.name)
 		require.Equal(t, c.reply, reply, c.name)
 	}
@@ -101,7 +94,7 @@ func TestEveryOperationAndReplyDecodesToItself(t *testing.T) {
 
 func TestOnlyAReturnAndAResetMustNotBeRepeated(t *testing.T) {
 	for _, c := range sampleCalls() {
-		r := c.request(true)
+		r := c.request()
 		repeats := c.name != "settle" && c.name != "reset" // the sample acknowledgement has Return set
 		require.Equal(t, repeats, r.Idempotent(), c.name)
 	}

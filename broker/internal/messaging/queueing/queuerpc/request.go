@@ -24,8 +24,6 @@ type Request struct {
 	// a peek and a long poll name more than one.
 	Partitions []int32
 	Operation  Operation
-	// Extended adds the fields of feature level 7 to the request, and asks for them in the response.
-	Extended bool
 }
 
 // Operation is what a request asks of a leader. Each of its types holds the arguments of one operation.
@@ -50,7 +48,7 @@ type Reply interface {
 func (r *Request) Encode() []byte {
 	f := &requestFrame{
 		topic: r.Target.Topic, group: r.Target.Group, filter: r.Target.Filter, consumer: r.Target.Consumer,
-		rules: r.Target.Rules, partitions: r.Partitions, extended: r.Extended,
+		rules: r.Target.Rules, partitions: r.Partitions,
 	}
 	r.Operation.put(f)
 	return f.encode()
@@ -75,7 +73,7 @@ func DecodeRequest(body []byte) (Request, error) {
 	}
 	return Request{
 		Target:     Target{Topic: f.topic, Group: f.group, Filter: f.filter, Consumer: f.consumer, Rules: f.rules},
-		Partitions: f.partitions, Operation: f.operation(), Extended: f.extended,
+		Partitions: f.partitions, Operation: f.operation(),
 	}, nil
 }
 
@@ -125,9 +123,9 @@ func (unknownOperation) Site() callsite.Site { return callsite.QueueInspect }
 
 func (o unknownOperation) put(f *requestFrame) { f.op = opCode(o) }
 
-// EncodeReply returns the body of the response to the request.
-func (r *Request) EncodeReply(reply Reply) []byte {
-	f := &responseFrame{extended: r.Extended}
+// EncodeReply returns the body of a response.
+func EncodeReply(reply Reply) []byte {
+	f := &responseFrame{}
 	reply.put(f)
 	return f.encode()
 }

@@ -9,8 +9,6 @@ import (
 	"github.com/weirmq/weir/host"
 )
 
-// The requests in this file need feature level 8.
-
 // Offsets returns all the offsets that a group has committed.
 func (s *Service) Offsets(sc *host.Scope, id string) ([]Position, error) {
 	got, err := s.call(sc, &request{op: opFetchAll, group: id})

@@ -6,13 +6,12 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
 )
 
 // A commit can reach the coordinator after a newer one: late, when it was held up on its way, or a second time,
-// after the previous coordinator stopped during the write. From feature level 8, a commit is therefore sent as
-// opAdvance, which lowers no offset. Clients may also move back on purpose. That takes a second request, which a broker
-// sends only for a recent commit, and only if it knows that no earlier attempt has taken effect.
+// after the previous coordinator stopped during the write. A commit is therefore sent as opAdvance, which lowers no
+// offset. Clients may also move back on purpose. That takes a second request, which a broker sends only for a recent
+// commit, and only if it knows that no earlier attempt has taken effect.
 
 // advanceAttemptsMax bounds the coordinators that may stop during one commit.
 const advanceAttemptsMax = 4
@@ -39,11 +38,7 @@ func (s *Service) Commit(
 	send := func(op operation, positions []Position) (response, error) {
 		return s.call(sc, &request{op: op, group: id, positions: positions, changes: changes})
 	}
-	if s.deps.Member.HasLevel(metadata.LevelSafeguards) {
-		return commitInOrder(send, offsets, isRecent)
-	}
-	got, err := send(opCommit, offsets)
-	return Unstored{Conflicts: got.unknown}, err
+	return commitInOrder(send, offsets, isRecent)
 }
 
 func commitInOrder(

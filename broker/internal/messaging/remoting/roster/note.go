@@ -5,8 +5,8 @@ import "strings"
 // mark begins the metadata of every offset that a remoting client has committed.
 const mark = "weir.remoting"
 
-// note is the metadata of such an offset: "weir.remoting:OWNER", or "weir.remoting+RETRIES:OWNER" from feature level 8.
-// From that level, "!" before the colon marks a reset.
+// note is the metadata of such an offset: "weir.remoting:OWNER" or "weir.remoting+RETRIES:OWNER". A "!" before the
+// colon marks a reset.
 type note struct {
 	retries   string // see Progress
 	reset     bool   // see Progress

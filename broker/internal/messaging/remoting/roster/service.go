@@ -21,7 +21,7 @@ import (
 	"github.com/weirmq/weir/rpc"
 )
 
-const methodOperate = rpc.BulkMethod | 127 // a request; a response. From feature level 7
+const methodOperate = rpc.BulkMethod | 127 // a request; a response
 
 // ErrRefused is a request that the coordinator would refuse again.
 var ErrRefused = errors.New("the group's coordinator has refused the request")
@@ -79,7 +79,7 @@ type Progress struct {
 	Reset   bool   // an administrator has set the offset, and no consumer has read from it yet
 }
 
-// RetryChange replaces the failed retries of a queue. It needs feature level 8.
+// RetryChange replaces the failed retries of a queue.
 type RetryChange struct {
 	Queue    forward.Partition
 	From, To string

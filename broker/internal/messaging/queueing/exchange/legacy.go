@@ -1,26 +1,18 @@
 package exchange
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
-	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
 )
 
-// Below feature level 7 a queue lists its bindings in its settings, and an exchange lists its links, which are its
-// bindings to other exchanges. Neither has arguments. Later these lists still route, and only shrink.
-
-const (
-	// bindingsBytesMax bounds the bindings of one queue, because each change stores them all. Each counts as its names
-	// and bindingBytes.
-	bindingsBytesMax = 128 << 10
-	bindingBytes     = 48
-)
+// This file reads the bindings that brokers stored below feature level 7. A queue lists its bindings in its settings,
+// and an exchange lists its links, which are its bindings to other exchanges. Neither has arguments. An exchange of
+// Exchanges lists its named bindings. These lists still route, and never grow.
 
 // listEntry returns the binding as it appears in a list. The entry names the end that does not store the list.
 func (b *resolvedEdge) listEntry() topicconfig.Binding {
@@ -38,27 +30,6 @@ func (b *resolvedEdge) isListed() bool {
 	return slices.Contains(queuedef.DeclaredOf(b.queue).Bindings, b.listEntry())
 }
 
-func (r *Routes) addToList(sc *host.Scope, b *resolvedEdge) error {
-	added := b.listEntry()
-	if b.queue != nil {
-		return r.cluster.Rewrite(sc, b.queue, func(q *topicconfig.Queue) error {
-			r.cluster.Topics.Refresh(sc) // or a binding that is newer than the cache would seem to have lost its exchange
-			q.Bindings = append(r.without(q.Bindings, added), added)
-			return checkBindings(q.Bindings)
-		})
-	}
-	ended := slices.DeleteFunc(b.from.Links, r.stands) // found first, because the change below cannot read the metadata
-	return r.exchanges.update(sc, b.sourceName, func(x *storedExchange) error {
-		if slices.Contains(x.Links, added) {
-			return nil
-		}
-		x.Links = slices.DeleteFunc(x.Links, func(b topicconfig.Binding) bool { return slices.Contains(ended, b) })
-		x.Links = append(x.Links, added)
-		x.Modified++ // so that a deletion which has not seen it fails
-		return nil
-	})
-}
-
 func (r *Routes) removeFromList(sc *host.Scope, b *resolvedEdge) error {
 	isRemoved := func(entry topicconfig.Binding) bool { return entry == b.listEntry() }
 	if b.queue != nil {
@@ -71,23 +42,6 @@ func (r *Routes) removeFromList(sc *host.Scope, b *resolvedEdge) error {
 		x.Links = slices.DeleteFunc(x.Links, isRemoved)
 		return nil
 	})
-}
-
-// without removes a binding, and those whose exchange was deleted.
-func (r *Routes) without(bindings []topicconfig.Binding, removed topicconfig.Binding) []topicconfig.Binding {
-	return slices.DeleteFunc(bindings, func(b topicconfig.Binding) bool { return b == removed || r.current(b) == nil })
-}
-
-func checkBindings(bindings []topicconfig.Binding) error {
-	size := 0
-	for _, b := range bindings {
-		size += bindingBytes + len(b.Exchange) + len(b.Key)
-	}
-	if size > bindingsBytesMax {
-		return replica.Explain(queuedef.ErrLimit, fmt.Sprintf("the queue's %d bindings exceed %d bytes; "+
-			"run weir cluster upgrade, or use more queues", len(bindings), bindingsBytesMax))
-	}
-	return nil
 }
 
 // stands reports whether the destination of a link exists. It uses no cache, which may be older than the link.
@@ -113,4 +67,10 @@ func (r *Routes) sourcesOf(id string) (sources []topicconfig.Binding) {
 		}
 	})
 	return sources
+}
+
+func (x *storedExchange) findListed(binding string) (int, bool) {
+	return slices.BinarySearchFunc(x.Bindings, binding, func(b storedBinding, name string) int {
+		return strings.Compare(b.Name, name)
+	})
 }
