@@ -13,7 +13,6 @@ import (
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
@@ -56,7 +55,7 @@ func TestAShareGroupWithoutItsStateIsReported(t *testing.T) {
 }
 
 func TestAnMQTTDisconnectThatCannotBeStoredIsReported(t *testing.T) {
-	g := testrig.NewACLCluster(t, metadata.LevelNewest)
+	g := testrig.NewACLCluster(t)
 	g.WithClients(func(s testrig.ACLClients) {
 		var devices []testrig.MQTTClient
 		for _, id := range testrig.Numbered(8) { // the other broker stores some of their sessions

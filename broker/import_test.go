@@ -17,7 +17,6 @@ import (
 	"github.com/weirmq/weir/internal/importwire"
 	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestAnImportingTopicRefusesEveryOtherWrite(t *testing.T) {
@@ -130,7 +129,7 @@ func TestThePhasesOfAnImport(t *testing.T) {
 
 func TestAThousandImportedPartitionsShareTheirWrites(t *testing.T) {
 	const partitions = 1000
-	r, _ := newCommittingCluster(t, metadata.LevelNewest)
+	r, _ := newCommittingCluster(t)
 	r.do(r.broker(1), func(c *wire) {
 		topic := c.changeImport(importwire.Create, importwire.Change{Name: "wide", Starts: make([]int64, partitions)})
 		c.idle(5 * time.Second)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/testrig"
 	"github.com/weirmq/weir/internal/harness/optiontable"
-	"github.com/weirmq/weir/metadata"
 )
 
 const kmsgPath = "github.com/twmb/franz-go/pkg/kmsg"
@@ -114,7 +113,7 @@ var unusedKafkaFields = []optiontable.Row{
 // APIs and the comparison with Kafka check what the handlers do with the fields.
 func TestOptionTableOfKafkaFields(t *testing.T) {
 	var requests []string
-	r := testrig.NewHTTPCluster(t, metadata.LevelNewest, "root")
+	r := testrig.NewHTTPCluster(t, "root")
 	r.Do(r.Broker(1), func(c *testrig.Client) {
 		for _, api := range testrig.Ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{}).ApiKeys {
 			requests = append(requests, kmsg.NameForKey(api.ApiKey))

@@ -70,7 +70,7 @@ func trySettings(
 	for _, s := range known {
 		assert.Contains(t, append(optiontable.Names(rows...), topicconfig.MQTTPartitionBy), s.Name)
 	}
-	r := testrig.NewRocketMQCluster(t, metadata.LevelNewest)
+	r := testrig.NewRocketMQCluster(t)
 	r.Do(r.Broker(1), func(c *testrig.Client) { c.GRPC(testrig.GRPCPort).Route() })
 	observe := func() (text string) {
 		assert.NoError(t, r.World.Do(r.Control, func(host.Host, *host.Scope) error {

@@ -198,7 +198,9 @@ func TestBrokersThatStopTogetherKeepTheirUsage(t *testing.T) {
 		r.AwaitServing(m)
 	}
 	h := r.Control.Host()
-	h.Go(nil, "drive", func(sc *host.Scope) { _ = drive.Run(sc, h, r.Controller, drive.Config{}) }) // until the world ends
+	h.Go(nil, "drive", func(sc *host.Scope) {
+		_ = drive.Run(sc, h, testrig.Unmeasured{Controller: r.Controller}, drive.Config{})
+	}) // until the world ends
 	r.Until(time.Minute, "all partitions have a leader", func() (led bool) {
 		r.State(func(s *metadata.State) { led = len(s.Unowned()) == 0 })
 		return led

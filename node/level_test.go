@@ -46,7 +46,7 @@ func oldCluster(t *testing.T) *crowd {
 	}))
 	c.kill(leader)
 	lowerLevel(t, c.w, leader.m)
-	c.list[1].cfg.Retention = time.Second
+	c.list[1].cfg.Retention.Age = time.Second
 	for _, p := range c.list {
 		p.cfg.Waits = &health.Waits{}
 	}

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -88,11 +87,9 @@ func (s *Server) refuseReset(
 }
 
 func (s *Server) resetQueueGroup(sc *host.Scope, id string, o group.Offset) Code {
-	switch err := s.Resetter.ResetQueueGroup(sc, id, o.Topic, o.Partition, o.Offset); {
-	case err == nil:
+	err := s.Resetter.ResetQueueGroup(sc, id, o.Topic, o.Partition, o.Offset)
+	if err == nil {
 		return codeNone
-	case errors.Is(err, errors.ErrUnsupported):
-		return codeUnsupportedVersion
 	}
 	return codeCoordinatorNotAvailable
 }

@@ -1,6 +1,7 @@
 package testrig
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -261,6 +262,10 @@ func (l controllerLink) Sync(sc *host.Scope) (uint64, error) {
 		l.node.OnSync()
 	}
 	return l.node.Controllers.Sync(sc)
+}
+
+func (l controllerLink) DescribeQuorum(*host.Scope) (broker.Quorum, error) {
+	return broker.Quorum{}, errors.New("the test rig does not describe its controller")
 }
 
 func (l controllerLink) Pool() *rpc.Pool { return l.node.pool }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/drive"
 	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/metadata"
@@ -167,7 +168,7 @@ func (r *Cluster) WALOf(m *Node) (w metadata.WAL) {
 // Drive starts the controller's task that reassigns the WALs and partitions of dead brokers.
 func (r *Cluster) Drive() {
 	require.NoError(r.T, r.World.Do(r.Control, func(h host.Host, _ *host.Scope) error {
-		h.Go(nil, "drive", func(sc *host.Scope) { _ = drive.Run(sc, h, r.Controller, drive.Config{}) })
+		h.Go(nil, "drive", func(sc *host.Scope) { _ = drive.Run(sc, h, Unmeasured{Controller: r.Controller}, drive.Config{}) })
 		return nil
 	}))
 }
@@ -219,3 +220,12 @@ func (r *Cluster) LoseFromCorrupt(dead *Node) (*Node, metadata.Stream) {
 	})
 	return heir, st
 }
+
+// Unmeasured is a drive.Leader that knows no broker's capacity.
+type Unmeasured struct{ *controller.Controller }
+
+// Capacity implements drive.Signs.
+func (Unmeasured) Capacity(int32) float64 { return 0 }
+
+// RackLoad implements drive.Signs.
+func (Unmeasured) RackLoad(string) float64 { return 0 }

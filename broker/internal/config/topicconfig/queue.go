@@ -167,8 +167,6 @@ const (
 	// AMQPBodyMax is RabbitMQ's default max_message_size.
 	AMQPBodyMax = 16 << 20
 	headerBytes = 2 << 20
-	// EarlyBatchMax is the limit of every queue's topic on a broker that lacks feature level 7.
-	EarlyBatchMax = 1<<20 + headerBytes
 )
 
 // DelayQueue returns the queue settings of the topics of delayed messages. The TTL is there only so that each append

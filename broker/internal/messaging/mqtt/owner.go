@@ -355,7 +355,7 @@ func (p *sessionPartition) submit(sc *host.Scope, c *mqttsession.Command) ([]byt
 	p.revokeWills(sc, c)
 	c.Now = p.s.h.Wall().UnixMilli()
 	record := c.Encode()
-	stateMax := p.s.deps.Storage.MaxState()
+	stateMax := stream.MaxState
 	response, err := p.Ask(sc, func(token uint64) {
 		if p.logging > loggingBytesMax {
 			p.Reply(token, nil)
