@@ -2,9 +2,12 @@
 
 The Kafka topic "orders" holds the values "one" and 0xFF.
 """
+
 import base64
 import json
 import sys
+from collections.abc import Callable
+from typing import Any
 
 from botocore.exceptions import ClientError
 from mns.account import Account
@@ -17,11 +20,13 @@ from mns.topic import TopicMessage, TopicMeta
 TEXT = 'a <b> & "c"\n\té 😀'
 
 
-def same(got, want):
+def same(got: object, want: object) -> None:
     assert got == want, f"got {got!r}, want {want!r}"
 
 
-def refused(code, call, *args, **parameters):
+def refused[**P](
+    code: str, call: Callable[P, object], *args: P.args, **parameters: P.kwargs
+) -> ClientError | MNSServerException:
     try:
         call(*args, **parameters)
     except ClientError as e:
@@ -33,21 +38,24 @@ def refused(code, call, *args, **parameters):
     raise AssertionError(f"expected {code}")
 
 
-def sqs(endpoint, key, secret):
+def sqs(endpoint: str, key: str, secret: str) -> None:
     import boto3  # slow, so only when it is needed
 
-    c = boto3.client("sqs", endpoint_url=endpoint, region_name="eu-west-1",
-                     aws_access_key_id=key, aws_secret_access_key=secret)
+    c = boto3.client(
+        "sqs", endpoint_url=endpoint, region_name="eu-west-1", aws_access_key_id=key, aws_secret_access_key=secret
+    )
 
-    def receive(url, **parameters):
+    def receive(url: str, **parameters: int | list[str]) -> list[dict[str, Any]]:
         return c.receive_message(QueueUrl=url, MaxNumberOfMessages=10, **parameters).get("Messages", [])
 
-    def attributes(url):
+    def attributes(url: str) -> dict[str, str]:
         return c.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]
 
     dead = c.create_queue(QueueName="dead")["QueueUrl"]
     policy = {"deadLetterTargetArn": attributes(dead)["QueueArn"], "maxReceiveCount": 1}
-    url = c.create_queue(QueueName="jobs", Attributes={"RedrivePolicy": json.dumps(policy)}, tags={"a": "b"})["QueueUrl"]
+    url = c.create_queue(QueueName="jobs", Attributes={"RedrivePolicy": json.dumps(policy)}, tags={"a": "b"})[
+        "QueueUrl"
+    ]
     same(json.loads(attributes(url)["RedrivePolicy"]), policy)
     same(c.list_queue_tags(QueueUrl=url)["Tags"], {"a": "b"})
     same(c.list_dead_letter_source_queues(QueueUrl=dead)["queueUrls"], [url])
@@ -69,23 +77,35 @@ def sqs(endpoint, key, secret):
     c.purge_queue(QueueUrl=dead)
     same(attributes(dead)["ApproximateNumberOfMessagesNotVisible"], "0")
 
-    fifo = c.create_queue(QueueName="q.fifo", Attributes={"FifoQueue": "true", "ContentBasedDeduplication": "true"})["QueueUrl"]
-    c.send_message_batch(QueueUrl=fifo, Entries=[
-        {"Id": str(i), "MessageBody": body, "MessageGroupId": "g"} for i, body in enumerate("abac")])
+    fifo = c.create_queue(QueueName="q.fifo", Attributes={"FifoQueue": "true", "ContentBasedDeduplication": "true"})[
+        "QueueUrl"
+    ]
+    c.send_message_batch(
+        QueueUrl=fifo,
+        Entries=[{"Id": str(i), "MessageBody": body, "MessageGroupId": "g"} for i, body in enumerate("abac")],
+    )
     same([m["Body"] for m in receive(fifo, WaitTimeSeconds=20)], list("abc"))
 
     orders, got = c.get_queue_url(QueueName="orders")["QueueUrl"], []
     while len(got) < 2:
         got += receive(orders, WaitTimeSeconds=20)
-    same(sorted((m["Body"], list(m.get("MessageAttributes", []))) for m in got), [("/w==", ["weir.encoding"]), ("one", [])])
+    same(
+        sorted((m["Body"], list(m.get("MessageAttributes", []))) for m in got),
+        [("/w==", ["weir.encoding"]), ("one", [])],
+    )
 
     c.delete_queue(QueueUrl=url)
     e = refused("AWS.SimpleQueueService.NonExistentQueue", c.get_queue_url, QueueName="jobs")
     assert isinstance(e, c.exceptions.QueueDoesNotExist)
-    refused("AWS.SimpleQueueService.UnsupportedOperation", c.set_queue_attributes, QueueUrl=dead, Attributes={"Policy": "{}"})
+    refused(
+        "AWS.SimpleQueueService.UnsupportedOperation",
+        c.set_queue_attributes,
+        QueueUrl=dead,
+        Attributes={"Policy": "{}"},
+    )
 
 
-def mns(endpoint, key, secret):
+def mns(endpoint: str, key: str, secret: str) -> None:
     account = Account(endpoint, key, secret)
     queue = account.get_queue("mns-jobs")
     same(queue.create(QueueMeta(vis_timeout=600)), endpoint + "/queues/mns-jobs")
@@ -95,12 +115,17 @@ def mns(endpoint, key, secret):
     refused("MessageNotExist", queue.receive_message)
 
     message = Message(TEXT)
-    message.set_user_properties({"b": MessagePropertyValue("BINARY", b"\0"), "t": MessagePropertyValue("BOOLEAN", "true")})
+    message.set_user_properties(
+        {"b": MessagePropertyValue("BINARY", b"\0"), "t": MessagePropertyValue("BOOLEAN", "true")}
+    )
     message.add_system_property("baggage", MessageSystemPropertyValue("STRING", "k=v"))
     sent = queue.send_message(message)
     same(queue.peek_message().dequeue_count, 0)
     got = queue.receive_message(30)
-    same((got.message_id, got.message_body_md5, got.message_body), (sent.message_id, sent.message_body_md5, TEXT.encode()))
+    same(
+        (got.message_id, got.message_body_md5, got.message_body),
+        (sent.message_id, sent.message_body_md5, TEXT.encode()),
+    )
     same(got.user_properties["b"].get_binary_value(), b"\0")
     same((got.user_properties["t"].get_data_type(), list(got.system_properties)), ("BOOLEAN", ["baggage"]))
     handle = queue.change_message_visibility(got.receipt_handle, 900).receipt_handle
@@ -112,7 +137,7 @@ def mns(endpoint, key, secret):
     same(["MessageId" in entry for entry in e.sub_errors], [True, False, True])
     same([m.message_body for m in queue.batch_peek_message(16)], [b"a", b"c"])
     handles = [m.receipt_handle for m in queue.batch_receive_message(16, 30)]
-    e = refused("ReceiptHandleError", queue.batch_delete_message, handles + ["bad"])
+    e = refused("ReceiptHandleError", queue.batch_delete_message, [*handles, "bad"])
     same([entry["ReceiptHandle"] for entry in e.sub_errors], ["bad"])
 
     queue.batch_send_message([Message("late", priority=16), Message("usual"), Message("urgent", priority=1)])
@@ -133,7 +158,10 @@ def mns(endpoint, key, secret):
     published = topic.publish_message(TopicMessage(TEXT, "blue"))
     [copy] = queue.batch_receive_message(16, 30)
     notification = json.loads(copy.message_body)
-    same([notification[name] for name in ("Message", "MessageId", "SubscriptionName")], [TEXT, published.message_id, "all"])
+    same(
+        [notification[name] for name in ("Message", "MessageId", "SubscriptionName")],
+        [TEXT, published.message_id, "all"],
+    )
     topic.get_subscription("all").unsubscribe()
     topic.publish_message(TopicMessage(TEXT, "red"))
     same([m.message_body for m in queue.batch_receive_message(16, 30)], [TEXT])
@@ -143,7 +171,10 @@ def mns(endpoint, key, secret):
     orders = account.get_queue("orders")
     orders.set_encoding(False)
     got = [orders.receive_message(30) for _ in range(2)]
-    same(sorted(base64.b64decode(m.message_body) if m.user_properties else m.message_body.encode() for m in got), [b"one", b"\xff"])
+    same(
+        sorted(base64.b64decode(m.message_body) if m.user_properties else m.message_body.encode() for m in got),
+        [b"one", b"\xff"],
+    )
     queue.delete()
     refused("QueueNotExist", queue.get_attributes)
 

@@ -9,7 +9,7 @@ import os
 from kafka import KafkaProducer
 
 
-def charge(brokers, topic, orders):
+def charge(brokers: list[str], topic: str, orders: list[str]) -> None:
     """Writes one record for each order."""
     producer = KafkaProducer(bootstrap_servers=brokers, enable_idempotence=not os.environ.get("BUG"))
     try:

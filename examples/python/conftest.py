@@ -2,17 +2,18 @@
 
 import os
 import urllib.request
+from collections.abc import Callable
 
 import pytest
 
 
-def control(action):
+def control(action: str) -> None:
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     opener.open(f"{os.environ['WEIRTEST_CONTROL']}/{action}", data=b"").close()
 
 
 @pytest.fixture
-def brokers():
+def brokers() -> list[str]:
     """The Kafka addresses of a cluster in which faults happen."""
     if "WEIRTEST_CONTROL" not in os.environ:
         pytest.fail("these tests need a cluster; run them with: weir dev run -- pytest")
@@ -21,6 +22,6 @@ def brokers():
 
 
 @pytest.fixture
-def heal():
+def heal() -> Callable[[], None]:
     """A function that ends the faults for the rest of the test, and returns once every broker serves."""
     return lambda: control("heal")

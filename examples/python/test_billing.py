@@ -1,11 +1,12 @@
 import string
+from collections.abc import Callable
 
 from kafka import KafkaConsumer
 
 from billing import charge
 
 
-def test_each_order_is_charged_once(brokers, heal):
+def test_each_order_is_charged_once(brokers: list[str], heal: Callable[[], None]) -> None:
     orders = list(string.ascii_lowercase)
     charge(brokers, "charges", orders)
 

@@ -1,4 +1,5 @@
 """A request with a direct reply, over two pika connections with heartbeats."""
+
 import sys
 
 import pika
@@ -13,12 +14,20 @@ except pika.exceptions.UnroutableError:
     print("unroutable")
 
 replies = []
-client.basic_consume("amq.rabbitmq.reply-to", lambda _c, _m, p, body: replies.append((body, p.correlation_id)), auto_ack=True)
-client.basic_publish("", "requests", b"21", pika.BasicProperties(
-    reply_to="amq.rabbitmq.reply-to", correlation_id="id-1", headers={"s": "text", "n": 7}))
+client.basic_consume(
+    "amq.rabbitmq.reply-to", lambda _c, _m, p, body: replies.append((body, p.correlation_id)), auto_ack=True
+)
+client.basic_publish(
+    "",
+    "requests",
+    b"21",
+    pika.BasicProperties(reply_to="amq.rabbitmq.reply-to", correlation_id="id-1", headers={"s": "text", "n": 7}),
+)
 method, request, body = next(server.consume("requests"))
 print(body, dict(sorted(request.headers.items())))
-server.basic_publish("", request.reply_to, str(2 * int(body)), pika.BasicProperties(correlation_id=request.correlation_id))
+server.basic_publish(
+    "", request.reply_to, str(2 * int(body)), pika.BasicProperties(correlation_id=request.correlation_id)
+)
 server.basic_ack(method.delivery_tag)
 server.connection.close()
 while not replies:

@@ -1,4 +1,5 @@
 """Celery workers and their client. The arguments are the broker's URL, and "defaults" or "quorum"."""
+
 import datetime
 import os
 import signal
@@ -6,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 
 import celery
 
@@ -13,28 +15,31 @@ URL, SETTINGS = sys.argv[1:3]
 PATIENCE = 90
 app = celery.Celery("tasks", broker=URL, backend="rpc://")
 if SETTINGS == "quorum":  # scheduled tasks then wait in the broker, in a chain of 28 exchanges and queues
-    app.conf.update(task_default_queue_type="quorum", task_default_exchange_type="topic",
-                    broker_transport_options={"confirm_publish": True})
+    app.conf.update(
+        task_default_queue_type="quorum",
+        task_default_exchange_type="topic",
+        broker_transport_options={"confirm_publish": True},
+    )
 
 
 @app.task(name="add")
-def add(a, b):
+def add(a: int, b: int) -> int:
     return a + b
 
 
 @app.task(name="flaky", bind=True)
-def flaky(self):
+def flaky(self: celery.Task) -> int:
     if self.request.retries < 2:
         raise self.retry(countdown=1.5)
     return self.request.retries
 
 
 @app.task(name="now")
-def now():
+def now() -> float:
     return time.time()
 
 
-def eventually(probe):
+def eventually[T](probe: Callable[[], T]) -> T:
     deadline = time.time() + PATIENCE
     while not (result := probe()):
         assert time.time() < deadline, "timed out"
@@ -42,7 +47,7 @@ def eventually(probe):
     return result
 
 
-def capture(events):
+def capture(events: set[str]) -> None:
     with app.connection() as connection:
         app.events.Receiver(connection, handlers={"*": lambda e: events.add(e["type"])}).capture()
 
@@ -50,29 +55,34 @@ def capture(events):
 class Worker:
     """A worker that is killed with its pool at the end."""
 
-    def __enter__(self):
-        self.process = subprocess.Popen([sys.executable, *sys.argv, "worker"], stdout=sys.stderr, start_new_session=True)
+    def __enter__(self) -> subprocess.Popen[bytes]:
+        self.process = subprocess.Popen(
+            [sys.executable, *sys.argv, "worker"], stdout=sys.stderr, start_new_session=True
+        )
         return self.process
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         if self.process.poll() is None:
             os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()
 
 
-def scheduled():
+def scheduled() -> int:
     return len((app.control.inspect(["w@test"], timeout=2).scheduled() or {}).get("w@test", []))
 
 
-def run_tasks():
+def run_tasks() -> None:
     print("sum", add.delay(2, 3).get(PATIENCE))
     print("retries", flaky.delay().get(PATIENCE))
     due = time.time() + 2
-    late = [now.apply_async(countdown=2), now.apply_async(eta=datetime.datetime.fromtimestamp(due, datetime.timezone.utc))]
+    late = [
+        now.apply_async(countdown=2),
+        now.apply_async(eta=datetime.datetime.fromtimestamp(due, datetime.UTC)),
+    ]
     print("late", *(result.get(PATIENCE) >= due for result in late))
 
 
-def control():
+def control() -> None:
     events = set()
     threading.Thread(target=capture, args=[events], daemon=True).start()
     print("ping", app.control.ping(["w@test"], timeout=PATIENCE))
@@ -83,7 +93,7 @@ def control():
     print("events", eventually(lambda: "task-revoked" in events))
 
 
-def main():
+def main() -> None:
     with Worker():
         run_tasks()
         if SETTINGS == "quorum":
@@ -101,6 +111,6 @@ def main():
 
 
 if sys.argv[3:] == ["worker"]:
-    app.worker_main("worker -n w@test --concurrency 1".split())
+    app.worker_main(["worker", "-n", "w@test", "--concurrency", "1"])
 else:
     main()

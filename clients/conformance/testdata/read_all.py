@@ -1,4 +1,5 @@
 """Reads partitions from every offset; see historyReaders in histories_clients_test.go."""
+
 import sys
 
 from kafka import KafkaConsumer, TopicPartition

@@ -2,14 +2,24 @@
 
 It prints "confirmed" or "received" with each message, and sends until its standard input ends.
 """
+
 import itertools
 import os
 import sys
 import threading
 import time
 
-from rocketmq import (ClientConfiguration, ConsumeResult, Credentials, FilterExpression, Message, MessageListener,
-                      Producer, PushConsumer, SimpleConsumer)
+from rocketmq import (
+    ClientConfiguration,
+    ConsumeResult,
+    Credentials,
+    FilterExpression,
+    Message,
+    MessageListener,
+    Producer,
+    PushConsumer,
+    SimpleConsumer,
+)
 from rocketmq.v5.util import Misc
 
 # The client would find its address by connecting a socket to a public DNS server.
@@ -18,11 +28,11 @@ Misc.get_local_ip = staticmethod(lambda: "127.0.0.1")
 TOPIC, stopped = "steps", threading.Event()
 
 
-def report(event, body):
+def report(event: bytes, body: bytes) -> None:
     os.write(1, b"%s %s\n" % (event, body))
 
 
-def produce(producer, name):
+def produce(producer: Producer, name: str) -> None:
     for n in itertools.count(1):
         m = Message()
         m.topic, m.message_group, m.body = TOPIC, name, f"{name}/{n}".encode()
@@ -37,7 +47,7 @@ def produce(producer, name):
             return
 
 
-def consume(consumer):
+def consume(consumer: SimpleConsumer) -> None:
     while True:
         try:
             messages = consumer.receive(16, 10)
@@ -50,7 +60,7 @@ def consume(consumer):
 
 
 class Listener(MessageListener):
-    def consume(self, message):
+    def consume(self, message: Message) -> ConsumeResult:
         report(b"received", message.body)
         return ConsumeResult.SUCCESS
 

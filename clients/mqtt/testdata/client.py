@@ -1,4 +1,7 @@
-"""Sends a request to itself with paho-mqtt, over MQTT 5 and WebSocket, and prints what arrives. Arguments: HOST PORT."""
+"""Sends a request to itself with paho-mqtt, over MQTT 5 and WebSocket, and prints what arrives.
+
+Arguments: HOST PORT.
+"""
 
 import queue
 import sys
@@ -24,6 +27,13 @@ properties.UserProperty = [("a", "1"), ("a", "2")]
 for topic in ("requests/1", "jobs"):
     client.publish(topic, b"x" * 100_000, qos=2, properties=properties).wait_for_publish(PATIENCE)
     m = events.get(timeout=PATIENCE)
-    print(m.topic, m.qos, len(m.payload), m.properties.ResponseTopic, m.properties.CorrelationData, m.properties.UserProperty)
+    print(
+        m.topic,
+        m.qos,
+        len(m.payload),
+        m.properties.ResponseTopic,
+        m.properties.CorrelationData,
+        m.properties.UserProperty,
+    )
 client.disconnect()
 client.loop_stop()

@@ -4,11 +4,16 @@ const listedRecords = 60;
 
 // Inspector is the panel under the chart. It shows an item, the journey of a record, or the results of a search.
 class Inspector {
+  /** @param {import('./viewer.js').Viewer} viewer */
   constructor(viewer) {
     this.viewer = viewer;
     this.node = element('div', { class: 'inspector', role: 'region', 'aria-live': 'polite', hidden: '' });
   }
 
+  /**
+   * @param {string} title
+   * @param {...Node} content
+   */
   open(title, ...content) {
     const close = button('Close', () => this.viewer.follow(undefined));
     this.node.replaceChildren(element('p', { class: 'title' }, element('b', {}, title), close), ...content);
@@ -20,26 +25,40 @@ class Inspector {
     this.node.hidden = true;
   }
 
+  /**
+   * @param {Lane} lane
+   * @param {Item} item
+   */
   showItem(lane, item) {
     const end = endOf(item) > item.from ? ` to ${seconds(endOf(item), 6)}` : '';
     this.open(`${lane.name}, ${seconds(item.from, 6)}${end}`, element('p', {}, item.text), this.recordsOf(item));
   }
 
   // showJourney also offers the other records of the item through which the reader has come.
+  /**
+   * @param {string} record
+   * @param {Entry[]} stops
+   * @param {Item} [item]
+   */
   showJourney(record, stops, item) {
-    const zoom = button('Zoom to it', () => this.viewer.zoomTo(stops.map(({ item }) => momentOf(item))));
+    const zoom = button('Zoom to it', () => this.viewer.zoomTo(stops.map((stop) => momentOf(stop.item))));
     this.open(`Record ${record}`, this.list(stops));
-    this.node.firstChild.append(zoom);
-    if (item?.records.length > 1) {
+    this.node.firstElementChild?.append(zoom);
+    if (item?.records && item.records.length > 1) {
       this.node.append(this.recordsOf(item));
     }
   }
 
+  /**
+   * @param {string} text
+   * @param {Entry[]} matches
+   */
   showMatches(text, matches) {
     const title = matches.length > 0 ? `Items with “${text}”` : `No item mentions “${text}”.`;
     this.open(title, this.list(matches));
   }
 
+  /** @param {Entry[]} entries */
   list(entries) {
     const list = element('ol');
     for (const { lane, item } of entries.slice(0, listedItems)) {
@@ -52,6 +71,7 @@ class Inspector {
     return list;
   }
 
+  /** @param {Item} item */
   recordsOf(item) {
     const records = item.records ?? [];
     const list = element('p', { class: 'records' }, records.length > 0 ? 'Follow a record of the selected item: ' : '');

@@ -7,16 +7,22 @@ const letterWidth = 6.6;
 // An item that is narrower than this many pixels is drawn this wide.
 const thinnest = 1.5;
 
+/** @param {Lane} lane */
 function heightOf(lane) {
   return lane.level || lane.group === 'Partitions' ? 26 : 17;
 }
 
 // niceStep is the least number of the form 1, 2 or 5 times a power of ten that is at least value.
+/** @param {number} value */
 function niceStep(value) {
   const power = 10 ** Math.floor(Math.log10(value));
-  return [1, 2, 5, 10].map((factor) => factor * power).find((step) => step >= value);
+  return [1, 2, 5].map((factor) => factor * power).find((step) => step >= value) ?? 10 * power;
 }
 
+/**
+ * @param {string} text
+ * @param {number} width
+ */
 function fitText(text, width) {
   const letters = Math.floor(width / letterWidth);
   return text.length <= letters ? text : `${text.slice(0, Math.max(0, letters - 1))}…`;
@@ -24,11 +30,18 @@ function fitText(text, width) {
 
 // Plot draws one period of some lanes, and finds what is at a point.
 class Plot {
+  /**
+   * @param {Chart} chart
+   * @param {Lane[]} lanes
+   * @param {Period} period
+   * @param {number} width
+   */
   constructor(chart, lanes, period, width) {
     this.chart = chart;
     this.period = period;
     this.width = width;
     this.right = width - rightMargin;
+    /** @type {Row[]} */
     this.rows = [];
     this.height = 0;
     for (const lane of lanes) {
@@ -41,34 +54,47 @@ class Plot {
     }
   }
 
+  /** @param {number} time */
   x(time) {
     const share = (time - this.period.from) / (this.period.to - this.period.from);
     return labelWidth + clamp(share, 0, 1) * (this.right - labelWidth);
   }
 
+  /** @param {number} x */
   time(x) {
     return this.period.from + ((x - labelWidth) / (this.right - labelWidth)) * (this.period.to - this.period.from);
   }
 
+  /** @param {number} time */
   shows(time) {
     return time >= this.period.from && time <= this.period.to;
   }
 
+  /** @param {number} y */
   rowAt(y) {
     return this.rows.find((row) => y >= row.top && y < row.top + row.height);
   }
 
+  /**
+   * @param {string | undefined} group
+   * @param {string | undefined} name
+   */
   middleOf(group, name) {
     const row = this.rows.find(({ lane }) => lane.group === group && lane.name === name);
     return row && row.top + row.height / 2;
   }
 
   // itemsAt returns the items near a point. Short ones come first, because a long one can be hit elsewhere.
+  /**
+   * @param {Row} row
+   * @param {number} x
+   */
   itemsAt(row, x) {
     const reach = 4;
     const near = itemsIn(row.lane, { from: this.time(x - reach), to: this.time(x + reach) });
+    /** @param {Item} item */
     const cost = (item) => this.x(endOf(item)) - this.x(item.from) + Math.abs(this.x(item.from) - x);
-    return near.sort((a, b) => cost(a) - cost(b));
+    return near.toSorted((a, b) => cost(a) - cost(b));
   }
 
   ticks() {
@@ -85,7 +111,7 @@ class Plot {
   markers() {
     const spacing = 2 * markerRadius + 2;
     const markers = this.chart.steps
-      .map((step, index) => ({ step, number: index + 1, x: this.x(step.at) }))
+      .map((step, index) => ({ step, number: index + 1, x: this.x(step.at), place: 0 }))
       .filter(({ step }) => this.shows(step.at));
     let edge = -Infinity;
     for (const marker of markers) {
@@ -100,11 +126,12 @@ class Plot {
     return markers;
   }
 
+  /** @param {SVGElement} svg */
   drawAxis(svg) {
     const height = axisHeight + (this.chart.steps.length > 0 ? 2 * markerRadius + 14 : 0);
     svg.style.height = `${height}px`;
     svg.replaceChildren(shape('text', { class: 'tick', x: 0, y: 14 }, fitText(this.chart.clock, labelWidth - 24)));
-    for (const { x, text } of this.ticks().filter(({ x }) => x < this.right - 16)) {
+    for (const { x, text } of this.ticks().filter((tick) => tick.x < this.right - 16)) {
       svg.append(shape('text', { class: 'tick centered', x, y: 14 }, text));
     }
     const y = axisHeight + markerRadius;
@@ -113,10 +140,14 @@ class Plot {
         shape('title', {}, step.text),
         shape('line', { x1: place, y1: y + markerRadius, x2: x, y2: height }),
         shape('circle', { cx: place, cy: y, r: markerRadius }),
-        shape('text', { class: 'centered', x: place, y: y + 4 }, number)));
+        shape('text', { class: 'centered', x: place, y: y + 4 }, String(number))));
     }
   }
 
+  /**
+   * @param {SVGElement} svg
+   * @param {Entry[]} journey
+   */
   drawLanes(svg, journey) {
     svg.style.height = `${this.height + 4}px`;
     svg.replaceChildren();
@@ -138,6 +169,7 @@ class Plot {
     svg.append(this.journey(journey));
   }
 
+  /** @param {Row} row */
   row(row) {
     const { lane, top, height } = row;
     const group = shape('g', { class: 'lane' });
@@ -148,21 +180,28 @@ class Plot {
     const name = fitText(lane.name, labelWidth - 10);
     group.append(shape('text', { class: 'name', x: labelWidth - 8, y: top + height / 2 + 4 }, name));
     if (lane.level) {
-      group.append(...this.level(row));
+      group.append(...this.level(row, lane.level));
     }
     const byStyle = Map.groupBy(itemsIn(lane, this.period), (item) => item.style);
-    for (const style of Object.keys(styles).filter((style) => byStyle.has(style))) {
-      group.append(...this.items(row, style, byStyle.get(style)));
+    for (const style of /** @type {Style[]} */ (Object.keys(styles))) {
+      group.append(...this.items(row, style, byStyle.get(style) ?? []));
     }
     return group;
   }
 
   // items draws one path for each colour, and leaves out what falls on pixels that are already covered. A whole run can
   // have a hundred thousand items.
+  /**
+   * @param {Row} row
+   * @param {Style} name
+   * @param {Item[]} items
+   */
   items(row, name, items) {
+    /** @type {Appearance} */
     const style = styles[name];
     const y = row.top + style.top * row.height;
     const height = (style.bottom - style.top) * row.height;
+    /** @type {Map<string, string>} */
     const outlines = new Map();
     const labels = [];
     let covered = -Infinity;
@@ -190,10 +229,14 @@ class Plot {
   }
 
   // level draws a quantity, scaled to its peak in sight.
-  level({ lane, top, height }) {
-    const { points, style, unit } = lane.level;
+  /**
+   * @param {Row} row
+   * @param {Level} level
+   */
+  level({ top, height }, level) {
+    const { points, style, unit } = level;
     const visible = points.filter(({ at }) => this.shows(at));
-    visible.unshift({ at: this.period.from, value: levelAt(lane, this.period.from) });
+    visible.unshift({ at: this.period.from, value: levelAt(level, this.period.from) });
     const peak = visible.reduce((most, { value }) => Math.max(most, value), 0);
     if (peak === 0) {
       return [];
@@ -210,11 +253,12 @@ class Plot {
   }
 
   // journey joins the items of the followed record, in the order of time.
+  /** @param {Entry[]} stops */
   journey(stops) {
     const group = shape('g', { class: 'journey' });
     const points = stops
       .filter(({ item }) => this.shows(momentOf(item)))
-      .map(({ lane, item }) => [this.x(momentOf(item)), this.middleOf(lane.group, lane.name)]);
+      .map(({ lane, item }) => [this.x(momentOf(item)), this.middleOf(lane.group, lane.name) ?? 0]);
     group.append(shape('polyline', { points: points.join(' ') }));
     for (const [cx, cy] of points) {
       group.append(shape('circle', { cx, cy, r: 4.5 }));
@@ -223,10 +267,18 @@ class Plot {
   }
 }
 
+/**
+ * @param {Lane} lane
+ * @param {Period} period
+ */
 function itemsIn(lane, period) {
   return lane.items.filter((item) => item.from <= period.to && endOf(item) >= period.from);
 }
 
-function levelAt(lane, time) {
-  return lane.level.points.findLast(({ at }) => at <= time)?.value ?? 0;
+/**
+ * @param {Level} level
+ * @param {number} time
+ */
+function levelAt(level, time) {
+  return level.points.findLast(({ at }) => at <= time)?.value ?? 0;
 }

@@ -1,5 +1,6 @@
 // The place of each style within a lane, as shares of the lane's height, and its words in the legend. Later styles are
 // drawn over earlier ones.
+/** @satisfies {Record<string, Appearance>} */
 const styles = {
   fault: { top: 0.15, bottom: 0.85, least: 4, legend: 'fault' },
   note: { top: 0.3, bottom: 0.7, legend: 'log line or other event' },
@@ -23,7 +24,9 @@ const styles = {
 
 const leaderTones = 6;
 
+/** @param {Chart} chart */
 function legendOf(chart) {
+  /** @type {Set<string | undefined>} */
   const used = new Set();
   for (const lane of chart.lanes) {
     used.add(lane.level?.style);
@@ -36,8 +39,10 @@ function legendOf(chart) {
     }
   }
   const names = element('dl');
-  for (const lane of chart.lanes.filter((lane) => lane.about)) {
-    names.append(element('div', {}, element('dt', {}, lane.name), element('dd', {}, lane.about)));
+  for (const { name, about } of chart.lanes) {
+    if (about) {
+      names.append(element('div', {}, element('dt', {}, name), element('dd', {}, about)));
+    }
   }
   return element('figcaption', {}, key, names);
 }

@@ -3,13 +3,23 @@ const shortestPeriod = 10_000;
 // A press that moves further than this many pixels is a drag, and not a click.
 const dragDistance = 4;
 
-// Viewer is one figure: its controls, and the period and the record that the reader has chosen.
-class Viewer {
+// Viewer is one figure: its controls, and the period and the record that the reader has chosen. The export
+// lets the type check name it, and tells that check that this file's await is in a module.
+export class Viewer {
+  /**
+   * @param {HTMLElement} figure
+   * @param {Chart} chart
+   */
   constructor(figure, chart) {
     this.figure = figure;
     this.chart = chart;
+    /** @type {Entry[]} */
     this.journey = [];
+    /** @type {Set<Lane>} */
     this.revealed = new Set();
+    this.period = chart.whole;
+    this.plot = new Plot(chart, [], this.period, 0); // draw replaces it
+    this.frame = 0;
     this.axis = shape('svg', { class: 'axis', 'aria-hidden': 'true' });
     this.lanes = shape('svg', { class: 'lanes', role: 'img', tabindex: 0, 'aria-label': 'The run as lanes' });
     this.tip = element('div', { class: 'tip', hidden: '' });
@@ -34,8 +44,9 @@ class Viewer {
       button('Zoom in', () => this.zoom(0.5)),
       button('Zoom out', () => this.zoom(2)),
       button('Whole run', () => this.show(this.chart.whole)));
-    if (this.chart.focus) {
-      controls.append(button('The failure', () => this.show(this.chart.focus)));
+    const { focus } = this.chart;
+    if (focus) {
+      controls.append(button('The failure', () => this.show(focus)));
     }
     const search = element('input', { type: 'search', placeholder: 'Find a record or any text', 'aria-label': 'Find' });
     search.addEventListener('change', () => this.find(search.value.trim()));
@@ -44,6 +55,7 @@ class Viewer {
     return controls;
   }
 
+  /** @param {Period} period */
   show({ from, to }) {
     const { whole } = this.chart;
     const margin = Math.max((whole.to - whole.from) / 50, shortestPeriod);
@@ -54,6 +66,7 @@ class Viewer {
     this.draw();
   }
 
+  /** @param {number} factor */
   zoom(factor, around = (this.period.from + this.period.to) / 2) {
     const { from, to } = this.period;
     if (factor < 1 && to - from <= shortestPeriod) {
@@ -62,10 +75,12 @@ class Viewer {
     this.show({ from: around - (around - from) * factor, to: around + (to - around) * factor });
   }
 
+  /** @param {number} time */
   pan(time) {
     this.show({ from: this.period.from + time, to: this.period.to + time });
   }
 
+  /** @param {number[]} times */
   zoomTo(times) {
     const from = times.reduce((a, b) => Math.min(a, b));
     const to = times.reduce((a, b) => Math.max(a, b));
@@ -73,21 +88,31 @@ class Viewer {
     this.show({ from: from - margin, to: to + margin });
   }
 
+  /**
+   * @param {Lane} lane
+   * @param {Item} item
+   */
   reveal(lane, item) {
     this.revealed.add(lane);
     this.zoomTo([momentOf(item)]);
   }
 
+  /**
+   * @param {(item: Item) => boolean | undefined} matches
+   * @returns {Entry[]}
+   */
   entries(matches) {
     const entries = this.chart.lanes.flatMap((lane) => lane.items.filter(matches).map((item) => ({ lane, item })));
-    return entries.sort((a, b) => momentOf(a.item) - momentOf(b.item));
+    return entries.toSorted((a, b) => momentOf(a.item) - momentOf(b.item));
   }
 
+  /** @param {string | undefined} record */
   stopsOf(record) {
     return record === undefined ? [] : this.entries((item) => item.records?.includes(record));
   }
 
   // trace draws a record's journey, and follow also lists it.
+  /** @param {string | undefined} record */
   trace(record) {
     this.journey = this.stopsOf(record);
     this.followed.replaceChildren();
@@ -97,6 +122,10 @@ class Viewer {
     }
   }
 
+  /**
+   * @param {string | undefined} record
+   * @param {Item} [item]
+   */
   follow(record, item) {
     this.trace(record);
     if (record === undefined) {
@@ -107,6 +136,7 @@ class Viewer {
     this.draw();
   }
 
+  /** @param {string} text */
   find(text) {
     const record = [text, `"${text}"`].find((name) => this.stopsOf(name).length > 0);
     this.follow(record);
@@ -117,9 +147,13 @@ class Viewer {
     }
   }
 
+  /**
+   * @param {Lane | undefined} lane
+   * @param {Item | undefined} item
+   */
   select(lane, item) {
     this.follow(item?.records?.[0], item);
-    if (item && !item.records) {
+    if (lane && item && !item.records) {
       this.inspector.showItem(lane, item);
     }
   }
@@ -127,8 +161,11 @@ class Viewer {
   // visibleLanes leaves out the lanes in which nothing happens during the period, and counts the hidden minor ones.
   visibleLanes() {
     const wanted = new Set([...this.revealed, ...this.journey.map(({ lane }) => lane)]);
+    /** @param {Lane} lane */
     const hasStep = (lane) => this.chart.steps.some((step) => step.group === lane.group && step.lane === lane.name);
+    /** @param {Lane} lane */
     const isActive = (lane) => lane.level || itemsIn(lane, this.period).length > 0;
+    /** @param {Lane} lane */
     const isMajor = (lane) => this.allLanes.checked || !lane.isMinor || hasStep(lane);
     const active = this.chart.lanes.filter((lane) => wanted.has(lane) || isActive(lane));
     const shown = active.filter((lane) => wanted.has(lane) || isMajor(lane));
@@ -147,10 +184,11 @@ class Viewer {
     this.plot = new Plot(this.chart, shown, this.period, Math.max(this.figure.clientWidth, 2 * labelWidth));
     this.plot.drawAxis(this.axis);
     this.plot.drawLanes(this.lanes, this.journey);
-    this.figure.dataset.from = this.period.from;
-    this.figure.dataset.to = this.period.to;
+    this.figure.dataset.from = String(this.period.from);
+    this.figure.dataset.to = String(this.period.to);
   }
 
+  /** @param {MouseEvent} event */
   locate(event) {
     const box = this.lanes.getBoundingClientRect();
     const x = event.clientX - box.left;
@@ -160,6 +198,7 @@ class Viewer {
   }
 
   listenToPointer() {
+    /** @type {{ x: number, isDrag: boolean } | undefined} */
     let press;
     this.lanes.addEventListener('pointerdown', (event) => {
       press = { x: event.clientX, isDrag: false };
@@ -205,20 +244,22 @@ class Viewer {
       ['Escape', () => this.follow(undefined)],
     ]);
     this.lanes.addEventListener('keydown', (event) => {
-      if (actions.has(event.key) && !event.ctrlKey && !event.metaKey) {
+      const action = actions.get(event.key);
+      if (action && !event.ctrlKey && !event.metaKey) {
         event.preventDefault();
-        actions.get(event.key)();
+        action();
       }
     });
   }
 
+  /** @param {MouseEvent} event */
   describe(event) {
     const { x, time, lane, items } = this.locate(event);
     const lines = items.slice(0, 3).map((item) => `${seconds(momentOf(item))}  ${item.text}`);
     if (lane && x < labelWidth) {
       lines.push(lane.about ? `${lane.name}: ${lane.about}` : lane.name);
     } else if (lane?.level) {
-      lines.push(`${lane.level.unit}: ${levelAt(lane, time).toLocaleString('en')}`);
+      lines.push(`${lane.level.unit}: ${levelAt(lane.level, time).toLocaleString('en')}`);
     }
     this.tip.hidden = lines.length === 0;
     this.tip.replaceChildren(...lines.map((line) => element('div', {}, line)));
@@ -228,10 +269,13 @@ class Viewer {
   }
 }
 
+/** @param {HTMLElement} figure */
 async function loadChart(figure) {
-  const chart = JSON.parse(await unpack(figure.dataset.chart));
+  /** @type {Chart} */
+  const chart = JSON.parse(await unpack(figure.dataset.chart ?? ''));
   chart.lanes ??= [];
   chart.steps ??= [];
+  /** @type {Set<string | undefined>} */
   const leaders = new Set();
   for (const lane of chart.lanes) {
     lane.items ??= [];
@@ -240,15 +284,16 @@ async function loadChart(figure) {
     }
     lane.items.filter((item) => item.style === 'leader').forEach((item) => leaders.add(item.label));
   }
-  chart.leaders = [...leaders].sort();
+  chart.leaders = [...leaders].toSorted();
   return chart;
 }
 
 // linkSteps lets a click on a step of the page's list zoom to it.
+/** @param {Viewer} viewer */
 function linkSteps(viewer) {
   document.querySelectorAll('ol.steps > li').forEach((node, index) => {
     const time = node.querySelector('time');
-    time.replaceChildren(button(time.textContent, () => {
+    time?.replaceChildren(button(time.textContent, () => {
       viewer.zoomTo([viewer.chart.steps[index].at]);
       viewer.figure.scrollIntoView();
     }, { class: 'link' }));
@@ -259,17 +304,22 @@ function linkSteps(viewer) {
 // script from ending this one.
 const jumpToError = `\x3cscript>document.querySelector('#jump-link')?.dispatchEvent(new Event('click'))\x3c/script>`;
 
+/** @param {HTMLIFrameElement} frame */
 function fillWhenSeen(frame) {
   const observer = new IntersectionObserver(async (entries) => {
     if (entries.some((entry) => entry.isIntersecting)) {
       observer.disconnect();
-      frame.srcdoc = (await unpack(frame.dataset.page)) + jumpToError;
+      frame.srcdoc = (await unpack(frame.dataset.page ?? '')) + jumpToError;
     }
   });
   observer.observe(frame);
 }
 
-document.querySelectorAll('iframe.porcupine').forEach(fillWhenSeen);
-for (const figure of document.querySelectorAll('figure.timeline')) {
+/** @type {NodeListOf<HTMLIFrameElement>} */
+const pictures = document.querySelectorAll('iframe.porcupine');
+pictures.forEach(fillWhenSeen);
+/** @type {NodeListOf<HTMLElement>} */
+const figures = document.querySelectorAll('figure.timeline');
+for (const figure of figures) {
   linkSteps(new Viewer(figure, await loadChart(figure)));
 }

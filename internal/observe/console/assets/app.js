@@ -1,4 +1,4 @@
-import {clock, el, href, patch, text} from './format.js';
+import {clock, el, find, href, patch, text} from './format.js';
 import {accountControls, canAct, loadSession, loginPart, seesCluster, session} from './session.js';
 import {currentRoute, get} from './table.js';
 import {userViews} from './user_views.js';
@@ -7,12 +7,25 @@ import {views} from './views.js';
 const sections = ['', 'nodes', 'topics', 'groups', 'queues', 'clients', 'transactions', 'access', 'moves', 'tenants', 'usage', 'cost'];
 const topicTabs = {topic: 'Overview', records: 'Records', settings: 'Settings'};
 const refreshMs = 2000, hiddenRefreshMs = 20e3, staleMs = 10e3;
-const $ = selector => document.querySelector(selector);
-let parts = [], summary, failure, paused = false, timer, latest = 0, started = false;
+/** @param {string} selector */
+const $ = selector => find(document, selector);
+/** @type {Part[]} */
+let parts = [];
+/** @type {Summary | null} */
+let summary = null;
+/** @type {string | undefined} */
+let failure;
+let paused = false, timer = 0, latest = 0, started = false;
+
+function showSummary() {
+  for (const part of parts) {
+    if (summary) part.show?.(summary);
+  }
+}
 
 function showStatus() {
   const problems = [...summary?.problems ?? []];
-  const stale = failure ?? (summary?.ageMs > staleMs ? 'the node is slow to collect data' : null);
+  const stale = failure ?? (summary && summary.ageMs > staleMs ? 'the node is slow to collect data' : null);
   let status = problems.some(p => p.severity === 'critical') ? ['critical', 'Outage']
     : problems.length ? ['warning', 'Degraded'] : ['good', 'Healthy'];
   if (stale) {
@@ -30,6 +43,7 @@ function showStatus() {
 }
 
 // With force, the parts that show a user's data load although they are not due.
+/** @param {boolean} [force] */
 async function refresh(force) {
   const request = ++latest;
   clearTimeout(timer);
@@ -40,8 +54,9 @@ async function refresh(force) {
     const error = seesCluster() ? null : await checked;
     if (request !== latest) return;
     [summary, failure] = [fresh, error?.message];
-    if (summary) parts.forEach(part => part.show?.(summary));
-  } catch (error) {
+    showSummary();
+  } catch (thrown) {
+    const error = /** @type {Failure} */ (thrown);
     if (request !== latest) return;
     failure = error.name === 'Error' ? error.message : 'this node does not respond';
   }
@@ -50,35 +65,45 @@ async function refresh(force) {
 }
 
 // findView prefers the operator's view of a name to the user's.
+/**
+ * @param {string} name
+ * @returns {View | undefined}
+ */
 function findView(name) {
   if (seesCluster() && Object.hasOwn(views, name)) return views[name];
   if (!Object.hasOwn(userViews, name)) return undefined;
   return canAct() ? userViews[name] : {...userViews[name], parts: () => [loginPart()]};
 }
 
+/** @type {(label: string, target: string, current: boolean) => Element} */
 const navLink = (label, target, current) => el('a', {href: target, ...current && {'aria-current': 'page'}}, label);
+
+/** @param {string} section */
+const titleOf = section => findView(section)?.title ?? '';
 
 function navigate() {
   const route = currentRoute(), name = route.params.get('name') ?? '';
   if (!seesCluster() && !findView(route.view)) route.view = 'topics';
   const view = findView(route.view) ?? {title: 'Page not found', parts: () => []};
   const section = view.parent ?? route.view, locked = !seesCluster() && !canAct();
-  const heading = view.parent ? [el('a', {href: `#/${section}`}, findView(section).title), ' / ', text(name)] : [view.title];
+  const heading = view.parent ? [el('a', {href: `#/${section}`}, titleOf(section)), ' / ', text(name)] : [view.title ?? ''];
+  /** @type {Record<string, boolean>} */
   const hidden = {access: !seesCluster() && !session.operator, usage: !session.tenant};
   const shown = sections.filter(s => !locked && findView(s) && !hidden[s]);
   const tabs = Object.entries(topicTabs).map(([tab, label]) => navLink(label, href(tab, {name}), tab === (view.tab ?? route.view)));
   document.title = `${locked ? 'Log in' : view.title ?? name} · weir`;
   document.querySelector('dialog')?.close();
-  $('header nav').replaceChildren(...shown.map(s => navLink(findView(s).title, `#/${s}`, s === section)));
+  $('header nav').replaceChildren(...shown.map(s => navLink(titleOf(s), `#/${s}`, s === section)));
   $('#account').replaceChildren(...accountControls());
   $('#pause').hidden = locked;
   parts = view.parts(name);
   $('main').replaceChildren(...locked ? [] : [el('h1', {}, ...heading)],
     ...view.tabs && !locked ? [el('nav', {class: 'tabs', 'aria-label': 'Topic'}, ...tabs)] : [], ...parts.map(part => part.node));
-  if (summary) parts.forEach(part => part.show?.(summary));
+  showSummary();
   refresh();
 }
 
+/** @param {string} theme */
 function setTheme(theme) {
   document.documentElement.dataset.theme = theme;
   $('#theme').textContent = theme === 'dark' ? 'Light' : 'Dark';
@@ -86,12 +111,17 @@ function setTheme(theme) {
 }
 
 // A browser may deny storage; the theme then lasts until the next reload.
+/** @returns {Storage | {theme?: string}} */
 function storage() {
   try { return localStorage; } catch { return {}; }
 }
 
 setTheme(storage().theme ?? (matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light'));
-$('#theme').onclick = () => setTheme(storage().theme = document.documentElement.dataset.theme === 'dark' ? 'light' : 'dark');
+$('#theme').onclick = () => {
+  const theme = document.documentElement.dataset.theme === 'dark' ? 'light' : 'dark';
+  storage().theme = theme;
+  setTheme(theme);
+};
 $('#skip').onclick = () => $('main').focus();
 $('#pause').onclick = () => {
   paused = !paused;
@@ -104,9 +134,10 @@ addEventListener('hashchange', () => {
   $('main').focus({preventScroll: true});
 });
 addEventListener('keydown', event => {
-  if (event.key !== '/' || event.target.closest('input, dialog') || !$('input')) return;
+  const focused = /** @type {Element} */ (event.target), search = document.querySelector('input');
+  if (event.key !== '/' || focused.closest('input, dialog') || !search) return;
   event.preventDefault();
-  $('input').focus();
+  search.focus();
 });
 document.addEventListener('visibilitychange', () => document.hidden || paused || refresh());
 addEventListener('changed', () => refresh(true));

@@ -1,13 +1,20 @@
-// Shows keys, values and headers. A field is null, or has its size and the base64 of its beginning.
+// Shows keys, values and headers.
 import {bytes, el} from './format.js';
 import {button} from './forms.js';
 
 const hexBytesMax = 64 << 10, colouredTokensMax = 20e3, indentMax = 40;
 
+/** @param {Bytes} field */
 const decode = field => Uint8Array.from(atob(field.data), c => c.charCodeAt(0));
+/** @param {Uint8Array} data */
 const hexOf = data => Array.from(data, byte => byte.toString(16).padStart(2, '0')).join(' ');
 
 // encode returns the base64 of what was typed as text or hex, or null.
+/**
+ * @param {string} typed
+ * @param {string} format
+ * @param {string} what
+ */
 export function encode(typed, format, what) {
   if (format === 'null') return null;
   if (format !== 'hex') return btoa(Array.from(new TextEncoder().encode(typed), byte => String.fromCharCode(byte)).join(''));
@@ -17,20 +24,29 @@ export function encode(typed, format, what) {
 }
 
 // asText returns null for binary data. A shortened field may end within a character.
+/**
+ * @param {Uint8Array} data
+ * @param {number} size
+ */
 function asText(data, size) {
   try {
     const text = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true}).decode(data, {stream: data.length < size});
+    // oxlint-disable-next-line no-control-regex -- control characters mark binary data
     return /[\0-\x08\x0b\x0c\x0e-\x1f]/.test(text) ? null : text;
   } catch {
     return null;
   }
 }
 
+// oxlint-disable-next-line no-control-regex -- it looks for them
+const invisible = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g;
+
 // visible spells out the characters that would hide or reorder text.
-const visible = text => text.replace(/[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g,
-  c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+/** @param {string} text */
+const visible = text => text.replace(invisible, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 // brief is a field in one line.
+/** @param {Bytes | null} field */
 export function brief(field) {
   if (!field?.size) return el('i', {class: 'muted'}, field ? 'empty' : 'null');
   const data = decode(field), text = asText(data, field.size), more = data.length < field.size ? '…' : '';
@@ -40,12 +56,17 @@ export function brief(field) {
 
 // formatJSON only moves white space, so numbers keep their digits and objects their order. It returns null unless text
 // is an object or array.
+/**
+ * @param {string} text
+ * @returns {Child[] | null}
+ */
 function formatJSON(text) {
+  /** @type {string[]} */
   let tokens;
   try {
     if (!/^\s*[[{]/.test(text)) return null;
     JSON.parse(text);
-    tokens = text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g);
+    tokens = text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
   } catch {
     return null;
   }
@@ -64,6 +85,7 @@ function formatJSON(text) {
   return coloured ? pieces : [pieces.join('')];
 }
 
+/** @param {Uint8Array} data */
 function hexDump(data) {
   const lines = [];
   for (let at = 0; at < data.length; at += 16) {
@@ -75,25 +97,33 @@ function hexDump(data) {
 }
 
 // payload shows a key or value as JSON, text or hex, whichever suits it first.
+/**
+ * @param {string} title
+ * @param {Bytes | null} field
+ * @param {() => unknown} download
+ */
 export function payload(title, field, download) {
   const bar = el('div', {class: 'bar'}, el('h2', {}, title, ' ', el('small', {}, field?.size ? bytes(field.size) : brief(field))));
   const node = el('section', {class: 'card payload'}, bar);
   if (!field?.size) return node;
-  const data = decode(field), text = asText(data, field.size), json = text && formatJSON(text);
+  const {size} = field;
+  const data = decode(field), text = asText(data, size), json = text && formatJSON(text);
   const content = el('pre', {tabindex: 0}), cut = el('p');
+  /** @type {Record<string, () => Child[]>} */
   const formats = {
     ...json && {JSON: () => json},
     Text: () => [visible(text ?? new TextDecoder().decode(data))],
     Hex: () => [hexDump(data.subarray(0, hexBytesMax))],
   };
   const buttons = Object.keys(formats).map(name => button(name, () => show(name)));
+  /** @param {string} name */
   function show(name) {
     const shown = Math.min(data.length, name === 'Hex' ? hexBytesMax : Infinity);
     content.className = name.toLowerCase();
     content.replaceChildren(...formats[name]());
-    buttons.forEach(b => { b.ariaPressed = b.textContent === name; });
+    buttons.forEach(b => { b.ariaPressed = String(b.textContent === name); });
     cut.textContent = `This is the first ${bytes(shown)}. Download the ${title.toLowerCase()} to see the rest.`;
-    cut.hidden = shown === field.size;
+    cut.hidden = shown === size;
   }
   show(json ? 'JSON' : text === null ? 'Hex' : 'Text');
   bar.append(...buttons, button('Download', download));

@@ -1,6 +1,6 @@
 // Browsing, tailing and producing records.
 import {badge, count, dateTime, el, href, plural, sentence} from './format.js';
-import {button, dialog, field, input, pairs, position, positionHint, problem, select, textarea} from './forms.js';
+import {button, dialog, field, input, pairs, position, positionHint, problem, select, textarea, valuesOf} from './forms.js';
 import {brief, encode, payload} from './payload.js';
 import {alter, currentRoute, get, post, save} from './table.js';
 
@@ -8,15 +8,19 @@ const tailMs = 1000, tailBackoffMaxMs = 15e3, retryMs = 400, rowsMax = 1000;
 // A search goes on by itself for so many pages that find nothing.
 const emptyPagesMax = 5;
 
+/** @param {number} ms */
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 
+/** @param {number} ms */
 function timestamp(ms) {
   if (ms < 0) return '–';
-  return isNaN(new Date(ms)) ? `${ms} ms` : `${dateTime(ms)}.${String(ms % 1000).padStart(3, '0')}`;
+  return Number.isNaN(new Date(ms).getTime()) ? `${ms} ms` : `${dateTime(ms)}.${String(ms % 1000).padStart(3, '0')}`;
 }
 
+/** @param {TopicRecord} r */
 const isMarker = r => r.state.endsWith('marker');
 
+/** @param {TopicRecord} r */
 function headers(r) {
   const rows = r.headers.map(h => el('tr', {}, el('td', {}, brief(h.key)), el('td', {}, brief(h.value))));
   return el('section', {class: 'card payload'},
@@ -25,10 +29,15 @@ function headers(r) {
     ...r.headerCount > rows.length ? [el('p', {}, `These are the first ${rows.length}. “weir consume --json” shows all.`)] : []);
 }
 
+/**
+ * @param {string} topic
+ * @param {TopicRecord} r
+ */
 function describe(topic, r) {
   if (r.state === 'too large') return [problem('warning', 'this batch is too large for the console; read it with “weir consume”')];
-  const download = field => () => save('user/download', {topic, partition: r.partition, offset: r.offset, field},
-    `${topic}-${r.partition}-${r.offset}-${field}.bin`).catch(error => alert(sentence(error.message)));
+  /** @param {'key' | 'value'} part */
+  const download = part => () => save('user/download', {topic, partition: r.partition, offset: r.offset, field: part},
+    `${topic}-${r.partition}-${r.offset}-${part}.bin`).catch(error => alert(sentence(error.message)));
   const facts = [
     `Partition ${r.partition}`, `offset ${r.offset}`, `${r.appendTime ? 'appended' : 'created'} ${timestamp(r.timestamp)}`,
     ...r.codec === 'none' ? [] : [`compressed with ${r.codec}`], ...r.producerId === '-1' ? [] : [`producer ${r.producerId}`],
@@ -40,6 +49,11 @@ function describe(topic, r) {
   ];
 }
 
+/**
+ * @param {string} topic
+ * @param {number | string} partition
+ * @param {number | string} offset
+ */
 function detail(topic, partition, offset) {
   const node = el('div', {class: 'detail stack'}, el('p', {}, 'Loading…'));
   get('user/record', {topic, partition, offset}).then(r => node.replaceChildren(...describe(topic, r)))
@@ -47,12 +61,20 @@ function detail(topic, partition, offset) {
   return node;
 }
 
+/**
+ * @param {string} topic
+ * @returns {Part}
+ */
 export function recordPage(topic) {
   const {params} = currentRoute(), partition = params.get('partition') ?? '', offset = params.get('offset') ?? '';
   const onward = el('a', {href: href('records', {name: topic, partition, from: offset})}, 'Browse from here');
   return {node: el('section', {class: 'card'}, el('div', {class: 'bar'}, el('h2', {}, 'Record'), onward), detail(topic, partition, offset))};
 }
 
+/**
+ * @param {string} topic
+ * @param {TopicRecord} r
+ */
 function row(topic, r) {
   const toggle = el('button', {'aria-expanded': false}, timestamp(r.timestamp)), plain = !isMarker(r) && r.state !== 'too large';
   const target = href('record', {name: topic, partition: r.partition, offset: r.offset});
@@ -61,16 +83,22 @@ function row(topic, r) {
     el('td', {class: 'mono'}, plain ? brief(r.key) : ''),
     el('td', {class: 'mono'}, r.state && r.state !== 'committed' ? badge(r.state) : '', plain ? brief(r.value) : ''));
   node.onclick = event => {
-    if (event.target.closest('a') || !event.target.closest('button') && !getSelection().isCollapsed) return;
+    const clicked = /** @type {Element} */ (event.target);
+    if (clicked.closest('a') || !clicked.closest('button') && !getSelection()?.isCollapsed) return;
     const open = toggle.ariaExpanded !== 'true';
-    toggle.ariaExpanded = open;
+    toggle.ariaExpanded = String(open);
     if (open) node.after(el('tr', {class: 'opened'}, el('td', {colspan: 5}, detail(topic, r.partition, r.offset))));
-    else node.nextSibling.remove();
+    else node.nextSibling?.remove();
   };
   return node;
 }
 
+/**
+ * @param {string} topic
+ * @param {(stored: Stored) => void} done
+ */
 function produce(topic, done) {
+  /** @type {(control: Tag<'input' | 'textarea'>, format: string) => Element} */
   const typed = (control, format) => {
     const formats = select(`${control.name}Format`, {text: 'Text', hex: 'Hex', null: 'Null'}, format, {'aria-label': 'Format'});
     control.oninput = () => { if (formats.value === 'null') formats.value = 'text'; };
@@ -84,13 +112,19 @@ function produce(topic, done) {
     field('Partition', input('partition', {type: 'number', min: 0, max: 2 ** 31 - 1, placeholder: 'By the key’s hash, or any'})),
   ], 'Produce', async v => done(await alter('user/produce', {topic}, {
     key: encode(v.key, v.keyFormat, 'key'), value: encode(v.value, v.valueFormat, 'value'),
-    headers: pairs(v.headers, 'header').map(([key, value]) => ({key, value: encode(value)})),
+    headers: pairs(v.headers, 'header').map(([key, value]) => ({key, value: encode(value, 'text', 'header')})),
     partition: v.partition === '' ? null : Number(v.partition),
   }, 'the record may or may not have been stored; check the topic before you try again')));
 }
 
 // filterForm keeps its values in the URL.
+/**
+ * @param {string} topic
+ * @param {URLSearchParams} params
+ * @param {() => unknown} reload
+ */
 function filterForm(topic, params, reload) {
+  /** @type {(name: string, placeholder: string, more?: Attributes) => Element} */
   const typed = (name, placeholder, more) => input(name, {value: params.get(name) ?? '', placeholder, maxlength: 1000, ...more});
   const node = el('form', {class: 'card filters'},
     field('From', typed('from', 'Newest first', {list: 'positions', title: positionHint})),
@@ -103,10 +137,12 @@ function filterForm(topic, params, reload) {
     el('datalist', {id: 'positions'}, ...Object.entries({
       start: 'the oldest record', 100: 'an offset', '15m': 'an age', [dateTime(Date.now()).slice(0, 16)]: 'a time',
     }).map(([value, label]) => el('option', {value}, label))));
+  /** @param {Record<string, string>} changes */
   const target = changes => {
-    const values = Object.entries({...Object.fromEntries(new FormData(node)), ...changes}).filter(([, value]) => value);
-    return href('records', [['name', topic], ...values]);
+    const values = Object.entries({...valuesOf(node), ...changes}).filter(([, value]) => value);
+    return href('records', {name: topic, ...Object.fromEntries(values)});
   };
+  /** @param {Record<string, string>} changes */
   const go = changes => {
     const before = location.hash;
     location.hash = target(changes);
@@ -119,18 +155,29 @@ function filterForm(topic, params, reload) {
   return {node, go};
 }
 
+/**
+ * @param {string} topic
+ * @param {URLSearchParams} params
+ * @returns {Record<string, string>}
+ */
 function queryOf(topic, params) {
+  /** @type {Record<string, string>} */
   const query = {topic, [params.get('keyFormat') === 'hex' ? 'keyHex' : 'key']: params.get('key') ?? ''};
   for (const name of ['from', 'partition', 'contains', 'uncommitted']) query[name] = params.get(name) ?? '';
   return {...query, from: position(query.from)};
 }
 
+/** @param {RecordPage} page */
 const warnings = page => [
   ...page.throttled ? ['your quota for fetching is used up; wait before you go on'] : [],
   ...page.failed ? [`${plural(page.failed, 'partition')} could not be read: ${page.failures.join('; ')}`] : [],
   ...page.unstable ? [`open transactions hold back ${plural(page.unstable, 'offset')}; choose “Aborted and open too” to see them`] : [],
 ];
 
+/**
+ * @param {string} topic
+ * @returns {Part[]}
+ */
 export function recordList(topic) {
   const {params} = currentRoute(), query = queryOf(topic, params), live = params.has('tail') && !query.from;
   const filtered = Boolean(query.key || query.keyHex || query.contains), filters = filterForm(topic, params, restart);
@@ -143,6 +190,7 @@ export function recordList(topic) {
   const node = el('section', {class: 'card records'}, el('div', {class: 'bar'},
     el('h2', {}, query.from ? 'Records, oldest first ' : 'Records, newest first ', total), tail,
     button('Produce', () => produce(topic, produced))), sent, notes, grid, message, pager);
+  /** @type {Search} */
   let search; // a response to an earlier one is dropped
 
   function toggleTail() {
@@ -151,12 +199,13 @@ export function recordList(topic) {
   }
 
   function stopTail() {
-    tail.ariaPressed = false; // the rows stay, to be read
+    tail.ariaPressed = 'false'; // the rows stay, to be read
     params.delete('tail');
     history.replaceState(null, '', href('records', params));
     show();
   }
 
+  /** @param {Stored} stored */
   function produced({partition, offset}) {
     const target = el('a', {href: href('record', {name: topic, partition, offset})}, `offset ${offset} of partition ${partition}`);
     sent.replaceChildren(el('p', {class: 'problem good', role: 'status'}, 'The record is stored at ', target, '.'));
@@ -184,19 +233,20 @@ export function recordList(topic) {
       search.exhausted && 'the read stopped at its limit, so other partitions may have more for this time',
       search.skipped && 'records arrived faster than they can be shown, and some were skipped',
       search.trimmed && `the list keeps ${count(rowsMax)} records`,
-    ].filter(Boolean).map(sentence).join(' ');
+    ].flatMap(note => note ? [sentence(note)] : []).join(' ');
     more.textContent = (search.failed || search.error) && !rows ? 'Try again' : filtered ? 'Search further' : query.from ? 'Load newer' : 'Load older';
     more.hidden = !search.next && !(search.error && !rows);
-    more.disabled = search.busy;
+    more.disabled = Boolean(search.busy);
     pager.hidden = more.hidden && !status.textContent;
   }
 
   // trim drops rows from the end that the latest ones were not added to.
+  /** @param {boolean} atStart */
   function trim(atStart) {
     const rows = [...body.querySelectorAll('.record')], excess = rows.length - rowsMax;
     if (excess <= 0) return;
     for (const dropped of atStart ? rows.slice(0, excess) : rows.slice(-excess)) {
-      if (dropped.nextSibling?.className === 'opened') dropped.nextSibling.remove();
+      if (dropped.nextElementSibling?.className === 'opened') dropped.nextElementSibling.remove();
       dropped.remove();
     }
     search.trimmed = true;
@@ -204,13 +254,18 @@ export function recordList(topic) {
   }
 
   // read returns null if the page is of no use.
+  /**
+   * @param {Search} s
+   * @param {Partial<Pick<Search, 'next' | 'newer'>>} cursors
+   */
   async function read(s, cursors) {
     try {
       const page = await post('user/records', query, cursors);
       Object.assign(s, {error: null, status: null, warnings: warnings(page), scanned: s.scanned + page.scanned});
       s.hidAborted ||= page.hidAborted;
       return s === search && node.isConnected ? page : null;
-    } catch (error) {
+    } catch (thrown) {
+      const error = /** @type {Failure} */ (thrown);
       Object.assign(s, {error: error.message, status: error.status});
       return null;
     }
@@ -233,6 +288,7 @@ export function recordList(topic) {
     show();
   }
 
+  /** @param {Search} s */
   async function loadNewer(s) {
     const page = await read(s, {newer: s.newer});
     if (!page) return;
@@ -245,6 +301,7 @@ export function recordList(topic) {
   }
 
   // follow outlasts every failure but a denial, which the broker would log each time.
+  /** @param {Search} s */
   async function follow(s) {
     const following = () => s === search && node.isConnected && tail.ariaPressed === 'true';
     for (let waitMs = tailMs; following();) {

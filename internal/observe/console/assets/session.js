@@ -3,15 +3,18 @@ import {el, sentence, text} from './format.js';
 import {button, dialog, field, form, input} from './forms.js';
 import {get, keepSecret, post} from './table.js';
 
-// access is login, user, anonymous or off, and unknown until the node has responded.
+/** @type {Session} */
 export let session = {access: 'unknown'};
-let checking, changes = 0, ended = false;
+/** @type {Promise<Failure | null> | null} */
+let checking = null;
+let changes = 0, ended = false;
 
 export const canAct = () => session.access === 'user' || session.access === 'anonymous';
 
 // The operator's views need the HTTP token, if there is one, and would show a confined user more than Kafka does.
 export const seesCluster = () => !location.pathname.endsWith('/login') && (session.access !== 'user' || session.operator);
 
+/** @param {Session} next */
 function change(next) {
   if (JSON.stringify(next) === JSON.stringify(session)) return;
   session = next;
@@ -26,7 +29,8 @@ async function check() {
     if (before !== changes) return null; // a login or logout has overtaken it
     ended ||= session.access === 'user' && next.access === 'login';
     change(next);
-  } catch (error) {
+  } catch (thrown) {
+    const error = /** @type {Failure} */ (thrown);
     if (session.access === 'unknown') change({access: 'unknown', reason: sentence(error.message)});
     return error;
   } finally {
@@ -43,6 +47,7 @@ const credentials = () => [
   field('Password', input('password', {type: 'password', autocomplete: 'current-password', required: ''})),
 ];
 
+/** @param {Record<string, string>} values */
 async function logIn(values) {
   const {secret, ...next} = await post('user/login', {}, values);
   keepSecret(secret);
@@ -53,12 +58,14 @@ async function logIn(values) {
 async function logOut() {
   try {
     change(await post('user/logout', {}, {}));
-  } catch (error) {
+  } catch (thrown) {
+    const error = /** @type {Failure} */ (thrown);
     alert(`You are still logged in: ${error.message}.`);
   }
 }
 
 // loginPart stands in for a view that needs a user.
+/** @returns {Part} */
 export function loginPart() {
   if (session.access !== 'login') return {node: el('p', {class: 'card empty'}, session.reason ?? 'Loading…')};
   const why = ended ? 'Your session has ended, or your password or tenant has changed.'

@@ -1,4 +1,4 @@
-// The operator's views. Each view returns its parts. A part has a node, and show(summary) or load() to refresh it.
+// The operator's views.
 import {chart} from './chart.js';
 import {
   badge, byteHours, bytes, compact, count, dateTime, el, hours, link, meter, money, number, patch, plural, rate, seconds,
@@ -8,25 +8,49 @@ import {canAct} from './session.js';
 import {get, table} from './table.js';
 import {createTopicButton, members, resetButton} from './user_views.js';
 
-const topic = ['topic', 'Topic', link('topic'), 'wrap'], group = ['group', 'Group', link('group'), 'wrap'];
-const state = ['state', 'State', badge], partition = ['partition', 'Partition', text];
+/** @type {Column<{topic: string}>} */
+const topic = ['topic', 'Topic', link('topic'), 'wrap'];
+/** @type {Column<{group: string}>} */
+const group = ['group', 'Group', link('group'), 'wrap'];
+/** @type {Column<{state: string}>} */
+const state = ['state', 'State', badge];
+/** @type {Column<{partition: number}>} */
+const partition = ['partition', 'Partition', text];
+/** @type {Column<Traffic>[]} */
 const traffic = [number('in', 'In', rate), number('out', 'Out', rate)];
 const nodeLink = link('node');
 
+/**
+ * @param {(summary: Summary) => Tile[]} describe
+ * @returns {Part}
+ */
 function tiles(describe) {
   const node = el('div', {class: 'tiles'});
   return {node, show: summary => patch(node, describe(summary).map(tile))};
 }
 
 // rowTiles describes the one row of a table that matches filter.
+/**
+ * @template {keyof Rows} Route
+ * @param {Route} route
+ * @param {Query} filter
+ * @param {string} missing
+ * @param {(row: Rows[Route]) => Tile[]} describe
+ * @returns {Part}
+ */
 function rowTiles(route, filter, missing, describe) {
   const node = el('div', {class: 'tiles'});
   return {node, async load() {
-    const [row] = (await get(route, filter)).rows;
+    const [row] = /** @type {TablePage<Rows[Route]>} */ (await get(route, filter)).rows;
     patch(node, row ? describe(row).map(tile) : [el('p', {class: 'card empty'}, missing)]);
   }};
 }
 
+/**
+ * @param {string} title
+ * @param {(summary: Summary) => string[]} list
+ * @returns {Part}
+ */
 function notes(title, list) {
   const items = el('ul');
   return {
@@ -35,6 +59,7 @@ function notes(title, list) {
   };
 }
 
+/** @returns {Part} */
 function charts() {
   const all = [
     chart('Throughput', {in: 'Produced', out: 'Fetched'}, rate, {unit: 1024, least: 1024}),
@@ -45,6 +70,7 @@ function charts() {
   return {node: el('div', {class: 'charts'}, ...all.map(c => c.node)), show: s => all.forEach(c => c.show(s))};
 }
 
+/** @param {number} size */
 const nodes = size => table('nodes', 'Nodes', [
   ['node', 'Node', nodeLink], state, ['roles', 'Roles', text], ['rack', 'Rack', text], number('partitions', 'Partitions'),
   ...traffic, number('utilization', 'Network', meter), number('wal', 'WAL', meter),
@@ -56,38 +82,59 @@ const zoneTraffic = () => table('nodes', 'Traffic between zones', [
   number('unknownZone', 'With unknown zones', rate), number('unknownZoneClients', 'Connections of unknown zones'),
 ], {sort: '-crossZone', size: 10, empty: 'No node has registered yet.'});
 
+/** @param {Query} filter */
 const listeners = filter => table('listeners', 'Client listeners', [
   ['node', 'Node', nodeLink], ['protocol', 'Protocol', text], ['address', 'Address', text],
   number('connections', 'Connections'), number('in', 'Messages in/s', compact), number('out', 'Messages out/s', compact),
 ], {sort: 'node', filter, size: 25, empty: 'No broker has reported its listeners.'});
 
+/** @type {(filter: Query, first: Column<Rows['partitions']>[], empty: string) => Part} */
 const partitions = (filter, first, empty) => table('partitions', 'Partitions', [
   ...first, state, number('epoch', 'Leader epoch'), number('start', 'Log start'), number('end', 'High watermark'),
   ...traffic, number('pin', 'Pinned to', nodeLink),
 ], {sort: first[0][0], filter, empty, size: 25});
 
+/**
+ * @param {Query} filter
+ * @param {Column<Rows['offsets']>} first
+ * @param {string} title
+ * @param {string} empty
+ * @param {Element[]} [actions]
+ */
 const offsets = (filter, first, title, empty, actions) => table('offsets', title, [
   first, partition, number('offset', 'Offset'), number('end', 'High watermark'), number('lag', 'Lag'),
 ], {sort: '-lag', filter, empty, size: 25, actions});
 
 // groupMembers shows the user's table, which has the assignments, unless the user may not describe the group.
-function groupMembers(group) {
+/**
+ * @param {string} name
+ * @returns {Part}
+ */
+function groupMembers(name) {
   const plain = table('members', 'Members', [
     ['client', 'Client id', text, 'wrap'], ['host', 'Host', text], ['member', 'Member id', text, 'wrap'],
-  ], {sort: 'client', filter: {group}, size: 25, empty: 'The group has no members.'});
+  ], {sort: 'client', filter: {group: name}, size: 25, empty: 'The group has no members.'});
   if (!canAct()) return plain;
-  const assigned = members(group, () => assigned.node.replaceWith(plain.node));
-  return {...assigned, load: () => plain.node.isConnected && plain.load()};
+  const assigned = members(name, () => assigned.node.replaceWith(plain.node));
+  return {...assigned, load: () => plain.node.isConnected && plain.load?.()};
 }
 
+/** @type {(filter: Query, size: number) => Part} */
 const moves = (filter, size) => table('moves', 'Partition moves', [
   ['time', 'Time', dateTime], topic, partition, ['from', 'From', nodeLink], ['to', 'To', nodeLink],
   ['reason', 'Reason', text, 'wrap'],
 ], {sort: '-time', filter, size, empty: 'No moves to show. Manual moves are not listed.'});
 
-// amounts is a table whose rows(cost) are a name followed by sums of money.
+// amounts is a table of sums of money.
+/**
+ * @param {string} title
+ * @param {(cost: Bill | null) => [string, ...string[]]} headings
+ * @param {(cost: Bill) => [name: string, ...sums: number[]][]} rows
+ * @returns {Part}
+ */
 function amounts(title, headings, rows) {
   const head = el('thead'), body = el('tbody');
+  /** @type {(tag: 'th' | 'td', name: string, ...cells: string[]) => Element} */
   const row = (tag, name, ...cells) =>
     el('tr', {}, el(tag, {}, name), ...cells.map(cell => el(tag, {class: 'number'}, cell)));
   return {
@@ -100,8 +147,10 @@ function amounts(title, headings, rows) {
   };
 }
 
+/** @param {Bill | null} cost */
 const perMonth = cost => cost ? `${cost.currency} per month in a cloud` : 'measuring…';
 
+/** @type {(cost: Bill | null, amount: number | undefined) => string} */
 const rivalNote = (cost, amount) => {
   if (!cost) return 'measuring…';
   return amount === undefined ? 'not in the price table' : `${cost.currency} per month, equal durability`;
@@ -111,18 +160,23 @@ const notABill = 'The cost is an estimate, not a bill. It is what these nodes wo
   'even if they are idle or run on your own machine.';
 
 // The first two assumptions are the price table and the month. The others are about Kafka.
+/** @param {Summary} summary */
 const estimateNotes = ({cost}) => [
   notABill, ...cost?.assumptions.slice(0, 2) ?? [],
   'To use other prices, start the server with “--prices usd” or “--prices FILE”.',
 ];
 
+/** @type {Cell<Rows['costs'], 'topic'>} */
+const costedTopic = (name, row) => row.partitions ? link('topic')(name) : text(name);
+
+/** @type {Record<string, View>} */
 export const views = {
   '': {title: 'Overview', parts: () => [
     tiles(({totals, history, cost}) => [
       ['Brokers', `${totals.liveBrokers} of ${totals.brokers}`, 'responding'],
       ['Partitions', count(totals.partitions), `in ${plural(totals.topics, 'topic')}, ${count(totals.offline)} offline`],
-      ['Produced', rate(history.at(-1).in), `${rate(history.at(-1).out)} fetched`],
-      ['Consumer lag', compact(history.at(-1).lag), `records, in ${plural(totals.groups, 'group')}`],
+      ['Produced', rate(history.at(-1)?.in), `${rate(history.at(-1)?.out)} fetched`],
+      ['Consumer lag', compact(history.at(-1)?.lag), `records, in ${plural(totals.groups, 'group')}`],
       ['Stored', bytes(totals.stored), 'updated each minute'],
       ['Estimated cost', money(cost?.weir), perMonth(cost)],
     ]),
@@ -199,7 +253,7 @@ export const views = {
       cost => ['System', '1 zone', `${cost?.zones ?? 3} zones`, 'With follower fetching'],
       cost => cost.baselines.map(b => [b.name, b.oneZone, b.acrossZones, b.followerFetching])),
     table('costs', 'Estimated monthly cost by topic', [
-      ['topic', 'Topic', (name, row) => row.partitions ? link('topic')(name) : text(name), 'wrap'],
+      ['topic', 'Topic', costedTopic, 'wrap'],
       number('stored', 'Stored', bytes), number('weir', 'weir', money),
       number('kafka', 'Kafka, published method', money),
     ], {sort: '-weir', size: 25, empty: 'Measuring…'}),

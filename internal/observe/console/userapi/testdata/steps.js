@@ -229,8 +229,8 @@ const steps = {
   async members() { // of a group that an operator's user may not describe; this server lacks the operator's routes
     intercept(path => {
       if (path.endsWith('user/members')) return new Response('denied', {status: 403});
-      const rows = path.endsWith('api/members') ? [{client: 'seen-by-token', host: 'h', member: 'm'}] : [];
-      return path.includes('/api/') ? Response.json({rows, total: rows.length, page: 1, pages: 1}) : null;
+      const found = path.endsWith('api/members') ? [{client: 'seen-by-token', host: 'h', member: 'm'}] : [];
+      return path.includes('/api/') ? Response.json({rows: found, total: found.length, page: 1, pages: 1}) : null;
     });
     history.replaceState(null, '', '/');
     await open('#/group?name=shipping');
@@ -239,6 +239,7 @@ const steps = {
 };
 
 // run returns why a step failed, or an empty string.
+// oxlint-disable-next-line no-unused-vars -- the test calls it
 async function run(name) {
   try {
     await steps[name]();
