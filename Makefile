@@ -10,7 +10,7 @@ PLATFORMS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The newest release of Go. go.mod names the oldest that builds weir.
 NEWER_GO   ?= go1.27.5
 
-# Every release has fixtures, which must open whole. The files of the first are exempt from golangci-lint.
+# Every release has fixtures, which must open whole. The files of the first are exempt from the linters.
 BASELINE := 452693c
 RELEASES := $(BASELINE) 4b0234f b5745262 a30e20fe 09019e9d 77278726 5d9a9307
 
@@ -57,7 +57,7 @@ test: ## run the unit and simulation tests and the repository rules (needs only 
 sim: ## replay one seed: make sim SEED=7
 	$(GO) run ./cmd/weir sim run --seed $(SEED)
 
-lint: vet golangci ## run gofmt, vet and golangci-lint
+lint: lint-scripts vet golangci ## run gofmt, vet, golangci-lint and the linters of JavaScript, Python and shell
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
 	cd clients && $(GO) vet -tags integration,kafka,sqspeers,simulated ./...
 

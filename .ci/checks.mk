@@ -85,7 +85,7 @@ BACKGROUND_TIMEOUT = --timeout 15m
 
 .PHONY: test-cloud race stalled sweep clusters core fresh-seeds coverage overlay catches mutation evidence report
 .PHONY: report-quick fuzz real jepsen soak stores cloudformation compose aws kubernetes chromium smoke gaps integration
-.PHONY: clients tools golangci vulncheck actionlint baseline vet verify-worlds $(VERIFY)
+.PHONY: clients tools golangci lint-scripts vulncheck actionlint baseline vet verify-worlds $(VERIFY)
 
 test-cloud: ## run the unit tests of the GCS, Azure, OSS and EC2 adapters, on mocks
 	@$(GO) test -short -vet=off $(UNTIMED) $(TESTFLAGS) $(CLOUD_ADAPTERS)
@@ -327,10 +327,13 @@ integration: clients cloudformation compose $(INTEGRATION_TOOLS) ## run all inte
 clients: bin/versitygw bin/python bin/python-rocketmq bin/java ## test every client library against a real broker process
 	$(CLIENTS) ./...
 
-tools: bin/python bin/python-rocketmq bin/java bin/versitygw $(GOLANGCI_BIN) ## install the pinned test clients, S3 server and linters that .ci/run needs
+tools: bin/python bin/python-rocketmq bin/java bin/versitygw $(GOLANGCI_BIN) $(SCRIPT_LINTERS) ## install the pinned test clients, S3 server and linters that .ci/run needs
 
 golangci: baseline $(GOLANGCI_BIN) ## lint the Go files added since the first release: make golangci DIRS="broker stream"
 	@.ci/golangci $(GOLANGCI_BIN) $(BASELINE) $(DIRS)
+
+lint-scripts: baseline $(SCRIPT_LINTERS) ## lint the JavaScript, Python and shell added since the first release, and check JSDoc types (needs Node.js, Python and micromamba)
+	@PATH="$(SCRIPT_LINTERS_PATH):$$PATH" .ci/lint-scripts $(BASELINE) $(DIRS)
 
 vulncheck: ## look for known vulnerabilities in the code that weir calls (needs the Go vulnerability database)
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK) ./...

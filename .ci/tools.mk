@@ -24,10 +24,17 @@ PROMETHEUS   := 2.34.0
 GOLANGCI     := v2.16.0
 GOVULNCHECK  := v1.11.0
 ACTIONLINT   := v1.7.12
+OXLINT       := 1.101.0
+TYPESCRIPT   := 7.1.2
+RUFF         := 0.17.9
+SHELLCHECK   := 0.11.0
 
 # Pinned tools are installed once, outside the clone, and linked into bin.
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir/tools
 GOLANGCI_BIN := $(TOOLS)/golangci-lint-$(GOLANGCI)/golangci-lint
+
+NPM_INSTALL = npm install --loglevel error --ignore-scripts --no-audit --no-fund
+PIP_INSTALL = python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts
 
 KUBERNETES_TOOLS  = bin/kube-apiserver bin/kube-controller-manager bin/etcd bin/helm
 INTEGRATION_TOOLS = bin/versitygw bin/azurite-blob bin/moto_server bin/prometheus bin/promtool $(KUBERNETES_TOOLS) chromium
@@ -43,16 +50,14 @@ bin/azurite-blob: $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob
 
 # --before pins Azurite's own dependencies.
 $(TOOLS)/azurite-$(AZURITE)/node_modules/.bin/azurite-blob:
-	npm install --prefix "$(TOOLS)/azurite-$(AZURITE)" --loglevel error --ignore-scripts --no-audit --no-fund \
-		--before 2026-12-25 azurite@$(AZURITE)
+	$(NPM_INSTALL) --prefix "$(TOOLS)/azurite-$(AZURITE)" --before 2026-12-25 azurite@$(AZURITE)
 
 bin/moto_server: $(TOOLS)/moto-$(MOTO)/moto_server
 	mkdir -p bin && ln -sf $< $@
 
 # The extra "server" would add the dependencies of every AWS service; EC2 and Auto Scaling need only Flask.
 $(TOOLS)/moto-$(MOTO)/moto_server:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
-		--no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.1.0
+	$(PIP_INSTALL) --no-compile --upgrade --target "$(@D)/lib" moto==$(MOTO) flask==3.1.3 flask-cors==6.1.0
 	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S -m moto.server "$$@"\n' "$(@D)/lib" >$@
 	chmod +x $@
 
@@ -60,8 +65,7 @@ bin/cfn-lint: $(TOOLS)/cfn-lint-$(CFN_LINT)/cfn-lint
 	mkdir -p bin && ln -sf $< $@
 
 $(TOOLS)/cfn-lint-$(CFN_LINT)/cfn-lint:
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
-		--no-compile --upgrade --target "$(@D)/lib" cfn-lint==$(CFN_LINT)
+	$(PIP_INSTALL) --no-compile --upgrade --target "$(@D)/lib" cfn-lint==$(CFN_LINT)
 	printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 -S "%s" "$$@"\n' "$(@D)/lib" "$(@D)/lib/bin/cfn-lint" >$@
 	chmod +x $@
 
@@ -106,6 +110,23 @@ chromium:
 $(GOLANGCI_BIN):
 	GOBIN="$(@D)" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI)
 
+# The linters of the other languages. Each is one program, so its version pins everything.
+OXLINT_BIN     := $(TOOLS)/oxlint-$(OXLINT)/node_modules/.bin/oxlint
+TSC_BIN        := $(TOOLS)/typescript-$(TYPESCRIPT)/node_modules/.bin/tsc
+RUFF_BIN       := $(TOOLS)/ruff-$(RUFF)/bin/ruff
+SHELLCHECK_DIR := $(TOOLS)/conda/shellcheck-$(SHELLCHECK)
+SCRIPT_LINTERS := $(OXLINT_BIN) $(TSC_BIN) $(RUFF_BIN) $(SHELLCHECK_DIR)/installed
+SCRIPT_LINTERS_PATH := $(dir $(OXLINT_BIN)):$(dir $(TSC_BIN)):$(dir $(RUFF_BIN)):$(SHELLCHECK_DIR)/bin
+
+$(OXLINT_BIN):
+	$(NPM_INSTALL) --prefix "$(TOOLS)/oxlint-$(OXLINT)" oxlint@$(OXLINT)
+
+$(TSC_BIN):
+	$(NPM_INSTALL) --prefix "$(TOOLS)/typescript-$(TYPESCRIPT)" typescript@$(TYPESCRIPT)
+
+$(RUFF_BIN):
+	$(PIP_INSTALL) --upgrade --target "$(TOOLS)/ruff-$(RUFF)" ruff==$(RUFF)
+
 # Sets of Python packages. RocketMQ's client has its own, because it brings many packages. So has the release of
 # botocore that speaks SQS's query protocol and has move tasks.
 PYTHON_CLIENTS  := $(TOOLS)/python/clients-$(KAFKA_PYTHON)-$(BOTO3)-$(ALIYUN_MNS)-$(CELERY)-$(PIKA)-$(PAHO_PYTHON)/installed
@@ -120,8 +141,7 @@ $(PYTHON_QUERY): REQUIREMENTS = botocore==$(BOTO_QUERY)
 $(PYTHON_EXAMPLE): REQUIREMENTS = -r examples/python/requirements.txt
 $(PYTHON_CLIENTS) $(PYTHON_ROCKETMQ) $(PYTHON_QUERY) $(PYTHON_EXAMPLE):
 	rm -rf "$(@D)"
-	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-warn-conflicts \
-		--target "$(@D)" $(REQUIREMENTS)
+	$(PIP_INSTALL) --target "$(@D)" $(REQUIREMENTS)
 	touch $@
 
 # The directory is named by the content of the POM, whose modification time is new in every clone.
@@ -142,7 +162,7 @@ bin/python bin/python-rocketmq bin/python-query bin/python-example bin/java:
 
 # KafkaJS has no dependencies, so its version pins everything.
 bin/node/node_modules/kafkajs:
-	npm install --prefix bin/node --loglevel error --ignore-scripts --no-audit --no-fund --no-package-lock kafkajs@$(KAFKAJS)
+	$(NPM_INSTALL) --prefix bin/node --no-package-lock kafkajs@$(KAFKAJS)
 
 bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
 bin/java3/pom.xml: clients/internal/kafkaapp/java/java3.pom.xml
