@@ -1,14 +1,14 @@
 # The pinned versions of the clients, servers and linters that tests need, and the rules that install them.
 
 VERSITYGW    := v1.8.0
-AZURITE      := 3.37.0
+AZURITE      := 3.38.0
 MOTO         := 5.2.7
 CFN_LINT     := 1.65.0
 KAFKA_PYTHON := 3.0.13
-BOTO3        := 1.45.15
+BOTO3        := 1.45.16
 BOTO_QUERY   := 1.31.80
 ALIYUN_MNS   := 1.3.0
-PAHO_PYTHON  := 2.2.0
+PAHO_PYTHON  := 2.2.1
 ROCKETMQ_PY  := 5.1.2
 GRPCIO       := 1.86.1
 KAFKAJS      := 2.2.4

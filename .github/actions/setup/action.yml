@@ -1,5 +1,5 @@
 name: setup
-description: Installs Go, and restores the build cache and the pinned tools.
+description: Installs Go, Python and Node.js, and restores the build cache and the pinned tools.
 inputs:
   cache:
     description: The name of the cache. Jobs that compile different things should not share one.
@@ -11,6 +11,12 @@ runs:
       with:
         go-version-file: go.mod
         cache: false
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
+    - uses: actions/setup-node@v6
+      with:
+        node-version: 26
     - uses: actions/cache@v4
       with:
         path: |
