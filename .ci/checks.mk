@@ -19,7 +19,7 @@ packages = $(sort $(dir $(foreach name,$(1),$(or $(shell grep -rlw --include='*_
 	$(error .ci/checks.mk lists $(name), but no such test exists)))))
 
 # The cloud SDKs are half of a first build, so `make test` leaves these packages to `make test-cloud`.
-CLOUD_ADAPTERS = ./internal/store/thanosstore ./internal/elastic/fleet/awsfleet
+CLOUD_ADAPTERS = ./objectstore/thanosstore ./controller/elastic/fleet/awsfleet
 TEST_PKGS = $(filter-out $(CLOUD_ADAPTERS),$(patsubst $(MODULE)%,.%,$(shell $(GO) list -find ./...)))
 
 # The race detector sees nothing in the simulator, where one coroutine runs at a time, nor in what one task at a time
@@ -28,15 +28,15 @@ TEST_PKGS = $(filter-out $(CLOUD_ADAPTERS),$(patsubst $(MODULE)%,.%,$(shell $(GO
 # under `make test`.
 SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal \
 	$(addprefix broker/internal/,admin kafka replica session storage) \
-	$(addprefix broker/internal/messaging/,amqp queueing remoting rocketmq sqs)
+	$(addprefix broker/messaging/,amqp queueing remoting rocketmq sqs)
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
 	grep -vE '^$(MODULE)(/internal/repocheck|/sim|/bench|/check|/fsck|/metadata|/cmd/weir/internal/reference|/internal/elastic/scale)'))
 # The gate selects single tests from the server's own packages. It leaves the commands, the test tools and the cloud SDKs
 # to verify-race, because compiling and running those a second time would take longer than all the rest.
-RACE_LATER = ./cmd/% ./weirtest ./localcluster ./internal/harness/% ./internal/observe/console/% $(CLOUD_ADAPTERS)
+RACE_LATER = ./cmd/% ./weirtest ./cmd/weir/localcluster ./internal/harness/% ./broker/console/% $(CLOUD_ADAPTERS)
 RACE_DIRS = $(RACE_PKGS:$(MODULE)%=.%)
 RACE_GATE = $(filter-out $(RACE_LATER),$(RACE_DIRS)) $(addprefix ./,$(SIMULATED))
-RACE_REAL = $(call tests,$(shell grep -l host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
+RACE_REAL = $(call tests,$(shell grep -l internal/host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
 
 # Unit tests that bound elapsed wall-clock time, or that need something to finish within a short real timeout.
 # `make test` and `make race` skip them; `make timed` runs them both ways.
@@ -53,7 +53,7 @@ CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CU
 	$(GO) test -tags integration -vet=off -count=1 -parallel 6 -timeout 10m
 CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 15m ./conformance
 MESSAGING = cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./messaging
-SERIAL = ./crashtest ./jepsen
+SERIAL = ./jepsen/crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(SERIAL),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
 INTEGRATION_TESTS = $(call tests,$(shell grep -l '^//go:build integration' $(addsuffix /*_test.go,$(INTEGRATION_PKGS))))
@@ -116,7 +116,7 @@ fresh-seeds: build ## run seeds that nobody has run, for FRESH_TIME in each topo
 
 coverage: SEEDS = 1..80
 coverage: CLUSTERS = 1..85
-coverage: COVER = $(addsuffix /...,./broker ./collector ./controller ./metadata ./node ./rpc ./stream ./wal ./internal/store)
+coverage: COVER = $(addsuffix /...,./broker ./broker/objects/collector ./controller ./controller/metadata ./broker/node ./internal/rpc ./wal/stream ./wal ./internal/store)
 coverage: ## report the server code that seeds never reach: make coverage [SEEDS=1..80 CLUSTERS=1..85 COVER=./broker/...]
 	@GO="$(GO)" .ci/coverage bin/coverage $(SEEDS) $(CLUSTERS) $(COVER)
 
@@ -124,14 +124,14 @@ coverage: ## report the server code that seeds never reach: make coverage [SEEDS
 WITH_MUTANTS = -overlay bin/overlay/overlay.json -tags mutants
 
 overlay: ## apply the mutant edits to copies of the source in bin/overlay
-	$(GO) run ./internal/mutant/overlay bin/overlay
+	$(GO) run ./fault/mutant/overlay bin/overlay
 
 bin/weir-mutants: overlay
 	$(GO) build -buildvcs=auto $(WITH_MUTANTS) -o $@ ./cmd/weir
 
 # Some mutants show in fewer than one seed of 200, so each is tried first on the seed that last caught it. The search
 # updates a copy, because `make verify` must not change the source that it verifies.
-CAUGHT = internal/mutant/caught.txt
+CAUGHT = fault/mutant/caught.txt
 mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with its last seed or within 200 others
 	mkdir -p bin/mutants && cp $(CAUGHT) bin/mutants/caught.txt
 	bin/weir-mutants sim mutants --jobs 2 --most 200 $(BACKGROUND_TIMEOUT) --caught bin/mutants/caught.txt --out bin/mutants
@@ -139,15 +139,15 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachPlantedBugIsFound ./wal/objectwal
-	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./stream ./broker ./broker/group $(addprefix ./broker/internal/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./internal/usage ./node ./metadata ./controller ./controller/drive ./controller/lease ./sim/cluster
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./wal/stream ./broker ./broker/internal/groupcoord/group $(addprefix ./broker/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./broker/usage ./broker/node ./controller/metadata ./controller ./controller/drive ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for
 	cp bin/mutants/caught.txt $(CAUGHT)
 
 mutation: ## measure the kill rate of sampled mechanical mutations; resumable: make mutation SEED=1 [ONLY="7 12"]
-	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) -seed $(SEED) build
-	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) run $(ONLY)
-	$(GO) run ./internal/mutant/sample -dir bin/mutation/$(SEED) report
+	$(GO) run ./fault/mutant/sample -dir bin/mutation/$(SEED) -seed $(SEED) build
+	$(GO) run ./fault/mutant/sample -dir bin/mutation/$(SEED) run $(ONLY)
+	$(GO) run ./fault/mutant/sample -dir bin/mutation/$(SEED) report
 
 evidence: SEEDS = 1..1000
 evidence: CLUSTERS = 1..300
@@ -168,7 +168,7 @@ fuzz: ## run every fuzz target for FUZZTIME, FUZZJOBS at a time
 
 real: bin/versitygw ## run the crash tests and record their faults for the report (needs root and strace)
 	PATH="$(CURDIR)/bin:$$PATH" WEIR_REAL_JSON="$(abspath $(EVIDENCE))/real.json" \
-		$(GO) test -tags integration -count=1 -parallel 6 -timeout 20m ./crashtest
+		$(GO) test -tags integration -count=1 -parallel 6 -timeout 20m ./jepsen/crashtest
 
 jepsen: bin/versitygw ## run a real cluster under load and faults: make jepsen JEPSEN_TIME=1h
 	PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -count=1 -timeout 0 -v ./jepsen -run TestCluster \
@@ -178,7 +178,7 @@ soak: bin/versitygw ## check that a real cluster's metadata and bucket level off
 	$(INTEGRATION) -tags integration,soak -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
 
 stores: bin/versitygw bin/azurite-blob ## run the object store tests and weir check on versitygw, Azurite and the GCS and OSS mocks
-	$(INTEGRATION) ./objectstore/... ./internal/store/thanosstore ./cmd/weir/internal/storecheck
+	$(INTEGRATION) ./objectstore/... ./objectstore/thanosstore ./cmd/weir/internal/storecheck
 
 cloudformation: bin/cfn-lint ## lint the CloudFormation template
 	bin/cfn-lint --include-checks I --regions us-east-1 eu-west-1 --template deploy/aws/weir.yaml
@@ -187,7 +187,7 @@ compose: bin/docker-compose ## validate the Compose file with Compose's own pars
 	bin/docker-compose --file deploy/compose/compose.yaml config --quiet
 
 aws: cloudformation bin/moto_server bin/versitygw ## run the AWS tests and the template's commands on mocks
-	$(INTEGRATION) ./internal/elastic/fleet/awsfleet
+	$(INTEGRATION) ./controller/elastic/fleet/awsfleet
 
 kubernetes: bin/versitygw $(KUBERNETES_TOOLS) ## test the Helm chart and the fleet provider on a real API server (needs micromamba)
 	$(INTEGRATION) ./deploy/helm
@@ -272,7 +272,7 @@ verify-delivery: bin/rabbitmq bin/elasticmq/pom.xml ## verify: compare consumers
 	$(MESSAGING) -run '^TestDeliveryAgrees' -parallel 16 $(TESTFLAGS)
 
 verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check the reference model against RabbitMQ, ElasticMQ and mosquitto
-	$(GO) test -tags model -vet=off -count=1 -timeout 30m ./sim/internal/modelclient $(TESTFLAGS)
+	$(GO) test -tags model -vet=off -count=1 -timeout 30m ./sim/messaging/modelclient $(TESTFLAGS)
 
 # The Kafka tests ask for exact mode themselves. Under its command the others run in that mode too, and a test fails if
 # two runs of its first seed differ.
@@ -302,11 +302,11 @@ verify-failover: $(FAILOVER_JAVA) ## verify: after a silent loss, Kafka clients 
 	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./failover $(TESTFLAGS)
 
 # Compiled against the older client, the class runs with both.
-bin/failover-classes/Application.class: clients/internal/kafkaapp/java/Application.java bin/java3/pom.xml
+bin/failover-classes/Application.class: jepsen/clients/internal/kafkaapp/java/Application.java bin/java3/pom.xml
 	javac -proc:none -cp 'bin/java3/*' -d $(@D) $<
 
 verify-crash: bin/versitygw ## verify: crashes, corruption and full disks on a real broker process
-	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./crashtest
+	$(INTEGRATION) -parallel 6 -skip $(call names,$(SMOKE_TESTS)) ./jepsen/crashtest
 
 verify-cluster: bin/versitygw bin/java ## verify: failover, partition moves and faults on a real cluster
 	$(INTEGRATION) -parallel 6 ./jepsen

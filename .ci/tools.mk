@@ -145,9 +145,9 @@ $(PYTHON_CLIENTS) $(PYTHON_ROCKETMQ) $(PYTHON_QUERY) $(PYTHON_EXAMPLE):
 	touch $@
 
 # The directory is named by the content of the POM, whose modification time is new in every clone.
-JAVA_CLIENT := $(TOOLS)/java-$(firstword $(shell cksum clients/testdata/java/pom.xml))/installed
+JAVA_CLIENT := $(TOOLS)/java-$(firstword $(shell cksum jepsen/clients/testdata/java/pom.xml))/installed
 $(JAVA_CLIENT):
-	mvn -q -B -f clients/testdata/java/pom.xml dependency:copy-dependencies -DoutputDirectory="$(@D)"
+	mvn -q -B -f jepsen/clients/testdata/java/pom.xml dependency:copy-dependencies -DoutputDirectory="$(@D)"
 	touch $@
 
 # The links are phony, so that they follow a version back as well as forward.
@@ -164,20 +164,20 @@ bin/python bin/python-rocketmq bin/python-query bin/python-example bin/java:
 bin/node/node_modules/kafkajs:
 	$(NPM_INSTALL) --prefix bin/node --no-package-lock kafkajs@$(KAFKAJS)
 
-bin/kafka/pom.xml: clients/conformance/testdata/pom.xml
-bin/java3/pom.xml: clients/internal/kafkaapp/java/java3.pom.xml
-bin/connect/pom.xml: clients/conformance/testdata/connect.pom.xml
-bin/iceberg/pom.xml: clients/conformance/testdata/iceberg.pom.xml
-bin/flink/pom.xml: clients/conformance/testdata/flink.pom.xml
-bin/mns/pom.xml: clients/testdata/mns/pom.xml
-bin/elasticmq/pom.xml: clients/messaging/testdata/elasticmq.pom.xml
-bin/rocketmq/pom.xml: clients/rocketmq/testdata/pom.xml
-bin/rocketmq-server/pom.xml: clients/messaging/testdata/rocketmq.pom.xml
-bin/rocketmq-remoting4/pom.xml: clients/rocketmq/testdata/remoting4.pom.xml
-bin/rocketmq-remoting5/pom.xml: clients/rocketmq/testdata/remoting5.pom.xml
-bin/rocketmq-spring/pom.xml: clients/rocketmq/testdata/spring.pom.xml
-bin/rocketmq-tools4/pom.xml: clients/rocketmq/testdata/tools4.pom.xml
-bin/rocketmq-tools5/pom.xml: clients/rocketmq/testdata/tools5.pom.xml
+bin/kafka/pom.xml: jepsen/clients/conformance/testdata/pom.xml
+bin/java3/pom.xml: jepsen/clients/internal/kafkaapp/java/java3.pom.xml
+bin/connect/pom.xml: jepsen/clients/conformance/testdata/connect.pom.xml
+bin/iceberg/pom.xml: jepsen/clients/conformance/testdata/iceberg.pom.xml
+bin/flink/pom.xml: jepsen/clients/conformance/testdata/flink.pom.xml
+bin/mns/pom.xml: jepsen/clients/testdata/mns/pom.xml
+bin/elasticmq/pom.xml: jepsen/clients/messaging/testdata/elasticmq.pom.xml
+bin/rocketmq/pom.xml: jepsen/clients/rocketmq/testdata/pom.xml
+bin/rocketmq-server/pom.xml: jepsen/clients/messaging/testdata/rocketmq.pom.xml
+bin/rocketmq-remoting4/pom.xml: jepsen/clients/rocketmq/testdata/remoting4.pom.xml
+bin/rocketmq-remoting5/pom.xml: jepsen/clients/rocketmq/testdata/remoting5.pom.xml
+bin/rocketmq-spring/pom.xml: jepsen/clients/rocketmq/testdata/spring.pom.xml
+bin/rocketmq-tools4/pom.xml: jepsen/clients/rocketmq/testdata/tools4.pom.xml
+bin/rocketmq-tools5/pom.xml: jepsen/clients/rocketmq/testdata/tools5.pom.xml
 bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml \
 bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml \
 bin/rocketmq/pom.xml bin/rocketmq-server/pom.xml bin/iceberg/pom.xml bin/flink/pom.xml \

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/load"
+	"github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/zone"
 )
 

@@ -3,8 +3,8 @@ package broker
 import (
 	"time"
 
-	"github.com/weirmq/weir/collector"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/objects/collector"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // What a broker does now and then: it moves the log start offset of its partitions of the offsets topic up to

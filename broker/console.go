@@ -3,9 +3,9 @@ package broker
 import (
 	"math"
 
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/console"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/internal/lag"
-	"github.com/weirmq/weir/internal/observe/console"
 )
 
 const produceKey = 0 // of the Kafka API

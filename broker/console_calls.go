@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/observe/console"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const consoleListener = "console" // in log lines

@@ -11,15 +11,15 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// These tests play counterexamples of the models (check/model) against real brokers. The planted bugs that switch the
+// These tests play counterexamples of the models (sim/check/model) against real brokers. The planted bugs that switch the
 // rules off are in docs/internals/protocol.md.
 
 // gated is a store that holds up the puts of a WAL of objects from one sequence on.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 	"github.com/weirmq/weir/wal"
 )
 

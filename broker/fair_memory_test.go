@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // untilRefused returns how many attempts were admitted.

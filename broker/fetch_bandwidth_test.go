@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Sending the whole backlog to every consumer takes 100 s of virtual time; clients give up after 30 s.

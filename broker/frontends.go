@@ -9,11 +9,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/importer"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/manager"
-	"github.com/weirmq/weir/broker/internal/messaging"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/zoneroute"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/messaging"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // addFrontends creates the client layer, and the server of each protocol on it.

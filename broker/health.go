@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/wal"
 )
 

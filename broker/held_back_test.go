@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/broker/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // judgedAfter is long enough for a whole period of a connection's tracker, and for a sample of the budget.

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/controller/remote"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // keyedNow writes a record with the key "k" and the current time to a partition.

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 func TestTheCompactionLagOfAnImportCountsFromItsFirstRecord(t *testing.T) {

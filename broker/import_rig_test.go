@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 // importStart is the first offset of wireTopic on its source.

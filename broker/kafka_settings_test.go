@@ -13,10 +13,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/harness/optiontable"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // These are the settings of Kafka 4.4, each with a value other than its default.

@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/groupcoord"
 	"github.com/weirmq/weir/broker/internal/kafka"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/lag"
 )
 

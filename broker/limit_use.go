@@ -3,7 +3,7 @@ package broker
 import (
 	"slices"
 
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // LimitUse returns the largest share in use of the limits that hold for each broker and that more brokers would

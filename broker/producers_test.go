@@ -13,9 +13,9 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // reconnecting has 20 clients make visits for a minute, each on a new connection, and counts those that were served.

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
-	elastic "github.com/weirmq/weir/internal/elastic/load"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	elastic "github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 func mqttSession(c *testrig.Client, connect mqttconn.Connect) testrig.MQTTClient {

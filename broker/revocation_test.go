@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/internal/observe/console"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // revocations are the ways in which ann loses a right.

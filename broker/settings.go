@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
 )
 
 // SharedSettings returns the fields that must agree across a cluster, with defaults in place of zero limits.

@@ -3,10 +3,10 @@ package broker
 import (
 	"time"
 
-	"github.com/weirmq/weir/internal/elastic/load"
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/internal/store/zonal"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/objectstore/bandwidth"
+	"github.com/weirmq/weir/wal/stream"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // Addr is where the broker listens.

@@ -11,14 +11,14 @@ import (
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
 	"github.com/weirmq/weir/internal/grpcwire"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // allProtocols has two brokers with a listener for each protocol. q.Via does not lead the queue wireTopic.

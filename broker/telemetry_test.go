@@ -12,9 +12,9 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/tracing"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
 

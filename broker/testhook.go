@@ -1,6 +1,6 @@
 package broker
 
-import "github.com/weirmq/weir/broker/internal/messaging/testhook"
+import "github.com/weirmq/weir/broker/messaging/testhook"
 
 func init() {
 	testhook.PartsOf = func(broker any) testhook.Parts {

@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/broker/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 func TestPausedSendersHoldUpNoNeighbour(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 )
 

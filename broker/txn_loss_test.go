@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // TestTransactionsEndAfterAnAcceptedLoss loses the end of a partition on which a transaction is open.

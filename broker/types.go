@@ -7,7 +7,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/storage"
-	"github.com/weirmq/weir/internal/store/merge"
+	"github.com/weirmq/weir/broker/objects/merge"
 )
 
 // Recovered is what the start found in the WAL.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
-	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/broker/usage"
 )
 
 func TestIdleClientsCauseOneUsageWriteAMinute(t *testing.T) {

@@ -11,15 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/broker/internal/testrig"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/broker/usage"
 	"github.com/weirmq/weir/controller/drive"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/internal/observe/console"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 func payingClient(c *testrig.Client, user string, used *usage.Counts) *testrig.Client {

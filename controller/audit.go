@@ -6,9 +6,9 @@ import (
 	"log/slog"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // servedCall is a request to the controller, with its outcome.

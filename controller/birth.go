@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // realMember is a controller on a real machine, with real connections.

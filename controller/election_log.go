@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // electionLog logs the changes of leader that one controller sees. Campaigns that elect nobody add no lines, so a

@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // evidence is what the last heartbeat of a broker's live epoch said is durable in the WALs that it holds, as far as

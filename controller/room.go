@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Metadata grows with every object, and it has to fit into the log twice: as the newest snapshot, and as the next one

@@ -8,14 +8,14 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/controller/commandsite"
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/internal/callsite/commandsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // read waits for a quorum round, and then for the index it gave to be applied here.

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/controller/commandsite"
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/internal/callsite/commandsite"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Register adds the methods of package api to a server that was not started yet.

@@ -3,8 +3,8 @@ package controller
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // sizeEstimate bounds the size of a snapshot of the state from above: the size of the last one that was encoded, plus

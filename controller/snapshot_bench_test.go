@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/controller"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // BenchmarkSnapshotPause reports the longest wait for a command and the quorum round behind a lease, over b.N

@@ -9,8 +9,8 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

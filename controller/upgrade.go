@@ -11,9 +11,9 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // An older binary stops at a RaiseLevel entry whether or not Apply accepts it. So the leader makes every check before

@@ -6,9 +6,9 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // worldLease is one life of a broker that sends heartbeats.

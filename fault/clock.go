@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Shift is how far a clock step or skew moves the wall clock: between 10 ms and an hour, either way, small ones as

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/dnscache"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // clientsSide names whoever connects to the machine, in the targets of links.

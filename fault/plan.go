@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Step is one fault of a plan. It strikes at the Nth opportunity of its target at or after At; what an opportunity

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // SyntaxError says where a plan's text is wrong, why, and what to write instead.

@@ -3,7 +3,7 @@ package fault
 import (
 	"math/rand/v2"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // unsynced remembers what unsynced writes have overwritten, so that a sync can be made to lose them. It does so only

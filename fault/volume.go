@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 type disk struct {

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/localcluster"
 )
 
 // The benchmarks run three nodes that share a topic of 10,000 partitions, each with one record. They report seconds of

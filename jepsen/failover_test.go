@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // pulse keeps one record under way to each partition, and notes each acknowledgement.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 	simrun "github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/run/report"
 )

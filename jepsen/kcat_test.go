@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // librdkafka is kcat as an idempotent producer: a process a record, which ends when the record is delivered. It takes

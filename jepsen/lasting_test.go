@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 )
 
 // serviceSlack is how much longer than a lease a cut may stall a connected client.
@@ -80,7 +80,7 @@ func (a *application) awaitServed(t *testing.T, since time.Time, within time.Dur
 
 // javaClient compiles the client of package clients, and returns what makes its commands.
 func javaClient(t *testing.T) func(args ...string) *exec.Cmd {
-	sources, err := filepath.Glob("../clients/testdata/java/*.java")
+	sources, err := filepath.Glob("clients/testdata/java/*.java")
 	require.NoError(t, err)
 	classes := t.TempDir()
 	path := classes + ":" + cmp.Or(os.Getenv("WEIR_JAVA_CLIENT"), "../bin/java") + "/*"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/localcluster"
 )
 
 // kills ends nodes by kill -9 and starts them again, soon or after others have taken over.

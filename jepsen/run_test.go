@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/localcluster"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/sim/check"
 )
 
 var (

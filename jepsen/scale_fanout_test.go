@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // stayConnected runs an MQTT client that connects again whenever use returns, until ctx ends.

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/sim/check"
 )
 
 var rounds = flag.Int("rounds", 4, "how often TestHoldersAreStoppedInTheMiddleOfACommit stops one, two at a time")

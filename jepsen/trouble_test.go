@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // awayMax is how long no partition may be away in a rolling restart: between two acknowledgements of its records.

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 )
 
 var untrimmed = flag.String("untrimmed", "16", "MiB in the WAL of who TestFailoverOfAFullWAL kills, each 8 or more")

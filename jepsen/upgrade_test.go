@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/metadata"
 )
 
 // firstBinary returns the program that TestCluster's nodes start on.

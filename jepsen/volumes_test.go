@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 )
 
 // TestVolumesOfAProgram has two real servers whose volumes docs/examples/volumes-local.sh gives to one node at a time:

@@ -16,9 +16,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // zonalCommitsMin is how many objects a broker must commit to zonal stores before the test goes on.

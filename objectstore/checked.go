@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ErrUnconditional is wrapped by the error of Probe, or of PutIfAbsent, on a store that ignores or rejects

@@ -3,7 +3,7 @@ package objectstore
 import (
 	"errors"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // HedgeTask names a task whose request duplicates a slow one. [WithRetry] sends such a request once, and a store

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Query asks for one page of a listing.

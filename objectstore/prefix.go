@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // MaxPrefix is the longest prefix WithPrefix takes, in bytes. Key and prefix together stay within MaxKey.

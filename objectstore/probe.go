@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // probePolicy is how Probe tries again: a store that is out for a moment must not keep a node from starting, and

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ErrChecksum is the transient error of a put whose bytes did not fit their checksum when they reached the store.

@@ -3,7 +3,7 @@ package objectstore
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

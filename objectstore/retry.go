@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 )
 

@@ -1,6 +1,6 @@
 package objectstore
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // Store holds objects under keys (see [CheckKey]). Every method blocks and returns early, with an error
 // that wraps sc.Err(), when sc ends; a change that was under way then has an unknown outcome.

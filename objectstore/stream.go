@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // RangeStreamer is a Store that can deliver a range as it arrives, so that the caller needs no buffer for all of it.

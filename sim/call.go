@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Op is a kind of I/O call.
@@ -118,7 +118,7 @@ func (inc *incarnation) finish(k uint64) {
 // ownPrefixes are the packages and functions whose frames a site skips: the seam, plumbing of the standard
 // library, and wrappers that every call of a kind goes through.
 var ownPrefixes = [...]string{
-	"github.com/weirmq/weir/sim.", "github.com/weirmq/weir/host.", "runtime.", "io.", "bufio.",
+	"github.com/weirmq/weir/sim.", "github.com/weirmq/weir/internal/host.", "runtime.", "io.", "bufio.",
 	"github.com/weirmq/weir/objectstore.", "github.com/weirmq/weir/wal.(*ring).",
 	"github.com/weirmq/weir/wal.writeSlot", "github.com/weirmq/weir/wal.syncParents",
 }

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // clock is a machine's monotonic time as a function of the world's: base at ref, then (1 + ppm/1e6) times

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ClockError bounds how wrong a machine's clocks have been, so that an oracle can excuse as much as a clock fault

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Config describes a world. The zero value with a seed is a world without faults.

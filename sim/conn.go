@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // endpoint is one end of a connection: the host.Conn of its incarnation. Bytes, the orderly end and the

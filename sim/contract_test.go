@@ -3,8 +3,8 @@ package sim_test
 import (
 	"testing"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/hosttest"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/hosttest"
 	"github.com/weirmq/weir/sim"
 )
 

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // diskHandle is the host.Disk of an incarnation.

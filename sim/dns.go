@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/dnscache"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // DNSConfig makes a machine resolve the names that it dials, through the production DNS cache. Other machines dial

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // DropDials puts a firewall before the machine until World.Heal: it ignores the dials of another machine, and resets

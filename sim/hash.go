@@ -4,7 +4,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Kind says what happened in an Event.

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // timer is an entry of the event heap: a parked task's deadline, or a function the scheduler runs.
 // Order is (at, salt, id): the salt shuffles events of one instant, the id makes the order total.

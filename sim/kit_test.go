@@ -3,7 +3,7 @@ package sim_test
 import (
 	"testing"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // listener is the host.Listener of one incarnation.

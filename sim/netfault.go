@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // repeatLinger is how long a connection that repeats old bytes stays open: long enough to be answered.

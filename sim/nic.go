@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // SetBandwidth limits the machine to that many bytes per second in each direction, from the next transfer on; 0 removes

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // parker implements host.Parker: one permit, one waiter.
 type parker struct {

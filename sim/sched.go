@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Run steps the world until done reports true, which is asked after every step. A nil done means "until

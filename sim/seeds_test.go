@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

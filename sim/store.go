@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // storeState is the object store of a world. It outlives all machines and loses nothing it acknowledged.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/confirm"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/confirm"
 )
 
 func (r *request) strike(k fault.Kind) *fault.Step {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // target is what faults strike: a machine, a volume of one, a link, the store or a site of the code. It counts the

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"runtime/debug"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // task is a coroutine of one incarnation. It runs only between World.resume and its next yield.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // timed tells whether a kind happens at its time instead of at an opportunity.

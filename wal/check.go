@@ -1,6 +1,6 @@
 package wal
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // CheckIdentity returns the error with which Open would refuse the file called name for its superblocks: it is missing,
 // blank, corrupt, another WAL or an old copy. It writes nothing, so it can precede a step that cannot be undone.

@@ -3,7 +3,7 @@ package wal
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 )
 

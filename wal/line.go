@@ -1,6 +1,6 @@
 package wal
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // line is the queue of appends that wait for room, served in the order they came. Only its head looks
 // for room; everybody who makes some wakes the head.

@@ -3,7 +3,7 @@ package wal
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Log is an open WAL. All methods may be called from any task.

@@ -1,6 +1,6 @@
 package wal
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // What a log of another kind takes from this package, so that its entries and extents are the same: the entry of a
 // table, memory to fill, and the line of those who wait for it.

@@ -3,7 +3,7 @@ package wal
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // pacer applies a CommitPolicy: it decides how long the filling frame waits for more entries (group commit), so that

@@ -5,7 +5,7 @@ package wal_test
 import (
 	"testing"
 
-	"github.com/weirmq/weir/internal/mutant/mutanttest"
+	"github.com/weirmq/weir/fault/mutant/mutanttest"
 )
 
 func TestEachCoveredBugIsFound(t *testing.T) { mutanttest.EachIsFound(t, "wal") }

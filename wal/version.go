@@ -3,7 +3,7 @@ package wal
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // CheckVersion returns ErrVersion if the file called name carries a WAL of a format that this code does not

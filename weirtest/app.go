@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/fault/appfault"
 	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 

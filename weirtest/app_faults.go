@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/appfault"
-	"github.com/weirmq/weir/internal/appfault/rebalance"
-	"github.com/weirmq/weir/internal/appfault/traffic"
+	"github.com/weirmq/weir/fault/appfault"
+	"github.com/weirmq/weir/fault/appfault/rebalance"
+	"github.com/weirmq/weir/fault/appfault/traffic"
 	"github.com/weirmq/weir/weirtest/internal/appcluster"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 	"github.com/weirmq/weir/weirtest/internal/trial"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/internal/timeline/apppage"
+	"github.com/weirmq/weir/sim/timeline"
+	"github.com/weirmq/weir/sim/timeline/apppage"
 	"github.com/weirmq/weir/weirtest/internal/appcluster"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 	"github.com/weirmq/weir/weirtest/internal/trial"

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // storeVolume is where a node keeps its embedded object store.

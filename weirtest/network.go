@@ -8,7 +8,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // port is a free loopback port. On Linux a bound socket that never listens reserves it, so the kernel gives it to

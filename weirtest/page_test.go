@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/internal/timeline/pagetest"
+	"github.com/weirmq/weir/sim/timeline"
+	"github.com/weirmq/weir/sim/timeline/pagetest"
 	"github.com/weirmq/weir/weirtest"
 )
 

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // noticePeriod is the time from a termination notice to the end of the machine.

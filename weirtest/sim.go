@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/cluster"
 )
 

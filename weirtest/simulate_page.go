@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/cluster"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

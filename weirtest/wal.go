@@ -1,7 +1,7 @@
 package weirtest
 
 import (
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )

@@ -3,8 +3,8 @@ package peer
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // HandOver gives the state at the end of a sealed range to who is to open the next one.

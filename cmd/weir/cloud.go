@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/awsfleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
-	"github.com/weirmq/weir/internal/store/storefile"
-	"github.com/weirmq/weir/internal/store/thanosstore"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/elastic/fleet/awsfleet"
+	"github.com/weirmq/weir/controller/elastic/fleet/ebsspec"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/objectstore/storefile"
+	"github.com/weirmq/weir/objectstore/thanosstore"
 )
 
 // linkedClouds returns the adapters of GCS, Azure, OSS and EC2. No other file of the command imports them.

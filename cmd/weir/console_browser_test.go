@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/console"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/internal/observe/console"
-	"github.com/weirmq/weir/localcluster"
 )
 
 var screenshotDir = flag.String("screenshots", "", "directory for screenshots of the console's views")

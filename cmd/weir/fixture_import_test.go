@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
 )
 
 // Both imported topics have one partition. It begins at importStart, and has one record in each importSpan offsets.

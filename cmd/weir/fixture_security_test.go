@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 const (

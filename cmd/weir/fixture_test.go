@@ -23,14 +23,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/objectstore/filestore"
-	"github.com/weirmq/weir/rpc"
 )
 
 // testdata/COMMIT has eight Kafka fixtures for each release. All hold records, group offsets and producer state. From

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
 )
 
 // awaitMetric waits until a line of every node's metrics begins with a pattern.

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/broker/fsck"
 )
 
 // TestWriteFixtures writes the fixtures of each release that has none, with that release's binary.

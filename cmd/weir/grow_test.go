@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/testtier"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestReleasedStandaloneDataGrowsIntoACluster(t *testing.T) {

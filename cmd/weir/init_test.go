@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/internal/harness/launch"
 	"github.com/weirmq/weir/internal/security/tlsnet"
-	"github.com/weirmq/weir/node"
 )
 
 // freeNodeAddr returns a loopback address for weir init, whose cluster, gossip and HTTP ports are free too.

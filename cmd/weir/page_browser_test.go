@@ -15,10 +15,10 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/internal/timeline"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/run/report"
+	"github.com/weirmq/weir/sim/timeline"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/amqpconn"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/sim/messaging/amqpconn"
 )
 
 // rawConn fails its test on any error, and counts its traffic as billing does if each write is one request.

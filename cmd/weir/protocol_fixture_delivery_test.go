@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // hasDelivery reports whether the release has the formats of feature level 7.

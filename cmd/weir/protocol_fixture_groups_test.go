@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/proto"
 
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
 )
 
 // rocketMQ makes a gRPC call, and returns the messages of its response. The first has the status.

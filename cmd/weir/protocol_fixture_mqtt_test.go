@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // mqttConn publishes and subscribes with QoS 1.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // hasSafeguards reports whether the release has the formats of feature level 8.

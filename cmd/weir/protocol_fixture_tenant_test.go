@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // tenantUsage has the field names of weir bill --json.

@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore/filestore"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/amqpconn"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
+	"github.com/weirmq/weir/sim/messaging/amqpconn"
 )
 
 // writeDelivery stores the formats of feature level 7. Queue state 2 and MQTT session frames 2 come with writeRound.

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
-	"github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // writeSafeguards stores the protocols' formats of feature level 8.

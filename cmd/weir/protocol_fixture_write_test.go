@@ -15,12 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/broker/messaging/amqpwire"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/internal/amqpwire"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // TestWriteFixturesOfProtocols writes each protocol fixture that is missing, with its release's binary.

@@ -20,9 +20,9 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
-	"github.com/weirmq/weir/localcluster"
 )
 
 // securedCluster is three nodes that share one certificate, which they also use for HTTPS.

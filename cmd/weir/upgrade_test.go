@@ -20,9 +20,9 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/localcluster"
-	"github.com/weirmq/weir/metadata"
 )
 
 func runIn(t *testing.T, dir string, args ...string) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // The methods. Those with the bulk bit may be large.

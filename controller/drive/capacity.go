@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // weightOfLargest is the weight of one partition on the largest broker. It is 100 and not 1 because placement compares

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/controller/drive"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 func TestADrainGivesCoordinatorsToTheFleetOnlyIfNoFixedBrokerIsLeft(t *testing.T) {

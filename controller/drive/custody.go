@@ -3,11 +3,11 @@ package drive
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/longtimer"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // custodian connects a leadership's custody.Leader to metadata and the heartbeats. It gathers evidence and decides

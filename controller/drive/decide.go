@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/custody"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Config bounds what is done at a time, and for how long something may take. Zero fields get their defaults.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/drive"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // BenchmarkDecide measures one tick, including the scan for pending uploads, with 10,000 partitions on three brokers.

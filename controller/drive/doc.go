@@ -15,7 +15,7 @@
 //
 // # Rules
 //
-//	custody    package internal/custody decides who recovers a WAL (AssignRecoverer), and who is suspected for a late
+//	custody    package controller/custody decides who recovers a WAL (AssignRecoverer), and who is suspected for a late
 //	           move (rule 25) or for stalled uploads (rule 27); this package gathers its evidence
 //	unowned    a partition whose last range is closed: OpenRange, by placement
 //	drains     a partition of a draining broker: BeginMove, by placement; a bounded number are under way at a

@@ -1,8 +1,8 @@
 package drive
 
 import (
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // drain is the controller leader's progress in moving all partitions off one draining broker. It keeps the result of

@@ -3,8 +3,8 @@ package drive
 import (
 	"slices"
 
-	"github.com/weirmq/weir/internal/custody"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // hall is the seats, with what this plan and the moves under way give them already.

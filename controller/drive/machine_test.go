@@ -8,9 +8,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/controller/drive"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // life does to brokers and partitions what happens to them.

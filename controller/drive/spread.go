@@ -3,8 +3,8 @@ package drive
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // spread caches how many partitions of a topic each broker has or is about to get, because counting them visits the

@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // sent is a heartbeat without an answer.

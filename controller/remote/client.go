@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Config is what a client is told.

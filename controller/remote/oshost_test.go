@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/controller"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/controller/remote"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // realMember is a controller on a real machine, with real connections.

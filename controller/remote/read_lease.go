@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // AwaitReadLease reports whether no other broker can have taken over this one's partitions by the moment at, when the

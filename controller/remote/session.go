@@ -7,10 +7,10 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/lease"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // Hooks is what a session asks its broker, and tells it. They must not block; nil ones are not called.

@@ -2,7 +2,7 @@ package remote
 
 import (
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // LeaderStatus returns the status of the controller that leads a quorum. Errors: those of Sync.

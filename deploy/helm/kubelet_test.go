@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
+	"github.com/weirmq/weir/controller/elastic/fleet/kubefleet"
 	"github.com/weirmq/weir/internal/harness/launch"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
+	"github.com/weirmq/weir/controller/elastic/fleet/kubefleet"
 )
 
 // zones are also the names of the Nodes.

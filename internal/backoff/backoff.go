@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Exponential is a sequence of delays that starts at Min and grows by Factor up to Max.

@@ -3,7 +3,7 @@ package backoff
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Slow is how long a drain or a failover waits for a small request before it sends it again. It is far above the usual

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // attemptDelay is the head start of each address over the next (RFC 8305).

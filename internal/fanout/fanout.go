@@ -3,7 +3,7 @@ package fanout
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Each calls fn for 0 to n-1 on at most limit tasks and waits for them. The first error cancels the rest.

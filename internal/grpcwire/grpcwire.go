@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // PrefixBytes begin each message of a Stream: a flag for compression, and the length as a big-endian uint32.

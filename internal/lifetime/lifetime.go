@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/peek"
 	"github.com/weirmq/weir/internal/window"

@@ -3,7 +3,7 @@ package longtimer
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Timer is the name of one. The names are stored in plans.

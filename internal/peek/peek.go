@@ -1,6 +1,6 @@
 package peek
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // Marks are the offsets in an answer about a partition. Each is -1 if the answer does not have it.
 type Marks struct{ LogStart, LastStable, HighWatermark int64 }

@@ -1,6 +1,6 @@
 package probe
 
-// Points of package broker/group.
+// Points of package broker/internal/groupcoord/group.
 var (
 	GroupMissingMember    = define("group.a generation began without a member that did not rejoin")
 	GroupSessionEnded     = define("group.a member's session ended")

@@ -1,6 +1,6 @@
 package probe
 
-// Points of package broker/internal/messaging/queueing.
+// Points of package broker/messaging/queueing.
 var (
 	QueueMoveFailed     = define("queueing.the copy of a dead or delayed message failed")
 	QueueDueRetried     = define("queueing.a due message returned to the delay topic for one queue")
@@ -12,7 +12,7 @@ var (
 	QueueSendRepeated   = define("queueing.a send was repeated because its queue was recreated")
 )
 
-// Points of package broker/internal/messaging/mqtt.
+// Points of package broker/messaging/mqtt.
 var (
 	MQTTKeeperRetried     = define("mqtt.an expiry or an append from an outbox was retried")
 	MQTTWillUnknown       = define("mqtt.a connect with a will had an unknown outcome")
@@ -22,13 +22,13 @@ var (
 	MQTTEvictionRetried   = define("mqtt.an eviction was retried")
 )
 
-// Points of package broker/internal/messaging/amqp.
+// Points of package broker/messaging/amqp.
 var (
 	AMQPCleanupRetried = define("amqp.the deletion of exclusive queues was retried")
 	AMQPDeclareUnknown = define("amqp.the declaration of an exclusive queue had an unknown outcome")
 )
 
-// Points of package broker/internal/messaging/remoting and those below it.
+// Points of package broker/messaging/remoting and those below it.
 var (
 	RemotingCallFailed   = define("remoting.a request to a group's coordinator failed")
 	RemotingSearchFailed = define("remoting.a search for an offset failed")

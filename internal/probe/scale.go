@@ -1,6 +1,6 @@
 package probe
 
-// Points of package internal/elastic/scale.
+// Points of package controller/elastic/scale.
 var (
 	ScaleResized        = define("scale.a pool was resized")
 	ScaleDrained        = define("scale.a surplus broker was drained")

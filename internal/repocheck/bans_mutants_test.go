@@ -7,7 +7,7 @@ import (
 )
 
 // mutantRunners are the files, by path prefix, that list mutants or start processes with one enabled.
-var mutantRunners = regexp.MustCompile(`^(internal/mutant/|sim/run/|cmd/weir/internal/tools/sim)`)
+var mutantRunners = regexp.MustCompile(`^(fault/mutant/|sim/run/|cmd/weir/internal/tools/sim)`)
 
 func TestProductionSourceHasNoMutants(t *testing.T) {
 	mutantSwitch := regexp.MustCompile(`"` + modulePath + `/internal/mutant\S*"|WEIR_MUTANT|//go:build.*\bmutants\b`)
@@ -16,7 +16,7 @@ func TestProductionSourceHasNoMutants(t *testing.T) {
 			continue
 		}
 		if found := mutantSwitch.FindString(text); found != "" {
-			t.Errorf("%s contains %s: write deliberate bugs as edits in internal/mutant/edits", name, found)
+			t.Errorf("%s contains %s: write deliberate bugs as edits in fault/mutant/edits", name, found)
 		}
 	}
 }

@@ -91,21 +91,21 @@ func each(b ban, names ...string) map[string]ban {
 // exempt packages are the real machine, its clouds, and programs around the node.
 // What ends in a slash covers the folders below.
 var exempt = []string{
-	"bench", "bench/", "cmd/", "crashtest", "gossip/listgossip", "host/oshost", "internal/config/yamlfile",
-	"internal/config/zonalfile",
-	"internal/config/clusterinit", "internal/config/profile",
-	"internal/elastic/cost/costfile", "internal/elastic/fleet/awsfleet", "internal/elastic/fleet/kubefleet",
-	"internal/harness/launch", "internal/harness/omb", "internal/mutant/",
+	"bench", "bench/", "cmd/", "crashtest", "controller/gossip/listgossip", "internal/host/oshost", "internal/config/yamlfile",
+	"cmd/weir/internal/zonalfile",
+	"cmd/weir/internal/clusterinit", "cmd/weir/internal/profile",
+	"broker/cost/costfile", "controller/elastic/fleet/awsfleet", "controller/elastic/fleet/kubefleet",
+	"internal/harness/launch", "internal/bench/omb", "fault/mutant/",
 	"internal/grpcwire/h2grpc", "internal/httpwire/nethttp",
-	"internal/kafkaops", "internal/observe/console/records", "internal/observe/console/userapi",
+	"broker/kafkaops", "broker/console/records", "broker/console/userapi",
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
-	"internal/timeline", "internal/timeline/",
-	"internal/harness/loadgen", "internal/harness/mems3", "internal/harness/rig", "internal/harness/benchtable",
+	"sim/timeline", "sim/timeline/",
+	"internal/bench/loadgen", "internal/bench/mems3", "internal/bench/rig", "internal/bench/benchtable",
 	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable", "internal/harness/badstore",
 	"broker/internal/testrig",
-	"internal/store/storefile", "internal/store/storehttp", "internal/store/thanosstore", "jepsen", "localcluster",
+	"objectstore/storefile", "objectstore/storehttp", "objectstore/thanosstore", "jepsen", "localcluster",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
-	"internal/appfault/rebalance", // a client beside the user's application, on that application's clock
+	"fault/appfault/rebalance", // a client beside the user's application, on that application's clock
 }
 
 // allowance lets one package do one banned thing, for a stated reason.

@@ -13,8 +13,8 @@ var awsCalls = []struct {
 	dir, service string
 	action       *regexp.Regexp
 }{
-	{"internal/elastic/fleet/awsfleet", "ec2", regexp.MustCompile(`\bec2\.(\w+)Input\b`)},
-	{"internal/elastic/fleet/awsfleet", "autoscaling", regexp.MustCompile(`\bas\.(\w+)Input\b`)},
+	{"controller/elastic/fleet/awsfleet", "ec2", regexp.MustCompile(`\bec2\.(\w+)Input\b`)},
+	{"controller/elastic/fleet/awsfleet", "autoscaling", regexp.MustCompile(`\bas\.(\w+)Input\b`)},
 	{"objectstore/s3store", "s3express", regexp.MustCompile(`\bs3express:([A-Z]\w+)`)},
 }
 

@@ -1,6 +1,6 @@
 package transfer
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // state says where the bytes of a Hold count.
 type state uint8

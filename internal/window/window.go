@@ -1,6 +1,6 @@
 package window
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // ID names a window. The names are stored in plans.
 type ID string

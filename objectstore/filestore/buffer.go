@@ -1,6 +1,6 @@
 package filestore
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 const (
 	// chunkSize is the bytes a write moves at a time: large enough that direct I/O runs at the disk's

@@ -7,9 +7,9 @@ import (
 	"io"
 	"path"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/confirm"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/confirm"
 )
 
 // namingTries bounds how often a name is tried again because another process, deleting the last object

@@ -10,8 +10,8 @@ import (
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/weirmq/weir/internal/store/storehttp"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storehttp"
 )
 
 // credentialSource fetches the current credentials.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // listAll pages through a listing as the callers of a store do.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 func newHost(t *testing.T) *oshost.Host {

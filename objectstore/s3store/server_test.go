@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
 )

@@ -22,8 +22,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/store/confirm"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/confirm"
 )
 
 type config = objectstore.S3Config

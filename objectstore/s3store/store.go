@@ -12,9 +12,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/storehttp"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storehttp"
 )
 
 // MaxSize is the largest object in bytes: what S3 takes in one PUT.

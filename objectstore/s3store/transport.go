@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/storehttp"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/objectstore/storehttp"
 )
 
 // later remembers how long the last refusal of a call asked to be left alone. It travels in the call's context,

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/storehttp"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storehttp"
 )
 
 // Over a pipe, because virtual time stands still while anybody waits for a socket.

@@ -14,10 +14,10 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/confirm"
-	"github.com/weirmq/weir/internal/store/storehttp"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/confirm"
+	"github.com/weirmq/weir/objectstore/storehttp"
 )
 
 // needsContentMD5 reports whether uploads carry Content-MD5 instead of a CRC32C: by configuration, or because the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/workload"

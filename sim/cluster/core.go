@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	real "github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	real "github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 	"github.com/weirmq/weir/sim/workload"
 )

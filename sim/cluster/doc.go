@@ -35,7 +35,7 @@
 //	                      lease, unless a clock runs badly; after a refusal under rule 120, its read lease
 //	online:RaftPromise    a controller has synced, and recovers, the term, vote and entries that its messages promised
 //	online:NodeEnded      a node ends by itself only after a fault that must end it, or because its epoch was fenced
-//	online:State          what every serving broker would answer, and each linearizable read, satisfies internal/spec
+//	online:State          what every serving broker would answer, and each linearizable read, satisfies sim/spec
 //	online:ScaleIn        the autoscaler terminates no instance whose broker leads partitions or has pending uploads
 //	online:FleetSize      the fleet stays within its maximum size
 //	liveness:Gathering    leaders are gathered while the load is light, spread when it is not, and do not flap

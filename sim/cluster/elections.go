@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -14,7 +14,7 @@ import (
 const electionTakes = 10 * time.Second
 
 // Elections returns a small world of so many rounds, three controllers and three brokers, in which leases are renewed,
-// granted late and run out while controllers change: what the model "lease" shows the shortest ways to (check/model).
+// granted late and run out while controllers change: what the model "lease" shows the shortest ways to (sim/check/model).
 // The rounds take turns:
 //
 //	0  who leads is cut off with a broker, which nobody else hears of; every other time its clock runs slow

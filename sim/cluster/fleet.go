@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/balance"
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
-	"github.com/weirmq/weir/internal/elastic/scale"
-	"github.com/weirmq/weir/metadata"
-	real "github.com/weirmq/weir/node"
+	real "github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/elastic/balance"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/elastic/scale"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simfleet"
 	"github.com/weirmq/weir/sim/workload"
 )
 

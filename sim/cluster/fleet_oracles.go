@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/sim/simfleet"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // The fence word, docs/internals/format/wal.md.

@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/sim/workload"
 )
 

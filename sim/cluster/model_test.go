@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/testtier"
-	"github.com/weirmq/weir/sim/internal/model"
-	"github.com/weirmq/weir/sim/internal/modelclient"
+	"github.com/weirmq/weir/sim/messaging/model"
+	"github.com/weirmq/weir/sim/messaging/modelclient"
 	"github.com/weirmq/weir/sim/workload"
 )
 

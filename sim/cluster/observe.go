@@ -1,8 +1,8 @@
 package cluster
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )

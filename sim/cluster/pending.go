@@ -3,8 +3,8 @@ package cluster
 import (
 	"slices"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // The names in Result.Work of the events that met acknowledged records which were only in a WAL.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/controller"
-	"github.com/weirmq/weir/fsck"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	real "github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/zone"
-	real "github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/workload"

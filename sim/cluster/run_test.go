@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/testtier"
-	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/cluster"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -2,9 +2,9 @@ package cluster
 
 import (
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/internal/spec"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 // WorkMetadataReads counts the linearizable reads of the metadata that were judged.

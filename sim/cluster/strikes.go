@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
+	real "github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/controller/api"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	real "github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/workload"
 )

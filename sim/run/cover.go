@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/workload"
 )
 

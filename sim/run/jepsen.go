@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // JepsenJSON is written by package jepsen, and read by the report.

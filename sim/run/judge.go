@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // JudgeAgain judges a history with every checker by itself, then with all of them, and returns what each found and

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check/model"
+	"github.com/weirmq/weir/sim/check/model"
 	"github.com/weirmq/weir/sim/internal/custodymodel"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check/model"
+	"github.com/weirmq/weir/sim/check/model"
 )
 
 func TestAModelThatDoesNotExistIsRefusedByName(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 )
 
 // Hunt looks for planted bugs: from each start it runs seed after seed with the bug on, until an oracle outside the
@@ -39,7 +39,7 @@ type Hunt struct {
 const (
 	huntTimeout = 60 * time.Second
 	plansFolder = "plans"
-	mutantEnv   = "WEIR_MUTANT" // names the planted bug of a process; see internal/mutant
+	mutantEnv   = "WEIR_MUTANT" // names the planted bug of a process; see fault/mutant
 )
 
 // Run hunts every bug and returns a row for each, in their order.

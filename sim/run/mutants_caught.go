@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 )
 
 // topology is the kind of world that a seed draws.

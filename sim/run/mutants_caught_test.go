@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 )
 
 func writeCatches(t *testing.T, text string) (file string) {
@@ -56,6 +56,6 @@ func TestABadLineOfCatchesIsNamed(t *testing.T) {
 }
 
 func TestTheKeptCatchesLoad(t *testing.T) {
-	_, err := LoadCatches("../../internal/mutant/caught.txt")
+	_, err := LoadCatches("../../fault/mutant/caught.txt")
 	require.NoError(t, err)
 }

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 )
 
 // A change to the workload reshuffles what each seed draws, and then the seed in Catches may miss its mutant. A kept

@@ -2,8 +2,8 @@ package run
 
 import (
 	"github.com/weirmq/weir/internal/shell"
-	"github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/internal/timeline/seedpage"
+	"github.com/weirmq/weir/sim/timeline"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/mutant"
-	"github.com/weirmq/weir/internal/timeline/seedpage"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

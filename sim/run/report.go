@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // Write prints the result for people. Its last line is the hash.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/workload"
 )
 

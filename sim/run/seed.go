@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/cluster"

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/shrink"
 	"github.com/weirmq/weir/sim/workload"
 )

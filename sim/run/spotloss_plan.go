@@ -3,7 +3,7 @@ package run
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"

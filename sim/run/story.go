@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/timeline/seedpage"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/story"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/cluster"
 	"github.com/weirmq/weir/sim/workload"
 )

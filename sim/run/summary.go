@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/workload"
 )
 

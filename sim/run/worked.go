@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/weirmq/weir/internal/mutant"
-	"github.com/weirmq/weir/internal/timeline/seedpage"
+	"github.com/weirmq/weir/fault/mutant"
 	"github.com/weirmq/weir/sim/cluster"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 	"github.com/weirmq/weir/sim/workload"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // In the access workload, SCRAM users, ACLs and quotas change while clients log in, send most APIs and exceed their

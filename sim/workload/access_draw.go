@@ -3,7 +3,7 @@ package workload
 import (
 	"slices"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // drawACLs draws ACLs for the guarded names. One may be invalid.

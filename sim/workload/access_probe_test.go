@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 func TestACreatedTopicCountsOnlyAgainstTheRequestThatCreatesIt(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/zone"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // saslRoute names the address at which the clients of a zone reach a broker's SASL listener.

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 const (

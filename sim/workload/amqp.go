@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // Up to a third of the seeds have AMQP clients. They publish with confirms or in transactions, which they may roll

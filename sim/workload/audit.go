@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

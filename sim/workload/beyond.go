@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 

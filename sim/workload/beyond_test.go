@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // TestASlotIsDamagedOnlyBesideAWholeOne: a slot that a crash tore is a copy of nothing, so the other is the only one.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // Storms of faults alternate with calm periods, and the same clients keep running. A calm period has no fault, so its

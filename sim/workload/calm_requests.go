@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 // unavailableCodes are the answers of a cluster that does not serve.

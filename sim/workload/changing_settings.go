@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // In this workload, a client keeps changing settings in ways that protect no record, as an operator's reconciliation

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // WorkAdminRaces counts the pairs of admin requests that were in flight together and then checked.

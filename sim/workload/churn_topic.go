@@ -1,8 +1,8 @@
 package workload
 
 import (
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // WorkPartitionsAdded counts the partitions that were added to a topic in use.

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 )

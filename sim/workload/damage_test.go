@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/sim/check"
 )
 
 func TestDamageAccountsOnlyForTheFindingsAboutIt(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // durableSet knows, for every value, when its token was first on synced media or in a completed put. It is told by

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/faultlog"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // clientMachines run no node.

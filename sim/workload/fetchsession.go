@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // The readers with fetch sessions add, forget and seek partitions, lose responses and send wrong epochs. A response may

@@ -11,11 +11,11 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/mqttclient"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/messaging/mqttclient"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // One standalone focused seed in six has 1 MiB of client memory. A client fills it under faults with retained messages,

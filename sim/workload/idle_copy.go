@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 const (

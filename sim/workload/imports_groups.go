@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/internal/importmodel"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // importedSettings would refuse, restamp or remove nearly every record of the source if an import did not suspend them.

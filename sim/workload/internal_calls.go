@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/controller/commandsite"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/internal/callsite/commandsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/interop"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/interop"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // In this workload, clients write and read one topic over Kafka, its share groups, MQTT, AMQP, SQS, MNS and RocketMQ,

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/sim"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // Ledger is every batch that was acknowledged, on any topic. Each audit holds it against what fsck finds.

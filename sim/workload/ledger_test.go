@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // TestTheLedgerExcusesOnlyWhatClientsAllowed audits a disk that has lost value 1 at offset 3 and starts after it.

@@ -3,7 +3,7 @@ package workload
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // library is the software as which a client of a cluster introduces itself. Brokers choose their failover hints by it,

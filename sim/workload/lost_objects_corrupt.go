@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/broker/fsck"
 )
 
 // corrupt flips a bit of a batch, or gives its key the content of another object.

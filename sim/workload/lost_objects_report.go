@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // namedIn returns the objects that fsck finds missing or corrupt.

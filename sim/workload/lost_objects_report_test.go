@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 func TestOnlyAReplacedCheckpointMayBeLostWithoutAnOutage(t *testing.T) {

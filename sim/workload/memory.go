@@ -3,8 +3,8 @@ package workload
 import (
 	"slices"
 
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // ownPoolMemoryMin is the least memory whose client pool holds the groups and producers of the basic Kafka clients.

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/faultlog"
-	"github.com/weirmq/weir/sim/internal/model"
-	"github.com/weirmq/weir/sim/internal/modelclient"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/messaging/model"
+	"github.com/weirmq/weir/sim/messaging/modelclient"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // The clients of the reference model run generated programs, as two tenants and in two virtual hosts under the same

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/mqttclient"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/mqttclient"
 )
 
 // A third of the seeds have MQTT clients, which speak versions 3.1.1 and 5 to any broker at every QoS. They acknowledge

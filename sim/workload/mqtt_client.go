@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/sim/internal/mqttclient"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/mqttclient"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // Seconds that no clock fault makes pass.

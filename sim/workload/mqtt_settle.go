@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/harness/mqttconn"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/sim/internal/mqttclient"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/mqttclient"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // TestWhatIsSaidOnlineIsJudged: each oracle that looks on while a world runs, with what it must let pass and what not.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // A client waits for one operation at a time, so faults and slow commits put it behind its schedule. If the faults

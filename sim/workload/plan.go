@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // planFormat is the version of Plan's JSON.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 func TestOnlyAnAbandonedBatchJustifiesAnOutOfOrderError(t *testing.T) {

@@ -10,13 +10,13 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/faultlog"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // A third of the seeds have queues, whose clients speak SQS and MNS to any broker. They send with retries, beside

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // unknownOffset is the offset of a confirmed queue message. Audits look for those by value.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // batchReader reads record batches as clients do: every batch's CRC is checked and every record taken apart. What it

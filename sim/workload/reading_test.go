@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // madeLog is a log of batches, and where each begins; the last place is the log's end.

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/internal/timeline/recording"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/story"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
+	"github.com/weirmq/weir/sim/timeline/recording"
 )
 
 // recorder fills the recording for the page of a run. A run without Options.Record has a nil one, which keeps nothing.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // A restore has no direct sign that the newest uploads are lost. A bucket from the middle of a run seldom tests that,

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // The setting restore_at_ns copies the bucket during the run, just before the final stop and after it. The first two

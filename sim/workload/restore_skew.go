@@ -3,7 +3,7 @@ package workload
 import (
 	"slices"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // skewWatch waits for an instant at which the bucket has only a part of a committed transaction, because one broker has

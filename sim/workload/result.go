@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/timeline/recording"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/story"
+	"github.com/weirmq/weir/sim/timeline/recording"
 )
 
 // Result is what a run came to.

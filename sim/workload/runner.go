@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // Topology is the system under test: a standalone node or a cluster. A Runner calls its methods in this order, from

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/longtimer"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // workTimer and the name of a timer count in Result.Work how often that has fired.

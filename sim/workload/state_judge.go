@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/peek"
-	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 const (

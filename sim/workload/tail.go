@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // Damage that takes the end of a log and its hint, or a power loss that takes the hint, leaves what a crash leaves

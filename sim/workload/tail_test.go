@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // tailFile is a file with two slots and a ring of 8 blocks between them, whose last frame crosses the ring's end.

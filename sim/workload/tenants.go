@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // The seeds whose access control denies by default have two tenants. These create, write, read, commit and list under

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/window"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // In the retention workload, a client changes both retention limits and sends DeleteRecords. Each deleted batch must

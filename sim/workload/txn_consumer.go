@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 // abortMarkerKey is the key of a control record of version 0 and type abort.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // Half of the seeds add transactional clients, unless the seed corrupts the only copy of data. They use two topics of

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 )
 

@@ -3,8 +3,8 @@ package workload
 import (
 	"slices"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
 )

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/zonalstores"

@@ -1,7 +1,7 @@
 package objectwal
 
 import (
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 )
 

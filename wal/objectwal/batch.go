@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/zonal"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // batch is one object of the writer's: being filled, waiting, or in flight.

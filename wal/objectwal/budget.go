@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // savingsMax is for how long an idle log keeps earning tokens. It covers the bursts of a light load, and bounds what

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal"
 )

@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/hedge"
-	"github.com/weirmq/weir/internal/store/zonal"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/hedge"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // defaultObjects is how many objects may wait untrimmed unless Config says otherwise.

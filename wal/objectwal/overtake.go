@@ -3,7 +3,7 @@ package objectwal
 import (
 	"errors"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/objectstore"
 )

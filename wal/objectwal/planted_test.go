@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/mutant"
-	"github.com/weirmq/weir/internal/mutant/mutanttest"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/fault/mutant/mutanttest"
 )
 
 // TestEachPlantedBugIsFound runs the worlds once more for each of them, in a process of its own.

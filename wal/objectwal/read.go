@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"

@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/zonal"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal/objectwal"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // emptyFirstListing returns a store whose first listing has no keys.

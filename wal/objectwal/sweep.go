@@ -3,8 +3,8 @@ package objectwal
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/objectstore"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/testtier"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal"

@@ -4,10 +4,10 @@ import (
 	"hash/crc32"
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/zonal"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // This file connects a log to package zonal, which keeps small objects in zonal stores instead of the bucket

@@ -11,14 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/mutant"
-	"github.com/weirmq/weir/internal/store/zonal"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/testtier"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/stats"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Authorization configures ACLs.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // loggedCharsMax bounds a client's text in a line of the log. It holds the longest name of a queue or a user.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/sasl"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // The format of access keys; see docs/internals/format/users.md.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access/sasl"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Limits of a login.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // Permissions is what a client may do at one moment. Obtaining it and asking it take no lock, and only a denial

@@ -8,9 +8,9 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/quota"
 	"github.com/weirmq/weir/broker/internal/stats"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // What request_percentage charges, in percent of one core-second. Handlers share their threads and mostly wait, so

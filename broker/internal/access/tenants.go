@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // storageInterval is how often a broker measures the tenants that have a storage limit.

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Each calls do for the items 0 to n-1 of one request, many at a time, so that their commands share the controllers'

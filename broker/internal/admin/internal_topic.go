@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ErrUnusable means that an internal topic cannot be created until an operator acts. Its message says how.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // State connects an I/O-free state machine to a Runtime, which calls every method with its mutex held. K names the

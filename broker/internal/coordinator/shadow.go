@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Store is the decoded state of a coordinator partition.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // An account is divided among its tenants again when its size has changed by 1/stalePart and staleBytes, or its changes

@@ -3,7 +3,7 @@ package delivery
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // loadMemory is how long an owner remembers a load at least. A request is in flight for far less.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // reorderWait is how long the owner keeps a write that has overtaken the one before.

@@ -10,11 +10,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/rpc"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Errors of Queues, besides admin.ErrUnusable, and coordinator.ErrNotAvailable, after which a command may have run.

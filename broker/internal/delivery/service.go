@@ -12,10 +12,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // StateTopic is the internal topic that holds the progress of share groups and queues.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/coordinator"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // As in Kafka, share.auto.offset.reset applies to the partitions that a topic has when a group subscribes to it, and

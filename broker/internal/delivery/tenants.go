@@ -2,9 +2,9 @@ package delivery
 
 import (
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 var errTenantGroups = replica.Explain(ErrQueuesFull, "the tenant has as many consumer groups and shared subscriptions "+

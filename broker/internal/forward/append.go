@@ -6,8 +6,8 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/window"
 )
 

@@ -3,8 +3,8 @@ package forward
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // traffic counts bytes for the broker's load report.

@@ -1,7 +1,7 @@
 package frontend
 
 import (
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // closingListener closes its port at the first connection that a suspended Gateway gets, and binds it again afterwards.

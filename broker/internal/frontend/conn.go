@@ -6,7 +6,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/frontend/holdback"
 	"github.com/weirmq/weir/broker/internal/frontend/metering"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Conn is an admitted client connection. It counts towards the broker's limits until Close.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Errors of Exchange.

@@ -17,9 +17,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/tenant"
 	"github.com/weirmq/weir/internal/zone"
 )
 

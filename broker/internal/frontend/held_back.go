@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/frontend/holdback"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
 )
 

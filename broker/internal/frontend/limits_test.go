@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

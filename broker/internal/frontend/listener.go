@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access/sasl"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire"
 )
 

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/internal/elastic/load"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Load returns the counters that the listeners know.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/tenant"
 )
 
 // RequestMemory bounds the bytes of the requests that all protocols have read and not yet responded to. Waiters are

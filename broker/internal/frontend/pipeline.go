@@ -3,7 +3,7 @@ package frontend
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/transfer"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // portRole says what a socket does for zone routing.

@@ -3,7 +3,7 @@ package frontend
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // suspendGrace is how long a front end has to tell a client why its connection ends. The Gateway then closes the

@@ -1,6 +1,6 @@
 package groupcoord
 
-import "github.com/weirmq/weir/broker/group"
+import "github.com/weirmq/weir/broker/internal/groupcoord/group"
 
 // currentCatalog returns the topics that consumers can be assigned. Its cost is that of the changes since the last
 // call.

@@ -1,6 +1,6 @@
 package groupcoord
 
-import "github.com/weirmq/weir/broker/group"
+import "github.com/weirmq/weir/broker/internal/groupcoord/group"
 
 // Committed is a classic, consumer or streams group with its committed offsets, sorted by topic and partition.
 type Committed struct {

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // groupPart is one partition of the offsets topic, and the group coordinator of the groups that hash to it. It connects

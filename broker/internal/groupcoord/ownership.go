@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/storage"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ownership confirms that this broker still leads its partitions, for offset commits that wrote no record (rule 28).

@@ -1,11 +1,11 @@
 package groupcoord
 
 import (
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/coordinator"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 var _ replica.Participant = (*groupPart)(nil)

@@ -3,8 +3,8 @@ package groupcoord
 import (
 	"slices"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // leaderRacks implements assignor.Racks. It is a copy, because the metadata must not be read under a partition's mutex.

@@ -1,10 +1,10 @@
 package groupcoord
 
 import (
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // timeouts returns the cluster's timeouts and limits for groups. Call it without a partition's mutex.

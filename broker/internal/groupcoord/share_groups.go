@@ -1,8 +1,8 @@
 package groupcoord
 
 import (
-	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // DescribeShare is Describe for share groups.

@@ -1,10 +1,10 @@
 package groupcoord
 
 import (
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/streamsgroup"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // DescribeStreams is Describe for streams groups.

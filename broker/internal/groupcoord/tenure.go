@@ -2,7 +2,7 @@ package groupcoord
 
 import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Tenure is an unbroken period in which this broker coordinates a group. Code that keeps its own state for a group can

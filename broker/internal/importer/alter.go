@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // commandBytesMax keeps an AlterImports command within one entry of the controllers' log.

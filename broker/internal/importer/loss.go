@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // This file keeps a copy that has lost records from being promoted unnoticed, while its source still has them.

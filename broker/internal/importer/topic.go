@@ -3,10 +3,10 @@ package importer
 import (
 	"cmp"
 
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // topic is an imported topic as one read of the metadata shows it.

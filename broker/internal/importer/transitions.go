@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // transition is one change of an import, without I/O.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // produceAdmission decides for each batch of one Produce request whether to refuse, hold or append it. It stays on the

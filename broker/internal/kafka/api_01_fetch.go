@@ -10,11 +10,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/kafka/failoverhint"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/transfer"
-	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Fetch (key 1), v4–18.

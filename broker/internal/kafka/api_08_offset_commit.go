@@ -8,13 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 )
 

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // JoinGroup (key 11), v0–9.
 //
-// Behavior: see broker/group. The answer comes when the join phase ends.
+// Behavior: see broker/internal/groupcoord/group. The answer comes when the join phase ends.
 //
 // Version notes: v1 rebalance timeout; v4 MEMBER_ID_REQUIRED for new members (KIP-394); v5 static members
 // (KIP-345); v7 protocol type in the answer; v8 reason; v9 skip assignment (KIP-814).

@@ -3,9 +3,9 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // LeaveGroup (key 13), v0–5.

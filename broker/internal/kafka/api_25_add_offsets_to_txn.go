@@ -6,7 +6,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // AddOffsetsToTxn (key 25), v0–4.

@@ -3,10 +3,10 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // DescribeCluster (key 60), v0–2.

@@ -8,14 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ConsumerGroupHeartbeat (key 68), v0–1.
 //
-// Behavior: joins, leaves and reconciles a member of a consumer group (KIP-848); see broker/group. The response waits
+// Behavior: joins, leaves and reconciles a member of a consumer group (KIP-848); see broker/internal/groupcoord/group. The response waits
 // until what it says is durable.
 //
 // Version notes: v1 regular expressions, and the client generates its member id (KIP-1082).

@@ -3,8 +3,8 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ConsumerGroupDescribe (key 69), v0–1.

@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ShareGroupHeartbeat (key 76), v1.
 //
-// Behavior: joins, leaves and assigns partitions to a member of a share group (KIP-932); see broker/group. The response
+// Behavior: joins, leaves and assigns partitions to a member of a share group (KIP-932); see broker/internal/groupcoord/group. The response
 // waits until what it says is durable, and so is the partition count of each new topic (rule 66).
 func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ShareGroupHeartbeatRequest)

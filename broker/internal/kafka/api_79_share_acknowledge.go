@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/share"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ShareAcknowledge (key 79), v1–2.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/kafka/failoverhint"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // alterBroker carries out an alteration of a broker resource, and records its outcome. stale means that this broker

@@ -10,8 +10,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/brokerconfig"
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // sourceGroupConfig is Kafka's DYNAMIC_GROUP_CONFIG.

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // lossEntries has a setting for each partition of a topic that has lost records, because the Kafka protocol has no

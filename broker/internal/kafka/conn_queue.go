@@ -1,6 +1,6 @@
 package kafka
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // callQueue passes calls from a connection's reader to its responder. Request memory bounds its length. It links the
 // calls themselves, so a connection that once had a deep pipeline keeps no memory for it.

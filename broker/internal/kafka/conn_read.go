@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/transfer"
 )

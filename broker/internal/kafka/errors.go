@@ -5,12 +5,12 @@ import (
 	"errors"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/partition"

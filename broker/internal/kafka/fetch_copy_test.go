@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/internal/transfer"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Answers that clients are slow to take are copied, so that they keep no slabs; but the copies of all clients together

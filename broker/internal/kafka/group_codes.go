@@ -1,6 +1,6 @@
 package kafka
 
-import "github.com/weirmq/weir/broker/group"
+import "github.com/weirmq/weir/broker/internal/groupcoord/group"
 
 // Error codes that only the group APIs return.
 const (

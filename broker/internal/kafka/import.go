@@ -4,11 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/broker/internal/access/acl"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // This file serves the parts of Produce, OffsetCommit and OffsetFetch that weir import marks.

@@ -2,7 +2,7 @@ package kafka
 
 import (
 	"github.com/weirmq/weir/broker/internal/access/quota"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/tracing"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Limits on what a client may send, in bytes. A produce request carries at most a few maximal batches;

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // In a zone with one broker, every address that a routed client uses is on that machine. If it vanishes, Java's client

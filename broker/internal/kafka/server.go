@@ -1,12 +1,12 @@
 package kafka
 
 import (
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/admin"
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/share"
@@ -14,8 +14,8 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/internal/txncoord"
 	"github.com/weirmq/weir/broker/internal/zoneroute"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
 )
 

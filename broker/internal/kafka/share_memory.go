@@ -1,9 +1,9 @@
 package kafka
 
 import (
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/transfer"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // shareCopies is how often a ShareFetch copies a batch: when it acquires its records, and when it encodes them.

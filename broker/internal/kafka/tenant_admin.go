@@ -11,9 +11,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // alterTenant carries out an alteration of a tenant.ResourceType.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // A tenant's topics, groups and transactional ids are stored under names that begin with its namespace prefix. The

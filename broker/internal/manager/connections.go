@@ -10,11 +10,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/frontend"
-	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/messaging/mqtt"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
 )
 
 var protocols = []string{"kafka", "mqtt", "amqp", "amqp-management", "sqs", "mns", "rocketmq", "remoting"}

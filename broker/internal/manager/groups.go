@@ -7,8 +7,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/internal/host"
 )
 
 func (c *call) groups(sc *host.Scope) manage.Page[manage.ListedGroup] {

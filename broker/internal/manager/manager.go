@@ -10,14 +10,14 @@ import (
 	"github.com/weirmq/weir/broker/internal/forward"
 	"github.com/weirmq/weir/broker/internal/frontend"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/broker/internal/messaging/mqtt"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/messaging/mqtt"
+	"github.com/weirmq/weir/broker/messaging/queueing"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/access"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 const (

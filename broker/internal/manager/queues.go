@@ -8,10 +8,10 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/access"
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // The counts of one page of queues are asked for so many at a time, and for so long in all.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 
 	"github.com/weirmq/weir/broker/internal/access/acl"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manage"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/internal/host"
 )
 
 type usagePart struct {

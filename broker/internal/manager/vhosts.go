@@ -1,9 +1,9 @@
 package manager
 
 import (
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/broker/manage"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	"github.com/weirmq/weir/internal/host"
 )
 
 func (c *call) vhosts(sc *host.Scope) (manage.Page[manage.VHost], error) {

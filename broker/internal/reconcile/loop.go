@@ -3,7 +3,7 @@ package reconcile
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
 )
 

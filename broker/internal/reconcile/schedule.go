@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // listGap is the least time between two listings of a kind, so that a burst of wake-ups or removals causes only one.

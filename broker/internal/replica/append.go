@@ -6,12 +6,12 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Append adds one record batch to a partition: call Prepare and, if it succeeds, Submit. The caller owns the value, so

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Enrollment returns what to ask the coordinator if the prepared batch would open a transaction. The caller fills in

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // sharedShadow is the stream.SharedShadow of an open partition. A shadow is the partition's producer state as of the

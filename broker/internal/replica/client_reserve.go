@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Sender names the client of a request. A nil *Sender stands for the brokers' own producers.

@@ -3,7 +3,7 @@ package replica
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/stamp"
 )
 

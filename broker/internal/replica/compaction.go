@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/objects/merge"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/store/merge"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 const (

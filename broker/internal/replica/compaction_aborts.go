@@ -2,9 +2,9 @@ package replica
 
 import (
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 const (

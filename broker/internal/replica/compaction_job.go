@@ -8,13 +8,13 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/objects/merge"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/store/merge"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // This file carries out the cleanings that compaction.go has planned. A job is one commit. It holds the whole cleanings

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // deleteRetry is the pause between attempts while a deletion waits for an upload.

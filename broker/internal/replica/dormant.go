@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/replica/retention"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // Opening a partition reads its state from the store and writes it to the WAL. A broker with very many partitions

@@ -2,8 +2,8 @@ package replica
 
 import (
 	"github.com/weirmq/weir/broker/partition"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // This file serves what idle consumers and monitoring tools ask of a dormant partition, so that they do not wake it.

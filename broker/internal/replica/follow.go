@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // follow is the task "broker.follow", which keeps the broker's topics in step with metadata. It opens the partitions

@@ -3,8 +3,8 @@ package replica
 import (
 	"strings"
 
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // OffsetsTopic is internal whatever its id, because clusters have had it since before ids were marked.

@@ -2,8 +2,8 @@ package replica
 
 import (
 	"github.com/weirmq/weir/broker/internal/storage"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Kind says what the streams of a topic hold: records, or the log of a coordinator. The Manager opens, moves and closes

@@ -2,9 +2,9 @@ package replica
 
 import (
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // SetLifetime has compaction remove the expired records of the topic with a name, in every tenant's namespace. Call it

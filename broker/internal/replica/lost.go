@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // reopenEvery is how often the partitions that lack an object are considered for another try.

@@ -10,10 +10,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Manager opens, moves and closes this broker's replicas as metadata changes, and publishes them in Topics.

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // A partition is served here until who is to take it answers. A broker that has died is live in metadata until its

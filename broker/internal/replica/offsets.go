@@ -5,8 +5,8 @@ import (
 	"errors"
 	"math"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Targets of an OffsetQuery. A target of 0 or more asks for the first record with at least that timestamp.

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Participant is a Machine that takes part in transactions: a record partition or a partition of the offsets topic.

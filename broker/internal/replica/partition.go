@@ -6,7 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/replica/compaction"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/internal/probe"

@@ -9,10 +9,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/objectstore/bandwidth"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Partitions is the Kind of topics that hold records. Front ends read them through it, and it enforces retention.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // This file lets the queue service serve a queue with settings other than the declared ones. Deriving them can take

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // This file serves the queue service, which keeps state beside the partitions that this broker leads.

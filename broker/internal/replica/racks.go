@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Racks returns the racks that brokers have had since this one started, without a lock. A rack stays when its brokers

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/objectstore/bandwidth"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Consumer is the read-ahead state of one client connection. One task uses it at a time.

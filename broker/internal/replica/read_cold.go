@@ -4,10 +4,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // How long a Fetch waits for loads, whatever its max wait. Clients give up 10 s after their max wait, or later.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // A read_committed response must list the aborted transactions that overlap its records. They come from the partition's

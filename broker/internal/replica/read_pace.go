@@ -3,9 +3,9 @@ package replica
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/objectstore/bandwidth"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // buggifiedResponseBytes makes the small responses of a simulation wait as large ones do.

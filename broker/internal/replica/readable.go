@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ReadableMachine is the Machine of the offsets topic, the only internal topic that consumers can read.

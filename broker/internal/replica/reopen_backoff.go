@@ -3,8 +3,8 @@ package replica
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

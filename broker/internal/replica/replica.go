@@ -7,10 +7,10 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Replica is one range of a stream that this broker leads, from opening to closing, whatever the stream holds.

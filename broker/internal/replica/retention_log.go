@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/replica/retention"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // expiryLogEvery is the least time between two lines about one topic under the same limits.

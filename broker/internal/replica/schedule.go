@@ -2,10 +2,10 @@ package replica
 
 import (
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // change is the difference between two views of the topics.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // timestampSearch finds records by timestamp among the offsets [start, end) of a partition. DeleteRecords can leave

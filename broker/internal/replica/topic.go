@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // Topic is one topic as this broker serves it, copied from metadata. It is replaced whole when metadata

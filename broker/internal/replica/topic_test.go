@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 func indexOf(n int) *topicIndex {

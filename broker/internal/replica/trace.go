@@ -2,7 +2,7 @@ package replica
 
 import (
 	"github.com/weirmq/weir/internal/observe/tracing"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // SetTraces reports uploads and store reads to traces. Call it before the broker starts.

@@ -3,9 +3,9 @@ package replica
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/load"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // traffic counts a partition's record bytes and requests since it opened.

@@ -3,7 +3,7 @@ package session
 import (
 	"slices"
 
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Endpoint is a live broker as clients reach it.

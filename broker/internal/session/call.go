@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Call sends a request to the endpoint e of a broker, such as a partition's replica.Assignment.Leader. If that is this

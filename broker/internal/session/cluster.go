@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Cluster is what a broker is given that is one of several. Its methods may be called from any task.

@@ -3,11 +3,11 @@ package session
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/peek"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Controllers is a broker's connection to the controllers: Standalone or Clustered.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 )

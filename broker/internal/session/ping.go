@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 const pingRetry = 20 * time.Millisecond

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Quorum is the state of the controllers' Raft group.

@@ -1,12 +1,12 @@
 package share
 
 import (
-	groups "github.com/weirmq/weir/broker/group"
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/groupcoord"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/rpc"
+	groups "github.com/weirmq/weir/broker/internal/groupcoord/group"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // GroupIDMax bounds the id of a share group, in bytes.

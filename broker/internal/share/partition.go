@@ -5,7 +5,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // errFenced ends a share-partition whose state another leader has loaded, or an operator has reset.

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // batchesOf lists the batches of a read from the offset from on, until they have at least enough records. Transaction

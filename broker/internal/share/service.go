@@ -9,9 +9,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Deps are the parts of the broker that a Service uses.

@@ -8,7 +8,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // This file chooses where a group starts in a partition. Package delivery stores that, and explains rule 66.

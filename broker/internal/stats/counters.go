@@ -3,7 +3,7 @@ package stats
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/internal/store/merge"
+	"github.com/weirmq/weir/broker/objects/merge"
 )
 
 // Counters are the broker's plain numbers; cmd turns them into metrics. All are monotonic but

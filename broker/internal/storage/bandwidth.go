@@ -1,9 +1,9 @@
 package storage
 
 import (
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/internal/store/bucket"
+	"github.com/weirmq/weir/controller/bucket"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/bandwidth"
 )
 
 // traffic is the node's bandwidth limiter and the object store as each of its users sees it.

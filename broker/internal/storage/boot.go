@@ -8,15 +8,15 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/objects/manifest"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/store/manifest"
-	"github.com/weirmq/weir/internal/store/walhint"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
+	"github.com/weirmq/weir/wal/stream"
+	"github.com/weirmq/weir/wal/walhint"
 )
 
 // Open makes the broker's own WAL ready for appends. It recovers the newest of the Resumable WALs, or creates one. The

@@ -2,9 +2,9 @@ package storage
 
 import (
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
 )
 
 // HoldsFence reports whether this broker still holds its WAL's fence (no other broker has taken the WAL over) and its

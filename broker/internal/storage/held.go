@@ -1,10 +1,10 @@
 package storage
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // heldWAL is a WAL that this broker holds: its own, or one that it is recovering for a fenced broker or an earlier run.

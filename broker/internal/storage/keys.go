@@ -3,7 +3,7 @@ package storage
 import (
 	"slices"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // keyring issues the sequences of this broker epoch's object keys, to the engines of all WALs that the broker holds.

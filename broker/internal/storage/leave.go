@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/longtimer"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // How a broker leaves its cluster (PROTOCOL rule 40): it drains while it serves, and what is left when it stops is

@@ -1,9 +1,9 @@
 package storage
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Log is a WAL that this broker holds, whatever it lies on: a ring on a volume, or objects. Its methods are those of

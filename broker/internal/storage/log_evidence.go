@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/walhint"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
+	"github.com/weirmq/weir/wal/walhint"
 )
 
 // A WAL whose newest records are lost looks like one that ends earlier. Only evidence kept elsewhere tells the two

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // repairEvery is no longer than the period of the scrub (the search for lost objects), so that a partition's state is

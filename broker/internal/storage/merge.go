@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/manifest"
-	"github.com/weirmq/weir/internal/store/merge"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/broker/objects/manifest"
+	"github.com/weirmq/weir/broker/objects/merge"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // RunMerger merges objects until sc ends.

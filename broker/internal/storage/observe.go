@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/stats"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // observer measures WAL commits, uploads and store reads.

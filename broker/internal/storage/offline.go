@@ -3,11 +3,11 @@ package storage
 import (
 	"encoding/binary"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/manifest"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/objects/manifest"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 const offlineManifestBytes = 32 << 20

@@ -5,11 +5,11 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/rpc"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // peers exchanges partition states and records that are pending upload with other brokers.

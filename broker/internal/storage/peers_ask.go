@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 const (

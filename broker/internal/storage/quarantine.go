@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/store/confirm"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/objectstore/confirm"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Quarantine (PROTOCOL rule 38). What a hole left in the WAL pins the ring, and a ring that is pinned stops every

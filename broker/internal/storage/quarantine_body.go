@@ -6,11 +6,11 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // The quarantine format; docs/internals/format/quarantine.md draws it.

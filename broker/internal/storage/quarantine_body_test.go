@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/stream"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // The bytes of a quarantine object are the format's, however they are read, each time they are read.

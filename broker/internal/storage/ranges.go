@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // sealBatch bounds the ranges that one command seals or opens. The command then stays smaller than the largest commit,

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/wal"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // detachWatch ends an attempt at a recovery whose volume has gone. A recoverer that was replaced cannot take back its

@@ -1,11 +1,11 @@
 package storage
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // passOn offers a WAL whose volume or store this broker lacks to the brokers that custody names, and reports whether

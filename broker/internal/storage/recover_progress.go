@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 )
 

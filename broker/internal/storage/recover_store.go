@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/backoff"
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/bandwidth"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/custody"
-	"github.com/weirmq/weir/internal/custody/storesurvey"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/custody/storesurvey"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/rpc"
 )
 
 // A broker whose WAL has stalled, or that has lost the object store, gives up its lease only if another broker can

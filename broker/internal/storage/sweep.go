@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/reconcile"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 // The volume of a released WAL has no owner, and metadata lists that WAL until a broker records the deletion. The

@@ -9,9 +9,9 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/reconcile"
 	"github.com/weirmq/weir/broker/internal/session"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	pb "github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	pb "github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/bucket"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
-	"github.com/weirmq/weir/internal/store/bandwidth"
-	"github.com/weirmq/weir/internal/store/bucket"
-	"github.com/weirmq/weir/internal/store/zonal"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/bandwidth"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 const (

@@ -3,7 +3,7 @@ package supervisor
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // InjectDelay lets the simulator pause the calling task between a decision and the action that follows from it, to

@@ -1,6 +1,6 @@
 package supervisor
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // Gate is what many tasks may wait for and that happens once.
 type Gate struct {

@@ -1,6 +1,6 @@
 package supervisor
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // Notifier lets tasks wait for conditions that other locks guard. It wakes all of them, so waiting must be rare.
 //

@@ -3,8 +3,8 @@ package supervisor
 import (
 	"sync/atomic"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fanout"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Supervisor runs the tasks of one broker and records whether it is starting, draining or has failed.

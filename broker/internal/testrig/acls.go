@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"

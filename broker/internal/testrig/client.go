@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
+	"github.com/weirmq/weir/broker/usage"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
-	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 )
 

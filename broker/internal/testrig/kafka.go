@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
 )
 
 // Send writes a request and does not wait.

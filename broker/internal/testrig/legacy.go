@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/delivery"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/queuedef"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/messaging/queueing/queuedef"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // This file installs what brokers stored at old feature levels. The texts were copied from the metadata of such

@@ -12,10 +12,10 @@ import (
 
 	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/internal/usage"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )

@@ -3,7 +3,7 @@ package testrig
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // MQTTClient reads without a buffer, so that Hears and Rest get all that follows a packet.

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/weirmq/weir/controller"
 	"github.com/weirmq/weir/controller/drive"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // AwaitLeader waits until every broker tells clients that a broker leads a partition, and that one serves it.

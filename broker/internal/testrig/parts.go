@@ -3,10 +3,10 @@ package testrig
 import (
 	"github.com/weirmq/weir/broker/internal/delivery"
 	"github.com/weirmq/weir/broker/internal/delivery/queue"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/broker/internal/messaging/testhook"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/messaging/queueing"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	"github.com/weirmq/weir/broker/messaging/testhook"
+	"github.com/weirmq/weir/internal/host"
 )
 
 func (m *Node) parts() testhook.Parts { return testhook.PartsOf(m.Broker) }

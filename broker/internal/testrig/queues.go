@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/broker/internal/messaging/queueing/bus"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/messaging/queueing/bus"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/weirmq/weir/broker/internal/messaging/remoting/remotingwire"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/messaging/remoting/remotingwire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // RemotingClient is a remoting client. Its requests are about queue 0 of Topic and the group "g", unless they name

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/sim"
 )
 

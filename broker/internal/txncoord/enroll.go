@@ -8,10 +8,10 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // This file enrolls partitions in transactions. To enroll is to ask the producer's coordinator, on whichever broker it

@@ -10,12 +10,12 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/window"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
 )
 
 const (

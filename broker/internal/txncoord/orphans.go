@@ -10,11 +10,11 @@ import (
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/longtimer"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 const (

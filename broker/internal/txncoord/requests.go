@@ -8,9 +8,9 @@ import (
 	"github.com/weirmq/weir/broker/internal/coordinator"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // holdMax is how long a request waits for the previous transaction to complete. Clients back off for 20 to 100 ms

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Unfinished counts the transactions that are ongoing or still have markers to write, and returns the oldest one's age.

@@ -9,7 +9,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/broker/peer"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // The methods between brokers (docs/internals/format/transaction-log.md).

@@ -15,12 +15,12 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/zoneroute/tunnel"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/zone"
-	"github.com/weirmq/weir/metadata"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/rpc"
 )
 
 // reportAfter is how long a problem must last before health checks report it. A failover or the next assignment of

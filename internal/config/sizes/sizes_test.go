@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/broker/cost/costfile"
+	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/internal/config/sizes"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 	"github.com/weirmq/weir/internal/units"
 )
 

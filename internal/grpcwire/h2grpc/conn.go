@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

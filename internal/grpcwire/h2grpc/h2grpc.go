@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

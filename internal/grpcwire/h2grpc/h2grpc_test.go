@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/grpcwire"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // server serves one connection on loopback.

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/grpcwire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // SilenceMax stands in for HTTP/2's pings: it ends the connection of a client that has gone.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 )
 

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // HandshakeTimeout bounds a handshake in either direction.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // conn is a host.Conn whose TLS handshake is complete.

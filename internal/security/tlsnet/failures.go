@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // logInterval is the least time between two log lines of one listener with the same reason.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
 )
 

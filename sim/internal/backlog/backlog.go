@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Watch follows items of undone work, such as the keys of orphan objects, through repeated observations.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const limit = 60

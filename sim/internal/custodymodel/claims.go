@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/check/model"
+	"github.com/weirmq/weir/sim/check/model"
 )
 
 // The properties, which the package comment explains.

@@ -1,4 +1,4 @@
-// Package custodymodel explores package internal/custody in small worlds. Unlike the models of check/model, it runs
+// Package custodymodel explores package controller/custody in small worlds. Unlike the models of sim/check/model, it runs
 // weir's own code: each step builds a custody.View, restores the memory of a custody.Leader or custody.Watch, calls it,
 // and carries out its decisions. The model supplies the rest: the faults, the witnesses' answers, and which broker
 // really reaches the WAL, which custody can only estimate.

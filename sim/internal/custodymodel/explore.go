@@ -3,8 +3,8 @@ package custodymodel
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/check/model"
-	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/sim/check/model"
 )
 
 // The kinds of steps. The system's own come first, and the faults after them.

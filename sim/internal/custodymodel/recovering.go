@@ -3,8 +3,8 @@ package custodymodel
 import (
 	"time"
 
-	"github.com/weirmq/weir/internal/custody"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // The steps of the system after the writer's epoch has ended.

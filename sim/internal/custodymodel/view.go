@@ -1,6 +1,6 @@
 package custodymodel
 
-import "github.com/weirmq/weir/internal/custody"
+import "github.com/weirmq/weir/controller/custody"
 
 const epoch, generation = 1, 2
 

@@ -1,8 +1,8 @@
 package custodymodel
 
 import (
-	"github.com/weirmq/weir/internal/custody"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 const (

@@ -3,8 +3,8 @@ package custodymodel
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/custody"
+	"github.com/weirmq/weir/controller/custody"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // The steps of the system while broker 0 writes the WAL.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Kind groups faults by what they can cause. Kinds are bits, so a value is also a set of them.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // stallMin is the shortest stall that can leave a call between brokers with an unknown outcome. The shortest timeout of

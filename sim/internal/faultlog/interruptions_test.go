@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/callsite"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 func at(seconds float64) host.Time { return host.Time(seconds * float64(time.Second)) }

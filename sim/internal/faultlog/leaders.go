@@ -1,8 +1,8 @@
 package faultlog
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // leaders is who has led each partition of a cluster.

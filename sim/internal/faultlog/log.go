@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // lastingMax is how much of a fault that never heals is recorded. The calls that it has caught in flight have given up

@@ -3,8 +3,8 @@ package resident
 import (
 	"fmt"
 
-	wire "github.com/weirmq/weir/internal/amqpwire"
-	"github.com/weirmq/weir/internal/harness/amqpconn"
+	wire "github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/sim/messaging/amqpconn"
 )
 
 // amqpClient speaks AMQP without heartbeats, so it leaves only when the broker ends the connection.

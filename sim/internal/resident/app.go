@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // WorkServed counts the applications that a run kept serving under cuts that never healed.

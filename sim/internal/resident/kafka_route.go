@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // route is a Kafka client's connection to one leader or coordinator, which it follows from broker to broker.

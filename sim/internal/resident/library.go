@@ -3,7 +3,7 @@ package resident
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // library is how a Kafka client library chooses brokers, waits and retries with its default settings. Unlike the other

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // link is a library's connection to one broker. A task of its own dials, and then reads the responses.

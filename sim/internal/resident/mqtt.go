@@ -3,7 +3,7 @@ package resident
 import (
 	"fmt"
 
-	"github.com/weirmq/weir/internal/harness/mqttconn"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 // mqttClient speaks MQTT 3.1.1 without a keep-alive, so it leaves only when the broker ends the connection.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
 
 // The requests of RocketMQ's remoting protocol that the clients make.

@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
 	"github.com/weirmq/weir/internal/grpcwire/simgrpc"
-	pb "github.com/weirmq/weir/internal/rocketmqpb"
 )
 
 // The clients of RocketMQ's gRPC protocol, which repeat a refused request on the same connection.

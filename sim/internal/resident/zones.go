@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/controller/health"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 )

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/internal/zonalstores"

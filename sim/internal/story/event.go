@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/fsck"
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal/objectwal"
 )

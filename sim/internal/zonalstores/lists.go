@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"

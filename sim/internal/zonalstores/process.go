@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/internal/store/zonal"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // The default limits, with prices in tokens of the request budget. They are repeated here so that the budget check

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
 )

@@ -5,9 +5,9 @@ import (
 	"html/template"
 	"time"
 
-	"github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/internal/timeline/seedpage"
 	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/timeline"
+	"github.com/weirmq/weir/sim/timeline/seedpage"
 )
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }

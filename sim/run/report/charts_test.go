@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/internal/timeline/pagetest"
 	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/timeline"
+	"github.com/weirmq/weir/sim/timeline/pagetest"
 )
 
 func TestTheRatesOfARunAreDrawnWithItsFaults(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
 )

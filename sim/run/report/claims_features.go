@@ -1,13 +1,13 @@
 package report
 
 import (
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/internal/mutant"
-	"github.com/weirmq/weir/sim/internal/interop"
-	"github.com/weirmq/weir/sim/internal/modelclient"
-	"github.com/weirmq/weir/sim/internal/queueclient"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
+	"github.com/weirmq/weir/sim/messaging/interop"
+	"github.com/weirmq/weir/sim/messaging/modelclient"
+	"github.com/weirmq/weir/sim/messaging/queueclient"
 	"github.com/weirmq/weir/sim/run"
 	"github.com/weirmq/weir/sim/workload"
 )

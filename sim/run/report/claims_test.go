@@ -11,13 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/internal/mutant"
-	"github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/sim/internal/interop"
+	"github.com/weirmq/weir/fault/mutant"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
+	"github.com/weirmq/weir/sim/messaging/interop"
 	"github.com/weirmq/weir/sim/run"
+	"github.com/weirmq/weir/sim/timeline"
 	"github.com/weirmq/weir/sim/workload"
 )
 

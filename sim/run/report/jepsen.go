@@ -7,7 +7,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/run"
 )
 

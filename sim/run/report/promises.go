@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 // promise is a row of the table with which the report and docs/guarantees.md begin.
@@ -20,7 +20,7 @@ type promise struct {
 func (p promise) Lines() string { return fmt.Sprintf("%s:%d-%d", p.file, p.from, p.to) }
 
 // Path is that place as a link from the repository's root.
-func (p promise) Path() string { return fmt.Sprintf("internal/spec/%s#L%d-L%d", p.file, p.from, p.to) }
+func (p promise) Path() string { return fmt.Sprintf("sim/spec/%s#L%d-L%d", p.file, p.from, p.to) }
 
 // Rule returns those lines.
 func (p promise) Rule() (string, error) {

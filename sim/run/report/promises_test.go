@@ -13,13 +13,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/spec"
+	"github.com/weirmq/weir/sim/spec"
 )
 
 // rulesOf returns, for each promise, the lines of every method of the specification that reports its violation.
 func rulesOf(t *testing.T) map[spec.Promise][]string {
 	t.Helper()
-	files, err := filepath.Glob("../../../internal/spec/*.go")
+	files, err := filepath.Glob("../../spec/*.go")
 	require.NoError(t, err)
 	rules := map[spec.Promise][]string{}
 	for _, path := range slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 	"github.com/weirmq/weir/sim/run"
 )
 

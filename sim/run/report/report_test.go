@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/timeline"
 	"github.com/weirmq/weir/sim/run/report"
+	"github.com/weirmq/weir/sim/timeline"
 )
 
 var update = flag.Bool("update", false, "write the golden report again")

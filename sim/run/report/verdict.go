@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/internal/mutant"
+	"github.com/weirmq/weir/fault/mutant"
 	"github.com/weirmq/weir/sim/run"
 )
 

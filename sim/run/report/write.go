@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/weirmq/weir/internal/timeline"
+	"github.com/weirmq/weir/sim/timeline"
 )
 
 //go:embed report.html.tmpl

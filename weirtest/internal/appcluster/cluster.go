@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/fault/appfault"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
 

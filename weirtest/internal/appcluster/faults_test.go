@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/fault/appfault"
 )
 
 func TestOnlyAStoreOutageExcusesAnErrorAfterANotice(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 )
 
 // requireLogin makes a broker's clients of Kafka, MQTT and AMQP log in. The other protocols sign their requests with

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/timeline/apppage"
-	"github.com/weirmq/weir/internal/timeline/recording"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/sim/timeline/apppage"
+	"github.com/weirmq/weir/sim/timeline/recording"
 )
 
 // peeksPerLook bounds the cost of a look at a cluster with many partitions, which then take turns.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // listener is the application's end of a listening socket.

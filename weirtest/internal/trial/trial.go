@@ -3,7 +3,7 @@ package trial
 import (
 	"time"
 
-	"github.com/weirmq/weir/internal/timeline"
+	"github.com/weirmq/weir/sim/timeline"
 )
 
 // Spec selects a run.

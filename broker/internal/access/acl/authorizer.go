@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // Operations is a set with one bit for each Operation, as in the authorized-operations fields of responses.

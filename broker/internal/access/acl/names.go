@@ -3,7 +3,7 @@ package acl
 import (
 	"strings"
 
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // Names are the names of one resource. The typed name is the one that users type, and most resources have no other. A

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/broker/tenant"
 )
 
 // This file matches ACLs for MQTT. A template is a resource name such as mqtt:dev/%u/+/#, with MQTT's wildcards or with

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // EntityKind is the kind of quotas in the metadata entity table.

@@ -1,8 +1,8 @@
 package quota
 
 import (
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Table is an immutable copy of all quotas.

@@ -7,8 +7,8 @@ import (
 	"math/big"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ErrCredentials is all that a client may learn about an unknown user or a wrong password. The errors that wrap it

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // Mechanism is the registered name of a SASL mechanism.

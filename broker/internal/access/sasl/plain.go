@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // plain is the exchange of RFC 4616.

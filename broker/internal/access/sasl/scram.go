@@ -7,7 +7,7 @@ import (
 
 	"github.com/xdg-go/scram"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // maxScramBytes bounds a message, because the exchange keeps copies of it before the client is authenticated.

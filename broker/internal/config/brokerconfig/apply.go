@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Apply returns the dynamic settings after the changes, and leaves current unchanged. static has the values of the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
 )
 
 func set(settings string) (changes []topicconfig.Change) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/config/groupconfig"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
 )
 
 // Settings lists every setting that can be altered, sorted by name. It is read-only.

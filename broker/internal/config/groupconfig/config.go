@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // Kind is the kind of entity under which the metadata stores group settings.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // The keys of the settings that only RocketMQ's tools set and show.

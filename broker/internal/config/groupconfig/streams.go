@@ -7,8 +7,8 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
 	"github.com/weirmq/weir/broker/internal/streamsgroup"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Names of the settings of streams groups.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // Config holds the effective values of the settings that the broker acts on.

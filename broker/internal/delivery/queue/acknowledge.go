@@ -3,7 +3,7 @@ package queue
 import (
 	"errors"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Outcome is what a consumer does with a record that it holds.

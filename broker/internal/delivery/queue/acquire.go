@@ -1,6 +1,6 @@
 package queue
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // OvershootMax is how many records an acquisition may take beyond its limits to complete a batch.
 const OvershootMax = 20_000

@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 )
 

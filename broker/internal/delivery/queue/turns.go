@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // CreditRequest is a holder's credit: how many records its consumers can take. Each Sync replaces it.

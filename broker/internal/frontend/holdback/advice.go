@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
 )
 
 // usdPerMonth is the price of one PUT a second in Amazon S3's us-east-1. A test compares it with the built-in table.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/broker/cost/costfile"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const ms = time.Millisecond

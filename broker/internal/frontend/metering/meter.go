@@ -14,13 +14,13 @@ import (
 	"github.com/weirmq/weir/broker/internal/session"
 	"github.com/weirmq/weir/broker/internal/stats"
 	"github.com/weirmq/weir/broker/internal/supervisor"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/tenant"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/callsite"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/tenant"
-	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/weirmq/weir/broker/internal/forward"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const monthReadBytes = 1 << 20

@@ -3,8 +3,8 @@ package metering
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/usage"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // MonthOf is Month for one tenant, and waits until the stored usage has been read. It returns nil unless this broker

@@ -1,6 +1,6 @@
 package metering
 
-import "github.com/weirmq/weir/internal/usage"
+import "github.com/weirmq/weir/broker/usage"
 
 // Usage below these amounts is that of idle clients: their time, heartbeats and empty polls. On an object WAL, storing
 // it at every turn would cost more than it is worth.

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/replica"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/usage"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/broker/usage"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 )
 
 // The versions of Kafka's keys and values. Version 4 of the values adds nothing that a monitor uses, and older monitors

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 )
 
 // readRecordsMax bounds one read, because the coordinator is locked meanwhile.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // memoryLog is a partition in memory, with the commit that metadata would make.

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/stamp"
-	"github.com/weirmq/weir/metadata"
 )
 
 // CorrectStamps lowers the times of v's tombstone marks that a wall clock has stamped while it was ahead, so that their

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/stamp"
-	"github.com/weirmq/weir/metadata"
 )
 
 func TestTombstonesDoNotWaitForAClockThatWasAhead(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // This file is about records that carry their own lifetime. A cleaning turns one that has expired into a tombstone at

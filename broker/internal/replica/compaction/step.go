@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // maxRanges keeps the command of a step small, even if its ranges leave almost no output.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/config/topicconfig"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/stamp"
-	"github.com/weirmq/weir/metadata"
 )
 
 // View is a partition at one moment.

@@ -3,8 +3,8 @@ package retention
 import (
 	"slices"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // maxSizeSlack caps sizeLimit.slack for large limits.

@@ -5,8 +5,8 @@ import (
 	"iter"
 	"math"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // Log is the part of *stream.Stream that a Tracker reads.

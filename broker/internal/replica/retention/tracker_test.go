@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 const batchRecords = 2

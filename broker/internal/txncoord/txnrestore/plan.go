@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
+	"github.com/weirmq/weir/broker/objects/restore"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/internal/store/restore"
 )
 
 // This file decides how each open transaction ends. A record partition knows only a lower bound for the ordinal of its

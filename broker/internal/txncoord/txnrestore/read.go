@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/broker/group"
+	"github.com/weirmq/weir/broker/internal/groupcoord/group"
 	"github.com/weirmq/weir/broker/internal/replica"
 	"github.com/weirmq/weir/broker/internal/txncoord/txn"
+	"github.com/weirmq/weir/broker/objects/restore"
 	"github.com/weirmq/weir/broker/partition"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/restore"
-	"github.com/weirmq/weir/stream"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/wal/stream"
 )
 
 // scanBytesMax is about how far back a partition is searched for markers.

@@ -3,7 +3,7 @@ package tunnel
 import (
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // A slow store may pass the small test object and fail the next full one, which stalls clients for lateAfter. So the

@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"github.com/weirmq/weir/broker/internal/stats"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 )
 

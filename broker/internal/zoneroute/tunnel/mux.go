@@ -10,12 +10,12 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/clientmem"
 	"github.com/weirmq/weir/broker/internal/stats"
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/backoff"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/probe"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/rpc"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // object is the objectstore.Body of a relay object. It refers to the segments, which never change, so it takes no

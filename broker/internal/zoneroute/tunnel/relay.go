@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/store/hedge"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/objectstore/hedge"
 )
 
 const (

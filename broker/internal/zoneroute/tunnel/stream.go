@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // ErrDrained ends the reads of a stream whose other end sends nothing more, but still waits for responses.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"hash/crc32"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fieldcodec"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // Each method may be repeated, and has an empty response.

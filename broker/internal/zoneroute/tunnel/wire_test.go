@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
 	"github.com/weirmq/weir/internal/fieldcodec"
+	"github.com/weirmq/weir/internal/host"
 )
 
 var sampleMessages = []message{{

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/usage"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/usage"
 )
 
 // billSettling is how long after an hour its usage is normally stored.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/units"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
 )
 
 func brokerCommand() *cobra.Command {

@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/kafkaops"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
-	"github.com/weirmq/weir/node"
 )
 
 func TestProduceAndConsumeSelectAndFormatRecords(t *testing.T) {

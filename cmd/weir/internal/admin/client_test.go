@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
-	"github.com/weirmq/weir/node"
 )
 
 func TestTheCLIFindsTheSASLMechanism(t *testing.T) {

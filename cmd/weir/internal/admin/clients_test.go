@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/manage"
+	"github.com/weirmq/weir/broker/manage"
 )
 
 func TestConnectionListGivesEachAdviceOnce(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/gossip"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/balance"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/elastic/balance"
+	"github.com/weirmq/weir/controller/gossip"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 func clusterCommand() *cobra.Command {

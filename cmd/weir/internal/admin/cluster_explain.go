@@ -14,11 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/internal/elastic/balance"
-	"github.com/weirmq/weir/internal/elastic/scale"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/controller/elastic/balance"
+	"github.com/weirmq/weir/controller/elastic/scale"
 )
 
 func clusterExplainCommand() *cobra.Command {

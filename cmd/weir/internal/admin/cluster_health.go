@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/controller/health"
 	"github.com/weirmq/weir/internal/fanout"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // healthCallsMax bounds the nodes that are asked at a time.

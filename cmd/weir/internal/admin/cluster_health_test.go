@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/health"
 )
 
 func TestClusterStatusTellsOutagesFromWarnings(t *testing.T) {

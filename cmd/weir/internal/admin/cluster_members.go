@@ -5,8 +5,8 @@ import (
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/api"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // askAll returns a status that lists the members, and the status of each of them: nil stands for one that does not

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/health"
 )
 
 // causeReplacedController is a problem that only `weir cluster status` can see.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/kafkaops"
+	"github.com/weirmq/weir/broker/kafkaops"
 )
 
 // endTracker tells consume --exit when it has read up to the end offsets that the partitions had at its start.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/kafkaops"
-	"github.com/weirmq/weir/internal/manage"
 )
 
 type resetRow kafkaops.OffsetChange

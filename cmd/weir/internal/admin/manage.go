@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/kafkaops"
-	"github.com/weirmq/weir/internal/manage"
 )
 
 // manageGroup returns a command whose subcommands share the flags of a connection.

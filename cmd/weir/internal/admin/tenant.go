@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/tenant"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/tenant"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/units"
-	"github.com/weirmq/weir/metadata"
 )
 
 var errNoTenants = errors.New(

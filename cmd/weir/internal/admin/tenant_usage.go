@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/kafkaops"
-	"github.com/weirmq/weir/internal/manage"
 	"github.com/weirmq/weir/internal/units"
 )
 

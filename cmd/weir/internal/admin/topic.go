@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/health"
 )
 
 func topicCommand() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/weirmq/weir/broker/kafkaops"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/kafkaops"
 )
 
 func topicAlter(conn *cli.ClientOptions) *cobra.Command {

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/internal/security/tlsnet"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 const DefaultClusterAddr = "127.0.0.1:9192"

@@ -1,8 +1,8 @@
 package cli
 
 import (
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/metadata/metadatapb"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
 // BrokerStatus is one broker as the metadata knows it, in the JSON of weir broker list.

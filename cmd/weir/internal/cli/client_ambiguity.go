@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
 )
 
 // harmlessCommands are the names of the commands that only read or add. Every other command may delete or overwrite

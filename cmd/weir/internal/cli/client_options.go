@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 	"github.com/weirmq/weir/internal/zone"
 )

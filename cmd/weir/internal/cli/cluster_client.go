@@ -6,8 +6,8 @@ import (
 
 	"github.com/weirmq/weir/controller/api"
 	"github.com/weirmq/weir/controller/remote"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // ClusterClient is a command's view of a cluster's metadata, and its way to the controllers.

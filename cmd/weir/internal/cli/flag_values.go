@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/internal/units"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // unitReader is a flag value that reads units itself, so that AcceptUnits leaves it alone.

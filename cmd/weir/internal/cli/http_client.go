@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
 	"github.com/weirmq/weir/internal/security/tlsnet"
 )
 

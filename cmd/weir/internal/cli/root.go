@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // PrepareRoot gives the commands below root their common behaviour: profiles, units in flags, escaped output, signal

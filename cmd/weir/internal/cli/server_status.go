@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/health"
 )
 
 // StatusPath is the HTTP route on which weir cluster and weir broker find a standalone server, which has no cluster

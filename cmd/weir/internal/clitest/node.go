@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 )
 
 const (

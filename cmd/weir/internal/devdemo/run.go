@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/appfault"
-	"github.com/weirmq/weir/internal/appfault/rebalance"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/fault/appfault"
+	"github.com/weirmq/weir/fault/appfault/rebalance"
 )
 
 // phase is the part of a test in which the command is.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/fault/appfault"
 )
 
 // namedKinds are the faults that a real cluster can have, by the names of --without.

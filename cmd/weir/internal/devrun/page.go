@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	lanes "github.com/weirmq/weir/internal/timeline"
-	"github.com/weirmq/weir/internal/timeline/apppage"
-	"github.com/weirmq/weir/internal/timeline/recording"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	lanes "github.com/weirmq/weir/sim/timeline"
+	"github.com/weirmq/weir/sim/timeline/apppage"
+	"github.com/weirmq/weir/sim/timeline/recording"
 )
 
 // How often the recorder looks at the processes, the leaders and the WALs.

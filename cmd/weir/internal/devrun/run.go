@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/fault/appfault"
 	"github.com/weirmq/weir/internal/harness/launch"
-	"github.com/weirmq/weir/localcluster"
 )
 
 // Config describes a run.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/appfault"
+	"github.com/weirmq/weir/fault/appfault"
 )
 
 // shownEvents keeps the timeline of a long suite to a few screens.

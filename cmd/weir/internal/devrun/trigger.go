@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weirmq/weir/internal/appfault"
-	"github.com/weirmq/weir/internal/appfault/traffic"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/fault/appfault"
+	"github.com/weirmq/weir/fault/appfault/traffic"
 )
 
 // connection sets off the faults that wait for its bytes. The injector's lock guards it.

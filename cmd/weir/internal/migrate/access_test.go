@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/node"
 )
 
 const password = "a long test password"

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 var everyCommand = []string{"import plan", runOnce, "import status", "import verify", promote, backOnce}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
 )
 
 // createOverdue creates a topic that keeps records past a limit, as Kafka does until their segment is deleted.

@@ -16,16 +16,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/node"
 )
 
 const patience = time.Minute
 
-// side is one of the two clusters. A second weir stands in for Kafka; clients/conformance uses the real one.
+// side is one of the two clusters. A second weir stands in for Kafka; jepsen/clients/conformance uses the real one.
 type side struct {
 	t      *testing.T
 	addr   string

@@ -3,8 +3,8 @@ package reference
 import (
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // Kafka's defaults.

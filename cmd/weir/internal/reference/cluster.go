@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/simfleet"
-	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/elastic/scale"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/zone"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/rpc"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simfleet"
 )
 
 // The cluster at full scale.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
+	"github.com/weirmq/weir/controller/elastic/fleet/ebsspec"
 )
 
 // A hung machine gives up its volume only by force. If weir waited for longer than the default profile's whole detach,

@@ -1,6 +1,6 @@
 package reference
 
-import "github.com/weirmq/weir/internal/elastic/cost"
+import "github.com/weirmq/weir/broker/cost"
 
 // extrapolation adds up the requests that brokers would make at full scale, but that a run with few large records
 // lacks. A busy broker fills its WAL and relay objects at any scale, so those requests are made. Any other broker is

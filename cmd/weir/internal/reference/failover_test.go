@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // Brokers tell a producer to bootstrap again only if they know its bootstrap brokers, which are the controllers.

@@ -1,6 +1,6 @@
 package reference
 
-import "github.com/weirmq/weir/host"
+import "github.com/weirmq/weir/internal/host"
 
 // group models a rack-aware consumer group: balance comes first, then the leader's zone, then the current owner. Its
 // members share their positions, so a handover needs no commit.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/check"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/check"
 )
 
 // history is what the clients did, in about 100 bytes per record. It becomes a check.History one partition at a time.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/internal/zone"
 )
 

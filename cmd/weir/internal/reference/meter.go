@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/fleet"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
-	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/cost/costfile"
+	"github.com/weirmq/weir/controller/elastic/scale"
 )
 
 // Options describe a run. Start from Day or Short.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/internal/testtier"
 )
 

@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/cost/costfile"
 )
 
 // Report is the result of a run. Sizes and rates are at full scale.

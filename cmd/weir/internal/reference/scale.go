@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/weirmq/weir/check"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/check"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const steadyLength = 15 * time.Second

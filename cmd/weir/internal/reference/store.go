@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"

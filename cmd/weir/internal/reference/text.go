@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
 )
 
 // Table is a titled table of text. Its first row is the header and its first column names the rows.

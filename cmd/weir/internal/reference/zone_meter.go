@@ -3,7 +3,7 @@ package reference
 import (
 	"cmp"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
 )
 
 // zoneMeter adds up what the simulated network carries between zones. Only record values are scaled up.

@@ -8,12 +8,12 @@ import (
 	"os"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/ebsspec"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/elastic/fleet/ebsspec"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // Clouds holds the constructors of the adapters that need a cloud's SDK. Package main passes them in, so that no other

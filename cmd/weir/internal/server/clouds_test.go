@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 const notLinkedAdvice = " is not in this binary, which was built with -tags nocloud; " +

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/observe/health"
+	"github.com/weirmq/weir/controller/health"
 )
 
 // serverConfig holds the settings of a server. A flag overrides its environment variable, which overrides the

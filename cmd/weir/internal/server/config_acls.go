@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // aclSettings are the server settings for authorization.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/elastic/load"
-	"github.com/weirmq/weir/internal/elastic/machine"
+	"github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/controller/elastic/machine"
 )
 
 const (

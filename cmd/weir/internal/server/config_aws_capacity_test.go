@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/elastic/machine"
+	"github.com/weirmq/weir/controller/elastic/machine"
 )
 
 // knownInstance is an AWS that only knows the instance's bandwidth. Without one, it refuses the request.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/broker/cost/costfile"
 	"github.com/weirmq/weir/wal/objectwal"
 )
 

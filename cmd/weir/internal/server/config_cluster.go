@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/gossip/listgossip"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/controller/gossip/listgossip"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 // clusterSettings are the settings of a cluster node. Most of them apply only if ClusterListen is set.

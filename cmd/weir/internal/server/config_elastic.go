@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/load"
-	"github.com/weirmq/weir/internal/elastic/scale"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/elastic/load"
+	"github.com/weirmq/weir/controller/elastic/scale"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // elasticSettings configure the balancer and the autoscaler.

@@ -16,8 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/config/clusterinit"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/cmd/weir/internal/clusterinit"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // readFile returns the settings in the file that --config or its variable names, or none without such a file.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/config/clusterinit"
+	"github.com/weirmq/weir/cmd/weir/internal/clusterinit"
 )
 
 func TestSettingsInASecondYAMLDocumentAreRefused(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
+	"github.com/weirmq/weir/controller/elastic/fleet"
+	"github.com/weirmq/weir/controller/elastic/fleet/kubefleet"
 )
 
 // kubernetesSettings configure --fleet kubernetes, whose instances are pods.

@@ -16,15 +16,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
 	"github.com/weirmq/weir/internal/grpcwire/h2grpc"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/security/tlsnet"
-	"github.com/weirmq/weir/internal/store/storefile"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 const (

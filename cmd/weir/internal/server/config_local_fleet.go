@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/elastic/fleet"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/controller/elastic/fleet"
 )
 
 // localFleetSettings configure --fleet local, whose instances are processes of a `weir dev up` supervisor.

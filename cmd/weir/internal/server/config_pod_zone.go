@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/elastic/fleet/kubefleet"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/elastic/fleet/kubefleet"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // podZoneSettings is --kubernetes-node. Before Kubernetes 1.35, only the API server can tell a pod its zone.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // enterPod gives the test the environment of a pod whose API server shows the Nodes zoned and plain.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/cost/costfile"
 )
 
 // priceSettings is the section of the --prices flag.

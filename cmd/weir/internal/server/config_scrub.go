@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 )
 
 const (

@@ -3,9 +3,9 @@ package server
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // configSection is a group of related server settings. A server takes each step below for all sections before it takes

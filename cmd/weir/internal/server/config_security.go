@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/internal/security/tlsnet"
-	"github.com/weirmq/weir/node"
 )
 
 // The values of --cluster-tls-mode, in the order in which a running cluster is rolled through them.

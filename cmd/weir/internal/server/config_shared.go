@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/clustersettings"
 )
 
 // sharedSettings are the server settings that have one value for the whole cluster.

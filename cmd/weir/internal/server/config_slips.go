@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // This file refuses the slips in a configuration that would start a server without its bucket or its logins.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/host"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/observe/tracing"
 	"github.com/weirmq/weir/internal/observe/tracing/otlp"
-	"github.com/weirmq/weir/node"
 )
 
 const (

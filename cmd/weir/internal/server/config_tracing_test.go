@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 )
 
 func TestTracingSettings(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/clustersettings"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/units"
-	"github.com/weirmq/weir/node"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/cmd/weir/internal/zonalfile"
 	"github.com/weirmq/weir/fault"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/config/zonalfile"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/objectstore"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/internal/zone"
-	"github.com/weirmq/weir/node"
 )
 
 // routingNodeIDMax is below the ids that Metadata gives to fallback brokers.

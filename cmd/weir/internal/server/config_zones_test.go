@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/internal/zone"
-	"github.com/weirmq/weir/node"
 )
 
 const (

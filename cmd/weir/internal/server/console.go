@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/observe/console"
-	"github.com/weirmq/weir/internal/observe/console/userapi"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/console"
+	"github.com/weirmq/weir/broker/console/userapi"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/node"
 )
 
 const (

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/console"
+	"github.com/weirmq/weir/broker/cost/costfile"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
-	"github.com/weirmq/weir/internal/observe/console"
-	"github.com/weirmq/weir/node"
 )
 
 func recordConsole(mux *http.ServeMux, method, path string) *httptest.ResponseRecorder {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // disklessSettings is the --diskless flag.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 func fsckCommand(clouds Clouds) *cobra.Command {

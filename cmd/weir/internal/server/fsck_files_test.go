@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/fsck"
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/broker/fsck"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // serveListing returns the file of an S3 store that lists keys in the given order.

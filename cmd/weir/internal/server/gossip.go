@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/gossip"
-	"github.com/weirmq/weir/gossip/listgossip"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/gossip"
+	"github.com/weirmq/weir/controller/gossip/listgossip"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const (

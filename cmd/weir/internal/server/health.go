@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // addHealthRoutes serves the probes. current returns nil until the node has started.

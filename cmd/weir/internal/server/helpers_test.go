@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/cost/costfile"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/admin"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
-	"github.com/weirmq/weir/node"
 )
 
 // rootCommand includes the admin commands, with which the tests look at a server.

@@ -16,10 +16,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // httpSide serves /readyz, /metrics, /usage and /debug/pprof beside the broker.

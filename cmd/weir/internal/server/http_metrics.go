@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 )
 
 // privateLabels hold names that ACLs and tenants can hide.

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
+	"github.com/weirmq/weir/controller/health"
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/node"
 )
 
 // withHeaders sets the headers of a text such as "Host=a Origin=http://b".

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirmq/weir/broker/console"
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/kafkaops"
-	"github.com/weirmq/weir/internal/observe/console"
-	"github.com/weirmq/weir/node"
 )
 
 func offsetsOfEvents(offsets ...int64) (all kadm.Offsets) {

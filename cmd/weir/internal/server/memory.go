@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 // defaultMemory is a quarter of the machine or three quarters of the cgroup limit, whichever is less, in whole MiB and

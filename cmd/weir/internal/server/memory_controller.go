@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // memoryFlag is --memory. Its default depends on the roles, so it notes whether anything set it.
@@ -33,7 +33,7 @@ func defaultControllerMemory(root fs.FS) cli.ByteSize {
 
 // controllerMemoryNeeded returns the --memory that a controller-only node needs for its metadata. The node's memory
 // peaks while it replaces its state by the leader's snapshot, and so holds both. The formula is a linear upper bound on
-// what bench/controllers measures for that peak.
+// what cmd/bench/controllers measures for that peak.
 func controllerMemoryNeeded(metadataBytes int64) cli.ByteSize {
 	const base, perByte = 192 << 20, 44
 	return cli.ByteSize(base + perByte*metadataBytes)

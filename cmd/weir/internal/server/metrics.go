@@ -6,10 +6,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/invariant"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 // nodeCollector turns the node's plain counters into metrics when they are asked for.

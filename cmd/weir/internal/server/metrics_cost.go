@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/node"
 )
 
 var (

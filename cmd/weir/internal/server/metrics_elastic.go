@@ -1,6 +1,6 @@
 package server
 
-import "github.com/weirmq/weir/node"
+import "github.com/weirmq/weir/broker/node"
 
 var (
 	metricPartitions    = gauge("partitions_led", "Partitions that this broker leads.")

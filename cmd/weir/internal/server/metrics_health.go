@@ -1,10 +1,10 @@
 package server
 
 import (
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/observe/failing"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
 )
 
 var (

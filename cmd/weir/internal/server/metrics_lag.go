@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/broker"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 )
 
 const (

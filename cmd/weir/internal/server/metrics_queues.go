@@ -1,6 +1,6 @@
 package server
 
-import "github.com/weirmq/weir/node"
+import "github.com/weirmq/weir/broker/node"
 
 var (
 	metricQueueSent      = counter("queue_sent_total", "Messages that clients sent to queues through this broker.")

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/weirmq/weir/stream"
+import "github.com/weirmq/weir/wal/stream"
 
 var (
 	metricReadBatches  = counter("read_batches_total", "Record batches read, by source.", "source")

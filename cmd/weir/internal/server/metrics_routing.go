@@ -1,6 +1,6 @@
 package server
 
-import "github.com/weirmq/weir/node"
+import "github.com/weirmq/weir/broker/node"
 
 var (
 	metricTunnels     = gauge("zone_routing_tunnels", "Client connections for which this broker is the entry.")

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/weirmq/weir/node"
+import "github.com/weirmq/weir/broker/node"
 
 var (
 	metricZonalCalls  = counter("zonal_store_calls_total", "Calls to a zonal store, by operation.", "store_zone", "op")

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/weirmq/weir/internal/elastic/cost"
+import "github.com/weirmq/weir/broker/cost"
 
 // The label is not "zone", which scrape configurations often give to the target.
 var (

@@ -12,15 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/controller/lease"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/controller/remote"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
+	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/objectstore"
-	"github.com/weirmq/weir/rpc"
 )
 
 // recoverFlags holds the flags of `weir recover`.

@@ -7,8 +7,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/weirmq/weir/metadata"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/controller/metadata"
 )
 
 // acceptedLosses is what --accept-loss has given up.

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/bucket"
-	"github.com/weirmq/weir/internal/store/fenceprobe"
-	"github.com/weirmq/weir/internal/store/journal"
-	"github.com/weirmq/weir/internal/store/storefile"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/bucket"
+	"github.com/weirmq/weir/controller/journal"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/fenceprobe"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // storeRole is what a node uses an object store for.

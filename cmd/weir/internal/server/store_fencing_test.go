@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/internal/store/bucket"
-	"github.com/weirmq/weir/internal/store/fenceprobe"
-	"github.com/weirmq/weir/internal/store/journal"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/bucket"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/controller/journal"
+	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/fenceprobe"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
 )

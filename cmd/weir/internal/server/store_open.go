@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/observe/health"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/controller/health"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/filestore"
 	"github.com/weirmq/weir/objectstore/s3store"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // openStore opens and checks the object store that --objstore-config names; nil means the embedded one.

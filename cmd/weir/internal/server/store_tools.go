@@ -1,9 +1,9 @@
 package server
 
 import (
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // ReadStore reads a store's URL or file as a new server reads --objstore-config.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // checkStoreFlag refuses a bad URL, and a store that the build lacks. Commands call it before they write anything, and

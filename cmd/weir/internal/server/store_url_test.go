@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
-	"github.com/weirmq/weir/internal/store/storefile"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 func TestErrorsOfAnS3URLNameItsParametersAndVariables(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/node"
 )
 
 // UsagePath is the HTTP route that weir cost samples.

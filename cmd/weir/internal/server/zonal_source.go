@@ -9,14 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/config/zonalfile"
-	"github.com/weirmq/weir/internal/store/bucket"
-	"github.com/weirmq/weir/internal/store/storefile"
-	"github.com/weirmq/weir/internal/store/zonal"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/cmd/weir/internal/zonalfile"
+	"github.com/weirmq/weir/controller/bucket"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storefile"
+	"github.com/weirmq/weir/wal/zonal"
 )
 
 // zonalReadEvery is how often a server reads the file of --zonal-stores. It opens the path each time and compares the

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/fenceprobe"
-	"github.com/weirmq/weir/internal/store/storefile"
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/fenceprobe"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // zonalProbeMax bounds one test of a zonal store. The fencing probe would wait for ever for one that went away.

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // Config describes a check.

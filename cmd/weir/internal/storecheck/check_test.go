@@ -17,9 +17,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/storefile"
 	"github.com/weirmq/weir/objectstore/storetest"
 )
 

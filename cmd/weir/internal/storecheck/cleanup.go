@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
+	"github.com/weirmq/weir/internal/host"
 )
 
 // The nodes of the local cluster.

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/host"
+	storebucket "github.com/weirmq/weir/controller/bucket"
 	"github.com/weirmq/weir/internal/fanout"
-	storebucket "github.com/weirmq/weir/internal/store/bucket"
-	"github.com/weirmq/weir/internal/store/fenceprobe"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/fenceprobe"
 	"github.com/weirmq/weir/objectstore/storetest"
 )
 

@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/host/oshost"
-	"github.com/weirmq/weir/internal/harness/mems3"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/internal/bench/mems3"
+	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/objectstore/s3store"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 const (

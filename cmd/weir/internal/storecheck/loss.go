@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 	"github.com/weirmq/weir/controller/remote"
-	"github.com/weirmq/weir/localcluster"
-	"github.com/weirmq/weir/node"
-	"github.com/weirmq/weir/rpc"
+	"github.com/weirmq/weir/internal/rpc"
 )
 
 const metadataTimeout = 5 * time.Second

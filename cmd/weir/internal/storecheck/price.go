@@ -1,8 +1,8 @@
 package storecheck
 
 import (
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/cost/costfile"
 	"github.com/weirmq/weir/objectstore"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 // Status is the exit status of weir check.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/host"
-	storebucket "github.com/weirmq/weir/internal/store/bucket"
+	storebucket "github.com/weirmq/weir/controller/bucket"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore/s3store"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/harness/loadgen"
-	"github.com/weirmq/weir/internal/harness/omb"
+	"github.com/weirmq/weir/internal/bench/loadgen"
+	"github.com/weirmq/weir/internal/bench/omb"
 )
 
 type benchOptions struct {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/config/profile"
-	"github.com/weirmq/weir/internal/harness/omb"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
+	"github.com/weirmq/weir/internal/bench/omb"
 )
 
 // clusters returns the first cluster and those of --compare. An address shares the first cluster's driver and

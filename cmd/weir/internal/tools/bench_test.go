@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/cmd/weir/internal/clitest"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/harness/omb"
+	"github.com/weirmq/weir/internal/bench/omb"
 	"github.com/weirmq/weir/internal/security/tlsnet/tlstest"
-	"github.com/weirmq/weir/node"
 )
 
 const benchWorkload = `name: daily

@@ -11,7 +11,7 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
 	"github.com/weirmq/weir/cmd/weir/internal/storecheck"
-	"github.com/weirmq/weir/host/oshost"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 const checkHelp = `Test whether an object store can hold weir's data. STORE is a URL or a configuration file, as for

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/cost"
+	"github.com/weirmq/weir/broker/cost/costfile"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/internal/elastic/cost/costfile"
 )
 
 const (

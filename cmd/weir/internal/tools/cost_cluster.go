@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/host"
-	"github.com/weirmq/weir/internal/elastic/cost"
-	"github.com/weirmq/weir/metadata"
+	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host"
 )
 
 const fencedListMax = 10

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
 // The flags that `weir cost estimate` and `weir sim reference` share.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/internal/config/sizes"
-	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
 var updateCostFigures = flag.Bool("update-cost-figures", false, "rewrite the manual's chart and tables of costs")

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
 const (

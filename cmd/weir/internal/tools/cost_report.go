@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
-	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
 // pricedUsage is the part of the output that `weir cost` and `weir cost estimate` share.

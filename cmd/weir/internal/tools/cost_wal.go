@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/config/clustersettings"
-	"github.com/weirmq/weir/internal/elastic/cost"
+	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/node"
+	"github.com/weirmq/weir/broker/node"
 )
 
 func TestCostEstimateBillsTheChosenCommitPolicy(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/localcluster"
+	"github.com/weirmq/weir/cmd/weir/localcluster"
 )
 
 const devZonalHint = `

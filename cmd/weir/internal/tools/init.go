@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirmq/weir/cmd/weir/internal/cli"
+	"github.com/weirmq/weir/cmd/weir/internal/clusterinit"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/config/clusterinit"
-	"github.com/weirmq/weir/internal/config/profile"
-	"github.com/weirmq/weir/internal/store/storefile"
+	"github.com/weirmq/weir/objectstore/storefile"
 )
 
 type initFlags struct {

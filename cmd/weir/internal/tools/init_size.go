@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/weirmq/weir/internal/config/clusterinit"
-	"github.com/weirmq/weir/internal/config/profile"
+	"github.com/weirmq/weir/cmd/weir/internal/clusterinit"
+	"github.com/weirmq/weir/cmd/weir/internal/profile"
 	"github.com/weirmq/weir/internal/config/sizes"
 )
 

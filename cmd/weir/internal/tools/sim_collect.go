@@ -16,7 +16,7 @@ import (
 	"github.com/weirmq/weir/sim/run/report"
 )
 
-const overlayCommand = "./internal/mutant/overlay"
+const overlayCommand = "./fault/mutant/overlay"
 
 // collectStep is one command of weir sim report collect.
 type collectStep struct {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/check"
+	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/run"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/weirmq/weir/cmd/weir/internal/reference"
 	"github.com/weirmq/weir/cmd/weir/internal/reference/page"
 	"github.com/weirmq/weir/cmd/weir/internal/server"
-	"github.com/weirmq/weir/internal/elastic/scale"
+	"github.com/weirmq/weir/controller/elastic/scale"
 )
 
 // referenceMemoryLimit keeps garbage from doubling the size of a run, whose object store is in memory.

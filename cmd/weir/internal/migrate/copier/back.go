@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 // anchorTime is how often Back stores its anchors. After a kill, it reads the records since then from both clusters.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 // GroupState says how far a group's offsets have been copied.

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 // goldenNotes are stored formats, which every later release must read.

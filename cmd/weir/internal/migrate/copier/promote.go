@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 const notImported = "it has not been imported; run weir import run, or leave it out with --exclude"

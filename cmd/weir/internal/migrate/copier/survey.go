@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/broker/importwire"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
 )
 
 // survey is a snapshot of the selected topics in both clusters.

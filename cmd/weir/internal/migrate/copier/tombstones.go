@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/kafkaio"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/manage"
 )
 
 // tombstoneWatch keeps a topic's rules.Tombstones current. The copy of a busy topic is never level with the source, so

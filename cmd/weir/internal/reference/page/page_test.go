@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/weirmq/weir/broker/cost"
 	"github.com/weirmq/weir/cmd/weir/internal/reference"
 	"github.com/weirmq/weir/cmd/weir/internal/reference/page"
-	"github.com/weirmq/weir/internal/elastic/cost"
 )
 
 func report() *reference.Report {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/internal/kafkaops"
+	"github.com/weirmq/weir/broker/kafkaops"
 )
 
 // ACL is an access control entry with its resource.

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirmq/weir/broker/importwire"
+	"github.com/weirmq/weir/broker/kafkaops"
+	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/cmd/weir/internal/migrate/copier/rules"
-	"github.com/weirmq/weir/internal/importwire"
-	"github.com/weirmq/weir/internal/kafkaops"
-	"github.com/weirmq/weir/internal/manage"
 )
 
 // NamesPerRequest keeps a request for topics or groups, and its response, to about a megabyte.

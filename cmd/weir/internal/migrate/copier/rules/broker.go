@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weirmq/weir/internal/config/clustersettings"
+	"github.com/weirmq/weir/controller/clustersettings"
 )
 
 // replication lists the broker settings that change nothing for a client of weir, which has no replicas.

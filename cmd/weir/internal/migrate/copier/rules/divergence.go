@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
 )
 
 // Divergence is an error that no retry cures, and that stops a topic. It says what happened and what to do.

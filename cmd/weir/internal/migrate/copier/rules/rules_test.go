@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/weirmq/weir/broker/batch"
-	"github.com/weirmq/weir/internal/importwire"
+	"github.com/weirmq/weir/broker/importwire"
 )
 
 func verdict(err error) string {

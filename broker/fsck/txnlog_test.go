@@ -1,0 +1,55 @@
+package fsck
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/weirmq/weir/controller/metadata"
+)
+
+func goldenTransactions(t testing.TB) []byte {
+	return dump(t, "../internal/txncoord/txn/testdata/snapshot-v1.hex")
+}
+
+func TestTransactionLogDecoders(t *testing.T) {
+	golden := goldenTransactions(t)
+	ids, err := decodeTxnState(golden)
+	require.NoError(t, err)
+	require.Equal(t, 6, ids)
+	for i := range golden {
+		flipped := bytes.Clone(golden)
+		flipped[i] ^= 1
+		_, err = decodeTxnState(flipped)
+		require.Error(t, err, "bit flip at %d", i)
+		_, err = decodeTxnState(golden[:i])
+		require.Error(t, err, "truncated to %d", i)
+	}
+	records := golden[9:]
+	id, size, err := decodeTxnRecord(records)
+	require.NoError(t, err)
+	require.Equal(t, "CompleteAbort", string(id))
+	_, err = decodeTxnEntry(records[:size])
+	require.NoError(t, err)
+	_, err = decodeTxnEntry(records)
+	require.ErrorContains(t, err, "bytes follow")
+}
+
+func TestAReservedNameAloneDoesNotMakeATopicInternal(t *testing.T) {
+	marked := metadata.UUID([]byte("weir-int12345678"))
+	require.Nil(t, decoderOf(&metadata.Topic{Name: txnTopic, ID: metadata.UUID{1}}))
+	require.NotNil(t, decoderOf(&metadata.Topic{Name: txnTopic, ID: marked}))
+	require.NotNil(t, decoderOf(&metadata.Topic{Name: groupTopic, ID: metadata.UUID{1}}))
+}
+
+func FuzzTransactionLog(f *testing.F) {
+	f.Add(goldenTransactions(f))
+	f.Add(goldenTransactions(f)[9:])
+	f.Fuzz(func(t *testing.T, p []byte) {
+		_, entryErr := decodeTxnEntry(p)
+		ids, stateErr := decodeTxnState(p)
+		require.False(t, entryErr == nil && stateErr == nil)
+		require.LessOrEqual(t, ids*txnRecordFixed, len(p))
+	})
+}

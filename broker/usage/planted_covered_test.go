@@ -1,0 +1,11 @@
+//go:build mutants
+
+package usage_test
+
+import (
+	"testing"
+
+	"github.com/weirmq/weir/fault/mutant/mutanttest"
+)
+
+func TestEachCoveredBugIsFound(t *testing.T) { mutanttest.EachIsFound(t, "broker/usage") }

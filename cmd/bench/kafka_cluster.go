@@ -1,0 +1,230 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/weirmq/weir/internal/bench/omb"
+	"github.com/weirmq/weir/internal/harness/launch"
+)
+
+const (
+	clusterNodes       = 3
+	clusterTopicConfig = "min.insync.replicas=2"
+	clusterWAL         = 512 << 20 // of each weir node
+)
+
+// runClusterProfile runs and prints the loads that o selects on three weir nodes and on three Kafka brokers.
+func runClusterProfile(o options, dir string) error {
+	loads := selectLoads(o, "kafka cluster", slices.Insert(kafkaLoads(), 1, omb.Synchronous()))
+	if len(loads) == 0 {
+		return nil
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	kafka, err := startKafkaCluster(ctx, o.kafkaJars, filepath.Join(dir, "kafka-cluster"), clusterNodes)
+	if err != nil {
+		return err
+	}
+	defer kafka.killNodes()
+	weir, err := startWeirCluster(ctx, o, dir)
+	if err != nil {
+		return err
+	}
+	defer weir.killNodes()
+	c := comparison{
+		title: "Kafka on three nodes", part: o.part,
+		contenders: []contender{{"weir", clusterTopicConfig, weir}, {"Kafka, 3 replicas", clusterTopicConfig, kafka}},
+		rounds:     o.rounds, window: cmp.Or(o.kafkaWindow, o.window), dir: dir, warm: true,
+	}
+	method := fmt.Sprintf("Both have acks=all and %s. All nodes and the client share %d processors and one disk. "+
+		"weir syncs one copy of a record, and Kafka has %d in the page cache. weir's WALs can hold a whole run, "+
+		"so its rates are those of a burst. ", clusterTopicConfig, runtime.NumCPU(), clusterNodes)
+	if err := c.lapWALs(ctx); err != nil {
+		return fmt.Errorf("warm up weir: %w", err)
+	}
+	warmed, err := c.warmUpJVMs(ctx, loads, o.kafkaWarmUp)
+	if err != nil {
+		return fmt.Errorf("warm up Kafka: %w", err)
+	}
+	return c.reportProduce(ctx, loads, method+warmed.String())
+}
+
+// startWeirCluster returns a cluster whose nodes are all brokers and controllers, and share a file store.
+func startWeirCluster(ctx context.Context, o options, dir string) (*server, error) {
+	binary, err := build(dir, "./cmd/weir")
+	if err != nil {
+		return nil, err
+	}
+	dir = filepath.Join(dir, "weir-cluster")
+	store, config := filepath.Join(dir, "store"), filepath.Join(dir, "store.yaml")
+	if err := os.MkdirAll(store, 0o755); err != nil {
+		return nil, err
+	}
+	text := fmt.Appendf(nil, "type: FILESYSTEM\nconfig:\n  directory: %q\n", store)
+	if err := os.WriteFile(config, text, 0o600); err != nil {
+		return nil, err
+	}
+	nodes, members := make([]*server, clusterNodes), make([]string, clusterNodes)
+	for i := range nodes {
+		addr, addrErr := launch.FreeAddr()
+		member, memberErr := launch.FreeAddr()
+		if err := errors.Join(addrErr, memberErr); err != nil {
+			return nil, err
+		}
+		nodes[i], members[i] = &server{name: "weir", addr: addr}, member
+	}
+	cluster := nodes[0]
+	cluster.peers = nodes[1:]
+	for i, node := range nodes {
+		id := strconv.Itoa(i + 1)
+		cmd := exec.Command(binary, append([]string{
+			"server", "--node-id", id, "--form-node", "1", "--listen", node.addr, "--http", "",
+			"--cluster-listen", members[i], "--join", strings.Join(members, ","), "--data", filepath.Join(dir, id),
+			"--volumes", filepath.Join(dir, "volumes"), "--objstore-config", config,
+			"--memory", "1GiB", "--wal-size", strconv.Itoa(clusterWAL>>20) + "MiB",
+		}, strings.Fields(o.weir)...)...)
+		cmd.Stderr = os.Stderr
+		err = errors.Join(err, node.Launch(cmd))
+	}
+	for i := 0; i < len(nodes) && err == nil; i++ {
+		err = nodes[i].awaitBrokers(ctx, clusterNodes)
+	}
+	if err != nil {
+		cluster.killNodes()
+		return nil, fmt.Errorf("start weir: %w", err)
+	}
+	return cluster, nil
+}
+
+// lapWALs takes the WAL of each weir node through its first lap, during which it zeroes the file ahead of the records.
+func (c comparison) lapWALs(ctx context.Context) error {
+	c.window = 3 * time.Second // a shorter one might see no acknowledgement
+	load := omb.TunedLoad{Size: 4096, Partitions: 4 * clusterNodes, Producers: 1}
+	for left := float64(clusterNodes * clusterWAL); left > 0; {
+		got, err := c.warmUpRun(ctx, c.contenders[weirIndex], load)
+		if err != nil {
+			return err
+		}
+		left -= got.recordsPerSecond * c.window.Seconds() * float64(load.Size)
+	}
+	return nil
+}
+
+// warmUpRun runs a load without waiting for idle servers. It repeats a run that fails, because cold JVMs can take a
+// whole window to create a topic.
+func (c comparison) warmUpRun(ctx context.Context, on contender, load omb.TunedLoad) (figures, error) {
+	const attemptsMax = 3
+	c.contenders = nil // whom awaitIdle waits for
+	for attempt := 1; ; attempt++ {
+		got, err := c.attempt(on, func(on contender) (figures, error) { return c.produce(ctx, on, load, 0) })
+		if err == nil || attempt == attemptsMax || ctx.Err() != nil {
+			return got, err
+		}
+		fmt.Fprintf(os.Stderr, "bench: repeating a warm-up run of %s: %v\n", on.name, err)
+	}
+}
+
+// warmUpJVMs runs the loads in turn on Kafka until their rates have levelled off, or for about limit.
+func (c comparison) warmUpJVMs(ctx context.Context, loads []omb.TunedLoad, limit time.Duration) (warmUp, error) {
+	var passes warmUp
+	kafka, began := c.contenders[kafkaIndex], time.Now()
+	for len(passes) == 0 || !passes.levelled() && time.Since(began) < limit {
+		pass, progress := warmUpPass{rate: 1}, ""
+		for _, load := range loads {
+			got, err := c.warmUpRun(ctx, kafka, load)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", load.Name, err)
+			}
+			pass.rate *= math.Pow(got.recordsPerSecond, 1/float64(len(loads)))
+			progress += fmt.Sprintf(" %.0f", got.recordsPerSecond)
+		}
+		pass.ended, pass.compiling = time.Since(began), compilerTime(kafka.server)
+		passes = append(passes, pass)
+		fmt.Fprintf(os.Stderr, "Kafka's warm-up at %s: records/s%s; %s of JIT compilation\n",
+			pass.ended.Round(time.Second), progress, pass.compiling.Round(time.Second))
+	}
+	return passes, nil
+}
+
+// compilerTime returns the processor time of the JIT compiler threads of a cluster's JVMs.
+func compilerTime(kafka *server) (total time.Duration) {
+	for _, node := range kafka.nodes() {
+		// Threads come and go, so errors are expected. The next run reports a dead server.
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", node.PID()))
+		for _, thread := range threads {
+			name, _ := os.ReadFile(filepath.Join(thread, "comm"))
+			if bytes.Contains(name, []byte("CompilerThre")) {
+				used, _ := cpuTime(filepath.Join(thread, "stat"))
+				total += used
+			}
+		}
+	}
+	return total
+}
+
+// warmUpPass is one run of each load.
+type warmUpPass struct {
+	rate             float64       // the geometric mean of the loads' records per second
+	ended, compiling time.Duration // totals so far
+}
+
+// warmUp is the passes so far.
+type warmUp []warmUpPass
+
+// A warm-up ends when its last third is below both limits. The rate alone is no proof: it is flat, and low, while the
+// compilers occupy the processors.
+const (
+	levelledGain      = 0.05 // over the third before
+	levelledCompiling = 0.10 // of one processor
+	levelledPasses    = 6    // at least; single runs differ by more than levelledGain
+)
+
+// trend returns the gain in rate and the compilers' use of one processor during the last third. It needs three passes.
+func (w warmUp) trend() (gain, compiling float64) {
+	n := len(w) / 3
+	var before, after float64
+	for i := len(w) - n; i < len(w); i++ {
+		before += w[i-n].rate
+		after += w[i].rate
+	}
+	from, to := w[len(w)-n-1], w[len(w)-1]
+	return after/before - 1, float64(to.compiling-from.compiling) / float64(to.ended-from.ended)
+}
+
+func (w warmUp) levelled() bool {
+	if len(w) < levelledPasses {
+		return false
+	}
+	gain, compiling := w.trend()
+	return gain < levelledGain && compiling < levelledCompiling
+}
+
+// String reports the warm-up, with a warning if it ended too early.
+func (w warmUp) String() string {
+	text := fmt.Sprintf("Kafka warmed up for %s, with %s of each load.", w[len(w)-1].ended.Round(time.Second),
+		count(len(w), "run"))
+	if len(w) >= 3 {
+		gain, compiling := w.trend()
+		text += fmt.Sprintf(" In the last third its rate changed by %+.0f %% and JIT compilers used %s of a processor.",
+			gain*100, percent(compiling))
+	}
+	if w.levelled() {
+		return text + " It had levelled off."
+	}
+	return text + " It had NOT levelled off, so the ratios flatter weir; raise --warm-up."
+}
