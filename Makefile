@@ -41,7 +41,8 @@ build: ## build bin/weir
 
 # The tests in these files of package broker drive its storage, replicas and Kafka server together.
 CORE_BROKER_TESTS = $(call tests,$(wildcard $(addprefix broker/,api_0*_test.go move_test.go recover_test.go)))
-CORE_PKGS = ./wal/stream/... ./controller/... ./wal/... ./controller/metadata ./controller/custody ./broker/partition \
+CORE_PKGS = ./wal ./wal/objectwal ./wal/stream/... ./broker/partition ./controller \
+	$(addprefix ./controller/,api custody drive lease metadata remote) \
 	$(addprefix ./broker/internal/,storage/... replica/... kafka/...)
 
 # It has the tags of README's go install, and no -trimpath, so that it finds the dependencies in the build cache.
@@ -59,7 +60,7 @@ sim: ## replay one seed: make sim SEED=7
 
 lint: lint-scripts vet golangci ## run gofmt, vet, golangci-lint and the linters of JavaScript, Python and shell
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "run gofmt -w on the files above"; exit 1; }
-	cd clients && $(GO) vet -tags integration,kafka,sqspeers,simulated ./...
+	cd jepsen/clients && $(GO) vet -tags integration,kafka,sqspeers,simulated ./...
 
 # weir is built first, or two groups could link it at the same time.
 verify: CHOSEN = $(or $(ONLY),$(VERIFY))

@@ -26,14 +26,16 @@ TEST_PKGS = $(filter-out $(CLOUD_ADAPTERS),$(patsubst $(MODULE)%,.%,$(shell $(GO
 # calls: what judges histories and disks, and the state machines of metadata and the autoscaler. The repository rules
 # only read source. Of the packages that are tested in simulated worlds it runs the tests on the real host. All run
 # under `make test`.
-SIMULATED = broker collector controller controller/drive controller/remote node objectstore rpc stream wal wal/objectwal \
+SIMULATED = broker broker/objects/collector broker/node controller controller/drive controller/remote objectstore \
+	internal/rpc wal wal/objectwal wal/stream \
 	$(addprefix broker/internal/,admin kafka replica session storage) \
 	$(addprefix broker/messaging/,amqp queueing remoting rocketmq sqs)
+UNTHREADED = internal/repocheck|sim|cmd/bench|broker/fsck|controller/metadata|cmd/weir/internal/reference|controller/elastic/scale
 RACE_PKGS = $(filter-out $(addprefix $(MODULE)/,$(SIMULATED)),$(shell $(GO) list ./... | \
-	grep -vE '^$(MODULE)(/internal/repocheck|/sim|/bench|/check|/fsck|/metadata|/cmd/weir/internal/reference|/internal/elastic/scale)'))
+	grep -vE '^$(MODULE)/($(UNTHREADED))'; $(GO) list ./sim/timeline/...))
 # The gate selects single tests from the server's own packages. It leaves the commands, the test tools and the cloud SDKs
 # to verify-race, because compiling and running those a second time would take longer than all the rest.
-RACE_LATER = ./cmd/% ./weirtest ./cmd/weir/localcluster ./internal/harness/% ./broker/console/% $(CLOUD_ADAPTERS)
+RACE_LATER = ./cmd/% ./weirtest ./internal/harness/% ./internal/bench/% ./broker/console/% $(CLOUD_ADAPTERS)
 RACE_DIRS = $(RACE_PKGS:$(MODULE)%=.%)
 RACE_GATE = $(filter-out $(RACE_LATER),$(RACE_DIRS)) $(addprefix ./,$(SIMULATED))
 RACE_REAL = $(call tests,$(shell grep -l internal/host/oshost $(addsuffix /*_test.go,$(SIMULATED))))
@@ -49,10 +51,10 @@ UNTIMED = -skip $(call names,$(TIMED_TESTS))
 # Integration tests are behind a build tag; clients is a module of its own. Packages in SERIAL measure time and run alone.
 # The timeout allows the upgrade test to build every release with an empty cache.
 INTEGRATION = PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration -vet=off -count=1 -timeout 45m
-CLIENTS = cd clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
+CLIENTS = cd jepsen/clients && PYTHONPATH="$(CURDIR)/bin/python" WEIR_JAVA_CLIENT="$(CURDIR)/bin/java" \
 	$(GO) test -tags integration -vet=off -count=1 -parallel 6 -timeout 10m
-CONFORMANCE = cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 15m ./conformance
-MESSAGING = cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./messaging
+CONFORMANCE = cd jepsen/clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 15m ./conformance
+MESSAGING = cd jepsen/clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./messaging
 SERIAL = ./jepsen/crashtest ./jepsen
 INTEGRATION_PKGS = $(filter-out $(SERIAL),$(shell grep -rl --include='*_test.go' --exclude-dir=clients '^//go:build integration' . | \
 	xargs -n1 dirname | sort -u))
@@ -116,7 +118,7 @@ fresh-seeds: build ## run seeds that nobody has run, for FRESH_TIME in each topo
 
 coverage: SEEDS = 1..80
 coverage: CLUSTERS = 1..85
-coverage: COVER = $(addsuffix /...,./broker ./broker/objects/collector ./controller ./controller/metadata ./broker/node ./internal/rpc ./wal/stream ./wal ./internal/store)
+coverage: COVER = $(addsuffix /...,./broker ./controller ./internal/rpc ./objectstore ./wal)
 coverage: ## report the server code that seeds never reach: make coverage [SEEDS=1..80 CLUSTERS=1..85 COVER=./broker/...]
 	@GO="$(GO)" .ci/coverage bin/coverage $(SEEDS) $(CLUSTERS) $(COVER)
 
@@ -178,7 +180,7 @@ soak: bin/versitygw ## check that a real cluster's metadata and bucket level off
 	$(INTEGRATION) -tags integration,soak -timeout 0 -v ./jepsen -run '^TestSoak$$' -soak $(SOAK_TIME)
 
 stores: bin/versitygw bin/azurite-blob ## run the object store tests and weir check on versitygw, Azurite and the GCS and OSS mocks
-	$(INTEGRATION) ./objectstore/... ./objectstore/thanosstore ./cmd/weir/internal/storecheck
+	$(INTEGRATION) ./objectstore/... ./cmd/weir/internal/storecheck
 
 cloudformation: bin/cfn-lint ## lint the CloudFormation template
 	bin/cfn-lint --include-checks I --regions us-east-1 eu-west-1 --template deploy/aws/weir.yaml
@@ -263,7 +265,7 @@ verify-ecosystem: bin/kafka/pom.xml bin/connect/pom.xml bin/iceberg/pom.xml ## v
 	$(CONFORMANCE) -run 'UnderFaults|Recipe$$' -karapace "$(KARAPACE)" $(TESTFLAGS)
 
 verify-sqs: bin/moto_server bin/mns/pom.xml ## verify: compare SQS responses with moto's, and run Alibaba's Java SDK for MNS
-	cd clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -vet=off -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
+	cd jepsen/clients && PATH="$(CURDIR)/bin:$$PATH" $(GO) test -tags integration,sqspeers -vet=off -count=1 -run 'TestSQSAgreesWithMoto|TestMNSJava' .
 
 verify-messaging: bin/python-query bin/python-rocketmq ## verify: real clients of the other protocols on a cluster whose nodes are killed
 	$(MESSAGING) -skip '^TestDeliveryAgrees|^TestJavaRemoting' $(TESTFLAGS)
@@ -278,28 +280,28 @@ verify-model: bin/rabbitmq bin/elasticmq/pom.xml bin/mosquitto ## verify: check 
 # two runs of its first seed differ.
 STOCK_SEEDS ?= 1-40
 verify-stock-clients: ## verify: stock Go clients and their consumer groups in the simulator: STOCK_SEEDS=1-200
-	cd clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
-	cd clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd jepsen/clients && WEIRTEST_SEED=$(STOCK_SEEDS) $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
+	cd jepsen/clients && WEIRTEST_SEED=1-2 $(GO) run $(MODULE)/weirtest/exact -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./simulated
 
 verify-typical-bugs: ## verify: the default seeds find the bug of each of a dozen small applications, and pass its fix
-	cd clients && $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./typicalbugs
+	cd jepsen/clients && $(GO) test -tags simulated -vet=off -count=1 -timeout 60m $(TESTFLAGS) ./typicalbugs
 
 verify-dev-run: build bin/python-example ## verify: weir dev run with the examples for pytest and JUnit (needs Java 25 and Maven)
 	cd examples && PATH="$(CURDIR)/bin:$$PATH" PYTHONPATH="$(CURDIR)/bin/python-example" PYTHONDONTWRITEBYTECODE=1 \
 		$(GO) test -tags languages -count=1 -timeout 30m -run DoubleCharge .
 
 verify-zones: bin/kafka/pom.xml ## verify: Kafka clients in three zones, with zone routing under faults and with affinity alone
-	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./zones $(TESTFLAGS)
+	cd jepsen/clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./zones $(TESTFLAGS)
 
 verify-rocketmq: bin/rocketmq-tools4/pom.xml bin/rocketmq-tools5/pom.xml
 verify-rocketmq: bin/rocketmq/pom.xml bin/rocketmq-remoting4/pom.xml bin/rocketmq-remoting5/pom.xml bin/rocketmq-spring/pom.xml ## verify: RocketMQ's Java and Go clients, and mqadmin
-	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 20m -run 'TestJava|TestGoClient' ./rocketmq $(TESTFLAGS)
+	cd jepsen/clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 20m -run 'TestJava|TestGoClient' ./rocketmq $(TESTFLAGS)
 	$(MESSAGING) -run '^TestJavaRemoting' $(TESTFLAGS)
 
 FAILOVER_JAVA = bin/kafka/pom.xml bin/failover-classes/Application.class
 
 verify-failover: $(FAILOVER_JAVA) ## verify: after a silent loss, Kafka clients resume and the survivors' partitions are unharmed (needs unshare, ip and nft)
-	cd clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./failover $(TESTFLAGS)
+	cd jepsen/clients && $(GO) test -tags integration,kafka -vet=off -count=1 -timeout 30m ./failover $(TESTFLAGS)
 
 # Compiled against the older client, the class runs with both.
 bin/failover-classes/Application.class: jepsen/clients/internal/kafkaapp/java/Application.java bin/java3/pom.xml

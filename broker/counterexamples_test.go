@@ -19,8 +19,8 @@ import (
 	"github.com/weirmq/weir/wal/objectwal"
 )
 
-// These tests play counterexamples of the models (sim/check/model) against real brokers. The planted bugs that switch the
-// rules off are in docs/internals/protocol.md.
+// These tests play counterexamples of the models (sim/check/model) against real brokers. The planted bugs that switch
+// the rules off are in docs/internals/protocol.md.
 
 // gated is a store that holds up the puts of a WAL of objects from one sequence on.
 type gated struct {

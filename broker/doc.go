@@ -36,8 +36,8 @@
 //	supervisor   tasks, and failing the broker
 //	stats        counters
 //
-// The rules of partitions and groups are in broker/partition and broker/internal/groupcoord/group, which do no I/O. Config.Cluster selects
-// the standalone or the clustered session, and the other parts follow that choice.
+// The rules of partitions and groups are in broker/partition and broker/internal/groupcoord/group, which do no I/O.
+// Config.Cluster selects the standalone or the clustered session, and the other parts follow that choice.
 //
 // # Invariants
 //

@@ -77,7 +77,8 @@ func (n *Node) awaitUpgrade(sc *host.Scope, client *remote.Client) error {
 		return nil
 	}
 	n.h.Log().Warn("waiting for the feature level to be raised; run `weir cluster upgrade` once every node has this "+
-		"version, or go back to the previous version", "feature_level", uint32(level), "needed", uint32(metadata.LevelMinimum))
+		"version, or go back to the previous version",
+		"feature_level", uint32(level), "needed", uint32(metadata.LevelMinimum))
 	n.cfg.Waits.SetUpgrade(true)
 	defer n.cfg.Waits.SetUpgrade(false)
 	return awaitLevel(sc, client)

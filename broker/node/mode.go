@@ -14,7 +14,8 @@ type mode interface {
 	open(sc *host.Scope) (broker.Cluster, error)
 	// admit returns once the broker, which is constructed but not started, may register. Only brokers call it.
 	admit(sc *host.Scope) error
-	// commit makes the changes that a refused start must not leave behind. It follows the last check before a broker starts.
+	// commit makes the changes that a refused start must not leave behind. It follows the last check before a broker
+	// starts.
 	commit(sc *host.Scope) error
 	// ready runs once the broker, if any, serves.
 	ready(sc *host.Scope) error

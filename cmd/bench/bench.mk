@@ -7,11 +7,11 @@ bench: bin/kafka/pom.xml ## measure throughput and latency (needs Java 25); one 
 
 # RocketMQ listens on every interface, so it gets a network namespace that has only loopback.
 ISOLATED_BENCH = cd jepsen/clients/messaging && WEIR_BIN="$(CURDIR)/bin/weir" unshare --map-root-user --net \
-	sh -c 'ip link set lo up && exec "$$@"' sh ../../bin/messaging.test -test.run '^$$' -test.benchtime 1x
+	sh -c 'ip link set lo up && exec "$$@"' sh ../../../bin/messaging.test -test.run '^$$' -test.benchtime 1x
 PEERS = bin/kafka/pom.xml bin/mosquitto bin/rabbitmq bin/elasticmq/pom.xml bin/rocketmq-server/pom.xml
 
 messaging-tools: build
-	cd clients && $(GO) test -tags integration,kafka -vet=off -c -o ../bin/messaging.test ./messaging
+	cd jepsen/clients && $(GO) test -tags integration,kafka -vet=off -c -o ../../bin/messaging.test ./messaging
 
 # The parts of make figures. Each prints its results, and saves them in FIGURES under the name of its target.
 # PEER_PARTS make up the table of peers, in its order. Each of TABLE_PARTS has a table of its own, between markers with
@@ -86,10 +86,10 @@ figures-backlog-reader: bin/kafka/pom.xml
 	$(RECORD) $(GO) run ./cmd/bench --only isolation --kafka-jars bin/kafka $(BENCH)
 
 figures-routed-cpu:
-	$(RECORD) $(GO) -C clients test -tags integration,kafka -vet=off -run '^$$' -bench RoutedCPU -benchtime 1x ./zones $(BENCH)
+	$(RECORD) $(GO) -C jepsen/clients test -tags integration,kafka -vet=off -run '^$$' -bench RoutedCPU -benchtime 1x ./zones $(BENCH)
 
 figures-fan-out: messaging-tools
-	$(RECORD) env -C jepsen/clients/messaging ../../bin/messaging.test -test.run '^$$' -test.bench '^BenchmarkFanOut$$' \
+	$(RECORD) env -C jepsen/clients/messaging ../../../bin/messaging.test -test.run '^$$' -test.bench '^BenchmarkFanOut$$' \
 		-test.benchtime 1x -test.count 3 $(BENCH)
 
 figures-bulk-topics:
@@ -121,7 +121,7 @@ bench-failover: $(if $(WEIR_BIN),,build) failover-tools ## run or resume the mea
 stock-tools: clientbench bin/kafka/pom.xml bin/rocketmq-remoting5/pom.xml bin/node/node_modules/kafkajs
 
 clientbench:
-	@cd clients && $(GO) build -o ../bin/clientbench ./cmd/bench
+	@cd jepsen/clients && $(GO) build -o ../../bin/clientbench ./bench
 
 failover-tools: $(FAILOVER_JAVA)
-	@cd clients && $(GO) build -o ../bin/failoverbench ./failover
+	@cd jepsen/clients && $(GO) build -o ../../bin/failoverbench ./failover

@@ -40,8 +40,8 @@ func (w *Waits) SetUpgrade(needed bool) {
 func (w *Waits) Upgrade() bool { return w != nil && w.upgrade.Load() }
 
 // upgradeNeeded is the problem of a node that runs only its controller.
-var upgradeNeeded = Problem{FeatureLevelLow, "the cluster's feature level is too low for this version, so its brokers " +
-	"wait; run `weir cluster upgrade` once every node has this version", true}
+var upgradeNeeded = Problem{FeatureLevelLow, "the cluster's feature level is too low for this version, so its " +
+	"brokers wait; run `weir cluster upgrade` once every node has this version", true}
 
 // NotStarted returns the report of the function NotStarted, with a problem added for each thing that the node waits
 // for.

@@ -9,8 +9,8 @@ import (
 	pb "github.com/weirmq/weir/controller/metadata/metadatapb"
 )
 
-// counterexample is the shortest way on which a model (sim/check/model, `weir sim models --story MODEL`) loses something
-// without a rule, as commands. With the rule nothing is lost on it.
+// counterexample is the shortest way on which a model (sim/check/model, `weir sim models --story MODEL`) loses
+// something without a rule, as commands. With the rule nothing is lost on it.
 type counterexample struct {
 	model, rule string
 	play        func(*stage)

@@ -19,8 +19,9 @@ const (
 func access() []Bug {
 	return []Bug{
 		{OldPasswordCached, "broker", "SASL", "PLAIN accepts a password that matched an earlier credential"},
-		{EntityConflictMissed, "metadata", "KIP-554", "of two concurrent changes to a user or quota, one undoes the other"},
-		{EntitiesNotRestored, "metadata", "KIP-546", "a metadata snapshot omits the last quota entity"},
+		{EntityConflictMissed, "controller/metadata", "KIP-554",
+			"of two concurrent changes to a user or quota, one undoes the other"},
+		{EntitiesNotRestored, "controller/metadata", "KIP-546", "a metadata snapshot omits the last quota entity"},
 		{PrefixOffByOne, "broker", "KIP-290", "a prefixed ACL does not match the name that equals its prefix"},
 		{ACLIndexStale, "broker", "KIP-801", "a broker keeps enforcing ACLs that were deleted"},
 		{TopicIDNotAuthorized, "broker", "KIP-516", "a request that names a topic by its id is not authorized"},

@@ -24,7 +24,8 @@ func clients() []Bug {
 		{IdleProducersDropped, "broker/partition", "#16", "a partition opens with only its 32 newest producers"},
 		{SequenceGapAccepted, "broker/partition", "KIP-98", "a batch that skips a sequence number is appended"},
 		{AddedPartitionsClosed, "broker", "KIP-195", "partitions added to a topic are not opened until a restart"},
-		{ProducerBlockRepeated, "metadata", "KIP-98", "a broker is granted its previous block of producer ids again"},
-		{GrowthAddsUp, "metadata", "KIP-195", "two overlapping requests each add all of their partitions"},
+		{ProducerBlockRepeated, "controller/metadata", "KIP-98",
+			"a broker is granted its previous block of producer ids again"},
+		{GrowthAddsUp, "controller/metadata", "KIP-195", "two overlapping requests each add all of their partitions"},
 	}
 }

@@ -9,8 +9,8 @@ const (
 
 func confirmations() []Bug {
 	return []Bug{
-		{UploadUnconfirmed, "stream", "rule 119", "an upload is committed although the store has altered it"},
-		{RewriteUnconfirmed, "stream", "rule 119", "a merge or a compaction commits an altered object"},
+		{UploadUnconfirmed, "wal/stream", "rule 119", "an upload is committed although the store has altered it"},
+		{RewriteUnconfirmed, "wal/stream", "rule 119", "a merge or a compaction commits an altered object"},
 		{ConfirmSizeOnly, "objectstore/confirm", "rule 119", "an object of the right size counts as confirmed"},
 	}
 }

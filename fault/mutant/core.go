@@ -24,7 +24,7 @@ func core() []Bug {
 		{FormerLeaderServes, "broker", "rule 28", "the old leader of a move serves fetches until it hears that it is over"},
 		{MetadataReadStale, "controller/remote", "rule 28", "a linearizable read does not wait for the broker's copy"},
 		{HintRepeated, "broker", "rule 118", "connections that are younger than a failover get its hints too"},
-		{LossReusesOffsets, "node", "rule 39", "after an accepted loss a partition continues inside the lost offsets"},
+		{LossReusesOffsets, "broker/node", "rule 39", "after an accepted loss a partition continues inside the lost offsets"},
 		{ParkedForgotten, "broker", "service", "at the end of a move only the first parked append is answered"},
 		{LateResponseWithheld, "broker", "service", "a Produce request that has taken over 1.5 s is never answered"},
 		{PollNotWoken, "broker", "service", "a fetch that waits for records returns only when its time is up"},

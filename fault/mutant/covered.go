@@ -15,8 +15,8 @@ type Guarded struct {
 // (docs/internals/protocol.md).
 func Covered() []Guarded {
 	list := []Guarded{
-		{Bug{PutTimeoutIsFailure, "stream", "#12", "a timed-out put is treated as failed and its key is reused"},
-			"stream", "TestOverlappingUploadsCommitInOrder"},
+		{Bug{PutTimeoutIsFailure, "wal/stream", "#12", "a timed-out put is treated as failed and its key is reused"},
+			"wal/stream", "TestOverlappingUploadsCommitInOrder"},
 		{Bug{LeaseSkipped, "wal", "rule 6", "a response is sent without a lease"}, "wal",
 			"TestAnAcknowledgementWaitsForTheLease"},
 		{Bug{ParkedUnfenced, "wal", "rule 6", "the fence word is not reread after waiting for the lease"}, "wal",
@@ -42,10 +42,7 @@ func Covered() []Guarded {
 		{Bug{RecovererOutOfZone, "controller/custody", "aws.md", "a recoverer in the wrong zone keeps its whole turn"},
 			"controller/drive", "TestRecoveryMovesToTheVolumesZoneAtOnce"},
 	}
-	list = append(list, coveredQueues()...)
-	list = append(list, coveredAMQP()...)
-	list = append(list, coveredDelivery()...)
-	list = append(list, coveredUpgrades()...)
+	list = slices.Concat(list, coveredQueues(), coveredAMQP(), coveredDelivery(), coveredUpgrades())
 	list = append(list, coveredOutages()...)
 	list = append(list, coveredQueueGroups()...)
 	list = append(list, coveredMetering()...)
@@ -65,14 +62,15 @@ func Covered() []Guarded {
 			{LeadsTooEarly, "controller", "rule 2", "a leader grants before it has applied the first entry of its term"},
 		}},
 		{"broker/internal/groupcoord/group", "TestAMemberThatDoesNotRevokeInTimeIsRemoved", []Bug{
-			{RevocationForgotten, "broker/internal/groupcoord/group", "KIP-848", "a member's record omits the partitions that it is revoking"},
+			{RevocationForgotten, "broker/internal/groupcoord/group", "KIP-848",
+				"a member's record omits the partitions that it is revoking"},
 		}},
-		{"node", "TestAnIntactSuspectIsNotRecordedAsLost", []Bug{
+		{"broker/node", "TestAnIntactSuspectIsNotRecordedAsLost", []Bug{
 			{LossUnchecked, "broker/objects/scrub", "rule 59", "a suspect is recorded as lost without being read again"},
 		}},
-		{"metadata", "TestCounterexamplesOfTheModels", inMetadata()},
-		{"stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{
-			{OwedSkipped, "stream", "rule 27", "records pending upload are skipped when their broker is unreachable"},
+		{"controller/metadata", "TestCounterexamplesOfTheModels", inMetadata()},
+		{"wal/stream", "TestWhatAnotherLogOwesIsReadFromItsHolder", []Bug{
+			{OwedSkipped, "wal/stream", "rule 27", "records pending upload are skipped when their broker is unreachable"},
 		}},
 		{"wal", "TestAStaleFrameIsNotNext", []Bug{
 			{CopyIgnored, "wal", "rule 12", "the first scanned frame is not checked against the superblock"},

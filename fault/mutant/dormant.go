@@ -21,9 +21,9 @@ func dormant() []Bug {
 func coveredDormant() []Guarded {
 	return []Guarded{{
 		Bug{DormantNeverDue, "broker/internal/replica", "rule 117", "retention never wakes a dormant partition"},
-		"node", "TestADormantPartitionWakesWhenItsOldestRecordExpires",
+		"broker/node", "TestADormantPartitionWakesWhenItsOldestRecordExpires",
 	}, {
 		Bug{HeldBatchOvertaken, "broker/internal/kafka", "rule 117", "a batch overtakes those that waited for a wake"},
-		"node", "TestBatchesKeepTheirOrderWhileADormantPartitionWakes",
+		"broker/node", "TestBatchesKeepTheirOrderWhileADormantPartitionWakes",
 	}}
 }

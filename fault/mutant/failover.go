@@ -15,7 +15,7 @@ func failover() []Bug {
 		{DNSNoFallback, "internal/dnscache", "outages.md", "a dial waits for DNS although the name has resolved before"},
 		{DNSNeverRefreshed, "internal/dnscache", "outages.md", "a name keeps its first address"},
 		{ObjectWALStaysInZone, "controller/custody", "zones.md", "only brokers of its own zone may recover an object WAL"},
-		{ForgottenNotFenced, "metadata", "rule 62", "the epochs of a forgotten broker do not count as fenced"},
+		{ForgottenNotFenced, "controller/metadata", "rule 62", "the epochs of a forgotten broker do not count as fenced"},
 		{DeadBrokerKept, "controller/elastic/forget", "rule 62", "a recovered broker is never forgotten"},
 	}
 }

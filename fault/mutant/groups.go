@@ -21,17 +21,25 @@ const (
 
 func consumerGroups() []Bug {
 	return []Bug{
-		{RevocationUnconfirmed, "broker/internal/groupcoord/group", "KIP-848", "a partition is reassigned before its owner has released it"},
-		{AssignmentNotDurable, "broker/internal/groupcoord/group", "rule 29", "a member is told its assignment before that is durable"},
+		{RevocationUnconfirmed, "broker/internal/groupcoord/group", "KIP-848",
+			"a partition is reassigned before its owner has released it"},
+		{AssignmentNotDurable, "broker/internal/groupcoord/group", "rule 29",
+			"a member is told its assignment before that is durable"},
 		{StaleEpochCommits, "broker/internal/groupcoord/group", "KIP-848", "a member commits offsets with any earlier epoch"},
 		{LostResponseFences, "broker/internal/groupcoord/group", "KIP-848", "a member that missed its new epoch is fenced"},
-		{SessionsNotRestarted, "broker/internal/groupcoord/group", "KIP-848", "a new coordinator never expires a silent member"},
-		{StaticLeaveReleases, "broker/internal/groupcoord/group", "KIP-848", "a static member that restarts loses its partitions"},
-		{UpgradeDropsAssignment, "broker/internal/groupcoord/group", "KIP-848", "an upgrade forgets what the classic members own"},
-		{GrowthUnassigned, "broker/internal/groupcoord/group", "KIP-848", "a group does not notice partitions added to its topics"},
+		{SessionsNotRestarted, "broker/internal/groupcoord/group", "KIP-848",
+			"a new coordinator never expires a silent member"},
+		{StaticLeaveReleases, "broker/internal/groupcoord/group", "KIP-848",
+			"a static member that restarts loses its partitions"},
+		{UpgradeDropsAssignment, "broker/internal/groupcoord/group", "KIP-848",
+			"an upgrade forgets what the classic members own"},
+		{GrowthUnassigned, "broker/internal/groupcoord/group", "KIP-848",
+			"a group does not notice partitions added to its topics"},
 		{AssignmentEpochIgnored, "broker/internal/groupcoord/group", "KIP-1251", "a commit needs the member's newest epoch"},
-		{RepeatBeforeDurable, "broker/internal/groupcoord/group", "rule 29", "a repeated commit succeeds before its original is durable"},
-		{RepeatExpiresEarly, "broker/internal/groupcoord/group", "rule 29", "a repeated commit does not delay its offset's expiry"},
+		{RepeatBeforeDurable, "broker/internal/groupcoord/group", "rule 29",
+			"a repeated commit succeeds before its original is durable"},
+		{RepeatExpiresEarly, "broker/internal/groupcoord/group", "rule 29",
+			"a repeated commit does not delay its offset's expiry"},
 	}
 }
 
@@ -41,7 +49,8 @@ func coveredRepeats() []Guarded {
 	return []Guarded{
 		{Bug{RepeatUnconfirmed, "broker/internal/groupcoord", "rule 28", "a former coordinator accepts a repeated commit"},
 			"broker", "TestACoordinatorThatMayBeReplacedAcceptsNoRepeatedCommit"},
-		{Bug{RepeatLostInMove, "broker/internal/groupcoord/group", "rule 29", "a new coordinator expires offsets by their stored commit time"},
+		{Bug{RepeatLostInMove, "broker/internal/groupcoord/group", "rule 29",
+			"a new coordinator expires offsets by their stored commit time"},
 			"broker/internal/groupcoord/group", "TestARepeatedOffsetOutlivesItsCoordinator"},
 	}
 }

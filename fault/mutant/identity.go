@@ -10,8 +10,8 @@ const (
 func identity() []Bug {
 	const rule = "rule 57"
 	return []Bug{
-		{WipedFounderForms, "node", rule, "a wiped node forms a cluster although the bucket lists it in another"},
-		{CopyAccepted, "node", rule, "a copy of a running server's data directory is started"},
+		{WipedFounderForms, "broker/node", rule, "a wiped node forms a cluster although the bucket lists it in another"},
+		{CopyAccepted, "broker/node", rule, "a copy of a running server's data directory is started"},
 		{WritesUnreported, "broker", rule, "the bucket does not learn that an idle WAL was written again"},
 	}
 }

@@ -14,10 +14,11 @@ const (
 func lostObjects() []Bug {
 	return []Bug{
 		{ScrubSkipsChildren, "broker/objects/scrub", "rule 59", "the scrub does not look below manifests"},
-		{OtherObjectTaken, "stream", "rule 59", "an object is not compared with its key"},
+		{OtherObjectTaken, "wal/stream", "rule 59", "an object is not compared with its key"},
 		{AcceptUnchecked, "broker/objects/scrub", "rule 60", "a loss is accepted although its object is back"},
-		{GapTooWide, "metadata", "rule 60", "an accepted loss takes the intact offsets of its reference along"},
+		{GapTooWide, "controller/metadata", "rule 60", "an accepted loss takes the intact offsets of its reference along"},
 		{RepairNotReopened, "broker", "rule 59", "a partition stays offline after the object with its state is back"},
-		{LostStateBlocks, "metadata", "rule 60", "a trimmed partition never loads once its checkpoint is given up"},
+		{LostStateBlocks, "controller/metadata", "rule 60",
+			"a trimmed partition never loads once its checkpoint is given up"},
 	}
 }

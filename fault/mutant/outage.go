@@ -24,27 +24,27 @@ const (
 
 func outages() []Bug {
 	return []Bug{
-		{LostLeaseExits, "node", "rule 55", "a broker that lost its lease ends its process"},
+		{LostLeaseExits, "broker/node", "rule 55", "a broker that lost its lease ends its process"},
 		{SharedStallFenced, "broker/internal/storage", "rule 54", "a stalled broker gives up its lease in a shared outage"},
-		{StartGivesUp, "node", "rule 54", "a standalone server exits if the store is unreachable at its start"},
+		{StartGivesUp, "broker/node", "rule 54", "a standalone server exits if the store is unreachable at its start"},
 		{HeartbeatsStop, "controller/remote", "rule 54", "a broker stops its heartbeats after 100 in every epoch"},
-		{IsolatedKeepsClients, "node", "rule 89", "a broker that is cut off keeps its clients"},
-		{LinkNotRelayed, "rpc", "rule 90", "no traffic gets round a failed link"},
+		{IsolatedKeepsClients, "broker/node", "rule 89", "a broker that is cut off keeps its clients"},
+		{LinkNotRelayed, "internal/rpc", "rule 90", "no traffic gets round a failed link"},
 		{StorelessKeepsLease, "broker/internal/storage", "rule 54", "a broker that alone lacks the store keeps its lease"},
-		{UnreachableKeepsLease, "node", "rule 90", "a broker that no node can connect to keeps its partitions"},
-		{DeadRelayKept, "rpc", "rule 90", "a relay that has worked once is never replaced"},
-		{IsolationNeverEnds, "node", "rule 89", "a broker that has its lease back goes on refusing clients"},
-		{LapseDisconnects, "node", "rule 89", "a broker disconnects its clients as soon as its lease has ended"},
-		{DeadBrokerUnreachable, "node", "rule 90", "health blames the network as soon as a broker has crashed"},
+		{UnreachableKeepsLease, "broker/node", "rule 90", "a broker that no node can connect to keeps its partitions"},
+		{DeadRelayKept, "internal/rpc", "rule 90", "a relay that has worked once is never replaced"},
+		{IsolationNeverEnds, "broker/node", "rule 89", "a broker that has its lease back goes on refusing clients"},
+		{LapseDisconnects, "broker/node", "rule 89", "a broker disconnects its clients as soon as its lease has ended"},
+		{DeadBrokerUnreachable, "broker/node", "rule 90", "health blames the network as soon as a broker has crashed"},
 	}
 }
 
 // coveredOutages need an election that outlasts a lease, or a longer poll than the applications in seeds make.
 func coveredOutages() []Guarded {
 	return []Guarded{
-		{Bug{SharedFaultDisconnects, "node", "rule 89", "every broker disconnects its clients during an election"},
-			"node", "TestASharedFaultDisconnectsNoClient"},
-		{Bug{FencedLeaderAwaited, "node", "rule 89", "a forwarded call waits for a fenced leader until its timeout"},
-			"node", "TestALongPollLeavesAFencedLeader"},
+		{Bug{SharedFaultDisconnects, "broker/node", "rule 89", "every broker disconnects its clients during an election"},
+			"broker/node", "TestASharedFaultDisconnectsNoClient"},
+		{Bug{FencedLeaderAwaited, "broker/node", "rule 89", "a forwarded call waits for a fenced leader until its timeout"},
+			"broker/node", "TestALongPollLeavesAFencedLeader"},
 	}
 }

@@ -16,7 +16,8 @@ func promises() []Bug {
 		{VoteUnsaved, "controller", "Raft", "the vote is left out of the persisted state"},
 		{VoteNotRecovered, "controller", "Raft", "a restarted controller forgets its vote"},
 		{AppendAckedUnsynced, "controller", "Raft", "a follower acknowledges entries before it syncs them"},
-		{GenerationUnstored, "broker/internal/groupcoord/group", "rule 29", "a JoinGroup response announces a generation that is not stored"},
+		{GenerationUnstored, "broker/internal/groupcoord/group", "rule 29",
+			"a JoinGroup response announces a generation that is not stored"},
 		{EpochUnstored, "broker/internal/txncoord/txn", "rule 29", "InitProducerId grants an epoch that is not stored"},
 	}
 }

@@ -62,7 +62,7 @@ func inElections() []Bug {
 
 // inMetadata returns those in commands that come late, or from who has no say any more.
 func inMetadata() []Bug {
-	const in = "metadata"
+	const in = "controller/metadata"
 	return []Bug{
 		{ClosesAnyEpoch, in, "rule 23", "SealAndOpen closes the last range, whichever it was meant for"},
 		{RecoveryClosesAnyEpoch, in, "rule 18", "SealRecovered closes the last range, whichever it was meant for"},

@@ -5,6 +5,6 @@ const BlockReusedEarly ID = "block-reused-early"
 
 func blockBuffers() []Bug {
 	return []Bug{
-		{BlockReusedEarly, "stream", "rule 67", "a block's buffer is reused while a fetch response still points to it"},
+		{BlockReusedEarly, "wal/stream", "rule 67", "a block's buffer is reused while a fetch response still points to it"},
 	}
 }

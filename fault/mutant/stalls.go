@@ -27,7 +27,8 @@ func stalls() []Bug {
 		{MQTTShedNotWoken, "broker/messaging/mqtt",
 			"rule 73", "an acknowledgement does not resume a slow subscriber"},
 		{MQTTWillOvertaken, "broker/messaging/mqtt", "rule 74", "CONNACK does not wait for the previous will"},
-		{GroupStaysAssigning, "broker/internal/groupcoord/group", "Kafka groups", "a rebalance during a stored assignment blocks all later ones"},
+		{GroupStaysAssigning, "broker/internal/groupcoord/group", "Kafka groups",
+			"a rebalance during a stored assignment blocks all later ones"},
 		{QueueLeaseRevived, inQueue, "rule 78", "a lease that has ended can be extended"},
 		{SQSAttemptChecksLast, "broker/messaging/sqs", "rule 78", "a repeated receive returns a deleted message"},
 		{QueueWaiterNotWoken, inQueueing, "rule 77", "a long poll ends only at its timeout"},
@@ -35,7 +36,8 @@ func stalls() []Bug {
 		{QueueKeysPartlyLoaded, inQueue, "rule 77", "a new leader blocks only the first FIFO group of a leased batch"},
 		{LeaderDisowns, "broker/internal/kafka", "Kafka errors", "a leader refuses some produces with NOT_LEADER"},
 		{ProducerFencedEarly, "broker/internal/txncoord/txn", "Kafka errors", "some commits are refused before any timeout"},
-		{MemberEvictedEarly, "broker/internal/groupcoord/group", "Kafka groups", "a member that keeps its heartbeats is told that it is unknown"},
+		{MemberEvictedEarly, "broker/internal/groupcoord/group", "Kafka groups",
+			"a member that keeps its heartbeats is told that it is unknown"},
 		{MQTTDeliversTwice, "broker/messaging/mqtt", "rule 73", "a connection gets every message of QoS 0 twice"},
 	}
 }

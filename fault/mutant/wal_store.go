@@ -14,7 +14,7 @@ const OldWALExcusesStore ID = "old-wal-excuses-store"
 
 func coveredWALStore() []Guarded {
 	return []Guarded{{
-		Bug{OldWALExcusesStore, "node", "rule 106", "a released WAL lets a new one into a store that cannot fence"},
-		"node", "TestTheWALCannotReturnToAStoreThatCannotFence",
+		Bug{OldWALExcusesStore, "broker/node", "rule 106", "a released WAL lets a new one into a store that cannot fence"},
+		"broker/node", "TestTheWALCannotReturnToAStoreThatCannotFence",
 	}}
 }

@@ -35,7 +35,7 @@ func zonalStores() []Bug {
 		{ZonalMarkerUnchecked, inZonal, "rule 109", "a store that was emptied votes"},
 		{ZonalNotEvacuated, inZonal, "rule 110", "the list of stores changes while objects are only in zonal stores"},
 		{ZonalSweptBeforeUpload, log, "rule 111", "zonal copies are deleted up to the durable end instead of the trim"},
-		{ZonalNeverCollected, "node", "rule 111", "nobody deletes the zonal copies of a recovered WAL"},
+		{ZonalNeverCollected, "broker/node", "rule 111", "nobody deletes the zonal copies of a recovered WAL"},
 		{ZonalCommitsFree, log, "budget", "zonal commits cost nothing of the request budget"},
 	}
 }

@@ -1,6 +1,7 @@
 // Package host is the seam between weir and the machine it runs on: clock, tasks, network, disk and
 // randomness. It holds contracts and the small concurrency kit written over them; it holds no machine.
-// Package internal/host/oshost is the real machine, package sim the simulated one, and both pass internal/host/hosttest.
+// Package internal/host/oshost is the real machine, package sim the simulated one, and both pass
+// internal/host/hosttest.
 //
 // Rule: outside the exempt packages (internal/host/oshost, the memberlist adapter, the cloud clients under
 // objectstore, sim/run, jepsen, cmd) no code touches the world but through this package. A root test

@@ -91,7 +91,7 @@ func each(b ban, names ...string) map[string]ban {
 // exempt packages are the real machine, its clouds, and programs around the node.
 // What ends in a slash covers the folders below.
 var exempt = []string{
-	"bench", "bench/", "cmd/", "crashtest", "controller/gossip/listgossip", "internal/host/oshost", "internal/config/yamlfile",
+	"cmd/", "jepsen/", "controller/gossip/listgossip", "internal/host/oshost", "internal/config/yamlfile",
 	"cmd/weir/internal/zonalfile",
 	"cmd/weir/internal/clusterinit", "cmd/weir/internal/profile",
 	"broker/cost/costfile", "controller/elastic/fleet/awsfleet", "controller/elastic/fleet/kubefleet",
@@ -101,9 +101,9 @@ var exempt = []string{
 	"internal/security/jwtauth", "internal/security/tlsnet", "internal/security/tlsnet/",
 	"sim/timeline", "sim/timeline/",
 	"internal/bench/loadgen", "internal/bench/mems3", "internal/bench/rig", "internal/bench/benchtable",
-	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable", "internal/harness/badstore",
+	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable", "objectstore/badstore",
 	"broker/internal/testrig",
-	"objectstore/storefile", "objectstore/storehttp", "objectstore/thanosstore", "jepsen", "localcluster",
+	"objectstore/storefile", "objectstore/storehttp", "objectstore/thanosstore", "jepsen",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
 	"fault/appfault/rebalance", // a client beside the user's application, on that application's clock
 }
@@ -117,10 +117,10 @@ type allowance struct {
 }
 
 var allowances = []allowance{
-	{dir: "host", ban: banSync, why: "it is the kit that replaces them"},
-	{dir: "host", ban: banChan, why: "Scope.Done, the method that makes a Scope a context.Context for libraries"},
+	{dir: "internal/host", ban: banSync, why: "it is the kit that replaces them"},
+	{dir: "internal/host", ban: banChan, why: "Scope.Done, the method that makes a Scope a context.Context for libraries"},
 	{dir: "internal/invariant", ban: banGlobal, why: "counters that no decision reads"},
-	{dir: "check", ban: banSync, once: true, why: "three checkers judge one history side by side, after the run"},
+	{dir: "sim/check", ban: banSync, once: true, why: "three checkers judge one history side by side, after the run"},
 	{dir: "internal/callsite", ban: banGlobal, why: "the list of sites, which is complete after init"},
 	{dir: "internal/longtimer", ban: banGlobal, why: "the list of timers, which is complete after init"},
 	{dir: "internal/probe", ban: banGlobal, why: "counters that no decision reads; their list is complete after init"},

@@ -27,7 +27,7 @@ func dependencies(t *testing.T, build string) []string {
 
 func TestOnlyTheDefaultBuildLinksCloudSDKs(t *testing.T) {
 	clouds := []string{
-		modulePath + "/internal/store/thanosstore", modulePath + "/internal/elastic/fleet/awsfleet",
+		modulePath + "/objectstore/thanosstore", modulePath + "/controller/elastic/fleet/awsfleet",
 		"cloud.google.com/go/storage", "github.com/aws/aws-sdk-go-v2/service/ec2",
 	}
 	require.Subset(t, dependencies(t, "./cmd/weir"), clouds)

@@ -31,7 +31,7 @@ func TestCitedGoNamesExist(t *testing.T) {
 	}
 	for page, otherWords := range map[string][]string{
 		"docs/design.md":  {"ada", "tea", "orders", "go", "select"},
-		"CONTRIBUTING.md": {"go", "dist", "appVersion", "vVERSION"},
+		"CONTRIBUTING.md": {"go", "dist", "appVersion", "vVERSION", "tsc"},
 	} {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)

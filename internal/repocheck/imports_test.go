@@ -32,48 +32,64 @@ var prohibitions = []prohibition{
 		why: "the bans cannot see into a library; list it here only if no goroutine, clock or I/O of its own " +
 			"can change a seed's run",
 	},
+	upward("internal", "objectstore", "wal", "controller", "broker", "fault", "sim", "jepsen", "weirtest", "cmd"),
+	upward("objectstore", "wal", "controller", "broker", "sim", "cmd"),
+	upward("wal", "controller", "broker", "sim", "cmd"),
+	upward("controller", "broker", "sim", "cmd"),
+	upward("broker", "sim", "cmd"),
+	upward("sim", "cmd"),
 	{
 		from: except(anyPackage, "broker", "broker/internal/manager", "broker/messaging/...", testRig),
-		to:   packages("broker/messaging/..."),
+		// The simulator's clients and the commands speak these protocols too.
+		to: except(packages("broker/messaging/..."), "broker/messaging/amqpwire", "broker/messaging/rocketmqpb"),
 		why: "the log and the Kafka server must not depend on the other protocols; " +
 			"only broker and manager import messaging",
 	},
 	{
-		from: except(packages("broker/..."), "broker/internal/kafka", "broker/internal/groupcoord/offsetlog", testRig),
-		to:   packages(franzGo + "/..."),
-		why:  "every protocol shares the broker's other parts, so Kafka's wire types stay in the Kafka server",
+		// The second line of exceptions is Kafka clients.
+		from: except(packages("broker/..."), "broker/internal/kafka", "broker/internal/groupcoord/offsetlog", testRig,
+			"broker/importwire", "broker/kafkaops", "broker/console/records", "broker/console/userapi"),
+		to:  packages(franzGo + "/..."),
+		why: "every protocol shares the broker's other parts, so Kafka's wire types stay in the Kafka server",
 	},
 	{
-		from:       packages("wal/...", "wal/stream/...", "objectstore/..."),
-		to:         packages("broker/...", "controller/...", "controller/metadata/...", franzGo+"/..."),
+		from:       packages("wal/...", "objectstore/..."),
+		to:         packages(franzGo + "/..."),
 		transitive: true,
-		why:        "the storage engine knows neither Kafka nor the cluster's metadata; ask through stream.Catalog",
+		why:        "the storage engine does not know Kafka; ask through stream.Catalog",
 	},
 	{
-		from:       except(packages("broker/..."), testRig),
-		to:         except(packages("controller/...", "go.etcd.io/raft/v3/..."), "controller/api"),
+		from: except(packages("broker/..."), "broker/node", testRig),
+		to: packages("controller", "controller/drive", "controller/lease", "controller/remote",
+			"go.etcd.io/raft/v3/..."),
 		transitive: true,
-		why:        "a broker may run without a controller in its process; it knows only controller/api and metadata",
+		why:        "a broker may run without a controller in its process; only broker/node joins the two",
 	},
 	{
-		from:       packages("controller/...", "controller/metadata/..."),
-		to:         packages("broker/...", "wal/stream/..."),
+		from: packages("broker/node"),
+		to:   packages("broker/internal/..."),
+		why:  "a node assembles a broker from the outside; export what it needs from package broker",
+	},
+	{
+		from:       packages("controller/..."),
+		to:         packages("wal/stream/..."),
 		transitive: true,
 		why:        "a controller may run without a broker in its process, and decides from the metadata alone",
 	},
 	{
-		from: packages("controller/metadata/...", "broker/internal/groupcoord/group", "broker/partition", "broker/internal/delivery/queue",
-			"broker/internal/txncoord/txn"),
-		to:         packages("controller/gossip/...", "objectstore/...", "internal/rpc/...", "wal/stream/...", "wal/..."),
+		from: packages("controller/metadata/...", "broker/internal/groupcoord/group", "broker/partition",
+			"broker/internal/delivery/queue", "broker/internal/txncoord/txn"),
+		to:         packages("controller/gossip/...", "objectstore/...", "internal/rpc/...", "wal/..."),
 		transitive: true,
 		why:        "a state machine does no I/O, so that replaying its log gives the same state; let its caller do it",
 	},
 	{
 		from: packages("broker/fsck/..."),
-		to: packages("broker/...", "controller/...", "internal/fieldcodec", "internal/store/...", "wal/stream/...",
-			"wal/..."),
+		to: except(packages("broker/...", "controller/...", "internal/fieldcodec", "objectstore/...", "wal/..."),
+			"broker/fsck/...", "controller/metadata/..."),
 		transitive: true,
-		why:        "with a writer's decoder, fsck would share that writer's bugs; decode as docs/internals/format describes",
+		why: "with a writer's decoder, fsck would share that writer's bugs; " +
+			"decode as docs/internals/format describes",
 	},
 	{
 		from: packages("sim/check/...", "sim/spec", "sim/messaging/model"),
@@ -86,14 +102,14 @@ var prohibitions = []prohibition{
 		why:  "the baseline, the launcher and the load generator must not change with the server that they measure",
 	},
 	{
-		from:       packages("internal/host/...", "fault", "sim"),
-		to:         packages("broker/...", "controller/...", "controller/metadata/...", "internal/rpc/...", "wal/stream/...", "wal/..."),
+		from:       packages("fault", "sim"),
+		to:         packages("broker/...", "controller/...", "internal/rpc/...", "wal/..."),
 		transitive: true,
 		why:        "every package's tests use the simulated machine, so it must not know what runs on it",
 	},
 	{
-		from:       packages("node"),
-		to:         packages("sim/check/...", "fault/...", "internal/harness/...", "sim/..."),
+		from:       packages("broker/node"),
+		to:         packages("fault/...", "internal/harness/...", "internal/bench/..."),
 		transitive: true,
 		why:        "the simulator must test the code that runs in production, so a node knows only host",
 	},
@@ -109,6 +125,17 @@ var prohibitions = []prohibition{
 		transitive: true,
 		why:        "weirtest must compile with a user's old franz-go, so it uses only wire types and error codes",
 	},
+}
+
+// upward prohibits the packages in a top-level folder from importing those in the folders above it.
+func upward(folder string, above ...string) prohibition {
+	return prohibition{
+		from: except(packages(folder+"/..."), testRig),
+		to: func(name string) bool {
+			return slices.ContainsFunc(above, func(root string) bool { return within(name, root) })
+		},
+		why: "imports point one way: from cmd through sim, broker, controller, wal and objectstore to internal",
+	}
 }
 
 func isSeeded(name string) bool { return !isExempt(name) }
@@ -141,32 +168,38 @@ func TestProhibitionsOnMadeUpGraphs(t *testing.T) {
 		chain []string // each package imports the next
 		why   string   // a part of the only reason that the first package is given; "" if the chain is allowed
 	}{
-		{[]string{"rpc", "internal/host/oshost"}, "would not replay"},
+		{[]string{"internal/rpc", "internal/host/oshost"}, "would not replay"},
 		{[]string{"cmd/weir/internal/reference", "internal/host/oshost"}, "would not replay"},
 		{[]string{"cmd/weir/internal/server", "internal/host/oshost"}, ""},
 		{[]string{"sim/workload", "sim/timeline/recording", "sim/timeline"}, ""},
-		{[]string{"node", "example.org/new"}, "cannot see into a library"},
+		{[]string{"broker/node", "example.org/new"}, "cannot see into a library"},
 		{[]string{"sim/workload", franzGo + "/pkg/kgo"}, "cannot see into a library"},
 		{[]string{"cmd/weir", "example.org/new"}, ""},
+		{[]string{"internal/new", "objectstore"}, "point one way"},
+		{[]string{"wal/stream", "controller/metadata"}, "point one way"},
+		{[]string{"controller/drive", "broker/peer"}, "point one way"},
+		{[]string{testRig, "sim"}, ""},
+		{[]string{"wal/stream", "wal", "internal/host"}, ""},
+		{[]string{"walrus", "controller/metadata"}, ""},
 		{[]string{"broker/internal/kafka", "broker/messaging/queueing"}, "only broker and manager"},
-		{[]string{"node", "broker", "broker/messaging"}, ""},
+		{[]string{"broker/node", "broker", "broker/messaging"}, ""},
+		{[]string{"sim/messaging/amqpconn", "broker/messaging/amqpwire"}, ""},
 		{[]string{"broker/internal/replica", franzGo + "/pkg/kmsg"}, "stay in the Kafka server"},
 		{[]string{"broker", "broker/internal/kafka", franzGo + "/pkg/kmsg"}, ""},
-		{[]string{"stream", "metadata"}, "storage engine"},
-		{[]string{"wal/objectwal", "internal/new", "broker/batch"}, "storage engine"},
-		{[]string{"stream", "wal", "host"}, ""},
-		{[]string{"walrus", "metadata"}, ""},
-		{[]string{"broker", "internal/new", "controller"}, "without a controller"},
-		{[]string{"broker", "controller/api", "rpc"}, ""},
-		{[]string{"controller/drive", "broker/peer"}, "without a broker"},
-		{[]string{"broker/internal/groupcoord/group", "internal/new", "objectstore"}, "does no I/O"},
-		{[]string{"fsck", "collector", "wal"}, "writer's decoder"},
-		{[]string{"check", "host"}, "would share its bugs"},
-		{[]string{"check", "sim/spec"}, ""},
+		{[]string{"wal/objectwal", franzGo + "/pkg/kmsg"}, "storage engine"},
+		{[]string{"broker", "controller/new", "controller"}, "without a controller"},
+		{[]string{"broker", "controller/api", "internal/rpc"}, ""},
+		{[]string{"broker/node", "broker/internal/storage"}, "from the outside"},
+		{[]string{"controller/drive", "wal/stream"}, "without a broker"},
+		{[]string{"broker/partition", "broker/new", "objectstore"}, "does no I/O"},
+		{[]string{"broker/fsck", "wal"}, "writer's decoder"},
+		{[]string{"broker/fsck", "controller/metadata"}, ""},
+		{[]string{"sim/check", "internal/host"}, "would share its bugs"},
+		{[]string{"sim/check", "sim/spec"}, ""},
 		{[]string{"cmd/bench/bare", "wal"}, "that they measure"},
-		{[]string{"sim", "node", "broker"}, "what runs on it"},
-		{[]string{"sim/cluster", "node", "broker"}, ""},
-		{[]string{"node", "internal/new", "sim"}, "runs in production"},
+		{[]string{"sim", "broker"}, "what runs on it"},
+		{[]string{"sim/cluster", "broker/node", "broker"}, ""},
+		{[]string{"broker/node", "broker/new", "fault"}, "runs in production"},
 		{[]string{"cmd/weir", "cmd/weir/internal/clitest", "github.com/stretchr/testify/require"}, "test libraries"},
 		{[]string{"weirtest", "broker/kafkaops", franzGo + "/pkg/kgo"}, "old franz-go"},
 	}

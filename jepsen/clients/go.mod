@@ -22,7 +22,7 @@ require (
 	google.golang.org/protobuf v1.36.12
 )
 
-replace github.com/weirmq/weir => ../
+replace github.com/weirmq/weir => ../../
 
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // indirect

@@ -27,7 +27,7 @@ var program string
 var cleanups []string
 
 func TestMain(m *testing.M) {
-	code := launch.WithWeir("..", &program, m.Run)
+	code := launch.WithWeir("../..", &program, m.Run)
 	for _, dir := range cleanups {
 		os.RemoveAll(dir)
 	}

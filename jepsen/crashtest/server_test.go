@@ -35,7 +35,7 @@ var (
 var program string
 
 func TestMain(m *testing.M) {
-	os.Exit(launch.WithWeir("..", &program, func() int { return all(m) }))
+	os.Exit(launch.WithWeir("../..", &program, func() int { return all(m) }))
 }
 
 // all runs the tests and leaves what they did to real processes.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/harness/badstore"
+	"github.com/weirmq/weir/objectstore/badstore"
 	"github.com/weirmq/weir/objectstore"
 )
 

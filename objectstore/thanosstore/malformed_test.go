@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/internal/harness/badstore"
+	"github.com/weirmq/weir/objectstore/badstore"
 )
 
 func TestNoMalformedResponseCausesAPanic(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 const electionTakes = 10 * time.Second
 
 // Elections returns a small world of so many rounds, three controllers and three brokers, in which leases are renewed,
-// granted late and run out while controllers change: what the model "lease" shows the shortest ways to (sim/check/model).
-// The rounds take turns:
+// granted late and run out while controllers change: what the model "lease" shows the shortest ways to
+// (sim/check/model). The rounds take turns:
 //
 //	0  who leads is cut off with a broker, which nobody else hears of; every other time its clock runs slow
 //	1  who leads is cut off from every broker, and decides to fence them while others lead

@@ -8,4 +8,4 @@ import (
 	"github.com/weirmq/weir/fault/mutant/mutanttest"
 )
 
-func TestEachCoveredBugIsFound(t *testing.T) { mutanttest.EachIsFound(t, "stream") }
+func TestEachCoveredBugIsFound(t *testing.T) { mutanttest.EachIsFound(t, "wal/stream") }

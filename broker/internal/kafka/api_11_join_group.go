@@ -14,7 +14,7 @@ import (
 
 // JoinGroup (key 11), v0–9.
 //
-// Behavior: see broker/internal/groupcoord/group. The answer comes when the join phase ends.
+// Behavior: see package group. The answer comes when the join phase ends.
 //
 // Version notes: v1 rebalance timeout; v4 MEMBER_ID_REQUIRED for new members (KIP-394); v5 static members
 // (KIP-345); v7 protocol type in the answer; v8 reason; v9 skip assignment (KIP-814).

@@ -15,7 +15,7 @@ import (
 
 // ConsumerGroupHeartbeat (key 68), v0–1.
 //
-// Behavior: joins, leaves and reconciles a member of a consumer group (KIP-848); see broker/internal/groupcoord/group. The response waits
+// Behavior: joins, leaves and reconciles a member of a consumer group (KIP-848); see package group. The response waits
 // until what it says is durable.
 //
 // Version notes: v1 regular expressions, and the client generates its member id (KIP-1082).

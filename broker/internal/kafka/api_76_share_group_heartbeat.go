@@ -13,8 +13,8 @@ import (
 
 // ShareGroupHeartbeat (key 76), v1.
 //
-// Behavior: joins, leaves and assigns partitions to a member of a share group (KIP-932); see broker/internal/groupcoord/group. The response
-// waits until what it says is durable, and so is the partition count of each new topic (rule 66).
+// Behavior: joins, leaves and assigns partitions to a member of a share group (KIP-932); see package group. The
+// response waits until what it says is durable, and so is the partition count of each new topic (rule 66).
 func handleShareGroupHeartbeat(s *Server, sc *host.Scope, c *call) (reply, error) {
 	req := c.req.(*kmsg.ShareGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)

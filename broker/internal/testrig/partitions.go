@@ -168,7 +168,8 @@ func (r *Cluster) WALOf(m *Node) (w metadata.WAL) {
 // Drive starts the controller's task that reassigns the WALs and partitions of dead brokers.
 func (r *Cluster) Drive() {
 	require.NoError(r.T, r.World.Do(r.Control, func(h host.Host, _ *host.Scope) error {
-		h.Go(nil, "drive", func(sc *host.Scope) { _ = drive.Run(sc, h, Unmeasured{Controller: r.Controller}, drive.Config{}) })
+		leader := Unmeasured{r.Controller}
+		h.Go(nil, "drive", func(sc *host.Scope) { _ = drive.Run(sc, h, leader, drive.Config{}) })
 		return nil
 	}))
 }

@@ -1,6 +1,6 @@
 // Package listgossip is gossip.Membership over hashicorp/memberlist: SWIM between real machines, over UDP and TCP,
-// encrypted when there is a key. It is exempt from the bans, like internal/host/oshost: memberlist has its own goroutines,
-// timers and sockets, and so cannot run in simulation, where simgossip keeps the same promises.
+// encrypted when there is a key. It is exempt from the bans, like internal/host/oshost: memberlist has its own
+// goroutines, timers and sockets, and so cannot run in simulation, where simgossip keeps the same promises.
 //
 // It is no more than an adapter: what is seen is kept by gossip.View, and who is gone is memberlist's word.
 //

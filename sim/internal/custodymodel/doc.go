@@ -1,7 +1,7 @@
-// Package custodymodel explores package controller/custody in small worlds. Unlike the models of sim/check/model, it runs
-// weir's own code: each step builds a custody.View, restores the memory of a custody.Leader or custody.Watch, calls it,
-// and carries out its decisions. The model supplies the rest: the faults, the witnesses' answers, and which broker
-// really reaches the WAL, which custody can only estimate.
+// Package custodymodel explores package controller/custody in small worlds. Unlike the models of sim/check/model, it
+// runs weir's own code: each step builds a custody.View, restores the memory of a custody.Leader or custody.Watch,
+// calls it, and carries out its decisions. The model supplies the rest: the faults, the witnesses' answers, and which
+// broker really reaches the WAL, which custody can only estimate.
 //
 // A world has three brokers and follows one WAL, which broker 0 writes until it dies or gives way. Every order of a
 // bounded number of faults and of the system's own steps is explored. A rule is disabled by falsifying what custody is
