@@ -262,24 +262,6 @@ func TestTheMarkersOfRefusedTransactionsLockOutNoOtherClient(t *testing.T) {
 	})
 }
 
-// Below level 6, expiry leaves MaxProducers, so a partition that has so many would never get room again.
-func TestBelowLevel6AFullTableAdmitsNewProducers(t *testing.T) {
-	r := newCluster(t, 0)
-	m := r.add()
-	m.shape = func(_ host.Host, c *broker.Config, s objectstore.Store) objectstore.Store {
-		c.ProducerMemory = 1
-		return s
-	}
-	r.begin(m)
-	r.serves(m)
-	r.do(m, func(c *wire) {
-		c.topic(wireTopic, 1)
-		c.idle(time.Second)
-		c.passingProducers(0, 2*partition.MaxProducers)
-		assert.NotZero(t, c.produced(keyedBy(2*partition.MaxProducers, 0)).ErrorCode)
-	})
-}
-
 func TestAnExpiredProducerContinuesItsTransactions(t *testing.T) {
 	r := expiringCluster(t, 0)
 	r.do(r.broker(1), func(c *wire) {

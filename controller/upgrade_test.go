@@ -100,6 +100,7 @@ func TestAnUpgradeNeedsEveryControllerAndAVerifiedStore(t *testing.T) {
 	held = false
 	x.boot(last)
 	x.settled(t)
+	require.NoError(t, x.w.RunUntil(x.w.Now().Add(5*time.Second))) // until the leader has connected again
 	require.NoError(t, upgrade())
 	require.NoError(t, x.w.Close())
 }

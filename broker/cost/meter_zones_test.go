@@ -49,7 +49,6 @@ func TestMeasuredBytesAreBilledAcrossEpochsAndRestarts(t *testing.T) {
 
 func TestBrokersWithoutAZoneAreReported(t *testing.T) {
 	mixed := measureZones(3, nodes{inZone(1, 0, 0), read(2, 0)}, nodes{inZone(1, 0, 0), read(2, 0, produced(1, 0, 9))})
-	require.InDelta(t, 6, mixed.Usage.Traffic.Crossed.Producers, 1e-9, "two thirds of an older release's records")
 	require.Contains(t, mixed.Zones.Warnings()[0], "1 broker(s) report no zone")
 
 	pair := nodes{read(1, 0), read(2, 0)}

@@ -36,7 +36,7 @@ func TestPollerNamesTheNodesThatItCannotRead(t *testing.T) {
 	require.NoError(t, otherCluster.Start(h.Root()))
 	poller := Poller{h: h, pool: rpc.NewPool(h.Root(), h, rpc.PoolConfig{Identity: identity})}
 	for want, server := range map[string]*rpc.Server{
-		"its release has no meter": serve(""), "node 8 now has its address": serve(`{"node": 8}`),
+		"does not support method": serve(""), "node 8 now has its address": serve(`{"node": 8}`),
 		"invalid character": serve("?"), "no response from": otherCluster,
 	} {
 		got := poller.readNode(h.Root(), 7, []string{server.Addr()})

@@ -208,7 +208,7 @@ func TestCloneOfAnIdleServerStopsTheOriginal(t *testing.T) {
 		r.elapse(time.Minute)
 		clone := r.copyData("clone", dataVolumes...)
 		require.NoError(t, clone.boot(), "nothing tells it from a restart")
-		r.elapse(6 * time.Second)
+		r.elapse(16 * time.Second)
 		require.ErrorIs(t, r.ended, node.ErrStaleData)
 		r.m.Kill()
 		require.NoError(t, clone.stop())

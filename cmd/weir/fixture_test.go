@@ -104,6 +104,8 @@ type fixture struct {
 	crashed bool
 	// sharesSite says that the two zonal stores with the WAL's objects are in one directory.
 	sharesSite bool
+	// converts says that a standalone server's data is started as a cluster, which raises the level by itself.
+	converts bool
 }
 
 func fixtures() (all []fixture) {
@@ -123,7 +125,9 @@ func (r release) fixtures() (all []fixture) {
 	for _, nodes := range []int{1, 3} {
 		for _, wal := range []string{walOnVolume, walOfObjects} {
 			sharesSite := r.commit == "09019e9d" && nodes == 1 && wal == walOfObjects // no other release accepts that
-			all = append(all, fixture{r, nodes, wal, false, sharesSite}, fixture{r, nodes, wal, true, sharesSite})
+			for _, crashed := range []bool{false, true} {
+				all = append(all, fixture{release: r, nodes: nodes, wal: wal, crashed: crashed, sharesSite: sharesSite})
+			}
 		}
 	}
 	return all
@@ -257,7 +261,7 @@ func (f fixture) start(t *testing.T, dir string) (o openFixture) {
 		require.NoError(t, err)
 		wg.Go(func() { nodes[i], errs[i] = node.Start(h.Root(), aliasedHost{h, &actual, o.shift}, cfg) })
 	}
-	if f.nodes > 1 && f.level < metadata.LevelMinimum {
+	if f.nodes > 1 && !f.converts && f.level < metadata.LevelMinimum {
 		f.raiseLevel(t, aliasedHost{fixtureHost(t, dir, ""), &actual, 0}, strings.Fields(string(recorded)))
 	}
 	wg.Wait()

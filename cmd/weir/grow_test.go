@@ -20,6 +20,7 @@ func TestReleasedStandaloneDataGrowsIntoACluster(t *testing.T) {
 			t.Parallel()
 			dir := f.unpack(t)
 			f.nodes = 2
+			f.converts = true
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "addresses"), []byte("first:1 second:1"), 0o644))
 			o := f.start(t, dir)
 			nodes := o.nodes

@@ -10,7 +10,7 @@ import (
 var mutantRunners = regexp.MustCompile(`^(fault/mutant/|sim/run/|cmd/weir/internal/tools/sim)`)
 
 func TestProductionSourceHasNoMutants(t *testing.T) {
-	mutantSwitch := regexp.MustCompile(`"` + modulePath + `/internal/mutant\S*"|WEIR_MUTANT|//go:build.*\bmutants\b`)
+	mutantSwitch := regexp.MustCompile(`"` + modulePath + `/fault/mutant\S*"|WEIR_MUTANT|//go:build.*\bmutants\b`)
 	for name, text := range readSources(t, ".go") {
 		if strings.HasSuffix(name, "_test.go") || mutantRunners.MatchString(name) {
 			continue

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/objectstore/badstore"
 	"github.com/weirmq/weir/objectstore"
+	"github.com/weirmq/weir/objectstore/badstore"
 )
 
 func TestNoMalformedResponseCausesAPanic(t *testing.T) {

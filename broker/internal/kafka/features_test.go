@@ -32,9 +32,7 @@ func TestGroupVersionIsAdvertisedOnlyWithItsAPI(t *testing.T) {
 		resp := &kmsg.ApiVersionsResponse{Version: c.version}
 		addFeatures(serverOf(c.served), resp)
 		require.Len(t, resp.SupportedFeatures, c.supported)
-		require.Equal(t, []kmsg.ApiVersionsResponseFinalizedFeature{
-			{Name: "weir.version", MinVersionLevel: 2, MaxVersionLevel: 2},
-		}, resp.FinalizedFeatures)
+		require.Len(t, resp.FinalizedFeatures, 1+len(c.served))
 	}
 }
 

@@ -91,11 +91,11 @@ func TestEditsChangeOnlyTheMatchedLines(t *testing.T) {
 	require.Equal(t, map[string]string{
 		"log/log.go": "//line /src/log/log.go:1\npackage log; import " + mutantImport + "\n\n" +
 			"func (l *Log) commit() {\n\twrite()\n" +
-			"//line /src/internal/mutant/edits/a.diff:6\nsyncUnless(mutant.On(mutant.A))\n" +
-			"//line /src/internal/mutant/edits/a.diff:10\nack()\n" +
+			"//line /src/fault/mutant/edits/a.diff:6\nsyncUnless(mutant.On(mutant.A))\n" +
+			"//line /src/fault/mutant/edits/a.diff:10\nack()\n" +
 			"//line /src/log/log.go:6\n}\n\nfunc flush() {\n\tsync()\n}\n\n",
 		"log/mutants2.go": "//line /src/log/doc.go:1\npackage log\n" +
-			"//line /src/internal/mutant/edits/a.diff:13\nfunc ack() {}\n",
+			"//line /src/fault/mutant/edits/a.diff:13\nfunc ack() {}\n",
 	}, files)
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-const schemaImport = `; import mutantschema "` + module + `/internal/mutant/schema"`
+const schemaImport = `; import mutantschema "` + module + `/fault/mutant/schema"`
 
 // splice replaces length bytes at offset. Splices at one offset apply in ascending order.
 type splice struct {

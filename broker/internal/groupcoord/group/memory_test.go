@@ -78,6 +78,8 @@ func TestFullMemoryRefusesNewcomersAndLetsExistingGroupsGoOn(t *testing.T) {
 		switch r := a.answer.(type) {
 		case CommitResult:
 			return r.Kinds[len(r.Kinds)-1]
+		case RepeatResult:
+			return r.Kinds[len(r.Kinds)-1]
 		case JoinResult:
 			return r.Kind
 		}

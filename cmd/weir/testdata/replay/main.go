@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"github.com/weirmq/weir/controller"
-	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/controller/metadata"
+	"github.com/weirmq/weir/internal/host/oshost"
 )
 
 func main() {
