@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/internal/testrig"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
 )
 
@@ -151,6 +152,8 @@ func TestARequestWaitsForTheControllersUntilItsTimeout(t *testing.T) {
 	var creator, deleter *wire
 	r.do(r.broker(1), func(c *wire) { c.topic("old", 1) })
 	r.control.KillWith(sim.LoseUnsynced)
+	// The machine refuses dials. One that hangs, and the pause after it, could outlast the rig's short lease.
+	r.control.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, time.Hour) })
 	r.do(r.broker(1), func(c *wire) {
 		c.must(c.h.Sleep(c.sc, time.Second))
 		creator, deleter = c.another(), c.another()
@@ -160,6 +163,7 @@ func TestARequestWaitsForTheControllersUntilItsTimeout(t *testing.T) {
 			assert.EqualValues(t, 7, ask[*kmsg.CreateTopicsResponse](c, createOf(25*time.Second, "late")).Topics[0].ErrorCode)
 		})
 	})
+	r.control.Kill()
 	r.bootControl()
 	r.do(r.broker(1), func(c *wire) {
 		created, err := creator.receive()
