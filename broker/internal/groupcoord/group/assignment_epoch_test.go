@@ -17,7 +17,7 @@ func (r consumerRig) commits(member string, epoch int32, partitions ...int32) Ki
 	plain := r.answer
 	r.step("g", TxnCommit{Commit: c, Transaction: Transaction{ProducerID: 1, Ordinal: 1}})
 	require.Equal(r.t, plain, r.answer)
-	return plain.(CommitResult).Kinds[0]
+	return commitKinds(plain)[0]
 }
 
 func TestACommitMayNameAnyEpochSinceItsPartitionsWereAssigned(t *testing.T) {

@@ -167,3 +167,12 @@ func TestAnIdleGroupWritesOnceAnHourAndShowsEveryCommit(t *testing.T) {
 	}
 	require.Len(t, a.log, 3)
 }
+
+// commitKinds returns the outcome of a commit, whether it was written or was a repeat.
+func commitKinds(r Result) []Kind {
+	repeat, isRepeat := r.(RepeatResult)
+	if isRepeat {
+		return repeat.Kinds
+	}
+	return r.(CommitResult).Kinds
+}

@@ -97,7 +97,7 @@ func (w *crowd) durable(n int) {
 		p := w.log[0]
 		w.log = w.log[1:]
 		w.step(p.Group, Persisted{p.ID})
-		require.LessOrEqual(w.t, len(w.c.Store().Snapshot()), w.c.cfg.MaxState, "the next coordinator cannot begin")
+		require.LessOrEqual(w.t, len(w.c.Store().Snapshot()), w.c.room.limit(), "the next coordinator cannot begin")
 	}
 }
 
@@ -106,7 +106,7 @@ func (w *crowd) commits(id string, partition int32, metadata int) Kind {
 	w.step(id, Commit{Generation: -1, Offsets: []Offset{
 		{Topic: "t", Partition: partition, Offset: 1 << 50, Metadata: strings.Repeat("x", metadata)}}})
 	w.durable(len(w.log))
-	return w.was[len(w.was)-1].(Reply).Result.(CommitResult).Kinds[0]
+	return commitKinds(w.was[len(w.was)-1].(Reply).Result)[0]
 }
 
 func TestAFullStateTakesNothingNewAndLetsWhatIsThereGoOn(t *testing.T) {
@@ -212,9 +212,10 @@ func (w *crowd) joins(group string, e Join) Kind {
 	return w.was[len(w.was)-1].(Reply).Result.(JoinResult).Kind
 }
 
-// TestMembersOfAllGroupsShareABoundedMemory: what they join with is kept, and hardly anything of it is stored.
+// TestMembersOfAllGroupsShareABoundedMemory gives the state more room than the members, as a broker does.
 func TestMembersOfAllGroupsShareABoundedMemory(t *testing.T) {
 	w := newCrowd(t, 100_000)
+	w.c.RaiseMaxState(1 << 20)
 	n := 0
 	for ; n < 1000 && w.joins(fmt.Sprint("g", n), heavy("a", 1000)) == OK; n++ {
 	}

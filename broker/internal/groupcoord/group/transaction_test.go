@@ -29,6 +29,8 @@ func endTxn(producer, ordinal int64, commit bool) EndTxn {
 // outcome returns the first Kind of the last response.
 func (a *asker) outcome() Kind {
 	switch r := a.answer.(type) {
+	case RepeatResult:
+		return r.Kinds[0]
 	case CommitResult:
 		return r.Kinds[0]
 	case EndTxnResult:
