@@ -43,7 +43,7 @@ func (b *builder) addNodes(controllers []api.Member) {
 			b.billed = append(b.billed, cost.NodeSample{Node: id, Reading: &r.Usage})
 			b.addZones(&row, &r.Usage)
 		case live || n.controller != nil:
-			why := "no response"
+			const why = "no response"
 			b.billed = append(b.billed, cost.NodeSample{Node: id, Problem: why})
 			down.add(id, false, why+"; load, offsets and groups from there are missing")
 		default:
@@ -118,13 +118,6 @@ func (b *builder) addListeners(node int32, r *Report) {
 		}
 		b.out.Listeners = append(b.out.Listeners, row)
 	}
-}
-
-func (n roles) address() string {
-	if n.controller != nil {
-		return n.controller.Addr
-	}
-	return n.broker.Address
 }
 
 func (n roles) state(r *Report) string {

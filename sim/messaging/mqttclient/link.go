@@ -157,13 +157,12 @@ func (l *link) serve(p *mqttconn.Packet) {
 
 func (l *link) connected(p *mqttconn.Packet) {
 	d := l.device
-	switch {
-	case p.Code == 0:
-		l.accepted = true
-		d.resume(l, p.SessionPresent)
-	default: // the broker may be unavailable, and its user and its ACLs may not exist yet
+	if p.Code != 0 { // the broker may be unavailable, and its user and its ACLs may not exist yet
 		l.close()
+		return
 	}
+	l.accepted = true
+	d.resume(l, p.SessionPresent)
 }
 
 func (l *link) subscribed(p *mqttconn.Packet) {
