@@ -59,12 +59,12 @@ var historyReaders = []struct {
 	{"librdkafka", readWithKcat},
 	{"kafka-python", func(t *testing.T, addr string, histories []*history) string {
 		cmd := exec.Command("python3", readerArgs("testdata/read_all.py", addr, histories)...)
-		cmd.Env = append(os.Environ(), "PYTHONPATH=../../bin/python")
+		cmd.Env = append(os.Environ(), "PYTHONPATH=../../../bin/python")
 		return outputOf(t, cmd)
 	}},
 	{"kafkajs", func(t *testing.T, addr string, histories []*history) string {
 		cmd := exec.Command("node", readerArgs("testdata/read_all.js", addr, histories)...)
-		cmd.Env = append(os.Environ(), "NODE_PATH=../../bin/node/node_modules")
+		cmd.Env = append(os.Environ(), "NODE_PATH=../../../bin/node/node_modules")
 		return outputOf(t, cmd)
 	}},
 }

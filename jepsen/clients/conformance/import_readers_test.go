@@ -158,7 +158,7 @@ func tailWithKcat(t *testing.T, addr string, topics []string, out io.Writer) {
 
 func tailWithKafkaJS(t *testing.T, addr string, topics []string, out io.Writer) {
 	cmd := exec.Command("node", append([]string{"--no-warnings", "testdata/tail.js", addr}, topics...)...)
-	cmd.Env = append(os.Environ(), "NODE_PATH=../../bin/node/node_modules")
+	cmd.Env = append(os.Environ(), "NODE_PATH=../../../bin/node/node_modules")
 	tailWithProgram(t, cmd, out)
 }
 

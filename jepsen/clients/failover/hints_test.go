@@ -51,7 +51,7 @@ func TestHintsDoNoHarm(t *testing.T) {
 				"-interval=20ms", // less than a PUT takes, so a hint always meets requests in flight
 				// Starting JVMs can starve the nodes for longer than the default lease.
 				"-weir=--lease=6s " + c.serverFlags + " " + *moreFlags,
-				"-binary=" + program, "-bin=../../bin", "-out=../../bin/failover-verify/" + strings.ReplaceAll(c.name, " ", "-"),
+				"-binary=" + program, "-bin=../../../bin", "-out=../../../bin/failover-verify/" + strings.ReplaceAll(c.name, " ", "-"),
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -102,7 +102,7 @@ func (s *server) walk(program string, args ...string) {
 	defer cancel()
 	run := func(secret string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, program, append(args, s.Addr("rocketmq"), s.key.ID, secret)...)
-		cmd.Env = append(os.Environ(), "PYTHONPATH=../../bin/python-rocketmq", "HOME="+s.t.TempDir(), "no_proxy=127.0.0.1",
+		cmd.Env = append(os.Environ(), "PYTHONPATH=../../../bin/python-rocketmq", "HOME="+s.t.TempDir(), "no_proxy=127.0.0.1",
 			"GRPC_DEFAULT_SSL_ROOTS_FILE_PATH="+s.ca)
 		return cmd.CombinedOutput()
 	}

@@ -32,7 +32,7 @@ for topic in ("requests/1", "jobs"):
         m.qos,
         len(m.payload),
         m.properties.ResponseTopic,
-        m.properties.CorrelationData,
+        bytes(m.properties.CorrelationData),
         m.properties.UserProperty,
     )
 client.disconnect()
