@@ -72,7 +72,7 @@ var logClaims = []claim{{
 }, {
 	ID: "reads", Title: "Reads are durable and in order", Checker: "Final log, Porcupine",
 	Method: "A fetch must be a slice of the final log and contain nothing that was not yet durable. " +
-		"Porcupine checks each partition for linearizability.",
+		"Porcupine confirms that the order of each partition's final log is a linearization.",
 	Checkers: []string{
 		"history:ShownEarly", "history:NotASlice", "history:RealTime", "history:MarkRegressed", "history:NotLinear",
 	},

@@ -38,7 +38,7 @@ func seedsLine(e *Evidence) string {
 	return line
 }
 
-// linearizedLine says how much Porcupine ordered, and through what; "" if it ordered nothing.
+// linearizedLine says how many operations were ordered, and through what; "" if none was.
 func linearizedLine(e *Evidence) string {
 	var ops, seeds, crashes, releases, moves int
 	for _, r := range trustedSeeds(e) {
@@ -55,8 +55,10 @@ func linearizedLine(e *Evidence) string {
 	if seeds == 0 {
 		return ""
 	}
-	return fmt.Sprintf("**Linearizability.** Porcupine found a valid order for %s appends, reads and offset commits in "+
+	return fmt.Sprintf("**Linearizability.** The checkers ordered %s appends, reads and offset commits in "+
 		"%s passing %s (crashes: %s, spot releases: %s, reassignments: %s). "+
+		"The final log gives the order of the appends and resolves their unknown outcomes, and Porcupine confirms "+
+		"that order. For offset commits, it searches for an order. "+
 		"Many reads are the simulator's own, of what a broker would answer. "+
 		"A fetch may lag, but must return a slice of the final log.",
 		count(ops), count(seeds), plural(seeds, "seed"), count(crashes), count(releases), count(moves))
@@ -137,15 +139,44 @@ func pooledRate(release string, p pooledRuns) string {
 		count(p.seeds.standalone), count(p.seeds.cluster), count(p.seeds.core))
 }
 
+// plantedLine sums all blind sets, because one set of ten is too small a sample and a choice among them would flatter.
 func plantedLine(r *recorded) string {
-	p := r.PlantedBugs[0]
-	return fmt.Sprintf("**Planted bugs found: %s of %s**, recorded separately. %s", count(p.Found), count(p.Of), p.Method)
+	var found, planted int
+	var scores []string
+	for _, p := range r.PlantedBugs {
+		if p.IsBlind {
+			found += *p.BySimulator
+			planted += p.Of
+			scores = append(scores, p.Share(p.BySimulator))
+		}
+	}
+	if len(scores) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("**Planted bugs found by the simulator: %s of %s**, recorded separately. That is the sum of all "+
+		"blind sets, each of which a language model wrote before any of its bugs was run. "+
+		"Their first scores, from the newest to the oldest, are %s.", count(found), count(planted), enumerate(scores))
+}
+
+// seedsAndTestsLine gives the sets that both the simulator and ordinary tests were run against; "" if there is none.
+func seedsAndTestsLine(r *recorded) string {
+	var sentences []string
+	for _, p := range r.PlantedBugs {
+		if p.BySimulator != nil && p.ByTests != nil {
+			sentences = append(sentences, fmt.Sprintf("%s: the simulator noticed %s, and ordinary tests %s more.",
+				p.What, p.Share(p.BySimulator), count(*p.ByTests)))
+		}
+	}
+	if len(sentences) == 0 {
+		return ""
+	}
+	return "**Seeds and tests**, recorded separately. " + strings.Join(sentences, " ")
 }
 
 // headlines are the paragraphs below the table of groups.
 func headlines(e *Evidence, r *recorded) []string {
 	lines := []string{
-		linearizedLine(e), pendingLine(e), firstRunLine(e, r), plantedLine(r),
+		linearizedLine(e), pendingLine(e), firstRunLine(e, r), plantedLine(r), seedsAndTestsLine(r),
 		"**Not covered.** " + strings.Join(r.NotCovered, " "),
 	}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })

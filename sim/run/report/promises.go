@@ -31,6 +31,27 @@ func (p promise) Rule() (string, error) {
 	return strings.Join(strings.Split(string(text), "\n")[p.from-1:p.to], "\n"), nil
 }
 
+// beyondPromises names the guarantees for which package spec has no rule, and the checkers that judge them instead.
+var beyondPromises = []struct {
+	what     string
+	checkers []string
+}{
+	{"compaction", []string{"history:LatestValueLost", "history:RemovedEarly", "history:DeletedKeyBack"}},
+	{"the order of a producer's sequence numbers", []string{"history:OutOfSequence"}},
+	{"the ownership of partitions in a group",
+		[]string{"history:TwoOwners", "history:StaleGeneration", "history:TwoLeaders"}},
+}
+
+// beyondPromisesNote says that in Markdown.
+func beyondPromisesNote() string {
+	var parts []string
+	for _, b := range beyondPromises {
+		parts = append(parts, fmt.Sprintf("%s (`%s`)", b.what, strings.Join(b.checkers, "`, `")))
+	}
+	return "The specification has no rule for the following, which checkers of their own judge instead: " +
+		enumerate(parts) + "."
+}
+
 var promises = []promise{
 	{spec.AckedDurable, "A record stays at the offset at which an acknowledgement or a fetch has shown it.",
 		"log.go", 80, 89},

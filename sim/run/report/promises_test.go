@@ -56,3 +56,13 @@ func TestEveryPromiseLinksToARuleThatJudgesIt(t *testing.T) {
 		require.True(t, strings.Contains(string(guarantees), row), "docs/guarantees.md lacks the row %s", row)
 	}
 }
+
+func TestWhatTheSpecificationLacksIsJudgedByCheckersOfClaims(t *testing.T) {
+	var checkers []string
+	for _, c := range claims {
+		checkers = append(checkers, c.Checkers...)
+	}
+	for _, b := range beyondPromises {
+		require.Subset(t, checkers, b.checkers, b.what)
+	}
+}

@@ -101,7 +101,7 @@ func TestTheFirstScreenOfEveryForm(t *testing.T) {
 		rest, _, found := strings.Cut(page, "One spot loss")
 		require.True(t, found, name)
 		for _, want := range []string{
-			"The promise", "AckedDurable", "What has broken it", "What this run checked",
+			"The promise", "AckedDurable", "has no rule for", "What has broken it", "What this run checked",
 			"standalone 1..2 and cluster 1..1", "Linearizability through crashes, spot releases and reassignments",
 			"Transactions", "First-run failure rate", "recorded for version", "Planted bugs found",
 			"recorded separately", "Not covered",

@@ -17,7 +17,7 @@ var recordedJSON []byte
 type recorded struct {
 	Release     string         `json:"release"`      // the version whose first runs the report pools
 	FirstRuns   []firstRun     `json:"first_runs"`   // the newest first
-	PlantedBugs []plantedScore `json:"planted_bugs"` // the first is the score on the first screen
+	PlantedBugs []plantedScore `json:"planted_bugs"` // the newest first
 	NotCovered  []string       `json:"not_covered"`  // Markdown, with links relative to docs/evidence
 	RealBugs    []realBug      `json:"real_bugs"`
 }
@@ -47,11 +47,16 @@ type pooledRuns struct {
 
 // plantedScore is how many of a set of deliberate bugs were found.
 type plantedScore struct {
-	What   string `json:"what"`
-	Found  int    `json:"found"`
-	Of     int    `json:"of"`
-	Commit string `json:"commit"`
-	Method string `json:"method"`
+	What string `json:"what"`
+	// IsBlind says that the whole set was written before any of it was run, and that this is its first score.
+	IsBlind bool `json:"blind"`
+	// BySimulator counts the bugs that seeds or small worlds found, and ByTests the others that ordinary tests found.
+	// Each is nil if it was not measured.
+	BySimulator *int   `json:"by_simulator"`
+	ByTests     *int   `json:"by_tests"`
+	Of          int    `json:"of"`
+	Commit      string `json:"commit"`
+	Method      string `json:"method"`
 }
 
 // realBug is a bug of the product that a seed found. It has either a seed, or a plan and a mutant.
@@ -86,8 +91,8 @@ func parseRecorded(text []byte) (*recorded, error) {
 		return nil, errors.New("recorded.json: release must name the version whose first runs are pooled")
 	}
 	for i, p := range r.PlantedBugs {
-		if p.Commit == "" || p.Method == "" || p.Found > p.Of {
-			return nil, fmt.Errorf("recorded.json: planted_bugs, row %d: needs a commit, a method and found <= of", i+1)
+		if err := p.validate(); err != nil {
+			return nil, fmt.Errorf("recorded.json: planted_bugs, row %d: %w", i+1, err)
 		}
 	}
 	for i, b := range r.RealBugs {
@@ -96,6 +101,30 @@ func parseRecorded(text []byte) (*recorded, error) {
 		}
 	}
 	return r, nil
+}
+
+func (p plantedScore) validate() error {
+	if p.BySimulator == nil && (p.IsBlind || p.ByTests == nil) {
+		return errors.New("needs by_simulator, or by_tests if it is not blind")
+	}
+	found := 0
+	for _, n := range []*int{p.BySimulator, p.ByTests} {
+		if n != nil {
+			found += *n
+		}
+	}
+	if p.Commit == "" || p.Method == "" || found > p.Of {
+		return errors.New("needs a commit, a method and by_simulator + by_tests <= of")
+	}
+	return nil
+}
+
+// Share prints one of the score's counts, as in "6 of 10".
+func (p plantedScore) Share(found *int) string {
+	if found == nil {
+		return "not measured"
+	}
+	return count(*found) + " of " + count(p.Of)
 }
 
 // countSeeds sets f.seeds, and checks the row's figures against it.

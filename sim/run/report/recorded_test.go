@@ -18,7 +18,11 @@ const someRecorded = `{
  {"release": "2.0", "commit": "newest", "standalone": "1..100", "failed": 1, "product_bugs": 1},
  {"release": "2.0", "commit": "new", "cluster": "1..60", "core": "1..40", "failed": 2, "false_alarms": 1},
  {"release": "1.0", "commit": "old", "cluster": "1..10", "failed": 5}],
-"planted_bugs": [{"found": 2, "of": 3, "commit": "c", "method": "m"}],
+"planted_bugs": [
+ {"blind": true, "by_simulator": 2, "of": 3, "commit": "c", "method": "m"},
+ {"what": "Guards", "by_simulator": 5, "by_tests": 3, "of": 20, "commit": "c", "method": "m"},
+ {"blind": true, "by_simulator": 9, "of": 10, "commit": "c", "method": "m"},
+ {"by_tests": 70, "of": 100, "commit": "c", "method": "m"}],
 "real_bugs": [
  {"fix": "f", "seed": 7, "cluster": true, "failed_at": "a"},
  {"fix": "f", "seed": 8},
@@ -59,6 +63,15 @@ func TestRecordedResultsAreSummedAndGiveCommands(t *testing.T) {
 	}
 }
 
+func TestTheHeadlineSumsTheBlindSetsAndKeepsTestsApart(t *testing.T) {
+	r, err := parseRecorded([]byte(someRecorded))
+	require.NoError(t, err)
+	require.Contains(t, plantedLine(r), "found by the simulator: 11 of 13**")
+	require.Contains(t, plantedLine(r), "are 2 of 3 and 9 of 10.")
+	require.Equal(t, "**Seeds and tests**, recorded separately. "+
+		"Guards: the simulator noticed 5 of 20, and ordinary tests 3 more.", seedsAndTestsLine(r))
+}
+
 func TestAReleaseWithoutFirstRunsHasNoRate(t *testing.T) {
 	r, err := parseRecorded([]byte(someRecorded))
 	require.NoError(t, err)
@@ -86,7 +99,9 @@ func TestASlipInTheRecordedResultsIsNamed(t *testing.T) {
 		{`"failed": 1`, `"failed": 0`, "first_runs, row 1"},
 		{`"1..10"`, `"10..1"`, "first_runs, row 3"},
 		{`"release": "2.0",`, ``, "release must name"},
-		{`"found": 2`, `"found": 4`, "planted_bugs, row 1"},
+		{`"by_simulator": 2`, `"by_simulator": 4`, "planted_bugs, row 1"},
+		{`"by_simulator": 2`, `"by_tests": 2`, "planted_bugs, row 1"},
+		{`"by_tests": 3`, `"by_tests": 16`, "planted_bugs, row 2"},
 		{`, "seed": 8`, ``, "real_bugs, row 2"},
 		{`, "mutant": "ack-before-sync"`, ``, "real_bugs, row 3"},
 	} {

@@ -63,7 +63,7 @@ func firstScreen(past *recorded) template.FuncMap {
 		"quick":    isQuick, "groups": assessGroups, "seedsLine": seedsLine,
 		"headlines":    func(e *Evidence) []string { return headlines(e, past) },
 		"recorded":     func() *recorded { return past },
-		"fewSeedsNote": fewSeedsNote,
+		"fewSeedsNote": fewSeedsNote, "beyondPromisesNote": beyondPromisesNote,
 		"realBugsNote": func() string { return realBugsNote(past) },
 	}
 }
