@@ -53,8 +53,8 @@ type App struct {
 	// Setup is called before Run, without faults. It is the place to declare queues.
 	Setup func(t testing.TB, w *World)
 
-	// Seeds is the number of runs, with the seeds 1 to Seeds; the default is 20. The environment variable WEIRTEST_SEED
-	// overrides it with one seed, such as 7, or a range, such as 1-1000.
+	// Seeds is the number of runs, with the seeds 1 to Seeds; the default is 100, or 20 with go test -short. The
+	// environment variable WEIRTEST_SEED overrides it with one seed, such as 7, or a range, such as 1-1000.
 	Seeds int
 	// Without lists the kinds of faults that must not happen, such as Crashes|StoreOutages. By default all do.
 	Without Faults
@@ -126,9 +126,19 @@ func SimulateApp(t *testing.T, app App) {
 	}
 }
 
+// defaultSeeds depends on neither time nor simulated work. Outside exact mode both differ from run to run, and a test
+// must run the same seeds everywhere. A bug that one seed in 30 finds escapes 20 seeds half of the time, and 100 seeds
+// 3% of the time.
+func defaultSeeds(isShort bool) int {
+	if isShort {
+		return 20
+	}
+	return 100
+}
+
 // complete fills in the defaults and checks the rest.
 func (a *App) complete() error {
-	a.Seeds = cmp.Or(a.Seeds, 20)
+	a.Seeds = cmp.Or(a.Seeds, defaultSeeds(testing.Short()))
 	a.Brokers = cmp.Or(a.Brokers, 3)
 	a.Timeout = cmp.Or(a.Timeout, 10*time.Minute)
 	a.StallTimeout = cmp.Or(a.StallTimeout, 10*time.Second)

@@ -20,17 +20,24 @@ var exactBuild struct {
 	err    error
 }
 
-// buildMargin lets a build that is too slow end with an explanation, before the timeout of go test ends it with none.
-const buildMargin = 5 * time.Second
+// timeoutMargin lets work that is too slow end with an explanation, before the timeout of go test ends it with none.
+const timeoutMargin = 5 * time.Second
+
+// beforeTimeout returns a context that ends shortly before the timeout of go test, if there is one.
+func beforeTimeout(ctx context.Context, t *testing.T) (context.Context, context.CancelFunc) {
+	deadline, hasDeadline := t.Deadline()
+	if !hasDeadline {
+		return context.WithCancel(ctx)
+	}
+	// A test with a short timeout keeps most of it.
+	margin := min(timeoutMargin, time.Until(deadline)/4)
+	return context.WithDeadline(ctx, deadline.Add(-margin))
+}
 
 func buildForExactMode(t *testing.T) (exactgo.Binary, error) {
 	exactBuild.once.Do(func() {
-		ctx := context.Background()
-		if deadline, hasDeadline := t.Deadline(); hasDeadline {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, deadline.Add(-buildMargin))
-			defer cancel()
-		}
+		ctx, cancel := beforeTimeout(context.Background(), t)
+		defer cancel()
 		place := exactgo.Place{Dir: trial.StartDirectory, Env: trial.StartEnvironment}
 		exactBuild.binary, exactBuild.err = exactgo.Rebuild(ctx, place, announce)
 		if ctx.Err() != nil {

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/weirmq/weir/sim/shrink"
+	"github.com/weirmq/weir/sim/timeline/apppage"
 	"github.com/weirmq/weir/weirtest/internal/trial"
 )
 
@@ -167,18 +168,24 @@ func isSameRun(a, b *trial.Outcome) bool {
 }
 
 func (a *appTest) replayCommand(spec trial.Spec) string {
+	faults := formatFaults(spec.Faults)
+	return fmt.Sprintf("%s=%d %s=%s %s", seedVariable, spec.Seed, faultsVariable, faults, a.testCommand())
+}
+
+// testCommand returns the command that runs this call of SimulateApp again, without its choice of seeds and faults.
+func (a *appTest) testCommand() string {
 	command := "go test"
 	if a.binary.IsExact && !a.app.Exact {
 		command = exactCommand
 	}
-	if spec.Call > 1 {
-		command = fmt.Sprintf("%s=%d %s", callVariable, spec.Call, command)
+	if a.call > 1 {
+		command = fmt.Sprintf("%s=%d %s", callVariable, a.call, command)
 	}
 	command += testArguments(a.t.Name())
 	for _, flag := range trial.GivenFlags("test.short") {
 		command += " " + shellQuote(flag)
 	}
-	return fmt.Sprintf("%s=%d %s=%s %s", seedVariable, spec.Seed, faultsVariable, formatFaults(spec.Faults), command)
+	return command
 }
 
 // story returns the timeline of a run, and what its process has printed.
@@ -191,7 +198,7 @@ func story(o *trial.Outcome) string {
 	text.WriteString(":\n")
 	for _, e := range o.Timeline {
 		if o.Failure != nil && e.Text == o.Failure.Text { // it stands above in full
-			e.Text, _, _ = strings.Cut(strings.TrimSpace(e.Text), "\n")
+			e.Text = apppage.Gist(e.Text)
 		}
 		text.WriteString(formatEntry(e))
 	}

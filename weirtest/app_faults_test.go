@@ -148,6 +148,22 @@ func TestAPassingTestSaysWhichPartHadNoFault(t *testing.T) {
 		runCorrectProducer(t, settingVariable+"=hurried"))
 }
 
+func TestAPassSaysHowToRunMoreSeeds(t *testing.T) {
+	output, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestACorrectProducer$").CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Regexp(t, `passed 2 seeds.*\n +WEIRTEST_SEED=3-1002 go test .*TestACorrectProducer.* -timeout 0\n`,
+		string(output))
+}
+
+func TestSeedsThatOutlastTheTimeoutOfGoTestFailWithAdvice(t *testing.T) {
+	t.Parallel() // it only waits
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFailingApplication$", "-test.timeout=12s")
+	cmd.Env = append(os.Environ(), failingVariable+"=endless")
+	output, err := cmd.CombinedOutput()
+	require.Error(t, err, "%s", output)
+	require.Contains(t, string(output), "the timeout of go test has come after 0 seeds had passed, of the seeds 1 to 100.")
+}
+
 func TestOnlyAKillHasItsCause(t *testing.T) {
 	run := func(t testing.TB, w *weirtest.World) {
 		createQueue(t, w)

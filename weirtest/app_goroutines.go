@@ -20,6 +20,8 @@ const (
 	machineLabel = "weirtest.machine"
 	// stackDumpLimit has room for the stacks of some thousand goroutines.
 	stackDumpLimit = 8 << 20
+	// stackHeaderLimit has room for the first line of a stack, which has the goroutine's labels.
+	stackHeaderLimit = 512
 	// shownStacks keeps the report of a hang to a few screens.
 	shownStacks = 12
 )
@@ -52,6 +54,25 @@ func (l *machineList) of(g trial.Goroutine) *Machine {
 // mark, because takeOverProcess has asked the runtime for that.
 func (m *Machine) adoptGoroutine() {
 	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(machineLabel, strconv.Itoa(m.number))))
+}
+
+// callersName names the machine of the calling goroutine, for a line of a logger that all machines share.
+func (r *appRun) callersName() string {
+	var header [stackHeaderLimit]byte
+	for _, g := range trial.InBubble(string(header[:runtime.Stack(header[:], false)])) {
+		if m := r.machines.of(g); m != nil {
+			return m.describe()
+		}
+	}
+	return logSource
+}
+
+// describe marks a killed machine, because a real process would do nothing more.
+func (m *Machine) describe() string {
+	if m.IsKilled() {
+		return m.name + " (killed)"
+	}
+	return m.name
 }
 
 // seedsVictim returns the machine of the calling goroutine if a seed's fault has killed that, and whether the goroutine
@@ -153,9 +174,8 @@ func (r *appRun) placeOf(g trial.Goroutine) (_ waitingPlace, isShown bool) {
 	if m == nil {
 		return place, place.rank < 2 && !g.Calls("weirtest.(*appRun).drive(") && !g.Calls("synctest.Run(")
 	}
-	place.machine = m.name
+	place.machine = m.describe()
 	if m.IsKilled() {
-		place.machine += " (killed)"
 		return place, place.rank < 2
 	}
 	return place, !g.Calls("bridge.ServeTLS")

@@ -22,6 +22,7 @@ type pageRecorder struct {
 func newPageRecorder(r *appRun) *pageRecorder {
 	p := &pageRecorder{run: r, observer: r.cluster.NewObserver()}
 	p.tap = apppage.NewTap(p.now)
+	p.tap.OnAssignment = r.note
 	return p
 }
 

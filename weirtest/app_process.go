@@ -27,7 +27,7 @@ func takeOverProcess(r *appRun) (restore func()) {
 	signal.Notify(signals, syscall.SIGWINCH)
 	signal.Stop(signals)
 
-	log.SetOutput(lineWriter(func(line string) { r.log(logSource, line) }))
+	log.SetOutput(lineWriter(func(line string) { r.log(r.callersName(), line) }))
 	log.SetFlags(0) // the timeline has the time
 	// Clients draw ids and jitter from crypto/rand, and Raft its timeouts. cryptotest refuses a test that has called
 	// Parallel, which no other runs beside here, so it gets a blank one. The seed stays until the process ends.

@@ -2,6 +2,7 @@ package weirtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"os"
@@ -30,6 +31,10 @@ const (
 	inexactReplays = 10
 	// seedsWithAFault is how many seeds of a test with ten requests all but certainly have a fault among them.
 	seedsWithAFault = 10
+	// seedsPerProgress is how many seeds pass between two lines of go test -v.
+	seedsPerProgress = 100
+	// suggestedSeeds is the length of the range that a pass suggests.
+	suggestedSeeds = 1000
 )
 
 // appTest is the parent process's side of a SimulateApp call.
@@ -70,6 +75,9 @@ func runSeeds(t *testing.T, app *App, call int) {
 	default:
 		a.chooseBinary()
 		a.sweep(first, last)
+		if os.Getenv(seedVariable) == "" {
+			a.suggestMore(last)
+		}
 	}
 }
 
@@ -95,15 +103,26 @@ func (a *appTest) sweep(first, last uint64) {
 	a.t.Helper()
 	var failed *trial.Outcome
 	var reach faultReach
-	for outcome, err := range a.launchAll(first, last) {
+	ctx, cancel := beforeTimeout(a.t.Context(), a.t)
+	defer cancel()
+	for outcome, err := range a.launchAll(ctx, first, last) {
 		a.t.Helper() // the body of this loop is a function of its own
+		// A pass with fewer seeds would depend on the speed of the machine.
+		if errors.Is(err, context.DeadlineExceeded) {
+			a.t.Fatalf("weirtest: the timeout of go test has come after %s had passed, of the seeds %d to %d. Raise "+
+				"-timeout, or run fewer with App.Seeds, %s or -short", counted(reach.seeds, "seed"), first, last, seedVariable)
+		}
 		a.must(err)
 		if outcome.Failure != nil {
 			failed = outcome
 			break
 		}
 		reach.add(outcome)
-		a.logPassed(outcome)
+		if first == last {
+			a.logPassed(outcome)
+		} else if testing.Verbose() && reach.seeds%seedsPerProgress == 0 && outcome.Seed != last {
+			a.t.Logf("weirtest: the seeds %d to %d have passed so far", first, outcome.Seed)
+		}
 		if a.binary.IsExact && outcome.Seed == first {
 			a.checkExact(outcome)
 		}
@@ -131,8 +150,20 @@ func (a *appTest) sweep(first, last uint64) {
 	a.t.Logf("weirtest: %v", &reach)
 }
 
+// suggestMore says how to run the seeds after last.
+func (a *appTest) suggestMore(last uint64) {
+	a.t.Helper()
+	text := fmt.Sprintf("weirtest: %s passed %s. A rare bug needs more; run them with:\n    %s=%d-%d %s -timeout 0",
+		a.t.Name(), counted(int(last), "seed"), seedVariable, last+1, last+suggestedSeeds, a.testCommand())
+	if testing.Verbose() {
+		a.t.Log(text)
+		return
+	}
+	fmt.Println(text) // go test drops the log of a test that passes
+}
+
 // launchAll runs a range of seeds, several at a time, and yields their outcomes in order.
-func (a *appTest) launchAll(first, last uint64) iter.Seq2[*trial.Outcome, error] {
+func (a *appTest) launchAll(ctx context.Context, first, last uint64) iter.Seq2[*trial.Outcome, error] {
 	type result struct {
 		outcome *trial.Outcome
 		err     error
@@ -141,7 +172,7 @@ func (a *appTest) launchAll(first, last uint64) iter.Seq2[*trial.Outcome, error]
 		a.t.Helper()
 		var processes sync.WaitGroup
 		defer processes.Wait()
-		ctx, cancel := context.WithCancel(a.t.Context())
+		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		var running []chan result
 		for next, isLaunching := first, true; isLaunching || len(running) > 0; running = running[1:] {

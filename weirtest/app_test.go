@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -179,6 +180,20 @@ func failingApplications(outer *testing.T) map[string]weirtest.App {
 			w.Start("worker", func(context.Context, *weirtest.Machine) { t.Fatal("planted") })
 			select {}
 		}),
+		"default logger": app(func(t testing.TB, w *weirtest.World) {
+			w.Start("worker", func(context.Context, *weirtest.Machine) { go slog.Info("from its goroutine") })
+			victim := w.Start("victim", func(ctx context.Context, _ *weirtest.Machine) {
+				<-ctx.Done()
+				log.Print("too late")
+			})
+			victim.Kill()
+			time.Sleep(time.Second)
+			t.Error("planted")
+		}),
+		"endless": {Run: func(testing.TB, *weirtest.World) { <-outside }},
+		"third seed": {Seeds: 3, Without: weirtest.AllFaults, Run: func(t testing.TB, w *weirtest.World) {
+			require.NotEqualValues(t, 3, w.Seed())
+		}},
 		"timeout":   {Seeds: 1, Timeout: 5 * time.Second, Run: func(testing.TB, *weirtest.World) { time.Sleep(time.Hour) }},
 		"no client": app(func(testing.TB, *weirtest.World) {}),
 		"skip":      app(func(run testing.TB, _ *weirtest.World) { run.Skip() }),
@@ -235,6 +250,7 @@ func TestAFailureExplainsItselfAndReplays(t *testing.T) {
 	t.Log(report)
 	require.Regexp(t, `The fewest faults that still fail, 1 of \d+`, report)
 	require.Regexp(t, `(?s)Timeline.*FAULT \d+ +a response from broker1 to test is lost.*retrying job-.*FAILURE`, report)
+	require.Regexp(t, `FAILURE +app_test.go:\d+: Not equal`, report, "testify begins its message with an empty line")
 	require.Regexp(t, `failed: app_test.go:\d+:`, report)
 	command := regexp.MustCompile(`(WEIRTEST_SEED=\d+) (WEIRTEST_FAULTS=\d+) go test .*TestFailingApplication`)
 	parts := command.FindStringSubmatch(report)
@@ -254,6 +270,9 @@ func TestEachMistakeIsNamed(t *testing.T) {
 		{"panic", "", `(?s)panic: planted.*without any of the seed's faults.*last words.* id=7.*raw \\x1b\[2J`},
 		{"fatal in an instance", "", `failed: app_test.go:\d+: planted`},
 		{"timeout", "", `(?s)not finished in 5s of virtual time. No client has sent.*time.Sleep.*app_test.go`},
+		{"default logger", "", `worker +INFO from its goroutine`},
+		{"default logger", "", `victim \(killed\) +too late`},
+		{"third seed", "", `^--- FAIL: .*\n +app_test.go:\d+: weirtest: seed 3 failed`},
 		{"no client", "", "no client has sent anything"},
 		{"skip", "", "a run cannot be skipped"},
 		{"no dialer", "", `(?s)uses the real network.*net.Dial.*app_test.go`},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/weirmq/weir/weirtest"
 )
 
@@ -25,7 +26,8 @@ func TestEveryOrderIsShipped(t *testing.T) {
 		}
 		require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
 	}
-	weirtest.SimulateApp(t, weirtest.App{Exact: true, Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
+	// Twenty seeds keep this example quick. Without Seeds, a test runs 100.
+	weirtest.SimulateApp(t, weirtest.App{Seeds: 20, Exact: true, Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
 		var shipped sync.Map
 		isShipped := func(order string) bool {
 			_, ok := shipped.Load(order)

@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/weirmq/weir/weirtest"
 )
 
 func TestEachOrderIsChargedOnce(t *testing.T) {
-	weirtest.SimulateApp(t, weirtest.App{Run: func(t testing.TB, w *weirtest.World) {
+	// Twenty seeds keep this example quick. Without Seeds, a test runs 100.
+	weirtest.SimulateApp(t, weirtest.App{Seeds: 20, Run: func(t testing.TB, w *weirtest.World) {
 		brokers, dialer := kgo.SeedBrokers(w.Addrs()...), kgo.Dialer(w.DialContext)
 		orders := strings.Fields("a b c d e f g h i j k l m n o p q r s t u v w x y z")
 		require.NoError(t, charge(t.Context(), orders, brokers, dialer))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/weirmq/weir/weirtest"
 )
 
@@ -62,5 +63,8 @@ func TestEveryEventIsStored(t *testing.T) {
 			require.True(t, isStored, "event-%d was never stored", i)
 		}
 	}
-	weirtest.SimulateApp(t, weirtest.App{Setup: produceEvents, Run: run, InstanceFaults: weirtest.Kills, Exact: true})
+	// Twenty seeds keep this example quick. Without Seeds, a test runs 100.
+	weirtest.SimulateApp(t, weirtest.App{
+		Seeds: 20, Setup: produceEvents, Run: run, InstanceFaults: weirtest.Kills, Exact: true,
+	})
 }

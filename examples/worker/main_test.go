@@ -10,6 +10,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
+
 	"github.com/weirmq/weir/weirtest"
 )
 
@@ -23,7 +24,8 @@ func TestEveryJobHasAResult(t *testing.T) {
 			unfinished[job] = true
 		}
 	}
-	weirtest.SimulateApp(t, weirtest.App{Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
+	// Twenty seeds keep this example quick. Without Seeds, a test runs 100.
+	weirtest.SimulateApp(t, weirtest.App{Seeds: 20, Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
 		w.Start("worker", func(ctx context.Context, m *weirtest.Machine) { work(ctx, urlOf(w), m.Dial) })
 		time.Sleep(20 * time.Second)
 		w.Heal()

@@ -126,6 +126,7 @@ func (l groupLibrary) simulate(t *testing.T, app weirtest.App) {
 			checkShippedOnce(t, newMember(w, w.Machine))
 		}
 	}
+	app.Seeds = seeds
 	weirtest.SimulateApp(t, app)
 }
 

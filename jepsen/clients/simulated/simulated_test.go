@@ -19,6 +19,8 @@ const (
 	pace     = 20 * time.Millisecond
 	// retryPause is between two attempts to connect.
 	retryPause = 500 * time.Millisecond
+	// seeds is fewer than the default, because there are many libraries and settings to run.
+	seeds = 20
 )
 
 // onBothWALs runs an App with the object WAL and with volumes.
@@ -26,6 +28,7 @@ func onBothWALs(t *testing.T, app weirtest.App) {
 	for _, kind := range []string{"object", "volume"} {
 		t.Run(kind, func(t *testing.T) {
 			app.VolumeWAL = kind == "volume"
+			app.Seeds = seeds
 			weirtest.SimulateApp(t, app)
 		})
 	}

@@ -27,7 +27,7 @@ func TestKafkaGoCommitsBesideItsHeartbeats(t *testing.T) {
 		must(t, writer.WriteMessages(t.Context(), make([]kafkago.Message, messages)...))
 		must(t, writer.Close())
 	}
-	weirtest.SimulateApp(t, weirtest.App{Exact: true, Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
+	weirtest.SimulateApp(t, weirtest.App{Seeds: 20, Exact: true, Setup: setup, Run: func(t testing.TB, w *weirtest.World) {
 		reader := kafkago.NewReader(kafkago.ReaderConfig{
 			Brokers: w.Addrs(), GroupID: groupName, Topic: ordersTopic, Dialer: &kafkago.Dialer{DialFunc: w.DialContext},
 		})

@@ -198,7 +198,8 @@ func (a application) simulate(t *testing.T) {
 		a.judge(t, &l)
 	}
 	// Exact mode makes this check give the same answer each time.
-	weirtest.SimulateApp(t, weirtest.App{Setup: setup, Run: run, InstanceFaults: a.faults, Exact: true})
+	// These are the default seeds of go test -short. Each bug must be found even by those.
+	weirtest.SimulateApp(t, weirtest.App{Seeds: 20, Setup: setup, Run: run, InstanceFaults: a.faults, Exact: true})
 }
 
 func (a application) judge(t testing.TB, l *ledger) {

@@ -58,7 +58,7 @@ func Explain(page *timeline.Page, run Run) *timeline.Page {
 	page.Outcome = "failed"
 	page.Replay = run.Replay
 	message := withoutTrace(run.Message)
-	page.Failure.Headline = "The test failed: " + gist(message)
+	page.Failure.Headline = "The test failed: " + Gist(message)
 	page.Failure.Reporter = "The test's message"
 	page.Failure.Message = message
 	page.Failure.Details = run.Output
@@ -118,9 +118,9 @@ func withoutTrace(message string) string {
 	return testifyIndent.ReplaceAllString(testifyTrace.ReplaceAllString(message, " "), "")
 }
 
-// gist returns the beginning of a message as one line.
-func gist(message string) string {
-	message, _, _ = strings.Cut(message, "\nTest:")
+// Gist returns the beginning of a test's message as one line.
+func Gist(message string) string {
+	message, _, _ = strings.Cut(withoutTrace(message), "\nTest:")
 	message, _, _ = strings.Cut(strings.TrimSpace(message), "\n\n")
 	line := strings.Join(strings.Fields(message), " ")
 	if first, _, _ := strings.Cut(message, "\n"); len(line) > headlineBytes/2 {

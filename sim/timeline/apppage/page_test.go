@@ -159,6 +159,7 @@ func FuzzTraffic(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0}, []byte{0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, request, response []byte) {
 		tap := tickingTap()
+		tap.OnAssignment = func(_, text string) { require.NotEmpty(t, text) }
 		next := &byteCounter{}
 		conn := tap.Watch("app", "broker1", true, next)
 		conn.Request(request)

@@ -30,13 +30,18 @@ type Watcher interface {
 
 // Tap keeps the latest traffic between an application and the brokers.
 type Tap struct {
+	// OnAssignment, unless nil, is told in words when a client gets or loses partitions as a member of a consumer group.
+	// It must not call the Tap.
+	OnAssignment func(client, text string)
+
 	now func() time.Duration
 
 	mu         sync.Mutex
 	exchanges  []*exchange
 	size       int
 	hasDropped bool
-	topics     topicNames // from the responses that were dropped
+	topics     topicNames // from the responses that were dropped, or that OnAssignment needed
+	owners     groupOwners
 }
 
 // exchange is a Kafka request with its response, or one piece of data in another protocol.
@@ -51,7 +56,9 @@ type exchange struct {
 }
 
 // NewTap returns a Tap that dates the traffic by a clock.
-func NewTap(now func() time.Duration) *Tap { return &Tap{now: now, topics: topicNames{}} }
+func NewTap(now func() time.Duration) *Tap {
+	return &Tap{now: now, topics: topicNames{}, owners: groupOwners{}}
+}
 
 // Conn is one connection of a Tap.
 type Conn struct {
@@ -96,6 +103,7 @@ func (c *Conn) Response(data []byte) {
 		c.unanswered = c.unanswered[i+1:]
 		x.answered = c.tap.now()
 		x.response = frame
+		c.tap.followGroups(x)
 		c.tap.grow(len(frame))
 	})
 	c.next.Response(data)
