@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -120,6 +122,7 @@ func TestClusterPageInChromium(t *testing.T) {
 	for _, want := range []string{"orders/0", "client 1", " WAL", "records pending upload", "objects"} {
 		require.Contains(t, tab.text(".lanes"), want)
 	}
+	require.Regexp(t, "^Partitions,Nodes and their WALs,Faults,", tab.texts(".lanes .heading"))
 	require.Contains(t, tab.text("figcaption"), "P1.crasha machine dies at an I/O call")
 	tab.requireBothSchemes("cluster")
 
@@ -132,12 +135,101 @@ func TestClusterPageInChromium(t *testing.T) {
 	tab.press("Zoom in")
 	before, half := tab.period()
 	require.InDelta(t, whole/2, half, 0.001)
-	tab.clickFirst("orders/0", "leader", 100)
+	tab.clickFirst("orders/0", "leader", -100)
 	after, _ := tab.period()
-	require.Less(t, after, before, "a drag to the right shows earlier times")
+	require.Greater(t, after, before, "a drag to the left shows later times")
 	tab.press("Zoom to it")
 	tab.requireBothSchemes("record")
 	require.Zero(t, evaluate[float64](tab, `performance.getEntriesByType('resource').length`))
+}
+
+// crashChart has a minute in which n1 crashes at 40 s, a partition that is written to only before, and two faults.
+func crashChart() *timeline.Chart {
+	const crash = 40 * time.Second
+	chart := &timeline.Chart{Clock: "simulated time", Whole: timeline.Period{To: time.Minute}}
+	chart.Lane(timeline.Partitions, "early/0").Add(timeline.Item{From: time.Second, Style: timeline.Ack})
+	chart.Lane(timeline.Partitions, "orders/0").Add(timeline.Item{From: crash, To: 42 * time.Second, Style: timeline.Gap})
+	chart.Lane(timeline.Nodes, "n1").Add(timeline.Item{From: crash, Style: timeline.Death, Text: "n1 goes down"})
+	for _, code := range []string{"D1.torn-write", "D8.no-space"} {
+		lane := chart.Lane(timeline.Faults, code)
+		lane.IsMinor = true
+		lane.Summary = "disks"
+		lane.Add(timeline.Item{From: crash, Style: timeline.Fault})
+	}
+	return chart
+}
+
+func openChart(t *testing.T, chart *timeline.Chart) pageTab {
+	path := filepath.Join(t.TempDir(), "page.html")
+	require.NoError(t, os.WriteFile(path, (&timeline.Page{Chart: chart}).Render(), 0o644))
+	return openPage(t, path)
+}
+
+// texts joins the texts of all elements that match with commas.
+func (tab pageTab) texts(selector string) string {
+	tab.t.Helper()
+	const script = `[...document.querySelectorAll(%q)].map((e) => e.textContent).join()`
+	return evaluate[string](tab, fmt.Sprintf(script, selector))
+}
+
+// place returns a side of an element's box, such as its left.
+func (tab pageTab) place(selector, side string) float64 {
+	tab.t.Helper()
+	return evaluate[float64](tab, fmt.Sprintf(`document.querySelector(%q).getBoundingClientRect().%s`, selector, side))
+}
+
+func TestZoomingInOnACrashInChromium(t *testing.T) {
+	const crash = ".lanes .is-death"
+	tab := openChart(t, crashChart())
+	x, y := tab.place(crash, "left"), tab.place(crash, "top")
+	require.NoError(t, tab.browser.DoubleClick(x+1, y+5))
+	_, length := tab.period()
+	require.InDelta(t, 15, length, 0.001)
+	require.InDelta(t, x, tab.place(crash, "left"), 1, "the crash stays under the pointer")
+	require.InDelta(t, y, tab.place(crash, "top"), 1, "although the lane above it is now empty")
+
+	tab.press("Zoom in")
+	from, length := tab.period()
+	require.InDelta(t, 40, from+length/2, 0.001, "the chosen item is in the middle")
+}
+
+func TestSearchingAPageInChromium(t *testing.T) {
+	tab := openChart(t, crashChart())
+	for _, c := range []struct{ search, title string }{
+		{"nothing", "No item"}, {"gap", ": 1"}, {"faults", ": 2"}, {"no-space", ": 1"}, {"Crash N1", ": 1"},
+	} {
+		tab.do(fmt.Sprintf(`const input = document.querySelector('input[type=search]');
+			input.value = %q;
+			input.form.requestSubmit();`, c.search))
+		require.Contains(t, tab.text(".inspector .title"), c.title, c.search)
+	}
+	tab.press("40.000000 s")
+	from, length := tab.period()
+	require.Equal(t, []float64{38, 4}, []float64{from, length})
+}
+
+func TestTheFirstScreenOfAPageInChromium(t *testing.T) {
+	chart := crashChart()
+	for _, style := range []timeline.Style{
+		timeline.Succeeded, timeline.Failed, timeline.Unknown, timeline.Read, timeline.Note, timeline.Leader,
+		timeline.Leaderless, timeline.Running, timeline.Event, timeline.Write, timeline.Pending, timeline.Upload,
+		timeline.Commit, timeline.Delete,
+	} {
+		chart.Lane(timeline.Clients, "client").Add(timeline.Item{Style: style})
+	}
+	tab := openChart(t, chart)
+	require.Equal(t, "early/0,orders/0,n1,disks,client", tab.texts(".lanes .name"))
+	require.Less(t, tab.place(".key", "bottom"), tab.place(".lanes", "top"))
+	colours := strings.Split(evaluate[string](tab,
+		`[...document.querySelectorAll('.key i')].map((i) => getComputedStyle(i).backgroundColor).join(';')`), ";")
+	slices.Sort(colours)
+	require.Len(t, slices.Compact(colours), 18, "each style has a colour of its own")
+	tab.do(`document.querySelector('input[type=checkbox]').click()`)
+	require.Equal(t, "early/0,orders/0,n1,D1.torn-write,D8.no-space,client", tab.texts(".lanes .name"))
+
+	tab.do(`document.body.style.width = '360px'`)
+	tab.await(`document.querySelector('.axis .tick').textContent === 'time'`)
+	require.Equal(t, "0 s,20 s,40 s,60 s", tab.texts(".axis .tick.centered"))
 }
 
 func TestFailurePageInChromium(t *testing.T) {

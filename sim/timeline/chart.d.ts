@@ -23,6 +23,9 @@ interface Lane {
   name: string;
   about?: string;
   isMinor?: boolean;
+  summary?: string;
+  /** Says that addSummaries has made this lane of the items of others. */
+  isSummary?: boolean;
   items: Item[];
   level?: Level;
 }
@@ -49,11 +52,14 @@ interface Chart {
 
 type Attributes = Record<string, string | number>;
 
-/** How a style is drawn. least is its smallest width in pixels. */
-interface Appearance { top: number; bottom: number; least?: number; legend: string }
+/** How a style is drawn. least is its smallest width in pixels, and a search for one of words finds all its items. */
+interface Appearance { top: number; bottom: number; least?: number; legend: string; words?: string }
 
 /** An item with its lane. */
 interface Entry { lane: Lane; item: Item }
+
+/** The item that the reader has chosen, and the time within it at which they did. */
+interface Choice extends Entry { time: number }
 
 /** The place of a lane in a plot, in pixels. */
 interface Row { lane: Lane; beginsGroup: boolean; top: number; height: number }

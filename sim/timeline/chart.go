@@ -20,8 +20,8 @@ const (
 	Store      Group = "Object store"
 )
 
-// groupOrder follows a record from its client to its object.
-var groupOrder = []Group{Faults, Clients, Partitions, Nodes, Store}
+// groupOrder begins with what became of the service, so that the first screen has it, and then gives the causes.
+var groupOrder = []Group{Partitions, Nodes, Faults, Clients, Store}
 
 // Style says what an item is. assets/styles.js has the shape and the legend of each.
 type Style string
@@ -98,7 +98,9 @@ type Lane struct {
 	Name  string `json:"name"`
 	About string `json:"about,omitempty"` // explains the name, in the legend
 	// IsMinor hides the lane until the reader asks for all, unless it has a step or the selected record.
-	IsMinor bool   `json:"isMinor,omitempty"`
+	IsMinor bool `json:"isMinor,omitempty"`
+	// Summary names a lane of the same group that shows the items of this minor one, and of others, until then.
+	Summary string `json:"summary,omitempty"`
 	Items   []Item `json:"items,omitempty"`
 	Level   *Level `json:"level,omitempty"`
 }

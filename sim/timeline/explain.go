@@ -56,7 +56,11 @@ func (c *Chart) Explain(found Discovery) {
 			Text: Shorten(x.item.Text, stepBytes), Style: x.item.Style, Role: x.item.Role,
 		})
 	}
-	c.focusOn(anchors)
+	if len(c.Steps) > 0 {
+		c.focusOn(anchors)
+	} else { // nothing is known to have led to the failure, so the instant around it would be empty
+		c.Focus = &Period{c.Whole.From, max(c.Whole.To, found.At)}
+	}
 	c.Steps = append(c.Steps, Step{At: found.At, Text: found.Text, IsFailure: true})
 	slices.SortStableFunc(c.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }

@@ -132,6 +132,12 @@ func TestStepsAreTheRecordsJourneyAndWhatIsNearIt(t *testing.T) {
 	require.InDelta(t, 10.4, chart.Focus.To.Seconds(), 0.1)
 }
 
+func TestAFailureWithoutStepsShowsTheWholeRun(t *testing.T) {
+	chart := &timeline.Chart{Whole: timeline.Period{To: time.Minute}}
+	chart.Explain(timeline.Discovery{At: time.Minute, Text: "verdict"})
+	require.Equal(t, chart.Whole, *chart.Focus)
+}
+
 func TestLanesAreInTheOrderOfGroupsAndNumbers(t *testing.T) {
 	chart := &timeline.Chart{}
 	chart.Lane(timeline.Store, "objects")

@@ -29,6 +29,12 @@ type devToolsParams struct {
 	Expression    string `json:"expression,omitempty"`
 	AwaitPromise  bool   `json:"awaitPromise,omitempty"`
 	ReturnByValue bool   `json:"returnByValue,omitempty"`
+
+	Type       string  `json:"type,omitempty"`
+	X          float64 `json:"x,omitempty"`
+	Y          float64 `json:"y,omitempty"`
+	Button     string  `json:"button,omitempty"`
+	ClickCount int     `json:"clickCount,omitempty"`
 }
 
 type devToolsCommand struct {
@@ -104,6 +110,18 @@ func (c *Chromium) Evaluate(script string) (json.RawMessage, error) {
 		return nil, fmt.Errorf("the script failed: %s", r.ExceptionDetails)
 	}
 	return r.Result.Value, err
+}
+
+// DoubleClick uses the browser's own mouse at a point of the window. Unlike events that a script dispatches, it shows
+// whether the browser recognizes the gesture.
+func (c *Chromium) DoubleClick(x, y float64) error {
+	for i, event := range []string{"mousePressed", "mouseReleased", "mousePressed", "mouseReleased"} {
+		params := devToolsParams{Type: event, X: x, Y: y, Button: "left", ClickCount: i/2 + 1}
+		if _, err := c.call("Input.dispatchMouseEvent", params); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Screenshot writes the visible part of the page to a PNG file.

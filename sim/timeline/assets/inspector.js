@@ -1,6 +1,9 @@
 // The inspector lists at most this many items, and this many records of one item.
 const listedItems = 200;
 const listedRecords = 60;
+// The stops of a record lie milliseconds apart, but the causes and effects of a crash take seconds.
+const stopMargin = second / 200;
+const matchMargin = 2 * second;
 
 // Inspector is the panel under the chart. It shows an item, the journey of a record, or the results of a search.
 class Inspector {
@@ -42,7 +45,7 @@ class Inspector {
    */
   showJourney(record, stops, item) {
     const zoom = button('Zoom to it', () => this.viewer.zoomTo(stops.map((stop) => momentOf(stop.item))));
-    this.open(`Record ${record}`, this.list(stops));
+    this.open(`Record ${record}`, this.list(stops, stopMargin));
     this.node.firstElementChild?.append(zoom);
     if (item?.records && item.records.length > 1) {
       this.node.append(this.recordsOf(item));
@@ -54,15 +57,19 @@ class Inspector {
    * @param {Entry[]} matches
    */
   showMatches(text, matches) {
-    const title = matches.length > 0 ? `Items with “${text}”` : `No item mentions “${text}”.`;
-    this.open(title, this.list(matches));
+    const title = matches.length > 0 ? `Items with “${text}”: ${matches.length}` : `No item mentions “${text}”.`;
+    this.open(title, this.list(matches, matchMargin));
   }
 
-  /** @param {Entry[]} entries */
-  list(entries) {
+  /**
+   * @param {Entry[]} entries
+   * @param {number} margin The time to show on each side of an item that is clicked.
+   */
+  list(entries, margin) {
     const list = element('ol');
     for (const { lane, item } of entries.slice(0, listedItems)) {
-      const time = button(seconds(momentOf(item), 6), () => this.viewer.reveal(lane, item), { class: 'link' });
+      const reveal = () => this.viewer.reveal(lane, item, margin);
+      const time = button(seconds(momentOf(item), 6), reveal, { class: 'link' });
       list.append(element('li', {}, time, element('span', {}, item.text)));
     }
     if (entries.length > listedItems) {

@@ -1,4 +1,5 @@
-const labelWidth = 160;
+// A plot that is narrower than this gives less room to the names of its lanes.
+const narrowWidth = 640;
 const rightMargin = 14;
 const headingHeight = 20;
 const axisHeight = 22;
@@ -39,7 +40,8 @@ class Plot {
   constructor(chart, lanes, period, width) {
     this.chart = chart;
     this.period = period;
-    this.width = width;
+    this.isNarrow = width < narrowWidth;
+    this.left = this.isNarrow ? 96 : 160;
     this.right = width - rightMargin;
     /** @type {Row[]} */
     this.rows = [];
@@ -57,12 +59,12 @@ class Plot {
   /** @param {number} time */
   x(time) {
     const share = (time - this.period.from) / (this.period.to - this.period.from);
-    return labelWidth + clamp(share, 0, 1) * (this.right - labelWidth);
+    return this.left + clamp(share, 0, 1) * (this.right - this.left);
   }
 
   /** @param {number} x */
   time(x) {
-    return this.period.from + ((x - labelWidth) / (this.right - labelWidth)) * (this.period.to - this.period.from);
+    return this.period.from + ((x - this.left) / (this.right - this.left)) * (this.period.to - this.period.from);
   }
 
   /** @param {number} time */
@@ -73,6 +75,11 @@ class Plot {
   /** @param {number} y */
   rowAt(y) {
     return this.rows.find((row) => y >= row.top && y < row.top + row.height);
+  }
+
+  /** @param {Lane | undefined} lane */
+  rowOf(lane) {
+    return this.rows.find((row) => row.lane === lane);
   }
 
   /**
@@ -98,7 +105,9 @@ class Plot {
   }
 
   ticks() {
-    const step = niceStep(((this.period.to - this.period.from) * 110) / (this.right - labelWidth));
+    // A step is up to 2.5 times this, and even a phone must have two ticks in sight.
+    const spacing = this.isNarrow ? 44 : 110;
+    const step = niceStep(((this.period.to - this.period.from) * spacing) / (this.right - this.left));
     const digits = clamp(Math.ceil(-Math.log10(step / second) - 1e-9), 0, 9);
     const ticks = [];
     for (let n = Math.ceil(this.period.from / step); n * step <= this.period.to; n++) {
@@ -130,9 +139,15 @@ class Plot {
   drawAxis(svg) {
     const height = axisHeight + (this.chart.steps.length > 0 ? 2 * markerRadius + 14 : 0);
     svg.style.height = `${height}px`;
-    svg.replaceChildren(shape('text', { class: 'tick', x: 0, y: 14 }, fitText(this.chart.clock, labelWidth - 24)));
-    for (const { x, text } of this.ticks().filter((tick) => tick.x < this.right - 16)) {
-      svg.append(shape('text', { class: 'tick centered', x, y: 14 }, text));
+    const clock = this.isNarrow ? 'time' : fitText(this.chart.clock, this.left - 24);
+    svg.replaceChildren(shape('text', { class: 'tick', x: 0, y: 14 }, clock));
+    let taken = -Infinity;
+    for (const { x, text } of this.ticks()) {
+      const half = (text.length * letterWidth) / 2;
+      if (x - half >= taken && x + half <= this.right + rightMargin) {
+        svg.append(shape('text', { class: 'tick centered', x, y: 14 }, text));
+        taken = x + half + letterWidth;
+      }
     }
     const y = axisHeight + markerRadius;
     for (const { step, number, x, place } of this.markers()) {
@@ -147,8 +162,9 @@ class Plot {
   /**
    * @param {SVGElement} svg
    * @param {Entry[]} journey
+   * @param {Entry | undefined} chosen
    */
-  drawLanes(svg, journey) {
+  drawLanes(svg, journey, chosen) {
     svg.style.height = `${this.height + 4}px`;
     svg.replaceChildren();
     for (const { x } of this.ticks()) {
@@ -167,6 +183,20 @@ class Plot {
       svg.append(marker);
     }
     svg.append(this.journey(journey));
+    if (chosen) {
+      svg.append(...this.outline(chosen));
+    }
+  }
+
+  // outline frames an item, if that is in sight.
+  /** @param {Entry} entry */
+  outline({ lane, item }) {
+    const row = this.rowOf(lane);
+    if (!row || item.from > this.period.to || endOf(item) < this.period.from) {
+      return [];
+    }
+    const x = this.x(item.from) - 3;
+    return [shape('rect', { class: 'chosen', x, y: row.top, width: this.x(endOf(item)) - x + 6, height: row.height })];
   }
 
   /** @param {Row} row */
@@ -177,8 +207,8 @@ class Plot {
       group.append(shape('line', { class: 'grid', x1: 0, x2: this.right, y1: top - 18, y2: top - 18 }));
       group.append(shape('text', { class: 'heading', x: 0, y: top - 4 }, lane.group));
     }
-    const name = fitText(lane.name, labelWidth - 10);
-    group.append(shape('text', { class: 'name', x: labelWidth - 8, y: top + height / 2 + 4 }, name));
+    const name = fitText(lane.name, this.left - 18);
+    group.append(shape('text', { class: 'name', x: this.left - 8, y: top + height / 2 + 4 }, name));
     if (lane.level) {
       group.append(...this.level(row, lane.level));
     }
@@ -244,11 +274,11 @@ class Plot {
     const base = top + styles.pending.bottom * height;
     const scale = ((styles.pending.bottom - styles.pending.top) * height) / peak;
     const steps = visible.map(({ at, value }) => `H${this.x(at).toFixed(1)}V${(base - value * scale).toFixed(1)}`);
-    const d = `M${labelWidth} ${base}${steps.join('')}H${this.x(this.chart.whole.to)}V${base}z`;
+    const d = `M${this.left} ${base}${steps.join('')}H${this.x(this.chart.whole.to)}V${base}z`;
     const caption = `${unit}: up to ${peak.toLocaleString('en')}`;
     return [
       shape('path', { class: `is-${style}`, d }),
-      shape('text', { class: 'peak', x: labelWidth + 3, y: top + 11 }, caption),
+      shape('text', { class: 'peak', x: this.left + 3, y: top + 11 }, caption),
     ];
   }
 

@@ -2,6 +2,7 @@
 const shortestPeriod = 10_000;
 // A press that moves further than this many pixels is a drag, and not a click.
 const dragDistance = 4;
+const narrowestPlot = 240;
 
 // Viewer is one figure: its controls, and the period and the record that the reader has chosen. The export
 // lets the type check name it, and tells that check that this file's await is in a module.
@@ -17,6 +18,11 @@ export class Viewer {
     this.journey = [];
     /** @type {Set<Lane>} */
     this.revealed = new Set();
+    // These have had an item in sight. They stay, or lanes would jump from under the pointer with every zoom.
+    /** @type {Set<Lane>} */
+    this.seen = new Set();
+    /** @type {Choice | undefined} */
+    this.chosen = undefined;
     this.period = chart.whole;
     this.plot = new Plot(chart, [], this.period, 0); // draw replaces it
     this.frame = 0;
@@ -28,9 +34,7 @@ export class Viewer {
     this.followed = element('span', { class: 'followed' });
     this.inspector = new Inspector(this);
     const top = element('div', { class: 'top' }, this.controls(), this.axis);
-    const help = element('p', { class: 'key' }, 'Drag to move. Ctrl and the wheel, a double click, or + and − zoom. ' +
-      'Click an item to follow its record.');
-    figure.replaceChildren(top, this.lanes, this.tip, this.inspector.node, help, legendOf(chart));
+    figure.replaceChildren(keyOf(chart), top, this.lanes, this.tip, this.inspector.node, captionOf(chart));
     this.listenToPointer();
     this.listenToKeys();
     this.trace(chart.record);
@@ -41,17 +45,24 @@ export class Viewer {
 
   controls() {
     const controls = element('div', { class: 'controls' },
-      button('Zoom in', () => this.zoom(0.5)),
-      button('Zoom out', () => this.zoom(2)),
+      button('Zoom in', () => this.zoomByStep(0.5)),
+      button('Zoom out', () => this.zoomByStep(2)),
       button('Whole run', () => this.show(this.chart.whole)));
     const { focus } = this.chart;
     if (focus) {
-      controls.append(button('The failure', () => this.show(focus)));
+      controls.append(button('The failure', () => {
+        this.seen.clear();
+        this.show(focus);
+      }));
     }
     const search = element('input', { type: 'search', placeholder: 'Find a record or any text', 'aria-label': 'Find' });
-    search.addEventListener('change', () => this.find(search.value.trim()));
+    const form = element('form', {}, search);
+    form.addEventListener('submit', (event) => {
+      event.preventDefault();
+      this.find(search.value.trim());
+    });
     this.allLanes.addEventListener('change', () => this.draw());
-    controls.append(search, element('label', {}, this.allLanes, ' All lanes', this.hiddenLanes), this.followed);
+    controls.append(form, element('label', {}, this.allLanes, ' All lanes', this.hiddenLanes), this.followed);
     return controls;
   }
 
@@ -66,13 +77,25 @@ export class Viewer {
     this.draw();
   }
 
-  /** @param {number} factor */
-  zoom(factor, around = (this.period.from + this.period.to) / 2) {
+  /**
+   * @param {number} factor
+   * @param {number} around This time keeps its place on the screen.
+   */
+  zoom(factor, around) {
     const { from, to } = this.period;
     if (factor < 1 && to - from <= shortestPeriod) {
       return;
     }
     this.show({ from: around - (around - from) * factor, to: around + (to - around) * factor });
+  }
+
+  // zoomByStep centres on the chosen item, unless the reader has moved on from it.
+  /** @param {number} factor */
+  zoomByStep(factor) {
+    const { from, to } = this.period;
+    const middle = this.chosen && this.plot.shows(this.chosen.time) ? this.chosen.time : (from + to) / 2;
+    const half = Math.max((to - from) * factor, shortestPeriod) / 2;
+    this.show({ from: middle - half, to: middle + half });
   }
 
   /** @param {number} time */
@@ -84,31 +107,37 @@ export class Viewer {
   zoomTo(times) {
     const from = times.reduce((a, b) => Math.min(a, b));
     const to = times.reduce((a, b) => Math.max(a, b));
-    const margin = Math.max((to - from) / 10, second / 200);
+    const margin = Math.max((to - from) / 10, stopMargin);
     this.show({ from: from - margin, to: to + margin });
   }
 
   /**
    * @param {Lane} lane
    * @param {Item} item
+   * @param {number} margin
    */
-  reveal(lane, item) {
+  reveal(lane, item, margin) {
+    const time = momentOf(item);
     this.revealed.add(lane);
-    this.zoomTo([momentOf(item)]);
+    this.chosen = { lane, item, time };
+    this.show({ from: time - margin, to: time + margin });
+    this.lanes.querySelector('.chosen')?.scrollIntoView({ block: 'center' });
   }
 
   /**
-   * @param {(item: Item) => boolean | undefined} matches
+   * @param {(entry: Entry) => boolean | undefined} matches
    * @returns {Entry[]}
    */
   entries(matches) {
-    const entries = this.chart.lanes.flatMap((lane) => lane.items.filter(matches).map((item) => ({ lane, item })));
+    const entries = this.chart.lanes
+      .filter((lane) => !lane.isSummary)
+      .flatMap((lane) => lane.items.map((item) => ({ lane, item })).filter(matches));
     return entries.toSorted((a, b) => momentOf(a.item) - momentOf(b.item));
   }
 
   /** @param {string | undefined} record */
   stopsOf(record) {
-    return record === undefined ? [] : this.entries((item) => item.records?.includes(record));
+    return record === undefined ? [] : this.entries(({ item }) => item.records?.includes(record));
   }
 
   // trace draws a record's journey, and follow also lists it.
@@ -128,9 +157,12 @@ export class Viewer {
    */
   follow(record, item) {
     this.trace(record);
-    if (record === undefined) {
+    if (item !== this.chosen?.item) {
+      this.chosen = undefined;
+    }
+    if (record === undefined && !item) {
       this.inspector.close();
-    } else {
+    } else if (record !== undefined) {
       this.inspector.showJourney(record, this.journey, item);
     }
     this.draw();
@@ -143,31 +175,38 @@ export class Viewer {
     if (record !== undefined) {
       this.zoomTo(this.journey.map(({ item }) => momentOf(item)));
     } else if (text !== '') {
-      this.inspector.showMatches(text, this.entries((item) => item.text.includes(text)));
+      this.inspector.showMatches(text, this.entries(matcherOf(text)));
     }
   }
 
   /**
    * @param {Lane | undefined} lane
    * @param {Item | undefined} item
+   * @param {number} time
    */
-  select(lane, item) {
+  select(lane, item, time) {
+    this.chosen = lane && item && { lane, item, time: clamp(time, item.from, endOf(item)) };
     this.follow(item?.records?.[0], item);
     if (lane && item && !item.records) {
       this.inspector.showItem(lane, item);
     }
   }
 
-  // visibleLanes leaves out the lanes in which nothing happens during the period, and counts the hidden minor ones.
+  // visibleLanes leaves out the lanes in which nothing has happened in sight, and counts the hidden minor ones.
   visibleLanes() {
     const wanted = new Set([...this.revealed, ...this.journey.map(({ lane }) => lane)]);
     /** @param {Lane} lane */
     const hasStep = (lane) => this.chart.steps.some((step) => step.group === lane.group && step.lane === lane.name);
     /** @param {Lane} lane */
-    const isActive = (lane) => lane.level || itemsIn(lane, this.period).length > 0;
-    /** @param {Lane} lane */
     const isMajor = (lane) => this.allLanes.checked || !lane.isMinor || hasStep(lane);
-    const active = this.chart.lanes.filter((lane) => wanted.has(lane) || isActive(lane));
+    for (const lane of this.chart.lanes) {
+      if (!this.seen.has(lane) && (lane.level || itemsIn(lane, this.period).length > 0)) {
+        this.seen.add(lane);
+      }
+    }
+    const active = this.chart.lanes
+      .filter((lane) => wanted.has(lane) || this.seen.has(lane))
+      .filter((lane) => !lane.isSummary || !this.allLanes.checked);
     const shown = active.filter((lane) => wanted.has(lane) || isMajor(lane));
     return { shown, hidden: active.length - shown.length };
   }
@@ -181,9 +220,9 @@ export class Viewer {
     this.tip.hidden = true;
     const { shown, hidden } = this.visibleLanes();
     this.hiddenLanes.textContent = hidden > 0 ? ` (${hidden} hidden)` : '';
-    this.plot = new Plot(this.chart, shown, this.period, Math.max(this.figure.clientWidth, 2 * labelWidth));
+    this.plot = new Plot(this.chart, shown, this.period, Math.max(this.figure.clientWidth, narrowestPlot));
     this.plot.drawAxis(this.axis);
-    this.plot.drawLanes(this.lanes, this.journey);
+    this.plot.drawLanes(this.lanes, this.journey, this.chosen);
     this.figure.dataset.from = String(this.period.from);
     this.figure.dataset.to = String(this.period.to);
   }
@@ -193,8 +232,24 @@ export class Viewer {
     const box = this.lanes.getBoundingClientRect();
     const x = event.clientX - box.left;
     const row = this.plot.rowAt(event.clientY - box.top);
-    const items = row && x >= labelWidth ? this.plot.itemsAt(row, x) : [];
+    const items = row && x >= this.plot.left ? this.plot.itemsAt(row, x) : [];
     return { x, time: this.plot.time(x), lane: row?.lane, items };
+  }
+
+  // holdStill keeps the lane under the pointer in its place, although an action may add lanes above it.
+  /**
+   * @param {MouseEvent} event
+   * @param {() => void} action
+   */
+  holdStill(event, action) {
+    const { lane } = this.locate(event);
+    const topOfLane = () => this.lanes.getBoundingClientRect().top + (this.plot.rowOf(lane)?.top ?? NaN);
+    const before = topOfLane();
+    action();
+    const shift = topOfLane() - before;
+    if (!Number.isNaN(shift)) {
+      window.scrollBy(0, shift);
+    }
   }
 
   listenToPointer() {
@@ -205,14 +260,15 @@ export class Viewer {
     });
     window.addEventListener('pointermove', (event) => {
       if (press && (press.isDrag || Math.abs(event.clientX - press.x) > dragDistance)) {
-        this.pan(this.plot.time(press.x) - this.plot.time(event.clientX));
+        const distance = this.plot.time(press.x) - this.plot.time(event.clientX);
+        this.holdStill(event, () => this.pan(distance));
         press = { x: event.clientX, isDrag: true };
       }
     });
     window.addEventListener('pointerup', (event) => {
       if (press && !press.isDrag) {
-        const { lane, items } = this.locate(event);
-        this.select(lane, items[0]);
+        const { lane, items, time } = this.locate(event);
+        this.holdStill(event, () => this.select(lane, items[0], time));
       }
       press = undefined;
     });
@@ -223,12 +279,15 @@ export class Viewer {
     this.lanes.addEventListener('pointerleave', () => {
       this.tip.hidden = true;
     });
-    this.lanes.addEventListener('dblclick', (event) => this.zoom(0.25, this.locate(event).time));
+    this.lanes.addEventListener('dblclick', (event) => {
+      this.holdStill(event, () => this.zoom(0.25, this.chosen?.time ?? this.locate(event).time));
+    });
     this.lanes.addEventListener('wheel', (event) => {
       // A plain wheel scrolls the page, which can be much longer than the screen. A pinch comes with ctrlKey too.
       if (event.ctrlKey || event.metaKey) {
         event.preventDefault();
-        this.zoom(Math.exp(clamp(event.deltaY, -60, 60) / 100), this.locate(event).time);
+        const factor = Math.exp(clamp(event.deltaY, -60, 60) / 100);
+        this.holdStill(event, () => this.zoom(factor, this.locate(event).time));
       }
     }, { passive: false });
   }
@@ -236,9 +295,9 @@ export class Viewer {
   listenToKeys() {
     const stride = () => (this.period.to - this.period.from) / 5;
     const actions = new Map([
-      ['+', () => this.zoom(0.5)],
-      ['=', () => this.zoom(0.5)],
-      ['-', () => this.zoom(2)],
+      ['+', () => this.zoomByStep(0.5)],
+      ['=', () => this.zoomByStep(0.5)],
+      ['-', () => this.zoomByStep(2)],
       ['ArrowLeft', () => this.pan(-stride())],
       ['ArrowRight', () => this.pan(stride())],
       ['Escape', () => this.follow(undefined)],
@@ -256,7 +315,7 @@ export class Viewer {
   describe(event) {
     const { x, time, lane, items } = this.locate(event);
     const lines = items.slice(0, 3).map((item) => `${seconds(momentOf(item))}  ${item.text}`);
-    if (lane && x < labelWidth) {
+    if (lane && x < this.plot.left) {
       lines.push(lane.about ? `${lane.name}: ${lane.about}` : lane.name);
     } else if (lane?.level) {
       lines.push(`${lane.level.unit}: ${levelAt(lane.level, time).toLocaleString('en')}`);
@@ -266,6 +325,29 @@ export class Viewer {
     const rightmost = Math.max(0, window.innerWidth - this.tip.offsetWidth - 24);
     this.tip.style.left = `${Math.min(event.clientX + 14, rightmost)}px`;
     this.tip.style.top = `${Math.min(event.clientY + 16, window.innerHeight - this.tip.offsetHeight - 4)}px`;
+  }
+}
+
+// matcherOf returns a test for the items that have every word of a search, in any case. An item also has the name of
+// its lane, and the words for its style.
+/** @param {string} search */
+function matcherOf(search) {
+  const words = search.toLowerCase().split(/\s+/u);
+  return (/** @type {Entry} */ { lane, item }) => {
+    /** @type {Appearance} */
+    const style = styles[item.style];
+    const text = `${lane.name} ${item.text} ${style.words ?? ''}`.toLowerCase();
+    return words.every((word) => text.includes(word));
+  };
+}
+
+// addSummaries adds each lane that minor lanes name as their summary, before the first of those.
+/** @param {Chart} chart */
+function addSummaries(chart) {
+  const summed = chart.lanes.filter((lane) => lane.summary);
+  for (const [name = '', lanes] of Map.groupBy(summed, (lane) => lane.summary)) {
+    const items = lanes.flatMap((lane) => lane.items).toSorted((a, b) => a.from - b.from);
+    chart.lanes.splice(chart.lanes.indexOf(lanes[0]), 0, { group: lanes[0].group, name, items, isSummary: true });
   }
 }
 
@@ -285,6 +367,7 @@ async function loadChart(figure) {
     lane.items.filter((item) => item.style === 'leader').forEach((item) => leaders.add(item.label));
   }
   chart.leaders = [...leaders].toSorted();
+  addSummaries(chart);
   return chart;
 }
 

@@ -154,7 +154,7 @@ func (c *Cluster) observeWAL(at time.Duration, w metadata.WAL) {
 		c.noteOfNode(at, node, "the WAL of %s counts as fully uploaded, and is released", node)
 	case w.Held && w.Holder != w.Broker && (!old.Held || old.Holder != w.Holder):
 		node := c.nameOf(w.Broker)
-		c.noteOfNode(at, node, "%s takes over the WAL of %s", c.nameOf(w.Holder), node)
+		c.noteOfNode(at, node, "%s begins its takeover of the WAL of %s", c.nameOf(w.Holder), node)
 	}
 }
 

@@ -1,6 +1,7 @@
 package seedpage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,12 @@ import (
 var background = []fault.Kind{
 	fault.Buggify, fault.Backpressure, fault.TinySettings, fault.PacketDelay, fault.DiskSlow, fault.StoreSlow,
 	fault.SlowConsumer, fault.RepeatInit, fault.HalfOpen,
+}
+
+// families name the lanes that sum up the faults, by the first letter of their codes.
+var families = map[byte]string{
+	'C': "clocks and pauses", 'D': "disks", 'I': "internal calls", 'K': "clients", 'M': "operator mistakes",
+	'N': "network", 'O': "object store", 'P': "processes",
 }
 
 // forEver is longer than any run.
@@ -63,6 +70,8 @@ func (d *drawing) drawFaults(nodes []string) {
 	for _, hit := range d.result.Aimed {
 		lane := d.chart.Lane(timeline.Faults, "aimed "+string(hit.Aim.Fault))
 		lane.About = aimMeanings[hit.Aim.Fault]
+		lane.IsMinor = true
+		lane.Summary = "aimed faults"
 		lane.Add(timeline.Item{
 			From: hit.At.Sub(0), To: hit.At.Sub(0) + hit.Aim.For, Style: timeline.Fault, Label: hit.Machine,
 			Text: fmt.Sprintf("fault on %s: %s", hit.Machine, DescribeAim(hit.Aim)), Role: roleOn(hit.Machine),
@@ -73,8 +82,11 @@ func (d *drawing) drawFaults(nodes []string) {
 func (d *drawing) faultLane(kind fault.Kind) *timeline.Lane {
 	lane := d.chart.Lane(timeline.Faults, kind.String())
 	lane.About = FaultMeaning(kind.String())
-	// Twenty lanes of brief faults would push the failure off the screen. Those that are among its steps still show.
-	lane.IsMinor = slices.Contains(background, kind) || d.result.Oracle != "" && !kind.Info().Window
+	// Thirty lanes of codes would push all else off the screen. Those that are among a failure's steps still show.
+	lane.IsMinor = true
+	if !slices.Contains(background, kind) {
+		lane.Summary = cmp.Or(families[kind.String()[0]], "other faults")
+	}
 	return lane
 }
 

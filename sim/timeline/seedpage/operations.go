@@ -61,10 +61,7 @@ func operationItem(client string, op *check.Op, reply recording.Reply) timeline.
 	case op.Outcome == check.Failed:
 		item.Style = timeline.Failed
 		// The client may have moved on to the broker that the refusal names, so node is not the one that refused.
-		item.Text += fmt.Sprintf(", and at %s is told that this has definitely failed", timeline.Seconds(item.To))
-		if op.Code != 0 {
-			item.Text += " with " + errorName(op.Code)
-		}
+		item.Text += fmt.Sprintf(", and at %s this has definitely failed %s", timeline.Seconds(item.To), describeCode(op))
 	case len(op.Records) > 0:
 		item.Style = timeline.Read
 		for _, r := range op.Records {
@@ -82,6 +79,14 @@ func operationItem(client string, op *check.Op, reply recording.Reply) timeline.
 		}
 	}
 	return item
+}
+
+// describeCode says why there may be no code, because most requests that fail in a storm could not even be sent.
+func describeCode(op *check.Op) string {
+	if op.Code == 0 {
+		return "without a recorded error code, as when no broker could be reached"
+	}
+	return "with " + errorName(op.Code)
 }
 
 func errorName(code int16) string {
