@@ -138,6 +138,7 @@ mutants: bin/weir-mutants ## verify: the simulator detects every mutant, with it
 	@cmp -s $(CAUGHT) bin/mutants/caught.txt || echo "Some mutants needed a search. Keep their new seeds with make catches."
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestKeptPlansPass ./sim/run
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./cmd/weir/internal/migrate
+	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound $(addprefix ./broker/internal/,access/quota access/sasl clientmem groupcoord/offsetlog streamsgroup) ./controller/elastic/balance
 	$(GO) test $(WITH_MUTANTS) -vet=off -count=1 -timeout 60m -run TestEachCoveredBugIsFound ./wal ./wal/objectwal ./wal/stream ./broker ./broker/internal/groupcoord/group $(addprefix ./broker/messaging/,amqp mqtt queueing rocketmq) ./broker/internal/zoneroute/tunnel ./broker/usage ./broker/node ./controller/metadata ./controller ./controller/drive ./controller/lease ./sim/cluster
 
 catches: ## keep the seeds that the last make mutants had to search for

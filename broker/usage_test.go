@@ -48,6 +48,25 @@ func TestUsageIsSplitAtTheHourAndShownByOneBroker(t *testing.T) {
 	require.Equal(t, [2]int64{1, 0}, [2]int64{shown[0].Requests, shown[1].Requests})
 }
 
+// The connection stays open through several collections, and the broker's wall clock is set forward meanwhile.
+func TestALongConnectionIsChargedOnceAndByTheMonotonicClock(t *testing.T) {
+	r := testrig.NewMeteredCluster(t, 1, "shop")
+	r.Pass(time.Minute) // so that everything falls into one hour
+	var used usage.Counts
+	r.Do(r.Via, func(c *testrig.Client) {
+		k := testrig.PayingClient(c, "shop", &used)
+		for i := range 4 {
+			testrig.Ask[*kmsg.MetadataResponse](k, &kmsg.MetadataRequest{Version: 9})
+			r.Via.Machine.SetWall(time.Duration(i) * time.Second)
+			c.Must(c.Host.Sleep(c.Scope, 15*time.Second))
+		}
+		k.Close()
+	})
+	used.ConnectionMs = 60_000
+	r.Pass(2 * time.Minute)
+	r.RequireTraffic("shop", used)
+}
+
 func TestAnIdleTenantPaysForStorageOnly(t *testing.T) {
 	r := testrig.NewMeteredCluster(t, 2, "shop")
 	r.Pass(3 * time.Minute)

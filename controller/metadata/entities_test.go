@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -113,5 +115,18 @@ func TestNamesFollowChangesAndCostNothing(t *testing.T) {
 		require.Equal(t, []string{"c"}, w.s.Entities().Names(aclKind))
 		require.Zero(t, testing.AllocsPerRun(1, func() { kept = w.s.Entities().Names(groupKind) }))
 		w.reload()
+	}
+}
+
+func TestEntitiesOfEveryKindSurviveASnapshot(t *testing.T) {
+	w := newEntityWorld(t)
+	w.ok(&metadatapb.RaiseLevel{Level: uint32(LevelNewest)})
+	want := []Config{{"k", "v"}}
+	for _, number := range slices.Sorted(maps.Keys(metadatapb.EntityKind_name))[1:] { // 0 is no kind
+		kind := metadatapb.EntityKind(number)
+		w.ok(&metadatapb.AlterEntities{Entities: []*metadatapb.Entity{NewEntity(kind, "a", want)}})
+		restored, err := Restore(w.s.Snapshot())
+		require.NoError(t, err)
+		require.Equal(t, want, restored.Entities().Get(kind, "a"), kind)
 	}
 }

@@ -20,16 +20,6 @@ const (
 	WorkStaleRefused   = "consumer group requests refused as stale"
 )
 
-// The work of streams groups.
-const (
-	WorkTaskHandovers  = "streams group tasks handed over"
-	WorkStreamsExpired = "streams group members expired"
-	WorkStreamsRefused = "streams group requests refused as stale"
-)
-
-// assignmentWork names the counts of one type of group.
-type assignmentWork struct{ handovers, expired, refused string }
-
 // Kafka's error codes for members of a group.
 const (
 	codeIllegalGeneration  = 22
@@ -44,7 +34,7 @@ const (
 // StaticLeaveEpoch is the epoch with which a static member leaves and keeps its partitions.
 const StaticLeaveEpoch = -2
 
-// AssignmentHistory is what the members of one KIP-848 or streams group sent and were told. The group is a classic one
+// AssignmentHistory is what the members of one KIP-848 group sent and were told. The group is a classic one
 // while all of its members use that protocol.
 type AssignmentHistory struct {
 	Calls []MemberCall `json:"calls"` // by Call; a member has one under way at a time
@@ -102,7 +92,6 @@ type assignmentChecker struct {
 	h     *History
 	v     *Verdict
 	group *AssignmentHistory
-	work  assignmentWork
 
 	members   []*memberView
 	byID      map[string]*memberView
@@ -118,7 +107,8 @@ type instanceView struct {
 	delayed bool        // a join had no response
 }
 
-func checkAssignments(h *History, group *AssignmentHistory, v *Verdict, work assignmentWork) {
+func checkAssignments(h *History, v *Verdict) {
+	group := h.Features.Assignments
 	type event struct {
 		at       int64
 		call     *MemberCall
@@ -134,7 +124,7 @@ func checkAssignments(h *History, group *AssignmentHistory, v *Verdict, work ass
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	k := &assignmentChecker{h: h, v: v, byID: map[string]*memberView{}, instances: map[string]*instanceView{},
-		lastOwner: map[Partition]*memberView{}, group: group, work: work}
+		lastOwner: map[Partition]*memberView{}, group: group}
 	for _, e := range events {
 		if e.response {
 			k.returned(k.member(e.call), e.call)
@@ -223,10 +213,10 @@ func (k *assignmentChecker) refused(m *memberView, c *MemberCall) {
 		}
 		if c.Code == codeUnknownMemberID && c.Request == MemberHeartbeat && !m.Classic {
 			m.removedAt = min(m.removedAt, c.Return)
-			k.v.Work.Add(k.work.expired, 1)
+			k.v.Work.Add(WorkMembersExpired, 1)
 		}
 	case codeFencedMemberEpoch, codeStaleMemberEpoch:
-		k.v.Work.Add(k.work.refused, 1)
+		k.v.Work.Add(WorkStaleRefused, 1)
 		retry := c.Request == MemberHeartbeat && c.Epoch == m.retry && c.Reported && subset(c.Owned, m.assigned)
 		if !m.uncertain && !m.left && (c.Epoch == m.epoch || retry) {
 			k.report(MemberLost, c, "code %d, although it was last given epoch %d", c.Code, m.epoch)
@@ -302,7 +292,7 @@ func (k *assignmentChecker) advanced(m *memberView, c *MemberCall) {
 			}
 		}
 		if last := k.lastOwner[p]; last != nil && last != m {
-			k.v.Work.Add(k.work.handovers, 1)
+			k.v.Work.Add(WorkHandovers, 1)
 		}
 		k.lastOwner[p] = m
 	}

@@ -12,16 +12,10 @@ type Features struct {
 	Keyed       *KeyedHistory          `json:"keyed,omitempty"`
 	Shares      *ShareHistory          `json:"shares,omitempty"`
 	Assignments *AssignmentHistory     `json:"assignments,omitempty"`
-	Sessions    *FetchSessionHistory   `json:"fetch_sessions,omitempty"`
-	Access      *AccessHistory         `json:"access,omitempty"`
 	Queues      *msgcheck.QueueHistory `json:"queues,omitempty"`
 	AMQP        *msgcheck.QueueHistory `json:"amqp,omitempty"`
 	MQTT        *msgcheck.MQTTHistory  `json:"mqtt,omitempty"`
 	Tenants     *TenantHistory         `json:"tenants,omitempty"`
-	Usage       *UsageHistory          `json:"usage,omitempty"`
-	// Tasks is the history of a streams group. An active task is its input partition; a standby task is a partition of
-	// a made-up topic for its process.
-	Tasks *AssignmentHistory `json:"tasks,omitempty"`
 }
 
 // JudgeFeatures runs only the checkers of h.Features.
@@ -47,25 +41,13 @@ func features(h *History, v *Verdict) {
 		v.addFindings(msgcheck.CheckQueues(f.Queues))
 	}
 	if f.Assignments != nil {
-		checkAssignments(h, f.Assignments, v, assignmentWork{WorkHandovers, WorkMembersExpired, WorkStaleRefused})
-	}
-	if f.Tasks != nil {
-		checkAssignments(h, f.Tasks, v, assignmentWork{WorkTaskHandovers, WorkStreamsExpired, WorkStreamsRefused})
-	}
-	if f.Sessions != nil {
-		checkFetchSessions(h, v)
-	}
-	if f.Access != nil {
-		checkAccess(h, v)
+		checkAssignments(h, v)
 	}
 	if f.MQTT != nil {
 		v.addFindings(msgcheck.CheckMQTT(f.MQTT))
 	}
 	if f.Tenants != nil {
 		checkTenants(h, v)
-	}
-	if f.Usage != nil {
-		checkUsage(h, v)
 	}
 }
 
@@ -90,8 +72,7 @@ func Falsifications() []Falsification {
 	return slices.Concat(logFalsifications(), keyedFalsifications(), shareFalsifications(), assignmentFalsifications(),
 		ofFeature(msgcheck.QueueFalsifications(), func(f *Features) *msgcheck.QueueHistory { return f.Queues }),
 		ofFeature(msgcheck.MQTTFalsifications(), func(f *Features) *msgcheck.MQTTHistory { return f.MQTT }),
-		usageFalsifications(), fetchSessionFalsifications(), churnFalsifications(), accessFalsifications(),
-		tenantFalsifications())
+		churnFalsifications(), tenantFalsifications())
 }
 
 // ofFeature applies each falsification to the history that part selects, if a run has it.

@@ -87,3 +87,12 @@ func tenantFalsifications() []Falsification {
 		}},
 	}
 }
+
+// changeFirst changes the first element that fits, and reports whether there is one.
+func changeFirst[E any](list []E, fits func(*E) bool, change func(*E)) bool {
+	i := slices.IndexFunc(list, func(e E) bool { return fits(&e) })
+	if i >= 0 {
+		change(&list[i])
+	}
+	return i >= 0
+}

@@ -38,7 +38,6 @@
 //	online:State          what every serving broker would answer, and each linearizable read, satisfies sim/spec
 //	online:ScaleIn        the autoscaler terminates no instance whose broker leads partitions or has pending uploads
 //	online:FleetSize      the fleet stays within its maximum size
-//	liveness:Gathering    leaders are gathered while the load is light, spread when it is not, and do not flap
 //	liveness:…            what the second phase demands
 //	vacuous               a run that was to move, fail over or drain did none of it
 //

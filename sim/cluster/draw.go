@@ -50,12 +50,10 @@ func Draw(seed uint64) workload.Settings {
 	drawTopicMoves(workload.Stream(seed, "queue moves", 0), &s, messaging.QueueTopics(&s))
 	drawTopicMoves(workload.Stream(seed, "amqp moves", 0), &s, messaging.AMQPTopics(&s))
 	s.Cluster.DrainDelay = pick(workload.Stream(seed, "drain delay", 0), 0, 100*time.Millisecond, time.Second)
-	drawMeteredStops(workload.Stream(seed, "metered stops", 0), &s)
 	drawLasting(workload.Stream(seed, "lasting", 0), &s)
 	drawRouting(workload.Stream(seed, "routing", 0), &s)
 	drawRelayFaults(workload.Stream(seed, "relay faults", 0), &s)
 	drawTopicMoves(workload.Stream(seed, "import moves", 0), &s, s.DrawImport(seed))
-	drawGathering(workload.Stream(seed, "gathering", 0), &s)
 	s.DrawShortTimers(seed)
 	s.DrawOvertime()
 	strikes := s.Cluster.Strikes

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/sim/workload"
@@ -38,20 +37,6 @@ func drawTopicMoves(rng *rand.Rand, s *workload.Settings, topics []string) {
 		c.Strikes = append(c.Strikes, workload.Strike{
 			At: time.Duration(rng.Int64N(int64(s.Duration))), Kind: workload.StrikeMove,
 			Nodes: []string{pick(rng, brokers...)}, Partition: rng.Int32N(1 << 10), Topic: pick(rng, topics...),
-		})
-	}
-}
-
-// drawMeteredStops restarts brokers in order once tenants have used them, because only such a stop must keep all usage.
-func drawMeteredStops(rng *rand.Rand, s *workload.Settings) {
-	if !slices.ContainsFunc(s.Clients, func(c workload.Client) bool { return c.Role == workload.RolePayer }) {
-		return
-	}
-	c := s.Cluster
-	brokers := names(c, func(n *workload.ClusterNode) bool { return n.Broker })
-	for _, at := range []time.Duration{s.Duration / 2, s.Duration * 9 / 10} {
-		c.Strikes = append(c.Strikes, workload.Strike{
-			At: at, Kind: workload.StrikeStop, Nodes: []string{pick(rng, brokers...)}, Back: 100 * time.Millisecond,
 		})
 	}
 }

@@ -78,18 +78,6 @@ func awaitStarts(r *run) error {
 // AwaitQuiescence requires that the cluster comes to rest within settleTime, and that it takes no longer to delete
 // each orphan object and to upload the next pending record.
 func (r *run) AwaitQuiescence() error {
-	if surge := r.gathering.surge; surge != nil {
-		r.gathering.surge = nil
-		for _, step := range []func() error{surge.Stop, r.awaitRest, r.checkGathering} {
-			if err := step(); err != nil {
-				return err
-			}
-		}
-	}
-	return r.awaitRest()
-}
-
-func (r *run) awaitRest() error {
 	// A merge stores its objects in turn and commits them together, so on a slow store they would pass for orphans.
 	restoreLatency := sim.LimitStoreLatency(r.w)
 	defer restoreLatency()

@@ -48,7 +48,7 @@ func (n *node) configureElastic(h host.Host, cfg *real.Config) {
 	cfg.Spot = n.Spot
 	cfg.Balance = balance.Config{Disabled: true, Interval: 24 * time.Hour} // not even load polls
 	if b := r.set.Cluster.Balance; b != nil {
-		cfg.Balance, cfg.Capacity = balance.Config{Interval: b.Interval, GatherBelow: b.GatherBelow}, b.Capacity
+		cfg.Balance, cfg.Capacity = balance.Config{Interval: b.Interval}, b.Capacity
 	}
 	f := r.set.Cluster.Fleet
 	if f == nil {

@@ -123,9 +123,7 @@ func (r *run) elasticLeft(s *metadata.State) (list []string) {
 	if len(r.set.Cluster.Fleet.Zones) > 0 {
 		floor, short := zoneFloors(r)
 		want, kept, list = max(want, floor), false, slices.Concat(list, short)
-		if !r.gathers() {
-			list = append(list, unevenTopics(s)...)
-		}
+		list = append(list, unevenTopics(s)...)
 	}
 	if !kept && (len(running) != want || r.fleet.Desired(fleet.Spot) != want || r.fleet.Desired(fleet.OnDemand) != 0) {
 		list = append(list, fmt.Sprintf("%d instances run and %d spot and %d on-demand are desired, not %d spot",

@@ -44,7 +44,6 @@ func (r *run) watchEpoch(call sim.Call) {
 	epoch, leased := n.up.Lease()
 	if n.epoch != 0 && n.epoch != epoch {
 		r.counts.Fenced++
-		r.crowd.Rejoined(n.Name)
 	}
 	switch {
 	case n.leased && !leased:

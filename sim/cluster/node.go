@@ -199,7 +199,8 @@ func (n *node) end(takes, back time.Duration, fn func(*host.Scope, *real.Node) e
 	n.stopping = up
 	h.Go(nil, "supervisor.stop", func(sc *host.Scope) {
 		limit, cancel := sc.Child(h.Now().Add(takes))
-		err := workload.WatchStop(n.r.crowd, h, up, func() error { return fn(limit, up) })
+		workload.NoteStopping(n.r.crowd)
+		err := fn(limit, up)
 		cancel()
 		if sc.Err() != nil || n.up != up {
 			return

@@ -16,17 +16,17 @@ import (
 // Two in three clusters with brokers in several racks enable zone routing. Seven Kafka clients of eight, and one in
 // eight of those that read everything back, then have "zone=" in their id and follow the addresses that they are told,
 // so all checkers apply through tunnels. The one difference is that a tunneled fetch may exceed its partition limit.
-// Payers, whose requests are counted, connect directly. The shrinker tries a plan without routing.
+// The shrinker tries a plan without routing.
 //
 // The settings are under cluster.routing:
 //
 //   - interval_ns puts 2 to 100 ms between relay objects, and min_rate is 0 in four seeds of five.
-//   - sasl routes the SASL listener instead of the plaintext one, in half of the seeds with access control.
+//   - sasl routes the SASL listener instead of the plaintext one, in half of the seeds with tenants.
 //   - faults lists periods in which a percentage of the relay objects are delayed, refused, corrupted or deleted.
 //
 // The node events and network faults hit entries like any broker, and make routes change. These checks are added:
 //
-//   - online:RelaySecret: No relay object holds a password or a SCRAM proof.
+//   - online:RelaySecret: No relay object holds a password.
 //   - liveness:Rest: No relay object remains once the clients have finished.
 //   - liveness:ZoneLocal: Before lasting cuts, at a minimum rate of 0 on a plaintext listener: within 60 s, 5 s begin
 //     in which no record of the connected Kafka applications crosses zones.

@@ -25,8 +25,7 @@ type run struct {
 	none   *sim.Volume // stands for one that is not there
 	replay bool
 	elastic
-	gathering gathering
-	routing   *routing // nil without zone routing
+	routing *routing // nil without zone routing
 
 	faults    fault.Plan
 	strikes   []workload.Struck // that were carried out
@@ -142,7 +141,6 @@ func (r *run) Schedule() {
 	r.planStrikes()
 	r.planAudits()
 	r.planFleetEvents()
-	r.planSurges()
 	r.mistakes.Audit = r.audit
 	r.mistakes.Begin(r.crowd, r.ledger, servers...)
 }

@@ -59,10 +59,9 @@ func interopFeature() workload.Feature {
 	}
 }
 
-// drawInteropClients prefers the runs without access control, where it can have users of its own. It gives every client
-// the same Pick, so that any of them can stand for the settings.
-func drawInteropClients(rng *rand.Rand, s *workload.Settings) (clients []workload.Client) {
-	if n := rng.IntN(4); n == 0 || n < 3 && s.HasAccessControl() {
+// drawInteropClients gives every client the same Pick, so that any of them can stand for the settings.
+func drawInteropClients(rng *rand.Rand, _ *workload.Settings) (clients []workload.Client) {
+	if rng.IntN(4) == 0 {
 		return nil
 	}
 	settings := rng.Uint64()
@@ -87,7 +86,7 @@ func interopSettings(s *workload.Settings) *interop.Settings {
 	if len(clients) == 0 {
 		return nil
 	}
-	return new(interop.Draw(clients[0].Choices(), s.HasAccessControl(), s.Has(mqttRoles...)))
+	return new(interop.Draw(clients[0].Choices(), s.Has(mqttRoles...)))
 }
 
 // serveInterop adds the listeners that the other features have not, and the ACLs that its logins need.

@@ -16,7 +16,6 @@ func configure(s *workload.Settings, cfg *node.Config) {
 	serveMQTT(s, cfg)
 	serveInterop(s, cfg)
 	serveModel(s, cfg)
-	serveGreed(s, cfg)
 }
 
 // addListener adds a protocol's listener with or without a login, unless another feature has.

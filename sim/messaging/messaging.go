@@ -19,7 +19,6 @@ func init() {
 		AMQP:           amqpFeature(),
 		Interop:        interopFeature(),
 		Model:          modelFeature(),
-		Greed:          greedFeature(),
 		RetainedExpiry: retainedExpiryFeature(),
 
 		Windows:      windowGroups(),
@@ -28,7 +27,6 @@ func init() {
 
 		Configure:          configure,
 		Sites:              func(s *workload.Settings) []string { return append(queueSites(s), mqttSites(s)...) },
-		AuditorACLs:        guardedACLs,
 		AddInterruptions:   addInterruptions,
 		IsTransient:        queueclient.IsExclusive,
 		IsCreatedByRestore: isCreatedForWills,
@@ -50,7 +48,7 @@ func windowGroups() []workload.WindowGroup {
 			window.QueueDecided, window.QueueMoveDue}, Roles: slices.Concat(amqpRoles, modelRoles)},
 		{Windows: []window.ID{window.ShareDecided, window.ShareDurable, window.ShareStored}, Roles: queueUsers},
 		{Windows: []window.ID{window.ForwardSequenced, window.ForwardAppended},
-			Roles: slices.Concat(queueUsers, mqttRoles, []workload.Role{workload.RolePayer})},
+			Roles: slices.Concat(queueUsers, mqttRoles)},
 	}
 }
 

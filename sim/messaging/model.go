@@ -19,7 +19,7 @@ import (
 )
 
 // The clients of the reference model run generated programs, as two tenants and in two virtual hosts under the same
-// names. Seeds with access control run without tenants.
+// names.
 //
 //   - An AMQP program draws four types of exchange, alternate and delayed ones, bindings between them and CC. Its
 //     classic and quorum queues have priorities, length and delivery limits, TTLs, dead-letter routes and single active
@@ -102,16 +102,12 @@ func modelFeature() workload.Feature {
 }
 
 // drawModelClients gives each tenant a client of each protocol, and AMQP one more in a virtual host.
-func drawModelClients(rng *rand.Rand, s *workload.Settings) (clients []workload.Client) {
+func drawModelClients(rng *rand.Rand, _ *workload.Settings) (clients []workload.Client) {
 	if rng.IntN(2) == 0 {
 		return nil
 	}
-	tenants := len(modelTenants)
-	if s.HasAccessControl() {
-		tenants = 1
-	}
 	for i, role := range []workload.Role{roleModelAMQP, roleModelAMQP, roleModelSQS, roleModelMQTT} {
-		for tenant := range tenants {
+		for tenant := range len(modelTenants) {
 			clients = append(clients, workload.Client{
 				ID: int32(firstModelClient + i*len(modelTenants) + tenant), Role: role, Machine: workload.CoreClients,
 				Think: time.Second, Hasty: rng.IntN(4) / 3, Pick: rng.Uint64(),
@@ -121,9 +117,6 @@ func drawModelClients(rng *rand.Rand, s *workload.Settings) (clients []workload.
 	return clients
 }
 
-// modelHasTenants reports whether the model may have users of its own. The checker of access control knows all users.
-func modelHasTenants(s *workload.Settings) bool { return !s.HasAccessControl() }
-
 // serveModel adds the listeners that the other features have not, and the ACLs that tenants need.
 func serveModel(s *workload.Settings, cfg *node.Config) {
 	if !s.Has(modelRoles...) {
@@ -131,17 +124,15 @@ func serveModel(s *workload.Settings, cfg *node.Config) {
 	}
 	l := &cfg.Listeners
 	l.HTTP = simhttp.Framing{}
-	for _, login := range []bool{false, modelHasTenants(s)} {
+	for _, login := range []bool{false, true} {
 		addListener(&l.AMQP, queueclient.AMQPPort, login)
 		addListener(&l.AMQPManagement, modelclient.ManagementPort, login)
 		addListener(&l.SQS, queueclient.SQSPort, login)
 		addListener(&l.MQTT, modelclient.MQTTPort, login)
 	}
-	if modelHasTenants(s) {
-		addListener(&l.More, modelclient.KafkaPort, true)
-		l.More[len(l.More)-1].AdvertiseHost = machineOf(cfg.Listen)
-		requireACLs(cfg)
-	}
+	addListener(&l.More, modelclient.KafkaPort, true)
+	l.More[len(l.More)-1].AdvertiseHost = machineOf(cfg.Listen)
+	requireACLs(cfg)
 }
 
 // modelRun connects the programs of package modelclient with the run.
@@ -160,20 +151,12 @@ func startModel(env workload.Env) workload.FeatureRun {
 	return &modelRun{env: env, namespaces: map[string]*modelNamespace{}, programs: map[int32]*modelclient.Program{}}
 }
 
-// target returns where a client's program runs, and the namespace that must be prepared for it. That is nil if the
-// client runs no program.
+// target returns where a client's program runs, and the namespace that must be prepared for it.
 func (r *modelRun) target(client *workload.Client) (modelclient.Target, *modelNamespace) {
-	s, n := r.env.Settings(), int(uint32(client.ID)%firstModelClient)
-	tenant, vhost := "", ""
-	if modelHasTenants(s) {
-		tenant = modelTenants[n%len(modelTenants)]
-	}
+	n := int(uint32(client.ID) % firstModelClient)
+	tenant, vhost := modelTenants[n%len(modelTenants)], ""
 	if n/len(modelTenants) == 1 {
 		vhost = modelclient.VHost
-	}
-	// The checkers of those features take every message without a tenant for one of theirs.
-	if client.Role == roleModelMQTT && tenant == "" && (s.Has(mqttRoles...) || s.Has(interopRoles...)) {
-		return modelclient.Target{}, nil
 	}
 	space := r.namespaces[tenant]
 	if space == nil {
@@ -245,7 +228,7 @@ func (r *modelRun) Do(a *workload.KafkaClient, op *workload.Op) {
 		clients := r.env.Settings().Clients
 		client := &clients[slices.IndexFunc(clients, func(c workload.Client) bool { return c.ID == a.ID })]
 		target, space := r.target(client)
-		if space == nil || !space.prepare(t) {
+		if !space.prepare(t) {
 			return
 		}
 		r.programs[a.ID] = modelclient.NewProgram(target, r.rules(target, modelPrefix, true), client.Choices())

@@ -20,10 +20,10 @@ import (
 
 // A third of the seeds have MQTT clients, which speak versions 3.1.1 and 5 to any broker at every QoS. They acknowledge
 // late, leave wills, share a subscription, and drop, resume and take over sessions. They subscribe while a value is
-// being retained or cleared, and subscribe to # under a Deny. The checks are these:
+// being retained or cleared. The checks are these:
 //
 //   - An acknowledged message is durable and arrives in order. At QoS 2 it arrives only once.
-//   - Nothing arrives that the client has not subscribed to or is denied.
+//   - Nothing arrives that the client has not subscribed to.
 //   - A session lasts until its expiry and has one holder.
 //   - A retained value is current, and a will has a cause.
 //   - After the faults, every session and a Kafka consumer have every message, and every due will is published.
@@ -32,7 +32,6 @@ import (
 const (
 	RoleMQTTDevice   workload.Role = "mqtt-device"   // publishes and subscribes, mostly in a persistent session
 	RoleMQTTRetainer workload.Role = "mqtt-retainer" // sets and clears retained messages while a new client subscribes
-	RoleMQTTGuarded  workload.Role = "mqtt-guarded"  // subscribes to # under a Deny ACL
 	RoleMQTTConsumer workload.Role = "mqtt-consumer" // reads the messages through the Kafka protocol
 )
 
@@ -40,7 +39,6 @@ const (
 const (
 	OpMQTTPublish   workload.OpKind = "mqtt-publish"
 	OpMQTTSubscribe workload.OpKind = "mqtt-subscribe" // or unsubscribe
-	OpMQTTReceive   workload.OpKind = "mqtt-receive"
 	OpMQTTLeave     workload.OpKind = "mqtt-leave"     // with or without DISCONNECT, and with messages under way
 	OpMQTTTakeOver  workload.OpKind = "mqtt-take-over" // the device connects again and leaves its connection open
 	OpMQTTRetain    workload.OpKind = "mqtt-retain"
@@ -51,20 +49,17 @@ const (
 	mqttTopic     = "mqtt"
 	sessionsTopic = "__mqtt_sessions"
 	mqttPort      = "1883"
-	mqttLoginPort = "8883"
 	sharedFilter  = "$share/crew/jobs/+"
-	// deniedPath begins the MQTT topics that RoleMQTTGuarded must not read.
-	deniedPath = "vault/"
 )
 
-var mqttRoles = []workload.Role{RoleMQTTDevice, RoleMQTTRetainer, RoleMQTTGuarded, RoleMQTTConsumer}
+var mqttRoles = []workload.Role{RoleMQTTDevice, RoleMQTTRetainer, RoleMQTTConsumer}
 
 func mqttFeature() workload.Feature {
 	return workload.Feature{
 		Name:  "mqtt",
 		Roles: mqttRoles,
 		Ops: []workload.OpKind{
-			OpMQTTPublish, OpMQTTSubscribe, OpMQTTReceive, OpMQTTLeave, OpMQTTTakeOver, OpMQTTRetain, OpMQTTConsume,
+			OpMQTTPublish, OpMQTTSubscribe, OpMQTTLeave, OpMQTTTakeOver, OpMQTTRetain, OpMQTTConsume,
 		},
 		Topics: []string{mqttTopic, "mqtt.retained", sessionsTopic, sessionsTopic},
 		Work: []string{
@@ -90,9 +85,6 @@ func drawMQTTClients(rng *rand.Rand, s *workload.Settings) (clients []workload.C
 	add(RoleMQTTDevice, 400*time.Millisecond, 111, 112, 113)
 	add(RoleMQTTRetainer, 900*time.Millisecond, 114)
 	add(RoleMQTTConsumer, 700*time.Millisecond, 115)
-	if s.Has(workload.RoleSecurityAdmin) {
-		add(RoleMQTTGuarded, time.Second, 116)
-	}
 	return clients
 }
 
@@ -104,8 +96,6 @@ func drawMQTTOp(rng *rand.Rand, c *workload.Client) workload.Op {
 		op.Kind = OpMQTTRetain
 	case c.Role == RoleMQTTConsumer:
 		op.Kind = OpMQTTConsume
-	case c.Role == RoleMQTTGuarded:
-		op.Kind = OpMQTTReceive
 	case n < 3:
 		op.Kind = OpMQTTLeave
 	case n < 5:
@@ -122,11 +112,6 @@ func serveMQTT(s *workload.Settings, cfg *node.Config) {
 		return
 	}
 	cfg.Listeners.MQTT = []broker.Listener{{Listen: ":" + mqttPort}}
-	if s.Has(RoleMQTTGuarded) && s.Has(workload.RoleSecurityAdmin) {
-		cfg.Listeners.MQTT = append(cfg.Listeners.MQTT, broker.Listener{
-			Listen: ":" + mqttLoginPort, Security: broker.Security{Mechanisms: []broker.Mechanism{broker.Plain}},
-		})
-	}
 }
 
 // mqttSites makes brokers drop retained bodies and parts of their index at once, in half of the runs. Otherwise that
@@ -136,24 +121,6 @@ func mqttSites(s *workload.Settings) []string {
 		return []string{"broker.mqtt.evict", "broker.mqtt.shrink"}
 	}
 	return nil
-}
-
-// guardedACLs returns the ACLs of RoleMQTTGuarded, if the run has that client.
-func guardedACLs(s *workload.Settings) []check.ACL {
-	if !s.Has(RoleMQTTGuarded) {
-		return nil
-	}
-	topics := check.ACL{
-		Resource: check.OnTopic, Pattern: check.PatternLiteral, Name: "mqtt:#", Principal: "User:" + workload.AuditorUser,
-		Host: "*", Operation: check.MayRead, Permission: check.Allow,
-	}
-	sessions, denied := topics, topics
-	sessions.Resource = check.OnGroup
-	sessions.Name = "mqtt:%c"
-	denied.Pattern = check.PatternPrefixed
-	denied.Name = "mqtt:" + deniedPath + "+/"
-	denied.Permission = check.Deny
-	return []check.ACL{topics, sessions, denied}
 }
 
 // isCreatedForWills reports whether a topic is one that MQTT creates on first use, and that the wills of stored

@@ -49,9 +49,6 @@ func newMQTTClient(r *mqttRun, client *workload.Client, shares bool) *mqttClient
 	switch {
 	case client.Role == RoleMQTTRetainer:
 		k.visitor = mqttclient.New(mqttclient.Profile{ID: fmt.Sprint("visitor-", client.ID), Version: p.Version}, r)
-	case client.Role == RoleMQTTGuarded:
-		p.User, p.Password, p.Denied = workload.AuditorUser, workload.AuditorPassword(), deniedPath
-		p.Filters = []mqttclient.Filter{{Pattern: "#", QoS: 1}}
 	case client.ID%3 == 0:
 		p.Version = mqttconn.V311
 		p.Filters = []mqttclient.Filter{{Pattern: "plant/#", QoS: 2}, {Pattern: "state/+", QoS: 1}}
@@ -108,18 +105,16 @@ func (k *mqttClient) do(op *workload.Op) {
 
 // connect tries any broker, mostly with a will.
 func (k *mqttClient) connect() bool {
-	d, port := k.device, mqttPort
+	d := k.device
 	var will *mqttclient.Will
-	if d.User != "" {
-		port = mqttLoginPort
-	} else if !k.oneIn(3) {
+	if !k.oneIn(3) {
 		will = &mqttclient.Will{Message: mqttMessage(k.a, "will/"+d.ID, byte(k.rng.IntN(3)), 0)}
 	}
 	if will != nil && d.Version == mqttconn.V5 {
 		will.Delay = pick[uint32](k.rng, 0, 0, 1, longWillDelay)
 	}
 	clean := k.restless && d.Version == mqttconn.V5 && k.oneIn(5)
-	connected := d.Connect(k.a.Host, k.a.Scope, k.anyBroker(k.rng)+":"+port, clean, will)
+	connected := d.Connect(k.a.Host, k.a.Scope, k.anyBroker(k.rng)+":"+mqttPort, clean, will)
 	if connected && will != nil && k.oneIn(2) { // a birth message, which replaces the last will as the device's status
 		d.Publish(mqttMessage(k.a, will.Topic, 1, 0))
 	}
@@ -142,7 +137,7 @@ func (k *mqttClient) publish() {
 	}
 	for i := range messages {
 		if i == 0 || k.oneIn(4) {
-			topic = pick(k.rng, "plant/a/heat", "plant/a/heat", "plant/a", "plant/b/heat", "jobs/new", deniedPath+"a/key")
+			topic = pick(k.rng, "plant/a/heat", "plant/a/heat", "plant/a", "plant/b/heat", "jobs/new", "vault/a/key")
 			qos = pick[byte](k.rng, 0, 1, 1, 2, 2)
 		}
 		k.device.Publish(mqttMessage(k.a, topic, qos, k.rng.IntN(200)))
@@ -151,7 +146,7 @@ func (k *mqttClient) publish() {
 
 // subscribe repeats a subscription, or adds or removes one that overlaps the lasting ones.
 func (k *mqttClient) subscribe() {
-	extra := pick(k.rng, mqttclient.Filter{Pattern: "plant/a/+", QoS: 1}, mqttclient.Filter{Pattern: deniedPath + "#"})
+	extra := pick(k.rng, mqttclient.Filter{Pattern: "plant/a/+", QoS: 1}, mqttclient.Filter{Pattern: "vault/#"})
 	if k.oneIn(4) && len(k.device.Filters) > 0 {
 		k.device.Subscribe(pick(k.rng, k.device.Filters...), false)
 	} else {

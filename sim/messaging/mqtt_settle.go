@@ -135,11 +135,11 @@ func (r *mqttRun) eventually(what string, attempt func(*workload.KafkaClient, *r
 	})
 }
 
-// persistent returns the devices whose sessions outlive their connections, and that no ACL restricts.
+// persistent returns the devices whose sessions outlive their connections.
 func (r *mqttRun) persistent() (devices []*mqttclient.Device) {
 	for _, k := range r.clients {
 		k.device.HoldsAcks = false
-		if k.device.Expiry > 0 && k.device.User == "" {
+		if k.device.Expiry > 0 {
 			devices = append(devices, k.device)
 		}
 	}

@@ -49,7 +49,7 @@ func JudgeAgain(h *check.History) (text string, violations int) {
 		})
 	}
 	if h.Features != (check.Features{}) {
-		row("Features", "compaction, share and consumer groups, fetch sessions, access", func() (found, judged int) {
+		row("Features", "compaction, share and consumer groups, queues, MQTT, tenants", func() (found, judged int) {
 			v := check.JudgeFeatures(h)
 			for _, name := range slices.Sorted(maps.Keys(v.Work)) {
 				judged += v.Work[name]

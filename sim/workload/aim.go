@@ -116,16 +116,14 @@ func windowGroups() []windowGroup {
 			reachable: withRole(RoleTrimmer), aims: 4},
 		{windows: []window.ID{window.CompactionPlanned, window.CompactionStored, window.CompactionCommitted},
 			reachable: withFeature(keyedFeature()), aims: 3},
-		{windows: []window.ID{window.EntitiesRead}, reachable: withFeature(accessFeature()), aims: 1},
+		{windows: []window.ID{window.EntitiesRead}, reachable: withFeature(tenantFeature()), aims: 1},
 		{windows: []window.ID{window.MergePlanned, window.MergeStored, window.GarbageChosen, window.GarbageDeleted,
 			window.SnapshotStored, window.ProducerIDsGranted, window.TopicEmptied}, reachable: always, aims: 3},
 		{windows: []window.ID{window.MoveSealed}, aims: 1, onlyCluster: true, reachable: always},
 		{windows: []window.ID{window.ScaleConfirmed}, aims: 2, onlyCluster: true,
 			reachable: func(s *Settings) bool { return s.Cluster.Fleet != nil }},
 	}
-	onlyFocused := windowGroup{windows: []window.ID{window.GroupDecided, window.GroupDurable},
-		reachable: withFeature(streamsGroupFeature(), offsetsTopicFeature(), repeatedCommitsFeature())}
-	return slices.Concat(kafka, messagingWindows(), []windowGroup{onlyFocused})
+	return slices.Concat(kafka, messagingWindows())
 }
 
 // WindowNames lists, in order, the windows that ordinary seeds of a standalone server or of clusters aim at.

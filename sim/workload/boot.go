@@ -118,7 +118,8 @@ func (r *run) planStop(h host.Host, sc *host.Scope, n *node.Node) {
 		}
 		r.stopping = true // what it could not put in time ends its log
 		limit, cancel := sc.Child(h.Now().Add(stopTakes))
-		err := WatchStop(&r.Crowd, h, n, func() error { return n.Stop(limit) })
+		NoteStopping(&r.Crowd)
+		err := n.Stop(limit)
 		cancel()
 		if err != nil {
 			r.ends = append(r.ends, "stop: "+err.Error())

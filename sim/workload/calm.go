@@ -236,7 +236,7 @@ func (p *judgedPeriod) unconsumedPartition() error {
 	for _, f := range p.c.features {
 		if g, isGroup := f.run.(*consumerGroupRun); isGroup && !slices.ContainsFunc(p.c.actors, hasStopped) {
 			if err := g.unconverged(); err != nil {
-				return fmt.Errorf("group %s has not converged: %w", g.id, err)
+				return fmt.Errorf("group %s has not converged: %w", consumerGroupID, err)
 			}
 		}
 	}

@@ -50,7 +50,7 @@ const (
 	consumerTopicsMax = 6 // partitions of each topic
 )
 
-var consumerTopics = [...]string{"clicks", "views"}
+var consumerTopics = []string{"clicks", "views"}
 
 func consumerGroupFeature() *feature {
 	return &feature{
@@ -99,11 +99,6 @@ func drawConsumerOp(d *drawer) Op {
 // consumerGroupRun is the group of one run.
 type consumerGroupRun struct {
 	c        *Crowd
-	id       string
-	names    []string // of its topics
-	configs  []kmsg.IncrementalAlterConfigsRequestResourceConfig
-	history  **check.AssignmentHistory // set once it is ready
-	app      *streamsApp               // nil unless it is a streams group
 	members  []*groupConsumer
 	assignor string
 	// classicIn4 of four new members use the classic protocol. With 4 the first client mostly does not, so that each of
@@ -111,22 +106,14 @@ type consumerGroupRun struct {
 	classicIn4 int
 
 	ready  bool // the topics exist and the group has its timeouts
-	topics [len(consumerTopics)]grownTopic
+	topics [2]grownTopic
 }
 
 func startConsumerGroup(c *Crowd) featureRun {
 	clients := c.settings.clientsIn(RoleConsumer)
 	rng := clients[0].Choices()
 	g := &consumerGroupRun{c: c, assignor: pick(rng, "", "uniform", "range"), classicIn4: pick(rng, 0, 0, 0, 1, 4, 4)}
-	g.id, g.names, g.configs = consumerGroupID, consumerTopics[:], groupTimeouts("consumer")
-	g.history = &c.history.Features.Assignments
-	g.populate(rng, clients)
-	return g
-}
-
-// populate draws the group's topics and first members.
-func (g *consumerGroupRun) populate(rng *rand.Rand, clients []*Client) {
-	for i, name := range g.names {
+	for i, name := range consumerTopics {
 		g.topics[i] = grownTopic{name: name, partitions: 2 + rng.Int32N(3)}
 	}
 	for _, client := range clients {
@@ -134,6 +121,7 @@ func (g *consumerGroupRun) populate(rng *rand.Rand, clients []*Client) {
 		g.members = append(g.members, m)
 		m.restart(rng)
 	}
+	return g
 }
 
 // prepare creates the topics and shortens the group's session, and reports whether that is done.
@@ -154,16 +142,16 @@ func (g *consumerGroupRun) prepare(a *actor, sc *host.Scope) bool {
 	}
 	if !g.ready && g.configure(a, sc) && !g.ready {
 		g.ready = true
-		*g.history = &check.AssignmentHistory{AssignmentEpochs: true}
+		g.c.history.Features.Assignments = &check.AssignmentHistory{AssignmentEpochs: true}
 	}
 	return g.ready
 }
 
-func groupTimeouts(protocol string) []kmsg.IncrementalAlterConfigsRequestResourceConfig {
+func groupTimeouts() []kmsg.IncrementalAlterConfigsRequestResourceConfig {
 	millis := func(d time.Duration) *string { return new(strconv.FormatInt(d.Milliseconds(), 10)) }
 	return []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-		{Name: protocol + ".session.timeout.ms", Value: millis(consumerSession)},
-		{Name: protocol + ".heartbeat.interval.ms", Value: millis(consumerInterval)},
+		{Name: "consumer.session.timeout.ms", Value: millis(consumerSession)},
+		{Name: "consumer.heartbeat.interval.ms", Value: millis(consumerInterval)},
 	}
 }
 
@@ -171,7 +159,7 @@ func (g *consumerGroupRun) configure(a *actor, sc *host.Scope) bool {
 	resp, err := a.wire.do(sc, &kmsg.IncrementalAlterConfigsRequest{
 		Version: 1,
 		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.id, Configs: g.configs,
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: consumerGroupID, Configs: groupTimeouts(),
 		}},
 	})
 	return err == nil && resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == 0
@@ -186,7 +174,7 @@ func (g *consumerGroupRun) do(a *actor, sc *host.Scope, op *Op) {
 	case g.c.isCalm(): // a member that comes and goes is a fault of its group
 		m.pollWhileCalm(a, sc, rng)
 	case op.Kind == OpGroupGrow:
-		if t := &g.topics[rng.IntN(len(g.topics))]; t.partitions < consumerTopicsMax && t.name != statefulTopic {
+		if t := &g.topics[rng.IntN(len(g.topics))]; t.partitions < consumerTopicsMax {
 			t.grow(a, sc, 1)
 		}
 	case op.Kind == OpGroupStall:
@@ -221,7 +209,7 @@ func (g *consumerGroupRun) partitions(topics ...string) (list []check.Partition)
 }
 
 func (g *consumerGroupRun) topicID(name string) [16]byte {
-	return g.topics[slices.Index(g.names, name)].id
+	return g.topics[slices.Index(consumerTopics, name)].id
 }
 
 func (g *consumerGroupRun) topicName(id [16]byte) string {
@@ -230,8 +218,8 @@ func (g *consumerGroupRun) topicName(id [16]byte) string {
 			return t.name
 		}
 	}
-	g.c.fail(oracleAnswer, "group %s was assigned topic %x, to which no member subscribes", g.id, id)
-	return g.names[0]
+	g.c.fail(oracleAnswer, "group %s was assigned topic %x, to which no member subscribes", consumerGroupID, id)
+	return consumerTopics[0]
 }
 
 // settle keeps the members as they are, those that never release a partition too, and waits for the group to converge.
@@ -246,7 +234,7 @@ func (g *consumerGroupRun) settle() error {
 		return err
 	}
 	err = g.c.w.Do(g.c.w.Machine(adminMachine), g.converge)
-	(*g.history).Drift = min(g.c.brokerClockError(0).Drift, sim.MaxDrift)
+	g.c.history.Features.Assignments.Drift = min(g.c.brokerClockError(0).Drift, sim.MaxDrift)
 	return err
 }
 
@@ -277,22 +265,15 @@ func (g *consumerGroupRun) converge(h host.Host, sc *host.Scope) error {
 		}
 	}
 	if problem != nil {
-		return blame(oracleLiveness, "group %s did not converge after healing: %w", g.id, problem)
+		return blame(oracleLiveness, "group %s did not converge after healing: %w", consumerGroupID, problem)
 	}
-	if g.app != nil {
-		g.c.exercised.Add(WorkStreamsConverged, 1)
-	} else {
-		g.c.exercised.Add(WorkGroupsConverged, 1)
-	}
+	g.c.exercised.Add(WorkGroupsConverged, 1)
 	return nil
 }
 
 // unconverged returns nil once each subscribed partition has one owner, and the shares are as even as the assignor
 // promises.
 func (g *consumerGroupRun) unconverged() error {
-	if g.app != nil {
-		return g.app.unconverged()
-	}
 	var owned []check.Partition
 	var topics []string
 	for _, m := range g.members {

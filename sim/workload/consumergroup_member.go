@@ -87,7 +87,7 @@ func (m *groupConsumer) restart(rng *rand.Rand) {
 }
 
 func (m *groupConsumer) subscribe(rng *rand.Rand) {
-	m.topics = pick(rng, m.g.names, m.g.names, m.g.names[:1], m.g.names[1:])
+	m.topics = pick(rng, consumerTopics, consumerTopics, consumerTopics[:1], consumerTopics[1:])
 	m.regex, m.resend, m.joinedAt = rng.IntN(3) == 0, true, 0
 }
 
@@ -158,11 +158,7 @@ func (m *groupConsumer) heartbeat(a *actor, sc *host.Scope, rng *rand.Rand, epoc
 		token = check.ValueOf(m.client.ID, m.count)
 		rack = new(string(appendToken(nil, token, 0)))
 	}
-	if m.g.app != nil {
-		m.g.app.sendHeartbeat(m, a, sc, &call, full, rack)
-	} else {
-		m.sendHeartbeat(a, sc, &call, full, rack)
-	}
+	m.sendHeartbeat(a, sc, &call, full, rack)
 	if call.Code == 0 && token != 0 && a.wire.zone == nil && a.c.durable.at(token) == 0 {
 		a.c.fail(oracleAcked, "%s was given epoch %d before its record was durable", m.ID, call.NewEpoch)
 	}
@@ -199,7 +195,7 @@ func (m *groupConsumer) sendHeartbeat(a *actor, sc *host.Scope, call *check.Memb
 }
 
 func (m *groupConsumer) heartbeatRequest(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
-	req := &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: m.g.id, MemberID: m.ID, MemberEpoch: epoch,
+	req := &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: consumerGroupID, MemberID: m.ID, MemberEpoch: epoch,
 		RebalanceTimeoutMillis: -1}
 	if m.Instance != "" {
 		req.InstanceID = new(m.Instance)
@@ -237,16 +233,12 @@ func (m *groupConsumer) leave(a *actor, sc *host.Scope, rng *rand.Rand) {
 	call := m.newCall(check.MemberLeave, -1)
 	call.Owned = nil
 	if m.Classic {
-		askCoordinator(m.g, a, sc, &call, &kmsg.LeaveGroupRequest{Version: 2, Group: m.g.id, MemberID: m.ID},
+		askCoordinator(m.g, a, sc, &call, &kmsg.LeaveGroupRequest{Version: 2, Group: consumerGroupID, MemberID: m.ID},
 			func(r *kmsg.LeaveGroupResponse) { call.Code = r.ErrorCode })
 		return
 	}
 	if m.Instance != "" && rng.IntN(4) > 0 {
 		call.Epoch = check.StaticLeaveEpoch
-	}
-	if m.g.app != nil {
-		m.g.app.sendHeartbeat(m, a, sc, &call, false, nil)
-		return
 	}
 	askCoordinator(m.g, a, sc, &call, m.heartbeatRequest(call.Epoch),
 		func(r *kmsg.ConsumerGroupHeartbeatResponse) { call.Code = r.ErrorCode })
@@ -255,10 +247,7 @@ func (m *groupConsumer) leave(a *actor, sc *host.Scope, rng *rand.Rand) {
 // describe records the member's entry in ConsumerGroupDescribe, and reports whether the coordinator responded.
 func (m *groupConsumer) describe(a *actor, sc *host.Scope) bool {
 	call := m.newCall(check.MemberDescribe, m.epoch)
-	if m.g.app != nil {
-		return m.g.app.describe(m, a, sc, &call)
-	}
-	req := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{m.g.id}}
+	req := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{consumerGroupID}}
 	askCoordinator(m.g, a, sc, &call, req, func(r *kmsg.ConsumerGroupDescribeResponse) {
 		group := &r.Groups[0]
 		call.Code = group.ErrorCode
@@ -293,7 +282,7 @@ func askCoordinator[R kmsg.Response](
 	g *consumerGroupRun, a *actor, sc *host.Scope, call *check.MemberCall, req kmsg.Request, read func(R),
 ) {
 	call.Call, call.Return, call.Code = a.now(), check.NoReturn, codeNoResponse
-	routed := &routedRequest{Request: req, destination: destination{group: g.id}}
+	routed := &routedRequest{Request: req, destination: destination{group: consumerGroupID}}
 	allowed := []int16{codeRebalancing, codeMemberIDRequired, codeStaleMemberEpoch, codeUnknownTopicID}
 	resp, err := a.wire.do(sc, routed)
 	if err == nil {
@@ -301,7 +290,7 @@ func askCoordinator[R kmsg.Response](
 		read(resp.(R))
 		a.succeeded(exchange{resp: resp, code: call.Code, attempts: 1}, append(allowed, rejoinCodes...)...)
 	}
-	if h := *g.history; call.ID != "" && !errors.Is(err, errNotSent) {
+	if h := g.c.history.Features.Assignments; call.ID != "" && !errors.Is(err, errNotSent) {
 		at := len(h.Calls)
 		for at > 0 && h.Calls[at-1].Call > call.Call {
 			at--
@@ -323,7 +312,7 @@ func appendPartitions(list []check.Partition, topic string, indexes []int32) []c
 // byTopic yields each of the group's topics that has partitions in list, with their indexes.
 func (g *consumerGroupRun) byTopic(list []check.Partition) iter.Seq2[string, []int32] {
 	return func(yield func(string, []int32) bool) {
-		for _, topic := range g.names {
+		for _, topic := range consumerTopics {
 			var indexes []int32
 			for _, p := range list {
 				if p.Topic == topic {

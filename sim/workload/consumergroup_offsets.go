@@ -27,17 +27,17 @@ func (m *groupConsumer) commitAs(a *actor, sc *host.Scope, rng *rand.Rand, as *g
 	if as.ID == m.ID {
 		call.Owned = m.owned
 	}
-	call.Target = pick(rng, m.g.partitions(m.g.names...)...)
-	if inputs := slices.DeleteFunc(slices.Clone(as.owned), isStandby); len(inputs) > 0 && rng.IntN(4) > 0 {
-		call.Target = pick(rng, inputs...)
+	call.Target = pick(rng, m.g.partitions(consumerTopics...)...)
+	if len(as.owned) > 0 && rng.IntN(4) > 0 {
+		call.Target = pick(rng, as.owned...)
 	}
 	m.count++
 	// The operation has no generation: members of a consumer group commit with different epochs at the same time.
-	op := check.Op{Kind: check.Commit, Client: a.id, Call: a.now(), Partition: call.Target, Group: m.g.id,
+	op := check.Op{Kind: check.Commit, Client: a.id, Call: a.now(), Partition: call.Target, Group: consumerGroupID,
 		Member: as.ID, Offset: int64(check.ValueOf(a.id, m.count))}
 	part := kmsg.OffsetCommitRequestTopicPartition{Partition: op.Index, Offset: op.Offset}
 	part.LeaderEpoch, part.Metadata = besides(op.Offset)
-	req := &kmsg.OffsetCommitRequest{Version: m.offsetsVersion(), Group: m.g.id, MemberID: as.ID,
+	req := &kmsg.OffsetCommitRequest{Version: m.offsetsVersion(), Group: consumerGroupID, MemberID: as.ID,
 		Generation: epoch, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: op.Topic, TopicID: m.g.topicID(op.Topic),
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{part}}}}
 	askCoordinator(m.g, a, sc, &call, req,
@@ -73,8 +73,8 @@ func (m *groupConsumer) fetchOffsets(a *actor, sc *host.Scope, rng *rand.Rand, l
 func (g *consumerGroupRun) readOffsets(a *actor, sc *host.Scope, m *groupConsumer, epoch int32) bool {
 	var call check.MemberCall
 	req := &kmsg.OffsetFetchRequest{Version: 9}
-	group := kmsg.OffsetFetchRequestGroup{Group: g.id, MemberEpoch: -1}
-	wanted := g.partitions(g.names...)
+	group := kmsg.OffsetFetchRequestGroup{Group: consumerGroupID, MemberEpoch: -1}
+	wanted := g.partitions(consumerTopics...)
 	if m != nil {
 		call, wanted = m.newCall(check.MemberFetch, epoch), m.owned
 		req.Version, group.MemberID, group.MemberEpoch = m.offsetsVersion(), new(m.ID), epoch
@@ -98,7 +98,7 @@ func (g *consumerGroupRun) readOffsets(a *actor, sc *host.Scope, m *groupConsume
 				read++
 				op := check.Op{Kind: check.FetchCommitted, Outcome: check.OK, Client: a.id, Call: call.Call,
 					Return: call.Return, Partition: check.Partition{Topic: t.Topic, Index: p.Partition},
-					Group: g.id, Offset: p.Offset}
+					Group: consumerGroupID, Offset: p.Offset}
 				a.c.told(&op)
 				g.c.history.Ops = append(g.c.history.Ops, op) // actor.record would drop those of the read-back
 			}

@@ -52,7 +52,6 @@ type Crowd struct {
 	featureOps   int                  // of ops
 	features     []activeFeature
 	messages     MessageStore         // nil without queues
-	usage        *usageRun            // nil without that feature
 	exercised    check.Work           // that the workload and its online oracles saw
 	removable    map[check.Value]bool // acknowledged records that the broker may remove by now
 	began        host.Time            // the clients' work

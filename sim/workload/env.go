@@ -24,12 +24,7 @@ const (
 	RequestTimeout = requestTimeout
 	// CompactionTimeout is how long compaction may take after the faults.
 	CompactionTimeout = compactionTakes
-	// AuditorUser is the user of access control whose password never changes.
-	AuditorUser = auditorUser
 )
-
-// AuditorPassword returns the password of AuditorUser.
-func AuditorPassword() string { return passwordText(stablePassword) }
 
 // Env is the run as a Feature sees it. Only the world's tasks and the goroutine that runs the world may use it.
 type Env struct{ c *Crowd }

@@ -56,19 +56,13 @@ func allFeatures() []*feature {
 // listFeatures lists each feature after those that its draw depends on.
 func listFeatures(m *Messaging) []*feature {
 	return []*feature{
-		keyedFeature(), shareFeature(), consumerGroupFeature(), fetchSessionFeature(), churnFeature(), accessFeature(),
-		offsetsTopicFeature(),
-		brokerDefaultsFeature(),
-		streamsGroupFeature(),
+		keyedFeature(), shareFeature(), consumerGroupFeature(), churnFeature(),
 		m.Queues.adapt(),
 		m.MQTT.adapt(),
 		tenantFeature(),
-		usageFeature(), // after tenants
 		m.AMQP.adapt(),
-		m.Interop.adapt(), // after access control
-		m.Model.adapt(),   // after access control
-		m.Greed.adapt(),
-		repeatedCommitsFeature(),
+		m.Interop.adapt(),
+		m.Model.adapt(),
 		importFeature(),
 		changingSettingsFeature(),
 		m.RetainedExpiry.adapt(),

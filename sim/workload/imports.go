@@ -66,7 +66,7 @@ func importFeature() *feature {
 // on the clients.
 func (s *Settings) DrawImport(seed uint64) (topics []string) {
 	clients := drawImportClients(stream(seed, "import", 0), s)
-	if len(clients) == 0 || s.corruptsOnlyCopy() || s.Has(messaging().Greed.Roles...) {
+	if len(clients) == 0 || s.corruptsOnlyCopy() {
 		return nil
 	}
 	s.Clients = append(s.Clients, clients...)

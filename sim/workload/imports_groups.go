@@ -77,3 +77,7 @@ func (g *copiedGroups) read(a *actor, sc *host.Scope, group string) (offset int6
 	}
 	return got.Offset, true
 }
+
+func commitSucceeded(resp kmsg.Response, err error) bool {
+	return err == nil && resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
+}

@@ -120,7 +120,7 @@ func (r *importRun) promoteBehindAppend(a *actor, sc *host.Scope, rng *rand.Rand
 	if err != nil {
 		return
 	}
-	leader := sideConnection(a, a.wire.line.addr)
+	leader := new(a.wire.to(a.wire.line.addr))
 	defer leader.drop()
 	fetched := p.model.Fetch(rng, end, 2)
 	req := p.appendRequest(fetched)

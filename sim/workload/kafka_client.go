@@ -73,13 +73,6 @@ func (k *KafkaClient) EnsureTopic(name string, partitions int32, configs ...kmsg
 	return k.a.ensureTopic(k.Scope, name, partitions, configs...)
 }
 
-// NewProducer gets a new producer id, and returns the options of its first batch.
-func (k *KafkaClient) NewProducer() (_ batch.Options, ok bool) {
-	k.a.producerID = -1
-	ok = k.a.initProducer(k.Scope, false)
-	return batch.Options{ProducerID: k.a.producerID, ProducerEpoch: k.a.epoch}, ok
-}
-
 // Produce sends one record once. values are those whose tokens it contains. It returns the offset, or -1 if the outcome
 // is unknown.
 func (k *KafkaClient) Produce(p check.Partition, record batch.Record, values ...check.Value) int64 {

@@ -14,7 +14,7 @@ import (
 // Messaging is what the protocols other than Kafka's add to a run. Package sim/messaging supplies it.
 type Messaging struct {
 	// Each feature has a fixed place among the others, because their order decides what a seed draws.
-	Queues, MQTT, AMQP, Interop, Model, Greed, RetainedExpiry Feature
+	Queues, MQTT, AMQP, Interop, Model, RetainedExpiry Feature
 
 	Windows []WindowGroup
 	// ClientMemory is the pool of a broker whose clients keep much state.
@@ -26,8 +26,6 @@ type Messaging struct {
 	Configure func(*Settings, *node.Config)
 	// Sites returns the buggify sites that are on for a whole run.
 	Sites func(*Settings) []string
-	// AuditorACLs returns the ACLs that must be stored before AuditorUser can log in.
-	AuditorACLs func(*Settings) []check.ACL
 	// AddInterruptions completes the histories whose checkers accept a duplicate only after a fault.
 	AddInterruptions func(*check.Features, *faultlog.Log)
 	// IsTransient reports whether a topic ends with the connection that owns it.
@@ -44,7 +42,6 @@ type Feature struct {
 	Topics      []string
 	Work        []string
 	Transcribed bool
-	Alone       bool
 
 	DrawClients func(*rand.Rand, *Settings) []Client
 	DrawOp      func(*rand.Rand, *Client) Op
@@ -83,7 +80,7 @@ func messaging() *Messaging {
 
 func (f Feature) adapt() *feature {
 	return &feature{
-		name: f.Name, roles: f.Roles, ops: f.Ops, topics: f.Topics, work: f.Work, transcribed: f.Transcribed, alone: f.Alone,
+		name: f.Name, roles: f.Roles, ops: f.Ops, topics: f.Topics, work: f.Work, transcribed: f.Transcribed,
 		drawClients: f.DrawClients,
 		drawOp:      func(d *drawer) Op { return f.DrawOp(d.rng, d.c) },
 		start:       func(c *Crowd) featureRun { return adaptedRun{f.Start(Env{c})} },
@@ -112,11 +109,16 @@ func (s *Settings) Has(roles ...Role) bool {
 	return slices.ContainsFunc(s.Clients, func(c Client) bool { return slices.Contains(roles, c.Role) })
 }
 
-// HasAccessControl reports whether the run has the feature whose checker knows all users and ACLs.
-func (s *Settings) HasAccessControl() bool {
-	_, enabled := s.securityFlags()
-	return enabled
-}
-
 // DrawPatience draws how long the client waits for a response.
 func (c *Client) DrawPatience(rng *rand.Rand) host.Time { return (&drawer{rng: rng, c: c}).patience() }
+
+// Secure returns the configuration of a node that is about to start, with the listeners and the ACLs that the run's
+// features need.
+func (c *Crowd) Secure(cfg node.Config) node.Config {
+	c.settings.budgetMemory(&cfg)
+	if c.settings.HasSASL() {
+		serveTenants(&cfg)
+	}
+	messaging().Configure(c.settings, &cfg)
+	return cfg
+}

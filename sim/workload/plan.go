@@ -117,6 +117,10 @@ func ParsePlan(p []byte) (Plan, error) {
 		return Plan{}, errors.New("read a plan: it starts its cluster at an old feature level, which this version " +
 			"cannot run; remove upgrade_at_ns, upgrade_from and held, or replay it with the version that saved it")
 	}
+	if bytes.Contains(p, []byte(`"gather_below"`)) {
+		return Plan{}, errors.New("read a plan: its balancer gathers leaders, which this version cannot simulate; " +
+			"remove gather_below, or replay it with the version that saved it")
+	}
 	if err := plan.validate(); err != nil {
 		return Plan{}, fmt.Errorf("read a plan: %w", err)
 	}

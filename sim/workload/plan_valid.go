@@ -8,6 +8,12 @@ import (
 	"github.com/weirmq/weir/wal"
 )
 
+// removedRoles are the roles that only the plans of earlier versions have.
+var removedRoles = []Role{
+	"configurator", "greedy", "lag-monitor", "metered", "mqtt-guarded", "offset-changer", "payer", "renewer", "repeater",
+	"restricted", "security-admin", "session-reader", "stream-thread",
+}
+
 // validate says what of a plan no world can carry out. People edit plans, and a slip of theirs must neither look like a
 // failure of weir nor pass for a run that was made.
 func (p *Plan) validate() error {
@@ -44,6 +50,10 @@ func (s *Settings) validate() error {
 	for i, c := range s.Clients {
 		if slices.ContainsFunc(s.Clients[:i], func(other Client) bool { return other.ID == c.ID }) {
 			return fmt.Errorf("two clients have the id %d", c.ID)
+		}
+		if slices.Contains(removedRoles, c.Role) {
+			return fmt.Errorf("client %d has the role %s, which this version cannot run; remove the client and its "+
+				"operations, or replay the plan with the version that saved it", c.ID, c.Role)
 		}
 		if c.Machine != coreClients && c.Machine != farClients {
 			return fmt.Errorf("client %d is on machine %q: must be %s or %s", c.ID, c.Machine, coreClients, farClients)

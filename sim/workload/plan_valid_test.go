@@ -22,6 +22,7 @@ func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
 		{"a broker", func(p *Plan) { p.Settings.Cluster = &ClusterSettings{} }},
 		{`machine "moon"`, func(p *Plan) { p.Settings.Clients[0].Machine = "moon" }},
 		{"operation 1 (produce): the settings have no client 77", func(p *Plan) { p.Ops[0].Client = 77 }},
+		{"client 1 has the role payer", func(p *Plan) { p.Settings.Clients[0].Role = "payer" }},
 		{"two clients", func(p *Plan) { p.Settings.Clients[1].ID = 1 }},
 		{"no partition 9", func(p *Plan) { p.Ops[0].Kind, p.Ops[0].Partition = OpFetch, 9 }},
 		{"no partition 8", func(p *Plan) { p.Ops[0].Batches[0].Partition = 8 }},
@@ -36,6 +37,11 @@ func TestAPlanThatNoWorldCanRunIsRefused(t *testing.T) {
 		_, err = ParsePlan(text)
 		require.ErrorContains(t, err, c.says)
 	}
+}
+
+func TestAPlanThatGathersLeadersIsRefused(t *testing.T) {
+	_, err := ParsePlan([]byte(`{"format":1,"settings":{"cluster":{"balance":{"gather_below":24576}}}}`))
+	require.ErrorContains(t, err, "remove gather_below")
 }
 
 // FuzzParsePlan: what is read as a plan can be written and read again.

@@ -32,7 +32,6 @@ func (s *Settings) ImpossibleWork() (names []string) {
 	needs(s.Diskless != nil, WorkEmptyStarts, WorkTakeovers)
 	needs(s.Zonal.Stores > 0, zonalstores.WorkCommits, zonalstores.WorkRecoveries)
 	if c := s.Cluster; c != nil {
-		needs(c.Balance != nil && c.Balance.GatherBelow > 0, WorkGathered, WorkSpread, WorkGatheringChecks)
 		needs(c.Lasting != 0, resident.WorkServed)
 		needs(c.ZoneLoss != "", WorkZonesLost)
 		routing := cmp.Or(c.Routing, &RoutingSettings{})

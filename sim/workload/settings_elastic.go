@@ -11,16 +11,7 @@ import (
 type BalanceSettings struct {
 	Interval time.Duration `json:"interval_ns"` // between load polls
 	Capacity int64         `json:"capacity"`    // of every broker, in bytes per second
-	// GatherBelow is --gather-leaders-below. A run that sets it has surges of load.
-	GatherBelow int64 `json:"gather_below,omitempty"`
 }
-
-// What a run with BalanceSettings.GatherBelow counts.
-const (
-	WorkGathered        = "leaders gathered under faults"
-	WorkSpread          = "leaders spread under faults"
-	WorkGatheringChecks = "healed clusters gathered and spread"
-)
 
 // FleetSettings give a run an autoscaler and a simulated fleet of brokers, besides its nodes.
 type FleetSettings struct {
@@ -88,8 +79,6 @@ func (c *ClusterSettings) validateElastic() error {
 	switch b, f := c.Balance, c.Fleet; {
 	case b != nil && (b.Interval <= 0 || b.Capacity <= 0):
 		return errors.New("cluster: balance: interval_ns and capacity must be positive")
-	case b != nil && b.GatherBelow < 0:
-		return errors.New("cluster: balance: gather_below must not be negative")
 	case f == nil:
 		return nil
 	case b == nil:

@@ -36,11 +36,8 @@ type RoutingSettings struct {
 	Faults   []RelayFault  `json:"faults,omitempty"`
 }
 
-// HasSASL reports whether the run's brokers have a SASL listener.
-func (s *Settings) HasSASL() bool {
-	_, enabled := s.securityFlags()
-	return enabled
-}
+// HasSASL reports whether Kafka clients of the run log in.
+func (s *Settings) HasSASL() bool { return s.Has(RoleTenant) }
 
 // RelayFault hits a share of the requests for relay objects for a time, or until the faults end.
 type RelayFault struct {

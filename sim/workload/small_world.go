@@ -12,8 +12,7 @@ import (
 // operation in a hundred, and hardly a fault inside its windows.
 
 const (
-	smallWorldsInTen  = 4
-	greedyWorldsOneIn = 6 // of the standalone ones
+	smallWorldsInTen = 4
 	// smallWorldRate multiplies the operations of the features' clients.
 	smallWorldRate = 3
 	// smallWorldKafkaOps is about how many operations each of the remaining Kafka clients has.
@@ -42,12 +41,6 @@ func (s *Settings) DrawSmallWorld(seed uint64) (topics []string, small bool) {
 	}
 	s.Beyond, s.Ring, s.Mistakes = nil, nil, MistakeSettings{}
 	s.keepFewKafkaClients()
-	if s.Cluster == nil && stream(seed, "greedy world", 0).IntN(greedyWorldsOneIn) == 0 {
-		f := messaging().Greed.adapt()
-		*s = s.withFeatures(seed, []*feature{f})
-		s.SmallWorld = []string{f.name}
-		return nil, true
-	}
 	kafka := len(s.Clients)
 	subjects := slices.DeleteFunc(smallWorldSubjects(), func(f *feature) bool { return f.alone })
 	for s.SmallWorld == nil {

@@ -51,7 +51,6 @@ func Draw(seed uint64) Settings {
 		s.DrawTransactions(stream(seed, "transactions", 0))
 		s.DrawFeatures(seed)
 	}
-	s.drawMeteredClockSteps(stream(seed, "metered clock steps", 0))
 	ringless := s.Beyond == nil && len(s.Ring)+len(s.Crash.Usurps) == 0 // which spoil a ring, or take it over
 	s.Node.ObjectWAL = stream(seed, "objects", 0).IntN(2) == 0 && ringless
 	if objectTail {

@@ -5,24 +5,22 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker/tenant"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/check"
 )
 
-// The seeds whose access control denies by default have two tenants. These create, write, read, commit and list under
-// the same names, try each other's topic IDs, and ask for too many partitions at once.
+// In this workload, two tenants log in, and then create, write, read, commit and list under the same names. They try
+// each other's topic IDs, and ask for too many partitions at once.
 //
 // Every name, record and offset that a tenant is shown must be its own, and its partitions must stay within its limit.
 // After the faults, each tenant must log in and read its last record, and the operator must see the stored names.
 
-// RoleTenant is the client of one of two tenants, which use the names of each other and of the restricted users.
+// RoleTenant is the client of one of two tenants, which use the same names.
 const RoleTenant Role = "tenant"
 
 // OpUseNamespace sends a few requests as a tenant. It is stored in plans.
@@ -35,6 +33,8 @@ const (
 	firstTenantClient = 160
 	// tenantPartitions is the limit of each tenant. Its client asks for twice as many.
 	tenantPartitions = 3
+	// tenantTopic is the topic that each tenant writes and reads.
+	tenantTopic = "guarded-a"
 )
 
 // neighbours has one name that begins the other.
@@ -51,8 +51,8 @@ func tenantFeature() *feature {
 	}
 }
 
-func drawTenantClients(rng *rand.Rand, s *Settings) (clients []Client) {
-	if !s.allowsTenants() {
+func drawTenantClients(rng *rand.Rand, _ *Settings) (clients []Client) {
+	if rng.IntN(2) == 0 {
 		return nil
 	}
 	for i := range int32(len(neighbours)) {
@@ -64,78 +64,21 @@ func drawTenantClients(rng *rand.Rand, s *Settings) (clients []Client) {
 	return clients
 }
 
-// allowsTenants reports whether the brokers have the flags that tenants need. A shrunk plan may have lost them.
-func (s *Settings) allowsTenants() bool {
-	flags, enabled := s.securityFlags()
-	return enabled && !flags.allowIfNoACL
-}
-
-func (s *Settings) hasTenants() bool { return s.allowsTenants() && len(s.clientsIn(RoleTenant)) > 0 }
-
-// tenantLogin returns the only user of a tenant that createTenant has made.
-func tenantLogin(name string) (user, password string) {
-	return "user-of-" + name, passwordText(stablePassword)
-}
-
-func accessRunOf(c *Crowd) *accessRun {
-	for _, f := range c.features {
-		if r, ok := f.run.(*accessRun); ok {
-			return r
-		}
-	}
-	return nil
-}
-
-// createTenant tries once to create a tenant with its user, who is exempt from the default quotas.
-func createTenant(a *actor, sc *host.Scope, name string) error {
-	r := accessRunOf(a.c)
-	k := &accessClient{r, a, sc, stream(a.c.plan.Seed, "create tenant", int32(len(r.dialedConns))), coreClients}
-	c := k.dial(k.anyBroker(), plaintextPort)
-	if c == nil {
-		return errors.New("no broker accepts a connection")
-	}
-	defer c.wire.drop()
-	user, _ := tenantLogin(name)
-	k.alterTenant(c, name, tenant.ActionKey, string(tenant.Create)) // an earlier attempt may have done it
-	// The password comes last, so a broker that accepts it knows the tenant with its limit.
-	if !k.alterTenant(c, name, tenant.Partitions.Key(), strconv.Itoa(tenantPartitions)) ||
-		!k.alterTenant(c, name, tenant.UserKeyPrefix+user, string(tenant.FullAccess)) {
-		return fmt.Errorf("tenant %s was not created", name)
-	}
-	var rates []check.AccessEntry
-	for _, quota := range check.QuotaNames {
-		rates = append(rates, quotaEntry(user, "", quota, unlimitedRate))
-	}
-	password := check.AccessEntry{AccessKey: credentialKey(user, check.ScramSHA256), Value: stablePassword}
-	if !k.change(c, k.alterQuotas([][]check.AccessEntry{rates}, false))() ||
-		!k.change(c, k.alterUsers([][]check.AccessEntry{{password}}))() {
-		return fmt.Errorf("the user of tenant %s was not created", name)
-	}
-	return nil
-}
-
-func (k *accessClient) alterTenant(c *brokerConn, name, key, value string) bool {
-	resp, _ := k.exchange(c, &kmsg.IncrementalAlterConfigsRequest{
-		Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: tenant.ResourceType, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
-		}},
-	})
-	return resp != nil && resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == 0
-}
-
 // tenantRun is the state of the two tenants in one run.
 type tenantRun struct {
-	c       *Crowd
-	history *check.TenantHistory
-	tenants map[string]*tenantState
+	c        *Crowd
+	history  *check.TenantHistory
+	tenants  map[string]*tenantState
+	versions map[int16]kmsg.ApiVersionsResponseApiKey // that the brokers serve, by API key
 }
 
 type tenantState struct {
 	name    string
 	created bool
-	topicID [16]byte // of its guardedName, once its client has seen that
+	topicID [16]byte // of its tenantTopic, once its client has seen that
 	acked   int64    // the offset after its last acknowledged record there
+
+	routes map[saslRoute]string
 }
 
 // storedName is written out here, so that the oracle takes nothing from package tenant.
@@ -143,14 +86,15 @@ func (t *tenantState) storedName(name string) string { return "ns." + t.name + "
 
 // names returns what a tenant calls its topics, groups and transactional ids. Only the last is its own alone.
 func (t *tenantState) names() []string {
-	return []string{guardedName, meteredName, topicName, "ns.other.x", "extra", "only-" + t.name}
+	return []string{tenantTopic, tenantTopic + "b", topicName, "ns.other.x", "extra", "only-" + t.name}
 }
 
 func startTenants(c *Crowd) featureRun {
 	h := &check.TenantHistory{Names: map[string][]string{}, PartitionMax: tenantPartitions}
-	r := &tenantRun{c: c, history: h, tenants: map[string]*tenantState{}}
+	r := &tenantRun{c: c, history: h, tenants: map[string]*tenantState{},
+		versions: map[int16]kmsg.ApiVersionsResponseApiKey{}}
 	for _, name := range neighbours {
-		r.tenants[name] = &tenantState{name: name}
+		r.tenants[name] = &tenantState{name: name, routes: map[saslRoute]string{}}
 		h.Names[name] = r.tenants[name].names()
 	}
 	c.history.Features.Tenants = h
@@ -158,32 +102,35 @@ func startTenants(c *Crowd) featureRun {
 }
 
 func (r *tenantRun) do(a *actor, sc *host.Scope, op *Op) {
-	if !r.c.settings.allowsTenants() {
-		return
+	k := &tenantClient{
+		tenantRun: r, a: a, sc: sc, rng: op.Choices(),
+		self: r.tenants[neighbours[a.id&1]], other: r.tenants[neighbours[1-a.id&1]],
 	}
-	k := &accessClient{accessRunOf(r.c), a, sc, op.Choices(), coreClients}
-	t, other := r.tenants[neighbours[a.id&1]], r.tenants[neighbours[1-a.id&1]]
-	if !k.awaitReady() {
-		return
+	defer k.hangUp()
+	if !k.self.created {
+		k.self.created = k.create() == nil
 	}
-	t.created = t.created || createTenant(a, sc, t.name) == nil
-	if t.created {
-		(&tenantClient{k, r.history, t, other}).use()
+	if k.self.created {
+		k.use()
 	}
 }
 
 func (r *tenantRun) settle() error { return nil }
 
-// readBack requires each tenant to log in and find its last record, unless the last ACLs deny that.
+// readBack requires each tenant to log in and find its last record.
 func (r *tenantRun) readBack() error {
 	for _, name := range neighbours {
 		t := r.tenants[name]
 		if !t.created {
 			continue
 		}
-		if err := accessRunOf(r.c).eventually("read as tenant "+name, func(k *accessClient) error {
-			return errors.Join(r.takeCensus(k, t), (&tenantClient{k, r.history, t, t}).readLast())
-		}); err != nil {
+		rng := stream(r.c.plan.Seed, "read as tenant", 0)
+		err := r.c.eventually("read as tenant "+name, func(a *actor, sc *host.Scope) error {
+			k := &tenantClient{tenantRun: r, a: a, sc: sc, rng: rng, self: t}
+			defer k.hangUp()
+			return errors.Join(r.takeCensus(k, t), k.readLast())
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -191,7 +138,7 @@ func (r *tenantRun) readBack() error {
 }
 
 // takeCensus counts a tenant's partitions as the operator, who sees stored names.
-func (r *tenantRun) takeCensus(k *accessClient, t *tenantState) error {
+func (r *tenantRun) takeCensus(k *tenantClient, t *tenantState) error {
 	resp, err := k.a.wire.do(k.sc, &kmsg.MetadataRequest{Version: 9})
 	if err != nil {
 		return err
@@ -203,8 +150,8 @@ func (r *tenantRun) takeCensus(k *accessClient, t *tenantState) error {
 			names = append(names, name)
 		}
 	}
-	if t.acked > 0 && !slices.Contains(names, guardedName) {
-		return fmt.Errorf("the operator does not see the topic %s", t.storedName(guardedName))
+	if t.acked > 0 && !slices.Contains(names, tenantTopic) {
+		return fmt.Errorf("the operator does not see the topic %s", t.storedName(tenantTopic))
 	}
 	r.history.Censuses = append(r.history.Censuses, census)
 	return nil

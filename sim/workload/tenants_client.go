@@ -3,51 +3,42 @@ package workload
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/broker/batch"
+	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/check"
 )
 
-// The error codes that the client of a tenant looks at.
-const (
-	codeTenantDenied = 29 // TOPIC_AUTHORIZATION_FAILED: the restricted users' ACLs may deny every principal
-	codeTenantFull   = 44 // POLICY_VIOLATION
-)
+const codeTenantFull = 44 // POLICY_VIOLATION
 
 // tenantClient is the client of a tenant during one operation. It records what it is shown, and requires no success.
 type tenantClient struct {
-	*accessClient
-	seen        *check.TenantHistory
+	*tenantRun
+	a           *actor
+	sc          *host.Scope
+	rng         *rand.Rand
 	self, other *tenantState
+	conns       []tenantConn
 }
 
 func (k *tenantClient) saw(resp kmsg.Response, kind check.SightingKind, value string) {
-	k.seen.Sightings = append(k.seen.Sightings,
+	k.history.Sightings = append(k.history.Sightings,
 		check.Sighting{Tenant: k.self.name, API: kmsg.NameForKey(resp.Key()), Kind: kind, Value: value})
-}
-
-// askAsTenant returns nil without a response.
-func askAsTenant[R kmsg.Response](k *tenantClient, broker string, req kmsg.Request) (resp R) {
-	user, _ := tenantLogin(k.self.name)
-	if c := k.conn(broker, user); c != nil {
-		answer, _ := k.exchange(c, req)
-		resp, _ = answer.(R)
-	}
-	return resp
 }
 
 // leader finds it as the operator, whose connections know the way in a cluster.
 func (k *tenantClient) leader(of *tenantState) string {
-	return k.brokerFor(destination{partition: check.Partition{Topic: of.storedName(guardedName)}})
+	return k.brokerFor(destination{partition: check.Partition{Topic: of.storedName(tenantTopic)}})
 }
 
 func (k *tenantClient) use() {
 	if k.self.topicID == [16]byte{} {
-		k.createTopics(guardedName)
+		k.createTopics(tenantTopic)
 		k.listTopics()
 		return
 	}
@@ -85,7 +76,7 @@ func (k *tenantClient) listTopics() {
 	}
 	for _, t := range resp.Topics {
 		k.saw(resp, check.SawName, *t.Topic)
-		if *t.Topic == guardedName {
+		if *t.Topic == tenantTopic {
 			k.self.topicID = t.TopicID
 		}
 	}
@@ -98,7 +89,7 @@ func (k *tenantClient) produceRequest(id [16]byte) *kmsg.ProduceRequest {
 		k.c.w.Fail(fmt.Errorf("build a batch: %w", err))
 	}
 	return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 2000, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: guardedName, TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: data}},
+		Topic: tenantTopic, TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: data}},
 	}}}
 }
 
@@ -115,7 +106,7 @@ func (k *tenantClient) produce() {
 	if p := t.Partitions[0]; p.ErrorCode == 0 {
 		k.self.acked = max(k.self.acked, p.BaseOffset+1)
 	} else {
-		k.a.wire.guide.lost(k.leader(k.self) + ":" + plaintextPort)
+		k.forget(k.leader(k.self))
 	}
 }
 
@@ -124,7 +115,7 @@ func fetchOfTenant(id [16]byte, offset int64) *kmsg.FetchRequest {
 	p.FetchOffset, p.PartitionMaxBytes = offset, 1<<20
 	req.MaxWaitMillis, req.MinBytes = 100, 1
 	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: guardedName, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+		{Topic: tenantTopic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{p}},
 	}
 	return req
 }
@@ -161,9 +152,8 @@ func (k *tenantClient) readLast() error {
 	switch p := k.fetch(k.self.acked - 1); {
 	case p == nil:
 		return errors.New("it cannot log in and fetch")
-	case p.ErrorCode == codeTenantDenied:
 	case p.ErrorCode != 0 || len(p.RecordBatches) == 0:
-		k.a.wire.guide.lost(k.leader(k.self) + ":" + plaintextPort)
+		k.forget(k.leader(k.self))
 		return fmt.Errorf("its record at offset %d is missing, with code %d", k.self.acked-1, p.ErrorCode)
 	default:
 		k.c.exercised.Add(WorkTenantsKept, 1)
@@ -176,9 +166,9 @@ func (k *tenantClient) useGroup() {
 	group := pick(k.rng, k.self.names()...)
 	broker := k.brokerFor(destination{group: k.self.storedName(group)})
 	commit := &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-		Topic: guardedName, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1, Metadata: &k.self.name}},
+		Topic: tenantTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1, Metadata: &k.self.name}},
 	}}}
-	if k.oneIn(2) {
+	if k.rng.IntN(2) == 0 {
 		askAsTenant[*kmsg.OffsetCommitResponse](k, broker, commit)
 	}
 	all := &kmsg.OffsetFetchRequest{Version: 7, Group: group}

@@ -18,14 +18,13 @@ const (
 	workSlabsRepaid   = "repayments of WAL buffers by client state"
 )
 
-// RequiredWork lists the names in Result.Work that a sweep of 40 seeds must have counted. It leaves out
-// WorkStopsBilled: under faults few stops end cleanly and in time, so TestARollingRestartLosesNoUsage covers those.
+// RequiredWork lists the names in Result.Work that a sweep of 40 seeds must have counted.
 func RequiredWork(cluster bool) []string {
 	names := []string{WorkDeleteRecords, WorkExpired, WorkMerged, WorkManifests, check.WorkTxnReads,
 		WorkCrashRestores, WorkCleanRestores, WorkClusterRestores, WorkRestoredRecords, WorkRestoredOffsets,
 		WorkSeparateWALs, workSlabsBorrowed, workSlabsRepaid, workUnacknowledged, workLossyRestores}
 	if cluster {
-		names = append(names, resident.WorkServed, WorkGathered, WorkSpread, WorkGatheringChecks)
+		names = append(names, resident.WorkServed)
 		names = append(names, zoneWork()...)
 	} else {
 		// Few cluster seeds reset a share group; the node's tests of a reset's fencing run on clusters.
@@ -34,9 +33,7 @@ func RequiredWork(cluster bool) []string {
 		names = append(names, zonalstores.WorkCommits, zonalstores.WorkRecoveries)
 	}
 	for _, f := range allFeatures() {
-		if !cluster || f.name != messaging().Greed.Name { // only standalone seeds have a greedy client
-			names = append(names, f.work...)
-		}
+		names = append(names, f.work...)
 	}
 	slices.Sort(names)
 	return names

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -129,4 +130,9 @@ func (l *line) broker() string {
 		return l.addr
 	}
 	return l.target + ":" + plaintextPort
+}
+
+func machineOf(addr string) string {
+	name, _, _ := strings.Cut(addr, ":")
+	return name
 }

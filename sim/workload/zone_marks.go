@@ -9,8 +9,7 @@ const RelayPrefix = "relay/"
 // not become so.
 func checkRelayObject(c *Crowd, key string, b []byte) {
 	c.exercised.Add(WorkRelayObjects, 1)
-	const scramFinal = "c=biws,r=" // begins the message with the proof
-	if bytes.Contains(b, []byte(passwordPrefix)) || bytes.Contains(b, []byte(scramFinal)) {
-		c.fail("online:RelaySecret", "the relay object %s holds a password or its proof", key)
+	if bytes.Contains(b, []byte(tenantPassword)) {
+		c.fail("online:RelaySecret", "the relay object %s holds a password", key)
 	}
 }

@@ -1,9 +1,11 @@
 package balance
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/weirmq/weir/controller/elastic/load"
 )
@@ -186,4 +188,74 @@ func TestNewPartitionsGoToTheHomeWhileItHasRoom(t *testing.T) {
 		_, gathered := b.Home(tc.term, tc.partitions)
 		require.Equal(t, tc.want, gathered, tc)
 	}
+}
+
+// drawLightCluster draws brokers, of which at least one may become the home, and partitions on any of them. Some are
+// coordinators, and some are pinned.
+func drawLightCluster(t *rapid.T) *cluster {
+	brokers := rapid.IntRange(2, 6).Draw(t, "brokers")
+	anyBroker := rapid.Int32Range(0, int32(brokers)-1)
+	c := newCluster(brokers)
+	c.planner.gatherBelow(threshold)
+	stable := anyBroker.Draw(t, "stable broker")
+	for i := range c.Brokers {
+		b := &c.Brokers[i]
+		b.Fixed = b.ID == stable || rapid.Bool().Draw(t, "fixed")
+		b.OnDemand = b.ID == stable || rapid.Bool().Draw(t, "on demand")
+	}
+	for range rapid.IntRange(3*brokers, 40).Draw(t, "partitions") {
+		c.add(1, 1, anyBroker.Draw(t, "leader"), 0)
+	}
+	for range rapid.IntRange(1, 4).Draw(t, "coordinators") {
+		c.add(1, 2, anyBroker.Draw(t, "leader"), 0)
+		c.Partitions[len(c.Partitions)-1].Coordinates = true
+	}
+	for range rapid.IntRange(0, 2).Draw(t, "pins") {
+		c.add(1, 3, anyBroker.Draw(t, "leader"), 0)
+		p := &c.Partitions[len(c.Partitions)-1]
+		p.Pinned = true
+		p.PinnedTo = anyBroker.Draw(t, "pinned to")
+	}
+	return c
+}
+
+// unpinnedLeaders returns the brokers that lead partitions without a pin.
+func (c *cluster) unpinnedLeaders() (leaders []int32) {
+	for _, p := range c.Partitions {
+		if !p.Pinned && !slices.Contains(leaders, p.Broker) {
+			leaders = append(leaders, p.Broker)
+		}
+	}
+	return leaders
+}
+
+// The load goes through cycles: it is light, then swings up to one and a half times the threshold, and then surges.
+func TestLeadersAreGatheredWhileTheLoadIsLight(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := drawLightCluster(t)
+		for range rapid.IntRange(1, 3).Draw(t, "cycles") {
+			c.produce(rapid.Float64Range(0, 0.99).Draw(t, "light load"))
+			c.poll(gatherDelayMax)
+			leaders := c.unpinnedLeaders()
+			require.Len(t, leaders, 1, c.state)
+			home := c.Brokers[leaders[0]]
+			require.True(t, home.Fixed && home.OnDemand, "broker %d may go away", home.ID)
+			for _, p := range c.Partitions {
+				require.True(t, !p.Pinned || p.Broker == p.PinnedTo, "stream %d is not where it is pinned", p.Stream)
+			}
+
+			for _, multiple := range rapid.SliceOfN(rapid.Float64Range(0, 1.49), 1, 10).Draw(t, "swings") {
+				if rapid.Bool().Draw(t, "new controller leader") {
+					c.planner = NewPlanner(0)
+					c.planner.gatherBelow(threshold)
+				}
+				c.produce(multiple)
+				require.Empty(t, c.poll(5), "at %v times the threshold", multiple)
+			}
+
+			c.produce(rapid.Float64Range(1.51, 5).Draw(t, "surge"))
+			c.poll(5)
+			require.Greater(t, len(c.unpinnedLeaders()), 1, c.state)
+		}
+	})
 }

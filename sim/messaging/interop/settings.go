@@ -47,15 +47,12 @@ type Settings struct {
 	retention                                       time.Duration // until the faults end; 0 for none
 }
 
-// Draw returns the settings of a run. Another workload may own the users and ACLs, or the topic mqtt.
-func Draw(rng *rand.Rand, accessTaken, mqttTaken bool) Settings {
+// Draw returns the settings of a run. Another workload may own the topic mqtt.
+func Draw(rng *rand.Rand, mqttTaken bool) Settings {
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
 	s := Settings{
 		access: pick(rng, anonymous, withACLs, withACLs, withTenants, withTenants, withTenants),
 		topic:  mqttTopic, partitions: 1, transactions: !oneIn(4), codecs: oneIn(2),
-	}
-	if accessTaken {
-		s.access = anonymous
 	}
 	if s.NeedsLogin() && oneIn(3) {
 		s.byteRate = pick(rng, 100.0, 1000)

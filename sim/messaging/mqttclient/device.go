@@ -35,14 +35,13 @@ type Observer interface {
 
 // Profile is what a device is configured with.
 type Profile struct {
-	ID      string
-	Version mqttconn.Version
-	// Expiry is in seconds; with 0 the session ends with the connection. For V311 it is what the broker documents.
-	Expiry         uint32
-	Window         uint16 // the Receive Maximum of V5; 0 is the default
+	ID             string
+	Version        mqttconn.Version
 	User, Password string
-	Denied         string   // see msgcheck.MQTTConnection
-	Filters        []Filter // that it subscribes to in every session
+	// Expiry is in seconds; with 0 the session ends with the connection. For V311 it is what the broker documents.
+	Expiry  uint32
+	Window  uint16   // the Receive Maximum of V5; 0 is the default
+	Filters []Filter // that it subscribes to in every session
 }
 
 // Filter is a topic filter with its QoS.
@@ -139,7 +138,7 @@ func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will
 	history := d.observer.History()
 	l := &link{device: d, h: h, conn: conn, index: len(history.Connections), requests: map[uint16]int{}}
 	history.Connections = append(history.Connections, msgcheck.MQTTConnection{
-		Client: d.ID, Broker: addr, Clean: clean, Expiry: seconds(d.Expiry), Denied: d.Denied, Call: d.observer.Stamp(),
+		Client: d.ID, Broker: addr, Clean: clean, Expiry: seconds(d.Expiry), Call: d.observer.Stamp(),
 	})
 	if will != nil {
 		p := &history.Publishes[l.record(&will.Message)]

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/weirmq/weir/sim/check/terms"
 )
@@ -15,7 +14,6 @@ const (
 	MQTTDuplicated ViolationKind = "MQTTDuplicated" // a message was stored or delivered more often than its QoS allows
 	MQTTOrder      ViolationKind = "MQTTOrder"      // a message overtook one with the same publisher, topic and QoS
 	MQTTUnwanted   ViolationKind = "MQTTUnwanted"   // no subscription explains a delivery or its QoS
-	MQTTDenied     ViolationKind = "MQTTDenied"     // a client got a message that an ACL denies it
 	MQTTSession    ViolationKind = "MQTTSession"    // a session ended early, outlived a clean start or had two holders
 	MQTTStale      ViolationKind = "MQTTStale"      // a subscriber was left with an old retained value
 	MQTTWill       ViolationKind = "MQTTWill"       // a will was published without cause, or not at all
@@ -26,7 +24,6 @@ const (
 	WorkMQTTDelivered   = "MQTT messages delivered"
 	WorkMQTTExactlyOnce = "MQTT messages of QoS 2 sent again and stored once"
 	WorkMQTTShared      = "MQTT messages delivered to shared subscriptions"
-	WorkMQTTGuarded     = "MQTT messages delivered under a Deny ACL"
 	WorkMQTTResumed     = "MQTT sessions resumed"
 	WorkMQTTRetained    = "MQTT retained values verified"
 	WorkMQTTWills       = "MQTT wills published"
@@ -142,7 +139,7 @@ func (c *mqttChecker) addConnection(i int) {
 	}
 	s := previous
 	if previous == nil || !conn.Present || mayHaveEnded && failedBefore {
-		s = &mqttSession{client: conn.Client, denied: conn.Denied, earlier: either(conn.Present, previous, nil)}
+		s = &mqttSession{client: conn.Client, earlier: either(conn.Present, previous, nil)}
 		c.sessions = append(c.sessions, s)
 	} else {
 		c.v.Work.Add(WorkMQTTResumed, 1)
@@ -198,7 +195,7 @@ func (c *mqttChecker) checkDeliveries(s *mqttSession) {
 			c.report(MQTTDuplicated, s.client, "got %s twice at QoS 2, again on connection %d", d.Value, d.Connection)
 		case !arrived[d.Value]:
 			c.checkOrder(s.client, p, arrived, func(earlier *MQTTPublish) bool { return s.owes(earlier, false) })
-			c.v.Work.Add(either(s.denied == "", WorkMQTTDelivered, WorkMQTTGuarded), 1)
+			c.v.Work.Add(WorkMQTTDelivered, 1)
 		}
 		arrived[d.Value], exactlyOnce[d.Value] = true, exactlyOnce[d.Value] || d.QoS == 2
 	}
@@ -229,9 +226,6 @@ func (c *mqttChecker) checkRepeats(s *mqttSession) {
 
 // checkEntitled requires a subscription that had not been removed before the message was published.
 func (c *mqttChecker) checkEntitled(s *mqttSession, d *MQTTDelivery, p *MQTTPublish) {
-	if s.denied != "" && strings.HasPrefix(d.Topic, s.denied) {
-		c.report(MQTTDenied, s.client, "got %s on %s", d.Value, d.Topic)
-	}
 	requests := s.requests(d.Topic)
 	for i, sub := range requests {
 		removed := slices.ContainsFunc(requests[i:], func(later *MQTTSubscription) bool {

@@ -30,12 +30,10 @@ type MQTTHistory struct {
 
 // MQTTConnection is one CONNECT. One that did not succeed may still take the session, at any later time.
 type MQTTConnection struct {
-	Client string `json:"client"`
-	Broker string `json:"broker,omitempty"`
-	Clean  bool   `json:"clean,omitempty"`
-	Expiry int64  `json:"expiry,omitempty"`
-	// Denied begins the topics that the client must not read. If it is set, other ACLs may deny it any topic.
-	Denied  string `json:"denied,omitempty"`
+	Client  string `json:"client"`
+	Broker  string `json:"broker,omitempty"`
+	Clean   bool   `json:"clean,omitempty"`
+	Expiry  int64  `json:"expiry,omitempty"`
 	Call    int64  `json:"call"`
 	Return  int64  `json:"return,omitempty"`
 	Present bool   `json:"present,omitempty"`
@@ -135,7 +133,6 @@ func (s *MQTTSubscription) matches(topic string) bool {
 // mqttSession is the connections of a client that certainly had the same session.
 type mqttSession struct {
 	client string
-	denied string
 	// earlier is the session before, if the broker said that it was present but may have replaced it for a connection
 	// whose CONNACK was lost.
 	earlier       *mqttSession
@@ -161,7 +158,7 @@ func (s *mqttSession) requests(topic string) (list []*MQTTSubscription) {
 // afterwards, or nil.
 func (s *mqttSession) lasting(topic string, shared bool) *MQTTSubscription {
 	for i, sub := range s.subscriptions {
-		if s.denied != "" || sub.Remove || sub.Return == 0 || sub.QoS == 0 || sub.shared() != shared || !sub.matches(topic) {
+		if sub.Remove || sub.Return == 0 || sub.QoS == 0 || sub.shared() != shared || !sub.matches(topic) {
 			continue
 		}
 		removes := func(later *MQTTSubscription) bool { return later.Remove && later.Filter == sub.Filter }

@@ -173,7 +173,6 @@ func TestMQTTDeliveries(t *testing.T) {
 		{"after UNSUBACK", MQTTUnwanted, func(h *MQTTHistory) {
 			h.request(MQTTSubscription{Connection: subFirst, Filter: "plant/#", Remove: true, Call: 23, Return: 24})
 		}},
-		{"denied", MQTTDenied, func(h *MQTTHistory) { h.Connections[subFirst].Denied = "plant/" }},
 		{"on another topic", terms.Phantom, func(h *MQTTHistory) { h.deliver(subSecond, marker, 83).Topic = "plant/heat" }},
 		{"no such connection", terms.Malformed, func(h *MQTTHistory) { h.deliver(9, marker, 83) }},
 		{"missing from the log", MQTTLost, func(h *MQTTHistory) { h.unstore(heat2) }},

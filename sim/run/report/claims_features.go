@@ -98,21 +98,6 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{"revocation-unconfirmed"},
 }, {
-	ID: "tasks", Title: "Streams tasks have one owner", Checker: "Assignment ledger",
-	Method: "No active task may be given to a member before its owner has released it, and a member must not commit " +
-		"with an epoch from before it had the task.",
-	Checkers: []string{"history:TwoOwners", "history:EpochRegressed", "history:MemberLost", "history:StaleMemberServed"},
-	Unit:     "handovers", checked: work(check.WorkTaskHandovers),
-	faults:  []faultClass{crashes, network, pauses},
-	mutants: []mutant.ID{"task-revocation-unconfirmed"},
-}, {
-	ID: "offsets-topic", Title: "Lag monitors see every committed offset", Checker: "Commit ledger",
-	Method:   "A consumer of __consumer_offsets must end with the offsets that clients know they have committed.",
-	Checkers: []string{"online:Answer", "liveness"},
-	Unit:     "consumed commits", checked: work(workload.WorkCommitsConsumed),
-	faults:  []faultClass{crashes, network},
-	mutants: []mutant.ID{"offsets-log-keeps-deleted"},
-}, {
 	ID: "shares", Title: "A share group finishes each record once", Checker: "Delivery ledger",
 	Method: "An accepted or rejected record must never be delivered again, and a locked one not to another member. " +
 		"After the faults, the group must finish every record.",
@@ -139,7 +124,7 @@ var featureClaims = []claim{{
 	Method: "An acknowledged message must reach the log and every session that had subscribed, in order. " +
 		"Retained values must be current, and each will needs a cause.",
 	Checkers: []string{
-		"history:MQTTLost", "history:MQTTDuplicated", "history:MQTTOrder", "history:MQTTUnwanted", "history:MQTTDenied",
+		"history:MQTTLost", "history:MQTTDuplicated", "history:MQTTOrder", "history:MQTTUnwanted",
 		"history:MQTTSession", "history:MQTTStale", "history:MQTTWill",
 	},
 	Unit: "deliveries", checked: work(msgcheck.WorkMQTTDelivered),
@@ -177,14 +162,6 @@ var featureClaims = []claim{{
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{"half-ends-twice", "remoting-always-commits"},
 }, {
-	ID: "sessions", Title: "A fetch session omits no change", Checker: "Session model",
-	Method: "An incremental response must have every partition with new records, a new watermark or an error. " +
-		"A wrong session epoch must be refused, and no partition may starve.",
-	Checkers: []string{"history:ChangeOmitted", "history:SessionMismatch", "history:SessionEpoch", "history:Starved"},
-	Unit:     "incremental fetches", checked: work(check.WorkIncrementalFetches),
-	faults:  []faultClass{crashes, network},
-	mutants: []mutant.ID{"session-keeps-forgotten"},
-}, {
 	ID: "churn", Title: "A returning producer is deduplicated", Checker: "Sequence ledger",
 	Method: "Among many short-lived producers, a late retry must be acknowledged at its original offset, " +
 		"and a sequence gap must be refused.",
@@ -199,19 +176,6 @@ var featureClaims = []claim{{
 	Unit:     "added partitions", checked: work(workload.WorkPartitionsAdded),
 	faults:  []faultClass{crashes, network},
 	mutants: []mutant.ID{"added-partitions-closed"},
-}, {
-	ID: "access", Title: "The latest users, ACLs and quotas apply", Checker: "Model of Kafka's rules",
-	Method: "Each login, authorization, listing and throttle time must follow from a state that may have been in force. " +
-		"A denied request must have no effect.",
-	Checkers: []string{
-		"history:WrongLogin", "history:WrongDecision", "history:DeniedEffect", "history:WrongListing",
-		"history:WrongThrottle", "history:NotMuted",
-	},
-	Unit: "decisions",
-	checked: work(check.WorkLoginsAccepted, check.WorkLoginsRefused, check.WorkRequestsAllowed,
-		check.WorkRequestsDenied, check.WorkThrottled),
-	faults:  []faultClass{crashes, network, pauses},
-	mutants: []mutant.ID{"old-password-cached", "acl-index-stale", "quota-not-shared"},
 }, {
 	ID: "tenants", Title: "Tenants see only their own Kafka data", Checker: "Tenant checker",
 	Method: "Two tenants use the same names. Each name, record and offset that one is shown must be its own, the " +
@@ -228,15 +192,6 @@ var featureClaims = []claim{{
 	Unit:     "messages", checked: work(interop.WorkTenants, modelclient.WorkTenants),
 	faults:  []faultClass{crashes, network, pauses},
 	mutants: []mutant.ID{"mqtt-tenants-share-hub"},
-}, {
-	ID: "metering", Title: "Tenants are never overcharged", Checker: "Usage checker",
-	Method: "Clients count their own requests, bytes and connection time. No broker epoch may charge more, and one " +
-		"that stopped cleanly or still runs may not charge less. Storage must stay below what the clients have sent.",
-	Checkers: []string{"history:Overcharged", "history:Undercharged"},
-	Unit:     "connections",
-	checked:  work(check.WorkConnectionsBilled),
-	faults:   []faultClass{crashes, network, pauses},
-	mutants:  []mutant.ID{"usage-totals-added"},
 }, {
 	ID: "interop", Title: "What one protocol writes, the others read", Checker: "Message ledger",
 	Method:   "Each reader of a shared topic must get every stored message, and no other.",

@@ -19,11 +19,10 @@ var claimGroups = []claimGroup{
 	{"storage", "Object storage, corruption, retention and restore",
 		[]string{"store", "corruption", "accepted-loss", "compaction", "retention", "merging", "restore",
 			"lost-objects", "diskless", "zonal-stores", "import"}},
-	{"clients", "Kafka's groups, sessions and producers",
-		[]string{"assignments", "tasks", "offsets-topic", "shares", "sessions", "churn", "growth"}},
+	{"clients", "Kafka's groups and producers", []string{"assignments", "shares", "churn", "growth"}},
 	{"protocols", "Delivery over SQS, MQTT, AMQP and RocketMQ",
 		[]string{"queues", "mqtt", "amqp", "rocketmq", "remoting", "half-messages", "interop", "delivery"}},
-	{"access", "Access control, tenants and metering", []string{"access", "tenants", "tenant-protocols", "metering"}},
+	{"access", "Tenants", []string{"tenants", "tenant-protocols"}},
 	{"operations", "Scaling, network cuts and zones",
 		[]string{"calm", "scale-in", "service", "zones", "locality", "zone-loss"}},
 }

@@ -138,41 +138,17 @@ var meanings = map[string]meaning{
 	"history:ShareOffset": {
 		"A share group's start offset went backwards, or its lag is wrong", "", nil},
 
-	// Compaction, fetch sessions, access and tenants.
+	// Compaction and tenants.
 	"history:LatestValueLost": {
 		"Compaction removed the latest value of a key", "", []int{52}},
 	"history:RemovedEarly": {
 		"Compaction removed a record before it was allowed to", "", []int{53}},
 	"history:DeletedKeyBack": {
 		"A deleted key has its old value again", "", []int{53}},
-	"history:ChangeOmitted": {
-		"A fetch session did not report a change of a partition", "", nil},
-	"history:SessionMismatch": {
-		"A response does not fit the partitions or limits of its fetch session", "", nil},
-	"history:SessionEpoch": {
-		"A fetch session served an invalid request, or refused a valid one", "", nil},
-	"history:Starved": {
-		"A fetch session kept a partition waiting behind others", "", nil},
-	"history:WrongLogin": {
-		"The result of a login contradicts the stored credentials", "", nil},
-	"history:WrongDecision": {
-		"A request was allowed or denied against the ACLs", "", nil},
-	"history:DeniedEffect": {
-		"A request was denied, and took effect all the same", "", nil},
-	"history:WrongListing": {
-		"A list of users, ACLs or quotas contradicts the confirmed changes", "", nil},
-	"history:WrongThrottle": {
-		"A client was throttled otherwise than its quota says", "", nil},
-	"history:NotMuted": {
-		"A broker served a connection that it had to throttle", "", nil},
 	"history:NotConfined": {
 		"A tenant saw or reached something that is not its own", "", []int{85}},
 	"history:LimitExceeded": {
 		"A tenant has more partitions than its limit allows", "", nil},
-	"history:Overcharged": {
-		"A tenant was billed for more than it used", "", []int{86}},
-	"history:Undercharged": {
-		"A tenant was billed for less than it used", "", []int{86}},
 
 	// MQTT and queues.
 	"history:MQTTLost": {
@@ -183,8 +159,6 @@ var meanings = map[string]meaning{
 		"An MQTT message overtook an earlier one of the same publisher", "", nil},
 	"history:MQTTUnwanted": {
 		"An MQTT client got a message that none of its subscriptions explains", "", nil},
-	"history:MQTTDenied": {
-		"An MQTT client got a message that an ACL denies it", "", []int{76}},
 	"history:MQTTSession": {
 		"An MQTT session ended early, outlived a clean start or had two connections", "", []int{72}},
 	"history:MQTTStale": {
@@ -330,8 +304,6 @@ var meanings = map[string]meaning{
 	// Progress.
 	"liveness": {
 		"The faults had ended, but the cluster did not finish its work", "", nil},
-	"liveness:Gathering": {
-		"The balancer did not gather the leaders under a light load, did not spread them, or flapped", "", nil},
 	"liveness:Service": {
 		"Clients were not served although enough of the cluster was healthy", "", nil},
 	"liveness:Health": {
