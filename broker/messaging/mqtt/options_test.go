@@ -1,6 +1,7 @@
 package mqtt_test
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -152,7 +153,7 @@ var willOptions = []option{
 		Names: "Message properties", Verdict: optiontable.Honoured,
 		Note: "A will can have the properties of a PUBLISH, except for the topic alias",
 		Check: func(c *client) {
-			publish, _, err := c.version.Decode(mqttconn.Publish{Properties: messageProperties}.Encode(c.version))
+			publish, err := c.version.Read(bytes.NewReader(mqttconn.Publish{Properties: messageProperties}.Encode(c.version)))
 			assert.NoError(c.t, err)
 			c.connectWith(connectPacket{will: publish.EncodedProperties}).hangUp()
 			c.expectProperties(messageProperties)

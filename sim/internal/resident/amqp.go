@@ -1,6 +1,7 @@
 package resident
 
 import (
+	"bytes"
 	"fmt"
 
 	wire "github.com/weirmq/weir/broker/messaging/amqpwire"
@@ -17,89 +18,54 @@ func (a amqpClient) protocol(name string) Protocol {
 	return Protocol{name, amqpPort, a.produce, a.consume}
 }
 
-func (c *client) writeAMQP(m wire.Method) error { return c.write(amqpconn.Encode(m)) }
-
-func (c *client) readAMQPFrame() (wire.Frame, error) {
-	data, err := c.readFrame(0, amqpconn.FrameSize)
-	if err != nil {
-		return wire.Frame{}, err
-	}
-	return wire.DecodeFrame(data)
-}
-
-// readAMQP returns the next message, or an error if that ends the connection, the channel or a consumer.
-func (c *client) readAMQP() (m *amqpconn.Message, _ error) {
-	var assembler amqpconn.Assembler
-	for m == nil {
-		frame, err := c.readAMQPFrame()
-		if err == nil {
-			m, err = assembler.Add(frame)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	if m.ID == wire.ConnectionClose || m.ID == wire.ChannelClose || m.ID == wire.BasicCancel {
-		return nil, fmt.Errorf("the broker sent the AMQP method %x: %s", m.ID, m.Text)
-	}
-	return m, nil
-}
-
 // closesAMQP reports whether unread bytes begin with the broker's Connection.Close.
 func closesAMQP(unread []byte) bool {
-	size := amqpconn.FrameSize(unread)
-	if size == 0 {
-		return false
-	}
-	var m wire.Method
-	frame, err := wire.DecodeFrame(unread[:size])
-	return err == nil && m.Decode(frame.Payload) == nil && m.ID == wire.ConnectionClose
+	m, err := amqpconn.Read(bytes.NewReader(unread))
+	return err == nil && m.ID == wire.ConnectionClose
 }
 
 // open opens a channel, declares the application's queues, and then sends last.
-func (a amqpClient) open(c *client, last ...wire.Method) error {
-	handshake := amqpconn.Handshake{FrameMax: wire.FrameMin, Pipelined: true}
-	var requests [][]byte // each has one response
-	for _, step := range handshake.Steps() {
-		requests = append(requests, step.Request)
+func (a amqpClient) open(c *client, last ...wire.Method) (*amqpconn.Conn, error) {
+	c.conn.Deadline = noDeadline
+	conn := &amqpconn.Conn{Conn: c.conn}
+	if err := conn.Open(amqpconn.Handshake{FrameMax: wire.FrameMin, Pipelined: true}); err != nil {
+		return nil, err
 	}
+	var queues []wire.Method
 	queue := wire.Method{ID: wire.QueueDeclare, Queue: c.Name, Durable: true}
 	if a.deadLetters {
-		dead := wire.Method{ID: wire.QueueDeclare, Queue: c.deadLetterQueue(), Durable: true}
-		requests = append(requests, amqpconn.Encode(dead))
+		queues = append(queues, wire.Method{ID: wire.QueueDeclare, Queue: c.deadLetterQueue(), Durable: true})
 		queue.Args = wire.Table{}.With("x-dead-letter-exchange", wire.String("")).
-			With("x-dead-letter-routing-key", wire.String(dead.Queue))
+			With("x-dead-letter-routing-key", wire.String(c.deadLetterQueue()))
 	}
-	for _, request := range append(requests, amqpconn.Encode(queue)) {
-		if err := c.write(request); err != nil {
-			return err
-		}
-		if _, err := c.readAMQP(); err != nil {
-			return err
+	for _, m := range append(queues, queue) {
+		if _, err := conn.Call(m); err != nil {
+			return nil, err
 		}
 	}
 	for _, m := range last {
 		m.NoWait = true
-		if err := c.writeAMQP(m); err != nil {
-			return err
+		if err := conn.Post(m); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return conn, nil
 }
 
 func (c *client) deadLetterQueue() string { return "dead-" + c.Name }
 
 func (a amqpClient) produce(c *client) error {
-	if err := a.open(c, wire.Method{ID: wire.ConfirmSelect}); err != nil {
+	conn, err := a.open(c, wire.Method{ID: wire.ConfirmSelect})
+	if err != nil {
 		return err
 	}
 	return c.produce(func(body string) error {
 		publish := wire.Method{ID: wire.BasicPublish, Key: c.Name}
-		err := c.write(amqpconn.EncodeContent(publish, wire.Properties{}, []byte(body)))
+		err := conn.Send(amqpconn.EncodeContent(publish, wire.Properties{}, []byte(body)))
 		if err != nil {
 			return err
 		}
-		confirm, err := c.readAMQP()
+		confirm, err := conn.Await(0, wire.BasicAck, wire.BasicNack)
 		if err == nil && confirm.ID != wire.BasicAck {
 			return fmt.Errorf("%w: the broker sent the AMQP method %x", ErrRefused, confirm.ID)
 		}
@@ -114,19 +80,20 @@ func (a amqpClient) consume(c *client) error {
 		consumers[0].Queue = c.deadLetterQueue()
 		consumers = append(consumers, wire.Method{ID: wire.BasicConsume, Queue: c.Name, Consumer: rejecter})
 	}
-	if err := a.open(c, consumers...); err != nil {
+	conn, err := a.open(c, consumers...)
+	if err != nil {
 		return err
 	}
 	for {
-		m, err := c.readAMQP()
+		m, err := conn.Await(0, wire.BasicDeliver)
 		switch {
 		case err != nil:
 		case m.Consumer == rejecter:
-			err = c.writeAMQP(wire.Method{ID: wire.BasicReject, Tag: m.Tag})
+			err = conn.Post(wire.Method{ID: wire.BasicReject, Tag: m.Tag})
 		default:
 			err = c.receive(string(m.Body))
-			if err == nil && !closesAMQP(c.unread) { // after a Close, a real client fails the acknowledgement too
-				err = c.acknowledge(c.writeAMQP(wire.Method{ID: wire.BasicAck, Tag: m.Tag}))
+			if err == nil && !closesAMQP(conn.Unread()) { // after a Close, a real client fails the acknowledgement too
+				err = c.acknowledge(conn.Post(wire.Method{ID: wire.BasicAck, Tag: m.Tag}))
 			}
 		}
 		if err != nil {

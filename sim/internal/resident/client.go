@@ -3,12 +3,13 @@ package resident
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
+	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
 
 const (
@@ -99,8 +100,7 @@ type client struct {
 
 	next    int // of the brokers, counting round
 	addr    string
-	conn    host.Conn
-	unread  []byte
+	conn    *clientconn.Conn
 	backoff time.Duration
 	usedAt  host.Time // of a gRPC connection
 
@@ -110,6 +110,7 @@ type client struct {
 	receipt string // what the next request about either of them must show
 	offset  int64  // a consumer's position
 	started bool   // its queue or its session was created
+	mqtt    mqttconn.Receiver
 }
 
 // run begins a session on the next broker whenever one has ended.
@@ -157,12 +158,10 @@ func (c *client) dial(addr string) (err error) {
 	c.addr = addr
 	err = host.ErrTimeout
 	for i := 0; i < dialAttempts && errors.Is(err, host.ErrTimeout); i++ {
-		sc, cancel := c.sc.Child(c.h.Now().Add(time.Second))
-		c.conn, err = c.h.Network().Dial(sc, addr)
-		cancel()
+		c.conn, err = clientconn.Dial(c.h, c.sc, addr, time.Second, c.deadline)
 	}
 	if err == nil && c.zone != "" {
-		c.Label(c.conn, zoneLabel+c.zone)
+		c.Label(c.conn.Conn, zoneLabel+c.zone)
 	}
 	return err
 }
@@ -174,51 +173,14 @@ func (c *client) leave() {
 }
 
 func (c *client) hangUp() {
-	if c.conn != nil {
-		_ = c.conn.Close() // the broker may have reset it
-	}
+	c.conn.HangUp()
 	c.conn = nil
-	c.unread = nil
 }
 
-// startRequest gives the next writes and reads the time of a request.
-func (c *client) startRequest() host.Time {
-	until := c.h.Now().Add(requestTimeout)
-	c.conn.SetDeadlines(until, until)
-	return until
-}
+func (c *client) deadline() host.Time { return c.h.Now().Add(requestTimeout) }
 
-func (c *client) write(p []byte) error {
-	c.startRequest()
-	_, err := c.conn.Write(p)
-	return err
-}
-
-// readFrame returns the next frame, and waits for ever if until is 0. size returns the length of the frame that its
-// argument begins, or 0 if it cannot tell yet.
-func (c *client) readFrame(until host.Time, size func([]byte) int) ([]byte, error) {
-	c.conn.SetDeadlines(until, until)
-	for {
-		if n := size(c.unread); n > 0 && n <= len(c.unread) {
-			frame := c.unread[:n]
-			c.unread = c.unread[n:]
-			return frame, nil
-		}
-		if err := c.readMore(); err != nil {
-			return nil, err
-		}
-	}
-}
-
-func (c *client) readMore() error {
-	c.unread = slices.Grow(c.unread, 1<<10)
-	n, err := c.conn.Read(c.unread[len(c.unread):cap(c.unread)])
-	c.unread = c.unread[:len(c.unread)+n]
-	if n > 0 {
-		return nil
-	}
-	return err
-}
+// noDeadline is that of the protocols whose clients wait for as long as their connection lasts.
+func noDeadline() host.Time { return 0 }
 
 // insist makes a request until it is no longer refused. Any other error ends the session.
 func (c *client) insist(request func() error) error {
@@ -273,18 +235,10 @@ func (c *client) receive(body string) (err error) {
 	if c.Work == 0 {
 		return nil
 	}
-	until := c.h.Now().Add(c.Work)
 	if c.conn == nil { // it was lost over an earlier message of the same response
 		return c.h.Sleep(c.sc, c.Work)
 	}
-	c.conn.SetDeadlines(until, until)
-	for err == nil {
-		err = c.readMore()
-	}
-	if errors.Is(err, host.ErrTimeout) {
-		return nil
-	}
-	return err
+	return c.conn.Watch(c.h.Now().Add(c.Work))
 }
 
 // acknowledge tells the flow that the consumer is done with its message, unless the attempt has failed.

@@ -1,7 +1,6 @@
 package resident
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/internal/harness/kafkawire"
-	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 )
 
 // route is a Kafka client's connection to one leader or coordinator, which it follows from broker to broker.
@@ -171,27 +170,12 @@ func frameOf(c *client, req kmsg.Request) []byte {
 	return wire.Frame(req)
 }
 
-// readSized reads a frame of Kafka or of RocketMQ's remoting protocol, and returns it without its size.
-func (c *client) readSized(until host.Time) ([]byte, error) {
-	const sizeBytes = 4
-	frame, err := c.readFrame(until, func(p []byte) int {
-		if len(p) < sizeBytes {
-			return 0
-		}
-		return sizeBytes + int(binary.BigEndian.Uint32(p))
-	})
-	if err != nil {
-		return nil, err
-	}
-	return frame[sizeBytes:], nil
-}
-
 // kafkaCall makes one attempt with a request on the client's connection.
 func kafkaCall[R kmsg.Response](c *client, req kmsg.Request) (resp R, _ error) {
-	if err := c.write(frameOf(c, req)); err != nil {
+	if err := c.conn.Send(frameOf(c, req)); err != nil {
 		return resp, err
 	}
-	frame, err := c.readSized(c.startRequest())
+	frame, err := clientconn.Receive(c.conn, c.deadline(), clientconn.ReadSized)
 	if err != nil {
 		return resp, err
 	}

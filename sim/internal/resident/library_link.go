@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/internal/harness/kafkawire"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 )
 
 // link is a library's connection to one broker. A task of its own dials, and then reads the responses.
@@ -81,7 +82,7 @@ func (l *link) serve(c *client) error {
 }
 
 func (l *link) receive(c *client) error {
-	frame, err := c.readSized(0)
+	frame, err := clientconn.Receive(c.conn, 0, clientconn.ReadSized)
 	if err != nil || l.attempt != c {
 		return err
 	}
@@ -136,7 +137,7 @@ func (l *link) close(cause error) {
 
 func (l *link) disconnect() {
 	if l.ready {
-		_ = l.attempt.conn.Close() // the broker may have reset it
+		l.attempt.conn.HangUp()
 	}
 	abandoned := l.pending
 	l.attempt = nil

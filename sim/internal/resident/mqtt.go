@@ -18,22 +18,12 @@ func (m mqttClient) protocol() Protocol { return Protocol{m.name, mqttPort, m.pr
 
 // readMQTT waits for the next packet without a deadline.
 func (c *client) readMQTT() (mqttconn.Packet, error) {
-	c.conn.SetDeadlines(0, 0)
-	for {
-		p, size, err := mqttconn.V311.Decode(c.unread)
-		c.unread = c.unread[size:]
-		if size > 0 || err != nil {
-			return p, err
-		}
-		if err := c.readMore(); err != nil {
-			return mqttconn.Packet{}, err
-		}
-	}
+	return mqttconn.Conn{Conn: c.conn, Version: mqttconn.V311}.Next(0)
 }
 
 // callMQTT sends a packet and returns its response, which must come next.
 func (c *client) callMQTT(request []byte, responseType mqttconn.Type) (mqttconn.Packet, error) {
-	if err := c.write(request); err != nil {
+	if err := c.conn.Send(request); err != nil {
 		return mqttconn.Packet{}, err
 	}
 	response, err := c.readMQTT()
@@ -67,6 +57,7 @@ func (m mqttClient) connect(c *client) error {
 	resumed, err := c.connectMQTT(mqttconn.Connect{})
 	if err == nil && c.started && !resumed {
 		c.started = false
+		c.mqtt = mqttconn.Receiver{}
 		return fmt.Errorf("%w: the broker has no session", ErrEvicted)
 	}
 	return err
@@ -117,7 +108,7 @@ func (m mqttClient) consume(c *client) error {
 	}
 	isSubscribed := m.persistent && c.started
 	if err == nil && !isSubscribed {
-		err = c.write(mqttconn.Subscribe{ID: 1, Filter: filter, QoS: m.qos}.Encode(mqttconn.V311))
+		err = c.conn.Send(mqttconn.Subscribe{ID: 1, Filter: filter, QoS: m.qos}.Encode(mqttconn.V311))
 	}
 	for err == nil {
 		err = m.handlePacket(c)
@@ -135,23 +126,17 @@ func (m mqttClient) handlePacket(c *client) error {
 	case p.Type == mqttconn.TypeSuback:
 		c.started = true
 		return nil
-	case p.Type == mqttconn.TypePubrel:
-		c.receipt = ""
-		return c.acknowledge(c.write(mqttconn.Ack(mqttconn.TypePubcomp, p.ID)))
-	case p.Type != mqttconn.TypePublish:
+	case p.Type != mqttconn.TypePublish && p.Type != mqttconn.TypePubrel:
 		return fmt.Errorf("the broker sent the MQTT packet %v", p.Type)
 	}
-	if m.qos == 1 {
-		if err := c.receive(string(p.Payload)); err != nil {
-			return err
-		}
-		return c.acknowledge(c.write(mqttconn.Ack(mqttconn.TypePuback, p.ID)))
-	}
-	if c.receipt != mqttReceipt(p.ID) { // or else the broker repeats what it has not released
-		c.receipt = mqttReceipt(p.ID)
+	ack, isNew := c.mqtt.Accept(&p)
+	if isNew {
 		if err := c.receive(string(p.Payload)); err != nil {
 			return err
 		}
 	}
-	return c.write(mqttconn.Ack(mqttconn.TypePubrec, p.ID))
+	if p.QoS == 2 { // the consumer is done only once the broker has released the message
+		return c.conn.Send(ack)
+	}
+	return c.acknowledge(c.conn.Send(ack))
 }

@@ -4,44 +4,24 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/weirmq/weir/sim/messaging/queueclient"
-)
-
-// The requests of RocketMQ's remoting protocol that the clients make.
-const (
-	remotingPull      = 11
-	remotingOffset    = 14
-	remotingCommit    = 15
-	remotingHeartbeat = 34
-	remotingRoute     = 105
-	remotingSend      = 310
+	"github.com/weirmq/weir/sim/messaging/remotingconn"
 )
 
 // callRemoting makes one attempt with a request.
-func (c *client) callRemoting(code int, body string, fields map[string]string) (f queueclient.RemotingFrame, _ error) {
-	const pullFoundNothing, pullAgain = 19, 20
-	request := queueclient.RemotingFrame{Code: code, Fields: fields, Body: []byte(body)}
-	if err := c.write(request.Encode()); err != nil {
+func (c *client) callRemoting(code int, body string, fields map[string]string) (remotingconn.Frame, error) {
+	f, err := remotingconn.Call(c.conn, remotingconn.Frame{Code: code, Fields: fields, Body: []byte(body)}, 0)
+	if err != nil {
 		return f, err
 	}
-	for until := c.startRequest(); !f.IsResponse(); { // the broker's own requests need no response
-		frame, err := c.readSized(until)
-		if err != nil {
-			return f, err
-		}
-		f, err = queueclient.DecodeRemoting(frame)
-		if err != nil {
-			return f, err
-		}
+	switch f.Code {
+	case remotingconn.Success, remotingconn.PullNotFound, remotingconn.PullRetryImmediately:
+		return f, nil
 	}
-	if f.Code != 0 && f.Code != pullFoundNothing && f.Code != pullAgain {
-		return f, fmt.Errorf("%w: request %d: code %d: %s", ErrRefused, code, f.Code, f.Remark)
-	}
-	return f, nil
+	return f, fmt.Errorf("%w: request %d: code %d: %s", ErrRefused, code, f.Code, f.Remark)
 }
 
 // askRemoting repeats a request until it is no longer refused.
-func (c *client) askRemoting(code int, body string, fields map[string]string) (f queueclient.RemotingFrame, err error) {
+func (c *client) askRemoting(code int, body string, fields map[string]string) (f remotingconn.Frame, err error) {
 	err = c.insist(func() (err error) {
 		f, err = c.callRemoting(code, body, fields)
 		return err
@@ -50,11 +30,11 @@ func (c *client) askRemoting(code int, body string, fields map[string]string) (f
 }
 
 func produceRemoting(c *client) error {
-	if _, err := c.askRemoting(remotingRoute, "", map[string]string{"topic": c.Name}); err != nil {
+	if _, err := c.askRemoting(remotingconn.GetRouteInfoByTopic, "", map[string]string{"topic": c.Name}); err != nil {
 		return err
 	}
 	return c.produce(func(body string) error {
-		_, err := c.callRemoting(remotingSend, body, map[string]string{"b": c.Name, "e": "0"})
+		_, err := c.callRemoting(remotingconn.SendMessageV2, body, map[string]string{"b": c.Name, "e": "0"})
 		return err
 	})
 }
@@ -68,14 +48,14 @@ func consumeRemoting(c *client) error {
 		"consumerGroup": c.Name, "topic": c.Name, "queueId": "0", "maxMsgNums": "1",
 		"sysFlag": "2", "suspendTimeoutMillis": strconv.FormatInt(c.Poll.Milliseconds(), 10),
 	}
-	if _, err := c.askRemoting(remotingRoute, "", fields); err != nil {
+	if _, err := c.askRemoting(remotingconn.GetRouteInfoByTopic, "", fields); err != nil {
 		return err
 	}
-	if _, err := c.askRemoting(remotingHeartbeat, fmt.Sprintf(form, c.Name), nil); err != nil {
+	if _, err := c.askRemoting(remotingconn.Heartbeat, fmt.Sprintf(form, c.Name), nil); err != nil {
 		return err
 	}
 	if !c.started {
-		f, err := c.askRemoting(remotingOffset, "", fields)
+		f, err := c.askRemoting(remotingconn.QueryConsumerOffset, "", fields)
 		if err != nil {
 			return err
 		}
@@ -94,10 +74,10 @@ func (c *client) pullOne(fields map[string]string) error {
 	fields["queueOffset"] = c.receipt
 	fields["commitOffset"] = c.receipt
 	if c.holding != 0 {
-		_, err := c.askRemoting(remotingCommit, "", fields)
+		_, err := c.askRemoting(remotingconn.UpdateConsumerOffset, "", fields)
 		return c.acknowledge(err)
 	}
-	f, err := c.askRemoting(remotingPull, "", fields)
+	f, err := c.askRemoting(remotingconn.PullMessage, "", fields)
 	if err != nil {
 		return err
 	}

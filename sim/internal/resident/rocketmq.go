@@ -24,8 +24,8 @@ func (c *client) callRocketMQ(method string, req proto.Message) ([][]byte, error
 	if err := c.connect(); err != nil {
 		return nil, err
 	}
-	c.startRequest()
-	resp, err := simgrpc.Do(c.conn, simgrpc.Request{
+	c.conn.StartRequest(0)
+	resp, err := simgrpc.Do(c.conn.Conn, simgrpc.Request{
 		Method: "/apache.rocketmq.v2.MessagingService/" + method, Message: encoded,
 	})
 	c.usedAt = c.h.Now()

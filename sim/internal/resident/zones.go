@@ -33,7 +33,7 @@ func Stall(h host.Host, sc *host.Scope, cfg Config) error {
 	if err := leaderOf(c).reach(); err != nil {
 		return err
 	}
-	if err := c.write(bytes.Repeat(frameOf(c, fetchRequest(c)), stalledFetches)); err != nil {
+	if err := c.conn.Send(bytes.Repeat(frameOf(c, fetchRequest(c)), stalledFetches)); err != nil {
 		return err
 	}
 	return h.Sleep(sc, time.Hour)

@@ -55,15 +55,12 @@ func TestReadJoinsTheFramesOfOneMessage(t *testing.T) {
 func TestAPartOfAFrameIsNoFrame(t *testing.T) {
 	frame := Encode(amqpwire.Method{ID: amqpwire.BasicAck})
 	for arrived := range len(frame) {
-		require.Zero(t, FrameSize(frame[:arrived]))
 		_, err := Read(bytes.NewReader(frame[:arrived]))
 		require.Error(t, err)
 	}
-	require.Equal(t, len(frame), FrameSize(slices.Concat(frame, frame)))
 }
 
 func TestABodyThatNoHeaderAnnouncedIsRefused(t *testing.T) {
-	var assembler Assembler
-	_, err := assembler.Add(amqpwire.Frame{Type: amqpwire.FrameBody, Payload: []byte("x")})
+	_, err := Read(bytes.NewReader(amqpwire.Frame{Type: amqpwire.FrameBody, Payload: []byte("x")}.Append(nil)))
 	require.ErrorContains(t, err, "longer than its header says")
 }

@@ -13,14 +13,6 @@ type Message struct {
 	Body       []byte
 }
 
-// FrameSize returns the size of the first frame in data, or 0 if a part of that frame has yet to arrive.
-func FrameSize(data []byte) int {
-	if len(data) < amqpwire.PrefixBytes || int64(len(data)) < amqpwire.FrameSize(data) {
-		return 0
-	}
-	return int(amqpwire.FrameSize(data))
-}
-
 // ReadFrame reads one frame and nothing beyond it.
 func ReadFrame(r io.Reader) (amqpwire.Frame, error) {
 	prefix := make([]byte, amqpwire.PrefixBytes)
@@ -36,37 +28,31 @@ func ReadFrame(r io.Reader) (amqpwire.Frame, error) {
 }
 
 // Read reads one message and nothing beyond it. It skips heartbeats. An error loses what it has read, so a client that
-// goes on after a timeout needs a buffer, [FrameSize] and an [Assembler] instead.
+// goes on after a timeout needs a [Conn].
 func Read(r io.Reader) (*Message, error) {
-	var assembler Assembler
+	var a assembler
 	for {
 		frame, err := ReadFrame(r)
 		if err != nil {
 			return nil, err
 		}
-		m, err := assembler.Add(frame)
-		if m != nil || err != nil {
-			return m, err
+		complete, err := a.add(frame)
+		if err != nil {
+			return nil, err
+		}
+		if complete {
+			return &a.partial, nil
 		}
 	}
 }
 
-// Assembler joins the frames of one channel into messages. Its zero value is ready for use.
-type Assembler struct {
+// assembler joins the frames of one message.
+type assembler struct {
 	partial  Message
 	bodySize uint64
 }
 
-// Add takes the next frame, and returns the message that it completes, or nil.
-func (a *Assembler) Add(frame amqpwire.Frame) (*Message, error) {
-	complete, err := a.decode(frame)
-	if err != nil || !complete {
-		return nil, err
-	}
-	return new(a.partial), nil
-}
-
-func (a *Assembler) decode(frame amqpwire.Frame) (complete bool, _ error) {
+func (a *assembler) add(frame amqpwire.Frame) (complete bool, _ error) {
 	m := &a.partial
 	switch frame.Type {
 	case amqpwire.FrameMethod:

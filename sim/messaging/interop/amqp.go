@@ -123,7 +123,7 @@ func (c *Client) readAMQP() {
 	}
 	deliveries := c.as.amqp.Deliveries()
 	for _, d := range deliveries {
-		c.received(queueConsumers, amqp, contentOfDelivery(d))
+		c.received(queueConsumers, amqp, contentOfDelivery(&d))
 	}
 	if len(deliveries) == 0 {
 		return

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 const (
@@ -106,9 +107,9 @@ func (c *Client) readMNS() {
 }
 
 func (m *mnsMessage) content() content {
-	all := attributes{}
+	all := sqsconn.Attributes{}
 	for _, p := range m.User {
-		a := attribute{DataType: mnsTypes[p.Type], StringValue: p.Value}
+		a := sqsconn.Attribute{DataType: mnsTypes[p.Type], StringValue: p.Value}
 		if a.DataType == "Binary" {
 			a.BinaryValue, _ = base64.StdEncoding.DecodeString(p.Value) // a part of it matches no message
 			a.StringValue = ""

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirmq/weir/sim/check"
-	"github.com/weirmq/weir/sim/messaging/queueclient"
+	"github.com/weirmq/weir/sim/messaging/remotingconn"
 )
 
 // Remoting clients send single, batched and delayed messages to any broker. They lock queues, pull with a filter, and
@@ -32,25 +32,6 @@ const (
 	WorkBareRetries   = "remoting send-backs without a topic"
 	WorkFailedRetries = "refused send-backs that a remoting consumer ignored"
 	WorkLocksRefused  = "queue locks refused to a second remoting consumer"
-)
-
-// The codes of remoting requests and responses, by RocketMQ's names.
-const (
-	remotingPullMessage               = 11
-	remotingQueryConsumerOffset       = 14
-	remotingUpdateConsumerOffset      = 15
-	remotingGetMaxOffset              = 30
-	remotingHeartbeat                 = 34
-	remotingConsumerSendMsgBack       = 36
-	remotingGetConsumerListByGroup    = 38
-	remotingLockBatchMQ               = 41
-	remotingUnlockBatchMQ             = 42
-	remotingInvokeBrokerToResetOffset = 222
-	remotingSendMessageV2             = 310
-	remotingSendBatchMessage          = 320
-
-	remotingSuccess         = 0
-	remotingPullOffsetMoved = 21
 )
 
 // The codes of refusals, as a queueclient.Reply has them.
@@ -103,13 +84,13 @@ func (c puller) createTopic() bool {
 	return c.pulls.created
 }
 
-func (c puller) ask(code int, body []byte, fields ...any) (queueclient.RemotingFrame, bool) {
+func (c puller) ask(code int, body []byte, fields ...any) (remotingconn.Frame, bool) {
 	f, reply := c.as.remoting.Remoting(code, body, 0, fields...)
 	c.w.Note(c.id, fmt.Sprintf("remoting request %d %v: %v, code %d %v", code, fields, reply.Outcome, f.Code, f.Fields))
 	return f, c.expect(fmt.Sprint("remoting request ", code), reply)
 }
 
-func number(f queueclient.RemotingFrame, field string) int64 {
+func number(f remotingconn.Frame, field string) int64 {
 	n, _ := strconv.ParseInt(f.Fields[field], 10, 64) // the ledger finds a wrong 0
 	return n
 }
@@ -117,7 +98,7 @@ func number(f queueclient.RemotingFrame, field string) int64 {
 // send makes one attempt with a message, which may be delayed, or with a batch.
 func (c puller) send() {
 	queue, messages := c.Rand.IntN(retryQueue), make([]*pullMessage, pick(c.Rand, 1, 1, 4))
-	code := remotingSendBatchMessage
+	code := remotingconn.SendBatchMessage
 	var body []byte
 	var properties string
 	for i := range messages {
@@ -133,7 +114,7 @@ func (c puller) send() {
 		body = append(body, properties...)
 	}
 	if len(messages) == 1 {
-		code = remotingSendMessageV2
+		code = remotingconn.SendMessageV2
 		body = []byte(messages[0].body)
 	}
 	if messages[0].delayed {
@@ -178,7 +159,7 @@ func (c puller) lockBody(queue int) []byte {
 
 func (c puller) lock(queue int) bool {
 	askedAt := c.w.Now()
-	f, ok := c.ask(remotingLockBatchMQ, c.lockBody(queue))
+	f, ok := c.ask(remotingconn.LockBatchMQ, c.lockBody(queue))
 	if !ok {
 		return false
 	}
@@ -196,7 +177,7 @@ func (c puller) unlock(queue int) {
 	if c.pulls.locks[queue].client == c.clientID() {
 		c.pulls.locks[queue] = pullLock{}
 	}
-	if _, ok := c.ask(remotingUnlockBatchMQ, c.lockBody(queue)); !ok {
+	if _, ok := c.ask(remotingconn.UnlockBatchMQ, c.lockBody(queue)); !ok {
 		c.lostUnlocks++
 		c.as.remoting.Close()
 	}
@@ -205,7 +186,7 @@ func (c puller) unlock(queue int) {
 func (c puller) heartbeat(queue int) bool {
 	const form = `{"clientID":%q,"consumerDataSet":[{"groupName":%q,"subscriptionDataSet":[{"topic":%q,"subString":%q}]}]}`
 	topic, _ := topicOfQueue(queue)
-	_, ok := c.ask(remotingHeartbeat, fmt.Appendf(nil, form, c.clientID(), pullName, topic, selectedTag+" || unused"))
+	_, ok := c.ask(remotingconn.Heartbeat, fmt.Appendf(nil, form, c.clientID(), pullName, topic, selectedTag+" || unused"))
 	return ok
 }
 
@@ -213,12 +194,12 @@ func (c puller) heartbeat(queue int) bool {
 func (c puller) consume(queue int) {
 	topic, id := topicOfQueue(queue)
 	in, askedAt := []any{"consumerGroup", pullName, "topic", topic, "queueId", id}, c.w.Now()
-	f, ok := c.ask(remotingQueryConsumerOffset, nil, in...)
+	f, ok := c.ask(remotingconn.QueryConsumerOffset, nil, in...)
 	if !ok {
 		return
 	}
 	offset := number(f, "offset")
-	if f.Code != remotingSuccess || !c.pulls.mayBeCommitted(queue, offset, askedAt) {
+	if f.Code != remotingconn.Success || !c.pulls.mayBeCommitted(queue, offset, askedAt) {
 		c.w.Violated("queue %d of the remoting group has offset %d, which is not its latest commit", queue, offset)
 	}
 	ok = c.heartbeat(queue)
@@ -231,7 +212,7 @@ func (c puller) consume(queue int) {
 func (c puller) commit(queue int, offset int64, in []any) bool {
 	commit := &pullCommit{offset, c.w.Now(), check.NoReturn}
 	c.pulls.commits[queue] = append(c.pulls.commits[queue], commit)
-	_, reply := c.as.remoting.Remoting(remotingUpdateConsumerOffset, nil, 0, append(in, "commitOffset", offset)...)
+	_, reply := c.as.remoting.Remoting(remotingconn.UpdateConsumerOffset, nil, 0, append(in, "commitOffset", offset)...)
 	c.w.Note(c.id, fmt.Sprintf("commits offset %d of queue %d: %+v", offset, queue, reply))
 	var allowed []string
 	if len(c.pulls.stops(queue, commit)) > 0 {
@@ -247,7 +228,7 @@ func (c puller) commit(queue int, offset int64, in []any) bool {
 // pull returns the offset to commit, if it has handled or sent back every message.
 func (c puller) pull(queue int, from int64, in []any) (next int64, ok bool) {
 	wait := pick(c.Rand, 0, 0, 300*time.Millisecond)
-	f, reply := c.as.remoting.Remoting(remotingPullMessage, nil, wait, append(in, "queueOffset", from,
+	f, reply := c.as.remoting.Remoting(remotingconn.PullMessage, nil, wait, append(in, "queueOffset", from,
 		"maxMsgNums", pick(c.Rand, 1, 2, 32), "sysFlag", 2, "suspendTimeoutMillis", wait.Milliseconds())...)
 	// The client may have connected anew since its heartbeat.
 	if !c.expect("a pull", reply, remotingSubscriptionNotExist) {
@@ -275,7 +256,7 @@ func (c puller) pull(queue int, from int64, in []any) (next int64, ok bool) {
 
 // sendBack reports whether the consumer goes on. Like older Go clients it does so after any response, even a refusal,
 // and like older C++ clients it may leave out the topic. A malformed field makes some attempts fail without a fault.
-func (c puller) sendBack(queue int, d queueclient.RemotingMessage) bool {
+func (c puller) sendBack(queue int, d remotingconn.Message) bool {
 	fields := []any{"group", pullName, "offset", d.Position, "maxReconsumeTimes", retriesMax}
 	if c.oneIn(2) {
 		fields = append(fields, "originTopic", pullName)
@@ -290,7 +271,7 @@ func (c puller) sendBack(queue int, d queueclient.RemotingMessage) bool {
 	}
 	back := &pullSendBack{offset: d.Offset, ended: check.NoReturn}
 	c.pulls.sendBacks[queue] = append(c.pulls.sendBacks[queue], back)
-	f, reply := c.as.remoting.Remoting(remotingConsumerSendMsgBack, nil, 0, append(fields, "delayLevel", level)...)
+	f, reply := c.as.remoting.Remoting(remotingconn.ConsumerSendMsgBack, nil, 0, append(fields, "delayLevel", level)...)
 	c.w.Note(c.id, fmt.Sprintf("sends back %s with %v: %+v", d.Body, fields, reply))
 	switch {
 	case c.expect("a send-back", reply, allowed...):
@@ -310,7 +291,7 @@ func (c puller) sendBack(queue int, d queueclient.RemotingMessage) bool {
 // hasDeadLetters asks whether their topic exists, which a send-back that was never confirmed may have created.
 func (c puller) hasDeadLetters() bool {
 	topic, id := topicOfQueue(deadQueue)
-	_, reply := c.as.remoting.Remoting(remotingGetMaxOffset, nil, 0, "topic", topic, "queueId", id)
+	_, reply := c.as.remoting.Remoting(remotingconn.GetMaxOffset, nil, 0, "topic", topic, "queueId", id)
 	return c.expect("a query of the dead letters", reply, remotingTopicNotExist)
 }
 
@@ -342,7 +323,7 @@ func (c puller) compareMembers() error {
 			return fmt.Errorf("join the remoting group: %w", errRequest)
 		}
 		joined = append(joined, p.clientID())
-		f, _ := p.ask(remotingGetConsumerListByGroup, nil, "consumerGroup", pullName)
+		f, _ := p.ask(remotingconn.GetConsumerListByGroup, nil, "consumerGroup", pullName)
 		for _, id := range joined {
 			if !bytes.Contains(f.Body, []byte(id)) {
 				return fmt.Errorf("the members %s lack %s", f.Body, id)

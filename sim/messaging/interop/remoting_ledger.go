@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/sim/check"
-	"github.com/weirmq/weir/sim/messaging/queueclient"
+	"github.com/weirmq/weir/sim/messaging/remotingconn"
 )
 
 // The queues of the remoting group: those of its topic, and then these.
@@ -58,7 +58,7 @@ type pullLock struct {
 }
 
 // pulled checks that a response has exactly the selected messages of a range of offsets, in order.
-func (l *pullLedger) pulled(queue int, from, next int64, got []queueclient.RemotingMessage) ([]*pullMessage, error) {
+func (l *pullLedger) pulled(queue int, from, next int64, got []remotingconn.Message) ([]*pullMessage, error) {
 	var list []*pullMessage
 	previous := from - 1
 	for _, d := range got {
@@ -80,7 +80,7 @@ func (l *pullLedger) pulled(queue int, from, next int64, got []queueclient.Remot
 }
 
 // deliver reports whether the message may arrive so.
-func (m *pullMessage) deliver(queue int, d queueclient.RemotingMessage) bool {
+func (m *pullMessage) deliver(queue int, d remotingconn.Message) bool {
 	switch {
 	case !m.selected || m.outcome == check.Failed || d.Retries > m.sentBack:
 		return false

@@ -1,6 +1,10 @@
 package interop
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/weirmq/weir/sim/messaging/remotingconn"
+)
 
 // WorkResets counts the resets whose consumer has reached the new offset.
 const WorkResets = "resets of a running remoting consumer"
@@ -19,23 +23,23 @@ type resetGroup struct {
 func (c puller) resetWhileConsuming() {
 	g := resetGroup{c, fmt.Sprint(pullName, "-reset-", c.pulls.resetGroups)}
 	c.pulls.resetGroups++
-	f, ok := c.ask(remotingGetMaxOffset, nil, g.fields()...)
+	f, ok := c.ask(remotingconn.GetMaxOffset, nil, g.fields()...)
 	old := number(f, "offset") + 1 // above 0, even in an empty queue
-	if !ok || !g.does(remotingUpdateConsumerOffset, "commitOffset", old) {
+	if !ok || !g.does(remotingconn.UpdateConsumerOffset, "commitOffset", old) {
 		return
 	}
 	c.as.remoting.Roam()
-	if !g.does(remotingInvokeBrokerToResetOffset, "group", g.name, "offset", 0) {
+	if !g.does(remotingconn.InvokeBrokerToResetOffset, "group", g.name, "offset", 0) {
 		return
 	}
 	c.as.remoting.Move()
-	if !g.does(remotingUpdateConsumerOffset, "commitOffset", old) || !g.isAt(0) {
+	if !g.does(remotingconn.UpdateConsumerOffset, "commitOffset", old) || !g.isAt(0) {
 		return
 	}
 	if !g.pullsFrom(old, true) || !g.pullsFrom(0, false) {
 		return
 	}
-	if g.does(remotingUpdateConsumerOffset, "commitOffset", old) && g.isAt(old) {
+	if g.does(remotingconn.UpdateConsumerOffset, "commitOffset", old) && g.isAt(old) {
 		c.w.Count(WorkResets)
 	}
 }
@@ -50,7 +54,7 @@ func (g resetGroup) does(code int, fields ...any) bool {
 }
 
 func (g resetGroup) isAt(want int64) bool {
-	f, ok := g.ask(remotingQueryConsumerOffset, nil, g.fields()...)
+	f, ok := g.ask(remotingconn.QueryConsumerOffset, nil, g.fields()...)
 	if ok && number(f, "offset") != want {
 		g.w.Violated("after its reset, the remoting group %s has %v instead of offset %d", g.name, f.Fields, want)
 	}
@@ -63,8 +67,8 @@ func (g resetGroup) pullsFrom(from int64, wantMoved bool) bool {
 		return false
 	}
 	const ownFilter = 4
-	f, ok := g.ask(remotingPullMessage, nil, g.fields("queueOffset", from, "maxMsgNums", 1, "sysFlag", ownFilter)...)
-	moved := f.Code == remotingPullOffsetMoved && number(f, "nextBeginOffset") == 0
+	f, ok := g.ask(remotingconn.PullMessage, nil, g.fields("queueOffset", from, "maxMsgNums", 1, "sysFlag", ownFilter)...)
+	moved := f.Code == remotingconn.PullOffsetMoved && number(f, "nextBeginOffset") == 0
 	if ok && moved != wantMoved {
 		g.w.Violated("after a reset of %s to 0, a pull from %d has code %d and %v", g.name, from, f.Code, f.Fields)
 	}

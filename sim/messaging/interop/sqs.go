@@ -4,7 +4,6 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,10 +11,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 const (
-	queueURL     = "http://weir/000000000000/"
 	traceHeader  = "AWSTraceHeader"
 	sqsTrace     = "sqs.trace"
 	encodingFlag = "weir.encoding"
@@ -23,17 +22,8 @@ const (
 	sqsLease = 2
 )
 
-// attribute is a message attribute of SQS, or a property of MNS.
-type attribute struct {
-	DataType    string
-	StringValue string `json:",omitempty"`
-	BinaryValue []byte `json:",omitempty"`
-}
-
-type attributes map[string]attribute
-
-// md5 returns the digest that SDKs verify.
-func (all attributes) md5() string {
+// md5OfAttributes returns the digest that SDKs verify.
+func md5OfAttributes(all sqsconn.Attributes) string {
 	if len(all) == 0 {
 		return ""
 	}
@@ -52,24 +42,24 @@ func (all attributes) md5() string {
 func md5Hex(data string) string { return fmt.Sprintf("%x", md5.Sum([]byte(data))) }
 
 // attributesOf gives the headers of a message their types.
-func attributesOf(m *message) attributes {
-	all := attributes{}
+func attributesOf(m *message) sqsconn.Attributes {
+	all := sqsconn.Attributes{}
 	for _, name := range m.headerNames() {
 		switch value := m.headers[name]; {
 		case !utf8.ValidString(value):
-			all[name] = attribute{DataType: "Binary", BinaryValue: []byte(value)}
+			all[name] = sqsconn.Attribute{DataType: "Binary", BinaryValue: []byte(value)}
 		case name == "amount":
-			all[name] = attribute{DataType: "Number", StringValue: value}
+			all[name] = sqsconn.Attribute{DataType: "Number", StringValue: value}
 			m.set(attributeType+name, "Number")
 		default:
-			all[name] = attribute{DataType: "String", StringValue: value}
+			all[name] = sqsconn.Attribute{DataType: "String", StringValue: value}
 		}
 	}
 	return all
 }
 
 // contentOfMessage undoes the encoding of a body that is not text.
-func contentOfMessage(reader protocol, body, group string, all attributes) content {
+func contentOfMessage(reader protocol, body, group string, all sqsconn.Attributes) content {
 	got := newContent(body, group)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		a := all[name]
@@ -87,63 +77,32 @@ func contentOfMessage(reader protocol, body, group string, all attributes) conte
 	return got
 }
 
-// sqsRequest has the fields of the actions on messages, and of the entries of their batches.
-type sqsRequest struct {
-	QueueURL                                           string       `json:"QueueUrl,omitempty"`
-	Entries                                            []sqsRequest `json:",omitempty"`
-	ID                                                 string       `json:"Id,omitempty"`
-	Group                                              string       `json:"MessageGroupId,omitempty"`
-	MessageBody, ReceiptHandle                         string       `json:",omitempty"`
-	MessageAttributes, MessageSystemAttributes         attributes   `json:",omitempty"`
-	MessageAttributeNames, MessageSystemAttributeNames []string     `json:",omitempty"`
-	MaxNumberOfMessages, WaitTimeSeconds               int          `json:",omitempty"`
-	VisibilityTimeout                                  *int         `json:",omitempty"`
-}
-
-// sqsResponse has the fields of their responses, and of the entries and messages in those.
-type sqsResponse struct {
-	Messages, Successful, Failed                        []sqsResponse
-	ID                                                  int `json:"Id,string"`
-	Body, ReceiptHandle                                 string
-	MD5OfBody, MD5OfMessageBody, MD5OfMessageAttributes string
-	Attributes                                          map[string]string
-	MessageAttributes                                   attributes
-	SenderFault                                         bool
-}
-
-func (c *Client) callSQS(action string, req *sqsRequest) (resp sqsResponse, _ check.Outcome) {
-	req.QueueURL = queueURL + c.as.topic
-	body, _ := json.Marshal(req) // strings and numbers cannot fail
-	body, reply := c.as.sqs.SQS(action, body, time.Duration(req.WaitTimeSeconds)*time.Second)
-	if !c.expect(action, reply) {
-		return resp, reply.Outcome
-	}
-	if err := json.Unmarshal(body, &resp); err != nil {
-		c.w.Fail("%s: %w: %s", action, err, body)
-	}
-	return resp, check.OK
+func (c *Client) callSQS(action string, req sqsconn.Request) (sqsconn.Response, check.Outcome) {
+	resp, reply := c.as.sqs.SQS(action, c.as.topic, req)
+	c.expect(action, reply)
+	return resp, reply.Outcome
 }
 
 // createQueue creates the shared topic as a queue, with the longest retention.
 func (c *Client) createQueue() bool {
-	const request = `{"QueueName":"` + sharedName + `","Attributes":{"MessageRetentionPeriod":"1209600"}}`
-	_, reply := c.as.sqs.SQS("CreateQueue", []byte(request), 0)
-	return c.expect("CreateQueue", reply)
+	attributes := map[string]string{"MessageRetentionPeriod": "1209600"}
+	_, outcome := c.callSQS("CreateQueue", sqsconn.Request{QueueName: sharedName, Attributes: attributes})
+	return outcome == check.OK
 }
 
 func (c *Client) writeSQS(messages []*message) {
-	var entries []sqsRequest
+	var entries []sqsconn.Request
 	for i, m := range messages {
-		e := sqsRequest{ID: fmt.Sprint(i), MessageBody: m.body, Group: m.key, MessageAttributes: attributesOf(m)}
+		e := sqsconn.Request{ID: fmt.Sprint(i), MessageBody: m.body, GroupID: m.key, MessageAttributes: attributesOf(m)}
 		c.drawProperties(m, sqsTrace)
 		if trace := m.properties[sqsTrace]; trace != "" {
-			e.MessageSystemAttributes = attributes{traceHeader: {DataType: "String", StringValue: trace}}
+			e.MessageSystemAttributes = sqsconn.Attributes{traceHeader: {DataType: "String", StringValue: trace}}
 		}
 		entries = append(entries, e)
 	}
-	action, req := "SendMessageBatch", &sqsRequest{Entries: entries}
+	action, req := "SendMessageBatch", sqsconn.Request{Entries: entries}
 	if len(entries) == 1 {
-		action, req = "SendMessage", &entries[0]
+		action, req = "SendMessage", entries[0]
 	}
 	c.note(check.Unknown, messages...)
 	resp, outcome := c.callSQS(action, req)
@@ -152,16 +111,19 @@ func (c *Client) writeSQS(messages []*message) {
 		return
 	}
 	if len(entries) == 1 {
-		resp.Successful = []sqsResponse{resp}
+		resp.ID = entries[0].ID
+		resp.Successful = []sqsconn.Result{resp.Result}
 	}
 	for _, sent := range resp.Successful {
-		e := &entries[sent.ID]
-		if sent.MD5OfMessageBody != md5Hex(e.MessageBody) || sent.MD5OfMessageAttributes != e.MessageAttributes.md5() {
-			c.w.Violated("%s of %s has the wrong digests: %+v", action, messages[sent.ID], sent)
+		i := slices.IndexFunc(entries, func(e sqsconn.Request) bool { return e.ID == sent.ID })
+		e := &entries[i]
+		if sent.MD5OfMessageBody != md5Hex(e.MessageBody) ||
+			sent.MD5OfMessageAttributes != md5OfAttributes(e.MessageAttributes) {
+			c.w.Violated("%s of %s has the wrong digests: %+v", action, messages[i], sent)
 		}
-		c.note(check.OK, messages[sent.ID])
+		c.note(check.OK, messages[i])
 	}
-	if slices.ContainsFunc(resp.Failed, func(r sqsResponse) bool { return r.SenderFault }) {
+	if slices.ContainsFunc(resp.Failed, func(r sqsconn.Result) bool { return r.SenderFault }) {
 		c.w.Fail("%s refused a valid message: %+v", action, resp.Failed)
 	}
 }
@@ -169,25 +131,26 @@ func (c *Client) writeSQS(messages []*message) {
 // readSQS deletes the messages that it receives, or releases them for the other protocols.
 func (c *Client) readSQS() {
 	wait := c.wait(time.Duration(c.Rand.IntN(6)/5) * time.Second)
-	resp, _ := c.callSQS("ReceiveMessage", &sqsRequest{
+	resp, _ := c.callSQS("ReceiveMessage", sqsconn.Request{
 		MaxNumberOfMessages: 10, VisibilityTimeout: new(sqsLease), WaitTimeSeconds: int(wait.Seconds()),
 		MessageAttributeNames: []string{pick(c.Rand, "All", ".*")}, MessageSystemAttributeNames: []string{"All"},
 	})
-	var entries []sqsRequest
+	var entries []sqsconn.Request
 	for i, m := range resp.Messages {
 		got := contentOfMessage(sqs, m.Body, m.Attributes["MessageGroupId"], m.MessageAttributes)
 		got.set(sqsTrace, m.Attributes[traceHeader])
-		if m.MD5OfBody != md5Hex(m.Body) || m.MD5OfMessageAttributes != m.MessageAttributes.md5() {
+		if m.MD5OfBody != md5Hex(m.Body) || m.MD5OfMessageAttributes != md5OfAttributes(m.MessageAttributes) {
 			c.w.Violated("ReceiveMessage has the wrong digests: %+v", m)
 		}
 		c.received(queueConsumers, sqs, got)
-		entries = append(entries, sqsRequest{ID: fmt.Sprint(i), ReceiptHandle: m.ReceiptHandle, VisibilityTimeout: new(0)})
+		entry := sqsconn.Request{ID: fmt.Sprint(i), ReceiptHandle: m.ReceiptHandle, VisibilityTimeout: new(0)}
+		entries = append(entries, entry)
 	}
 	switch {
 	case len(entries) == 0:
 	case c.releases():
-		c.callSQS("ChangeMessageVisibilityBatch", &sqsRequest{Entries: entries})
+		c.callSQS("ChangeMessageVisibilityBatch", sqsconn.Request{Entries: entries})
 	default:
-		c.callSQS("DeleteMessageBatch", &sqsRequest{Entries: entries})
+		c.callSQS("DeleteMessageBatch", sqsconn.Request{Entries: entries})
 	}
 }

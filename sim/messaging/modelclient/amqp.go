@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	wire "github.com/weirmq/weir/broker/messaging/amqpwire"
+	"github.com/weirmq/weir/sim/messaging/amqpconn"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/model"
 )
 
@@ -31,7 +34,7 @@ type amqpDriver struct {
 func (d *amqpDriver) hangUp(vanish bool) {
 	for client, c := range d.conns {
 		if c != nil && !vanish {
-			c.close()
+			c.HangUp()
 		}
 		d.conns[client] = nil
 		d.ledger.Lost(client)
@@ -46,22 +49,22 @@ func (d *amqpDriver) connect(client int) (err error) {
 }
 
 func (d *amqpDriver) drop(client int) {
-	d.conns[client].close()
+	d.conns[client].HangUp()
 	d.conns[client] = nil
 }
 
-// perform sends an operation, and waits for its response. Its deliveries stay in the connection's inbox.
+// perform sends an operation, and waits for its response. Its deliveries stay with the connection.
 func (d *amqpDriver) perform(op *model.AMQPOp) (result model.AMQPResult, err error) {
 	c := d.conns[op.Client]
-	var response *amqpMessage
+	var response *amqpconn.Message
 	switch op.Kind {
 	case model.Publish:
 		return d.publish(c, op.Messages)
 	case model.Get:
 		response, err = c.call(wire.Method{ID: wire.BasicGet, Queue: op.Queue.Name}, wire.BasicGetOK, wire.BasicGetEmpty)
 		if err == nil && response.ID == wire.BasicGetOK {
-			response.queue = op.Queue.Name
-			c.inbox = append(c.inbox, *response)
+			response.Consumer = op.Queue.Name // takeInbox finds the queue there
+			c.Deliveries = append(c.Deliveries, *response)
 		}
 	case model.Consume:
 		err = d.consume(op, 0)
@@ -93,10 +96,10 @@ func (d *amqpDriver) publish(c *amqpConn, messages []model.Message) (result mode
 		c.published++
 		waiting[c.published] = messages[i].ID
 	}
-	if err := c.send(frames); err != nil {
+	if err := c.Send(frames); err != nil {
 		return result, err
 	}
-	for until := c.deadline(); len(waiting) > 0; {
+	for until := c.Deadline(); len(waiting) > 0; {
 		m, err := c.await(until, wire.BasicAck, wire.BasicNack, wire.BasicReturn)
 		if err != nil {
 			return result, err
@@ -138,19 +141,20 @@ func (d *amqpDriver) stall(op *model.AMQPOp) error {
 		return err
 	}
 	m, err := c.await(d.Host.Now().Add(consumerTimeout/4), wire.ChannelClose)
-	if errors.Is(err, errSilent) && (len(c.inbox) > 0 || !d.rules.Faults) { // only a delivery starts the timeout
+	// Only a delivery starts the timeout.
+	if errors.Is(err, clientconn.ErrSilent) && (len(c.Deliveries) > 0 || !d.rules.Faults) {
 		m, err = c.await(d.Host.Now().Add(consumerTimeout+2*timerLateness), wire.ChannelClose)
 	}
 	switch waited := d.rules.Now() - began; {
-	case errors.Is(err, errSilent) && d.rules.Faults:
-	case errors.Is(err, errSilent):
+	case errors.Is(err, clientconn.ErrSilent) && d.rules.Faults:
+	case errors.Is(err, clientconn.ErrSilent):
 		return model.Inexact(errors.New("the consumer has outlasted its timeout"))
 	case err != nil:
 		return err
-	case m.Code != wire.PreconditionFailed || waited < consumerTimeout || len(c.inbox)+len(c.tags) == 0:
-		return fmt.Errorf("%s closed a channel with %d deliveries after %v: %s", c.addr, len(c.inbox), waited, m.Text)
+	case m.Code != wire.PreconditionFailed || waited < consumerTimeout || len(c.Deliveries)+len(c.tags) == 0:
+		return fmt.Errorf("%s closed a channel with %d deliveries after %v: %s", c.Addr, len(c.Deliveries), waited, m.Text)
 	default:
-		if err := c.post(wire.Method{ID: wire.ChannelCloseOK}); err != nil {
+		if err := c.Post(wire.Method{ID: wire.ChannelCloseOK}); err != nil {
 			return err
 		}
 	}
@@ -170,7 +174,7 @@ func (c *amqpConn) settle(op *model.AMQPOp) error {
 	} else {
 		c.tags = slices.Delete(c.tags, op.Index, op.Index+1)
 	}
-	if err := c.post(m); err != nil {
+	if err := c.Post(m); err != nil {
 		return err
 	}
 	_, err := c.call(wire.Method{ID: wire.ChannelFlow, Active: true})
@@ -180,14 +184,15 @@ func (c *amqpConn) settle(op *model.AMQPOp) error {
 // takeInbox returns the deliveries that a client has got since the last call, once the ledger has judged them.
 func (d *amqpDriver) takeInbox(client int) (list []model.Delivery, _ error) {
 	c := d.conns[client]
-	for _, m := range c.inbox {
+	for _, m := range c.Deliveries {
 		id, err := d.identify(string(m.Body))
 		if err != nil {
 			return nil, err
 		}
+		queue, _, _ := strings.Cut(m.Consumer, " ")
 		delivery := model.Delivery{
-			Client: client, ID: id, Queue: m.queue, Exchange: m.Exchange, Key: m.Key, Got: m.ID == wire.BasicGetOK,
-			Redelivered: m.Redelivered, Death: m.lastDeath(),
+			Client: client, ID: id, Queue: queue, Exchange: m.Exchange, Key: m.Key, Got: m.ID == wire.BasicGetOK,
+			Redelivered: m.Redelivered, Death: lastDeath(&m),
 		}
 		d.note("  %s", model.Describe(delivery))
 		d.Deliveries++
@@ -200,7 +205,7 @@ func (d *amqpDriver) takeInbox(client int) (list []model.Delivery, _ error) {
 		list = append(list, delivery)
 		c.tags = append(c.tags, m.Tag)
 	}
-	c.inbox = nil
+	c.Deliveries = nil
 	return list, nil
 }
 
@@ -230,7 +235,7 @@ func (d *amqpDriver) judge(op model.AMQPOp) error {
 	if err := d.connect(op.Client); err != nil {
 		return err
 	}
-	d.note("%s at %s", model.Describe(op), d.conns[op.Client].addr)
+	d.note("%s at %s", model.Describe(op), d.conns[op.Client].Addr)
 	d.ledger.Begin(op)
 	result, failure := d.perform(&op)
 	if failure != nil && !errors.Is(failure, ErrUnserved) {
@@ -260,9 +265,9 @@ func (d *amqpDriver) collect() error {
 		if c == nil {
 			continue
 		}
-		failure := c.poll()
+		failure := d.poll(c)
 		if failure == nil {
-			failure = c.send(wire.Frame{Type: wire.FrameHeartbeat}.Append(nil))
+			failure = c.Send(wire.Frame{Type: wire.FrameHeartbeat}.Append(nil))
 		}
 		if err := d.report(client); err != nil {
 			return err

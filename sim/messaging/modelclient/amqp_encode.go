@@ -136,7 +136,7 @@ func (d *amqpDriver) appendPublish(frames []byte, m *model.Message) []byte {
 }
 
 // lastDeath returns the queue and the reason of the first entry in x-death, or "".
-func (m *amqpMessage) lastDeath() string {
+func lastDeath(m *amqpconn.Message) string {
 	for entry := range wire.Table(m.Properties[wire.Headers]).Get("x-death").Elements {
 		death := wire.Table(entry.Data)
 		return string(death.Get("queue").Data) + " " + string(death.Get("reason").Data)

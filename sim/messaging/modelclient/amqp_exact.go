@@ -76,7 +76,7 @@ func (d *amqpDriver) runStep(step *model.Step) error {
 	if err := d.connect(op.Client); err != nil {
 		return err
 	}
-	d.note("%s at %s", model.Describe(*op), d.conns[op.Client].addr)
+	d.note("%s at %s", model.Describe(*op), d.conns[op.Client].Addr)
 	d.ledger.Begin(*op)
 	var got model.AMQPResult
 	var err error
@@ -109,7 +109,7 @@ func (d *amqpDriver) awaitDeliveries(got *model.AMQPResult, n int) error {
 			if c == nil {
 				continue
 			}
-			if err := c.poll(); err != nil {
+			if err := d.poll(c); err != nil {
 				return err
 			}
 			list, err := d.takeInbox(client)

@@ -45,11 +45,11 @@ func (d *amqpDriver) encodePolicy(p *model.Policy) []byte {
 
 // changePolicy performs a PutPolicy or a DeletePolicy, at any broker.
 func (d *amqpDriver) changePolicy(op *model.AMQPOp) error {
-	conn, err := d.dial(d.ManagementAddrs())
+	conn, err := d.dialHTTP(d.ManagementAddrs())
 	if err != nil {
 		return err
 	}
-	defer conn.close()
+	defer conn.HangUp()
 	root := "/api/policies/"
 	if op.Policy.Operator {
 		root = "/api/operator-policies/"
@@ -59,7 +59,7 @@ func (d *amqpDriver) changePolicy(op *model.AMQPOp) error {
 		login = d.Login.User + ":" + d.Login.Password
 	}
 	request := httpwire.Request{
-		Method: "DELETE", Host: conn.addr, Target: root + url.PathEscape(cmp.Or(d.VHost, "/")) + "/" + op.Policy.Name,
+		Method: "DELETE", Target: root + url.PathEscape(cmp.Or(d.VHost, "/")) + "/" + op.Policy.Name,
 		Header: httpwire.Header{
 			"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte(login))},
 			"Content-Type":  {"application/json"},
@@ -70,11 +70,10 @@ func (d *amqpDriver) changePolicy(op *model.AMQPOp) error {
 		request.Method = "PUT"
 		body = d.encodePolicy(&op.Policy)
 	}
-	conn.SetDeadlines(conn.deadline(), conn.deadline())
-	response, err := d.NewHTTP(conn).Do(request, body)
+	response, err := conn.Do(request, body, 0)
 	switch {
 	case err != nil:
-		return unserved("%s: %v", conn.addr, err)
+		return err
 	case response.Status == statusCreated, response.Status == statusNoContent:
 		d.PolicyChanges++
 		return nil
@@ -82,7 +81,7 @@ func (d *amqpDriver) changePolicy(op *model.AMQPOp) error {
 		return nil
 	// A broker learns of a new user a moment after the one that has stored it.
 	case response.Status == statusUnavailable, response.Status == statusUnauthorized:
-		return unserved("%s: %s", conn.addr, response.Body)
+		return unserved("%s: %s", conn.Addr, response.Body)
 	}
-	return fmt.Errorf("%s responds with %d %s", conn.addr, response.Status, response.Body)
+	return fmt.Errorf("%s responds with %d %s", conn.Addr, response.Status, response.Body)
 }

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/model"
 	"github.com/weirmq/weir/sim/messaging/mqttconn"
 )
@@ -24,11 +24,11 @@ type mqttDriver struct {
 
 // device is a client, which acknowledges each message as it reads it.
 type device struct {
-	conn       *link  // nil while it is offline
-	broker     string // the address of its latest connection
-	version    mqttconn.Version
-	inbox      []mqttconn.Packet // messages that the model has not seen
-	unreleased []uint16          // packet identifiers of the QoS 2 messages that its session has got
+	conn     *clientconn.Conn // nil while it is offline
+	broker   string           // the address of its latest connection
+	version  mqttconn.Version
+	inbox    []mqttconn.Packet // messages that the model has not seen
+	receiver mqttconn.Receiver
 }
 
 func (d *mqttDriver) hangUp(vanish bool) {
@@ -42,9 +42,7 @@ func (d *mqttDriver) hangUp(vanish bool) {
 }
 
 func (v *device) drop() {
-	if v.conn != nil {
-		v.conn.close()
-	}
+	v.conn.HangUp()
 	v.conn = nil
 }
 
@@ -79,12 +77,12 @@ func (d *mqttDriver) judge(op model.MQTTOp) error {
 			return err
 		}
 		if old := v.conn; old != nil {
-			defer old.close() // after the server has taken its session over
+			defer old.HangUp() // after the server has taken its session over
 		}
 		v.conn = conn
-		v.broker = conn.addr
+		v.broker = conn.Addr
 	}
-	d.note("%s at %s", model.Describe(op), v.conn.addr)
+	d.note("%s at %s", model.Describe(op), v.conn.Addr)
 	d.model.Begin(op)
 	present, failure := d.perform(v, &op)
 	if failure != nil {
@@ -126,10 +124,11 @@ func (v *device) disconnect() error {
 	if _, err := v.call(mqttconn.Pingreq(), mqttconn.TypePingresp); err != nil {
 		return err
 	}
-	if err := v.conn.send(mqttconn.Disconnect()); err != nil {
+	if err := v.conn.Send(mqttconn.Disconnect()); err != nil {
 		return err
 	}
-	if err := v.conn.fill(v.conn.deadline()); errors.Is(err, errSilent) { // any other error is the server's hang-up
+	_, err := v.next(v.conn.Deadline())
+	if errors.Is(err, clientconn.ErrSilent) { // any other error is the server's hang-up
 		return err
 	}
 	return nil
@@ -147,7 +146,7 @@ func (d *mqttDriver) connect(v *device, op *model.MQTTOp) (present bool, _ error
 	}
 	connack, err := v.call(request.Encode(v.version), mqttconn.TypeConnack)
 	if err == nil && !connack.SessionPresent {
-		v.unreleased = nil
+		v.receiver = mqttconn.Receiver{}
 	}
 	return connack.SessionPresent, err
 }
@@ -174,23 +173,20 @@ func (d *mqttDriver) publish(v *device, op *model.MQTTOp) (err error) {
 }
 
 func (v *device) call(request []byte, response mqttconn.Type) (mqttconn.Packet, error) {
-	if err := v.conn.send(request); err != nil {
+	if err := v.conn.Send(request); err != nil {
 		return mqttconn.Packet{}, err
 	}
-	return v.await(v.conn.deadline(), response)
+	return v.await(v.conn.Deadline(), response)
 }
 
 // await returns the next packet of a type. It puts the messages that it passes into the inbox.
 func (v *device) await(until host.Time, response mqttconn.Type) (mqttconn.Packet, error) {
 	for {
-		p, size, err := v.version.Decode(v.conn.received)
-		v.conn.received = v.conn.received[size:]
+		p, err := v.next(until)
 		switch {
 		case err != nil:
-		case size == 0:
-			err = v.conn.fill(until)
 		case p.Refuses() || p.Type == mqttconn.TypeDisconnect:
-			err = unserved("%s sent the reason code %#x in a packet of type %d", v.conn.addr, p.Code, p.Type)
+			err = unserved("%s sent the reason code %#x in a packet of type %d", v.conn.Addr, p.Code, p.Type)
 		case p.Type == response:
 			return p, nil
 		default:
@@ -202,25 +198,22 @@ func (v *device) await(until host.Time, response mqttconn.Type) (mqttconn.Packet
 	}
 }
 
+func (v *device) next(until host.Time) (mqttconn.Packet, error) {
+	return mqttconn.Conn{Conn: v.conn, Version: v.version}.Next(until)
+}
+
 func (v *device) acknowledge(p *mqttconn.Packet) error {
-	switch {
-	case p.Type == mqttconn.TypePubrel:
-		v.unreleased = slices.DeleteFunc(v.unreleased, func(id uint16) bool { return id == p.ID })
-		return v.conn.send(mqttconn.Ack(mqttconn.TypePubcomp, p.ID))
-	case p.Type != mqttconn.TypePublish:
-		return fmt.Errorf("%s sent an unexpected packet of type %d", v.conn.addr, p.Type)
-	case p.QoS == 2:
-		if !slices.Contains(v.unreleased, p.ID) {
-			v.unreleased = append(v.unreleased, p.ID)
-			v.inbox = append(v.inbox, *p)
-		}
-		return v.conn.send(mqttconn.Ack(mqttconn.TypePubrec, p.ID))
+	if p.Type != mqttconn.TypePublish && p.Type != mqttconn.TypePubrel {
+		return fmt.Errorf("%s sent an unexpected packet of type %d", v.conn.Addr, p.Type)
 	}
-	v.inbox = append(v.inbox, *p)
-	if p.QoS == 1 {
-		return v.conn.send(mqttconn.Ack(mqttconn.TypePuback, p.ID))
+	ack, isNew := v.receiver.Accept(p)
+	if isNew {
+		v.inbox = append(v.inbox, *p)
 	}
-	return nil
+	if ack == nil {
+		return nil
+	}
+	return v.conn.Send(ack)
 }
 
 // awaitDeliveries collects for one quiet period, or for more until the connected clients have all their messages and
@@ -251,7 +244,7 @@ func (d *mqttDriver) collect() error {
 		if err := d.report(client); err != nil {
 			return err
 		}
-		if errors.Is(failure, errSilent) {
+		if errors.Is(failure, clientconn.ErrSilent) {
 			continue
 		}
 		d.note("client %d: %v", client, failure)

@@ -2,9 +2,7 @@ package modelclient
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
-	"io"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/manage"
 	"github.com/weirmq/weir/broker/tenant"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
-	"github.com/weirmq/weir/internal/httpwire/simhttp"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/model"
 	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
@@ -82,7 +80,6 @@ func (n *Namespace) Target(protocol Protocol, vhost string) Target {
 		Addrs:           func() []string { return n.addrs(n.login, protocol.Port()) },
 		ManagementAddrs: func() []string { return n.addrs(n.login, ManagementPort) },
 		Label:           cmp.Or(n.tenant, "everyone") + "/" + vhost,
-		NewHTTP:         func(conn io.ReadWriter) HTTPClient { return simhttp.NewClient(conn) },
 		StoredName: func(queue string) string {
 			if protocol == AMQP && vhost != "" {
 				queue = "vhost-" + vhost + "--" + queue
@@ -147,34 +144,25 @@ func (n *Namespace) ask(t Task, login *queueclient.Login, req kmsg.Request) (_ k
 	if err != nil {
 		return nil, false
 	}
-	defer conn.close()
+	defer conn.HangUp()
 	if login != nil {
-		if conn.askKafka(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}) == nil {
+		if askKafka(conn, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}) == nil {
 			return nil, false
 		}
 		plain := []byte("\x00" + login.User + "\x00" + login.Password)
-		answer := conn.askKafka(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: plain})
+		answer := askKafka(conn, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: plain})
 		if resp, ok := answer.(*kmsg.SASLAuthenticateResponse); !ok || resp.ErrorCode != 0 {
 			return nil, false
 		}
 	}
-	return conn.askKafka(req), true
+	return askKafka(conn, req), true
 }
 
-func (l *link) askKafka(req kmsg.Request) kmsg.Response {
-	const sizeBytes = 4
-	if l.send(new(kafkawire.Client).Frame(req)) != nil {
-		return nil
-	}
-	l.received = nil
-	until := l.deadline()
-	for len(l.received) < sizeBytes || len(l.received) < sizeBytes+int(binary.BigEndian.Uint32(l.received)) {
-		if l.fill(until) != nil {
-			return nil
-		}
-	}
+// askKafka returns nil without a response.
+func askKafka(conn *clientconn.Conn, req kmsg.Request) kmsg.Response {
+	conn.StartRequest(0)
 	resp := req.ResponseKind()
-	if kafkawire.Decode(l.received[sizeBytes:], resp) != nil {
+	if new(kafkawire.Client).Call(conn, req, resp) != nil {
 		return nil
 	}
 	return resp

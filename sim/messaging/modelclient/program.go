@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/internal/host"
-	"github.com/weirmq/weir/internal/httpwire"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/model"
 	"github.com/weirmq/weir/sim/messaging/queueclient"
 )
@@ -42,7 +42,7 @@ func (p Protocol) Work() string { return string(p) + " deliveries judged by the 
 // Every error of this package means that a server has contradicted the model, except these.
 var (
 	// ErrUnserved means that a server refused an operation as unavailable, or responded late or not at all.
-	ErrUnserved = errors.New("not served")
+	ErrUnserved = clientconn.ErrUnserved
 	// ErrOwed means that a confirmed message has yet to be consumed.
 	ErrOwed = errors.New("a message is missing")
 )
@@ -71,17 +71,12 @@ type Target struct {
 	ManagementAddrs func() []string
 	// Label is in each body, and tells this target's messages from those of another that uses the same names.
 	Label string
-	// NewHTTP returns the client of a connection to SQS or the management API.
-	NewHTTP func(io.ReadWriter) HTTPClient
+	// NewHTTP returns the client of a connection to SQS or the management API. It is nil in the simulator.
+	NewHTTP func(io.ReadWriter) clientconn.HTTPClient
 	// Redrive moves the messages of one queue to another, as far as it can. Dialect.OperatorRedrive needs it.
 	Redrive func(t Task, from, to string) model.RedriveOutcome
 	// StoredName returns the topic of a queue in weir. It is nil for other servers.
 	StoredName func(queue string) string
-}
-
-// HTTPClient sends requests over one connection.
-type HTTPClient interface {
-	Do(r httpwire.Request, body []byte) (*httpwire.Response, error)
 }
 
 // Task is the circumstances of a program's next operations.
@@ -209,57 +204,21 @@ func (p *Program) identify(body string) (id int, _ error) {
 	return id, nil
 }
 
-// link is a connection whose reads can time out without losing a part of a packet.
-type link struct {
-	host.Conn
-	task     *Task
-	addr     string
-	received []byte
-}
-
 // dial connects to one of some addresses, and tries the others if it must.
-func (t *Task) dial(addrs []string) (*link, error) {
-	var err error
+func (t *Task) dial(addrs []string) (conn *clientconn.Conn, err error) {
+	deadline := func() host.Time { return t.Host.Now().Add(t.Patience) }
 	first := t.Rand.IntN(len(addrs))
-	for i := range addrs {
-		addr := addrs[(first+i)%len(addrs)]
-		sc, cancel := t.Scope.Child(t.Host.Now().Add(dialTimeout))
-		var conn host.Conn
-		conn, err = t.Host.Network().Dial(sc, addr)
-		cancel()
-		if err == nil {
-			return &link{Conn: conn, task: t, addr: addr}, nil
-		}
+	for i := 0; i < len(addrs) && conn == nil; i++ {
+		conn, err = clientconn.Dial(t.Host, t.Scope, addrs[(first+i)%len(addrs)], dialTimeout, deadline)
 	}
-	return nil, unserved("%v", err)
+	return conn, err
 }
 
-func (l *link) deadline() host.Time { return l.task.Host.Now().Add(l.task.Patience) }
-
-func (l *link) send(data []byte) error {
-	l.SetDeadlines(0, l.deadline())
-	if _, err := l.Write(data); err != nil {
-		return unserved("writing to %s: %v", l.addr, err)
+// dialHTTP is dial for SQS and the management API.
+func (p *Program) dialHTTP(addrs []string) (*clientconn.Conn, error) {
+	conn, err := p.dial(addrs)
+	if err == nil && p.NewHTTP != nil {
+		conn.HTTP = p.NewHTTP(conn)
 	}
-	return nil
+	return conn, err
 }
-
-// errSilent is the ErrUnserved of a connection that is still usable.
-var errSilent = unserved("no response")
-
-// fill appends to received.
-func (l *link) fill(until host.Time) error {
-	var buffer [1024]byte
-	l.SetDeadlines(until, 0)
-	n, err := l.Read(buffer[:])
-	l.received = append(l.received, buffer[:n]...)
-	switch {
-	case n > 0:
-		return nil
-	case errors.Is(err, host.ErrTimeout):
-		return errSilent
-	}
-	return unserved("reading from %s: %v", l.addr, err)
-}
-
-func (l *link) close() { _ = l.Close() } // nothing is left to send

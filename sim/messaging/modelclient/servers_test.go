@@ -24,6 +24,7 @@ import (
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/host/oshost"
 	"github.com/weirmq/weir/internal/httpwire"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/model"
 )
 
@@ -122,7 +123,9 @@ type realHTTP struct {
 	from *bufio.Reader
 }
 
-func newRealHTTP(conn io.ReadWriter) HTTPClient { return realHTTP{conn, bufio.NewReader(conn)} }
+func newRealHTTP(conn io.ReadWriter) clientconn.HTTPClient {
+	return realHTTP{conn, bufio.NewReader(conn)}
+}
 
 func (c realHTTP) Do(r httpwire.Request, body []byte) (*httpwire.Response, error) {
 	req, err := http.NewRequest(r.Method, "http://"+r.Host+r.Target, bytes.NewReader(body))

@@ -2,7 +2,6 @@ package modelclient
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/model"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 // smallQueueBytes is the size limit of a queue that refuses large messages.
@@ -22,8 +23,7 @@ var errStaleReceipt = model.Inexact(errors.New("the receipt is stale"))
 type sqsDriver struct {
 	*Program
 	model    *model.SQS
-	conn     *link
-	http     HTTPClient
+	conn     *clientconn.Conn
 	receipts map[receiptKey]string
 }
 
@@ -32,36 +32,9 @@ type receiptKey struct {
 	id    int
 }
 
-// sqsRequest has the fields of all actions.
-type sqsRequest struct {
-	QueueName           string            `json:",omitempty"`
-	QueueURL            string            `json:"QueueUrl,omitempty"`
-	Attributes          map[string]string `json:",omitempty"`
-	AttributeNames      []string          `json:",omitempty"`
-	MessageBody         string            `json:",omitempty"`
-	DelaySeconds        int               `json:",omitempty"`
-	GroupID             string            `json:"MessageGroupId,omitempty"`
-	DeduplicationID     string            `json:"MessageDeduplicationId,omitempty"`
-	AttemptID           string            `json:"ReceiveRequestAttemptId,omitempty"`
-	MaxNumberOfMessages int               `json:",omitempty"`
-	ReceiptHandle       string            `json:",omitempty"`
-	VisibilityTimeout   *int              `json:",omitempty"`
-}
-
-// sqsResponse has the fields of all responses.
-type sqsResponse struct {
-	Error    string `json:"__type"`
-	Messages []struct {
-		ReceiptHandle, Body string
-		Attributes          struct {
-			Count int `json:"ApproximateReceiveCount,string"`
-		}
-	}
-}
-
 func (d *sqsDriver) hangUp(vanish bool) {
 	if d.conn != nil && !vanish {
-		d.conn.close()
+		d.conn.HangUp()
 	}
 	d.conn = nil
 }
@@ -91,7 +64,7 @@ func (d *sqsDriver) judge(op model.SQSOp) error {
 	if err := d.connect(); err != nil {
 		return err
 	}
-	d.note("%s at %s", model.Describe(op), d.conn.addr)
+	d.note("%s at %s", model.Describe(op), d.conn.Addr)
 	d.model.Begin(op)
 	got, err := d.perform(&op)
 	if err == nil {
@@ -112,8 +85,9 @@ func (d *sqsDriver) connect() (err error) {
 	if d.conn != nil {
 		return nil
 	}
-	if d.conn, err = d.dial(d.Addrs()); err == nil {
-		d.http = d.NewHTTP(d.conn)
+	d.conn, err = d.dialHTTP(d.Addrs())
+	if err == nil && d.Login != nil {
+		d.conn.Sign = d.Login.SignAWS
 	}
 	return err
 }
@@ -125,11 +99,11 @@ func (d *sqsDriver) perform(op *model.SQSOp) (got []model.Received, err error) {
 	case model.DeclareQueue:
 		err = d.create(&op.Queue)
 	case model.Recreate:
-		if _, err = d.call("DeleteQueue", queue, sqsRequest{}); err == nil {
+		if _, err = d.call("DeleteQueue", queue, sqsconn.Request{}); err == nil {
 			err = d.create(&op.Queue)
 		}
 	case model.Publish:
-		req := sqsRequest{MessageBody: d.body(op.ID, bodyBytes), DelaySeconds: op.Delay, GroupID: op.Group}
+		req := sqsconn.Request{MessageBody: d.body(op.ID, bodyBytes), DelaySeconds: op.Delay, GroupID: op.Group}
 		if op.Large {
 			req.MessageBody = d.body(op.ID, largeBodyBytes)
 		}
@@ -138,11 +112,11 @@ func (d *sqsDriver) perform(op *model.SQSOp) (got []model.Received, err error) {
 	case model.Receive:
 		return d.receive(op)
 	case model.Ack:
-		_, err = d.call("DeleteMessage", queue, sqsRequest{ReceiptHandle: receipt})
+		_, err = d.call("DeleteMessage", queue, sqsconn.Request{ReceiptHandle: receipt})
 	case model.Requeue:
-		_, err = d.call("ChangeMessageVisibility", queue, sqsRequest{ReceiptHandle: receipt, VisibilityTimeout: new(0)})
+		_, err = d.call("ChangeMessageVisibility", queue, sqsconn.Request{ReceiptHandle: receipt, VisibilityTimeout: new(0)})
 	case model.Purge:
-		_, err = d.call("PurgeQueue", queue, sqsRequest{})
+		_, err = d.call("PurgeQueue", queue, sqsconn.Request{})
 	case model.Redrive:
 		outcome := d.Redrive(d.Task, queue, op.Target)
 		d.note("  %s", outcome)
@@ -168,12 +142,12 @@ func (d *sqsDriver) create(q *model.SQSQueue) error {
 		attributes["RedrivePolicy"] = fmt.Sprintf(
 			`{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:%s","maxReceiveCount":%d}`, q.DeadLetter, q.MaxReceives)
 	}
-	_, err := d.call("CreateQueue", q.Name, sqsRequest{QueueName: q.Name, Attributes: attributes})
+	_, err := d.call("CreateQueue", q.Name, sqsconn.Request{QueueName: q.Name, Attributes: attributes})
 	return err
 }
 
 func (d *sqsDriver) receive(op *model.SQSOp) (got []model.Received, _ error) {
-	resp, err := d.call("ReceiveMessage", op.Queue.Name, sqsRequest{
+	resp, err := d.call("ReceiveMessage", op.Queue.Name, sqsconn.Request{
 		MaxNumberOfMessages: op.Max, VisibilityTimeout: &op.Lease, AttemptID: idText(op.Attempt),
 		AttributeNames: []string{"ApproximateReceiveCount"},
 	})
@@ -181,42 +155,34 @@ func (d *sqsDriver) receive(op *model.SQSOp) (got []model.Received, _ error) {
 		id, foreign := d.identify(m.Body)
 		err = cmp.Or(err, foreign)
 		d.receipts[receiptKey{op.Queue.Name, id}] = m.ReceiptHandle
-		got = append(got, model.Received{ID: id, Count: m.Attributes.Count})
+		got = append(got, model.Received{ID: id, Count: m.ReceiveCount()})
 	}
 	return got, err
 }
 
-func (d *sqsDriver) call(action, queue string, req sqsRequest) (decoded sqsResponse, _ error) {
+func (d *sqsDriver) call(action, queue string, req sqsconn.Request) (resp sqsconn.Response, err error) {
 	if err := d.connect(); err != nil {
-		return decoded, err
+		return resp, err
 	}
-	addr := d.conn.addr
-	if req.QueueName == "" {
-		req.QueueURL = "http://" + addr + "/000000000000/" + queue
-	}
-	body, _ := json.Marshal(req) // strings and numbers cannot fail
-	d.conn.SetDeadlines(d.conn.deadline(), d.conn.deadline())
-	resp, err := d.http.Do(d.Login.SQSRequest(addr, action, body), body)
+	addr := d.conn.Addr
+	resp, err = sqsconn.Call(d.conn, action, queue, req)
 	if err != nil {
-		return decoded, unserved("%s at %s: %v", action, addr, err)
+		return resp, err
 	}
-	if resp.Close {
+	if resp.HTTP.Close {
 		d.hangUp(false)
 	}
-	if len(resp.Body) > 0 {
-		err = json.Unmarshal(resp.Body, &decoded)
-	}
-	code := decoded.Error[strings.LastIndexAny(decoded.Error, "#.")+1:]
+	status, body, code := resp.HTTP.Status, resp.HTTP.Body, sqsconn.ErrorCode(resp.ErrorType)
 	// A broker may have yet to learn of the access key, or have a clock by which the signature has expired.
 	const forbidden = 403
 	switch {
-	case resp.Status < 300:
-		return decoded, err
-	case resp.Status >= 500 || resp.Status == forbidden && d.Login != nil || code == "RequestThrottled":
-		return decoded, unserved("%s at %s: %s", action, addr, resp.Body)
+	case status < 300:
+		return resp, nil
+	case status >= 500 || status == forbidden && d.Login != nil || code == "RequestThrottled":
+		return resp, unserved("%s at %s: %s", action, addr, body)
 	case req.ReceiptHandle != "" &&
 		slices.Contains([]string{"ReceiptHandleIsInvalid", "MessageNotInflight", "InvalidParameterValueException"}, code):
-		return decoded, fmt.Errorf("%w: %s", errStaleReceipt, resp.Body)
+		return resp, fmt.Errorf("%w: %s", errStaleReceipt, body)
 	}
-	return decoded, fmt.Errorf("%s refused %s: %s", addr, action, resp.Body)
+	return resp, fmt.Errorf("%s refused %s: %s", addr, action, body)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/mqttconn"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
 )
@@ -78,7 +79,7 @@ type Device struct {
 	link       *link // nil while it is not connected
 	lastCall   int64 // of the last connection that was accepted
 	unfinished []*outbound
-	received   []uint16 // identifiers of QoS 2 deliveries, until PUBREL
+	receiver   mqttconn.Receiver
 	subscribed []string // patterns that the broker has confirmed
 }
 
@@ -129,14 +130,15 @@ func (d *Device) Connect(h host.Host, sc *host.Scope, addr string, clean bool, w
 }
 
 func (d *Device) dial(h host.Host, sc *host.Scope, addr string, clean bool, will *Will) *link {
-	sc, cancel := sc.Child(h.Now().Add(time.Second))
-	defer cancel()
-	conn, err := h.Network().Dial(sc, addr)
+	conn, err := clientconn.Dial(h, sc, addr, time.Second, func() host.Time { return h.Now().Add(Patience) })
 	if err != nil {
 		return nil
 	}
 	history := d.observer.History()
-	l := &link{device: d, h: h, conn: conn, index: len(history.Connections), requests: map[uint16]int{}}
+	l := &link{
+		device: d, h: h, conn: mqttconn.Conn{Conn: conn, Version: d.Version}, index: len(history.Connections),
+		requests: map[uint16]int{},
+	}
 	history.Connections = append(history.Connections, msgcheck.MQTTConnection{
 		Client: d.ID, Broker: addr, Clean: clean, Expiry: seconds(d.Expiry), Call: d.observer.Stamp(),
 	})
@@ -167,7 +169,9 @@ func (d *Device) resume(l *link, present bool) {
 	conn.Return, conn.Present, conn.ClockError = d.observer.Stamp(), present, d.observer.ClockError(d.lastCall)
 	d.lastCall = conn.Call
 	if !present {
-		d.unfinished, d.received, d.subscribed = nil, nil, nil
+		d.unfinished = nil
+		d.subscribed = nil
+		d.receiver = mqttconn.Receiver{}
 	}
 	for _, m := range d.unfinished {
 		if m.released {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 	"github.com/weirmq/weir/sim/messaging/mqttconn"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
 )
@@ -14,14 +15,13 @@ import (
 type link struct {
 	device *Device
 	h      host.Host
-	conn   host.Conn
+	conn   mqttconn.Conn
 	index  int // in the history
 
 	accepted, closed bool
 	silent           bool // it has sent DISCONNECT
 	replaced         bool // another has the session state now
 
-	unread    []byte
 	acks      []byte         // of deliveries, not sent yet
 	requests  map[uint16]int // SUBSCRIBE and UNSUBSCRIBE without a response: their indexes in the history
 	requested uint16
@@ -32,7 +32,7 @@ type link struct {
 func (l *link) close() {
 	if !l.closed {
 		l.closed = true
-		_ = l.conn.Close() // it may have been reset
+		l.conn.HangUp()
 	}
 }
 
@@ -42,8 +42,7 @@ func (l *link) write(packet []byte) {
 		return
 	}
 	l.wroteAt = l.h.Now()
-	l.conn.SetDeadlines(0, l.wroteAt.Add(Patience))
-	_, err := l.conn.Write(packet)
+	err := l.conn.Send(packet)
 	if errors.Is(err, host.ErrTimeout) { // a part of the packet may have been sent
 		l.close()
 	}
@@ -100,30 +99,29 @@ func (l *link) poll(wait time.Duration, done func() bool) {
 		if l.closed || done != nil && done() {
 			return
 		}
-		l.unread = slices.Grow(l.unread, 1<<10)
-		l.conn.SetDeadlines(until, 0)
-		n, err := l.conn.Read(l.unread[len(l.unread):cap(l.unread)])
-		l.unread = l.unread[:len(l.unread)+n]
-		l.serveUnread()
-		if errors.Is(err, host.ErrTimeout) {
+		if l.serveArrived(until) != nil {
 			return
-		} else if err != nil {
-			l.close()
 		}
 	}
 }
 
-func (l *link) serveUnread() {
-	for !l.closed {
-		p, size, err := l.device.Version.Decode(l.unread)
-		if err != nil {
+// serveArrived serves the next packet and those that have arrived with it, so that their acknowledgements share a
+// write.
+func (l *link) serveArrived(until host.Time) error {
+	for {
+		p, err := l.conn.Next(until)
+		switch {
+		case err == nil:
+			l.serve(&p)
+		case errors.Is(err, clientconn.ErrSilent):
+		case errors.Is(err, clientconn.ErrUnserved):
+			l.close()
+		default:
 			l.misbehaved(err.Error(), &p)
 		}
-		if size == 0 {
-			return
+		if err != nil || l.closed || len(l.conn.Unread()) == 0 {
+			return err
 		}
-		l.serve(&p)
-		l.unread = l.unread[size:]
 	}
 }
 
@@ -145,11 +143,12 @@ func (l *link) serve(p *mqttconn.Packet) {
 	case l.replaced:
 	case p.Type == mqttconn.TypePingresp:
 		l.pingedAt = 0
-	case p.Type == mqttconn.TypePublish:
-		l.deliver(p)
-	case p.Type == mqttconn.TypePubrel:
-		l.device.received = slices.DeleteFunc(l.device.received, func(id uint16) bool { return id == p.ID })
-		l.acks = append(l.acks, mqttconn.Ack(mqttconn.TypePubcomp, p.ID)...)
+	case p.Type == mqttconn.TypePublish, p.Type == mqttconn.TypePubrel:
+		ack, isNew := l.device.receiver.Accept(p)
+		l.acks = append(l.acks, ack...)
+		if isNew {
+			l.deliver(p)
+		}
 	default:
 		l.acknowledged(p)
 	}
@@ -184,23 +183,13 @@ func (l *link) subscribed(p *mqttconn.Packet) {
 	}
 }
 
-// deliver hands a message to the application, unless its identifier shows that it is a repetition at QoS 2.
+// deliver hands a message to the application.
 func (l *link) deliver(p *mqttconn.Packet) {
 	d := l.device
 	value, known := d.observer.Identify(p.Payload)
 	if !known && len(p.Payload) > 0 {
 		l.misbehaved("a payload that nobody sent", p)
 		return
-	}
-	switch p.QoS {
-	case 1:
-		l.acks = append(l.acks, mqttconn.Ack(mqttconn.TypePuback, p.ID)...)
-	case 2:
-		l.acks = append(l.acks, mqttconn.Ack(mqttconn.TypePubrec, p.ID)...)
-		if slices.Contains(d.received, p.ID) {
-			return
-		}
-		d.received = append(d.received, p.ID)
 	}
 	properties, err := mqttconn.DecodeProperties(p.EncodedProperties)
 	if err != nil {

@@ -33,28 +33,13 @@ type Packet struct {
 func (p *Packet) Refuses() bool { return p.Code >= CodeFailure || p.Type == TypeConnack && p.Code != 0 }
 
 // Read reads one packet and nothing beyond it. An error loses what it has read, so a client that goes on after a
-// timeout needs a buffer and [Version.Decode] instead.
+// timeout needs a [Conn].
 func (v Version) Read(r io.Reader) (Packet, error) {
 	frame, err := ReadFrame(r)
 	if err != nil {
 		return Packet{}, err
 	}
 	return v.decodeBody(frame)
-}
-
-// Decode returns the first packet in data, which it does not copy. The size is 0 if the packet is incomplete or
-// malformed.
-func (v Version) Decode(data []byte) (_ Packet, size int, _ error) {
-	headerSize, bodySize, err := measure(data)
-	size = headerSize + bodySize
-	if size == 0 || size > len(data) {
-		return Packet{}, 0, err
-	}
-	p, err := v.decodeBody(newFrame(data[0], data[headerSize:size]))
-	if err != nil {
-		return p, 0, err
-	}
-	return p, size, nil
 }
 
 func (v Version) decodeBody(frame Frame) (Packet, error) {

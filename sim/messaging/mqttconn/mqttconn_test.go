@@ -70,25 +70,16 @@ func TestAPacketIsReadOnlyWhenComplete(t *testing.T) {
 	}
 	encoded := sent.Encode(V5)
 	for arrived := range len(encoded) {
-		_, size, err := V5.Decode(encoded[:arrived])
-		require.NoError(t, err)
-		require.Zero(t, size)
-		_, err = V5.Read(bytes.NewReader(encoded[:arrived]))
+		_, err := V5.Read(bytes.NewReader(encoded[:arrived]))
 		require.Error(t, err)
 	}
 
-	twice := bytes.Repeat(encoded, 2)
-	p, size, err := V5.Decode(twice)
+	r := bytes.NewReader(bytes.Repeat(encoded, 2))
+	p, err := V5.Read(r)
 	require.NoError(t, err)
-	require.Equal(t, len(encoded), size)
 	properties, err := DecodeProperties(p.EncodedProperties)
 	require.NoError(t, err)
 	require.Equal(t, sent, Publish{p.ID, p.Topic, p.Payload, p.QoS, p.Retain, p.Duplicate, properties})
-
-	r := bytes.NewReader(twice)
-	read, err := V5.Read(r)
-	require.NoError(t, err)
-	require.Equal(t, p, read)
 	require.Equal(t, len(encoded), r.Len(), "the second packet stays unread")
 }
 
@@ -101,9 +92,24 @@ func TestMalformedPacketsAreRefused(t *testing.T) {
 		"a topic beyond the body": "\x30\x03\x00\x09t",
 		"QoS 3":                   string(Publish{ID: 1, Topic: "t", QoS: 3}.Encode(V5)),
 	} {
-		_, _, err := V5.Decode([]byte(encoded))
+		_, err := V5.Read(strings.NewReader(encoded))
 		assert.ErrorIs(t, err, ErrMalformed, name)
-		_, err = V5.Read(strings.NewReader(encoded))
-		assert.ErrorIs(t, err, ErrMalformed, name)
+	}
+}
+
+func TestAMessageOfQoS2IsNewOnlyOnceUntilItsRelease(t *testing.T) {
+	publish := &Packet{Frame: Frame{Type: TypePublish}, ID: 7, QoS: 2}
+	release := &Packet{Frame: Frame{Type: TypePubrel}, ID: 7}
+	var r Receiver
+	for i, step := range []struct {
+		packet *Packet
+		ack    Type
+		isNew  bool
+	}{
+		{publish, TypePubrec, true}, {publish, TypePubrec, false}, {release, TypePubcomp, false}, {publish, TypePubrec, true},
+	} {
+		ack, isNew := r.Accept(step.packet)
+		assert.Equal(t, Ack(step.ack, 7), ack, i)
+		assert.Equal(t, step.isNew, isNew, i)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 // attributes returns those with which the queue is created.
@@ -34,7 +35,7 @@ func (c *Client) CheckAttributes(exists func(queue string) bool) error {
 			continue
 		}
 		want := q.attributes()
-		resp, res := c.sqs("GetQueueAttributes", q, &request{AttributeNames: slices.Sorted(maps.Keys(want))})
+		resp, res := c.sqs("GetQueueAttributes", q, sqsconn.Request{AttributeNames: slices.Sorted(maps.Keys(want))})
 		if !c.expect("describing "+q.Name, res) {
 			return fmt.Errorf("describe %s: %w", q.Name, errRequest)
 		}
@@ -55,7 +56,7 @@ func (c *Client) ensure(q *queue) bool {
 		return false
 	}
 	call := c.now()
-	_, res := c.sqs("CreateQueue", q, &request{QueueName: q.Name, Attributes: q.attributes()})
+	_, res := c.sqs("CreateQueue", q, sqsconn.Request{QueueName: q.Name, Attributes: q.attributes()})
 	var allowed []string
 	if q.Name == Temporary {
 		allowed = []string{"QueueDeletedRecently"}
@@ -81,7 +82,7 @@ func (c *Client) Clear() {
 	switch {
 	case q == nil:
 	case q.Name == Plain:
-		_, res := c.sqs("DeleteQueue", q, &request{})
+		_, res := c.sqs("DeleteQueue", q, sqsconn.Request{})
 		if c.expect("deleting a Kafka topic", res, codeInvalid, "UnsupportedOperation") {
 			c.w.Fail("DeleteQueue deleted the Kafka topic %s", q.Name)
 		}
@@ -105,7 +106,7 @@ func (c *Client) clear(q *queue, action string) bool {
 	i := len(c.history.Clears)
 	c.history.Clears = append(c.history.Clears, msgcheck.QueueClear{Queue: q.Name, Delete: action == "DeleteQueue",
 		Outcome: check.Unknown, Call: c.now(), Return: check.NoReturn})
-	_, res := c.sqs(action, q, &request{})
+	_, res := c.sqs(action, q, sqsconn.Request{})
 	c.history.Clears[i].Outcome, c.history.Clears[i].Return = res.Outcome, c.ended(res.Outcome)
 	return c.expect(action, res, "PurgeQueueInProgress")
 }

@@ -189,8 +189,7 @@ func (c *AMQPClient) take(queue string, prefetch int, hold time.Duration) (list 
 	if c.call(wire.Method{ID: wire.BasicCancel, Consumer: "c"}) == nil {
 		return nil, false
 	}
-	messages, received := c.inbox, c.now()
-	c.inbox = nil
+	messages, received := c.Deliveries(), c.now()
 	if len(messages) > prefetch {
 		c.w.Fail("%s delivered %d messages with a prefetch count of %d", c.addr, len(messages), prefetch)
 	}

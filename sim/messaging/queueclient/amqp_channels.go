@@ -139,8 +139,8 @@ func (c *AMQPClient) readNumbers(queue string) (numbers []int, whole bool) {
 	if c.call(wire.Method{ID: wire.BasicCancel, Consumer: queue}) == nil {
 		return nil, false
 	}
-	for i := range c.inbox {
-		add(&c.inbox[i])
+	for _, m := range c.Deliveries() {
+		add(&m)
 	}
 	for {
 		m := c.get(queue)

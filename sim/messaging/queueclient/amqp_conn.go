@@ -2,13 +2,12 @@ package queueclient
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
 	wire "github.com/weirmq/weir/broker/messaging/amqpwire"
-	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim/messaging/amqpconn"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
 )
 
 // AMQPPort is the port on which every broker listens.
@@ -26,11 +25,11 @@ const (
 // failure it hangs up.
 type AMQPClient struct {
 	*Client
-	user      string             // that it names without a login
-	open      bool               // the channel is
-	tx        bool               // it has transactions
-	published uint64             // on it
-	inbox     []amqpconn.Message // that arrived while the client waited for something else
+	user      string // that it names without a login
+	open      bool   // the channel is
+	tx        bool   // it has transactions
+	published uint64 // on it
+	channel   amqpconn.Conn
 }
 
 // NewAMQPClient returns a client that begins at the n-th broker. The caller sets its Task.
@@ -39,7 +38,9 @@ func (r *Run) NewAMQPClient(n int) *AMQPClient { return &AMQPClient{Client: r.Ne
 // Close hangs up without a word.
 func (c *AMQPClient) Close() {
 	c.Client.Close()
-	c.open, c.published, c.inbox = false, 0, nil
+	c.open = false
+	c.published = 0
+	c.channel = amqpconn.Conn{}
 }
 
 // fail hangs up, so that the next connection goes to another broker.
@@ -61,14 +62,15 @@ func (c *AMQPClient) dial() bool {
 	if c.tx {
 		mode.ID = wire.TxSelect
 	}
-	c.open = c.shakeHands() && c.call(mode) != nil
+	c.channel = amqpconn.Conn{Conn: c.conn}
+	c.open = c.check(c.channel.Open(c.handshake())) && c.call(mode) != nil
 	if c.open {
 		c.Login.accepted(c.addr)
 	}
 	return c.open
 }
 
-func (c *AMQPClient) shakeHands() bool {
+func (c *AMQPClient) handshake() amqpconn.Handshake {
 	handshake := amqpconn.Handshake{FrameMax: wire.FrameMin, Heartbeat: amqpHeartbeat}
 	login := c.Login
 	if c.user != "" {
@@ -80,28 +82,37 @@ func (c *AMQPClient) shakeHands() bool {
 		handshake.ClientProperties = wire.Table{}.With("capabilities", capabilities.Value())
 		handshake.Credentials = amqpconn.Plain(login.User, login.Password)
 	}
-	for _, step := range handshake.Steps() {
-		if !c.write(step.Request) {
-			return false
-		}
-		if step.Response != 0 && c.await(step.Response) == nil {
-			return false
-		}
-	}
-	return true
+	return handshake
 }
 
-func (c *AMQPClient) write(frames []byte) bool {
-	if c.conn == nil {
-		return false
+// check reports whether err is nil. Otherwise it hangs up, and fails the run unless a fault can explain the error.
+func (c *AMQPClient) check(err error) bool {
+	if err == nil {
+		return true
 	}
-	c.conn.SetDeadlines(0, c.Host.Now().Add(c.Patience))
-	_, err := c.conn.Write(frames)
-	if err != nil {
-		return c.fail()
+	if !errors.Is(err, clientconn.ErrUnserved) && !c.isRefusal(err) {
+		c.w.Fail("the AMQP connection to %s: %w", c.addr, err)
 	}
-	return true
+	return c.fail()
 }
+
+// isRefusal reports whether the broker has closed the connection or the channel in a way that faults and limits allow.
+func (c *AMQPClient) isRefusal(err error) bool {
+	m, unexpected := errors.AsType[*amqpconn.UnexpectedError](err)
+	switch {
+	case !unexpected:
+		return false
+	case m.ID == wire.ChannelClose:
+		return m.Want[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion")
+	case m.ID != wire.ConnectionClose:
+		return false
+	case m.Code == wire.AccessRefused:
+		return c.Login.mayBeUnknownAt(c.addr)
+	}
+	return m.Code == wire.ConnectionForced || m.Code == wire.InternalError || m.Code == wire.ResourceError
+}
+
+func (c *AMQPClient) write(frames []byte) bool { return c.conn != nil && c.check(c.conn.Send(frames)) }
 
 // post sends a method without waiting.
 func (c *AMQPClient) post(m wire.Method) bool { return c.write(amqpconn.Encode(m)) }
@@ -116,33 +127,8 @@ func (c *AMQPClient) call(m wire.Method) *amqpconn.Message {
 
 // await returns the next of some methods, or nil. It keeps the deliveries that it passes.
 func (c *AMQPClient) await(ids ...wire.MethodID) *amqpconn.Message {
-	for until := c.Host.Now().Add(c.Patience); ; {
-		m := c.read(until)
-		switch {
-		case m == nil:
-		case slices.Contains(ids, m.ID):
-			return m
-		case m.ID == wire.BasicDeliver:
-			c.inbox = append(c.inbox, *m)
-			continue
-		case m.ID == wire.ConnectionClose && m.Code == wire.AccessRefused && c.Login.mayBeUnknownAt(c.addr):
-		case m.ID == wire.ConnectionClose && m.Code == wire.ResourceError: // a quota or a memory limit
-		case m.ID == wire.ChannelClose && ids[0] == wire.TxCommitOK && strings.Contains(m.Text, "partial tx completion"):
-		case m.ID != wire.ConnectionClose || m.Code != wire.ConnectionForced && m.Code != wire.InternalError:
-			c.w.Fail("%s sent the AMQP method %x with %q, instead of one of %x", c.addr, m.ID, m.Text, ids)
-		}
-		c.fail()
-		return nil
-	}
-}
-
-// read returns the next method with its body, or nil.
-func (c *AMQPClient) read(until host.Time) *amqpconn.Message {
-	c.conn.SetDeadlines(until, until)
-	m, err := amqpconn.Read(c.conn)
-	if _, malformed := errors.AsType[*wire.Error](err); malformed {
-		c.w.Fail("%s sent a malformed AMQP frame: %w", c.addr, err)
-	}
+	m, err := c.channel.Await(c.deadline(), ids...)
+	c.check(err)
 	return m
 }
 

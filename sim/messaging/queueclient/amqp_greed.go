@@ -89,8 +89,8 @@ func (c *AMQPClient) openChannels(count int) (admitted bool, _ error) {
 }
 
 func (c *AMQPClient) awaitOpened() (admitted bool, _ error) {
-	switch m := c.read(c.Host.Now().Add(c.Patience)); {
-	case m == nil:
+	switch m, err := c.channel.Await(c.deadline(), wire.ChannelOpenOK, wire.ChannelClose, wire.ConnectionClose); {
+	case err != nil:
 	case m.ID == wire.ChannelOpenOK:
 		return true, nil
 	case m.Code == wire.ResourceError && strings.Contains(m.Text, "--memory"):

@@ -138,10 +138,9 @@ func (k *Keeper) Resume() error {
 }
 
 func (k *Keeper) checkInbox() {
-	for _, m := range k.inbox {
+	for _, m := range k.Deliveries() {
 		k.checkDelivery(m.Consumer, &m)
 	}
-	k.inbox = nil
 }
 
 func (k *Keeper) checkDelivery(queue string, m *amqpconn.Message) {
@@ -215,7 +214,7 @@ func (c *AMQPClient) ShareBurst() error {
 		if !w.sync() {
 			return errRequest
 		}
-		shares = append(shares, len(w.inbox))
+		shares = append(shares, len(w.channel.Deliveries))
 	}
 	if slices.Contains(shares, 0) {
 		return fmt.Errorf("the idle workers of %s got %v messages", queue, shares)

@@ -1,17 +1,18 @@
 package queueclient
 
 import (
-	"encoding/json"
+	"cmp"
 	"encoding/xml"
+	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire"
-	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/messaging/clientconn"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 const (
@@ -28,8 +29,7 @@ type Client struct {
 	*Run
 	broker int // an index into World.Brokers
 	addr   string
-	conn   host.Conn
-	http   *simhttp.Client
+	conn   *clientconn.Conn
 	held   []int // deliveries that it has yet to delete
 	sentAt int64 // of the last RocketMQ request
 
@@ -55,11 +55,17 @@ func (r *Run) NewClient(n int) *Client { return &Client{Run: r, broker: n} }
 
 // Close hangs up. The next request dials again.
 func (c *Client) Close() {
-	if c.conn != nil {
-		_ = c.conn.Close() // nothing is left to send
-		c.conn = nil
-	}
+	c.conn.HangUp()
+	c.conn = nil
 }
+
+// leave hangs up, so that the next request goes to another broker.
+func (c *Client) leave() {
+	c.Close()
+	c.broker++
+}
+
+func (c *Client) deadline() host.Time { return c.Host.Now().Add(c.Patience) }
 
 func (c *Client) oneIn(n int) bool { return c.Rand.IntN(n) == 0 }
 
@@ -77,18 +83,17 @@ var (
 
 // connect tries one broker after another, for as long as the client would wait for a response.
 func (c *Client) connect(port string) bool {
-	for until := c.Host.Now().Add(c.Patience); ; c.broker++ {
+	for until := c.deadline(); ; c.broker++ {
 		brokers := c.w.Brokers()
 		addr := brokers[c.broker%len(brokers)] + ":" + c.Login.port(port)
 		if c.conn != nil && c.addr == addr {
 			return true
 		}
 		c.Close()
-		sc, cancel := c.Scope.Child(c.Host.Now().Add(dialTimeout))
-		conn, err := c.Host.Network().Dial(sc, addr)
-		cancel()
+		conn, err := clientconn.Dial(c.Host, c.Scope, addr, dialTimeout, c.deadline)
 		if err == nil {
-			c.addr, c.conn, c.http = addr, conn, simhttp.NewClient(conn)
+			conn.Sign = func(req *httpwire.Request, body []byte) { c.sign(port, req, body) }
+			c.addr, c.conn = addr, conn
 			return true
 		}
 		if c.Host.Now() >= until || c.Host.Sleep(c.Scope, redialPause) != nil {
@@ -98,51 +103,54 @@ func (c *Client) connect(port string) bool {
 	}
 }
 
-// exchange sends a request, and returns the body of the response. After an unknown outcome, the client goes on to
-// another broker.
-func (c *Client) exchange(port string, req httpwire.Request, body []byte, wait time.Duration) ([]byte, result) {
-	if !c.connect(port) {
-		return nil, notDone
-	}
-	deadline := c.Host.Now().Add(c.Patience + wait)
-	c.conn.SetDeadlines(deadline, deadline)
-	req.Host = c.addr
-	c.sign(port, &req, body)
-	resp, err := c.http.Do(req, body)
-	if err != nil || resp.Close {
+// outcome takes the response to an HTTP request, or nil, and the error code in it. After an unknown outcome, the client
+// goes on to another broker.
+func (c *Client) outcome(resp *httpwire.Response, code string) result {
+	if resp == nil || resp.Close {
 		c.Close()
 	}
-	if err != nil {
-		c.broker++
-		return nil, unknown
-	}
 	switch {
-	case resp.Status < 300:
-		return resp.Body, succeeded
-	case resp.Status < 500:
-		return nil, refusal(port, resp.Body)
+	case resp == nil, resp.Status >= 500:
+		c.broker++
+		return unknown
+	case resp.Status >= 300:
+		return refused(cmp.Or(code, "malformed"), string(resp.Body))
 	}
-	c.broker++
-	return nil, unknown
+	return succeeded
 }
 
-func refusal(port string, body []byte) result {
-	var e struct {
-		Code string `json:"__type" xml:"Code"`
+// callSQS performs an action. queue is "" if the action has no QueueUrl.
+func (c *Client) callSQS(action, queue string, req sqsconn.Request) (sqsconn.Response, result) {
+	if !c.connect(SQSPort) {
+		return sqsconn.Response{}, notDone
 	}
-	decode := json.Unmarshal
-	if port == MNSPort {
-		decode = xml.Unmarshal
+	resp, err := sqsconn.Call(c.conn, action, queue, req)
+	if err != nil && !errors.Is(err, clientconn.ErrUnserved) {
+		c.w.Fail("%w", err)
 	}
-	if decode(body, &e) != nil || e.Code == "" {
-		e.Code = "malformed"
+	return resp, c.outcome(resp.HTTP, resp.ErrorType)
+}
+
+// callMNS sends a request, and returns the body of its response if it has succeeded.
+func (c *Client) callMNS(req httpwire.Request, body []byte, wait time.Duration) ([]byte, result) {
+	if !c.connect(MNSPort) {
+		return nil, notDone
 	}
-	return refused(e.Code, string(body))
+	resp, err := c.conn.Do(req, body, wait)
+	if err != nil {
+		return nil, c.outcome(nil, "")
+	}
+	if resp.Status < 300 {
+		return resp.Body, c.outcome(resp, "")
+	}
+	var refusal struct{ Code string }
+	_ = xml.Unmarshal(resp.Body, &refusal) // outcome reports a refusal without a code as malformed
+	return nil, c.outcome(resp, refusal.Code)
 }
 
 // refused drops the namespace of a code. SQS has two names for some, and uses the older in batches.
 func refused(code, text string) result {
-	code = code[strings.LastIndexAny(code, "#.")+1:]
+	code = sqsconn.ErrorCode(code)
 	switch code {
 	case "NonExistentQueue":
 		code = codeNoQueue
@@ -154,60 +162,10 @@ func refused(code, text string) result {
 	return result{check.Failed, code, text}
 }
 
-// request has the fields of all SQS actions that the clients use.
-type request struct {
-	QueueName           string            `json:",omitempty"`
-	QueueURL            string            `json:"QueueUrl,omitempty"`
-	Attributes          map[string]string `json:",omitempty"`
-	AttributeNames      []string          `json:",omitempty"`
-	Entries             []entry           `json:",omitempty"`
-	MaxNumberOfMessages int               `json:",omitempty"`
-	WaitTimeSeconds     int               `json:",omitempty"`
-	entry
-}
-
-// entry is an entry of a batch, or the fields that it shares with the action for a single message.
-type entry struct {
-	ID                string `json:"Id,omitempty"`
-	MessageBody       string `json:",omitempty"`
-	DelaySeconds      int    `json:",omitempty"`
-	MessageGroupID    string `json:"MessageGroupId,omitempty"`
-	DeduplicationID   string `json:"MessageDeduplicationId,omitempty"`
-	ReceiptHandle     string `json:",omitempty"`
-	VisibilityTimeout *int   `json:",omitempty"`
-}
-
-// response has the fields of all SQS responses that the clients read.
-type response struct {
-	Attributes map[string]string
-	Messages   []struct {
-		ID                  string `json:"MessageId"`
-		ReceiptHandle, Body string
-		Attributes          struct {
-			Count int `json:"ApproximateReceiveCount,string"`
-		}
-	}
-	Successful, Failed []struct {
-		ID            string `json:"Id"`
-		Code, Message string
-		SenderFault   bool
-	}
-}
-
 // sqs performs an action on a queue. It fails the run if the broker denies that a queue exists which must.
-func (c *Client) sqs(action string, q *queue, req *request) (resp response, _ result) {
-	if req.QueueName == "" {
-		req.QueueURL = "http://weir/000000000000/" + q.Name
-	}
-	body, _ := json.Marshal(req) // strings and numbers cannot fail
-	head := sqsRequest(action)
+func (c *Client) sqs(action string, q *queue, req sqsconn.Request) (sqsconn.Response, result) {
 	existsSince := q.existsSince
-	body, res := c.exchange(SQSPort, head, body, time.Duration(req.WaitTimeSeconds)*time.Second)
-	if res.Outcome == check.OK && len(body) > 0 {
-		if err := json.Unmarshal(body, &resp); err != nil {
-			c.w.Fail("%s on %s: %w: %s", action, q.Name, err, body)
-		}
-	}
+	resp, res := c.callSQS(action, q.Name, req)
 	return resp, c.excuseMissing(q, existsSince, res)
 }
 
@@ -221,22 +179,22 @@ func (c *Client) excuseMissing(q *queue, existsSince int64, res result) result {
 }
 
 // batch performs an action for one entry, or its batch form, and returns the result of each entry.
-func (c *Client) batch(action string, q *queue, entries []entry) []result {
+func (c *Client) batch(action string, q *queue, entries []sqsconn.Request) []result {
 	if len(entries) == 1 && c.oneIn(2) {
-		_, res := c.sqs(action, q, &request{entry: entries[0]})
+		_, res := c.sqs(action, q, entries[0])
 		return []result{res}
 	}
 	for i := range entries {
 		entries[i].ID = string(rune('0' + i))
 	}
 	existsSince := q.existsSince
-	resp, whole := c.sqs(action+"Batch", q, &request{Entries: entries})
+	resp, whole := c.sqs(action+"Batch", q, sqsconn.Request{Entries: entries})
 	if whole.Outcome != check.OK {
 		return slices.Repeat([]result{whole}, len(entries))
 	}
 	results := slices.Repeat([]result{{check.Unknown, "missing", "the response lacks the entry"}}, len(entries))
 	for n, r := range slices.Concat(resp.Successful, resp.Failed) {
-		switch i := slices.IndexFunc(entries, func(e entry) bool { return e.ID == r.ID }); {
+		switch i := slices.IndexFunc(entries, func(e sqsconn.Request) bool { return e.ID == r.ID }); {
 		case i < 0:
 			c.w.Fail("%sBatch on %s: the response has the entry %q", action, q.Name, r.ID)
 		case n < len(resp.Successful):
@@ -256,7 +214,7 @@ func (c *Client) mns(method, target, element, content string) result {
 	if element != "" {
 		body = []byte("<" + element + ` xmlns="http://mns.aliyuncs.com/doc/v1/">` + content + "</" + element + ">")
 	}
-	_, res := c.exchange(MNSPort, mnsRequest(method, target, body), body, 0)
+	_, res := c.callMNS(mnsRequest(method, target, body), body, 0)
 	return res
 }
 

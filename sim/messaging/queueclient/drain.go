@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 const (
@@ -93,7 +94,7 @@ func clockStepSlack(w World, quiet time.Duration) time.Duration {
 // count returns how many messages of a queue are visible or in flight.
 func (c *Client) count(q *queue) (n int, _ error) {
 	names := []string{"ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"}
-	resp, res := c.sqs("GetQueueAttributes", q, &request{AttributeNames: names})
+	resp, res := c.sqs("GetQueueAttributes", q, sqsconn.Request{AttributeNames: names})
 	if !c.expect("counting the messages of "+q.Name, res) {
 		return 0, fmt.Errorf("count the messages of %s: %w", q.Name, errRequest)
 	}

@@ -71,11 +71,10 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 	if !c.connect(RocketMQPort) {
 		return nil, notDone
 	}
-	deadline := c.Host.Now().Add(c.Patience + wait)
-	c.conn.SetDeadlines(deadline, deadline)
+	c.conn.StartRequest(wait)
 	wire, _ := proto.Marshal(request) // its strings are UTF-8
 	c.sentAt = c.w.Now()
-	response, err := simgrpc.Do(c.conn, simgrpc.Request{
+	response, err := simgrpc.Do(c.conn.Conn, simgrpc.Request{
 		Method: "/apache.rocketmq.v2.MessagingService/" + method, Header: c.grpcHeader(), Message: wire, Open: wait,
 	})
 	const grpcUnavailable = 14 // an isolated broker sends it before it closes the connection
@@ -83,8 +82,7 @@ func (c *Client) grpc(method string, request proto.Message, wait time.Duration) 
 		err = errors.New(response.Message)
 	}
 	if err != nil {
-		c.Close()
-		c.broker++
+		c.leave()
 		return nil, unknown
 	}
 	if code, text, found := strings.Cut(response.Message, ": "); found && method == "Telemetry" { // its way to refuse

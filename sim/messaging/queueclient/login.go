@@ -67,11 +67,11 @@ func (c *Client) sign(port string, req *httpwire.Request, body []byte) {
 	if l == nil {
 		return
 	}
-	now := l.Wall().UTC()
 	if port == SQSPort {
-		l.signAWS(now, req, body)
+		l.SignAWS(req, body)
 		return
 	}
+	now := l.Wall().UTC()
 	req.Header.Set("Date", now.Format("Mon, 02 Jan 2006 15:04:05 GMT"))
 	if c.oneIn(2) {
 		l.signMNS(req)
@@ -80,8 +80,9 @@ func (c *Client) sign(port string, req *httpwire.Request, body []byte) {
 	}
 }
 
-// signAWS is AWS Signature Version 4.
-func (l *Login) signAWS(now time.Time, req *httpwire.Request, body []byte) {
+// SignAWS signs a request with AWS Signature Version 4.
+func (l *Login) SignAWS(req *httpwire.Request, body []byte) {
+	now := l.Wall().UTC()
 	const scheme, signed = "AWS4-HMAC-SHA256", "host;x-amz-date;x-amz-target"
 	req.Header.Set("X-Amz-Date", now.Format(compactDate))
 	canonical := fmt.Sprintf("%s\n/\n\nhost:%s\n%s\n%s\n%x",
@@ -134,14 +135,4 @@ func mac(newHash func() hash.Hash, key, text string) string {
 	m := hmac.New(newHash, []byte(key))
 	m.Write([]byte(text))
 	return string(m.Sum(nil))
-}
-
-// SQSRequest returns the head of an action for a broker's address, signed unless the login is nil.
-func (l *Login) SQSRequest(addr, action string, body []byte) httpwire.Request {
-	req := sqsRequest(action)
-	req.Host = addr
-	if l != nil {
-		l.signAWS(l.Wall().UTC(), &req, body)
-	}
-	return req
 }

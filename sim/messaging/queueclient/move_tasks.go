@@ -2,7 +2,6 @@ package queueclient
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 // WorkMoved counts the messages that a move task had to move, and did.
@@ -40,21 +40,12 @@ func (ids messageIDs) add(id, body string) (isNew bool) {
 // Mover is a client that uses message move tasks.
 type Mover struct{ *Client }
 
-type moveResponse struct {
-	TaskHandle string
-	Results    []struct{ Status, FailureReason string }
-}
-
 func arnOf(q *queue) string { return "arn:aws:sqs:us-east-1:000000000000:" + q.Name }
 
-func (c Mover) moveAction(action, fields string, allowed ...string) (resp moveResponse, ok bool) {
-	body := fmt.Appendf(nil, `{"SourceArn":%q%s}`, arnOf(&c.moves.from), fields)
-	body, res := c.exchange(SQSPort, sqsRequest(action), body, 0)
-	ok = c.expect(action, res, allowed...)
-	if ok && json.Unmarshal(body, &resp) != nil {
-		c.w.Fail("%s has the response %s", action, body)
-	}
-	return resp, ok
+func (c Mover) moveAction(action string, req sqsconn.Request, allowed ...string) (_ sqsconn.Response, ok bool) {
+	req.SourceArn = arnOf(&c.moves.from)
+	resp, res := c.callSQS(action, "", req)
+	return resp, c.expect(action, res, allowed...)
 }
 
 func (c Mover) ensureMoveQueues() bool {
@@ -62,7 +53,7 @@ func (c Mover) ensureMoveQueues() bool {
 	m.from.Queue = msgcheck.Queue{Name: "move-from", TTL: int64(longTTL)}
 	m.to.Queue = msgcheck.Queue{Name: "move-to", TTL: int64(longTTL), DeadLetter: m.from.Name, MaxReceives: 1000}
 	if !m.to.created && c.ensure(&m.from) {
-		_, res := c.sqs("CreateQueue", &m.to, &request{QueueName: m.to.Name, Attributes: m.to.attributes()})
+		_, res := c.sqs("CreateQueue", &m.to, sqsconn.Request{QueueName: m.to.Name, Attributes: m.to.attributes()})
 		m.to.created = c.expect("creating "+m.to.Name, res)
 		m.left, m.got = messageIDs{}, messageIDs{}
 		m.sentAt, m.movedBy = map[string]int64{}, map[string]int64{}
@@ -76,7 +67,7 @@ func (c Mover) StartMoveTask() {
 	if !c.ensureMoveQueues() {
 		return
 	}
-	entries := make([]entry, 2+c.Rand.IntN(5))
+	entries := make([]sqsconn.Request, 2+c.Rand.IntN(5))
 	for i := range entries {
 		entries[i].MessageBody = fmt.Sprint("task letter ", len(m.sentAt)+1)
 		m.sentAt[entries[i].MessageBody] = c.now()
@@ -87,13 +78,13 @@ func (c Mover) StartMoveTask() {
 		}
 	}
 	if !c.oneIn(3) { // the task must wait for this message
-		c.sqs("ReceiveMessage", &m.from, &request{entry: entry{VisibilityTimeout: new(pick(c.Rand, 3, 20, 20))}})
+		c.sqs("ReceiveMessage", &m.from, sqsconn.Request{VisibilityTimeout: new(pick(c.Rand, 3, 20, 20))})
 	}
-	fields := fmt.Sprintf(`,"DestinationArn":%q`, arnOf(&m.to)) + pick(c.Rand, "", `,"MaxNumberOfMessagesPerSecond":2`)
-	switch task, ok := c.moveAction("StartMessageMoveTask", fields, codeInvalid); { // the last may be running
+	start := sqsconn.Request{DestinationArn: arnOf(&m.to), MaxNumberOfMessagesPerSecond: pick(c.Rand, 0, 2)}
+	switch task, ok := c.moveAction("StartMessageMoveTask", start, codeInvalid); { // the last may be running
 	case ok && c.oneIn(4):
 		c.roam()
-		c.moveAction("CancelMessageMoveTask", fmt.Sprintf(`,"TaskHandle":%q`, task.TaskHandle), "ResourceNotFoundException")
+		c.moveAction("CancelMessageMoveTask", sqsconn.Request{TaskHandle: task.TaskHandle}, "ResourceNotFoundException")
 	case ok:
 		for _, body := range m.confirmed[len(m.movedBy):m.due] {
 			m.movedBy[body] = c.now()
@@ -116,7 +107,7 @@ func (c Mover) AwaitMoveTasks() error {
 	if len(c.moves.confirmed) == 0 {
 		return nil
 	}
-	list, ok := c.moveAction("ListMessageMoveTasks", `,"MaxResults":10`)
+	list, ok := c.moveAction("ListMessageMoveTasks", sqsconn.Request{MaxResults: 10})
 	if !ok {
 		return errRequest
 	}
@@ -175,7 +166,7 @@ func (c *Client) findBodies(q *queue, found map[string]bool) bool {
 func (c *Client) findMessages(q *queue, note func(id, body string) bool) bool {
 	lease := 10 // seconds, in which the receives get past these messages
 	for {
-		want := &request{MaxNumberOfMessages: batchMax, entry: entry{VisibilityTimeout: &lease}}
+		want := sqsconn.Request{MaxNumberOfMessages: batchMax, VisibilityTimeout: &lease}
 		resp, res := c.sqs("ReceiveMessage", q, want)
 		more := false
 		for _, m := range resp.Messages {

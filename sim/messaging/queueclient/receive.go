@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 const (
@@ -103,8 +104,8 @@ func (c *Client) receive(q *queue, limit, lease, wait int) (deliveries []int, ok
 		return c.receiveInGroup(q, limit, false, wait)
 	}
 	call := c.now()
-	resp, res := c.sqs("ReceiveMessage", q, &request{AttributeNames: []string{"ApproximateReceiveCount"},
-		MaxNumberOfMessages: limit, WaitTimeSeconds: wait, entry: entry{VisibilityTimeout: &lease}})
+	resp, res := c.sqs("ReceiveMessage", q, sqsconn.Request{AttributeNames: []string{"ApproximateReceiveCount"},
+		MaxNumberOfMessages: limit, WaitTimeSeconds: wait, VisibilityTimeout: &lease})
 	if len(resp.Messages) > limit {
 		c.w.Fail("%s delivered %d messages, and %d were asked for", q.Name, len(resp.Messages), limit)
 	}
@@ -117,7 +118,7 @@ func (c *Client) receive(q *queue, limit, lease, wait int) (deliveries []int, ok
 		deliveries = append(deliveries, len(c.receipts))
 		c.receipts = append(c.receipts, m.ReceiptHandle)
 		c.history.Deliveries = append(c.history.Deliveries, msgcheck.QueueDelivery{Queue: q.Name, Value: v, ID: m.ID,
-			Count: m.Attributes.Count, Lease: int64(lease) * int64(time.Second), Request: c.requests, Call: call,
+			Count: m.ReceiveCount(), Lease: int64(lease) * int64(time.Second), Request: c.requests, Call: call,
 			Return: c.now()})
 	}
 	return deliveries, c.expect("receiving from "+q.Name, res)
@@ -136,9 +137,9 @@ func (c *Client) settle(action string, q *queue, hide *int, deliveries []int) bo
 	if q.group {
 		return !slices.ContainsFunc(deliveries, func(d int) bool { return !c.settleInGroup(q, hide, d) })
 	}
-	first, entries := len(c.history.Acks), make([]entry, len(deliveries))
+	first, entries := len(c.history.Acks), make([]sqsconn.Request, len(deliveries))
 	for i, d := range deliveries {
-		entries[i] = entry{ReceiptHandle: c.receipts[d], VisibilityTimeout: hide}
+		entries[i] = sqsconn.Request{ReceiptHandle: c.receipts[d], VisibilityTimeout: hide}
 		ack := msgcheck.QueueAck{Queue: q.Name, Delivery: d, Delete: hide == nil, Outcome: check.Unknown, Call: c.now(),
 			Return: check.NoReturn}
 		if hide != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/weirmq/weir/internal/httpwire"
 	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/messaging/amqpconn"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 // This file lets another workload send its own requests over these clients' connections. They enter no history.
@@ -36,23 +37,17 @@ func (c *Client) Roam() { c.roam() }
 // Move makes the next request go to the next broker.
 func (c *Client) Move() { c.broker++ }
 
-// SQS performs an action, and returns the body of its response. wait is the long poll.
-func (c *Client) SQS(action string, body []byte, wait time.Duration) ([]byte, Reply) {
-	body, res := c.exchange(SQSPort, sqsRequest(action), body, wait)
-	return body, c.reply(res)
+// SQS performs an action on a queue.
+func (c *Client) SQS(action, queue string, req sqsconn.Request) (sqsconn.Response, Reply) {
+	resp, res := c.callSQS(action, queue, req)
+	return resp, c.reply(res)
 }
 
-func sqsRequest(action string) httpwire.Request {
-	return httpwire.Request{Method: "POST", Target: "/", Header: httpwire.Header{
-		"X-Amz-Target": {"AmazonSQS." + action}, "Content-Type": {"application/x-amz-json-1.0"},
-	}}
-}
-
-// MNS is SQS for MNS. more has further headers.
+// MNS sends a request, and returns the body of its response. more has further headers, and wait is the long poll.
 func (c *Client) MNS(method, target string, more httpwire.Header, body []byte, wait time.Duration) ([]byte, Reply) {
 	req := mnsRequest(method, target, body)
 	maps.Copy(req.Header, more)
-	body, res := c.exchange(MNSPort, req, body, wait)
+	body, res := c.callMNS(req, body, wait)
 	return body, c.reply(res)
 }
 
@@ -85,10 +80,8 @@ func (c *AMQPClient) Send(m *amqpconn.Message) bool {
 func (c *AMQPClient) Await(ids ...wire.MethodID) *amqpconn.Message { return c.await(ids...) }
 
 // Deliveries returns those that Await has passed since the last call.
-func (c *AMQPClient) Deliveries() (list []*amqpconn.Message) {
-	for i := range c.inbox {
-		list = append(list, &c.inbox[i])
-	}
-	c.inbox = nil
+func (c *AMQPClient) Deliveries() []amqpconn.Message {
+	list := c.channel.Deliveries
+	c.channel.Deliveries = nil
 	return list
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirmq/weir/sim/check"
 	"github.com/weirmq/weir/sim/messaging/msgcheck"
+	"github.com/weirmq/weir/sim/messaging/sqsconn"
 )
 
 // roam sometimes takes the client to another broker.
@@ -69,11 +70,11 @@ func (c *Client) drawMessages(q *queue) []message {
 
 // send makes one attempt, and returns the messages that are worth another.
 func (c *Client) send(q *queue, messages []message) (again []message) {
-	entries := make([]entry, len(messages))
+	entries := make([]sqsconn.Request, len(messages))
 	for i, m := range messages {
-		entries[i] = entry{MessageBody: c.Body(m.value, m.padding), DelaySeconds: int(m.delay / time.Second)}
+		entries[i] = sqsconn.Request{MessageBody: c.Body(m.value, m.padding), DelaySeconds: int(m.delay / time.Second)}
 		if q.Name == FIFO {
-			entries[i].MessageGroupID, entries[i].DeduplicationID = m.key, fmt.Sprint(uint64(m.value))
+			entries[i].GroupID, entries[i].DeduplicationID = m.key, fmt.Sprint(uint64(m.value))
 		}
 	}
 	first := c.beginSends(q.Name, messages)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/weirmq/weir/broker/messaging/rocketmqpb"
+	"github.com/weirmq/weir/sim/messaging/remotingconn"
 )
 
 // halfProducer makes the requests of transactions in one protocol. Each method reports whether it has succeeded.
@@ -68,7 +69,7 @@ func (c grpcProducer) awaitChecks(open time.Duration) (checks []halfCheck, ok bo
 
 type remotingProducer Transactor
 
-func (c remotingProducer) ask(code int, body string, fields ...any) (RemotingFrame, bool) {
+func (c remotingProducer) ask(code int, body string, fields ...any) (remotingconn.Frame, bool) {
 	f, reply := c.Remoting(code, []byte(body), 0, fields...)
 	return f, c.expect(fmt.Sprint("remoting request ", code, fields), result{reply.Outcome, reply.Code, reply.Text})
 }
@@ -76,7 +77,7 @@ func (c remotingProducer) ask(code int, body string, fields ...any) (RemotingFra
 func (c remotingProducer) prepare(t *transaction) bool {
 	defer c.Close() // or it would get checks that nobody reads
 	topic := c.transactions.to.Name
-	f, ok := c.ask(remotingSendMessageV2, t.name, "b", topic, "e", 0,
+	f, ok := c.ask(remotingconn.SendMessageV2, t.name, "b", topic, "e", 0,
 		"i", "TRAN_MSG\x01true\x02PGROUP\x01"+topic+"\x02UNIQ_KEY\x01"+t.name)
 	if !ok {
 		return false
@@ -96,7 +97,7 @@ func (c remotingProducer) end(t *transaction, commit bool) bool {
 	if commit {
 		outcome = 8
 	}
-	_, ok := c.ask(remotingEndTransaction, "", "commitLogOffset", t.id, "msgId", t.name, "commitOrRollback", outcome)
+	_, ok := c.ask(remotingconn.EndTransaction, "", "commitLogOffset", t.id, "msgId", t.name, "commitOrRollback", outcome)
 	if ok {
 		c.w.Count(WorkRemotingEnds)
 	}
@@ -106,12 +107,13 @@ func (c remotingProducer) end(t *transaction, commit bool) bool {
 func (c remotingProducer) awaitChecks(open time.Duration) (checks []halfCheck, _ bool) {
 	defer c.Close()
 	group := c.transactions.to.Name
-	joined, ok := c.ask(remotingHeartbeat, fmt.Sprintf(`{"clientID":"sim","producerDataSet":[{"groupName":%q}]}`, group))
+	heartbeat := fmt.Sprintf(`{"clientID":"sim","producerDataSet":[{"groupName":%q}]}`, group)
+	joined, ok := c.ask(remotingconn.Heartbeat, heartbeat)
 	if !ok || c.Host.Sleep(c.Scope, open) != nil {
 		return nil, false
 	}
-	left, ok := c.ask(remotingUnregisterClient, "", "producerGroup", group)
-	for _, f := range append(joined.checks, left.checks...) {
+	left, ok := c.ask(remotingconn.UnregisterClient, "", "producerGroup", group)
+	for _, f := range append(joined.Checks, left.Checks...) {
 		checks = append(checks, halfCheck{f.Messages()[0].Body, f.Fields["commitLogOffset"]})
 		c.w.Count(WorkRemotingChecks)
 	}

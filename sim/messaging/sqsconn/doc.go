@@ -1,0 +1,3 @@
+// Package sqsconn is the client's side of SQS's JSON protocol, for simulated clients. It shares no code with the
+// broker, and does not retry or judge a response. See package clientconn.
+package sqsconn
