@@ -23,7 +23,8 @@ import (
 //
 // Each reader must get the body, key, headers and properties that the manual promises, and nothing that is aborted,
 // denied or another tenant's. After the faults, every protocol must write, and every kind of consumer must have every
-// message that was not removed. With ACLs, a dead letter must then wait for as long as a Deny covers its target.
+// message that was not removed, except for an MQTT session that the removal may have ended. With ACLs, a dead letter
+// must then wait for as long as a Deny covers its target.
 
 // The roles and operations of package interop. They are stored in plans, and Pick decides their details.
 const (

@@ -280,7 +280,7 @@ func (c *Client) note(outcome check.Outcome, messages ...*message) {
 // Read receives some messages for any audience.
 func (c *Client) Read() {
 	if c.prepare() {
-		c.read(pick(c.Rand, append(c.settings.audiences(), kafkaConsumer, queueConsumers, queueConsumers)...))
+		c.read(pick(c.Rand, append(c.settings.readers(), kafkaConsumer, queueConsumers, queueConsumers)...))
 	}
 }
 

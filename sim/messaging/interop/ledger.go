@@ -66,8 +66,6 @@ func (m *message) String() string {
 
 // ledger judges what is read from one topic by what was sent to it.
 type ledger struct {
-	sessionMissedAt, sessionCheckedAt, sessionSince int64 // see renewLapsedSession
-
 	topic     string // as its clients name it
 	compacted bool
 	// clockError bounds how far the brokers' wall clocks have been apart, from a time until now.
@@ -157,8 +155,7 @@ func mayFollow(later, earlier *message) bool {
 func (l *ledger) owed(to audience) (list []*message) {
 	for _, m := range l.messages {
 		stored := m.outcome == check.OK || len(m.readBy) > 0
-		lapsed := to == mqttSession && m.sentAt < l.sessionSince
-		if stored && !lapsed && to.selects(m) && !slices.Contains(m.readBy, to) && !l.mayBeRemoved(m) {
+		if stored && to.selects(m) && !slices.Contains(m.readBy, to) && !l.mayBeRemoved(m) {
 			list = append(list, m)
 		}
 	}

@@ -59,34 +59,10 @@ func (c *Client) subscriber(by audience) *mqttclient.Device {
 	if by == mqttShare {
 		p.ID, p.Filters[0].Pattern = "worker", "$share/crew/#"
 	}
-	d := c.device(p, by)
-	if by == mqttSession && (c.settings.trimmed || c.settings.retention > 0) {
-		renewLapsedSession(c, p.ID, d)
-	}
-	return d
+	return c.device(p, by)
 }
 
-// renewLapsedSession subscribes again if a CONNECT found no session or got no response, because a session ends when
-// records that it has not read are deleted. The new one is not owed earlier messages. d may be nil, or be taken over,
-// and then another client does it.
-func renewLapsedSession(c *Client, id string, d *mqttclient.Device) {
-	s, now := c.as, c.w.Now()
-	for _, conn := range s.mqttHistory.Connections {
-		if conn.Client == id && !conn.Present {
-			s.sessionMissedAt = max(s.sessionMissedAt, conn.Call, conn.Return)
-		}
-	}
-	if d == nil || s.sessionMissedAt <= s.sessionCheckedAt {
-		return
-	}
-	d.Subscribe(d.Filters[0], false)
-	d.Poll(mqttclient.Patience, d.Idle)
-	if d.Idle() {
-		s.sessionCheckedAt, s.sessionSince = now, c.w.Now()
-	}
-}
-
-// subscribeMQTT creates the sessions, which from then on are owed every message.
+// subscribeMQTT creates the sessions, before any message is written.
 func (c *Client) subscribeMQTT() bool {
 	if !c.settings.HasMQTT() {
 		return true

@@ -2,6 +2,7 @@ package interop
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -85,8 +86,8 @@ func (s *Settings) writers() []protocol {
 	return writers
 }
 
-// audiences returns those that must get every message.
-func (s *Settings) audiences() []audience {
+// readers returns the audiences that read the topic.
+func (s *Settings) readers() []audience {
 	if s.queue {
 		return []audience{queueConsumers}
 	}
@@ -95,6 +96,14 @@ func (s *Settings) audiences() []audience {
 		audiences = append(audiences, mqttSession, mqttShare)
 	}
 	return audiences
+}
+
+// audiences returns the readers that must get every message. An MQTT session ends, and its subscription with it, when
+// records that it has not read are deleted. No client can tell when, because a CONNECT that was abandoned may start the
+// next session. So the session is owed nothing if the topic loses records.
+func (s *Settings) audiences() []audience {
+	losesRecords := s.trimmed || s.retention > 0
+	return slices.DeleteFunc(s.readers(), func(a audience) bool { return a == mqttSession && losesRecords })
 }
 
 func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
