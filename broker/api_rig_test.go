@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // These tests speak the wire protocol, request by request, to a node in a simulated world: time is
@@ -34,7 +35,7 @@ type world struct {
 	m       *sim.Machine
 	clients *sim.Machine
 	node    *node.Node
-	ended   error // why the node ended by itself, or did not start
+	ended   error // why the node ended
 
 	bandwidth int64 // of the next boot; 0 = unlimited
 	memory    int64 // of the next boot; 0 = 8 MiB
@@ -61,21 +62,22 @@ func newWorldOf(t *testing.T, cfg sim.Config) *world {
 // boot starts the node, again after a kill.
 func (r *world) boot() {
 	r.t.Helper()
-	r.node = nil
+	r.bootWith(r.config)
+}
+
+func (r *world) config(h host.Host) node.Config {
+	cfg := node.Default(cmp.Or(r.memory, 8<<20))
+	cfg.Listen, cfg.Store, cfg.Bandwidth = wireAddr, r.w.Store(h), r.bandwidth
+	cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
+	return cfg
+}
+
+func (r *world) bootWith(config func(host.Host) node.Config) {
+	r.t.Helper()
 	r.ended = nil
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
-		cfg := node.Default(cmp.Or(r.memory, 8<<20))
-		cfg.Listen, cfg.Store, cfg.Bandwidth = wireAddr, r.w.Store(h), r.bandwidth
-		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
-		n, err := node.Start(sc, h, cfg)
-		if err == nil {
-			r.node = n
-			err = n.Failed(sc)
-		}
-		r.ended = err
-	})
-	require.NoError(r.t, r.w.Run(func() bool { return r.node != nil || r.ended != nil }))
-	require.NoError(r.t, r.ended)
+	var err error
+	r.node, err = simnode.Program{Config: config, OnEnd: func(err error) { r.ended = err }}.Start(r.w, r.m)
+	require.NoError(r.t, err)
 }
 
 // kill ends the node's process at once and starts it again on the same disk.

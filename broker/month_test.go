@@ -38,7 +38,7 @@ func bootForAMonth(t *testing.T) *world {
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	r := &world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, monthDays(60)) })
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
+	r.bootWith(func(h host.Host) node.Config {
 		cfg := node.Default(monthMemory)
 		cfg.Listen, cfg.Store = wireAddr, w.Store(h)
 		cfg.WALCapacity, cfg.MetaBytes = 64<<20, 16<<20 // the simulator keeps its disks in the heap
@@ -47,13 +47,8 @@ func bootForAMonth(t *testing.T) *world {
 			clustersettings.OffsetRetention:      monthDays(7).Milliseconds(),
 			clustersettings.Retention:            monthDays(1).Milliseconds(),
 		}
-		r.node, r.ended = node.Start(sc, h, cfg)
-		if r.ended == nil {
-			r.ended = r.node.Failed(sc)
-		}
+		return cfg
 	})
-	require.NoError(t, w.Run(func() bool { return r.node != nil || r.ended != nil }))
-	require.NoError(t, r.ended)
 	return r
 }
 

@@ -45,18 +45,15 @@ func newBucketWorld(t *testing.T, memory int64) bucketWorld {
 	w := sim.New(sim.Config{Seed: 1, Store: sim.StoreConfig{Latency: each}})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	r := bucketWorld{&world{t: t, w: w, m: w.Machine("weir"), clients: w.Machine("clients")}, &stallingStore{}}
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
+	r.bootWith(func(h host.Host) node.Config {
 		r.store.Store, r.store.h = w.Store(h), h
 		cfg := node.Default(memory)
 		cfg.Listen, cfg.Store = wireAddr, r.store
 		cfg.ObjectWAL, cfg.ScaleMemory = true, true
 		cfg.WALLinger = 100 * time.Millisecond // a budget of ten PUTs a second, as on a server
 		cfg.SlabBytes, cfg.MetaBytes = int(memory/16), 4<<20
-		r.node, r.ended = node.Start(sc, h, cfg)
-		_ = h.Sleep(sc, time.Hour)
+		return cfg
 	})
-	require.NoError(t, w.Run(func() bool { return r.node != nil || r.ended != nil }))
-	require.NoError(t, r.ended)
 	return r
 }
 

@@ -134,18 +134,12 @@ func (l spanLog) paths() (paths []string) {
 
 func (r *world) rebootTraced(spans *spanLog, objectWAL bool) {
 	r.m.KillWith(sim.LoseUnsynced)
-	r.node = nil
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
-		cfg := node.Default(8 << 20)
-		cfg.Listen, cfg.Store, cfg.ObjectWAL = wireAddr, r.w.Store(h), objectWAL
-		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 2<<20, 1<<20
+	r.bootWith(func(h host.Host) node.Config {
+		cfg := r.config(h)
+		cfg.ObjectWAL = objectWAL
 		cfg.Telemetry.Traces = tracing.NewRecorder(h, spans, 1)
-		if r.node, r.ended = node.Start(sc, h, cfg); r.ended == nil {
-			r.ended = r.node.Failed(sc)
-		}
+		return cfg
 	})
-	require.NoError(r.t, r.w.Run(func() bool { return r.node != nil || r.ended != nil }))
-	require.NoError(r.t, r.ended)
 }
 
 func TestTracesFollowRecordsFromProduceToAColdFetch(t *testing.T) {

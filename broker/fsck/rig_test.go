@@ -11,13 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/fsck"
 	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/controller/clustersettings"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // image is what a volume of the world would keep in a power loss that loses all that was not synced.
@@ -77,7 +77,6 @@ type rig struct {
 	m        *sim.Machine
 	clients  *sim.Machine
 	node     *node.Node
-	ended    error
 	cache    fsck.Cache
 	checks   int
 	objects  bool // the WAL is of objects
@@ -96,30 +95,19 @@ func newRig(t testing.TB, cfg sim.Config) *rig {
 }
 
 func (r *rig) config(h host.Host) node.Config {
-	return node.Config{
-		NodeID: 1, Listen: nodeAddr, AutoCreate: true, Store: r.w.Store(h),
-		Memory: 8 << 20, SlabBytes: 256 << 10, WALCapacity: 2 << 20, MetaBytes: 1 << 20, ObjectWAL: r.objects,
-		Collect: broker.Collect{
-			Every: 700 * time.Millisecond, Grace: time.Second, Sweep: 6 * time.Second, First: 4 * time.Second,
-		},
-		UploadAge: 400 * time.Millisecond, UploadBytes: 128 << 10, ObjectBytes: 512 << 10, SettingValues: r.settings,
-	}
+	cfg := simnode.Small(nodeAddr)
+	cfg.Store = r.w.Store(h)
+	cfg.ObjectWAL = r.objects
+	cfg.SettingValues = r.settings
+	return cfg
 }
 
 // boot starts the node and waits until it serves, has failed, or is dead.
-func (r *rig) boot() error {
+func (r *rig) boot() (err error) {
 	r.t.Helper()
-	r.node, r.ended = nil, nil
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
-		n, err := node.Start(sc, h, r.config(h))
-		if err == nil {
-			r.node = n
-			err = n.Failed(sc)
-		}
-		r.ended = err
-	})
-	require.NoError(r.t, r.w.Run(func() bool { return r.node != nil || r.ended != nil || !r.m.Alive() }))
-	return r.ended
+	r.node, err = simnode.Program{Config: r.config}.Start(r.w, r.m)
+	require.NoError(r.t, r.w.Err())
+	return err
 }
 
 // check looks at what is durable now.

@@ -8,13 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // logTo is where what the nodes log goes; nil = nowhere.
@@ -80,16 +80,12 @@ func newCrowdIn(t *testing.T, cfg sim.Config, n int) *crowd {
 // peer makes a small node: a run of a few seconds uploads and trims.
 func (c *crowd) peer(name string, id int32) *peer {
 	p := &peer{m: c.w.Machine(name), id: id}
-	p.cfg = node.Config{
-		NodeID: id, Listen: name + ":9092", AutoCreate: true,
-		Memory: 8 << 20, SlabBytes: 256 << 10, WALCapacity: 2 << 20, MetaBytes: 1 << 20,
-		Collect: broker.Collect{
-			Every: 700 * time.Millisecond, Grace: time.Second, Sweep: 6 * time.Second, First: 4 * time.Second,
-		},
-		UploadAge: 400 * time.Millisecond, UploadBytes: 128 << 10, ObjectBytes: 512 << 10,
-		ClusterListen: name + ":7", Lease: 1500 * time.Millisecond, Tick: 50 * time.Millisecond,
-		FormWait: 300 * time.Millisecond,
-	}
+	p.cfg = simnode.Small(name + ":9092")
+	p.cfg.NodeID = id
+	p.cfg.ClusterListen = p.addr()
+	p.cfg.Lease = 1500 * time.Millisecond
+	p.cfg.Tick = 50 * time.Millisecond
+	p.cfg.FormWait = 300 * time.Millisecond
 	return p
 }
 
@@ -98,31 +94,35 @@ func (c *crowd) boot(p *peer) {
 	p.node, p.ended = nil, nil
 	p.boots++
 	life := p.boots
-	p.m.Boot(func(h host.Host, sc *host.Scope) {
-		cfg := p.cfg
-		cfg.Store = c.w.Store(h)
-		if c.wrap != nil {
-			cfg.Store = c.wrap(h, cfg.Store)
-		}
-		if p.stores != (stores{}) {
-			p.stores.apply(c.w, h, &cfg)
-		}
-		if c.cloud != nil {
-			cfg.Volumes = c.cloud.On(h)
-		}
-		if c.wrapHost != nil {
-			h = c.wrapHost(p, h)
-		}
-		n, err := node.Start(sc, h, cfg)
-		if err == nil {
-			p.node = n
-			err = n.Failed(sc)
-		}
-		if p.boots == life {
-			p.node, p.ended = nil, err
-			p.m.KillWith(sim.KeepUnsynced) // the process ends
-		}
-	})
+	program := simnode.Program{
+		Config:    func(h host.Host) node.Config { return c.config(p, h) },
+		OnServing: func(_ host.Host, _ *host.Scope, n *node.Node) { p.node = n },
+		OnEnd: func(err error) {
+			if p.boots == life {
+				p.node, p.ended = nil, err
+				p.m.KillWith(sim.KeepUnsynced) // the process ends
+			}
+		},
+	}
+	if c.wrapHost != nil {
+		program.WrapHost = func(h host.Host) host.Host { return c.wrapHost(p, h) }
+	}
+	program.Launch(p.m)
+}
+
+func (c *crowd) config(p *peer, h host.Host) node.Config {
+	cfg := p.cfg
+	cfg.Store = c.w.Store(h)
+	if c.wrap != nil {
+		cfg.Store = c.wrap(h, cfg.Store)
+	}
+	if p.stores != (stores{}) {
+		p.stores.apply(c.w, h, &cfg)
+	}
+	if c.cloud != nil {
+		cfg.Volumes = c.cloud.On(h)
+	}
+	return cfg
 }
 
 // stop ends nodes in order, all at once, and their processes. It returns their errors.

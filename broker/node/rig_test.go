@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirmq/weir/broker"
 	"github.com/weirmq/weir/broker/batch"
 	"github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/internal/harness/kafkawire"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 const (
@@ -48,14 +48,8 @@ func newRig(t *testing.T, cfg sim.Config) *rig {
 
 // config is a small node's: a run of a few seconds uploads and trims.
 func (r *rig) config(h host.Host) node.Config {
-	c := node.Config{
-		NodeID: 1, Listen: nodeAddr, AutoCreate: true, Store: r.w.Store(h),
-		Memory: 8 << 20, SlabBytes: 256 << 10, WALCapacity: 2 << 20, MetaBytes: 1 << 20,
-		Collect: broker.Collect{
-			Every: 700 * time.Millisecond, Grace: time.Second, Sweep: 6 * time.Second, First: 4 * time.Second,
-		},
-		UploadAge: 400 * time.Millisecond, UploadBytes: 128 << 10, ObjectBytes: 512 << 10,
-	}
+	c := simnode.Small(nodeAddr)
+	c.Store = r.w.Store(h)
 	if r.wrap != nil {
 		c.Store = r.wrap(h, c.Store)
 	}
@@ -69,16 +63,10 @@ func (r *rig) config(h host.Host) node.Config {
 func (r *rig) boot() error {
 	r.t.Helper()
 	r.node, r.ended = nil, nil
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
-		n, err := node.Start(sc, h, r.config(h))
-		if err == nil {
-			r.node = n
-			err = n.Failed(sc)
-		}
-		r.ended = err
-	})
-	require.NoError(r.t, r.w.Run(func() bool { return r.node != nil || r.ended != nil }))
-	return r.ended
+	var err error
+	r.node, err = simnode.Program{Config: r.config, OnEnd: func(err error) { r.ended = err }}.Start(r.w, r.m)
+	require.NoError(r.t, r.w.Err())
+	return err
 }
 
 // stop ends the node in order, and its process.

@@ -44,7 +44,7 @@ func drawFleet(rng *rand.Rand, duration time.Duration) *workload.FleetSettings {
 		Min: rng.IntN(3), Lead: pick(rng, time.Second, 1500*time.Millisecond),
 		Cooldown:  pick(rng, 100*time.Millisecond, 500*time.Millisecond, 2*time.Second),
 		Boot:      pick(rng, 50*time.Millisecond, time.Second),
-		Grace:     pick(rng, 100*time.Millisecond, 2*time.Second, stopTakes),
+		Grace:     pick(rng, 100*time.Millisecond, 2*time.Second, workload.StopTimeout),
 		Call:      pick(rng, time.Millisecond, 50*time.Millisecond, 500*time.Millisecond),
 		FaultRate: pick(rng, 0, 0, 0.03, 0.15),
 	}

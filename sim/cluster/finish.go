@@ -198,13 +198,13 @@ func (r *run) stopAll() error {
 		if n.up == nil {
 			return r.explained(workload.Blame("liveness", "%s does not serve at the end", n.Name))
 		}
-		n.ended = true
+		n.supervisor.Ending = true
 		stopping++
 		r.faultLog.Begin(faultlog.Down, "stop", n.Name, r.w.Now())
 		n.m.Host().Go(nil, "supervisor.stop", func(sc *host.Scope) {
 			defer func() { stopping-- }() // also if the autoscaler terminates its instance meanwhile
 			if err := n.up.Stop(sc); err != nil {
-				n.say(fmt.Errorf("stop: %w", err))
+				n.supervisor.NoteEnd(fmt.Errorf("stop: %w", err))
 			}
 		})
 	}
@@ -225,7 +225,7 @@ func (r *run) state() string {
 	}
 	r.newest(func(s *metadata.State) { describe(&b, s) })
 	b.WriteString(r.describeScalers())
-	for _, e := range r.ends {
+	for _, e := range r.crowd.Ends() {
 		fmt.Fprintf(&b, "  ended: %s\n", e)
 	}
 	return b.String()

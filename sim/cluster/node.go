@@ -7,7 +7,6 @@ import (
 	"time"
 	"uuid"
 
-	"github.com/weirmq/weir/broker"
 	real "github.com/weirmq/weir/broker/node"
 	"github.com/weirmq/weir/controller/gossip"
 	"github.com/weirmq/weir/controller/gossip/simgossip"
@@ -16,11 +15,11 @@ import (
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/rpc"
-	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/simfleet"
+	"github.com/weirmq/weir/sim/simnode"
 	"github.com/weirmq/weir/sim/workload"
 )
 
@@ -30,6 +29,8 @@ type node struct {
 	r *run
 	m *sim.Machine
 
+	supervisor workload.Supervisor // of the running incarnation
+
 	instance *simfleet.Instance // nil unless the fleet launched it
 
 	served    bool          // some incarnation has
@@ -37,10 +38,9 @@ type node struct {
 
 	up       *real.Node // of the running incarnation, once it serves
 	stopping *real.Node // the last one that was told to stop
-	bootedAt host.Time
-	drained  bool  // an operator asked to drain this incarnation
-	epoch    int64 // of this incarnation's broker, when it was last seen
-	leased   bool  // that broker held its lease then
+	drained  bool       // an operator asked to drain this incarnation
+	epoch    int64      // of this incarnation's broker, when it was last seen
+	leased   bool       // that broker held its lease then
 
 	staleLease *staleLease // nil unless its broker holds the lease of a fenced epoch
 
@@ -54,7 +54,6 @@ type node struct {
 	gone        bool             // it is not started again
 	blank       bool             // its own disks are not the first ones
 	member      uint64           // its controller's, which is to be removed once it is gone; 0 = it is not, or was
-	ended       bool             // the incarnation ended, and its end is known
 	killed      string           // before or after what call a strike has its machine die: that moment, "" = at none
 	last        sim.Call         // the machine's last, while killed is set
 }
@@ -65,8 +64,6 @@ const (
 	gossipPort  = "7946"
 	// backMax bounds how long a supervisor takes for a node that ended without a plan.
 	backMax = time.Second
-	// stopTakes bounds an orderly stop: a supervisor kills a process that takes longer.
-	stopTakes = 20 * time.Second
 )
 
 func (n *node) kafka() string   { return n.Name + ":" + kafkaPort }
@@ -79,77 +76,41 @@ func (r *run) ending(addr string) bool {
 	})
 }
 
-// boot starts the node on its machine, as the server's command does.
+// boot starts the node on its machine. After an exit, died starts it again.
 func (n *node) boot() {
 	if n.m.Alive() || n.r.closing || n.doomed() {
 		return
 	}
-	n.ended, n.drained, n.epoch, n.leased = false, false, 0, false
-	workload.NoteBoot(n.r.crowd, n.m)
-	n.bootedAt = n.r.w.Now()
-	if n.r.set.Tiny {
-		n.r.crowd.Count(fault.TinySettings)
+	n.drained, n.epoch, n.leased = false, 0, false
+	n.supervisor = workload.Supervisor{
+		Server: workload.Server{Machine: n.m, Config: n.config}, Crowd: n.r.crowd, Mistakes: &n.r.mistakes,
+		TestsStore: n.Broker, MayExit: n.mayExit,
 	}
-	n.m.Boot(func(h host.Host, sc *host.Scope) {
-		if n.r.mistakes.StartWrongly(sc, h, n.config) {
-			n.m.KillWith(sim.KeepUnsynced)
-			return
-		}
-		err := n.serve(h, sc)
-		if err == nil || sc.Err() != nil || n.ended { // it was stopped, or its machine died
-			return
-		}
-		n.ended = true
-		if !n.mayEnd(err) {
-			n.r.crowd.Fail("online:NodeEnded", "%s exited without a fault that explains it: %w", n.Name, err)
-			return
-		}
-		n.say(err)
-		n.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
+	n.supervisor.Launch(simnode.Program{
+		Config: func(h host.Host) real.Config {
+			cfg := n.config(h)
+			cfg.Retention.Age = n.retentionFlag()
+			return cfg
+		},
+		OnServing: n.onServing,
 	})
 }
 
-func (n *node) say(err error) {
-	n.r.ends = append(n.r.ends, fmt.Sprintf("%.3f s: %s: %v", n.r.w.Now().Sub(0).Seconds(), n.Name, err))
-}
-
-// errStoreRefused wraps the error of a store that denies access, or responds wrongly, when a node starts.
-var errStoreRefused = errors.New("the store failed its test")
-
-// mayEnd reports whether an exit has a cause. The node's disk failed; a fault made its store fail the test of a start;
-// it was drained and then fenced; or it has new disks, and the previous holder of its id is not fenced yet. An
+// mayExit reports whether an exit has a cause besides a failed disk. A fault made the node's store fail the test of a
+// start; it was drained and then fenced; or it has new disks, and the previous holder of its id is not fenced yet. An
 // outage or a lost lease is none.
-func (n *node) mayEnd(err error) bool {
+func (n *node) mayExit(err error) bool {
 	switch {
-	case n.diskFailed():
-		return true
-	case errors.Is(err, errStoreRefused):
-		return n.r.faultLog.Has(faultlog.Store|faultlog.StoreLie, n.Name, n.bootedAt)
+	case errors.Is(err, workload.ErrStoreRefused):
+		return n.r.faultLog.Has(faultlog.Store|faultlog.StoreLie, n.Name, n.supervisor.BootedAt)
 	case errors.Is(err, real.ErrRetired):
 		return n.drained || n.instance != nil // the autoscaler drains its own instances
 	}
 	return n.blank && errors.Is(err, real.ErrNodeTaken)
 }
 
-// diskFailed reports whether a disk of the running process has had a fault that may end it.
-func (n *node) diskFailed() bool {
-	return n.r.faultLog.Has(faultlog.DiskError, n.Name, faultlog.Ongoing)
-}
-
-func (n *node) serve(h host.Host, sc *host.Scope) error {
-	if n.Broker {
-		if err := objectstore.AwaitProbe(sc, h, n.r.w.Store(h), func(error) {}); err != nil {
-			return fmt.Errorf("%w: %w", errStoreRefused, err)
-		}
-	}
-	cfg := n.config(h)
-	cfg.Retention.Age = n.retentionFlag()
-	up, err := real.Start(sc, h, cfg)
-	if err != nil {
-		return err
-	}
+func (n *node) onServing(_ host.Host, _ *host.Scope, up *real.Node) {
 	n.up, n.served = up, true
-	workload.NoteServing(n.r.crowd, n.m, up)
 	n.checkCluster()
 	n.learnID()
 	switch {
@@ -158,12 +119,11 @@ func (n *node) serve(h host.Host, sc *host.Scope) error {
 	case n.Late > 0:
 		n.r.counts.Joined++
 	}
-	return up.Failed(sc)
 }
 
 // stop ends the node in order, as SIGTERM does.
 func (n *node) stop(back time.Duration) {
-	n.end(stopTakes, back, func(sc *host.Scope, up *real.Node) error { return up.Stop(sc) })
+	n.end(workload.StopTimeout, back, func(sc *host.Scope, up *real.Node) error { return up.Stop(sc) })
 }
 
 // leave ends the node in order, within a time: then its machine goes.
@@ -192,21 +152,15 @@ func (n *node) end(takes, back time.Duration, fn func(*host.Scope, *real.Node) e
 	if h == nil || up == nil || n.leaving { // for good: nothing brings it back
 		return
 	}
-	n.ended, n.leaving = true, back == 0
+	n.supervisor.Ending = true
+	n.leaving = back == 0
 	if n.stopping == up { // a process calls Stop once
 		return
 	}
 	n.stopping = up
 	h.Go(nil, "supervisor.stop", func(sc *host.Scope) {
-		limit, cancel := sc.Child(h.Now().Add(takes))
-		workload.NoteStopping(n.r.crowd)
-		err := fn(limit, up)
-		cancel()
-		if sc.Err() != nil || n.up != up {
+		if !n.supervisor.StopWithin(sc, takes, func(sc *host.Scope) error { return fn(sc, up) }) {
 			return
-		}
-		if err != nil {
-			n.say(fmt.Errorf("stop: %w", err))
 		}
 		if n.leaving {
 			back = 0
@@ -270,34 +224,21 @@ func (n *node) died() {
 	n.r.w.After(host.Time(back), n.boot)
 }
 
-// kept tells that what a crash, or a sync that failed, kept of unsynced writes is as durable from now on as what was
-// synced.
+// kept follows a crash, or a sync that failed.
 func (r *run) kept() {
 	for _, name := range r.w.SharedNames() {
-		v := r.w.Shared(name)
-		for _, path := range v.Files() {
-			if b, ok := v.LendDurable(path); ok {
-				r.crowd.Kept(b)
-			}
-		}
+		r.crowd.KeptOn(r.w.Shared(name))
 	}
 }
 
 // config is the node's, as the settings say.
 func (n *node) config(h host.Host) real.Config {
-	s, c := &n.r.set.Node, n.r.set.Cluster
-	cfg := real.Config{
-		NodeID: n.ID, Listen: n.kafka(), AutoCreate: true, Store: n.r.w.Store(h),
-		Memory: s.Memory, SlabBytes: s.SlabBytes, WALCapacity: s.WALCapacity, MetaBytes: s.MetaBytesAfter(n.r.restarts),
-		GroupInitialDelay: s.GroupInitialDelay, StorePut: s.StorePut, StoreCall: s.StoreCall,
-		Merge:     s.Merge,
-		ScrubRate: s.ScrubRate, ScrubPeriod: s.ScrubPeriod,
-		WALCommit: s.WALCommit,
-		Collect:   broker.Collect{Every: s.CollectEvery, Grace: s.CollectGrace, Sweep: s.CollectSweep, First: s.CollectFirst},
-		UploadAge: s.UploadAge, UploadBytes: s.UploadBytes, ObjectBytes: s.ObjectBytes,
-	}
-	cfg.ObjectWAL, cfg.WALLinger = n.ObjectWAL, s.WALLinger()
-	cfg.SettingValues = s.SettingValues()
+	c := n.r.set.Cluster
+	cfg := n.r.set.Node.Config(n.r.restarts)
+	cfg.NodeID = n.ID
+	cfg.Listen = n.kafka()
+	cfg.Store = n.r.w.Store(h)
+	cfg.ObjectWAL = n.ObjectWAL
 	cfg.ClusterListen, cfg.Lease, cfg.Rack, cfg.Roles = n.address(), c.Lease, n.Rack, n.roles()
 	cfg.HastyFences = c.HastyFences
 	cfg.Tick, cfg.RaftObserver = c.Tick, promiseObserver{n}

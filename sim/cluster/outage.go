@@ -30,7 +30,7 @@ func drawOutage(rng *rand.Rand, s *workload.Settings) {
 
 // steady reports whether the node serves, and neither a fault nor an operator is about to end it.
 func (n *node) steady() bool {
-	return n.up != nil && n.stopping != n.up && !n.diskFailed() && !n.doomed()
+	return n.up != nil && n.stopping != n.up && !n.supervisor.DiskFailed() && !n.doomed()
 }
 
 // OutageSettled implements workload.OutageChecker: a broker that holds its lease in an outage of the store keeps its

@@ -36,7 +36,6 @@ type run struct {
 	restarts  int
 	crashes   []string // the places and moments of kills at calls
 	counts    workload.ClusterCounts
-	ends      []string
 	calm      bool     // everything that goes wrong has ended
 	rolling   bool     // nodes that start from now on get the rolled --retention
 	closing   bool     // the world ends
@@ -99,7 +98,7 @@ func newRun(o workload.Options, p *workload.Plan, replay bool) *run {
 func (r *run) whole() *workload.Result {
 	defer r.close()
 	res := r.runner.Run()
-	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.ends
+	res.Crashes, res.Restarts, res.Ends = r.crashes, r.restarts, r.crowd.Ends()
 	r.countElastic()
 	res.Work.Add(resident.WorkServed, r.residents)
 	res.Work.Merge(r.work)

@@ -101,7 +101,7 @@ func (r *run) strike(s *workload.Strike, n *node) {
 	case workload.StrikeRemove:
 		if n.up != nil && n.Controller {
 			n.member = n.up.Controller().Member()
-			n.leave(stopTakes, 0)
+			n.leave(workload.StopTimeout, 0)
 		}
 	case workload.StrikeBlank:
 		n.replace(s.Back)

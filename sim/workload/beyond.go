@@ -163,7 +163,7 @@ func (r *run) readOrRefuse() error {
 	if errors.Is(refused, r.w.Err()) && r.w.Err() != nil {
 		return refused
 	}
-	if r.node != nil || r.ended < healed {
+	if r.node != nil || r.exitedAt < healed {
 		return refused // it is up, or starts for ever and says nothing: silence is no answer
 	}
 	last := r.ends[len(r.ends)-1]

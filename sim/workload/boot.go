@@ -12,94 +12,69 @@ import (
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // config is the node's, as the settings say.
 func (r *run) config(h host.Host) node.Config { return r.WithStores(h, r.configAt(h, nodeAddr)) }
 
 func (r *run) configAt(h host.Host, listen string) node.Config {
-	n := &r.settings.Node
-	return r.Secure(node.Config{
-		NodeID: 1, Listen: listen, AutoCreate: true, Store: r.store(h),
-		Memory: n.Memory, SlabBytes: n.SlabBytes, WALCapacity: n.WALCapacity, MetaBytes: n.MetaBytesAfter(r.restarts),
-		GroupInitialDelay: n.GroupInitialDelay, StorePut: n.StorePut, StoreCall: n.StoreCall,
-		Merge: n.Merge, Diskless: r.isDiskless(), SettingValues: n.SettingValues(),
-		ScrubRate: n.ScrubRate, ScrubPeriod: n.ScrubPeriod,
-		Collect: broker.Collect{
-			Every: n.CollectEvery, Grace: n.CollectGrace, Sweep: n.CollectSweep, First: n.CollectFirst,
+	cfg := r.settings.Node.Config(r.restarts)
+	cfg.NodeID = 1
+	cfg.Listen = listen
+	cfg.Store = r.store(h)
+	cfg.Diskless = r.isDiskless()
+	cfg.ObjectWAL = r.settings.Node.ObjectWAL
+	return r.Secure(cfg)
+}
+
+// Boot starts the node on its machine. After an exit, onKill starts it again.
+func (r *run) Boot() {
+	r.crash.booted()
+	r.extent.noteStart(r.w.Now())
+	r.usurped = 0
+	var started *node.Node
+	r.supervisor.Launch(simnode.Program{
+		Before: func(host.Host, *host.Scope) error {
+			r.lookAtTails()
+			return nil
 		},
-		UploadAge: n.UploadAge, UploadBytes: n.UploadBytes, ObjectBytes: n.ObjectBytes,
-		ObjectWAL: n.ObjectWAL, WALLinger: n.WALLinger(), WALCommit: n.WALCommit,
+		Config: func(h host.Host) node.Config {
+			r.strand()
+			return r.config(h)
+		},
+		OnServing: func(h host.Host, sc *host.Scope, n *node.Node) {
+			started = n
+			r.onServing(h, sc, n)
+		},
+		OnEnd: func(error) {
+			if started != nil {
+				r.diskless.checkFenced(started)
+			}
+		},
 	})
 }
 
-// Boot starts the node on its machine, as the server's command does. It is its supervisor too: a node that ended
-// after a fault that must end it is started again.
-func (r *run) Boot() {
-	r.crash.booted()
-	r.bootedAt = r.w.Now()
-	r.extent.noteStart(r.bootedAt)
-	r.usurped, r.stopping = 0, false
-	NoteBoot(&r.Crowd, r.m)
-	if r.settings.Tiny {
-		r.count(fault.TinySettings)
-	}
-	r.m.Boot(func(h host.Host, sc *host.Scope) {
-		r.lookAtTails()
-		if r.mistakes.StartWrongly(sc, h, r.config) {
-			r.m.KillWith(sim.KeepUnsynced)
-			return
-		}
-		err := r.serve(h, sc)
-		if err == nil || sc.Err() != nil || r.stopping { // it was stopped, or its machine died
-			return
-		}
-		if !r.storeRefused(err) && !r.diskFailed() && !r.damaged && !r.diskless.rivalled() {
-			r.fail(oracleEnded, "the node exited without a fault that explains it: %w", err)
-			return
-		}
-		r.ended = r.w.Now()
-		r.ends = append(r.ends, fmt.Sprintf("%.3f s: %v", r.ended.Sub(0).Seconds(), err))
-		r.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
-	})
+// mayExit reports whether corruption, a second server or a fault of the store during its start explains an exit.
+func (r *run) mayExit(err error) bool {
+	return r.storeRefused(err) || r.damaged || r.diskless.rivalled()
 }
 
 // storeRefused reports whether a start failed because a fault made the store deny access, or respond wrongly.
 func (r *run) storeRefused(err error) bool {
-	denied := errors.Is(err, objectstore.ErrDenied) && r.faultLog.Has(faultlog.Store, nodeMachine, r.bootedAt)
-	lied := objectstore.Definite(err) && r.faultLog.Has(faultlog.StoreLie, nodeMachine, r.bootedAt)
+	denied := errors.Is(err, objectstore.ErrDenied) && r.faultLog.Has(faultlog.Store, nodeMachine, r.supervisor.BootedAt)
+	lied := objectstore.Definite(err) && r.faultLog.Has(faultlog.StoreLie, nodeMachine, r.supervisor.BootedAt)
 	return r.node == nil && (denied || lied)
 }
 
-// diskFailed reports whether a disk of the running process has had a fault that may end it.
-func (r *run) diskFailed() bool {
-	return r.faultLog.Has(faultlog.DiskError, nodeMachine, faultlog.Ongoing)
-}
-
-func (r *run) serve(h host.Host, sc *host.Scope) error {
-	if !r.settings.Node.FileStore { // a configured store is tested, as by the server's command
-		if err := objectstore.AwaitProbe(sc, h, r.w.Store(h), func(error) {}); err != nil {
-			return err
-		}
-	}
-	r.strand()
-	n, err := node.Start(sc, h, r.config(h))
-	if err != nil {
-		return err
-	}
-	r.node, r.ahead = n, false
-	NoteServing(&r.Crowd, r.m, n)
+func (r *run) onServing(h host.Host, sc *host.Scope, n *node.Node) {
+	r.node = n
+	r.ahead = false
 	if r.restarts > 0 {
 		r.history.Recoveries = append(r.history.Recoveries, int64(r.w.Now()))
 	}
 	r.planStop(h, sc, n)
-	err = n.Failed(sc)
-	r.diskless.checkFenced(n)
-	return err
 }
-
-// stopTakes bounds an orderly stop: a supervisor kills a process that takes longer.
-const stopTakes = 20 * time.Second
 
 // planStop plans the next orderly stop, if one is to come.
 func (r *run) planStop(h host.Host, sc *host.Scope, n *node.Node) {
@@ -116,15 +91,9 @@ func (r *run) planStop(h host.Host, sc *host.Scope, n *node.Node) {
 		if h.Sleep(sc, next) != nil || r.closing || r.manual {
 			return
 		}
-		r.stopping = true // what it could not put in time ends its log
-		limit, cancel := sc.Child(h.Now().Add(stopTakes))
-		NoteStopping(&r.Crowd)
-		err := n.Stop(limit)
-		cancel()
-		if err != nil {
-			r.ends = append(r.ends, "stop: "+err.Error())
+		if r.supervisor.StopWithin(sc, StopTimeout, n.Stop) {
+			r.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
 		}
-		r.m.KillWith(sim.KeepUnsynced) // the process exits; onKill starts it again
 	})
 }
 
@@ -146,13 +115,7 @@ func (r *run) onKill(m *sim.Machine) {
 	if r.closing {
 		return
 	}
-	// What a crash kept of unsynced writes is as durable from now on as what was synced.
-	v := m.Volume(walVolume)
-	for _, path := range v.Files() {
-		if b, ok := v.LendDurable(path); ok {
-			r.durable.scanFile(b, r.w.Now())
-		}
-	}
+	r.KeptOn(m.Volume(walVolume))
 	r.audits.audit("after a crash", false)
 	if r.manual {
 		return

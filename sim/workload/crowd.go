@@ -48,6 +48,8 @@ type Crowd struct {
 	backupDue    func()               // takes a backup that waits for pending offsets
 	skew         *skewWatch           // nil unless a backup waits for a partly uploaded transaction
 	killedAt     host.Time            // when a standalone server last died
+	ends         []string             // the errors with which processes have ended
+	exitedAt     host.Time            // when the last one exited by itself
 	progressed   bool                 // every partition has taken a record since the faults ended
 	featureOps   int                  // of ops
 	features     []activeFeature

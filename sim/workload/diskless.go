@@ -78,7 +78,7 @@ func (d *diskless) inBucket() bool {
 }
 
 // rivalled reports whether a second server may have fenced the running one.
-func (d *diskless) rivalled() bool { return d.rivalEnd > d.r.bootedAt }
+func (d *diskless) rivalled() bool { return d.rivalEnd > d.r.supervisor.BootedAt }
 
 // loseDirectory empties the disks of the dead server, at three restarts in four.
 func (d *diskless) loseDirectory() {

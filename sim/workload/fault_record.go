@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirmq/weir/broker/node"
-
 	"github.com/weirmq/weir/fault"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/faultlog"
@@ -77,15 +75,4 @@ func NoteBoot(c *Crowd, m *sim.Machine) {
 	if c.wallOffset > 0 {
 		m.SetWall(c.wallOffset)
 	}
-}
-
-// NoteServing records that a node has started on a machine.
-func NoteServing(c *Crowd, m *sim.Machine, n *node.Node) {
-	c.faultLog.End(faultlog.Down, m.Name(), c.w.Now())
-	c.zonal.Serving(m, n)
-}
-
-// NoteStopping records that the node of the running task begins to stop.
-func NoteStopping(c *Crowd) {
-	c.faultLog.Begin(faultlog.Down, "stop", c.runningMachine(), c.w.Now())
 }

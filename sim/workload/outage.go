@@ -121,7 +121,7 @@ func (r *run) OutageSettled() func() error { return func() error { return nil } 
 
 // CheckOutage implements OutageChecker.
 func (r *run) CheckOutage() error {
-	if r.node == nil || r.stopping || r.diskFailed() {
+	if r.node == nil || r.supervisor.Ending || r.supervisor.DiskFailed() {
 		return nil
 	}
 	cause, notices := r.settings.Node.WALStore.OutageCause()

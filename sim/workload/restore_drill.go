@@ -18,6 +18,7 @@ import (
 	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/check"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // The setting restore_at_ns copies the bucket during the run, just before the final stop and after it. The first two
@@ -257,17 +258,14 @@ func (d *restoreDrill) start() error {
 	w, starting := d.c.w, max(1, len(d.roles))
 	for i := range starting {
 		NoteBoot(d.c, w.Machine(restoredMachine(i)))
-		w.Machine(restoredMachine(i)).Boot(func(h host.Host, sc *host.Scope) {
-			n, err := node.Start(sc, h, d.config(i, h))
-			if err == nil {
+		simnode.Program{
+			Config: func(h host.Host) node.Config { return d.config(i, h) },
+			OnServing: func(_ host.Host, _ *host.Scope, n *node.Node) {
 				d.server = n
 				starting--
-				err = n.Failed(sc)
-			}
-			if err != nil && sc.Err() == nil {
-				d.c.fail(oracleRestore, "node %d exited: %w", i+1, err)
-			}
-		})
+			},
+			OnFailure: func(err error) { d.c.fail(oracleRestore, "node %d exited: %w", i+1, err) },
+		}.Launch(w.Machine(restoredMachine(i)))
 	}
 	until := w.Now() + settleTime
 	return w.Run(func() bool {

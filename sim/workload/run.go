@@ -18,28 +18,27 @@ type run struct {
 	m    *sim.Machine
 	node *node.Node // of the running incarnation, once it serves
 
-	calm        bool      // the core is healed
-	manual      bool      // the kill under way is the run's own
-	closing     bool      // the world ends
-	stopping    bool      // this incarnation is stopped in order
-	bootedAt    host.Time // of this incarnation
-	stranded    int       // starts that met an outage of the store
-	faults      fault.Plan
-	outage      time.Duration          // of the store, due when this incarnation first reads a data object
-	putTimes    map[string][]host.Time // when the puts of each key began
-	ends        []string
-	ended       host.Time    // when the last of them was
-	usurped     host.Time    // the WAL was taken over from this incarnation; 0 = not
-	ahead       bool         // the fence word is ahead of metadata, until the next start
-	rings       []RingDamage // carried out, at the instants of their kills
-	unwitnessed string       // of the two volumes that know of the cluster, the one that may be damaged; "" = either
-	restarts    int
-	crash       crashes
-	mistakes    Mistakes
-	mishaps     mishaps
-	audits      audits
-	tails       ringTails
-	diskless    diskless
+	supervisor Supervisor
+
+	calm     bool // the core is healed
+	manual   bool // the kill under way is the run's own
+	closing  bool // the world ends
+	stranded int  // starts that met an outage of the store
+	faults   fault.Plan
+	outage   time.Duration          // of the store, due when this incarnation first reads a data object
+	putTimes map[string][]host.Time // when the puts of each key began
+	usurped  host.Time              // the WAL was taken over from this incarnation; 0 = not
+	ahead    bool                   // the fence word is ahead of metadata, until the next start
+	rings    []RingDamage           // carried out, at the instants of their kills
+	restarts int
+	crash    crashes
+	mistakes Mistakes
+	mishaps  mishaps
+	audits   audits
+	tails    ringTails
+	diskless diskless
+
+	unwitnessed string // of the two volumes that know of the cluster, the one that may be damaged; "" = either
 }
 
 // Run runs one seed: what it draws, or what the options say instead.
@@ -97,6 +96,10 @@ func newRun(o Options, p *Plan, replay bool) *run {
 	cfg.OnMisdirected = func(v *sim.Volume, path string, b []byte) { r.durable.scanWrite(v.Name()+"/"+path, b, r.w.Now()) }
 	r.Runner, r.w = NewRunner(&r.Crowd, r, o, replay, cfg)
 	r.m = r.w.Machine(nodeMachine)
+	r.supervisor = Supervisor{
+		Server: Server{r.m, r.config}, Crowd: &r.Crowd, Mistakes: &r.mistakes,
+		TestsStore: !p.Settings.Node.FileStore, MayExit: r.mayExit,
+	}
 	r.crash.init(r)
 	r.mishaps.init(r)
 	r.audits.init(r)
@@ -134,7 +137,7 @@ func (r *run) Schedule() {
 	r.audits.plan()
 	r.diskless.schedule()
 	r.mistakes.Audit = func(when string) { r.audits.audit(when, false) }
-	r.mistakes.Begin(&r.Crowd, &r.audits.Ledger, Server{r.m, r.config})
+	r.mistakes.Begin(&r.Crowd, &r.audits.Ledger, r.supervisor.Server)
 	if b := r.settings.Beyond; b != nil && b.At > 0 {
 		r.w.After(b.At, r.damageObject)
 	}

@@ -170,8 +170,15 @@ func BeginStaleLease(c *Crowd) (end func()) {
 // Synced is told of bytes of a file that are durable now.
 func (c *Crowd) Synced(file string, b []byte) { c.durable.scanWrite(file, b, c.w.Now()) }
 
-// Kept is told of a whole file as a crash left it.
-func (c *Crowd) Kept(b []byte) { c.durable.scanFile(b, c.w.Now()) }
+// KeptOn follows a crash or a failed sync. What a volume has kept of unsynced writes is as durable from now on as what
+// was synced.
+func (c *Crowd) KeptOn(v *sim.Volume) {
+	for _, path := range v.Files() {
+		if b, ok := v.LendDurable(path); ok {
+			c.durable.scanFile(b, c.w.Now())
+		}
+	}
+}
 
 // Uploaded is told of a put that took effect.
 func (c *Crowd) Uploaded(key string, b []byte) { c.uploaded(key, b) }

@@ -42,7 +42,7 @@ func (s *Settings) drawTailLoss(rng *rand.Rand) (objectWAL bool) {
 // planTailLoss is called at each acknowledgement.
 func (r *run) planTailLoss() {
 	now := r.w.Now()
-	if !r.ringDue(true) || r.node == nil || r.stopping || now < r.crash.ringNext || r.hintDisturbed() {
+	if !r.ringDue(true) || r.node == nil || r.supervisor.Ending || now < r.crash.ringNext || r.hintDisturbed() {
 		return
 	}
 	r.crash.ringNext = now.Add(ringEvery)
@@ -77,7 +77,7 @@ func (r *run) hintDisturbed() bool {
 		volume, kinds = nodeVolume, append(kinds, fault.DiskSlow, fault.DiskStall)
 	}
 	return slices.ContainsFunc(r.faults, func(s fault.Step) bool {
-		return s.At >= r.bootedAt && s.Target == nodeMachine+":"+volume && slices.Contains(kinds, s.Kind)
+		return s.At >= r.supervisor.BootedAt && s.Target == nodeMachine+":"+volume && slices.Contains(kinds, s.Kind)
 	})
 }
 

@@ -83,7 +83,7 @@ func NewObjectWALServer(t *testing.T) *ObjectWALServer {
 		heldFrom: math.MaxUint64,
 	}
 	r.clients.Boot(func(h host.Host, sc *host.Scope) { _ = h.Sleep(sc, 24*time.Hour) })
-	r.machine.Boot(func(h host.Host, sc *host.Scope) {
+	r.start(func(h host.Host) node.Config {
 		cfg := node.Default(256 << 20)
 		cfg.Listen = serverAddr
 		cfg.Listeners = everyListener()
@@ -91,13 +91,8 @@ func NewObjectWALServer(t *testing.T) *ObjectWALServer {
 		cfg.ObjectWAL = true
 		cfg.WALLinger = PutInterval
 		cfg.MetaBytes = 1 << 20
-		r.node, r.Ended = node.Start(sc, h, cfg)
-		if r.Ended == nil {
-			r.Ended = r.node.Failed(sc)
-		}
+		return cfg
 	})
-	require.NoError(t, w.Run(func() bool { return r.node != nil || r.Ended != nil }))
-	require.NoError(t, r.Ended)
 	return r
 }
 

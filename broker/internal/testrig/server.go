@@ -2,7 +2,6 @@ package testrig
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/weirmq/weir/internal/host"
 	"github.com/weirmq/weir/internal/httpwire/simhttp"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // Server is a node, and a machine for its clients.
@@ -22,6 +22,14 @@ type Server struct {
 	node    *node.Node
 	Ended   error // why the node ended by itself, or did not start
 
+}
+
+// start boots the node, and waits until it serves.
+func (r *Server) start(config func(host.Host) node.Config) {
+	r.t.Helper()
+	var err error
+	r.node, err = simnode.Program{Config: config, OnEnd: func(err error) { r.Ended = err }}.Start(r.world, r.machine)
+	require.NoError(r.t, err)
 }
 
 // Do runs fn with a connection. A panic in fn fails the test.
@@ -40,7 +48,7 @@ func OnSmallestServer(t *testing.T, test func(dial func(port string) *Client)) {
 	w := sim.New(sim.Config{Seed: 1})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	r := &Server{t: t, world: w, machine: w.Machine("weir"), clients: w.Machine("clients")}
-	r.machine.Boot(func(h host.Host, sc *host.Scope) {
+	r.start(func(h host.Host) node.Config {
 		cfg := node.Default(16 << 20)
 		cfg.ScaleMemory = true
 		cfg.ClientMemory = 8 << 20
@@ -52,11 +60,8 @@ func OnSmallestServer(t *testing.T, test func(dial func(port string) *Client)) {
 			HTTP: simhttp.Framing{}, MQTT: at("1883"), SQS: at("9324"), Remoting: at(RemotingPort),
 			AMQP: at("5672"), AMQPManagement: at("15672"),
 		}
-		r.node, r.Ended = node.Start(sc, h, cfg)
-		_ = h.Sleep(sc, time.Hour)
+		return cfg
 	})
-	require.NoError(t, w.Run(func() bool { return r.node != nil || r.Ended != nil }))
-	require.NoError(t, r.Ended)
 	r.Do(func(c *Client) {
 		test(func(port string) *Client {
 			k := &Client{T: t, Host: c.Host, Scope: c.Scope, Addr: "weir:" + port}

@@ -21,6 +21,7 @@ import (
 	"github.com/weirmq/weir/internal/window"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/messaging/mqttconn"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // These tests speak MQTT 5, packet by packet, to a standalone server in virtual time.
@@ -73,27 +74,23 @@ func (r *rig) enter(_ *sim.Machine, name string) time.Duration {
 }
 
 func (r *rig) boot() {
-	var started bool
-	var failure error
-	r.server.Boot(func(h host.Host, sc *host.Scope) {
-		cfg := node.Default(64 << 20)
-		cfg.Listen, cfg.Store = kafkaAddr, r.w.StoreWith(h, r.store)
-		cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 4<<20, 1<<20
-		cfg.Listeners.SASL.Tokens = minuteTokens{h}
-		cfg.Listeners.MQTT = []broker.Listener{{Listen: openAddr}, {
-			Name: "LOGIN", Listen: loginAddr, Security: broker.Security{Mechanisms: []broker.Mechanism{broker.OAuthBearer}},
-		}}
-		if r.shape != nil {
-			r.shape(&cfg)
-		}
-		r.node, failure = node.Start(sc, h, cfg)
-		started = true
-		if failure == nil {
-			_ = r.node.Failed(sc) // until it is killed
-		}
-	})
-	require.NoError(r.t, r.w.Run(func() bool { return started }))
-	require.NoError(r.t, failure)
+	var err error
+	r.node, err = simnode.Program{Config: r.config}.Start(r.w, r.server)
+	require.NoError(r.t, err)
+}
+
+func (r *rig) config(h host.Host) node.Config {
+	cfg := node.Default(64 << 20)
+	cfg.Listen, cfg.Store = kafkaAddr, r.w.StoreWith(h, r.store)
+	cfg.SlabBytes, cfg.WALCapacity, cfg.MetaBytes = 256<<10, 4<<20, 1<<20
+	cfg.Listeners.SASL.Tokens = minuteTokens{h}
+	cfg.Listeners.MQTT = []broker.Listener{{Listen: openAddr}, {
+		Name: "LOGIN", Listen: loginAddr, Security: broker.Security{Mechanisms: []broker.Mechanism{broker.OAuthBearer}},
+	}}
+	if r.shape != nil {
+		r.shape(&cfg)
+	}
+	return cfg
 }
 
 func (r *rig) crash() {

@@ -17,6 +17,7 @@ import (
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/internal/resident"
 	"github.com/weirmq/weir/sim/internal/zonalstores"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 const (
@@ -111,22 +112,23 @@ func (c *cluster) add(name string, roles rpc.Roles, controllers []string) *node.
 // boot starts a node, and fails the world if that ever exits by itself.
 func (c *cluster) boot(m *member) {
 	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
-	m.Boot(func(h host.Host, sc *host.Scope) {
-		cfg := m.cfg
-		cfg.Store = c.w.Store(h)
-		if c.cloud != nil {
-			cfg.Volumes = c.cloud.On(h)
-		}
-		up, err := node.Start(sc, h, c.zonalStores.Configure(h, cfg))
-		if err == nil {
-			m.up = up
-			err = up.Failed(sc)
-		}
-		isRetired := c.interrupted && m.leaving && errors.Is(err, broker.ErrFenced)
-		if err != nil && sc.Err() == nil && !isRetired {
-			c.w.Fail(fmt.Errorf("%s has exited: %w", m.Name(), err))
-		}
-	})
+	simnode.Program{
+		Config: func(h host.Host) node.Config {
+			cfg := m.cfg
+			cfg.Store = c.w.Store(h)
+			if c.cloud != nil {
+				cfg.Volumes = c.cloud.On(h)
+			}
+			return c.zonalStores.Configure(h, cfg)
+		},
+		OnServing: func(_ host.Host, _ *host.Scope, up *node.Node) { m.up = up },
+		OnFailure: func(err error) {
+			isRetired := c.interrupted && m.leaving && errors.Is(err, broker.ErrFenced)
+			if !isRetired {
+				c.w.Fail(fmt.Errorf("%s has exited: %w", m.Name(), err))
+			}
+		},
+	}.Launch(m.Machine)
 }
 
 // crash ends the node's process. Its machine stays, and refuses connections; a machine that goes silent is a pause.

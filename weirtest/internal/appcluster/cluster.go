@@ -15,6 +15,7 @@ import (
 	"github.com/weirmq/weir/internal/httpwire/nethttp"
 	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/sim"
+	"github.com/weirmq/weir/sim/simnode"
 	"github.com/weirmq/weir/weirtest/internal/bridge"
 )
 
@@ -148,21 +149,20 @@ func listenersOf(m *member) broker.Listeners {
 func (c *Cluster) boot(m *member, onServing func()) {
 	m.KillWith(sim.KeepUnsynced) // after a crash, the machine runs without a node
 	m.noticedAt = 0
-	m.Boot(func(h host.Host, sc *host.Scope) {
-		cfg := m.cfg
-		cfg.Store = c.World.Store(h)
-		up, err := node.Start(sc, h, cfg)
-		if err == nil {
+	simnode.Program{
+		Config: func(h host.Host) node.Config {
+			cfg := m.cfg
+			cfg.Store = c.World.Store(h)
+			return cfg
+		},
+		OnServing: func(_ host.Host, _ *host.Scope, up *node.Node) {
 			m.up = up
 			if onServing != nil {
 				onServing()
 			}
-			err = up.Failed(sc)
-		}
-		if sc.Err() == nil {
-			c.judgeExit(m, err)
-		}
-	})
+		},
+		OnFailure: func(err error) { c.judgeExit(m, err) },
+	}.Launch(m.Machine)
 }
 
 // judgeExit fails the world if a node has ended with an error that no fault explains.

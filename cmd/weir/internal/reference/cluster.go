@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/internal/zone"
 	"github.com/weirmq/weir/sim"
 	"github.com/weirmq/weir/sim/simfleet"
+	"github.com/weirmq/weir/sim/simnode"
 )
 
 // The cluster at full scale.
@@ -113,20 +114,20 @@ func (c *cluster) boot(s *server) {
 	if s.stopping {
 		return
 	}
-	s.machine.Boot(func(h host.Host, sc *host.Scope) {
-		n, err := node.Start(sc, h, c.config(s, h))
-		if err == nil {
-			s.node = n
-			err = n.Failed(sc)
-		}
-		if s.stopping || sc.Err() != nil {
-			return
-		}
-		s.node = nil
-		c.exits = append(c.exits, fmt.Sprintf("%s at %s: %v", s.machine.Name(), h.Wall().Format(time.TimeOnly), err))
-		c.w.After(host.Time(restartDelay), func() { c.boot(s) })
-		s.machine.KillWith(sim.KeepUnsynced)
-	})
+	simnode.Program{
+		Config:    func(h host.Host) node.Config { return c.config(s, h) },
+		OnServing: func(_ host.Host, _ *host.Scope, n *node.Node) { s.node = n },
+		OnFailure: func(err error) {
+			if s.stopping {
+				return
+			}
+			s.node = nil
+			at := s.machine.Host().Wall().Format(time.TimeOnly)
+			c.exits = append(c.exits, fmt.Sprintf("%s at %s: %v", s.machine.Name(), at, err))
+			c.w.After(host.Time(restartDelay), func() { c.boot(s) })
+			s.machine.KillWith(sim.KeepUnsynced)
+		},
+	}.Launch(s.machine)
 }
 
 // shutDown handles SIGTERM or a spot interruption notice as weir server does.
