@@ -15,8 +15,7 @@ import (
 
 // Two in three clusters with brokers in several racks enable zone routing. Seven Kafka clients of eight, and one in
 // eight of those that read everything back, then have "zone=" in their id and follow the addresses that they are told,
-// so all checkers apply through tunnels. The one difference is that a tunneled fetch may exceed its partition limit.
-// The shrinker tries a plan without routing.
+// so all checkers apply through tunnels. The shrinker tries a plan without routing.
 //
 // The settings are under cluster.routing:
 //

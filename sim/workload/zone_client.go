@@ -11,10 +11,7 @@ import (
 )
 
 // From docs/operate/zones.md.
-const (
-	fallbackIDBase       = 1_000_000_000
-	tunnelPartitionBytes = 8 << 20
-)
+const fallbackIDBase = 1_000_000_000
 
 // zoning is what the clients of a run with zone routing know of its cluster.
 type zoning struct {
