@@ -42,6 +42,8 @@ func TestTheFirstFrameAfterACrashLiesOverZerosOnLaterLapsToo(t *testing.T) {
 	from, behind := fileOffset(rec.End), fileOffset(rec.End)+slabBytes+wal.BlockSize
 	require.False(t, zero(before[from:behind]), "an earlier lap wrote there")
 	require.True(t, zero(img[from:behind]), "zero now")
+	durable, _ := b.m.Volume("v").Durable(ringFile)
+	require.True(t, zero(durable[from:behind]), "and after a power loss too")
 	require.Equal(t, before[behind:len(img)-wal.BlockSize], img[behind:len(img)-wal.BlockSize], "and nothing else changed")
 	require.Equal(t, before[wal.BlockSize:from], img[wal.BlockSize:from])
 	again := b.recovered(nil)

@@ -103,7 +103,7 @@ var exempt = []string{
 	"sim/timeline", "sim/timeline/",
 	"internal/bench/loadgen", "internal/bench/mems3", "internal/bench/rig", "internal/bench/benchtable",
 	"internal/harness/selecttests", "internal/testtier", "internal/harness/optiontable", "objectstore/badstore",
-	"broker/internal/testrig",
+	"broker/internal/testrig", "broker/internal/testrig/",
 	"objectstore/storefile", "objectstore/storehttp", "objectstore/thanosstore", "jepsen",
 	"objectstore/s3store", "sim/run", "sim/run/", "weirtest", "weirtest/",
 	"fault/appfault/rebalance", // a client beside the user's application, on that application's clock

@@ -135,7 +135,7 @@ var prohibitions = []prohibition{
 // upward prohibits the packages in a top-level folder from importing those in the folders above it.
 func upward(folder string, above ...string) prohibition {
 	return prohibition{
-		from: except(packages(folder+"/..."), testRig),
+		from: except(packages(folder+"/..."), testRig+"/..."),
 		to: func(name string) bool {
 			return slices.ContainsFunc(above, func(root string) bool { return within(name, root) })
 		},

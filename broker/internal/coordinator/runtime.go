@@ -183,7 +183,7 @@ func (rt *Runtime[K, R]) Reply(token uint64, response R) {
 // Append queues a record for the log. key and id come back in State.Persisted.
 func (rt *Runtime[K, R]) Append(key K, id uint64, record []byte) {
 	rt.appended++
-	rt.appends = append(rt.appends, &recordDraft[K, R]{rt, key, id, record})
+	rt.appends = append(rt.appends, &recordDraft[K, R]{rt: rt, key: key, id: id, record: record, number: rt.appended})
 	rt.unpark()
 }
 
@@ -304,6 +304,7 @@ type recordDraft[K, R any] struct {
 	key    K
 	id     uint64
 	record []byte
+	number int64 // counts the calls of Append, from 1
 }
 
 // Size implements stream.Draft.
@@ -330,6 +331,9 @@ func (d *recordDraft[K, R]) Durable(err error) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	rt.durable++
+	if !invariant.Holds(d.number == rt.durable, invariant.AckOrder) {
+		invariant.Fail(invariant.AckOrder, "%s %v: record %d is durable in place of %d", rt.task, d.key, d.number, rt.durable)
+	}
 	if rt.stopped { // the record is in the log, so the next coordinator's opening state must include it
 		if err := rt.state.Replay(d.record); err != nil {
 			invariant.Fail(invariant.StateMatchesLog, "%s %v: our own record: %v", rt.task, d.key, err)

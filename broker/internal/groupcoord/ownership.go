@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirmq/weir/broker/internal/storage"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // ownership confirms that this broker still leads its partitions, for offset commits that wrote no record (rule 28).
@@ -29,6 +30,9 @@ func (o *ownership) confirm(sc *host.Scope, request uint64) bool {
 		return true
 	}
 	covered := o.submitted.Load()
+	if !invariant.Holds(request <= covered, invariant.Contract) {
+		invariant.Fail(invariant.Contract, "ownership is confirmed for request %d, the latest is %d", request, covered)
+	}
 	if !o.storage.ConfirmOwnership(sc) {
 		return false
 	}

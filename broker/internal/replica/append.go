@@ -320,6 +320,11 @@ func (a *Append) Durable(err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// The high watermark must not pass a batch that is still in flight. That of a closed partition stands still.
+	if !invariant.Holds(p.log.HighWatermark() == a.base || p.log.Closed(), invariant.AckOrder) {
+		invariant.Fail(invariant.AckOrder, "stream %d epoch %d: the batch at %d is durable, the high watermark is %d",
+			p.ID, p.Epoch, a.base, p.log.HighWatermark())
+	}
 	p.log.Durable(a.end)
 	p.appended += int64(a.size)
 	_, marker := a.Done.(markerDone)
@@ -341,6 +346,10 @@ func (a *Append) Durable(err error) {
 	kept := p.dups[:0]
 	for _, d := range p.dups {
 		if d.end <= a.end {
+			if !invariant.Holds(d.end <= p.log.HighWatermark(), invariant.DuplicateWaits) {
+				invariant.Fail(invariant.DuplicateWaits, "stream %d epoch %d: a duplicate up to %d is acknowledged at %d",
+					p.ID, p.Epoch, d.end, p.log.HighWatermark())
+			}
 			d.succeed(p.log.LogStart())
 		} else {
 			kept = append(kept, d)

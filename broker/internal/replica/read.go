@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirmq/weir/broker/partition"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/objectstore/bandwidth"
 	"github.com/weirmq/weir/wal/stream"
@@ -227,6 +228,11 @@ func (p *Partition) watermarksLocked(leaderEpoch int32, out *ReadResult) error {
 		return ErrMoving
 	}
 	out.HighWatermark, out.LastStable, out.LogStart = p.log.HighWatermark(), p.log.LastStable(), p.log.LogStart()
+	// This is not counted with invariant.Holds, because all fetches would contend for its counter.
+	if out.LastStable > out.HighWatermark || out.HighWatermark > p.log.LogEnd() {
+		invariant.Fail(invariant.OffsetOrder, "stream %d epoch %d: last stable offset %d, high watermark %d, log end %d",
+			p.ID, p.Epoch, out.LastStable, out.HighWatermark, p.log.LogEnd())
+	}
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/weirmq/weir/broker/internal/supervisor"
 	"github.com/weirmq/weir/controller/metadata"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal/stream"
 )
@@ -170,7 +171,10 @@ func (r *Replica) settle(phase partPhase, err error) error {
 	r.openMu.Lock()
 	defer r.openMu.Unlock()
 	r.cancel = nil
-	r.phase.Store(phase)
+	before := r.phase.Swap(phase)
+	if !invariant.Holds(before == partOpening, invariant.Contract) {
+		invariant.Fail(invariant.Contract, "stream %d epoch %d ends its opening in phase %d", r.ID, r.Epoch, before)
+	}
 	r.opened.Open(err)
 	return err
 }

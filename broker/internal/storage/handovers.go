@@ -3,6 +3,7 @@ package storage
 import (
 	"github.com/weirmq/weir/broker/peer"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/probe"
 	"github.com/weirmq/weir/wal/stream"
 )
@@ -53,6 +54,11 @@ func (m *Handovers) Keep(h peer.HandOver) bool {
 	m.states[id] = &keptState{HandOver: h, since: m.h.Now()}
 	m.order = append(m.order, id)
 	m.bytes += len(h.State)
+	bounded := m.bytes <= keptBytesMax || len(m.order) == 1
+	if !invariant.Holds(bounded && len(m.order) == len(m.states), invariant.MemoryBound) {
+		invariant.Fail(invariant.MemoryBound, "%d handed-over states of %d bytes are kept, and %d can be evicted",
+			len(m.states), m.bytes, len(m.order))
+	}
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"uuid"
 
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/wal/stream"
 )
 
@@ -46,6 +47,11 @@ func (hw *heldWALs) heldLog(id uuid.UUID) (*heldWAL, bool) {
 func (hw *heldWALs) hold(w *heldWAL) {
 	hw.mu.Lock()
 	defer hw.mu.Unlock()
+	// An overtaken recovery must not replace its successor, whose engine would then serve no other broker.
+	old := hw.byID[w.id]
+	if !invariant.Holds(old == nil || old.gen <= w.gen, invariant.OneHolder) {
+		invariant.Fail(invariant.OneHolder, "WAL %s is held at generation %d after generation %d", w.id, w.gen, old.gen)
+	}
 	hw.byID[w.id] = w
 }
 

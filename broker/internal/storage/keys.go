@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 )
 
 // keyring issues the sequences of this broker epoch's object keys, to the engines of all WALs that the broker holds.
@@ -80,5 +81,9 @@ func (k *keyring) due() uint64 {
 func (k *keyring) raised(low uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	// The collector deletes the uncommitted objects below the low sequence.
+	if !invariant.Holds(len(k.out) == 0 || low <= k.out[0].seq, invariant.GarbageForever) {
+		invariant.Fail(invariant.GarbageForever, "the low sequence is %d while key %d is being uploaded", low, k.out[0].seq)
+	}
 	k.low = max(k.low, low)
 }

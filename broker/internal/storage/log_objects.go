@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/objectstore"
 	"github.com/weirmq/weir/wal"
 	"github.com/weirmq/weir/wal/objectwal"
@@ -72,6 +73,10 @@ func (l *objectLog) turn(sc *host.Scope, want uint64) (mine bool, err error) {
 func (l *objectLog) over(answer, broken error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// With two checks in flight, a caller could get the answer of one that began before its call.
+	if !invariant.Holds(l.begun == l.ended+1, invariant.Contract) {
+		invariant.Fail(invariant.Contract, "fence check %d ends after check %d", l.begun, l.ended)
+	}
 	if broken != nil {
 		l.begun--
 	} else {

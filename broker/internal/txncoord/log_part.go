@@ -248,7 +248,14 @@ func (p *logPart) Persisted(id string, _ uint64, record []byte) {
 		invariant.Fail(invariant.StateMatchesLog, "transactional id %q: our own record: %v", id, err)
 	}
 	p.pending[id]--
-	if p.pending[id] == 0 {
+	// With no record of the id in flight, requests are answered from the machine without a wait. A failover must leave
+	// the next coordinator with the same state.
+	pending := p.pending[id]
+	if !invariant.Holds(pending > 0 || pending == 0 && p.machine.Agrees(p.durable, id), invariant.StateMatchesLog) {
+		invariant.Fail(invariant.StateMatchesLog, "transactional id %q: the machine differs from the log, "+
+			"which has %+v, with %d records in flight", id, p.durable.Get(id), pending)
+	}
+	if pending == 0 {
 		delete(p.pending, id)
 	}
 	p.sendMarkers(p.durable.Get(id))

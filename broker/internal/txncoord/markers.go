@@ -14,6 +14,7 @@ import (
 	"github.com/weirmq/weir/internal/backoff"
 	"github.com/weirmq/weir/internal/callsite"
 	"github.com/weirmq/weir/internal/host"
+	"github.com/weirmq/weir/internal/invariant"
 	"github.com/weirmq/weir/internal/rpc"
 	"github.com/weirmq/weir/internal/window"
 )
@@ -257,7 +258,14 @@ func (s *markerSender) settle(j markerJob, err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.postpone(j)
-	} else if j.remaining.Add(-1) == 0 {
+		return
+	}
+	// A marker that was counted twice would complete the transaction while another partition still has it open.
+	remaining := j.remaining.Add(-1)
+	if !invariant.Holds(remaining >= 0, invariant.TxnTransition) {
+		invariant.Fail(invariant.TxnTransition, "transactional id %q: more markers were written than it has partitions", j.id)
+	}
+	if remaining == 0 {
 		j.part.update(func() { j.part.complete(j.id) })
 	}
 }

@@ -118,6 +118,15 @@ func (m *Machine) write(now Now, e Entry, added ...Partition) {
 	m.store.apply(e)
 }
 
+// Agrees reports whether a store has the same producer, transaction and status for an id as the machine.
+func (m *Machine) Agrees(s *Store, id string) bool {
+	own, other := m.store.Get(id), s.Get(id)
+	if own == nil || other == nil {
+		return own == other
+	}
+	return own.Producer == other.Producer && own.Ordinal == other.Ordinal && own.Status == other.Status
+}
+
 // CheckID validates a transactional id.
 func CheckID(id string) error {
 	if id == "" || len(id) > MaxIDBytes {
